@@ -95,7 +95,9 @@ async function targetOf(
   const why = lost ?? (problem() || "one is about to take over");
   throw new CfsError("UNREACHABLE", `no node serves this file system at the moment: ${why}`, {
     cause: failure,
-    details: { next: `${lost === null ? "try again" : "start them, or repair the network"}; see: cfs admin node list` },
+    details: {
+      next: `${lost === null ? "try again" : "start them, or repair the network (if they are lost for good: docs/operating/disasters.md)"}; see: cfs admin node list`,
+    },
   });
 }
 

@@ -38,3 +38,4 @@ export type { FeedReport } from "./feed/feed-keeper.ts";
 export { changeFeedIn } from "./feed/feed-shards.ts";
 export { backgroundEntry } from "./rates/rates.ts";
 export { ViewTree } from "./snapshots/view-tree.ts";
+export { tableOf as treeTableOf } from "./trees/tree-shards.ts";

@@ -28,6 +28,7 @@ export class GroupRemains {
     if (record.type === "payload") this.payloads.set(record.index, record.term, fileId, offsetBytes, sizeBytes);
     if (record.type === "hardState") this.term = Math.max(this.term, record.hardState.term);
     if (record.type === "removed" || record.type === "installed") this.#cut(0);
+    if (record.type === "removed") this.snapshot = null;
     if (record.type === "compacted" || record.type === "installed") this.snapshot = record.meta;
     if (record.type !== "entry" && record.type !== "moved") return;
     const { entry } = record;
@@ -49,7 +50,10 @@ export class GroupRemains {
     for (let next = this.#entries.get(index + 1); next !== undefined && next.term >= term; next = this.#entries.get(index + 1)) {
       ({ index, term } = next);
       const envelope = next.kind === entryKinds.command ? decodeEnvelope(next.data) : null;
-      machine.apply(envelope === null ? [] : [{ index, term, command: envelope.command, payloadBytes: envelope.payload?.sizeBytes ?? null }], index);
+      machine.apply(
+        envelope === null ? [] : [{ index, term, command: envelope.command, payloadBytes: envelope.payload?.sizeBytes ?? null }],
+        index,
+      );
     }
     machine.store();
     for (const entry of this.#entries.values()) {

@@ -24,6 +24,7 @@ import { openCatalog, openDriveKeys } from "./encrypted-places.ts";
 import type { EncryptionOptions } from "./encrypted-places.ts";
 import { checkAddress } from "./http/check-address.ts";
 import { LoopWatch } from "./loop-watch.ts";
+import { mustBeMember, watchRemoval } from "./member-check.ts";
 import { MemoryTrim } from "./memory-trim.ts";
 import { Node } from "./node.ts";
 import type { NodeOptions, NodeParts } from "./node.ts";
@@ -150,6 +151,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   atStop("connections", () => rpc.close());
   node.start(rpc.address, ownAddress(rpc.address, options.advertise));
   const tokens = trust === null ? serveAlone(rpc, options.home, logger) : await trust.serve(rpc);
+  stack.defer(watchRemoval(node.memberView, (reason) => onFailed(reason)));
   failedEarly.signal.throwIfAborted();
   watchThisProcess(stack, { clock, machineClock, logger });
   times.done("servicesMs");
@@ -223,7 +225,7 @@ interface ListenOptions extends Pick<ServerOptions, "home" | "authoritySecret"> 
 /** The port for mounts, commands and other nodes. */
 async function listen(node: Node, parts: NodeParts, options: ListenOptions): Promise<RpcServer> {
   const { listen: address, connectionsMax, routes, onShutdown } = options;
-  await node.mustBeMember();
+  await mustBeMember(node.memberView);
   const { clock, io, choice } = parts;
   const trust = parts.trust();
   const trusting = trust === null ? [] : serveUnary({ clock }, trustService, trustHandlers({ trust, mounts: () => node.clients }));

@@ -6,18 +6,7 @@ import { adminService, maintenanceService } from "@cfs/api";
 import type { AdminService, Client } from "@cfs/api";
 import { withCheckedCallers } from "@cfs/catalog";
 import type { Catalog } from "@cfs/catalog";
-import {
-  callsOfNode,
-  enterBy,
-  JournalMarks,
-  lostMajority,
-  Members,
-  mustHaveNoTwin,
-  mustNotBeRemoved,
-  Neighbours,
-  PeerLinks,
-  Serving,
-} from "@cfs/cluster";
+import { callsOfNode, enterBy, JournalMarks, lostMajority, Members, Neighbours, PeerLinks, Serving } from "@cfs/cluster";
 import type { MembersParts, NodeCard, ReplicaOverview, ServingCallsParts } from "@cfs/cluster";
 import { CfsError, stopStep } from "@cfs/core";
 import type { ClientId, Clock, Logger, Random, SteadyClock } from "@cfs/core";
@@ -38,6 +27,7 @@ import type { OwnFacts } from "./admin/own-health.ts";
 import { withVisibleWaits } from "./admin/waits.ts";
 import { NodeMetrics } from "./http/node-metrics.ts";
 import { NodeInsight } from "./insight/node-insight.ts";
+import type { MemberView } from "./member-check.ts";
 import { openService } from "./service.ts";
 import type { Service, ServiceOptions, ServiceParts } from "./service.ts";
 import { SiteHost } from "./sites/site-host.ts";
@@ -416,15 +406,13 @@ export class Node {
     );
   }
 
-  /** Throws if another server runs on a copy of these drives, or if this one was removed. */
-  async mustBeMember(): Promise<void> {
-    const security = this.#parts.trust()?.security ?? null;
-    const nodes = this.#replicas.map?.nodes ?? [];
-    const own = nodes.find(({ number }) => number === this.#replicas.self);
-    if (own === undefined || nodes.length === 1) return;
-    const { clock, logger } = this.#parts;
-    await mustNotBeRemoved({ clock, security }, own, nodes);
-    if (security !== null) await mustHaveNoTwin({ clock, logger, security }, own);
+  get memberView(): MemberView {
+    return {
+      ...this.#callsParts,
+      replicas: this.#replicas,
+      logger: this.#parts.logger,
+      isSilent: (node) => this.#links.rulesVersionOf(node) === 0,
+    };
   }
 
   /** Others reach the node now: it takes part, and serves whenever it leads. */

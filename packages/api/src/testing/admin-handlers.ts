@@ -115,7 +115,7 @@ export function adminHandlers(observed: Observed): Handlers<AdminService> {
       return { client };
     },
     async nodeList() {
-      return { nodes: [node], version: "", nowMs: 0 };
+      return { nodes: [node], version: "", nowMs: 0, removedIds: [] };
     },
     async nodeJoin({ nodeId }, { isForwarded }) {
       observed.requests.push({ nodeId, isForwarded });

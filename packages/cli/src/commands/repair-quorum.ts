@@ -28,7 +28,8 @@ export interface QuorumFlags extends ServerStartFlags {
 
 function planLines(plan: RepairPlan): string[] {
   const { survivors, lostServers, lostDrives, shardCount, bucketBytes } = plan;
-  const shards = ({ length }: readonly number[], what: string): string[] => (length === 0 ? [] : [`${length} of ${shardCount} shards ${what}`]);
+  const shards = ({ length }: readonly number[], what: string): string[] =>
+    length === 0 ? [] : [`${length} of ${shardCount} shards ${what}`];
   return [
     `servers that stay: ${survivors.join(", ")}`,
     ...lostServers.map(({ number, address }) => `server ${number} (${address}) does not answer, and is given up for good`),
@@ -37,7 +38,9 @@ function planLines(plan: RepairPlan): string[] {
     ...shards(plan.shardsFromBucket, "come from the bucket"),
     ...shards(plan.lostShards, "are lost with their directories; only cfs salvage finds their data, and only before the repair"),
     ...(bucketBytes === 0 ? [] : [`${formatBytes(bucketBytes)} of file data come from the bucket`]),
-    ...(plan.hasNewAuthority ? ["no survivor has the secret of the authority (--authority-secret): all other machines will need new tokens and access keys"] : []),
+    ...(plan.hasNewAuthority
+      ? ["no survivor has the secret of the authority (--authority-secret): all other machines will need new tokens and access keys"]
+      : []),
     `whole files: ${formatCount(plan.fileCount)}; ${countsText(plan.counts)}`,
   ];
 }
@@ -47,7 +50,8 @@ async function runAssist(server: ServerOptions, ui: Ui): Promise<void> {
   const report = await assist(server, {
     signal: ui.signal,
     onNote: (text) => ui.note(text),
-    onWaiting: (node, address) => ui.note(`server ${node} waits on ${formatAddress(address)}; run the command without --assist on one other server`),
+    onWaiting: (node, address) =>
+      ui.note(`server ${node} waits on ${formatAddress(address)}; run the command without --assist on one other server`),
   });
   ui.result(report, () => ui.print(`done; start this server as always when the repair on server ${report.leader} has ended`));
 }
@@ -69,7 +73,8 @@ export async function runForceQuorum(flags: QuorumFlags, ui: Ui, ended: Ended): 
     bars.clear();
     ui.printLines(planLines(plan));
     if (flags.dryRun === true || flags.yes === true || isResumed) return flags.dryRun !== true;
-    if (!process.stdin.isTTY) throw new UsageError("nothing was changed, because this cannot be undone and nobody can be asked", "add --yes");
+    if (!process.stdin.isTTY)
+      throw new UsageError("nothing was changed, because this cannot be undone and nobody can be asked", "add --yes");
     if (ui.isJson || !ui.stdout.isTerminal) for (const line of planLines(plan)) ui.note(line);
     isSilent = true;
     await confirm("This cannot be undone. Are all other servers lost for good?", ui);
@@ -77,7 +82,10 @@ export async function runForceQuorum(flags: QuorumFlags, ui: Ui, ended: Ended): 
     return true;
   };
   const named = (flags.survivor ?? []).map(formatAddress);
-  const report = await forceQuorum({ server, named, usesBucket: flags.bucket, isForced: flags.force === true, onFinding, approve }, { progress, signal: ui.signal });
+  const report = await forceQuorum(
+    { server, named, usesBucket: flags.bucket, isForced: flags.force === true, onFinding, approve },
+    { progress, signal: ui.signal },
+  );
   bars.clear();
   ui.result({ findings: [], ...report }, () => {
     if (!report.isRepaired) return ui.print("nothing was changed");
@@ -93,7 +101,9 @@ export function withQuorumFlags(command: Command): Command {
   const options = [
     new Option("--force-quorum", "make a cluster of the stopped servers that are left; it first shows what is lost, and asks"),
     new Option("--assist", "with --force-quorum, on all survivors but one: wait for that one").conflicts(["dryRun", "survivor"]),
-    new Option("--survivor <address>", "with --force-quorum: a server that must take part, also at a new address; repeat it").argParser(repeatedFlag(parseAddress)),
+    new Option("--survivor <address>", "with --force-quorum: a server that must take part, also at a new address; repeat it").argParser(
+      repeatedFlag(parseAddress),
+    ),
     new Option("--dry-run", "with --force-quorum: only show what is lost"),
     new Option("--yes", "with --force-quorum: do not ask"),
     new Option("--degraded", "with --force-quorum: give up drives of this server that cannot be used"),

@@ -133,7 +133,12 @@ export function repairCommand(ui: Ui, ended: Ended): Command {
     .option("--copy", "leave the bucket to its cluster; the new one only reads it")
     .addOption(new Option("--take-over", "with --at: the new cluster gets the bucket").conflicts("copy"))
     .option("--wait <duration>", "how long the old cluster must be silent before it loses the bucket (default: 30s)", flag(parseDuration))
-    .option("--force", "take the bucket without asking whether its cluster still runs; with --force-quorum: repair a majority that cannot start")
+    .option(
+      "--force",
+      "take the bucket without asking whether its cluster still runs; with --force-quorum: repair a majority that cannot start",
+    )
     .option("--verify", "also download and verify all file data");
-  return withServerFlags(withQuorumFlags(command)).action((flags: RepairFlags) => (flags.forceQuorum === true ? runForceQuorum : runRepair)(flags, ui, ended));
+  return withServerFlags(withQuorumFlags(command)).action((flags: RepairFlags) =>
+    (flags.forceQuorum === true ? runForceQuorum : runRepair)(flags, ui, ended),
+  );
 }

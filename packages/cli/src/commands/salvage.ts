@@ -59,5 +59,7 @@ export function salvageCommand(ui: Ui, ended: Ended): Command {
     .requiredOption("--to <dir>", "a new or empty directory on another disk", flag(parseTarget))
     .option("--config <file>", "take the drives and their key from the configuration file of a server", flag(parsePath))
     .option("--no-snapshots", "leave out snapshots and the trash");
-  return withDriveKeyFlags(command, "the file with the keys of encrypted drives, one in each line").action((flags: SalvageFlags) => runSalvage(flags, ui, ended));
+  return withDriveKeyFlags(command, "the file with the keys of encrypted drives, one in each line").action((flags: SalvageFlags) =>
+    runSalvage(flags, ui, ended),
+  );
 }

@@ -147,6 +147,7 @@ function printServer(report: ServerReport, ui: Ui): void {
   else if (isHidden(report)) line(ui.paint("dim", "not visible"), "it answers, but does not show its health to a tenant");
   else if (error?.code === "BUSY") line(ui.paint("yellow", "busy"));
   else line(ui.paint("red", error?.code.startsWith("KEY_") === true ? "refuses" : "no answer"));
+  if (error?.message.includes("majority") === true) ui.print("  start them; if they are lost for good, see docs/operating/disasters.md");
 }
 
 export async function runStatus(named: ServerAddress | undefined, ui: Ui): Promise<boolean> {

@@ -5,8 +5,11 @@ import type { Ui } from "./output.ts";
 
 export function printFinding(finding: Finding, ui: Ui): void {
   const { kind, path, reason, sizeBytes, missingBytes = 0 } = finding;
-  const amount = missingBytes === 0 ? "" : ` lacks ${formatBytes(missingBytes)}${sizeBytes === undefined ? "" : ` of ${formatBytes(sizeBytes)}`}`;
-  ui.item("findings", finding, () => ui.print(`${ui.paint("yellow", kind.padEnd(10))}  ${path === undefined ? "" : `${path}${amount}: `}${reason}`));
+  const amount =
+    missingBytes === 0 ? "" : ` lacks ${formatBytes(missingBytes)}${sizeBytes === undefined ? "" : ` of ${formatBytes(sizeBytes)}`}`;
+  ui.item("findings", finding, () =>
+    ui.print(`${ui.paint("yellow", kind.padEnd(10))}  ${path === undefined ? "" : `${path}${amount}: `}${reason}`),
+  );
 }
 
 export function countsText({ incomplete, lost, nameless }: FindingCounts): string {

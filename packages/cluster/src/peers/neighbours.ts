@@ -56,6 +56,7 @@ export class Neighbours {
     this.#parts = parts;
     this.#looks = new Periodic(parts, { intervalMs: lookMs, failure: "looking at the table of nodes failed" }, () => this.#look());
     links.events = {
+      isRemoved: (peer) => replicas.map?.nodes[peer - 1]?.state === "removed",
       onBatch: (from, batch) => replicas.driver.receive(from, batch),
       onLink: (peer, isUp) => this.note(peer, "stream", isUp),
     };

@@ -30,11 +30,15 @@ export interface PeerEvents {
   onBatch(from: PeerId, batch: readonly PeerItem[]): void;
   /** A stream to the node was opened, or broke. */
   onLink(peer: PeerId, isUp: boolean): void;
+  /** Nothing counts that such a node says on a new stream. */
+  isRemoved?(peer: PeerId): boolean;
 }
 
 /** What waits for a node that is slow or away; more is dropped. */
 const queuedBytesMax = 32 << 20;
 const connectTimeoutMs = 2_000;
+/** No node has this number. */
+const ignored: PeerId = -1;
 const pauseMinMs = 50;
 const pauseMaxMs = 1_000;
 
@@ -136,7 +140,7 @@ export class PeerLinks implements Peers {
       try {
         for (const frame of frames) {
           const bytes = this.#take(frame);
-          if (this.#isClosed) continue;
+          if (this.#isClosed || from === ignored) continue;
           if (from === null) from = this.#greeted(connection, decodePeerHello(bytes));
           else if (isMarkFrame(bytes)) isCurrent = marks.take(from, bytes);
           else if (isCurrent && !marks.areDrivesOld) this.events.onBatch(from, decodePeerBatch(bytes));
@@ -163,6 +167,7 @@ export class PeerLinks implements Peers {
     const { clusterId: own } = this.#self();
     if (clusterId !== own)
       throw new CfsError("INVALID", `node ${number} at ${address} belongs to cluster ${clusterId}, and this node to ${own}`);
+    if (this.events.isRemoved?.(number) === true) return ignored;
     this.#incoming.set(connection, hello);
     this.connect(number, address);
     this.#links.get(number)?.retryNow();

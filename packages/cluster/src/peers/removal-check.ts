@@ -1,8 +1,9 @@
 /**
- * A server that was removed must not start: it would wait for the others forever.
+ * A server that was removed must not start: it would wait for the others forever. Servers that a
+ * repair has given up could even be a majority of their own.
  *
  * It was down at its removal as a rule, so its own tables do not know. Only a revoked certificate
- * is proof from another node. One that merely does not list this node may be behind.
+ * or a recorded removal is proof. A node that merely does not list this one may be behind.
  */
 import { adminService } from "@cfs/api";
 import { CfsError } from "@cfs/core";
@@ -16,25 +17,23 @@ export interface RemovalCheckParts {
   readonly security: ClientSecurity | null;
 }
 
-const askedMax = 3;
+const askedMax = 32;
 const options = { timeoutMs: 1_000 };
 
 /** Takes the record of this node, and those of all. */
 export async function mustNotBeRemoved(parts: RemovalCheckParts, own: NodeRecord, nodes: readonly NodeRecord[]): Promise<void> {
   const others = nodes.filter(({ number, state }) => number !== own.number && state !== "removed");
-  const asked = parts.security === null ? [] : others.slice(0, askedMax);
-  const answers = await Promise.all(asked.map(({ address }) => isRevokedAt(parts, address)));
+  const answers = await Promise.all(others.slice(0, askedMax).map(({ address }) => isRemovedAt(parts, address, own.id)));
   if (own.state !== "removed" && !answers.includes(true)) return;
   throw new CfsError("NOT_PERMITTED", `server ${own.number} was removed from its cluster`, {
     details: { next: "it can join again with empty drives: cfs setup join --help, or cfs server join --help" },
   });
 }
 
-async function isRevokedAt(parts: RemovalCheckParts, address: string): Promise<boolean> {
+async function isRemovedAt(parts: RemovalCheckParts, address: string, id: string): Promise<boolean> {
   try {
     await using client = await UnaryClient.open(parts, addressOf(address), options);
-    await client.call(adminService.nodeList, {}, options);
-    return false;
+    return (await client.call(adminService.nodeList, {}, options)).removedIds.includes(id);
   } catch (reason) {
     return CfsError.from(reason).code === "KEY_REVOKED";
   }

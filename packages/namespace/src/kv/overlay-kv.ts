@@ -18,7 +18,7 @@ export class OverlayKv implements SnapshotKv {
 
   async scan({ begin, end, limit }: KvRange): Promise<readonly KvEntry[]> {
     const found: KvEntry[] = [];
-    for (let from = begin; found.length < limit; ) {
+    for (let from = begin; found.length < limit;) {
       const page = await this.#below.scan({ begin: from, end, limit });
       found.push(...page.filter(({ key }) => !this.#hidden.has(key)));
       if (page.length < limit) break;

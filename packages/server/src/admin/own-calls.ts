@@ -51,7 +51,12 @@ export function nodesOf({ replicas, isUp, shares }: Pick<OwnCallsParts, "replica
 export function ownCalls(parts: OwnCallsParts): Omit<OwnCalls, "events" | "figures"> {
   const { clock, logger, onShutdown } = parts;
   return {
-    nodeList: async () => ({ nodes: nodesOf(parts), version: ownVersion(), nowMs: Date.now() }),
+    nodeList: async () => ({
+      nodes: nodesOf(parts),
+      version: ownVersion(),
+      nowMs: Date.now(),
+      removedIds: (parts.replicas.map?.nodes ?? []).flatMap(({ id, state }) => (state === "removed" ? id : [])),
+    }),
     shutdown: async ({ graceMs }, { peer }) => {
       logger.info("stopping, as an admin command has asked", { peer, graceMs });
       clock.after(Math.max(graceMs, shutdownDelayMs), onShutdown);

@@ -35,7 +35,9 @@ export function isOlderRelease(rulesVersion: number): boolean {
 }
 
 export function noMajority(lost: string): Reason {
-  return reason("no-majority", `no server serves: ${lost}`, { advice: "start them, or repair the network" });
+  return reason("no-majority", `no server serves: ${lost}`, {
+    advice: "start them, or repair the network; if they are lost for good, see docs/operating/disasters.md",
+  });
 }
 
 /** For a node that does not coordinate, or has lost its majority. */

@@ -30,24 +30,34 @@ function onlyNodes({ secrets, parts }: OwnSurvivor, { revokedIds }: Inventory): 
   if (secrets === null) return null;
   const authorities = secrets.authorities.map((text) => new X509Certificate(text));
   const refusal = (certificate: X509Certificate | null, path: string): CfsError | null => {
-    if (certificate === null || Object.values(survivorService).every((method) => method.path !== path)) return new CfsError("UNREACHABLE", "this server is being repaired");
+    if (certificate === null || Object.values(survivorService).every((method) => method.path !== path))
+      return new CfsError("UNREACHABLE", "this server is being repaired");
     try {
       const nowSec = parts.clock.wallTime().sec;
       const { identity, untilSec } = judgeCertificate(certificate, { clusterId: secrets.clusterId, authorities, nowSec, actsAs: "node" });
-      if (identity.role !== "node" || revokedIds.has(identity.id)) return new CfsError("KEY_REVOKED", "the caller is no server of this cluster any more");
+      if (identity.role !== "node" || revokedIds.has(identity.id))
+        return new CfsError("KEY_REVOKED", "the caller is no server of this cluster any more");
       return nowSec < untilSec ? null : expired(untilSec);
     } catch (reason) {
       return CfsError.from(reason);
     }
   };
-  return { credentials: secrets, failed: () => undefined, meet: (certificate) => ({ identity: null, refusal: (path) => refusal(certificate, path), farewell: () => null }) };
+  return {
+    credentials: secrets,
+    failed: () => undefined,
+    meet: (certificate) => ({ identity: null, refusal: (path) => refusal(certificate, path), farewell: () => null }),
+  };
 }
 
-export async function assist(asked: ServerOptions, { signal, onNote, onWaiting }: AssistEvents): Promise<{ readonly node: number; readonly leader: number }> {
+export async function assist(
+  asked: ServerOptions,
+  { signal, onNote, onWaiting }: AssistEvents,
+): Promise<{ readonly node: number; readonly leader: number }> {
   await using own = await OwnSurvivor.open(asked);
   const { clock, io, logger } = own.parts;
   const { node, nodeId } = own.drives;
-  if (own.decision?.order.leader === node) throw new CfsError("BUSY", "this server leads a repair that has not ended", { details: { next: "run the command without --assist" } });
+  if (own.decision?.order.leader === node)
+    throw new CfsError("BUSY", "this server leads a repair that has not ended", { details: { next: "run the command without --assist" } });
   const server = withSafeAddress(asked, logger);
   await checkMachine(server);
   const inventory = await own.inventory(onNote);
@@ -55,7 +65,8 @@ export async function assist(asked: ServerOptions, { signal, onNote, onWaiting }
   let taken: Order | null = own.decision?.order ?? null;
   const obey: Survivor["obey"] = async (order) => {
     if (order.nodeId !== nodeId) throw new CfsError("INVALID", `the order is not for server ${node}`);
-    if (taken !== null && taken.timeMs !== order.timeMs) throw new CfsError("BUSY", `server ${node} belongs to the repair of server ${taken.leader}`);
+    if (taken !== null && taken.timeMs !== order.timeMs)
+      throw new CfsError("BUSY", `server ${node} belongs to the repair of server ${taken.leader}`);
     taken = order;
     await own.decide({ order, plan: null, waiting: [] });
     await replaceMetadata(own, order);
@@ -68,7 +79,10 @@ export async function assist(asked: ServerOptions, { signal, onNote, onWaiting }
     greet: async () => ({ ...inventory.greeting, isBound: taken !== null }),
     obey: (order) => turns.run(() => obey(order)),
   });
-  const rpc = await RpcServer.listen({ clock, pool: payloadPool(io.pool), security: onlyNodes(own, inventory) }, server.listen, { routes, onConnection: (connection) => void connection.close().catch(() => undefined) });
+  const rpc = await RpcServer.listen({ clock, pool: payloadPool(io.pool), security: onlyNodes(own, inventory) }, server.listen, {
+    routes,
+    onConnection: (connection) => void connection.close().catch(() => undefined),
+  });
   try {
     signal.throwIfAborted();
     signal.addEventListener("abort", () => done.reject(signal.reason), { once: true });

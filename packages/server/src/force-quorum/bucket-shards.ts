@@ -29,9 +29,18 @@ async function load(own: OwnSurvivor, settings: TierSettings, job: Job, stack: A
   const knock = head && new Knock(bucket, clusterId);
   await knock?.send();
   const set = head?.sets.at(-1);
-  const loader = head && set && (await SetLoader.open({ bucket, job, kv: await own.openStore("bucket", stack), keepsPlaces: true }, { set, shardCount: head.shardCount, loadedCount: 0 }));
+  const loader =
+    head &&
+    set &&
+    (await SetLoader.open(
+      { bucket, job, kv: await own.openStore("bucket", stack), keepsPlaces: true },
+      { set, shardCount: head.shardCount, loadedCount: 0 },
+    ));
   await loader?.loadAll();
-  if (await knock?.isAnswered(knockWaitMs)) throw new CfsError("BUSY", `a majority of this cluster still runs, and uses ${settings.url}`, { details: { next: "repair the network, and start this server" } });
+  if (await knock?.isAnswered(knockWaitMs))
+    throw new CfsError("BUSY", `a majority of this cluster still runs, and uses ${settings.url}`, {
+      details: { next: "repair the network, and start this server" },
+    });
   const { chains = [], spaces = [] } = loader ?? {};
   return {
     bucket,

@@ -68,7 +68,10 @@ interface Outcome {
 
 async function resume(decision: Decision, { approve }: ForceOptions): Promise<Outcome> {
   const { plan, order } = decision;
-  if (plan === null) throw new CfsError("BUSY", `this server belongs to the repair of server ${order.leader}`, { details: { next: "add --assist here, and repeat the command there" } });
+  if (plan === null)
+    throw new CfsError("BUSY", `this server belongs to the repair of server ${order.leader}`, {
+      details: { next: "add --assist here, and repeat the command there" },
+    });
   return { plan, decision: (await approve(plan, true)) ? decision : null };
 }
 
@@ -85,12 +88,22 @@ async function prepare(own: OwnSurvivor, options: ForceOptions, job: Job): Promi
   const others = await findOthers(own, inventory.greeting, options.named, stack);
   const survivors = [{ ...inventory, address: null }, ...others];
   const store = await own.openStore("new", stack);
-  const { first, term, indexes, ...draft } = await draftRepair({ ...options, store, survivors, job, report, loadBucket: options.usesBucket ? (settings) => loadBucketShards(own, settings, job, stack) : null });
+  const { first, term, indexes, ...draft } = await draftRepair({
+    ...options,
+    store,
+    survivors,
+    job,
+    report,
+    loadBucket: options.usesBucket ? (settings) => loadBucketShards(own, settings, job, stack) : null,
+  });
   const plan = { ...draft.plan, counts };
   if (!(await options.approve(plan, false))) return { plan, decision: null };
   // The question may have been open for hours.
-  const [before, now] = [others, await findOthers(own, inventory.greeting, options.named, stack)].map((list) => JSON.stringify(list.map(({ greeting }) => greeting)));
-  if (before !== now) throw new CfsError("AGAIN", "the survivors have changed meanwhile, so nothing was done", { details: { next: "repeat the command" } });
+  const [before, now] = [others, await findOthers(own, inventory.greeting, options.named, stack)].map((list) =>
+    JSON.stringify(list.map(({ greeting }) => greeting)),
+  );
+  if (before !== now)
+    throw new CfsError("AGAIN", "the survivors have changed meanwhile, so nothing was done", { details: { next: "repeat the command" } });
   job.signal.throwIfAborted();
   revokeOthers(first.state, survivors, clock.wallTime().sec);
   const secrets = plan.hasNewAuthority ? await replaceAuthority(own, first.state, survivors) : null;
@@ -100,6 +113,11 @@ async function prepare(own: OwnSurvivor, options: ForceOptions, job: Job): Promi
   await io.syncDirectory(`${own.workPath}/..`);
   const tables = [superblockKey, trustKey].map((key) => [key, base64(first.space.get(key) as Uint8Array)] as const);
   const order = { timeMs: wallMs(clock), leader: own.drives.node, term, indexes, tables, secrets: secrets?.get(own.drives.node) ?? null };
-  const waiting = others.map(({ greeting: { node, nodeId }, address }) => ({ node, nodeId, address: address ?? "", secrets: secrets?.get(node) ?? null }));
+  const waiting = others.map(({ greeting: { node, nodeId }, address }) => ({
+    node,
+    nodeId,
+    address: address ?? "",
+    secrets: secrets?.get(node) ?? null,
+  }));
   return { plan, decision: { order, plan, waiting } };
 }

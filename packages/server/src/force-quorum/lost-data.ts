@@ -32,7 +32,8 @@ export class LostData {
       for (const shard of shards) {
         await shard.save();
         for await (const page of recordPages(shard.space, "S")) {
-          for (const segment of page.map(({ value }) => decodeSegment(value))) if (fromBucket.includes(shard.number) || !this.#isOnDrives(segment)) change(shard, segment);
+          for (const segment of page.map(({ value }) => decodeSegment(value)))
+            if (fromBucket.includes(shard.number) || !this.#isOnDrives(segment)) change(shard, segment);
           await shard.save();
         }
       }
@@ -40,9 +41,15 @@ export class LostData {
     // A recovery point can name an upload that its own entry precedes.
     await eachDue(({ number, state }, { id, copy: known, segmentBytes }) => {
       const shipped = states[number]?.segment(id);
-      if (known === undefined && shipped?.copy !== undefined && shipped.segmentBytes === segmentBytes) applyOffline(state, { type: "changeTier", changes: [{ kind: "copy", segment: id, copy: shipped.copy }] });
+      if (known === undefined && shipped?.copy !== undefined && shipped.segmentBytes === segmentBytes)
+        applyOffline(state, { type: "changeTier", changes: [{ kind: "copy", segment: id, copy: shipped.copy }] });
     });
-    const gaps = await findGaps(bucket, shards.map(({ space }) => space), false, job);
+    const gaps = await findGaps(
+      bucket,
+      shards.map(({ space }) => space),
+      false,
+      job,
+    );
     this.#isInBucket = ({ id, copy }) => copy !== undefined && !gaps.has(id);
     await eachDue(({ state }, { id, copy, places, liveBytes }) => {
       if (copy === undefined || gaps.has(id) || places.length === 0) return;

@@ -10,10 +10,15 @@ import type { Found } from "./others.ts";
 import type { OwnSurvivor } from "./own-survivor.ts";
 
 /** All other nodes and drives count as removed, and their numbers are never used again. */
-export function tablesOf({ nodes, drives, mapEpoch }: Superblock, survivors: readonly Found[]): Pick<Superblock, "nodes" | "drives" | "mapEpoch"> {
+export function tablesOf(
+  { nodes, drives, mapEpoch }: Superblock,
+  survivors: readonly Found[],
+): Pick<Superblock, "nodes" | "drives" | "mapEpoch"> {
   for (const { node, nodeId } of survivors.map(({ greeting }) => greeting)) {
     if (nodes.length === 0 || nodes.some(({ id, state }) => id === nodeId && state !== "removed")) continue;
-    throw new CfsError("NOT_PERMITTED", `server ${node} is no member of the cluster any more`, { details: { next: "repair without it; for its files see: cfs salvage --help" } });
+    throw new CfsError("NOT_PERMITTED", `server ${node} is no member of the cluster any more`, {
+      details: { next: "repair without it; for its files see: cfs salvage --help" },
+    });
   }
   const present = new Set(survivors.flatMap(({ greeting }) => greeting.driveIds));
   return {
@@ -22,7 +27,10 @@ export function tablesOf({ nodes, drives, mapEpoch }: Superblock, survivors: rea
       const found = survivors.find(({ greeting }) => greeting.nodeId === node.id);
       return { ...node, address: found?.address ?? node.address, state: found === undefined ? "removed" : "ok" };
     }),
-    drives: drives.map((drive): DriveRecord => ({ ...drive, state: present.has(drive.id) && drive.state !== "removed" ? "ok" : "removed" })),
+    drives: drives.map((drive): DriveRecord => ({
+      ...drive,
+      state: present.has(drive.id) && drive.state !== "removed" ? "ok" : "removed",
+    })),
   };
 }
 
@@ -31,7 +39,8 @@ export function revokeOthers(state: KvState, survivors: readonly Found[], nowSec
   const book = state.trust();
   book.tokens.clear();
   for (const one of book.enrolments.values())
-    if (one.role === "node" && survivors.every(({ greeting }) => greeting.nodeId !== one.id)) book.enrolments.set(one.id, { ...one, revokedSec: one.revokedSec ?? nowSec });
+    if (one.role === "node" && survivors.every(({ greeting }) => greeting.nodeId !== one.id))
+      book.enrolments.set(one.id, { ...one, revokedSec: one.revokedSec ?? nowSec });
   state.setTrust(book);
 }
 
@@ -46,15 +55,32 @@ export async function replaceAuthority(own: OwnSurvivor, state: KvState, survivo
   state.setTrust({ ...before, enrolments: new Map(), accessKeys: new Map(), keyring: null });
   const authority = await createAuthority(random, clusterId, clock.wallTime().sec);
   const authorityKey = await own.authority.seal(authority.key);
-  const draft = { version: 1, clusterId, nodeId, key: "", certificate: "", authorities: [authority.certificate], authorityKey, gossipKey: randomBytes(32).toString("base64") };
-  const log = { book: state.trust(), auditLine: () => null, run: async (command: ChangeTrust) => ({ errno: applyOffline(state, command) }) };
+  const draft = {
+    version: 1,
+    clusterId,
+    nodeId,
+    key: "",
+    certificate: "",
+    authorities: [authority.certificate],
+    authorityKey,
+    gossipKey: randomBytes(32).toString("base64"),
+  };
+  const log = {
+    book: state.trust(),
+    auditLine: () => null,
+    run: async (command: ChangeTrust) => ({ errno: applyOffline(state, command) }),
+  };
   const trust = new ClusterTrust({ log, clock, random, addresses: () => [] }, draft, own.authority);
   // With a keyring in the log, a survivor also starts with an outdated secret in its home.
   await trust.setKeyring(trust.label, trust.keyring);
   const secrets = new Map<number, NodeSecrets>();
   for (const { node, nodeId: id } of survivors.map(({ greeting }) => greeting)) {
     const { key, request } = await createRequest();
-    const { certificate } = await trust.admit({ role: "node", id, grants: [] }, before.enrolments.get(id)?.name ?? `server ${node}`, request);
+    const { certificate } = await trust.admit(
+      { role: "node", id, grants: [] },
+      before.enrolments.get(id)?.name ?? `server ${node}`,
+      request,
+    );
     secrets.set(node, { ...draft, nodeId: id, key, certificate });
   }
   return secrets;

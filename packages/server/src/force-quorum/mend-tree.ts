@@ -35,7 +35,15 @@ export async function mendTree(parts: MendParts): Promise<{ readonly fileCount: 
       job.signal.throwIfAborted();
       job.progress.doneBytes += inode.allocatedBytes;
       const { missingBytes, missingRanges } = await data.gapsOf(tree, inode);
-      if (missingBytes > 0) report({ kind: "incomplete", path: shownPath(path), reason: "no survivor has these parts", sizeBytes: inode.sizeBytes, missingBytes, missingRanges });
+      if (missingBytes > 0)
+        report({
+          kind: "incomplete",
+          path: shownPath(path),
+          reason: "no survivor has these parts",
+          sizeBytes: inode.sizeBytes,
+          missingBytes,
+          missingRanges,
+        });
       else if (tree.cut === live && inode.kind !== "directory") found.fileCount++;
       return true;
     },
@@ -53,7 +61,11 @@ export async function mendTree(parts: MendParts): Promise<{ readonly fileCount: 
     const { kept, dropped } = state.versions.cuts;
     applyOffline(first.state, { type: "changeSnapshots", change: { kind: "reserve", cut: Math.max(0, ...kept, ...dropped) } });
   }
-  beginPhase(job, "files", states.reduce((sum, state) => sum + state.usage().allocatedBytes, 0));
+  beginPhase(
+    job,
+    "files",
+    states.reduce((sum, state) => sum + state.usage().allocatedBytes, 0),
+  );
   const tree = new TreeRemains(states);
   await tree.walk(visitorOf(tree));
   await tree.walkNameless(visitorOf(tree), ({ ino, kind }) => {
@@ -79,12 +91,21 @@ async function mendCounts({ shards, job, report }: MendParts): Promise<void> {
   for (let round = 1; ; round++) {
     job.signal.throwIfAborted();
     for (const shard of shards) await shard.save();
-    const problems = await checkState(shards.map(({ space }) => space), { problemsMax });
-    const mends = problems.flatMap(({ shard, mends: own }) => own.filter(({ kind }) => kind !== "reconnect").map((mend) => ({ shard, mend })));
+    const problems = await checkState(
+      shards.map(({ space }) => space),
+      { problemsMax },
+    );
+    const mends = problems.flatMap(({ shard, mends: own }) =>
+      own.filter(({ kind }) => kind !== "reconnect").map((mend) => ({ shard, mend })),
+    );
     if (mends.length === 0 || round === roundsMax) {
       for (const { what, id, message } of problems) report({ kind: "note", reason: `cfs fsck will report: ${what} ${id}: ${message}` });
       return;
     }
-    for (const { shard, mend } of mends) applyOffline((shards[shard] as NewShard).state, mend.kind === "reap" ? { type: "reap", ino: mend.ino } : { type: "mend", items: [mend] });
+    for (const { shard, mend } of mends)
+      applyOffline(
+        (shards[shard] as NewShard).state,
+        mend.kind === "reap" ? { type: "reap", ino: mend.ino } : { type: "mend", items: [mend] },
+      );
   }
 }

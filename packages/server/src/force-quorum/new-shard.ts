@@ -42,7 +42,7 @@ export class NewShard {
   /** Replaces all records. Sessions stay out: mounts may remember what the state has lost. */
   async fill(source: ShardSource, { signal, progress }: Job): Promise<void> {
     for await (const page of recordPages(this.space, null)) this.space.write(page.map(({ key }) => ({ key, value: null })));
-    for (let begin = ""; ; ) {
+    for (let begin = ""; ;) {
       signal.throwIfAborted();
       const writes = writesOf(await source.records({ shard: this.number, begin }));
       const last = writes.at(-1);
@@ -57,7 +57,16 @@ export class NewShard {
 
   /** For a shard of which nothing is left. */
   create({ clusterId, shardCount, rulesVersion }: Superblock): void {
-    applyOffline(this.state, { type: "format", clusterId, shard: this.number, shardCount, drives: [], uid: 0, gid: 0, time: { sec: 0, nsec: 0 } });
+    applyOffline(this.state, {
+      type: "format",
+      clusterId,
+      shard: this.number,
+      shardCount,
+      drives: [],
+      uid: 0,
+      gid: 0,
+      time: { sec: 0, nsec: 0 },
+    });
     applyOffline(this.state, { type: "raiseRules", version: rulesVersion });
   }
 
@@ -65,7 +74,11 @@ export class NewShard {
   async gatherPayloads(sources: readonly ShardSource[]): Promise<void> {
     this.state.setSuperblock({ ...this.superblock, nextSegment: this.superblock.nextSegment + skipped.segments });
     if (this.state.usage().journalLiveBytes === 0) return;
-    const machine = await NamespaceMachine.open({ kv: this.#store, clock: systemClock(), logger: silentLogger, caches: smallCaches }, this.number + 1, 0);
+    const machine = await NamespaceMachine.open(
+      { kv: this.#store, clock: systemClock(), logger: silentLogger, caches: smallCaches },
+      this.number + 1,
+      0,
+    );
     const fetch = async (index: number): Promise<boolean> => {
       for (const source of sources) {
         if (this.space.get(payloadKey(index)) !== null) break;
@@ -80,7 +93,8 @@ export class NewShard {
       for (const { ino, index, region } of page) {
         const lost: Omit<Swap, "to">[] = [];
         for (const { offsetBytes, lengthBytes, source } of region.extents)
-          if (source.kind === "log" && !(await fetch(source.entryIndex))) lost.push({ ino, offsetBytes: index * regionBytes + offsetBytes, lengthBytes, from: source });
+          if (source.kind === "log" && !(await fetch(source.entryIndex)))
+            lost.push({ ino, offsetBytes: index * regionBytes + offsetBytes, lengthBytes, from: source });
         if (lost.length > 0) this.#giveUp(lost);
         await this.save();
       }
@@ -100,7 +114,15 @@ export class NewShard {
       return { ...swap, to: { kind: "chunk", segment: id, chunkIndex: 0, rawOffsetBytes } };
     });
     const chunks = [{ storedOffsetBytes: 0, storedBytes: sizeBytes, rawBytes: sizeBytes, codec: 0 }];
-    const segment = { id, k: 1, m: 0, fragmentBytes: regionBytes, segmentBytes: sizeBytes, chunks, places: [{ drive: 0, container: 0, offsetBytes: 0 }] };
+    const segment = {
+      id,
+      k: 1,
+      m: 0,
+      fragmentBytes: regionBytes,
+      segmentBytes: sizeBytes,
+      chunks,
+      places: [{ drive: 0, container: 0, offsetBytes: 0 }],
+    };
     const errno = applyOffline(this.state, { type: "publish", segment, swaps });
     assert(errno === 0, "the ranges of one region fit one segment");
     this.state.setSegment(id, { ...(this.state.segment(id) as Segment), places: [] });
@@ -109,7 +131,8 @@ export class NewShard {
   /** Returns the index behind which its log begins. New inodes get counts above `countMin`. */
   async seal(lastIndex: number, countMin: number): Promise<number> {
     const superblock = { ...this.superblock };
-    for (let count = 0; count < skipped.inodeGrants; count += Number(superblock.nextInodeCount > countMin)) superblock.nextInodeCount = grantAfter(superblock, skipped.inodesEach).next;
+    for (let count = 0; count < skipped.inodeGrants; count += Number(superblock.nextInodeCount > countMin))
+      superblock.nextInodeCount = grantAfter(superblock, skipped.inodesEach).next;
     this.state.setSuperblock(superblock);
     await this.save();
     // Extents name payloads by their index, and count them by runs.

@@ -25,8 +25,15 @@ function connect({ parts: { clock } }: OwnSurvivor, address: string, secrets: No
 }
 
 /** Null if no server of this cluster is there. */
-async function ask(own: OwnSurvivor, address: string, known: ReadonlySet<string>, stack: AsyncDisposableStack): Promise<Found | "runs" | null> {
-  const client = await connect(own, address, own.secrets).catch((reason: unknown) => (CfsError.from(reason).code === "KEY_EXPIRED" ? refuse(address, reason) : null));
+async function ask(
+  own: OwnSurvivor,
+  address: string,
+  known: ReadonlySet<string>,
+  stack: AsyncDisposableStack,
+): Promise<Found | "runs" | null> {
+  const client = await connect(own, address, own.secrets).catch((reason: unknown) =>
+    CfsError.from(reason).code === "KEY_EXPIRED" ? refuse(address, reason) : null,
+  );
   if (client === null) return null;
   stack.use(client);
   const [greeted] = await Promise.allSettled([client.call(survivorService.greet, null, probe)]);
@@ -41,12 +48,20 @@ async function ask(own: OwnSurvivor, address: string, known: ReadonlySet<string>
 
 function refuse(address: string, cause: unknown): never {
   const { code, text } = CfsError.from(cause);
-  const next = code === "KEY_REVOKED" ? "the cluster lives on without this server; for its files see: cfs salvage --help" : "stop what runs there; nothing was changed";
+  const next =
+    code === "KEY_REVOKED"
+      ? "the cluster lives on without this server; for its files see: cfs salvage --help"
+      : "stop what runs there; nothing was changed";
   throw new CfsError(code, `something answers at ${address}, and cannot take part: ${text}`, { cause, details: { next } });
 }
 
 /** Asks at `named`, and at each address in the table of any survivor. */
-export async function findOthers(own: OwnSurvivor, greeting: Greeting, named: readonly string[], stack: AsyncDisposableStack): Promise<Found[]> {
+export async function findOthers(
+  own: OwnSurvivor,
+  greeting: Greeting,
+  named: readonly string[],
+  stack: AsyncDisposableStack,
+): Promise<Found[]> {
   const [found, asked, running] = [new Map<number, Found>(), new Set<string>(), new Set<string>()];
   for (;;) {
     const nodes = [greeting, ...[...found.values()].map((one) => one.greeting)].flatMap((one) => one.nodes);
@@ -56,9 +71,13 @@ export async function findOthers(own: OwnSurvivor, greeting: Greeting, named: re
     await inParallel(due, 64, async (address) => {
       asked.add(address);
       const answer = await ask(own, address, new Set(nodes.map(({ id }) => id)), stack);
-      if (answer === null && named.includes(address)) throw new CfsError("UNREACHABLE", `no survivor answers at ${address}`, { details: { next: `run there: ${assistCommand}` } });
+      if (answer === null && named.includes(address))
+        throw new CfsError("UNREACHABLE", `no survivor answers at ${address}`, { details: { next: `run there: ${assistCommand}` } });
       if (answer === "runs") running.add(address);
-      else if (answer?.greeting.isBound === true) throw new CfsError("BUSY", `${address} belongs to another repair`, { details: { next: "repeat the command on the server that has begun it" } });
+      else if (answer?.greeting.isBound === true)
+        throw new CfsError("BUSY", `${address} belongs to another repair`, {
+          details: { next: "repeat the command on the server that has begun it" },
+        });
       else if (answer !== null && answer.greeting.node !== greeting.node) found.set(answer.greeting.node, answer);
     });
   }
@@ -72,13 +91,16 @@ export async function orderOthers(own: OwnSurvivor, decision: Decision, onLeftOu
   for (const [at, { node, nodeId, address, secrets }] of decision.waiting.entries()) {
     try {
       // After an interruption it may have its certificate from the new authority already.
-      await using client = await connect(own, address, own.secrets).catch(() => connect(own, address, decision.order.secrets ?? own.secrets));
+      await using client = await connect(own, address, own.secrets).catch(() =>
+        connect(own, address, decision.order.secrets ?? own.secrets),
+      );
       await client.call(survivorService.obey, { ...decision.order, nodeId, secrets }, call);
     } catch (cause) {
       const { code, text } = CfsError.from(cause);
       const next = `run "${assistCommand}" there again, and repeat this command; if that server is lost too, add --force`;
-      if (onLeftOut === null) throw new CfsError(code, `server ${node} at ${address} has not confirmed the repair: ${text}`, { cause, details: { next } });
- onLeftOut(`server ${node} is left out; keep it off, and after the start run: cfs admin node remove --force ${node}`);
+      if (onLeftOut === null)
+        throw new CfsError(code, `server ${node} at ${address} has not confirmed the repair: ${text}`, { cause, details: { next } });
+      onLeftOut(`server ${node} is left out; keep it off, and after the start run: cfs admin node remove --force ${node}`);
     }
     await own.decide({ ...decision, waiting: decision.waiting.slice(at + 1) });
   }

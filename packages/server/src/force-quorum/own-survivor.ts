@@ -29,13 +29,20 @@ export interface Decision {
   /** Only on the leader. */
   readonly plan: RepairPlan | null;
   /** The survivors that have not confirmed their order yet. */
-  readonly waiting: readonly { readonly node: number; readonly nodeId: string; readonly address: string; readonly secrets: NodeSecrets | null }[];
+  readonly waiting: readonly {
+    readonly node: number;
+    readonly nodeId: string;
+    readonly address: string;
+    readonly secrets: NodeSecrets | null;
+  }[];
 }
 
 export interface Inventory extends ShardSource {
   readonly greeting: Greeting;
   readonly revokedIds: ReadonlySet<string>;
 }
+
+type DriveOptions = Pick<ServerOptions, "data" | "driveKey" | "degraded" | "home" | "authoritySecret">;
 
 interface Parts {
   readonly io: AbandonableIo;
@@ -47,10 +54,16 @@ interface Parts {
 
 function mustOwn(data: readonly string[]): void {
   const identities = data.map((path) => `${path}/identity.json`).filter((path) => existsSync(path));
-  if (identities.length === 0) throw new CfsError("NOT_FOUND", `this user finds no drive of cfs in ${data.join(", ")}`, { details: { next: "name the drives of a server that is left, as the user of that server" } });
+  if (identities.length === 0)
+    throw new CfsError("NOT_FOUND", `this user finds no drive of cfs in ${data.join(", ")}`, {
+      details: { next: "name the drives of a server that is left, as the user of that server" },
+    });
   // The server could not open the new files, and its home has the secret of the authority.
   const other = identities.map((path) => statSync(path).uid).find((uid) => uid !== process.geteuid?.());
-  if (other !== undefined) throw new CfsError("NOT_PERMITTED", `the drives belong to user ${other}`, { details: { next: `run it as the user of the server: sudo -H -u '#${other}' cfs repair …` } });
+  if (other !== undefined)
+    throw new CfsError("NOT_PERMITTED", `the drives belong to user ${other}`, {
+      details: { next: `run it as the user of the server: sudo -H -u '#${other}' cfs repair …` },
+    });
 }
 
 export class OwnSurvivor {
@@ -64,7 +77,7 @@ export class OwnSurvivor {
   workPath = "";
   #stack = new AsyncDisposableStack();
 
-  private constructor(parts: Parts, drives: OpenDrives, { home, authoritySecret: file }: ServerOptions) {
+  private constructor(parts: Parts, drives: OpenDrives, { home, authoritySecret: file }: DriveOptions) {
     this.parts = parts;
     this.drives = drives;
     this.paths = drives.list.map(({ path }) => path);
@@ -72,7 +85,7 @@ export class OwnSurvivor {
     this.authority = new AuthorityKeys(parts.random, { home, file, clusterId: drives.clusterId });
   }
 
-  static async open(server: ServerOptions): Promise<OwnSurvivor> {
+  static async open(server: DriveOptions): Promise<OwnSurvivor> {
     mustOwn(server.data);
     await using stack = new AsyncDisposableStack();
     const machine = { clock: systemClock(), random: systemRandom(), logger: silentLogger };
@@ -96,9 +109,14 @@ export class OwnSurvivor {
 
   async #readDecision(): Promise<Decision | null> {
     const marks = this.paths.map((path) => `${path}/${markName}`).filter((path) => existsSync(path));
-    const read = await Promise.allSettled(marks.map(async (path) => JSON.parse(this.parts.keys.openText(path, await readFile(path, "utf8"))) as Decision));
-    const [newest = null] = read.flatMap((one) => (one.status === "fulfilled" ? one.value : [])).sort((one, other) => one.waiting.length - other.waiting.length);
-    if (newest === null && marks.length > 0) throw new CfsError("CORRUPT", `${marks[0]} is damaged`, { details: { next: "see docs/operating/disasters.md" } });
+    const read = await Promise.allSettled(
+      marks.map(async (path) => JSON.parse(this.parts.keys.openText(path, await readFile(path, "utf8"))) as Decision),
+    );
+    const [newest = null] = read
+      .flatMap((one) => (one.status === "fulfilled" ? one.value : []))
+      .sort((one, other) => one.waiting.length - other.waiting.length);
+    if (newest === null && marks.length > 0)
+      throw new CfsError("CORRUPT", `${marks[0]} is damaged`, { details: { next: "see docs/operating/disasters.md" } });
     return newest;
   }
 
@@ -117,7 +135,10 @@ export class OwnSurvivor {
   async openStore(name: string, stack: AsyncDisposableStack): Promise<MirroredKv> {
     const { clock, logger: log, keys } = this.parts;
     const listener = { onMemberFailed: (): void => undefined, onResync: (): void => undefined };
-    const store = await MirroredKv.open({ clock, log }, [`${this.workPath}/${name}`], listener, { storeId: this.drives.nodeId, keyOf: (path) => keys.stateKeyOf(path) });
+    const store = await MirroredKv.open({ clock, log }, [`${this.workPath}/${name}`], listener, {
+      storeId: this.drives.nodeId,
+      keyOf: (path) => keys.stateKeyOf(path),
+    });
     store.endWaitsForSpace();
     return stack.adopt(store, () => store.close());
   }
@@ -125,14 +146,16 @@ export class OwnSurvivor {
   /** After a decision the drives are half replaced, and offer nothing. */
   async inventory(onNote: (text: string) => void): Promise<Inventory> {
     const { clusterId, nodeId, node, list } = this.drives;
-    const found = await Promise.all(list.map(async ({ path }) => DriveRemains.open(this.parts.keys, path, await readIdentity(this.parts.io, path))));
+    const found = await Promise.all(
+      list.map(async ({ path }) => DriveRemains.open(this.parts.keys, path, await readIdentity(this.parts.io, path))),
+    );
     const remains = this.decision === null ? this.#stack.use(await NodeRemains.open(found, `${this.workPath}/old`, onNote)) : null;
     const key = this.secrets?.authorityKey ?? null;
     await this.authority.unlock(key);
     const enrolments = [...(remains?.replicas.get(0)?.machine.state.trust().enrolments.values() ?? [])];
     return {
- revokedIds: new Set(enrolments.flatMap(({ id, revokedSec }) => (revokedSec === null ? [] : id))),
-     greeting: {
+      revokedIds: new Set(enrolments.flatMap(({ id, revokedSec }) => (revokedSec === null ? [] : id))),
+      greeting: {
         clusterId,
         nodeId,
         node,

@@ -3,7 +3,8 @@
  * each shard. So the list of losses describes exactly what a yes puts in place.
  */
 import { CfsError, shownInode } from "@cfs/core";
-import { mustKnowRules, tierKey, tierStampsKey, treesMax } from "@cfs/namespace";
+import { treeTableOf } from "@cfs/engine";
+import { mustKnowRules, tierKey, tierStampsKey } from "@cfs/namespace";
 import type { SnapshotKv } from "@cfs/namespace";
 import { decodeSettings } from "@cfs/tier";
 import { beginPhase, encodeStamps } from "@cfs/tier/recovery";
@@ -83,14 +84,20 @@ export async function draftRepair(parts: PlanParts): Promise<Draft> {
   const offers: Offer[] = survivors.flatMap((source) => source.greeting.replicas.map((facts) => ({ facts, source })));
   const offersFor = (shard: number): Offer[] => offers.filter(({ facts }) => facts.shard === shard).sort(newestFirst);
   const [[top], first] = [offersFor(0), new NewShard(store, 0)];
-  if (top === undefined) throw new CfsError("NO_DATA", "no survivor has the first shard, which lists the servers and drives", { details: { next: "with a bucket: cfs repair --from-s3; else: cfs salvage --help" } });
+  if (top === undefined)
+    throw new CfsError("NO_DATA", "no survivor has the first shard, which lists the servers and drives", {
+      details: { next: "with a bucket: cfs repair --from-s3; else: cfs salvage --help" },
+    });
   await first.fill(top.source, job);
   const { clusterId, shardCount } = first.superblock;
   const shards = Array.from({ length: shardCount }, (_, shard) => (shard === 0 ? first : new NewShard(store, shard)));
-  const shardsWith = (isIt: (best: Offer | undefined) => boolean): number[] => [...shards.keys()].filter((shard) => isIt(offersFor(shard)[0]));
+  const shardsWith = (isIt: (best: Offer | undefined) => boolean): number[] =>
+    [...shards.keys()].filter((shard) => isIt(offersFor(shard)[0]));
   const shardsWithoutMajority = shardsWith((best) => !hasMajority(best, survivors));
   if (shardsWithoutMajority.length === 0 && !parts.isForced)
-    throw new CfsError("INVALID", "the servers that are left have a majority in every shard, so there is nothing to force", { details: { next: "start them, then give up lost servers: cfs admin node remove; only if they cannot start, add --force" } });
+    throw new CfsError("INVALID", "the servers that are left have a majority in every shard, so there is nothing to force", {
+      details: { next: "start them, then give up lost servers: cfs admin node remove; only if they cannot start, add --force" },
+    });
   const settings = decodeSettings(first.state.tierSettings());
   const bucket = settings && loadBucket && (await loadBucket(settings));
   if (bucket !== null) offers.push(...bucket.replicas.map((facts) => ({ facts, source: bucket })));
@@ -100,7 +107,11 @@ export async function draftRepair(parts: PlanParts): Promise<Draft> {
   const [before, tables] = [first.superblock, tablesOf(first.superblock, survivors)];
   first.state.setSuperblock({ ...before, ...tables });
   // The next head gets a stamp that lost servers do not know, which ends their use of the bucket.
-  if (bucket?.head) first.state.setTierRecord(tierStampsKey, encodeStamps({ known: [{ writer: bucket.head.writer, revision: bucket.head.revision }], timeMs: null }));
+  if (bucket?.head)
+    first.state.setTierRecord(
+      tierStampsKey,
+      encodeStamps({ known: [{ writer: bucket.head.writer, revision: bucket.head.revision }], timeMs: null }),
+    );
   for (const shard of shards) {
     const sources = offersFor(shard.number).map(({ source }) => source);
     if (sources[0] === undefined) shard.create(before);
@@ -114,13 +125,24 @@ export async function draftRepair(parts: PlanParts): Promise<Draft> {
   if (bucket !== null) await data.useBucket(bucket, shards, shardsFromBucket, job);
   const { fileCount, lostCountMax } = await mendTree({ ...parts, shards, data });
   // A new directory must never get the number of a lost one that a tenant or a quota still names.
-  const countMin = (await first.state.trees.list(0, treesMax)).reduce((max, { root }) => Math.max(max, shownInode(root)), lostCountMax);
+  const countMin = [...(await treeTableOf(first.state)).values()].reduce((max, { root }) => Math.max(max, shownInode(root)), lostCountMax);
   const indexes: number[] = [];
-  for (const shard of shards) indexes.push(await shard.seal(Math.max(0, ...offersFor(shard.number).map(({ facts }) => facts.index)), countMin));
+  for (const shard of shards)
+    indexes.push(await shard.seal(Math.max(0, ...offersFor(shard.number).map(({ facts }) => facts.index)), countMin));
   const numbers = survivors.map(({ greeting }) => greeting.node);
-  const lostServers = before.nodes.flatMap(({ number, address, state }) => (state === "removed" || numbers.includes(number) ? [] : { number, address }));
-  const lostDrives = before.drives.flatMap(({ index, id, node, state }) => (numbers.includes(node) && state !== "removed" && tables.drives[index]?.state === "removed" ? id : []));
-  const members = { clusterId, survivors: numbers, lostServers, lostDrives, hasNewAuthority: survivors.every(({ greeting }) => !greeting.canIssue) };
+  const lostServers = before.nodes.flatMap(({ number, address, state }) =>
+    state === "removed" || numbers.includes(number) ? [] : { number, address },
+  );
+  const lostDrives = before.drives.flatMap(({ index, id, node, state }) =>
+    numbers.includes(node) && state !== "removed" && tables.drives[index]?.state === "removed" ? id : [],
+  );
+  const members = {
+    clusterId,
+    survivors: numbers,
+    lostServers,
+    lostDrives,
+    hasNewAuthority: survivors.every(({ greeting }) => !greeting.canIssue),
+  };
   const plan = { ...members, shardCount, shardsWithoutMajority, shardsFromBucket, lostShards, bucketBytes: data.bucketBytes, fileCount };
   return { plan, first, indexes, term: offers.reduce((max, { facts }) => Math.max(max, facts.termMax), 0) + termStep };
 }

@@ -27,7 +27,8 @@ async function moveAside({ paths, parts: { io } }: OwnSurvivor, { timeMs }: Orde
     const folder = `${path}/before-repair/${new Date(timeMs).toISOString().replaceAll(":", "")}`;
     await mkdir(folder, { recursive: true, mode: 0o700 });
     for (const parent of [dirname(folder), path]) await io.syncDirectory(parent);
-    if (existsSync(`${path}/${secretsName}`) && !existsSync(`${folder}/${secretsName}`)) await link(`${path}/${secretsName}`, `${folder}/${secretsName}`);
+    if (existsSync(`${path}/${secretsName}`) && !existsSync(`${folder}/${secretsName}`))
+      await link(`${path}/${secretsName}`, `${folder}/${secretsName}`);
     for (const name of ["journal", "state"]) {
       if (existsSync(`${folder}/${name}`)) await rm(`${path}/${name}`, { recursive: true, force: true });
       else await io.rename(`${path}/${name}`, `${folder}/${name}`);
@@ -41,7 +42,9 @@ async function moveAside({ paths, parts: { io } }: OwnSurvivor, { timeMs }: Orde
 async function forgetAbsentDrives({ paths, drives: { nodeId, list }, parts }: OwnSurvivor): Promise<void> {
   const registry = await readRegistry(paths, nodeId);
   if (registry === null) return;
-  const drives = registry.drives.map((one) => (list.some(({ driveId }) => driveId === one.driveId) ? one : { ...one, state: "removed" as const }));
+  const drives = registry.drives.map((one) =>
+    list.some(({ driveId }) => driveId === one.driveId) ? one : { ...one, state: "removed" as const },
+  );
   await writeRegistry(paths, { nodeId, drives, sequence: registry.sequence + 1 }, parts.logger);
 }
 
@@ -59,7 +62,10 @@ export async function replaceMetadata(own: OwnSurvivor, order: Order): Promise<v
   const { parts, drives } = own;
   const { clusterId, nodeId, list } = drives;
   const isLeader = drives.node === order.leader;
-  if (isLeader && !existsSync(`${own.workPath}/new/CURRENT`)) throw new CfsError("NOT_FOUND", "none of these drives has the state that the repair has prepared", { details: { next: "name the same drives as before" } });
+  if (isLeader && !existsSync(`${own.workPath}/new/CURRENT`))
+    throw new CfsError("NOT_FOUND", "none of these drives has the state that the repair has prepared", {
+      details: { next: "name the same drives as before" },
+    });
   await moveAside(own, order);
   await forgetAbsentDrives(own);
   await using stack = new AsyncDisposableStack();

@@ -70,7 +70,9 @@ function method<Request, Reply>(name: string): UnaryMethod<Request, Reply> {
   return { kind: "unary", path: `/cfs.repair1.Survivor/${name}`, request: json(), reply: json() };
 }
 
-export const survivorService: { readonly [Name in keyof Survivor]: UnaryMethod<Parameters<Survivor[Name]>[0], Awaited<ReturnType<Survivor[Name]>>> } = {
+export const survivorService: {
+  readonly [Name in keyof Survivor]: UnaryMethod<Parameters<Survivor[Name]>[0], Awaited<ReturnType<Survivor[Name]>>>;
+} = {
   greet: method("Greet"),
   records: method("Records"),
   payload: method("Payload"),

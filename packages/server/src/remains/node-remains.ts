@@ -86,8 +86,8 @@ export class NodeRemains {
   }
 
   get hasDamagedState(): boolean {
- return this.#state.hasDamage;
-}
+    return this.#state.hasDamage;
+  }
 
   get hasState(): boolean {
     return !this.#state.isEmpty;

@@ -7,7 +7,18 @@
  */
 import { CfsError, rootInode, shardKeyCount } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { listDirectoryAt, listInodeNumbers, listVersionedKeys, live, locate, nameError, parseRegionKey, regionBytes, regionKey, shardOf } from "@cfs/namespace";
+import {
+  listDirectoryAt,
+  listInodeNumbers,
+  listVersionedKeys,
+  live,
+  locate,
+  nameError,
+  parseRegionKey,
+  regionBytes,
+  regionKey,
+  shardOf,
+} from "@cfs/namespace";
 import type { Inode, KvState, Piece } from "@cfs/namespace";
 
 export interface BrokenName {
@@ -80,7 +91,7 @@ export class TreeRemains {
       const [page, at, bit] = this.#bitOf(ino);
       page[at] = (page[at] as number) | bit;
       if (inode.kind !== "directory") return;
-      for (let cookie = 0, isEnd = false; !isEnd; ) {
+      for (let cookie = 0, isEnd = false; !isEnd;) {
         const listed = await listDirectoryAt(this.stateOf(ino), this.cut, ino, cookie, pageSize);
         for (const entry of listed.entries) await this.walk(visitor, entry.ino, `${path}/${entry.name}`, { ...entry, parent: ino });
         [cookie, isEnd] = [listed.entries.at(-1)?.cookie ?? 0, listed.isEnd];
@@ -114,7 +125,7 @@ export class TreeRemains {
   /** From the highest directory down to the inode itself. */
   #unseenAbove(inode: Inode): Inode[] {
     const chain = new Map<InodeNumber, Inode>();
-    for (let at: Inode | null = inode; at !== null && at.nlink > 0 && !chain.has(at.ino) && !this.#isSeen(at.ino); ) {
+    for (let at: Inode | null = inode; at !== null && at.nlink > 0 && !chain.has(at.ino) && !this.#isSeen(at.ino);) {
       chain.set(at.ino, at);
       at = at.parent === 0 ? null : this.inode(at.parent);
     }
@@ -125,12 +136,15 @@ export class TreeRemains {
   async *regionsOf(inode: Inode): AsyncGenerator<Piece[]> {
     const { ino, sizeBytes } = inode;
     const state = this.stateOf(ino);
-    for (let index = 0; inode.hasExtents && index * regionBytes < sizeBytes; ) {
-      const pieces = locate(state.at(this.cut), inode, index++ * regionBytes, regionBytes).filter(({ source }) => source.kind === "log" || source.kind === "chunk");
+    for (let index = 0; inode.hasExtents && index * regionBytes < sizeBytes;) {
+      const pieces = locate(state.at(this.cut), inode, index++ * regionBytes, regionBytes).filter(
+        ({ source }) => source.kind === "log" || source.kind === "chunk",
+      );
       if (pieces.length > 0) yield pieces;
       if (pieces.length > 0 || index * regionBytes >= sizeBytes) continue;
       const [next = Infinity] = state.findRegions(ino, { begin: index, end: Infinity, countMax: 1, isBackward: false });
-      const [old] = this.cut === live ? [] : await listVersionedKeys(state, regionKey(ino, index), regionKey((ino + 1) as InodeNumber, 0), 1);
+      const [old] =
+        this.cut === live ? [] : await listVersionedKeys(state, regionKey(ino, index), regionKey((ino + 1) as InodeNumber, 0), 1);
       index = Math.min(next, old === undefined ? Infinity : parseRegionKey(old).index);
     }
   }

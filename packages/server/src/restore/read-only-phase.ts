@@ -127,6 +127,6 @@ function adminHandlers(): Handlers<AdminService> {
   return {
     ...all,
     driveList: async () => ({ drives: [] }),
-    nodeList: async () => ({ nodes: [], version: ownVersion(), nowMs: Date.now() }),
+    nodeList: async () => ({ nodes: [], version: ownVersion(), nowMs: Date.now(), removedIds: [] }),
   };
 }

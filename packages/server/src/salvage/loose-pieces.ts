@@ -28,7 +28,9 @@ const sortable = (...numbers: readonly number[]): string => numbers.map((number)
 
 export async function recoverLoosePieces(parts: CopyParts, isWanted: (shard: number) => boolean): Promise<void> {
   const listener = { onMemberFailed: (): void => undefined, onResync: (): void => undefined };
-  const lists = await MirroredKv.open({ clock: systemClock(), log: silentLogger }, [`${parts.target.path}/${workFolder}/lists`], listener, { storeId: "salvage" });
+  const lists = await MirroredKv.open({ clock: systemClock(), log: silentLogger }, [`${parts.target.path}/${workFolder}/lists`], listener, {
+    storeId: "salvage",
+  });
   lists.endWaitsForSpace();
   try {
     const pieces = new LoosePieces(parts, lists);
@@ -69,7 +71,7 @@ class LoosePieces {
   /** `isLast` ends a run of keys that are equal in their first words. */
   async *#listed<Value>(letter: string, wordCount: number): AsyncGenerator<{ readonly value: Value; readonly isLast: boolean }> {
     const groupOf = (entry: KvEntry | undefined): string | undefined => entry?.key.split(" ", wordCount).join();
-    for (let { begin } = kindRange(letter); ; ) {
+    for (let { begin } = kindRange(letter); ;) {
       const page = await this.#lists.scan({ ...kindRange(letter), begin, limit: pageSize + 1 });
       for (const [at, entry] of page.slice(0, pageSize).entries()) {
         yield { value: JSON.parse(Buffer.from(entry.value).toString()) as Value, isLast: groupOf(entry) !== groupOf(page[at + 1]) };
@@ -81,8 +83,14 @@ class LoosePieces {
 
   async searchDrives(isWanted: (shard: number) => boolean): Promise<void> {
     const { source, job } = this.#parts;
-    const files = source.drives.flatMap(({ containers }, drive) => [...containers].map(([container, file]) => ({ drive, container, file })));
-    beginPhase(job, "search", files.reduce((sum, { file }) => sum + file.sizeBytes, 0));
+    const files = source.drives.flatMap(({ containers }, drive) =>
+      [...containers].map(([container, file]) => ({ drive, container, file })),
+    );
+    beginPhase(
+      job,
+      "search",
+      files.reduce((sum, { file }) => sum + file.sizeBytes, 0),
+    );
     for (const { drive, container, file } of files) {
       job.signal.throwIfAborted();
       for await (const { header, offsetBytes } of this.#segments.search(file)) {
@@ -111,19 +119,28 @@ class LoosePieces {
       });
       places = [];
     }
-    if (unreadableCount > 0) target.report({ kind: "note", reason: `segments with too few fragments to tell whose data they have: ${unreadableCount}` });
+    if (unreadableCount > 0)
+      target.report({ kind: "note", reason: `segments with too few fragments to tell whose data they have: ${unreadableCount}` });
   }
 
   async #copySegment(bare: StoredSegment, { segmentBytes, tableBytes }: Found): Promise<void> {
     const table = await this.#segments.readWhole(bare, segmentBytes - tableBytes, tableBytes);
-    const chunks = decodeSegmentTable(table ?? new Uint8Array(0), crc32c).pieces.flatMap((piece) => piece.chunks.map((chunk) => ({ ...chunk, ...decodeOrigin(piece.origin), storedOffsetBytes: chunk.storedOffset })));
-    for (const chunk of chunks) await this.#write(chunk.ino, chunk.offsetBytes + chunk.rawOffset, await this.#segments.readChunk({ ...bare, chunks }, chunk, 0, chunk.rawBytes));
+    const chunks = decodeSegmentTable(table ?? new Uint8Array(0), crc32c).pieces.flatMap((piece) =>
+      piece.chunks.map((chunk) => ({ ...chunk, ...decodeOrigin(piece.origin), storedOffsetBytes: chunk.storedOffset })),
+    );
+    for (const chunk of chunks)
+      await this.#write(
+        chunk.ino,
+        chunk.offsetBytes + chunk.rawOffset,
+        await this.#segments.readChunk({ ...bare, chunks }, chunk, 0, chunk.rawBytes),
+      );
   }
 
   async copyJournal(shard: number): Promise<void> {
     const { source } = this.#parts;
     for (const { command, ...position } of source.leftOver(shard)) {
-      if ((command.type === "makeNode" || command.type === "link") && command.name !== null && nameError(command.name) === null) this.#names.set(command.ino, { parent: command.parent, name: command.name });
+      if ((command.type === "makeNode" || command.type === "link") && command.name !== null && nameError(command.name) === null)
+        this.#names.set(command.ino, { parent: command.parent, name: command.name });
       if (command.type === "writeSegment") for (const write of command.writes) await this.#copyWrite(write, command.segment);
       if (command.type !== "write") continue;
       const bytes = command.source.kind === "inline" ? command.source.bytes : await source.readPayload(shard, position);
@@ -136,7 +153,12 @@ class LoosePieces {
     let { offsetBytes } = write;
     for (const { lengthBytes, source } of write.source.kind === "extents" ? write.source.extents : []) {
       const chunk = source.kind === "chunk" && source.segment === segment.id ? segment.chunks[source.chunkIndex] : undefined;
-      if (chunk !== undefined && source.kind === "chunk") await this.#write(write.ino, offsetBytes, await this.#anywhere.readChunk({ ...segment, generation: 1 }, chunk, source.rawOffsetBytes, lengthBytes));
+      if (chunk !== undefined && source.kind === "chunk")
+        await this.#write(
+          write.ino,
+          offsetBytes,
+          await this.#anywhere.readChunk({ ...segment, generation: 1 }, chunk, source.rawOffsetBytes, lengthBytes),
+        );
       offsetBytes += lengthBytes;
     }
   }

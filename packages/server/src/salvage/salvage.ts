@@ -47,7 +47,11 @@ export async function salvage({ data, to, driveKey, hasSnapshots, onFinding }: S
   await using stack = new AsyncDisposableStack();
   const note = (reason: string): void => target.report({ kind: "note", reason });
   const nodes: NodeRemains[] = [];
-  beginPhase(job, "journal", drives.reduce((sum, { journalBytes }) => sum + journalBytes, 0));
+  beginPhase(
+    job,
+    "journal",
+    drives.reduce((sum, { journalBytes }) => sum + journalBytes, 0),
+  );
   for (const own of Map.groupBy(drives, ({ identity, path }) => identity?.nodeId ?? path).values()) {
     job.signal.throwIfAborted();
     nodes.push(stack.use(await NodeRemains.open(own, `${target.path}/${workFolder}/node-${nodes.length}`, note)));
@@ -56,9 +60,16 @@ export async function salvage({ data, to, driveKey, hasSnapshots, onFinding }: S
   const source = new Source(drives, nodes);
   const parts = { source, target, job, whole: { fileCount: 0, dataBytes: 0 } };
   const shardsWithoutState = [...source.states.keys()].filter((shard) => source.lacksState(shard));
-  if (shardsWithoutState.length > 0) note(`${shardsWithoutState.length} of ${source.states.length} shards lack a current state, so names and small files are missing without a trace`);
-  const absent = source.states[0]?.superblock()?.nodes.filter(({ id, state }) => state !== "removed" && drives.every(({ identity }) => identity?.nodeId !== id)) ?? [];
-  if (absent.length > 0) note(`these servers have no drive here, and may have had later changes: ${absent.map(({ number }) => number).join(", ")}`);
+  if (shardsWithoutState.length > 0)
+    note(
+      `${shardsWithoutState.length} of ${source.states.length} shards lack a current state, so names and small files are missing without a trace`,
+    );
+  const absent =
+    source.states[0]
+      ?.superblock()
+      ?.nodes.filter(({ id, state }) => state !== "removed" && drives.every(({ identity }) => identity?.nodeId !== id)) ?? [];
+  if (absent.length > 0)
+    note(`these servers have no drive here, and may have had later changes: ${absent.map(({ number }) => number).join(", ")}`);
   await copyLiveTree(parts);
   if (hasSnapshots) await copyHistory(parts);
   const hasDamage = nodes.some((node) => node.hasDamagedState);
@@ -68,7 +79,9 @@ export async function salvage({ data, to, driveKey, hasSnapshots, onFinding }: S
     if (failure !== null) note(`${path} could not be read everywhere: ${failure}`);
   }
   const { counts } = target;
-  const isComplete = counts.incomplete + counts.lost + counts.nameless + counts.attributes + shardsWithoutState.length === 0 && nodes.every(({ hasLoss }) => !hasLoss);
+  const isComplete =
+    counts.incomplete + counts.lost + counts.nameless + counts.attributes + shardsWithoutState.length === 0 &&
+    nodes.every(({ hasLoss }) => !hasLoss);
   return { clusterId: source.clusterId, isComplete, ...parts.whole, counts, shardsWithoutState, report: await target.finish() };
 }
 
@@ -81,7 +94,13 @@ async function copyLiveTree(parts: CopyParts): Promise<void> {
   const { source, target, job } = parts;
   const tree = new TreeRemains(source.states);
   const copy = new TreeCopy(parts, tree);
-  await pastDamage(copy, "the sums", async () => beginPhase(job, "files", source.states.reduce((sum, state) => sum + (state?.usage().allocatedBytes ?? 0), 0)));
+  await pastDamage(copy, "the sums", async () =>
+    beginPhase(
+      job,
+      "files",
+      source.states.reduce((sum, state) => sum + (state?.usage().allocatedBytes ?? 0), 0),
+    ),
+  );
   await tree.walk(copy);
   await tree.walkNameless(copy, ({ ino, home }) => {
     const path = numbered("nameless", ino, home?.name);
@@ -106,7 +125,8 @@ async function copyHistory(parts: CopyParts): Promise<void> {
       for await (const page of recordPages(machine.space, "u")) {
         for (const { ino, name, timeUs } of page.map(({ key }) => parseTrashEntryKey(key))) {
           const inode = now.inode(ino);
-          if (inode?.kind === "file" && inode.nlink === 0) await now.walk(copy, ino, numbered("trash", ino, `${timeUs}-${name.slice(-180)}`));
+          if (inode?.kind === "file" && inode.nlink === 0)
+            await now.walk(copy, ino, numbered("trash", ino, `${timeUs}-${name.slice(-180)}`));
         }
       }
     });

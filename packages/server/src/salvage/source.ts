@@ -18,9 +18,13 @@ import { endTransactions } from "../remains/open-transactions.ts";
 async function mustBeIdle(path: string): Promise<void> {
   const lock = await stat(`${path}/lock`, { bigint: true }).catch(() => null);
   if (lock === null) return;
-  const device = [(lock.dev >> 8n) & 0xfffn, (lock.dev & 0xffn) | ((lock.dev >> 12n) & 0xf_ff00n)].map((part) => part.toString(16).padStart(2, "0"));
+  const device = [(lock.dev >> 8n) & 0xfffn, (lock.dev & 0xffn) | ((lock.dev >> 12n) & 0xf_ff00n)].map((part) =>
+    part.toString(16).padStart(2, "0"),
+  );
   if (!(await readFile("/proc/locks", "utf8").catch(() => "")).includes(` ${device.join(":")}:${lock.ino} `)) return;
-  throw new CfsError("BUSY", `${path} is in use by another cfs process`, { details: { next: "stop the server first, for example: systemctl stop cfs-server" } });
+  throw new CfsError("BUSY", `${path} is in use by another cfs process`, {
+    details: { next: "stop the server first, for example: systemctl stop cfs-server" },
+  });
 }
 
 export async function findDrives(data: readonly string[], driveKey: KeySource | undefined): Promise<DriveRemains[]> {
@@ -34,14 +38,18 @@ export async function findDrives(data: readonly string[], driveKey: KeySource | 
       const { code, text } = directoryError(path, reason);
       throw new CfsError(code, text, { details });
     });
-    if (!["identity.json", "journal", "segments", "state"].some((name) => names.includes(name))) throw new CfsError("NOT_FOUND", `${path} is no drive of cfs`, { details });
+    if (!["identity.json", "journal", "segments", "state"].some((name) => names.includes(name)))
+      throw new CfsError("NOT_FOUND", `${path} is no drive of cfs`, { details });
     await mustBeIdle(path);
     const identity = await readIdentity(io, path).catch((reason: unknown) => {
       if (["NOT_FOUND", "CORRUPT", "IO"].includes(CfsError.from(reason).code)) return null;
       throw reason;
     });
     const other = drives.find((drive) => identity !== null && drive.identity !== null && drive.identity.clusterId !== identity.clusterId);
-    if (other !== undefined) throw new CfsError("INVALID", `${other.path} and ${path} belong to different file systems`, { details: { next: "salvage each by itself" } });
+    if (other !== undefined)
+      throw new CfsError("INVALID", `${other.path} and ${path} belong to different file systems`, {
+        details: { next: "salvage each by itself" },
+      });
     drives.push(await DriveRemains.open(keys, path, identity));
   }
   return drives;
@@ -67,12 +75,16 @@ export class Source {
     this.states = this.replicas.map((replica) => replica?.machine.state);
     for (const [shard, state] of this.states.entries()) {
       if (state !== undefined && this.clusterId !== null && state.superblock()?.clusterId !== this.clusterId)
-        throw new CfsError("INVALID", "a drive without identity.json belongs to another file system", { details: { next: "salvage it by itself" } });
+        throw new CfsError("INVALID", "a drive without identity.json belongs to another file system", {
+          details: { next: "salvage it by itself" },
+        });
       for (const { command } of this.leftOver(shard)) for (const ino of contentChangedBy(command)) this.outdated.add(ino);
     }
     endTransactions(this.states);
     const table = this.states[0]?.superblock()?.drives ?? [];
-    this.#segments = new SegmentRemains(this.clusterId, (index) => drives.filter(({ identity }) => identity === null || identity.driveId === (table[index]?.id ?? identity.driveId)));
+    this.#segments = new SegmentRemains(this.clusterId, (index) =>
+      drives.filter(({ identity }) => identity === null || identity.driveId === (table[index]?.id ?? identity.driveId)),
+    );
   }
 
   /** The commands that are newer than the state of the shard. */
@@ -85,7 +97,8 @@ export class Source {
   lacksState(shard: number): boolean {
     const { index = -1, term = 0 } = this.replicas[shard]?.facts ?? {};
     // A replica that was applied to its end and has lost against another has only void entries.
-    const isAhead = ({ logs, replicas }: NodeRemains): boolean => (logs.get(shard)?.lastIndex ?? 0) > Math.max(index, replicas.get(shard)?.facts.index ?? 0) && (logs.get(shard)?.term ?? 0) >= term;
+    const isAhead = ({ logs, replicas }: NodeRemains): boolean =>
+      (logs.get(shard)?.lastIndex ?? 0) > Math.max(index, replicas.get(shard)?.facts.index ?? 0) && (logs.get(shard)?.term ?? 0) >= term;
     return index < 0 || this.nodes.some(isAhead);
   }
 
@@ -104,7 +117,10 @@ export class Source {
     if (source.kind === "log") {
       const { entryIndex: index, payloadOffsetBytes: begin } = source;
       const payload = await this.readPayload(shard, { index, term: machine.payloadTerm(index) });
-      return { found: payload === null ? [] : [{ atBytes: 0, bytes: Buffer.from(payload.subarray(begin, begin + lengthBytes)) }], reason: "no journal here has these writes" };
+      return {
+        found: payload === null ? [] : [{ atBytes: 0, bytes: Buffer.from(payload.subarray(begin, begin + lengthBytes)) }],
+        reason: "no journal here has these writes",
+      };
     }
     const segment = source.kind === "chunk" ? machine.state.segment(source.segment) : null;
     const chunk = source.kind === "chunk" ? segment?.chunks[source.chunkIndex] : undefined;
@@ -118,5 +134,7 @@ function contentChangedBy(command: Command): InodeNumber[] {
   if (command.type === "writeSegment") return command.writes.map(({ ino }) => ino);
   if (command.type === "copyRange") return [command.target];
   if (command.type === "publish") return command.swaps.map(({ ino }) => ino);
-  return command.type === "write" || command.type === "allocate" || (command.type === "setAttributes" && command.sizeBytes !== null) ? [command.ino] : [];
+  return command.type === "write" || command.type === "allocate" || (command.type === "setAttributes" && command.sizeBytes !== null)
+    ? [command.ino]
+    : [];
 }

@@ -28,7 +28,15 @@ export interface CopyParts {
 }
 
 /** Source: inode(7). */
-const typeBits: Readonly<Record<FileKind, number>> = { fifo: 0o010_000, character: 0o020_000, directory: 0o040_000, block: 0o060_000, file: 0o100_000, symlink: 0o120_000, socket: 0o140_000 };
+const typeBits: Readonly<Record<FileKind, number>> = {
+  fifo: 0o010_000,
+  character: 0o020_000,
+  directory: 0o040_000,
+  block: 0o060_000,
+  file: 0o100_000,
+  symlink: 0o120_000,
+  socket: 0o140_000,
+};
 const readsAtOnce = 16;
 
 export class TreeCopy implements TreeVisitor {
@@ -50,7 +58,10 @@ export class TreeCopy implements TreeVisitor {
     if (path === "") return true;
     // Snapshots, the trash and nameless files have their tops at this depth.
     if (path.startsWith(`/${aside}/`) && path.split("/", 5).length === 4) await target.makeParents(path.slice(1));
-    const refusal = inode.kind === "directory" ? await target.run((batch) => batch.make(target.root, path.slice(1), directoryMode)) : await this.#copy(inode, path);
+    const refusal =
+      inode.kind === "directory"
+        ? await target.run((batch) => batch.make(target.root, path.slice(1), directoryMode))
+        : await this.#copy(inode, path);
     // The top of a new disk has this directory already.
     if (refusal === null || (refusal === "EEXIST" && path === "/lost+found" && inode.kind === "directory")) return true;
     this.lost(path, `the target refuses it (${refusal})`);
@@ -65,7 +76,9 @@ export class TreeCopy implements TreeVisitor {
   async #draftOf(inode: Inode): Promise<string> {
     if (this.#tree.cut === live) return `${workFolder}/${inode.ino}`;
     const view = this.#tree.stateOf(inode.ino).at(this.#tree.cut);
-    const hash = createHash("sha256").update(encodeInode({ ...inode, atimeSec: 0, atimeNsec: 0 })).update(view.inline(inode) ?? "");
+    const hash = createHash("sha256")
+      .update(encodeInode({ ...inode, atimeSec: 0, atimeNsec: 0 }))
+      .update(view.inline(inode) ?? "");
     for await (const pieces of this.#tree.regionsOf(inode)) hash.update(JSON.stringify(pieces));
     return `${workFolder}/${hash.digest("hex")}`;
   }
@@ -131,7 +144,15 @@ export class TreeCopy implements TreeVisitor {
     }
     const saved = foundBytes === 0 ? {} : await this.#putAside(draft, path);
     const { missingBytes, missingRanges } = gaps;
-    target.report({ kind: "incomplete", path: shownPath(path), reason: [...reasons].join("; "), sizeBytes, missingBytes, missingRanges, ...saved });
+    target.report({
+      kind: "incomplete",
+      path: shownPath(path),
+      reason: [...reasons].join("; "),
+      sizeBytes,
+      missingBytes,
+      missingRanges,
+      ...saved,
+    });
     return false;
   }
 
@@ -150,10 +171,12 @@ export class TreeCopy implements TreeVisitor {
     const [owned, mode] = uid === 0 ? [inode, inode.mode] : [{ ...inode, uid, gid }, inode.mode & 0o1777];
     // A new owner clears capabilities, and the final mode may forbid attributes.
     batch.setAttributes(target.root, place, 0o700, owned);
-    for (const name of inode.xattrNames) batch.setXattr(target.root, place, Buffer.from(name).toString("latin1"), view.xattr(inode.ino, name));
+    for (const name of inode.xattrNames)
+      batch.setXattr(target.root, place, Buffer.from(name).toString("latin1"), view.xattr(inode.ino, name));
     batch.setAttributes(target.root, place, mode, owned);
     const names = [...inode.xattrNames, "owner, mode or times"];
     const refused = [...(await batch.run())].slice(1).flatMap((result, at) => (result < 0 ? `${names[at]} (${errnoName(-result)})` : []));
-    if (refused.length > 0) target.report({ kind: "attributes", path: shownPath(path), reason: `the target refuses ${refused.join(", ")}` });
+    if (refused.length > 0)
+      target.report({ kind: "attributes", path: shownPath(path), reason: `the target refuses ${refused.join(", ")}` });
   }
 }

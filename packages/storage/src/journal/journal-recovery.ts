@@ -167,7 +167,7 @@ function namesOf(files: readonly LogFile[]): string {
 /** No start goes on without acknowledged entries: the state and other nodes count on them. */
 export const stepsAfterLoss: string =
   "start with every drive that is missing; if there is none, keep these drives and use empty ones: " +
-  "cfs server join (if other servers have the data), or cfs repair --from-s3 (with an S3 tier)";
+  "cfs server join (if other servers have the data), or cfs repair --from-s3 (with an S3 tier); else see docs/operating/disasters.md";
 
 /** What lies behind the end was acknowledged, perhaps, and is damaged. */
 export function damageError(lastIndex: number, paths: string): CfsError {

@@ -46,7 +46,10 @@ const nothing = new Uint8Array(0);
 const mebibyte = 1024 * 1024;
 
 /** Source: include/rocksdb/options.h, advanced_options.h and table.h. */
-function optionString({ cacheBytes = 8 * mebibyte, writeBufferBytes = 2 * mebibyte, isFrozen = false }: EngineOptions, checksum: string): string {
+function optionString(
+  { cacheBytes = 8 * mebibyte, writeBufferBytes = 2 * mebibyte, isFrozen = false }: EngineOptions,
+  checksum: string,
+): string {
   return [
     `create_if_missing=true;paranoid_checks=${!isFrozen};disable_auto_compactions=${isFrozen};wal_recovery_mode=kPointInTimeRecovery`,
     // Distributions build RocksDB without the CRC instruction, so XXH3 is much faster.

@@ -60,7 +60,8 @@ export class DriveRemains {
 
   async #find(top: string, cipher: DriveCipher | undefined): Promise<void> {
     for (const name of await this.#namesIn(`${top}/journal`))
-      if (/^\d+\.log$/.test(name)) this.journal.set(Number(name.slice(0, -4)), await this.#file(`${top}/journal/${name}`, cipher?.journal, 0));
+      if (/^\d+\.log$/.test(name))
+        this.journal.set(Number(name.slice(0, -4)), await this.#file(`${top}/journal/${name}`, cipher?.journal, 0));
     for (const name of await this.#namesIn(`${top}/segments`)) {
       const number = Number(name.slice(1, -4));
       if (/^c\d+\.cfs$/.test(name)) this.containers.set(number, await this.#file(`${top}/segments/${name}`, cipher?.containers, number));
@@ -75,7 +76,7 @@ export class DriveRemains {
       const bytes = Buffer.alloc(lengthBytes);
       await using file = await open(path, "r").catch((reason: unknown) => this.#failed(reason));
       // One bad sector must not hide its neighbours, so an error makes the steps small.
-      for (let at = 0, stepBytes = lengthBytes; file !== null && at < Math.min(lengthBytes, sizeBytes - offsetBytes); ) {
+      for (let at = 0, stepBytes = lengthBytes; file !== null && at < Math.min(lengthBytes, sizeBytes - offsetBytes);) {
         const count = Math.min(stepBytes, lengthBytes - at);
         const result = await file.read(bytes, at, count, offsetBytes + at).catch((reason: unknown) => this.#failed(reason));
         if (result === null && stepBytes > blockBytes) stepBytes = blockBytes;

@@ -3,7 +3,16 @@
  * where a start begins. It repairs nothing.
  */
 import { crc32c } from "@cfs/native";
-import { blockBytes, decodeHeader, decodeRecord, payloadIsWhole, recordHeaderBytes, recordNeedBytes, recordSpanBytes, roundUp } from "../journal/journal-format.ts";
+import {
+  blockBytes,
+  decodeHeader,
+  decodeRecord,
+  payloadIsWhole,
+  recordHeaderBytes,
+  recordNeedBytes,
+  recordSpanBytes,
+  roundUp,
+} from "../journal/journal-format.ts";
 import type { FileHeader, RecordInfo } from "../journal/journal-format.ts";
 import type { DriveRemains, RemainingFile } from "./drive-remains.ts";
 
@@ -86,14 +95,15 @@ async function recordsOf({ header, copies }: FoundFile): Promise<(RecordInfo & {
   const records = new Map<number, RecordInfo & { readonly head: Uint8Array }>();
   for (const copy of copies) {
     let [begin, window]: [number, Buffer] = [0, Buffer.alloc(0)];
-    for (let offset = blockBytes; offset < Math.min(header.sizeBytes, copy.sizeBytes); ) {
+    for (let offset = blockBytes; offset < Math.min(header.sizeBytes, copy.sizeBytes);) {
       if (offset + Math.max(recordHeaderBytes, recordNeedBytes(window, offset - begin)) > begin + window.length) {
         begin = offset - (offset % blockBytes);
         window = await copy.read(begin, windowBytes);
       }
       const headAt = offset - begin + recordHeaderBytes;
       const info = decodeRecord(window, offset - begin, header, offset, crc32c);
-      if (info !== null && !records.has(offset)) records.set(offset, { ...info, head: Buffer.from(window.subarray(headAt, headAt + info.headBytes)) });
+      if (info !== null && !records.has(offset))
+        records.set(offset, { ...info, head: Buffer.from(window.subarray(headAt, headAt + info.headBytes)) });
       const known = records.get(offset);
       offset = known === undefined ? roundUp(offset + 1, blockBytes) : offset + recordSpanBytes(known.headBytes, known.payloadBytes);
     }

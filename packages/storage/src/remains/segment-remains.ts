@@ -59,7 +59,7 @@ export class SegmentRemains {
 
   /** Finds the fragments of a container without any record of them. */
   async *search(file: RemainingFile): AsyncGenerator<{ readonly header: FragmentHeader; readonly offsetBytes: number }> {
-    for (let offsetBytes = 0; offsetBytes < file.sizeBytes; ) {
+    for (let offsetBytes = 0; offsetBytes < file.sizeBytes;) {
       const [begin, window] = [offsetBytes, await file.read(offsetBytes, searchBytes)];
       for (; offsetBytes < begin + searchBytes; offsetBytes += blockBytes) {
         const header = headerIn(window.subarray(offsetBytes - begin, offsetBytes - begin + blockBytes));
@@ -76,7 +76,8 @@ export class SegmentRemains {
     for (const file of this.#drivesAt(place.drive).flatMap(({ containers }) => containers.get(place.container) ?? [])) {
       const header = headerIn(await file.read(place.offsetBytes, blockBytes));
       if (!this.#isOwn(header) || header.segment !== id || header.generation !== generation || header.index !== index) continue;
-      if (header.k === k && header.m === m && header.fragmentBytes === fragmentBytes) return { file, payloadAt: place.offsetBytes + blockBytes, checksums: header.checksums };
+      if (header.k === k && header.m === m && header.fragmentBytes === fragmentBytes)
+        return { file, payloadAt: place.offsetBytes + blockBytes, checksums: header.checksums };
     }
     return null;
   }
@@ -97,7 +98,9 @@ export class SegmentRemains {
     const { k, m } = segment;
     const own = await this.#ownBlocks(segment, index, first, count);
     if (!own.includes(null)) return own;
-    const all = await Promise.all(Array.from({ length: k + m }, async (_, other) => (other === index ? own : this.#ownBlocks(segment, other, first, count))));
+    const all = await Promise.all(
+      Array.from({ length: k + m }, async (_, other) => (other === index ? own : this.#ownBlocks(segment, other, first, count))),
+    );
     return own.map((block, at) => {
       const present = all.map((blocks) => blocks[at] ?? null);
       if (block !== null || present.filter((one) => one !== null).length < k) return block;

@@ -81,8 +81,11 @@ export class StateRemains implements KvReader {
     await Promise.all(this.#open.map((engine) => engine.close()));
   }
 
-#damaged(cause: unknown): CfsError {
-this.hasDamage = true;
-  return new CfsError("CORRUPT", "a part of the state is damaged in every copy", { cause, details: { next: "copy out the rest: cfs salvage --help" } });
-}
+  #damaged(cause: unknown): CfsError {
+    this.hasDamage = true;
+    return new CfsError("CORRUPT", "a part of the state is damaged in every copy", {
+      cause,
+      details: { next: "copy out the rest: cfs salvage --help" },
+    });
+  }
 }

@@ -139,7 +139,8 @@ export class SetLoader {
       return kv.whenRoom?.() ?? null;
     };
     for (const record of recordsOf(section))
-      if (!this.#isOwn(load.shard, record) && batch.push(keepsPlaces ? record : withoutFragments(record)) === recordsPerBatch) await write();
+      if (!this.#isOwn(load.shard, record) && batch.push(keepsPlaces ? record : withoutFragments(record)) === recordsPerBatch)
+        await write();
     if (batch.length > 0) await write();
     load.next = at + 1;
   }

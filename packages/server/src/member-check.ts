@@ -1,0 +1,42 @@
+/** A server runs only while it belongs to its cluster. */
+import { mustHaveNoTwin, mustNotBeRemoved } from "@cfs/cluster";
+import type { ServingCallsParts } from "@cfs/cluster";
+import { CfsError, Periodic } from "@cfs/core";
+import type { Logger } from "@cfs/core";
+import type { Replicas } from "@cfs/engine";
+
+export interface MemberView extends Pick<ServingCallsParts, "clock" | "security"> {
+  readonly replicas: Pick<Replicas, "leader" | "map" | "self">;
+  readonly logger: Logger;
+  /** The node has no stream to this one. */
+  readonly isSilent: (node: number) => boolean;
+}
+
+const lookMs = 10_000;
+
+/** Throws if another server runs on a copy of these drives, or if this one was removed. */
+export async function mustBeMember(view: MemberView): Promise<void> {
+  const [security, nodes] = [view.security(), view.replicas.map?.nodes ?? []];
+  const own = nodes[view.replicas.self - 1];
+  if (own === undefined || nodes.length === 1) return;
+  await mustNotBeRemoved({ ...view, security }, own, nodes);
+  if (security !== null) await mustHaveNoTwin({ ...view, security }, own);
+}
+
+/**
+ * Servers that a repair has given up can start while no survivor answers, and serve as a second
+ * cluster. Each coordinator of theirs stops when it hears of that. Returns what ends the watch.
+ */
+export function watchRemoval(view: MemberView, onRemoved: (reason: CfsError) => void): () => Promise<void> {
+  const looks = new Periodic(view, { intervalMs: lookMs, failure: "asking silent servers failed" }, async () => {
+    const { map, leader, self } = view.replicas;
+    const own = map?.nodes[self - 1];
+    if (map === null || own === undefined || leader !== self) return;
+    const silent = map.nodes.filter(({ number }) => view.isSilent(number));
+    await mustNotBeRemoved({ ...view, security: view.security() }, own, silent).catch((reason: unknown) =>
+      onRemoved(CfsError.from(reason)),
+    );
+  });
+  looks.start();
+  return () => looks.close();
+}
