@@ -16,11 +16,16 @@ const { digestOfSources, digestPath } = (await import(new URL("../native/src/add
 const workspace = fileURLToPath(new URL("../native/", import.meta.url));
 // Before the build: what changes while it runs makes the addon stale.
 const digest = digestOfSources(workspace);
-const built = spawnSync("cargo", ["build", "--release", "--locked", "--package", "cfs-addon"], { cwd: workspace, stdio: "inherit" });
+const built = spawnSync("cargo", ["build", "--release", "--locked", "--package", "cfs-addon", "--package", "cfs-supervisor"], {
+  cwd: workspace,
+  stdio: "inherit",
+});
 if (built.error) throw built.error;
 if (built.status !== 0) process.exit(built.status ?? 1);
 buildRocksEnv();
 // Replaced by rename, so that a running process keeps the file that it has mapped.
+copyFileSync(`${workspace}target/release/cfs-supervisor`, `${workspace}cfs-supervisor.new`);
+renameSync(`${workspace}cfs-supervisor.new`, `${workspace}cfs-supervisor`);
 copyFileSync(`${workspace}target/release/libcfs_addon.so`, `${workspace}cfs.node.new`);
 // Without a digest in between, so that no digest ever stands beside an addon of other sources.
 rmSync(digestPath(workspace), { force: true });

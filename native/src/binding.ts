@@ -5,6 +5,8 @@ import { fileURLToPath } from "node:url";
 import { isAddonStale } from "./addon-sources.ts";
 
 const path = fileURLToPath(new URL("../cfs.node", import.meta.url));
+/** The program that is built with the addon (crates/supervisor). */
+export const supervisorPath: string = fileURLToPath(new URL("../cfs-supervisor", import.meta.url));
 /** Looked at once. */
 let isStale: boolean | null = null;
 /** Kept, because an upgrade or a removal can take the file away. */

@@ -66,6 +66,9 @@ export interface FuseDeviceOptions {
   readonly fd: number;
   /** Close the descriptor with the device. False when a supervisor owns it. */
   readonly ownsFd: boolean;
+  /** A file that holds `memory` from this offset on. Default: memory of this process. */
+  readonly memoryFd?: number;
+  readonly memoryOffset?: number;
   /** Requests per batch, 1 to 1024. Default 64. */
   readonly slotCount?: number;
   /** The largest WRITE that will be negotiated; a smaller slot makes the kernel refuse the read. Default 1 MiB. */
@@ -95,6 +98,8 @@ export interface FuseLayout {
   readonly requestsOffset: number;
   readonly requestBytesMax: number;
   readonly headBytes: number;
+  readonly takenOffset: number;
+  readonly takenCount: number;
 }
 
 interface Outcome {
@@ -180,7 +185,8 @@ export class FuseDevice {
   constructor(options: FuseDeviceOptions) {
     const { fd, ownsFd, slotCount = 64, maxWriteBytes = 1 << 20, replyCount = 256, arenaBytes = 1 << 20 } = options;
     assert(slotCount >= 1 && slotCount <= 1024, "a FUSE device has 1 to 1024 slots");
-    const complete = { fd, ownsFd, slotCount, maxWriteBytes, replyCount, arenaBytes };
+    const { memoryFd = -1, memoryOffset = 0 } = options;
+    const complete = { fd, memoryFd, memoryOffset, ownsFd, slotCount, maxWriteBytes, replyCount, arenaBytes };
     try {
       this.#binding = new (addon().FuseDeviceBinding)(complete, (count, errno) => this.#onBatch(count, errno));
     } catch (cause) {

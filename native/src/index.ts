@@ -72,3 +72,4 @@ export { isPageMemory, pageMemory, SectorCipher } from "./sector-cipher.ts";
 export { accountIds } from "./accounts.ts";
 export { GssError, gssFaultTexts, Keytab, offerTicket } from "./gss.ts";
 export type { AcceptedTicket, GssContext, GssFault, TicketOffer } from "./gss.ts";
+export { supervisorPath } from "./binding.ts";

@@ -17,7 +17,10 @@ interface SharedMemoryBinding {
 }
 
 interface SharedMemoryAddon {
-  readonly SharedMemoryBinding: new (path: Uint8Array, length: number) => SharedMemoryBinding;
+  readonly SharedMemoryBinding: {
+    new (path: Uint8Array, length: number): SharedMemoryBinding;
+    partOf(fd: number, offset: number, length: number): SharedMemoryBinding;
+  };
 }
 
 const wouldBlock = 11;
@@ -39,6 +42,13 @@ export class SharedMemory {
   static create(path: string, lengthBytes: number): SharedMemory {
     const binding = SharedMemory.#map(path, lengthBytes);
     if (binding.errno() !== 0) throw CfsError.fromErrno(binding.errno(), `${path} cannot be made`);
+    return new SharedMemory(binding);
+  }
+
+  /** A part of an open file. It stays locked as long as any process has this descriptor. */
+  static partOf(fd: number, offsetBytes: number, lengthBytes: number): SharedMemory {
+    const binding = (loadAddon() as SharedMemoryAddon).SharedMemoryBinding.partOf(fd, offsetBytes, lengthBytes);
+    if (binding.errno() !== 0) throw CfsError.fromErrno(binding.errno(), `${lengthBytes} bytes of descriptor ${fd} cannot be mapped`);
     return new SharedMemory(binding);
   }
 

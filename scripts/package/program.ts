@@ -14,10 +14,11 @@ import { PackageProblem, put, root, textOf, tool } from "./tools.ts";
 import type { Release } from "./tools.ts";
 
 export const addonPath = "native/cfs.node";
+const supervisorPath = "native/cfs-supervisor";
 /** The machine code of a program, without its libraries. */
-export const binaryPaths: readonly string[] = ["node", addonPath, rocksEnvPath, ...duckdbPaths];
+export const binaryPaths: readonly string[] = ["node", addonPath, supervisorPath, rocksEnvPath, ...duckdbPaths];
 /** The code names these, but they are not copied as they are. */
-const notCopied = new Set([".git", "package.json", addonPath]);
+const notCopied = new Set([".git", "package.json", addonPath, supervisorPath]);
 
 export function launcherFlags(): string[] {
   const flags = /^flags="(.*)"$/m.exec(textOf("cfs"))?.[1];
@@ -36,7 +37,7 @@ export async function makeProgram(folder: string, { version, commit }: Release):
   put(join(folder, "package.json"), `${JSON.stringify({ version, gitHead: commit })}\n`);
   put(join(folder, "cfs"), textOf("cfs"), 0o755);
   tool("strip", ["-o", join(folder, "node"), process.execPath]);
-  tool("strip", ["-o", join(folder, addonPath), join(root, addonPath)]);
+  for (const path of [addonPath, supervisorPath]) tool("strip", ["-o", join(folder, path), join(root, path)]);
   for (const path of duckdbPaths) tool("strip", ["-o", join(folder, path), join(duckdbFolder(), basename(path))]);
   return bundled;
 }

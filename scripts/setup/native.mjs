@@ -15,7 +15,13 @@ export async function buildNative() {
   const addon = join(root, "native", "cfs.node");
   // An upgrade of the distribution can take away the version of a library that it is linked with.
   const lacksLibrary = existsSync(addon) && (spawnSync("ldd", [addon], { encoding: "utf8" }).stdout ?? "").includes("not found");
-  if (isStamped("native", stamp) && existsSync(addon) && existsSync(join(root, "native", "rocks-env.so")) && !lacksLibrary) return;
+  if (
+    isStamped("native", stamp) &&
+    existsSync(addon) &&
+    ["rocks-env.so", "cfs-supervisor"].every((name) => existsSync(join(root, "native", name))) &&
+    !lacksLibrary
+  )
+    return;
   if (lacksLibrary)
     await run("cargo", ["clean", "--release", "--package", "cfs-addon", "--manifest-path", join(root, "native", "Cargo.toml")], {});
   say("building the native addon (release mode; the first time takes a few minutes)");

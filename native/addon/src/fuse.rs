@@ -151,6 +151,9 @@ pub fn fuse_unmount(options: FuseUnmountOptions) -> Result<AsyncTask<UnmountTask
 pub struct FuseDeviceOptions {
     pub fd: i32,
     pub owns_fd: bool,
+    /// The file for the region, or -1.
+    pub memory_fd: i32,
+    pub memory_offset: i64,
     pub slot_count: u32,
     pub max_write_bytes: u32,
     pub reply_count: u32,
@@ -172,6 +175,8 @@ pub struct FuseLayout {
     pub requests_offset: u32,
     pub request_bytes_max: u32,
     pub head_bytes: u32,
+    pub taken_offset: u32,
+    pub taken_count: u32,
 }
 
 /// A /dev/fuse descriptor in the event loop of the thread that made it.
@@ -192,7 +197,9 @@ impl FuseDeviceBinding {
             options.arena_bytes as usize,
         )
         .ok_or_else(|| Error::new(Status::InvalidArg, "FUSE buffer sizes are out of range".to_owned()))?;
-        let region = Arc::new(Region::new(layout).map_err(failed)?);
+        let region =
+            if options.memory_fd < 0 { Region::new(layout) } else { Region::in_file(layout, options.memory_fd, options.memory_offset) };
+        let region = Arc::new(region.map_err(failed)?);
         let device = Device::new(options.fd, options.owns_fd, region).map_err(failed)?;
         let poll = Poll::open(env.raw(), device, on_batch.raw())?;
         Ok(Self { poll })
@@ -212,6 +219,8 @@ impl FuseDeviceBinding {
             requests_offset: layout.request_offset(0) as u32,
             request_bytes_max: layout.request_bytes() as u32,
             head_bytes: HEAD_BYTES as u32,
+            taken_offset: layout.taken_offset as u32,
+            taken_count: cfs_fuse::TAKEN_COUNT as u32,
         }
     }
 

@@ -23,7 +23,16 @@ impl SharedMemoryBinding {
     /// A new file of `length` bytes; an existing one when that is 0.
     #[napi(constructor)]
     pub fn new(path: &[u8], length: u32) -> Self {
-        match SharedFile::open(path, length as usize) {
+        Self::of(SharedFile::open(path, length as usize))
+    }
+
+    #[napi(factory)]
+    pub fn part_of(fd: i32, offset: i64, length: u32) -> Self {
+        Self::of(SharedFile::part_of(fd, offset, length as usize))
+    }
+
+    fn of(mapped: std::result::Result<SharedFile, i32>) -> Self {
+        match mapped {
             Ok(file) => Self { file: Some(Arc::new(file)), errno: 0 },
             Err(errno) => Self { file: None, errno },
         }

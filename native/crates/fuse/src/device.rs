@@ -5,7 +5,9 @@
 
 use crate::error::{FuseError, last_errno};
 use crate::region::Region;
+use crate::taken::Taken;
 use libc::{c_int, iovec};
+use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd, RawFd};
 use std::sync::Arc;
@@ -17,6 +19,7 @@ const PARTS_MAX: usize = 1023;
 /// A batch ends once it holds this much, so that a burst of large writes touches few slots.
 const BATCH_BYTES_MAX: usize = 8 << 20;
 const NOTIFY_STORE: u32 = 4;
+const READ: u32 = 15;
 /// fuse_out_header and fuse_notify_store_out.
 const STORE_HEAD_BYTES: usize = 40;
 
@@ -40,6 +43,7 @@ pub struct Device {
     fd: Fd,
     region: Arc<Region>,
     vectors: Vec<iovec>,
+    taken: RefCell<Taken>,
 }
 
 /// Owned descriptors close with the device; borrowed ones stay open for whoever holds them (a supervisor).
@@ -53,7 +57,7 @@ impl Device {
         set_nonblocking(fd)?;
         // SAFETY: the caller says that the descriptor is open (fcntl above agrees) and that it is ours when `owns`.
         let fd = if owns { Fd::Owned(unsafe { OwnedFd::from_raw_fd(fd) }) } else { Fd::Borrowed(fd) };
-        Ok(Self { fd, region, vectors: Vec::with_capacity(PARTS_MAX + 1) })
+        Ok(Self { fd, region, vectors: Vec::with_capacity(PARTS_MAX + 1), taken: RefCell::default() })
     }
 
     pub fn raw_fd(&self) -> RawFd {
@@ -74,6 +78,17 @@ impl Device {
 
     /// The same, without the requests that `takes` keeps.
     pub fn read_others(&self, takes: impl Fn(&[u8]) -> bool) -> Batch {
+        let takes = |request: &[u8]| match request.try_into() {
+            Ok(read) if request[4..8] == READ.to_ne_bytes() => {
+                let mut taken = self.taken.borrow_mut();
+                let is_taken = !taken.is_full() && takes(request);
+                if is_taken {
+                    taken.add(&self.region, read);
+                }
+                is_taken
+            }
+            _ => takes(request),
+        };
         let layout = self.region.layout;
         let mut total = 0;
         let mut count = 0;
@@ -104,6 +119,7 @@ impl Device {
             // SAFETY: `at` proved that the bytes are inside the region.
             unsafe { address.copy_from_nonoverlapping(request.as_ptr(), request.len()) };
             self.region.write_word(slot * 4, request.len() as u32);
+            self.taken.borrow_mut().remove(&request);
         }
         Batch { count, errno: 0, more: true }
     }
@@ -112,7 +128,7 @@ impl Device {
     pub fn write_data(&self, head: &[u8], data: &[u8]) -> Result<(), c_int> {
         let vectors = [head, data].map(|part| iovec { iov_base: part.as_ptr().cast_mut().cast(), iov_len: part.len() });
         // SAFETY: the vectors describe two slices, and writev only reads.
-        retry(|| unsafe { libc::writev(self.raw_fd(), vectors.as_ptr(), 2) })
+        retry(|| unsafe { libc::writev(self.raw_fd(), vectors.as_ptr(), 2) }).inspect(|()| self.taken.borrow_mut().remove(head))
     }
 
     fn read_request(&self, slot: usize) -> Result<usize, c_int> {

@@ -9,10 +9,11 @@ mod follower;
 mod mount;
 mod patience;
 mod region;
+mod taken;
 
 pub use device::{Batch, Device, Notifier, REPLY_WORDS, Reply};
 pub use error::FuseError;
 pub use follower::{Follower, Locator, move_to_core};
 pub use mount::{Method, MountOptions, UnmountOptions, mount, unmount};
 pub use patience::Patience;
-pub use region::{HEAD_BYTES, Layout, Region};
+pub use region::{HEAD_BYTES, Layout, Region, TAKEN_COUNT};

@@ -1,7 +1,7 @@
 //! The one block of memory that native code and JavaScript share: lengths, reply descriptors, reply arena and request slots.
 //!
 //! ```text
-//! | lengths: u32 per slot, to a page | descriptors: 4 u32 per reply, to a page | arena | slot 0 | slot 1 | …
+//! | lengths: u32 per slot, to a page | descriptors: 4 u32 per reply, to a page | arena | taken | slot 0 | slot 1 | …
 //! slot: | head page: the request ends its fixed part at the page's end | max_write bytes of payload, page aligned |
 //! ```
 //!
@@ -14,6 +14,8 @@ use std::ptr::NonNull;
 /// fuse_in_header (40) and fuse_write_in (40): a request is read at this distance before the payload's page.
 pub const HEAD_BYTES: usize = 80;
 const PAGE_BYTES: usize = 4096;
+/// Places of `HEAD_BYTES` for taken.rs. They fill whole pages.
+pub const TAKEN_COUNT: usize = 1024;
 
 /// Where each part begins, in bytes from the start of the region.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,6 +27,7 @@ pub struct Layout {
     pub descriptors_offset: usize,
     pub arena_offset: usize,
     pub arena_bytes: usize,
+    pub taken_offset: usize,
     pub total_bytes: usize,
 }
 
@@ -38,13 +41,24 @@ impl Layout {
         let descriptors_offset = pages(slot_count.checked_mul(4)?)?;
         let arena_offset = descriptors_offset.checked_add(pages(reply_count.checked_mul(4 * crate::REPLY_WORDS)?)?)?;
         let arena_bytes = pages(arena_bytes)?;
-        let slots_offset = arena_offset.checked_add(arena_bytes)?;
+        let taken_offset = arena_offset.checked_add(arena_bytes)?;
+        let slots_offset = taken_offset.checked_add(TAKEN_COUNT * HEAD_BYTES)?;
         let slot_bytes = PAGE_BYTES.checked_add(pages(max_write_bytes)?)?;
         let total_bytes = slots_offset.checked_add(slot_bytes.checked_mul(slot_count)?)?;
         if u32::try_from(total_bytes).is_err() {
             return None;
         }
-        Some(Self { slot_count, slot_bytes, slots_offset, reply_count, descriptors_offset, arena_offset, arena_bytes, total_bytes })
+        Some(Self {
+            slot_count,
+            slot_bytes,
+            slots_offset,
+            reply_count,
+            descriptors_offset,
+            arena_offset,
+            arena_bytes,
+            taken_offset,
+            total_bytes,
+        })
     }
 
     /// Where a request of this slot begins.
@@ -71,9 +85,26 @@ unsafe impl Sync for Region {}
 
 impl Region {
     pub fn new(layout: Layout) -> Result<Self, FuseError> {
-        let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
-        // SAFETY: an anonymous mapping at an address of the kernel's choice touches nothing that exists.
-        let address = unsafe { libc::mmap(std::ptr::null_mut(), layout.total_bytes, libc::PROT_READ | libc::PROT_WRITE, flags, -1, 0) };
+        Self::map(layout, libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE, -1, 0)
+    }
+
+    /// In a file that outlives this process, and is long enough.
+    pub fn in_file(layout: Layout, fd: i32, offset: i64) -> Result<Self, FuseError> {
+        let region = Self::map(layout, libc::MAP_SHARED, fd, offset)?;
+        // The kernel gives a killed process no new page, and fails the request that needed it.
+        for slot in 0..layout.slot_count {
+            let length = if slot < 2 { layout.slot_bytes } else { 2 * PAGE_BYTES };
+            let address = region.pointer().wrapping_add(layout.slots_offset + slot * layout.slot_bytes);
+            // SAFETY: this advice changes no byte, and the kernel checks the range.
+            unsafe { libc::madvise(address.cast(), length, libc::MADV_POPULATE_WRITE) };
+        }
+        Ok(region)
+    }
+
+    fn map(layout: Layout, flags: i32, fd: i32, offset: i64) -> Result<Self, FuseError> {
+        // SAFETY: a mapping at an address of the kernel's choice touches nothing that exists.
+        let address =
+            unsafe { libc::mmap(std::ptr::null_mut(), layout.total_bytes, libc::PROT_READ | libc::PROT_WRITE, flags, fd, offset) };
         if address == libc::MAP_FAILED {
             return Err(FuseError::last(format_args!("mmap of {} bytes for FUSE requests", layout.total_bytes)));
         }

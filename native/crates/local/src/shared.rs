@@ -15,6 +15,8 @@ pub struct SharedFile {
     fd: OwnedFd,
     pointer: NonNull<u8>,
     length: usize,
+    /// Where the mapping begins in the file.
+    base: i64,
 }
 
 // SAFETY: only an address, a length and a descriptor; who may touch the bytes when is the owner's
@@ -39,20 +41,35 @@ impl SharedFile {
             return Err(last_errno());
         }
         // SAFETY: fd was opened just now and belongs to nobody else.
-        let fd = unsafe { OwnedFd::from_raw_fd(fd) };
+        Self::map(unsafe { OwnedFd::from_raw_fd(fd) }, 0, |fd| if length == 0 { size_of(fd) } else { resized(fd, length) })
+    }
+
+    /// A part of an open file. Its lock lasts as long as any process has this descriptor.
+    pub fn part_of(fd: i32, base: i64, length: usize) -> Result<Self, i32> {
+        // SAFETY: fcntl on a number is safe; a bad descriptor gives EBADF.
+        let copy = unsafe { libc::fcntl(fd, libc::F_DUPFD_CLOEXEC, 0) };
+        if copy < 0 {
+            return Err(last_errno());
+        }
+        // SAFETY: the copy was made just now and belongs to nobody else.
+        let copy = unsafe { OwnedFd::from_raw_fd(copy) };
+        Self::map(copy, base, |fd| if (base as usize).saturating_add(length) <= size_of(fd)? { Ok(length) } else { Err(libc::EINVAL) })
+    }
+
+    fn map(fd: OwnedFd, base: i64, length_of: impl FnOnce(&OwnedFd) -> Result<usize, i32>) -> Result<Self, i32> {
         // SAFETY: flock has no preconditions but a descriptor.
         if unsafe { libc::flock(fd.as_raw_fd(), libc::LOCK_EX | libc::LOCK_NB) } != 0 {
             return Err(last_errno());
         }
-        let length = if length == 0 { size_of(&fd)? } else { resized(&fd, length)? };
+        let length = length_of(&fd)?;
         // SAFETY: a mapping at an address of the kernel's choice touches nothing that exists.
         let address =
-            unsafe { libc::mmap(std::ptr::null_mut(), length, libc::PROT_READ | libc::PROT_WRITE, libc::MAP_SHARED, fd.as_raw_fd(), 0) };
+            unsafe { libc::mmap(std::ptr::null_mut(), length, libc::PROT_READ | libc::PROT_WRITE, libc::MAP_SHARED, fd.as_raw_fd(), base) };
         if address == libc::MAP_FAILED {
             return Err(last_errno());
         }
         let pointer = NonNull::new(address.cast::<u8>()).ok_or(libc::ENOMEM)?;
-        Ok(Self { fd, pointer, length })
+        Ok(Self { fd, pointer, length, base })
     }
 
     pub fn pointer(&self) -> *mut u8 {
@@ -74,7 +91,7 @@ impl SharedFile {
     pub fn reserve(&self, offset: usize, length: usize) -> Result<(), i32> {
         let (Ok(offset), Ok(length)) = (libc::off_t::try_from(offset), libc::off_t::try_from(length)) else { return Err(libc::EINVAL) };
         // SAFETY: fallocate has no preconditions but a descriptor.
-        if unsafe { libc::fallocate(self.fd.as_raw_fd(), libc::FALLOC_FL_KEEP_SIZE, offset, length) } != 0 {
+        if unsafe { libc::fallocate(self.fd.as_raw_fd(), libc::FALLOC_FL_KEEP_SIZE, self.base + offset, length) } != 0 {
             return Err(last_errno());
         }
         // One call is faster than a fault for each page. Kernels before 5.14 reject it.
@@ -87,7 +104,7 @@ impl SharedFile {
     pub fn release(&self, offset: u32, length: u32) {
         let mode = libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_KEEP_SIZE;
         // SAFETY: fallocate has no preconditions but a descriptor.
-        unsafe { libc::fallocate(self.fd.as_raw_fd(), mode, offset.into(), length.into()) };
+        unsafe { libc::fallocate(self.fd.as_raw_fd(), mode, self.base + i64::from(offset), length.into()) };
     }
 }
 
