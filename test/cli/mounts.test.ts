@@ -283,7 +283,7 @@ test.skipIf(isSkipped)("a drive inside a mount is refused, also while the server
   const link = join(cluster.base, "link to drive");
   symlinkSync(drive, link);
   // Otherwise the mount answers from its cache, until its leases end.
-  process.kill(mount.pid, "SIGSTOP");
+  process.kill(mount.workerPid, "SIGSTOP");
   try {
     for (const words of [
       ["start", "--data", drive],
@@ -293,7 +293,7 @@ test.skipIf(isSkipped)("a drive inside a mount is refused, also while the server
       expect([started.code, started.stderr]).toEqual([1, expect.stringMatching(/^cfs: INVALID: .* is inside the cfs mount at .*home;/)]);
     }
   } finally {
-    process.kill(mount.pid, "SIGCONT");
+    process.kill(mount.workerPid, "SIGCONT");
   }
   rmSync(link);
   await cluster.startServer();

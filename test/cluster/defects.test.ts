@@ -87,7 +87,7 @@ test.skipIf(isSkipped)("SIGUSR1 opens no debugger in a server or a mount", async
   await Operator.with({ nodes: 1, drives: 1, serverFlags: [] }, async (operator) => {
     const node = operator.node(1);
     node.signal("SIGUSR1");
-    process.kill(operator.mount.pid, "SIGUSR1");
+    for (const pid of [operator.mount.pid, operator.mount.workerPid]) process.kill(pid, "SIGUSR1");
     await operator.write("after", 0);
     await operator.must("admin drive list");
     expect(operator.cluster.report()).not.toMatch(/debugger|inspector/i);

@@ -16,7 +16,7 @@ test.skipIf(whySkipped("a stuck mount") !== null)("a reader gets an error instea
   await cluster.kill9Server();
   const reading = file.read().catch((reason: unknown) => reason);
   // The leases expire, and the mount invalidates the file.
-  const tasks = `/proc/${mount.pid}/task`;
+  const tasks = `/proc/${mount.workerPid}/task`;
   const waits = (): string[] => readdirSync(tasks).map((task) => readFileSync(`${tasks}/${task}/wchan`, "utf8"));
   await expect.poll(waits, { timeout: 40_000 }).toContainEqual(expect.stringMatching(/folio|page/));
   await mount.kill9();

@@ -9,7 +9,7 @@ import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
 import { Worker } from "node:worker_threads";
 import { CfsError, type InodeNumber, type Name, rootInode, silentLogger, systemClock } from "@cfs/core";
-import { type FuseMount, FuseSession, mountFuse } from "@cfs/fuse";
+import { type FuseMount, mountFuse } from "@cfs/fuse";
 import { TreeVfs, type TreeVfsOptions } from "@cfs/fuse/testing";
 import { FuseDevice, fuseMount, fuseUnmount } from "@cfs/native";
 import { describe, expect, test } from "vitest";
@@ -172,28 +172,6 @@ describe.skipIf(reason !== null)("the life of a mount", () => {
     await local.mounted.session.invalidate({ kind: "entry", parent: rootInode, name: "f" as Name });
     await stat(path);
     expect(local.mounted.session.statistics().byOperation["LOOKUP"]).toBe(before + 1);
-  });
-
-  test("another session takes the descriptor over without unmounting, and answers what was left", async () => {
-    const mountpoint = mkdtempSync(join(tmpdir(), "cfs-fuse-"));
-    const vfs = new TreeVfs({ validMs: 0 });
-    const fd = await fuseMount({ source: "cfs", mountpoint });
-    const first = new FuseSession({ vfs, device: new FuseDevice({ fd, ownsFd: false }), clock: systemClock(), logger: silentLogger });
-    first.start();
-    const negotiated = await first.ready;
-    await run("touch", [join(mountpoint, "f")]);
-    vfs.delay = () => new Promise(() => undefined);
-    const waiting = stat(join(mountpoint, "f"));
-    while (first.statistics().pending === 0) await setTimeout(5);
-    first.close(true);
-    vfs.delay = null;
-    const second = new FuseSession({ vfs, device: new FuseDevice({ fd, ownsFd: false }), clock: systemClock(), logger: silentLogger });
-    second.start(negotiated);
-    expect((await waiting).size).toBe(0);
-    await fuseUnmount(mountpoint);
-    expect(await second.ended).toBe(19);
-    closeSync(fd);
-    rmdirSync(mountpoint);
   });
 
   test("a worker that ends while it serves leaves nothing behind that crashes", async () => {

@@ -26,7 +26,7 @@ async function start(): Promise<void> {
     truncate -s 8G $SHARED/disk; mkfs.ext4 -q -O ^has_journal $SHARED/disk; mount -o loop $SHARED/disk drive; mkdir drive/data
     ${cfs} server start --data drive/data --json >ready 2>$SHARED/server.log &
     exec 4<ready; read <&4 || { cat $SHARED/server.log; exit 1; }; cat <&4 >/dev/null &
-    for name in a b; do ${cfs} mount --log $SHARED/$name.log /mnt/$name; done
+    for name in a b; do ${cfs} mount --json --log $SHARED/$name.log /mnt/$name >/tmp/$name.json; done
     ${cfs} mount --log $SHARED/uncached.log --cache-mode none /mnt/uncached`;
   await guest.must(script, 300_000);
 }
@@ -96,5 +96,10 @@ describe.skipIf(whyNot !== null)("on Linux 6.1", { timeout: longMs }, () => {
 
   test("the POSIX cases pass", async () => {
     expect(await failedCases()).toEqual([]);
+  });
+
+  test.runIf(isLong)("programs outlive the worker, although this kernel sends no request again", async () => {
+    const pid = `$(sed -n 's/.*"pid": //p' /tmp/a.json)`;
+    expect(await python("restarts.py", `load ${pid} /mnt/{a,b}/restarts 2 1`)).toBe("right\n");
   });
 });

@@ -59,7 +59,7 @@ describe.skipIf(reason !== null)("several mounts", () => {
     await using directory = await open(one);
     const name = `/proc/${process.pid}/fd/${directory.fd}/name`;
     for (let round = 0; round < 3; round++) expect(existsSync(name)).toBe(false);
-    const pid = mounts[0]?.pid as number;
+    const pid = mounts[0]?.workerPid as number;
     process.kill(pid, "SIGSTOP");
     const asked = await cluster.run("timeout", ["-s", "KILL", "2", "test", "!", "-e", name]).finally(() => process.kill(pid, "SIGCONT"));
     // Not all older kernels cache missing names.

@@ -18,7 +18,7 @@ import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { buildC } from "@cfs/testkit/posix";
-import { freePort } from "@cfs/testkit";
+import { freePort, workerOf } from "@cfs/testkit";
 import { startGanesha } from "./ganesha.ts";
 import { libnfsLoad, Site } from "./site.ts";
 
@@ -115,7 +115,7 @@ let mountPid = 0;
 if (targets.some((name) => name.startsWith("cluster") || name.startsWith("fuse"))) {
   await startNodes(Number(options.nodes));
   const mounted = await site.must(cfs, "mount", site.directory("mount"), "--cache-mode", "none", "--json");
-  mountPid = (JSON.parse(mounted) as { pid: number }).pid;
+  mountPid = workerOf((JSON.parse(mounted) as { pid: number }).pid);
   // Each target gets a directory of its own, so that they do not compete for a lease.
   for (const name of targets) site.directory(`mount/${name}`);
 }

@@ -33,7 +33,7 @@ describe.skipIf(whySkipped("browsing snapshots") !== null)(".snapshots on a moun
     await step("check");
 
     // A copy inside of a shard reads nothing. The mount's process would count those bytes.
-    const readBytes = (): number => Number(/^rchar: (\d+)/.exec(readFileSync(`/proc/${mount.pid}/io`, "utf8"))?.[1]);
+    const readBytes = (): number => Number(/^rchar: (\d+)/.exec(readFileSync(`/proc/${mount.workerPid}/io`, "utf8"))?.[1]);
     const before = readBytes();
     await python.must("source = os.open('.snapshots/two/sparse', 0); target = os.open('shared', os.O_CREAT | os.O_WRONLY)");
     await python.must("while os.copy_file_range(source, target, 1 << 30): pass");

@@ -4,6 +4,7 @@ import type { Clock, Logger } from "@cfs/core";
 import { addressOf, NetworkTransport, Routes, UnaryClient } from "@cfs/rpc";
 import type { Address, ClientSecurity, Connection, Detour, PayloadPool, ServerAddress, TransportChoice, UnaryMethod } from "@cfs/rpc";
 import { ServerAddresses } from "@cfs/session/client";
+import type { HandOver } from "@cfs/vfs";
 import type { OwnCertificate } from "./own-certificate.ts";
 
 export interface ClusterWaysParts {
@@ -11,6 +12,7 @@ export interface ClusterWaysParts {
   readonly logger: Logger;
   readonly pool: PayloadPool;
   readonly choice: TransportChoice;
+  readonly handOver?: HandOver | undefined;
   /** Null: all servers are on this machine. */
   readonly certificate: OwnCertificate | null;
   readonly nodeSecurity?: (() => ClientSecurity | null) | undefined;
@@ -22,6 +24,7 @@ const headStartMs = 300;
 export class ClusterWays {
   readonly #clock: Clock;
   readonly #routes: Routes;
+  readonly #handOver: HandOver | undefined;
   readonly #certificate: OwnCertificate | null;
   readonly servers: ServerAddresses;
 
@@ -31,10 +34,18 @@ export class ClusterWays {
     // The local stream shows no certificate, so the server would not know the tenant.
     const options = certificate?.isOfTenant === true ? { isLocalPreferred: false } : {};
     const transport = new NetworkTransport({ ...parts, security: () => certificate?.security ?? parts.nodeSecurity?.() ?? null }, options);
-    this.servers = new ServerAddresses([server, ...(server.others ?? [])], parts.clock, certificate?.cluster.others);
+    this.#handOver = parts.handOver;
+    const remembered = (parts.handOver?.fact("servers") as string[] | undefined)?.map(addressOf) ?? certificate?.cluster.others;
+    this.servers = new ServerAddresses([server, ...(server.others ?? [])], parts.clock, remembered);
     const relays = (): readonly string[] => (certificate === null ? [] : this.servers.all);
     this.#routes = new Routes({ ...parts, transport, random: systemRandom(), servers: relays });
   }
+
+  /** The next worker needs them too: the server that the mount was told may be gone by then. */
+  readonly learn: ServerAddresses["learn"] = (...news) => {
+    this.servers.learn(...news);
+    this.#handOver?.note("servers", this.servers.all);
+  };
 
   get detours(): readonly Detour[] {
     return this.#routes.detours;

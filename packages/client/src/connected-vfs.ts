@@ -17,6 +17,8 @@ import { PackMemory } from "./direct/pack-memory.ts";
 import { keepChanges, replayLeft } from "./kept-files.ts";
 import { OwnCertificate } from "./own-certificate.ts";
 import { PayloadMemory } from "./payload-memory.ts";
+import { resumeSession } from "./resumed-session.ts";
+import type { OpenedSession, Supervised } from "./resumed-session.ts";
 
 export interface ConnectOptions extends TransportOptions {
   readonly server: ServerAddress;
@@ -37,6 +39,7 @@ export interface ConnectOptions extends TransportOptions {
   /** If the process dies, no later client sends its changes: its user repeats the command. */
   readonly isRepeatable?: boolean;
   readonly settings?: CachedVfsSettings;
+  readonly supervised?: Supervised | undefined;
 }
 
 export interface ConnectedVfs {
@@ -92,15 +95,16 @@ export async function connectVfs(
 ): Promise<ConnectedVfs> {
   const memory = new PayloadMemory();
   const choice = await TransportChoice.open({ clock, logger, random: systemRandom() }, options);
-  const { nodeSecurity, home, server } = options;
+  const { nodeSecurity, home, server, supervised } = options;
+  const handOver = supervised?.handOver;
   const certificate = nodeSecurity ? null : await OwnCertificate.keep({ clock, logger }, home, server, { timeoutMs: connectTimeoutMs });
-  const ways = new ClusterWays({ clock, logger, pool: memory, choice, certificate, nodeSecurity }, server);
-  const keeping = options.settings?.isReadOnly === true || nodeSecurity ? null : keepChanges(logger);
-  const inherited: Conflict[] = [];
-  const remote = await openSession(
+  const ways = new ClusterWays({ clock, logger, pool: memory, choice, certificate, nodeSecurity, handOver }, server);
+  const keeping = supervised?.keeping ?? (options.settings?.isReadOnly === true || nodeSecurity ? null : keepChanges(logger));
+  const [conflicts, ids] = [[] as Conflict[], certificate?.ids ?? null];
+  const { remote, tell } = await openSession(
     {
       connect: ways.session,
-      onServers: (...news) => ways.servers.learn(...news),
+      onServers: ways.learn,
       clock,
       machineClock,
       logger,
@@ -108,25 +112,26 @@ export async function connectVfs(
       give: (buffer) => memory.release(buffer),
       newClientId: () => randomBytes(16).toString("hex") as ClientId,
       kept: keeping?.kept ?? null,
-      ids: certificate?.ids ?? null,
-      onConflict: (conflict) => inherited.push(conflict),
+      ids,
+      onConflict: (conflict) => conflicts.push(conflict),
     },
-    sessionOptionsOf(options),
+    options,
   ).catch(async (reason: unknown) => {
-    keeping?.end();
+    if (supervised?.isResumed !== true) keeping?.end();
     await ways.close();
     await certificate?.close();
     throw reason;
   });
   const reader = new DirectReads({ remote, memory, clock, logger, connect: ways.blocks, nodesTakeTraces: () => remote.nodesTakeTraces });
-  const packMemory = new PackMemory();
-  const writer = new DirectWrites({ remote, memory, packMemory, clock, logger, connect: ways.blocks });
+  const writer = new DirectWrites({ remote, memory, packMemory: new PackMemory(), clock, logger, connect: ways.blocks });
   if (options.hasDirectWrites !== false) remote.sender = writer;
+  const inherited = tell && { durableSeq: remote.durableSeq, lastSeq: keeping?.kept.lastSeq ?? 0 };
   const vfs = new CachedVfs(
-    { remote, reader, clock, logger, slabs: keeping?.kept, isShared: options.isAlone !== true, ids: certificate?.ids ?? null },
+    { remote, reader, clock, logger, slabs: keeping?.kept, isShared: options.isAlone !== true, ids, handOver, inherited },
     options.settings,
   );
-  for (const conflict of inherited) vfs.conflicts.add(conflict);
+  for (const conflict of conflicts) vfs.conflicts.add(conflict);
+  tell?.(vfs);
   return {
     vfs,
     remote,
@@ -134,10 +139,10 @@ export async function connectVfs(
     writer,
     ways,
     mayBeRoot: certificate === null || certificate.ids === null,
-    ids: certificate?.ids ?? null,
+    ids,
     waitingMs: () => (remote.state.kind === "connecting" ? clock.monotonicMs() - remote.state.sinceMs : 0),
     get isLeftToNext() {
-      return remote.state.kind === "connecting" && (remote.undurableCount === 0 || keeping?.kept.isComplete === true);
+      return remote.state.kind === "connecting" && (remote.undurableCount === 0 || (keeping?.hasFile === true && keeping.kept.isComplete));
     },
     async close() {
       const [closed] = await Promise.allSettled([vfs.close()]);
@@ -156,12 +161,14 @@ export async function connectVfs(
  * What a mount left that was killed here comes first. A client that died elsewhere keeps its
  * session for its lease: the next one waits for the end of it.
  */
-async function openSession(parts: SessionClientParts & ReplayParts, options: SessionClientOptions): Promise<SessionClient> {
+async function openSession(parts: SessionClientParts & ReplayParts, told: ConnectOptions): Promise<OpenedSession> {
+  const [options, own] = [sessionOptionsOf(told), { ...parts, handOver: told.supervised?.handOver }];
+  if (told.supervised?.isResumed === true) return resumeSession(own, options, told.supervised);
   const startMs = parts.clock.monotonicMs();
   for (let isFirst = true; ; isFirst = false) {
     try {
       await replayLeft(parts, options);
-      return await SessionClient.open(parts, options);
+      return { remote: await SessionClient.open(own, options) };
     } catch (reason) {
       const { code, message } = CfsError.from(reason);
       const waitMs = code === "AGAIN" ? leaseWaitMs : code === "UNREACHABLE" ? failOverMs : 0;

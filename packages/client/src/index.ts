@@ -13,3 +13,6 @@ export { addSessionMetrics } from "./session-metrics.ts";
 export { linesOfPage } from "@cfs/session";
 export type { FeedLine, FeedPage, WatchEvent } from "@cfs/session";
 export { enrolByTicket } from "./trade-ticket.ts";
+export { keepChangesIn, openChangesFile } from "./kept-files.ts";
+export type { Keeping } from "./kept-files.ts";
+export type { Supervised } from "./resumed-session.ts";

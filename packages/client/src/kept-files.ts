@@ -7,7 +7,20 @@
  * survive the machine.
  */
 import { randomBytes } from "node:crypto";
-import { appendFileSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync, statfsSync, truncateSync } from "node:fs";
+import {
+  appendFileSync,
+  closeSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statfsSync,
+  truncateSync,
+} from "node:fs";
+import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
@@ -23,6 +36,7 @@ const suffix = ".kept";
 const firstSuffix = ".changes";
 const turnAttemptsMax = 200;
 const turnRetryMs = 10;
+const freeBytesMin = 4 << 20;
 
 /** Throws where files of this user would not be safe, or not in memory. */
 function openDirectory(): string {
@@ -39,6 +53,8 @@ function openDirectory(): string {
 
 export interface Keeping {
   readonly kept: KeptChanges;
+  /** The next mount finds them. */
+  readonly hasFile: boolean;
   /** Everything is on the server. */
   end(): void;
 }
@@ -49,19 +65,50 @@ export interface Keeping {
  */
 export function keepChanges(logger: Logger): Keeping | null {
   try {
-    const path = `${openDirectory()}/${randomBytes(12).toString("hex")}${suffix}`;
-    const end = (): void => rmSync(path, { force: true });
-    // Other mounts remove a file that nobody has locked, so it gets its name only with its lock.
-    const shared = SharedMemory.create(`${path}.new`, keptMemoryBytes);
-    renameSync(`${path}.new`, path);
-    const kept = KeptChanges.over(shared);
-    if (kept !== null) return { kept, end };
-    end();
-    throw new CfsError("NO_SPACE", "/dev/shm is full");
+    const path = newPath();
+    return keepChangesIn(SharedMemory.create(`${path}.new`, keptMemoryBytes), path);
   } catch (reason) {
     logger.warn("changes on their way do not outlive this process", { reason: CfsError.from(reason).message });
     return null;
   }
+}
+
+function newPath(): string {
+  return `${openDirectory()}/${randomBytes(12).toString("hex")}${suffix}`;
+}
+
+/**
+ * For a supervisor. Its descriptor keeps the file locked while no worker runs, or another mount
+ * would end the session. Null where this machine has no such memory.
+ */
+export function openChangesFile(): ({ readonly path: string; readonly fd: number } & Disposable) | null {
+  try {
+    const path = newPath();
+    const { bavail, bsize, blocks } = statfsSync(dirname(path));
+    if (blocks > 0 && bavail * bsize < freeBytesMin) return null;
+    const fd = openSync(`${path}.new`, "wx+", 0o600);
+    truncateSync(`${path}.new`, keptMemoryBytes);
+    const dispose = (): void => {
+      closeSync(fd);
+      rmSync(`${path}.new`, { force: true });
+    };
+    return { path, fd, [Symbol.dispose]: dispose };
+  } catch (reason) {
+    if (reason instanceof Error) return null;
+    throw reason;
+  }
+}
+
+/** Goes on with what the memory holds. `path`: of its file, if that has one. */
+export function keepChangesIn(shared: SharedMemory, path: string | null): Keeping {
+  const end = (): void => (path === null ? undefined : rmSync(path, { force: true }));
+  // Other mounts remove a file that nobody has locked, so it gets its name only with its lock.
+  const isNew = path !== null && existsSync(`${path}.new`);
+  if (isNew) renameSync(`${path}.new`, path);
+  const fresh = KeptChanges.over(shared);
+  if (fresh !== null) return { kept: KeptChanges.resume(shared) ?? fresh, hasFile: path !== null, end };
+  if (isNew) end();
+  throw new CfsError("NO_SPACE", "/dev/shm is full");
 }
 
 /**

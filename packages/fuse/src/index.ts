@@ -12,3 +12,5 @@ export { FuseSession } from "./session.ts";
 export type { SessionParts, SessionStatistics } from "./session.ts";
 export { deviceOfMount, setReadAhead } from "./readahead.ts";
 export { notifyThreadsMax } from "./invalidate.ts";
+export { forgetInheritedCaches } from "./inherited-caches.ts";
+export { KeptRequests } from "./kept-requests.ts";

@@ -57,14 +57,6 @@ function encodeNotice(what: Notice, canExpireNames: boolean): Buffer {
   return message;
 }
 
-/**
- * Asks the kernel to queue again what a former process read and did not answer (FUSE_NOTIFY_RESEND,
- * Linux 6.9).
- */
-export function encodeResend(): Buffer {
-  return header(outHeaderBytes, notifyCode.resend);
-}
-
 function header(lengthBytes: number, code: number): Buffer {
   const message = Buffer.alloc(lengthBytes);
   message.writeUInt32LE(lengthBytes, 0);
@@ -138,9 +130,9 @@ export class Invalidator {
   }
 
   /** In turns, because there may be millions. */
-  async invalidateInodes(inodes: readonly InodeNumber[]): Promise<void> {
+  async invalidateInodes(inodes: readonly InodeNumber[], kind: "inode" | "attributes" = "inode"): Promise<void> {
     for (let at = 0; at < inodes.length; at += batchMax) {
-      const notices = inodes.slice(at, at + batchMax).map((ino): Notice => ({ kind: "inode", ino }));
+      const notices = inodes.slice(at, at + batchMax).map((ino): Notice => ({ kind, ino }));
       await this.#send(this.#pageThreads, notices);
     }
   }

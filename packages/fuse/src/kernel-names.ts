@@ -10,15 +10,17 @@
  */
 import { setImmediate } from "node:timers/promises";
 import type { InodeNumber, Name } from "@cfs/core";
-import type { Awaitable, Entry, Vfs } from "@cfs/vfs";
+import { handOverAreas } from "@cfs/vfs";
+import type { Awaitable, Entry, HandOver, Vfs } from "@cfs/vfs";
 import type { KernelSizes } from "./kernel-sizes.ts";
 import { NameExpiry, type NameExpiryParts } from "./name-expiry.ts";
-import { type NameRecord, NameTable } from "./name-table.ts";
+import { type NameRecord, NameTable, tableBytesDefault } from "./name-table.ts";
 import { blindMsMax } from "./walk-gate.ts";
 
 export interface KernelNamesParts extends NameExpiryParts {
   readonly vfs: Pick<Vfs, "lookupCount">;
   readonly sizes: Pick<KernelSizes, "told">;
+  readonly handOver?: HandOver | undefined;
 }
 
 export interface KernelNamesOptions {
@@ -65,8 +67,10 @@ export class KernelNames {
     this.#seesThreads = options.seesThreads;
     this.#expiresLoosely = expiresLoosely(options.kernelRelease) && !options.isAlone;
     if (!mayChangeElsewhere || !options.canExpire) return;
-    const table = new NameTable(options.tableBytes);
+    const table = new NameTable(options.tableBytes, parts.handOver?.map(handOverAreas.names, tableBytesDefault).memory);
     this.#tracked = { table, expiry: new NameExpiry(parts, table) };
+    // The times of inherited names are those of another clock.
+    if (!table.isUnused) this.#tracked.expiry.cachedUntil(parts.clock.monotonicMs() + (options.seesThreads ? presentMsMax : blindMsMax));
   }
 
   /** Call it as soon as the Vfs has returned the entry. Returns what the kernel may get. */

@@ -7,7 +7,7 @@
  */
 import { type CallFigures, type CallGroup, ChurnMap, type Clock, errnoName } from "@cfs/core";
 import type { Device, DeviceHandlers, DeviceLayout } from "./device.ts";
-import { opcode, outHeaderBytes } from "./protocol.ts";
+import { opcode, outHeaderBytes, unanswered } from "./protocol.ts";
 
 interface Began {
   readonly code: number;
@@ -15,7 +15,6 @@ interface Began {
   readonly batch: number;
 }
 
-const unanswered: ReadonlySet<number> = new Set([opcode.forget, opcode.batchForget, opcode.interrupt, opcode.notifyReply]);
 const names: ReadonlyMap<number, string> = new Map(
   Object.entries(opcode).map(([name, code]) => [code, name.replaceAll(/[A-Z]/g, "_$&").toLowerCase()]),
 );

@@ -17,7 +17,7 @@ import type { InodeNumber, Name } from "@cfs/core";
 export type NameRecord = number;
 
 /** This holds 1.1 million names of up to 21 bytes. */
-const tableBytesDefault = 60 << 20;
+export const tableBytesDefault: number = 60 << 20;
 const bucketCount = 1 << 19;
 const word = { nextByName: 4, nextByOwner: 5, previousByOwner: 6, endSeconds: 7 } as const;
 const byte = { units: 32, state: 33, nameLength: 34, name: 35 } as const;
@@ -38,12 +38,21 @@ export class NameTable {
   #end: NameRecord = 1;
   #sweepAt: NameRecord = 1;
 
-  constructor(tableBytes: number = tableBytesDefault) {
+  /** `kept` outlives the process. Its records are taken over, but not the links between them. */
+  constructor(tableBytes: number = tableBytesDefault, kept?: ArrayBuffer) {
     // The garbage collector would count an ArrayBuffer as used, and run more often.
-    const memory = new SharedArrayBuffer(tableBytes);
+    const memory = kept ?? new SharedArrayBuffer(tableBytes);
     this.#bytes = Buffer.from(memory);
     this.#words = new Uint32Array(memory);
     this.#numbers = new Float64Array(memory);
+    for (; this.#byte(this.#end, byte.units) > 0; this.#end += this.#byte(this.#end, byte.units)) {
+      if (this.#byte(this.#end, byte.state) === state.free) this.#release(this.#end);
+      else this.#link(this.#end, bucketOfName(this.directoryOf(this.#end), this.nameOf(this.#end)));
+    }
+  }
+
+  get isUnused(): boolean {
+    return this.#end === 1;
   }
 
   /** Replaces an older record of the name. Returns 0 if the table is full. */
@@ -57,18 +66,23 @@ export class NameTable {
     this.#numbers[record] = directory;
     this.#numbers[record + 1] = owner;
     words[2 * record + word.endSeconds] = endSeconds;
-    bytes[at + byte.state] = state.cached;
     bytes[at + byte.nameLength] = name.length;
     for (let index = 0; index < name.length; index++) bytes[at + byte.name + index] = name.charCodeAt(index);
+    this.#link(record, bucket);
+    return record;
+  }
+
+  #link(record: NameRecord, bucket: number): void {
+    const words = this.#words;
+    this.#bytes[8 * record + byte.state] = state.cached;
     words[2 * record + word.nextByName] = this.#byName[bucket] as number;
     this.#byName[bucket] = record;
-    const ownerBucket = bucketOfInode(owner);
+    const ownerBucket = bucketOfInode(this.ownerOf(record));
     const next = this.#byOwner[ownerBucket] as number;
     words[2 * record + word.nextByOwner] = next;
     words[2 * record + word.previousByOwner] = 0;
     if (next !== 0) words[2 * next + word.previousByOwner] = record;
     this.#byOwner[ownerBucket] = record;
-    return record;
   }
 
   /** The newest record of the name, or 0. */
@@ -127,9 +141,13 @@ export class NameTable {
     if (previous === 0) this.#byOwner[bucketOfInode(this.ownerOf(record))] = next;
     else words[2 * previous + word.nextByOwner] = next;
     if (next !== 0) words[2 * next + word.previousByOwner] = previous;
+    this.#release(record);
+  }
+
+  #release(record: NameRecord): void {
     const units = this.#byte(record, byte.units);
     this.#bytes[8 * record + byte.state] = state.free;
-    words[2 * record + word.nextByName] = this.#free[units] as number;
+    this.#words[2 * record + word.nextByName] = this.#free[units] as number;
     this.#free[units] = record;
   }
 

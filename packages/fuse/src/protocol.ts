@@ -81,6 +81,9 @@ export const opcode = {
   copyFileRange64: 53,
 } as const;
 
+/** Requests that get no reply. */
+export const unanswered: ReadonlySet<number> = new Set([opcode.forget, opcode.batchForget, opcode.interrupt, opcode.notifyReply]);
+
 /** Bits of init flags; those above 31 travel in flags2. */
 export const initFlag = {
   asyncRead: 0,
@@ -161,7 +164,7 @@ export const getattrHandle = 0x1;
 /** fuse_rename2_in.flags */
 export const renameExchange = 0x2;
 
-export const notifyCode = { invalidateInode: 2, invalidateEntry: 3, store: 4, resend: 7 } as const;
+export const notifyCode = { invalidateInode: 2, invalidateEntry: 3, store: 4 } as const;
 /** fuse_notify_inval_entry_out.flags */
 export const expireOnly = 0x1;
 

@@ -15,6 +15,11 @@ const highSafeMax = 0x1f_ffff;
 const nameBytesMax = 255;
 const inodeMin = 65_536;
 
+/** Unique numbers count up from 1, so they stay exact. */
+export function keyOf(low: number, upper: number): number {
+  return upper === 0 ? low : (upper & 0x7fff_ffff) * high + low;
+}
+
 export class Request {
   readonly #words: Uint32Array;
   readonly #bytes: Buffer;

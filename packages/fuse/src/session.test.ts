@@ -41,7 +41,7 @@ describe("INIT", () => {
     expect(kernel.reply(4).error).toBe(-errnoByCode.NOT_IMPLEMENTED);
   });
 
-  test("a session that takes over serves at once and asks for a resend", async () => {
+  test("a session that takes over serves at once", () => {
     const first = begin();
     const kernel = new MemoryKernel();
     const session = new FuseSession({ vfs: new TreeVfs(), device: kernel, clock: systemClock(), logger: silentLogger });
@@ -49,8 +49,6 @@ describe("INIT", () => {
     session.start(first.session.negotiated);
     kernel.send({ opcode: opcode.getattr, unique: 4, body: Buffer.alloc(16) });
     expect(kernel.reply(4).error).toBe(0);
-    await turn();
-    expect(kernel.notifications.map((message) => message.readUInt32LE(4))).toEqual([7]);
   });
 });
 

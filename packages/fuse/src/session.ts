@@ -21,9 +21,11 @@ import { nodeOf } from "./encode.ts";
 import { errno, errnoOf } from "./errno.ts";
 import { decodeInit, encodeInit, negotiate, type Negotiated } from "./init.ts";
 import { Interrupts } from "./interrupts.ts";
-import { encodeResend, Invalidator } from "./invalidate.ts";
+import { Invalidator } from "./invalidate.ts";
+import type { KeptRequests } from "./kept-requests.ts";
 import { KernelNames } from "./kernel-names.ts";
 import { KernelSizes } from "./kernel-sizes.ts";
+import { afterChange } from "./made-changes.ts";
 import { attributeOperations } from "./operations/attributes.ts";
 import { directoryOperations } from "./operations/directories.ts";
 import { fileOperations } from "./operations/files.ts";
@@ -31,9 +33,9 @@ import { ioctlOperations } from "./operations/ioctl.ts";
 import { lockOperations } from "./operations/locks.ts";
 import { namespaceOperations } from "./operations/namespace.ts";
 import { completeOptions, type SessionOptions } from "./options.ts";
-import { inHeaderBytes, type InitFlagName, initOutBytes, minorThatJudgesFlags, opcode } from "./protocol.ts";
+import { inHeaderBytes, type InitFlagName, initOutBytes, minorThatJudgesFlags, opcode, unanswered } from "./protocol.ts";
 import { Replies } from "./replies.ts";
-import { Request } from "./request.ts";
+import { keyOf, Request } from "./request.ts";
 import { RequestCallers } from "./request-callers.ts";
 
 export interface SessionParts {
@@ -41,6 +43,8 @@ export interface SessionParts {
   readonly device: Device;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Under a supervisor. All requests of `device` pass it. */
+  readonly kept?: KeptRequests | undefined;
 }
 
 export interface SessionStatistics {
@@ -72,18 +76,8 @@ const operations: readonly (Operation | undefined)[] = Array.from({ length: 64 }
   return namespaceOperations[code] ?? attributeOperations[code] ?? directoryOperations[code] ?? content;
 });
 
-const unanswered: ReadonlySet<number> = new Set([opcode.forget, opcode.batchForget, opcode.interrupt, opcode.notifyReply]);
-
 /** What goes on in a mount that was shut down. */
 const givesBack: ReadonlySet<number> = new Set([opcode.forget, opcode.batchForget, opcode.release, opcode.releasedir]);
-
-/**
- * Unique numbers count up from 1, so they stay exact; bit 63 only marks a request that was sent
- * again.
- */
-function keyOf(low: number, upper: number): number {
-  return (upper & 0x7fff_ffff) * 0x1_0000_0000 + low;
-}
 
 export class FuseSession {
   /** What was negotiated; rejects when the session ends before. */
@@ -95,6 +89,7 @@ export class FuseSession {
   readonly ended: Promise<number>;
   readonly #vfs: Vfs;
   readonly #device: Device;
+  readonly #kept: KeptRequests | undefined;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #options: Required<SessionOptions>;
@@ -114,7 +109,7 @@ export class FuseSession {
   #isInBatch = false;
   #isFlushScheduled = false;
   #isPaused = false;
-  #isShutDown = false;
+  #isShutDown: boolean;
   #requests = 0;
   #batches = 0;
   #interrupted = 0;
@@ -123,6 +118,8 @@ export class FuseSession {
   constructor(parts: SessionParts, options: SessionOptions = {}) {
     this.#vfs = parts.vfs;
     this.#device = parts.device;
+    this.#kept = parts.kept;
+    this.#isShutDown = parts.kept?.handOver.fact("isShutDown") === true;
     this.#clock = parts.clock;
     this.#logger = parts.logger;
     this.#options = completeOptions(options, parts.device.layout);
@@ -164,7 +161,15 @@ export class FuseSession {
       replies: this.#replies,
       pages: new PagePool(),
       names: new KernelNames(
-        { vfs: this.#vfs, sizes, invalidator: this.#invalidator, clock: this.#clock, isWalkingPath, hasRequestIn },
+        {
+          vfs: this.#vfs,
+          sizes,
+          invalidator: this.#invalidator,
+          clock: this.#clock,
+          isWalkingPath,
+          hasRequestIn,
+          handOver: this.#kept?.handOver,
+        },
         { canExpire: flags.includes("hasExpireOnly"), isAlone: flags.includes("writebackCache"), kernelRelease, seesThreads },
       ),
       sizes,
@@ -199,10 +204,7 @@ export class FuseSession {
     return this.#negotiated;
   }
 
-  /**
-   * Begins to serve. `resumed`: what a former process negotiated on this descriptor; INIT does not
-   * come again, and the kernel is asked to send again what that process left unanswered.
-   */
+  /** Begins to serve. `resumed`: what a worker before has negotiated. INIT does not come again. */
   start(resumed: Negotiated | null = null): void {
     // Never rejects: see Invalidator.
     this.#vfs.onInvalidate = (what, done) => {
@@ -210,7 +212,6 @@ export class FuseSession {
     };
     if (resumed !== null) this.#serve(resumed);
     this.#device.start({ onBatch: (count) => this.#onBatch(count), onEnd: (number) => this.#onEnd(number) });
-    if (resumed !== null) this.#device.notify(encodeResend()).then(undefined, (reason: unknown) => this.#logDefect("RESEND", reason));
   }
 
   async #forget(what: Invalidation, done: (() => void) | undefined): Promise<void> {
@@ -255,7 +256,7 @@ export class FuseSession {
 
   /**
    * Ends the session and closes the device. Idempotent. What is pending is answered EIO, unless
-   * `leavePending`: then another process takes the descriptor over and has it sent again.
+   * `leavePending`: then another process takes the descriptor over and answers it.
    */
   close(leavePending = false): void {
     if (this.#state === "ended") return;
@@ -274,6 +275,7 @@ export class FuseSession {
   #shutDown(): void {
     this.#logger.warn("a program has shut the mount down: every call fails until it is unmounted and mounted again");
     this.#isShutDown = true;
+    this.#kept?.handOver.note("isShutDown", true);
     for (const pending of this.#pending.values()) if (pending.name !== "IOCTL") this.#answerError(pending, errno.EIO);
   }
 
@@ -321,6 +323,7 @@ export class FuseSession {
     const code = request.opcode;
     const operation = operations[code];
     const opened = this.#replies.opened;
+    const made = this.#kept?.begin(offset) ?? null;
     if (this.#options.trace) this.#trace(operation?.name ?? `opcode ${code}`);
     try {
       if (operation !== undefined && this.#state === "serving") {
@@ -328,7 +331,7 @@ export class FuseSession {
         if (this.#isShutDown && !givesBack.has(code)) throw new CfsError("IO", "the mount was shut down");
         if (request.bodyBytes < operation.bodyBytesMin) throw tooShort(operation, request.bodyBytes);
         if (operation.mutates && this.#options.readOnly) throw new CfsError("READ_ONLY", `${operation.name} on a read-only mount`);
-        operation.run(this.#context, request);
+        operation.run(made === null ? this.#context : { ...this.#context, vfs: afterChange(this.#vfs, code, made) }, request);
       } else {
         this.#dispatchOther(code);
       }
@@ -400,6 +403,7 @@ export class FuseSession {
     const { node, pid: threadId } = request;
     const pending: Pending = { low, upper, name, node, wait, threadId, isGivenUpByTheDying: undo !== null, isAnswered: false };
     this.#pending.set(keyOf(low, upper), pending);
+    this.#kept?.waits();
     if (this.#pending.size >= this.#options.pendingMax && !this.#isPaused) {
       this.#isPaused = true;
       this.#device.pause();

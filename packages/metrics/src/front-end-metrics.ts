@@ -5,7 +5,7 @@
 import { once } from "node:events";
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import { addressError, CallFigures, CfsError, ownVersion } from "@cfs/core";
-import type { Address, Logger } from "@cfs/core";
+import type { Address, Clock, Logger } from "@cfs/core";
 import { MetricSet } from "./metric-set.ts";
 
 export interface FrontEnd {
@@ -23,6 +23,7 @@ const connectionsMax = 32;
 export class FrontEndMetrics {
   readonly set: MetricSet = new MetricSet();
   readonly calls: CallFigures = new CallFigures();
+  #cancelRetry: (() => void) | undefined;
   readonly #server: Server;
 
   private constructor(logger: Logger) {
@@ -45,19 +46,32 @@ export class FrontEndMetrics {
     });
     metrics.#server.on("error", ({ message }) => logger.warn("a scraper could not connect", { reason: message }));
     metrics.#addCalls(frontEnd);
-    // The names of these gauges end as those of counters must.
-    metrics.set.addProcess(/^nodejs_active_.*_total$/);
+    return metrics;
+  }
+
+  /** Tries again each second while the address is taken. */
+  static listenWhenFree(frontEnd: FrontEnd, { host, port }: Address, logger: Logger, clock: Clock): FrontEndMetrics {
+    const metrics = new FrontEndMetrics(logger);
+    const server = metrics.#server;
+    server.listen({ host, port }).on("error", ({ message }) => {
+      if (metrics.#cancelRetry === undefined) logger.warn("scrapers cannot connect at the moment", { reason: message });
+      if (!server.listening) metrics.#cancelRetry = clock.after(1_000, () => server.listen({ host, port }));
+    });
+    metrics.#addCalls(frontEnd);
     return metrics;
   }
 
   /** Idempotent. */
   close(): void {
+    this.#cancelRetry?.();
     this.#server.close().closeAllConnections();
   }
 
   #addCalls({ kind, name }: FrontEnd): void {
     const { set, calls } = this;
     const version = ownVersion();
+    // The names of these gauges end as those of counters must.
+    set.addProcess(/^nodejs_active_.*_total$/);
     set.gauge("cfs_frontend_info", "Always 1; the labels say what this process is", () => [[{ kind, name, version }, 1]]);
     set.counter("cfs_frontend_operations_total", "Calls that were answered", () =>
       [...calls.operations].map(([operation, count]) => [{ operation }, count]),

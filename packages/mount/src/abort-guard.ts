@@ -6,7 +6,8 @@
  * programs, umount(8) and sync(2) of the whole machine wait forever.
  *
  * The guard is a shell with a pipe from the worker. The pipe closes together with the device. If it
- * stays open while the worker is a zombie, a thread is stuck.
+ * stays open while the worker is a zombie, a thread is stuck. As long as the supervisor is its
+ * parent, the next worker frees that thread.
  * Source: "Aborting a filesystem connection" in Documentation/filesystems/fuse of the kernel.
  */
 import { spawn } from "node:child_process";
@@ -18,17 +19,21 @@ import { deviceOfMount } from "@cfs/fuse";
 const script = `
 control=/sys/fs/fuse/connections
 while read -rt 1; [ $? -gt 128 ]; do
-  [[ $(< /proc/$PPID/stat) == *") Z "* ]] && (( ++seen > 1 )) || continue
+  stat=$(< /proc/$PPID/stat)
+  [[ $stat == *") Z "* && $stat != *") Z $2 "* ]] && (( ++seen > 1 )) || continue
   echo 1 > $control/$1/abort || unshare -m sh -c "mount -t fusectl none $control && echo 1 > $control/$1/abort"
   exit
 done`;
 
 /** Close the guard when the session ends, because the next mount may get the same number. */
-export function startAbortGuard(mountpoint: string, logger: Logger): { close(): void } {
+export function startAbortGuard(mountpoint: string, logger: Logger, supervisorPid = -1): { close(): void } {
   const connection = deviceOfMount(readFileSync("/proc/self/mountinfo", "utf8"), mountpoint)?.split(":")[1];
   if (connection === undefined) return { close: () => undefined };
   const options = { cwd: "/", detached: true, env: { PATH: "/usr/sbin:/usr/bin:/sbin:/bin" } };
-  const guard = spawn("bash", ["--norc", "-c", script, "cfs-abort-guard", connection], { ...options, stdio: ["pipe", "ignore", "ignore"] });
+  const guard = spawn("bash", ["--norc", "-c", script, "cfs-abort-guard", connection, String(supervisorPid)], {
+    ...options,
+    stdio: ["pipe", "ignore", "ignore"],
+  });
   guard.on("error", ({ message }) => logger.warn("after kill -9 this mount may need umount -f", { reason: message })).unref();
   return { close: () => void guard.stdin.destroy() };
 }

@@ -15,18 +15,28 @@ import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { connect, createServer } from "node:net";
 import type { Socket } from "node:net";
+import { setTimeout as delay } from "node:timers/promises";
 import { troublesOf } from "@cfs/client";
 import type { SessionTroubles } from "@cfs/client";
-import { CfsError, listCfsMounts, SteadyClock, systemClock } from "@cfs/core";
+import { CfsError, listCfsMounts, ownVersion, SteadyClock, systemClock } from "@cfs/core";
 import type { Clock, MountEntry } from "@cfs/core";
 import { isNobodyThere, listenOn } from "@cfs/rpc";
+import { takeOrder } from "./control-orders.ts";
+import type { Order } from "./control-orders.ts";
 import type { MountFlag } from "./mount-flags.ts";
+import { noHistory } from "./supervision.ts";
+import type { WorkerHistory } from "./supervision.ts";
 
-/** A mount of an older release reports no troubles. */
-export interface MountStatus extends Partial<SessionTroubles> {
+/** A mount of an older release reports no troubles, and nothing of its worker. */
+export interface MountStatus extends Partial<SessionTroubles>, Partial<WorkerHistory> {
   readonly mountpoint: string;
   readonly server: string;
+  /** The process of the mount. It lives as long as the mount, and SIGTERM unmounts. */
   readonly pid: number;
+  /** The process that answers the kernel now. Without a supervisor it is the same. */
+  readonly workerPid?: number;
+  /** The release of the worker. */
+  readonly version?: string;
   readonly state: "starting" | "connected" | "waiting" | "closing";
   /** Why and since when it waits; empty and 0 when connected. */
   readonly reason: string;
@@ -62,6 +72,8 @@ export type MountAnswer =
   /** Another user's mount: whether it works, this user may not see. */
   | { readonly kind: "hidden"; readonly ownerUid: number };
 
+/** Read once, because an upgrade replaces its file. */
+let version: string | undefined;
 const ownUid = process.getuid?.() ?? 0;
 
 function runDirectory(): string {
@@ -78,13 +90,17 @@ function runDirectoriesOf(uid: number): string[] {
 
 /**
  * Who listens: the process that mounts until its worker serves, then the worker. So a mount is
- * never without one that answers for it.
+ * never without one that answers for it. A supervisor only accepts, which shows that it lives.
  */
-type Phase = "starting" | "serving";
+type Phase = "starting" | "serving" | "supervised";
 
 function socketName(mountpoint: string, phase: Phase): string {
   const name = createHash("sha256").update(mountpoint).digest("hex").slice(0, 24);
-  return phase === "serving" ? `${name}.sock` : `${name}.start.sock`;
+  return name + { starting: ".start.sock", serving: ".sock", supervised: ".held.sock" }[phase];
+}
+
+export function supervisorSocket(mountpoint: string): string {
+  return `${runDirectory()}/${socketName(mountpoint, "supervised")}`;
 }
 
 /** All users may enter it, so it is not root's run directory. */
@@ -117,7 +133,7 @@ export async function ownCallSocket(mountpoint: string): Promise<string> {
  */
 export async function removeDeadSockets(directory: string, mounts: readonly MountEntry[]): Promise<void> {
   using clock = new SteadyClock(systemClock());
-  const living = new Set(mounts.map(({ mountpoint }) => socketName(mountpoint, "serving")));
+  const living = new Set(mounts.flatMap(({ mountpoint }) => [socketName(mountpoint, "serving"), socketName(mountpoint, "supervised")]));
   for (const name of readdirSync(directory)) {
     if (!name.endsWith(".sock") || living.has(name)) continue;
     const path = `${directory}/${name}`;
@@ -132,6 +148,9 @@ export function startingStatus(mount: Pick<MountStatus, "mountpoint" | "server" 
     mountpoint,
     server,
     pid: process.pid,
+    workerPid: process.pid,
+    version: (version ??= ownVersion()),
+    ...noHistory,
     state: "starting",
     reason: "",
     waitingSeconds: 0,
@@ -153,7 +172,12 @@ export interface Control {
   close(last?: LastStatus): void;
 }
 
-export async function serveControl(mountpoint: string, phase: Phase, status: () => MountStatus): Promise<Control> {
+export async function serveControl(
+  mountpoint: string,
+  phase: Phase,
+  status: () => MountStatus,
+  obey?: (order: Order) => Promise<void>,
+): Promise<Control> {
   const directory = runDirectory();
   const path = `${directory}/${socketName(mountpoint, phase)}`;
   const askers = new Set<Socket>();
@@ -164,6 +188,7 @@ export async function serveControl(mountpoint: string, phase: Phase, status: () 
     // Read to its end, so that it is closed when the asker closes it. It does not keep this process
     // alive.
     socket.resume().unref();
+    if (obey !== undefined) takeOrder(socket, obey, (failure) => socket.end(`${JSON.stringify({ ...status(), failure })}\n`));
   });
   server.maxConnections = askersMax;
   try {
@@ -189,6 +214,8 @@ export async function serveControl(mountpoint: string, phase: Phase, status: () 
 }
 
 const askTimeoutMs = 1_000;
+/** For so long an asker waits for the next worker. */
+const restartMs = 3_000;
 /** People and scripts that ask at once; others are turned away and ask again. */
 const askersMax = 256;
 
@@ -212,6 +239,8 @@ export interface HeldMount {
    * nothing more.
    */
   readonly ended: Promise<LastStatus | null>;
+  /** If the mount refuses, `ended` resolves with the failure. */
+  readonly order: (order: Order) => void;
   release(): void;
 }
 
@@ -219,6 +248,18 @@ export interface HeldMount {
 export async function holdMount(mount: Pick<MountEntry, "mountpoint" | "options">): Promise<HeldMount> {
   const ownerUid = ownerOf(mount);
   using clock = new SteadyClock(systemClock());
+  for (; ; await delay(50)) {
+    const held = await holdWorker(mount, clock);
+    if (held.answer.kind === "answers" || held.answer.kind === "hidden") return held;
+    const paths = runDirectoriesOf(ownerUid).map((directory) => `${directory}/${socketName(mount.mountpoint, "supervised")}`);
+    const answers = await Promise.all(paths.map((path) => ask(path, askTimeoutMs, clock)));
+    if (answers.every(({ kind }) => kind === "dead")) return held;
+    if (clock.monotonicMs() > (held.answer.kind === "dead" ? restartMs : askTimeoutMs)) return nobody({ kind: "silent" });
+  }
+}
+
+async function holdWorker(mount: Pick<MountEntry, "mountpoint" | "options">, clock: Clock): Promise<HeldMount> {
+  const ownerUid = ownerOf(mount);
   let worst = nobody({ kind: "dead" });
   for (const directory of runDirectoriesOf(ownerUid)) {
     // The worker is asked last as well: it may have taken over in between.
@@ -232,7 +273,7 @@ export async function holdMount(mount: Pick<MountEntry, "mountpoint" | "options"
 }
 
 function nobody(answer: MountAnswer): HeldMount {
-  return { answer, ended: Promise.resolve(null), release: () => undefined };
+  return { answer, ended: Promise.resolve(null), order: () => undefined, release: () => undefined };
 }
 
 async function ask(path: string, timeoutMs: number, clock: Clock): Promise<MountAnswer> {
@@ -265,7 +306,8 @@ function hold(path: string, timeoutMs: number, clock: Clock): Promise<HeldMount>
       if (status === null) return give({ kind: "silent" });
       cancelTimer();
       const ended = new Promise<LastStatus | null>((end) => void socket.once("close", () => end(line(1) as LastStatus | null)));
-      resolve({ answer: { kind: "answers", status }, ended, release: () => void socket.destroy() });
+      const order = (what: Order): void => void socket.write(`${JSON.stringify(what)}\n`);
+      resolve({ answer: { kind: "answers", status }, ended, order, release: () => void socket.destroy() });
     });
   });
 }

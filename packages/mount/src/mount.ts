@@ -1,28 +1,29 @@
 /**
  * `cfs mount` and `cfs umount`: checks, the kernel mount, and the worker process that serves it.
  *
- * This process opens /dev/fuse, mounts, and hands the descriptor to the worker, which it starts. It
- * returns when the first stat works. So the session's descriptor comes to the worker from outside,
- * and whoever owns it may replace the worker.
+ * This process opens /dev/fuse, mounts, and starts the supervisor with the descriptor. That passes
+ * it and the channel of this process on to the first worker. It returns when the first stat works.
  */
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
-import { closeSync, openSync, statSync } from "node:fs";
+import { closeSync, openSync, readFileSync, statSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { resolve as resolvePath } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { openChangesFile } from "@cfs/client";
 import { CfsError, listMounts, mountAt, placeOf, shellWord, SteadyClock, systemClock } from "@cfs/core";
 import type { Address, LogLevel, MountEntry } from "@cfs/core";
-import { fuseMount, fuseUnmount } from "@cfs/native";
+import { fuseMount, fuseUnmount, supervisorPath } from "@cfs/native";
 import { serverText } from "@cfs/rpc";
 import type { ServerAddress, TransportOptions } from "@cfs/rpc";
 import type { TraceOptions } from "@cfs/traces";
-import { holdMount, queryMount, serveControl, startingStatus } from "./control-socket.ts";
+import { holdMount, queryMount, serveControl, startingStatus, supervisorSocket } from "./control-socket.ts";
 import type { HeldMount, LastStatus } from "./control-socket.ts";
 import { localDrivesOf } from "./server-drives.ts";
 import type { MountFlag } from "./mount-flags.ts";
 import { whoUses } from "./mount-users.ts";
+import { workerCommand } from "./worker-command.ts";
 import type { WorkerConfig, WorkerMessage } from "./worker.ts";
 
 export const cacheModes = ["writethrough", "writeback", "none"] as const;
@@ -49,6 +50,8 @@ export interface MountOptions extends TransportOptions, TraceOptions {
   readonly cacheMode: CacheMode;
   /** The mount packs and encodes large writes to a cluster itself. */
   readonly hasDirectWrites: boolean;
+  /** The mount outlives its worker. */
+  readonly hasSupervisor: boolean;
   /** Show and store all files as this user's; null shows owners as they are. */
   readonly uid: number | null;
   readonly gid: number | null;
@@ -68,14 +71,6 @@ export interface Mounted {
 
 /** Only ends a hang: an emulated or overloaded machine can need minutes to load the program. */
 const startTimeoutMs = 300_000;
-/**
- * A mount stays below 300 MiB, buffers included, also while a million files are walked. The
- * collector is left in peace until the heap and the buffers that hang on it reach the initial size:
- * it would otherwise mark the whole heap for every few MiB that pass through.
- * The worker raises the maximum if it must.
- */
-const workerHeap = ["--initial-old-space-size=128", "--max-old-space-size=192"];
-
 /**
  * Throws what is wrong with a mount point, before anything is done. Links are followed: the kernel
  * and `cfs status` know it by its own path.
@@ -244,18 +239,18 @@ async function startWorker(
   isForeground: boolean,
   signal: AbortSignal,
 ): Promise<Mounted> {
-  const worker = spawn(
-    process.execPath,
-    [...process.execArgv, ...workerHeap, fileURLToPath(new URL("./worker-main.ts", import.meta.url))],
-    {
-      stdio: ["ignore", log, log, fd, "ipc"],
-      detached: !isForeground,
-      cwd: "/",
-    },
-  );
+  // The hand-over is a sparse file, which is larger than any limit.
+  const hasSupervisor = options.hasSupervisor && /^Max file size +unlimited/m.test(readFileSync("/proc/self/limits", "utf8"));
+  using changes = hasSupervisor && !options.readOnly ? openChangesFile() : null;
+  const [program = "", ...words] = [...(hasSupervisor ? [supervisorPath, supervisorSocket(options.mountpoint)] : []), ...workerCommand()];
+  const worker = spawn(program, words, {
+    stdio: ["ignore", log, log, fd, "ipc", changes?.fd ?? "ignore"],
+    detached: !isForeground,
+    cwd: "/",
+  });
   const ended = new Promise<number>((resolve) => worker.once("exit", (code, signal) => resolve(signal ? 128 : (code ?? 1))));
   try {
-    await whenServing(worker, options, signal);
+    await whenServing(worker, options, changes?.path ?? null, signal);
   } catch (reason) {
     worker.kill("SIGKILL");
     throw reason;
@@ -265,7 +260,7 @@ async function startWorker(
   return { mountpoint: options.mountpoint, pid: worker.pid ?? 0, ended };
 }
 
-async function whenServing(worker: ChildProcess, options: MountOptions, signal: AbortSignal): Promise<void> {
+async function whenServing(worker: ChildProcess, options: MountOptions, changesPath: string | null, signal: AbortSignal): Promise<void> {
   const { server, home, mountpoint, readOnly, cacheMode, hasDirectWrites, flags, uid, gid, logLevel, transport, isNetworkPrivate } =
     options;
   const config: WorkerConfig = {
@@ -286,7 +281,7 @@ async function whenServing(worker: ChildProcess, options: MountOptions, signal: 
     traceEndpoint: options.traceEndpoint,
     traceRatio: options.traceRatio,
     traceLimit: options.traceLimit,
-    fuseFd: 3,
+    changesPath,
   };
   using clock = new SteadyClock(systemClock());
   const failed = Promise.withResolvers<never>();
@@ -341,7 +336,7 @@ export interface Unmounted {
 
 /** Unmounts and waits until the worker has brought everything to the server and ended. */
 export async function unmountCfs(path: string, options: UnmountOptions): Promise<Unmounted> {
-  const mount = mountToRemove(resolvePath(path));
+  const mount = mountNamed(resolvePath(path), "unmount that: cfs umount");
   const held = await holdMount(mount);
   try {
     if (!options.lazy) await untilServerIsBack(mount, options);
@@ -391,11 +386,12 @@ async function untilServerIsBack(mount: MountEntry, { timeoutMs, signal, onWaiti
   }
 }
 
-function mountToRemove(wanted: string): MountEntry {
+/** `advice`: for a path inside a mount. The mount point is appended. */
+export function mountNamed(wanted: string, advice: string): MountEntry {
   const { path, mount } = placeOf(wanted);
   if (mount?.mountpoint === path) return mount;
   if (mount !== null) {
-    const next = `unmount that: cfs umount ${shellWord(mount.mountpoint)}`;
+    const next = `${advice} ${shellWord(mount.mountpoint)}`;
     throw new CfsError("INVALID", `${path} is inside the mount at ${mount.mountpoint}`, { details: { next } });
   }
   const other = mountAt(path);

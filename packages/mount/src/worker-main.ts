@@ -1,5 +1,6 @@
 /**
- * Entry point of the worker process: takes its configuration by one message, serves until the mount is gone.
+ * Entry point of the worker process: takes its configuration by one message or from the
+ * hand-over, and serves until the mount is gone. With `--check` it only says whether it could take over.
  *
  * SIGTERM and SIGINT unmount: what runs is finished, what was written is brought to the server, then the process ends. A server that is away
  * holds it up for some seconds: whatever else ends with the machine would be killed later, and the next mount brings what is left (kept-files.ts).
@@ -7,9 +8,11 @@
 import { flushCompileCache } from "node:module";
 import { totalmem } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
-import { writeToStderr } from "@cfs/core";
+import { CfsError, writeToStderr } from "@cfs/core";
 import { notifyThreadsMax } from "@cfs/fuse";
 import { fuseUnmount, guardExit, letHeapGrow } from "@cfs/native";
+import { Supervision } from "./supervision.ts";
+import { checkTakeOver } from "./upgrade.ts";
 import { failureMessage, startWorker } from "./worker.ts";
 import type { Worker, WorkerConfig } from "./worker.ts";
 
@@ -19,10 +22,13 @@ process.env["UV_THREADPOOL_SIZE"] = String(notifyThreadsMax + 4);
 
 let mountpoint: string | null = null;
 let worker: Worker | null = null;
+let supervision: Supervision | null = null;
+const stopCounts = { own: 0, obeyed: 0 };
 
 const endMs = 8_000;
 
 async function unmount(): Promise<void> {
+  supervision?.wish("end");
   if (mountpoint === null) process.exit(0);
   const ending = delay(endMs);
   await Promise.race([worker?.writeBack(), ending]);
@@ -33,7 +39,7 @@ async function unmount(): Promise<void> {
     worker?.close();
   }
   await ending;
-  if (worker?.isLeftToNext !== true) return;
+  if (!(worker?.isLeftToNext ?? supervision?.isResumed ?? false)) return;
   writeToStderr(
     `${JSON.stringify({ level: "error", message: "ended without the server, which is away; the next mount brings what it lacks" })}\n`,
   );
@@ -45,11 +51,16 @@ async function serve(config: WorkerConfig): Promise<void> {
     // Caches have budgets, but programs decide how many files are open and locked.
     letHeapGrow(totalmem() / 2);
     mountpoint = config.mountpoint;
-    worker = await startWorker(config, writeToStderr);
+    supervision?.handOver.note("config", config);
+    stopIfAsked();
+    worker = await startWorker(config, writeToStderr, supervision);
+    // Until the mounting process has seen the mount work, the end of this one is its error.
+    if (process.connected) process.once("disconnect", () => supervision?.wish("restart"));
     process.send?.({ type: "ready" });
     // For the next mount: this process may be killed at any moment.
     flushCompileCache();
   } catch (reason) {
+    if (supervision?.isResumed === true) throw reason;
     process.send?.(failureMessage(reason), () => process.exit(1));
     return;
   }
@@ -57,7 +68,7 @@ async function serve(config: WorkerConfig): Promise<void> {
   process.exit(0);
 }
 
-/** What nobody expected ends the process: the kernel then fails what waits, and the log says why. */
+/** What nobody expected ends the process, and the log says why. */
 function crash(reason: unknown): void {
   writeToStderr(
     `${JSON.stringify({ level: "error", message: "the mount process failed", reason: reason instanceof Error ? (reason.stack ?? reason.message) : String(reason) })}\n`,
@@ -65,6 +76,35 @@ function crash(reason: unknown): void {
   process.exit(1);
 }
 
-for (const signal of ["SIGTERM", "SIGINT"] as const) process.on(signal, () => void unmount().catch(crash));
+/** A terminal and systemd send one signal to both processes. That counts once. */
+function stopIfAsked(): void {
+  const count = Math.max(stopCounts.own, supervision?.stopCount ?? 0);
+  if (count > stopCounts.obeyed) unmount().catch(crash);
+  stopCounts.obeyed = count;
+}
+
+async function main([flag, check = ""]: readonly string[]): Promise<void> {
+  if (flag === "--check") {
+    const failure = await checkTakeOver(check).then(
+      () => "",
+      (reason: unknown) => CfsError.from(reason).text,
+    );
+    process.stdout.write(failure, () => process.exit(failure === "" ? 0 : 1));
+    return;
+  }
+  supervision = Supervision.find();
+  // A worker that takes over may have no socket while it waits, and the timers of a Clock hold no process.
+  setInterval(() => undefined, 3_600_000);
+  if (supervision?.isResumed === true) await serve(supervision.handOver.fact("config") as WorkerConfig);
+  else process.once("message", (config: WorkerConfig) => void serve(config).catch(crash));
+}
+
+for (const signal of ["SIGTERM", "SIGINT"] as const) {
+  process.on(signal, () => {
+    stopCounts.own++;
+    stopIfAsked();
+  });
+}
+process.on("SIGURG", stopIfAsked);
 process.on("SIGHUP", () => undefined);
-process.once("message", (config: WorkerConfig) => void serve(config).catch(crash));
+main(process.argv.slice(2)).catch(crash);

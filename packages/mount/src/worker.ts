@@ -5,7 +5,7 @@
 import { connectVfs, troublesOf } from "@cfs/client";
 import type { ConnectedVfs } from "@cfs/client";
 import { CfsError, jsonLogger, SteadyClock, systemClock } from "@cfs/core";
-import type { Address, ErrorCode, LogLevel } from "@cfs/core";
+import type { Address, ErrorCode, Logger, LogLevel } from "@cfs/core";
 import { FuseSession, setReadAhead } from "@cfs/fuse";
 import type { SessionOptions } from "@cfs/fuse";
 import { fileTime, FuseDevice } from "@cfs/native";
@@ -14,15 +14,20 @@ import type { ServerAddress, TransportOptions } from "@cfs/rpc";
 import { startTraces } from "@cfs/traces";
 import type { TraceOptions } from "@cfs/traces";
 import { BrowsingVfs, SnapshotFiles, subtreeVfs, tracedVfs } from "@cfs/vfs";
-import type { CachedVfsSettings, Vfs } from "@cfs/vfs";
+import type { CachedVfsSettings, HandOver, Vfs } from "@cfs/vfs";
 import { startAbortGuard } from "./abort-guard.ts";
 import { serveMountCalls } from "./calls/mount-methods.ts";
-import { serveControl, startingStatus } from "./control-socket.ts";
+import { startingStatus } from "./control-socket.ts";
 import type { MountStatus } from "./control-socket.ts";
 import { atimeSettings, awaitedChanges } from "./mount-flags.ts";
 import type { MountFlag } from "./mount-flags.ts";
+import type { MountMetrics } from "./mount-metrics.ts";
 import type { CacheMode } from "./mount.ts";
+import { noHistory, workerFds } from "./supervision.ts";
+import type { Supervision } from "./supervision.ts";
+import { TakeOver } from "./take-over.ts";
 import { tenantDepth } from "./tenant-paths.ts";
+import { WorkerControl } from "./worker-control.ts";
 
 /** What the mounting process tells its worker. */
 export interface WorkerConfig extends TransportOptions, TraceOptions {
@@ -39,8 +44,8 @@ export interface WorkerConfig extends TransportOptions, TraceOptions {
   readonly gid: number | null;
   readonly logLevel: LogLevel;
   readonly http: Address | null;
-  /** An open /dev/fuse descriptor that is already mounted. */
-  readonly fuseFd: number;
+  /** The file for kept changes that the supervisor has open. */
+  readonly changesPath: string | null;
 }
 
 /** What the worker answers, once. */
@@ -66,31 +71,38 @@ export interface Worker {
   close(): void;
 }
 
-export async function startWorker(config: WorkerConfig, writeLog: (line: string) => void): Promise<Worker> {
+export async function startWorker(
+  config: WorkerConfig,
+  writeLog: (line: string) => void,
+  supervision: Supervision | null,
+): Promise<Worker> {
   const logger = jsonLogger(writeLog, config.logLevel);
   const machineClock = systemClock(fileTime);
   const clock = new SteadyClock(machineClock);
   // First of all, so that a mount which waits for its session is not taken for a dead one.
-  const starting = { ...config, server: serverText(config.server) };
-  let status = (): MountStatus => startingStatus(starting);
-  const control = await serveControl(config.mountpoint, "serving", () => status());
-  const metrics = config.http && (await (await import("./mount-metrics.ts")).serveMountMetrics(config.mountpoint, config.http, logger));
+  const control = await WorkerControl.open({ supervision, clock, logger }, config);
+  const guard = control.isInTree ? startAbortGuard(config.mountpoint, logger, supervision?.pid) : null;
+  const takeOver = supervision && new TakeOver({ supervision, clock, logger }, config.changesPath);
+  const supervised = await takeOver?.prepare((reason) => control.waits(reason));
+  const metrics = await serveMetrics(config, logger, supervision);
   const traces = await startTraces(logger, { ...config, service: "cfs-mount", fields: { mountpoint: config.mountpoint } });
   const mayMapDirect = (): boolean => session.negotiated?.flags.includes("directIoAllowMmap") === true;
   const connected = await connectVfs(
     { clock, machineClock, logger },
-    { ...config, name: config.mountpoint, isAlone: config.cacheMode === "writeback", settings: { ...vfsSettings(config), mayMapDirect } },
+    {
+      ...config,
+      supervised,
+      name: config.mountpoint,
+      isAlone: config.cacheMode === "writeback",
+      settings: { ...vfsSettings(config), mayMapDirect },
+    },
   );
   const { vfs, remote } = connected;
-  const shown = await shownVfs(connected, clock, config);
-  const device = new FuseDevice({ fd: config.fuseFd, ownsFd: true });
+  const shown = await shownVfs(connected, clock, config, supervision?.handOver);
+  const device = takeOver?.device ?? new FuseDevice({ fd: workerFds.fuse, ownsFd: true });
+  const kept = takeOver?.requests;
   const session = new FuseSession(
-    {
-      vfs: tracedVfs(shown),
-      device: metrics?.measure(device, connected, clock) ?? device,
-      clock,
-      logger,
-    },
+    { vfs: tracedVfs(shown), device: metrics?.measure(kept ?? device, connected, clock) ?? kept ?? device, kept, clock, logger },
     {
       ...fuseOptions(config),
       allowedIds: connected.ids,
@@ -100,15 +112,18 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
   );
   vfs.load.hints = session;
   if (!traces) vfs.permits.taker = connected.reader.answerNatively(device.reads(), (bytes, tookMs) => metrics?.countRead(bytes, tookMs));
-  const guard = startAbortGuard(config.mountpoint, logger);
-  session.start();
+  await (takeOver ? takeOver.serve(session, vfs) : session.start());
   await session.ready;
-  await setReadAhead(config.mountpoint, readAheadBytes, logger);
-  status = () => mountStatus(config, connected, session.isShutDown);
-  const calls = await serveMountCalls(config, connected, logger);
+  if (supervision?.isResumed !== true) await setReadAhead(config.mountpoint, readAheadBytes, logger);
+  const calls = control.isInTree ? await serveMountCalls(config, connected, logger) : null;
+  control.serves(
+    () => mountStatus(config, connected, session.isShutDown),
+    async (words) => takeOver?.leaveTo(words, connected),
+  );
   logger.info("mounted", { mountpoint: config.mountpoint, server: serverText(config.server) });
   const ended = session.ended.then(async () => {
-    guard.close();
+    supervision?.wish("end");
+    guard?.close();
     // The next mount needs the address, also while this one still sends its last changes.
     metrics?.close();
     logger.info("unmounted", { mountpoint: config.mountpoint });
@@ -116,12 +131,17 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
       await using _traces = traces;
       await Promise.all([calls?.close(), connected.close()]);
     } catch (reason) {
-      control.close({ ...status(), failure: CfsError.from(reason).text });
+      control.close(CfsError.from(reason).text);
       throw reason;
     }
-    control.close({ ...status(), failure: "" });
+    control.close("");
     for (const part of [device, clock]) part.close();
   });
+  return workerOf(config, connected, session, ended);
+}
+
+function workerOf(config: WorkerConfig, connected: ConnectedVfs, session: FuseSession, ended: Promise<void>): Worker {
+  const { remote } = connected;
   const writeBack = (): Promise<void> => writeBackPages(connected, session);
   remote.onLeaving = writeBack;
   // It also drops the pages. In the other modes the vfs has the bytes when write(2) returns.
@@ -136,16 +156,30 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
   };
 }
 
+async function serveMetrics(
+  { mountpoint, http }: WorkerConfig,
+  logger: Logger,
+  supervision: Supervision | null,
+): Promise<MountMetrics | null> {
+  return http && (await import("./mount-metrics.ts")).serveMountMetrics(mountpoint, http, logger, () => supervision?.history ?? noHistory);
+}
+
 async function writeBackPages({ vfs }: ConnectedVfs, session: FuseSession): Promise<void> {
   await Promise.all(vfs.openForWriting.map((ino) => session.invalidate({ kind: "pages", ino, offsetBytes: 0, lengthBytes: 0 })));
 }
 
 /** A wrong directory ends the session in order, so that no other mount waits for it. */
-async function shownVfs(connected: ConnectedVfs, clock: SteadyClock, { subdir = "/" }: WorkerConfig): Promise<Vfs> {
+async function shownVfs(connected: ConnectedVfs, clock: SteadyClock, { subdir = "/" }: WorkerConfig, handOver?: HandOver): Promise<Vfs> {
   const { vfs, remote } = connected;
   try {
     const below = subdir.split("/").slice(1 + tenantDepth(remote.top, subdir));
-    return await subtreeVfs(new BrowsingVfs(vfs, new SnapshotFiles(remote, clock, vfs)), `/${below.join("/")}`, vfs.root, subdir);
+    return await subtreeVfs(
+      new BrowsingVfs(vfs, new SnapshotFiles(remote, clock, vfs), handOver),
+      `/${below.join("/")}`,
+      vfs.root,
+      subdir,
+      handOver,
+    );
   } catch (reason) {
     await connected.close();
     throw reason;

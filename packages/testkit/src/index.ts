@@ -31,3 +31,4 @@ export type { VfsCase, VfsUnderTest } from "./conformance/vfs-suite.ts";
 export { MemoryRemote } from "./memory-remote.ts";
 export { MemoryServer } from "./memory-server.ts";
 export type { MemoryServerOptions } from "./memory-server.ts";
+export { workerOf } from "./cluster/mount-worker.ts";

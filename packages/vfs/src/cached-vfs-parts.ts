@@ -1,6 +1,7 @@
 /** What a `CachedVfs` is built on, and what it reports of itself. */
 import type { Clock, IdRange, Logger } from "@cfs/core";
 import type { Slabs } from "./commands/write-memory.ts";
+import type { HandOver } from "./hand-over/hand-over.ts";
 import type { DataReader, Remote } from "./remote.ts";
 
 export interface CachedVfsParts {
@@ -16,7 +17,9 @@ export interface CachedVfsParts {
   /** Other mounts may wait for this one, so its backlog is limited in time too. Default false. */
   readonly isShared?: boolean;
   /** The remote has commands of a mount that was killed, up to `lastSeq`. */
-  readonly inherited?: { readonly durableSeq: number; readonly lastSeq: number };
+  readonly inherited?: { readonly durableSeq: number; readonly lastSeq: number } | undefined;
+  /** Has the open files of the worker before, and keeps those of this one. */
+  readonly handOver?: HandOver | undefined;
 }
 
 /** What a mount holds in memory, for metrics. */

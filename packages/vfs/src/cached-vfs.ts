@@ -107,7 +107,7 @@ export class CachedVfs implements GuardedVfs {
   #closing: Promise<void> | null = null;
 
   constructor(parts: CachedVfsParts, settings: CachedVfsSettings = {}) {
-    const { remote, clock, logger } = parts;
+    const { remote, clock, logger, handOver } = parts;
     const options = withDefaults(settings);
     const leases: Leases = (this.#leases = new Leases({
       ...givingBack(clock, () => this.#forgetting),
@@ -121,16 +121,16 @@ export class CachedVfs implements GuardedVfs {
     const durability = new Durability({ memoryBytesMax: options.writeBytesMax, writeCountMax: options.writeCountMax, window, remote });
     const state = (this.#state = new PartialState(options.cache, leases, () => durability.durableSeq, remote.top?.root));
     const fetcher = new Fetcher({ remote, state, durability, leases });
-    const attempts = new Attempts((missing, forChange) => fetcher.fetch(missing, forChange), leases);
+    const attempts = new Attempts((missing, forChange) => fetcher.fetch(missing, forChange), leases, handOver);
     const numbers = new InodeNumbers({ remote, logger, leases });
-    const commands = new CommandRunner({ remote, clock, state, durability, numbers, attempts }, options);
-    const references = (this.#references = new References({ state, commands, entries, durability }));
+    const commands = new CommandRunner({ remote, clock, state, durability, numbers, attempts, handOver }, options);
+    const references = (this.#references = new References({ state, commands, entries, durability, handOver }));
     const pool = new WriteMemory({ clock, logger, slabs: parts.slabs }, { bytesMax: options.poolBytesMax });
     const space = new SpaceGate({ remote, durability });
     const quotas = (this.quotas = new QuotaGate({ ...parts, remote: quotasOf(remote), durability, reap: () => references.reapDeferred() }));
     const seals = new Seals(entries);
     const reader: DataReader = parts.reader ?? { read: ({ ino }, ...range) => remote.read(ino, ...range) };
-    const locks = (this.#locks = new FileLocks(remote));
+    const locks = (this.#locks = new FileLocks(remote, handOver));
     const runs = new WriteRuns({ remote, commands, durability, pool });
     const content = new FileContent(
       { ...parts, reader, state, commands, attempts, runs, space, leases, locks, seals, quotas, lazyAtimes },
@@ -155,7 +155,7 @@ export class CachedVfs implements GuardedVfs {
     this.#tree = tree;
     this.#content = content;
     this.#open = new OpenFiles(
-      { state, durability, commands, attempts, references, content, tree, entries, seals, leases, locks, remote, clock },
+      { state, durability, commands, attempts, references, content, tree, entries, seals, leases, locks, remote, clock, handOver },
       options,
     );
     this.#ranges = new FileRanges({ remote, state, commands, attempts, space, content, seals, quotas, locks });
@@ -163,6 +163,7 @@ export class CachedVfs implements GuardedVfs {
     this.#listing = new DirectoryListing({ state, fetcher, attempts, references, content, entries, walk });
     fetcher.namePrefetch = new DirectoryPrefetch({ fetcher, state, clock, logger }, namePrefetchOptions(options));
     fetcher.inlinePrefetch = new DirectoryPrefetch({ fetcher, state, clock, logger }, inlinePrefetchOptions(options));
+    if (parts.inherited !== undefined) durability.inherit(parts.inherited);
     this.#listenToParts(seals, logger);
     const { errors } = this.#open;
     const conflicts = (this.conflicts = new Conflicts({ remote, state, errors, clock, logger }));
@@ -170,7 +171,6 @@ export class CachedVfs implements GuardedVfs {
     const ids = parts.ids ?? null;
     const late = (this.#late = new LateChanges({ state, commands, attempts, content, durability, references, conflicts, logger, ids }));
     this.liveTree = new LiveTree({ ...this.#forgetting, fetcher, attempts, commands, tree, quotas, content, errors, ranges: this.#ranges });
-    if (parts.inherited !== undefined) durability.inherit(parts.inherited);
     const invalidate = (what: Invalidation): void => this.onInvalidate?.(what);
     const load = (this.load = new LoadMeter(clock));
     const permits = (this.permits = new ReadPermits({ state, attempts, leases, content, load }));
@@ -179,6 +179,7 @@ export class CachedVfs implements GuardedVfs {
 
   #listenToParts(seals: Seals, logger: Logger): void {
     this.#references.onClosed = (ino) => this.#remote.closed(ino);
+    this.#references.inherit();
     this.#durability.onWait = () => this.#remote.hurry();
     this.#lazyAtimes.onDue = () => {
       this.#content

@@ -63,3 +63,6 @@ export type { ChangeTerms } from "./commands/command-runner.ts";
 export type { LiveTree } from "./applier/live-tree.ts";
 export { pagesOf } from "./applier/tree-source.ts";
 export type { TreeEntry, TreeSource } from "./applier/tree-source.ts";
+export { HandOver, handOverAreas, handOverBytes, handOverVersion, mustKnowHandOver } from "./hand-over/hand-over.ts";
+export { decodeOwner, dropUnfinishedHandles, encodeOwner, keptHolders, keptOpenInodes, loseKeptSession } from "./hand-over/kept-handles.ts";
+export type { Shelf, ShelfRecord } from "./hand-over/shelves.ts";

@@ -7,6 +7,7 @@
  */
 import { CfsError, rootInode, shownInode, shownText } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
+import type { HandOver } from "./hand-over/hand-over.ts";
 import type { Awaitable, Caller, Entry, Invalidation, Vfs } from "./vfs.ts";
 
 type Method = (...args: unknown[]) => unknown;
@@ -77,8 +78,10 @@ function forwarded(vfs: Vfs, top: InodeNumber): Vfs {
  * `path` begins at `root`, and the user knows it as `named`. Returns the same object for the root
  * of the file system.
  */
-export async function subtreeVfs(vfs: Vfs, path: string, root: InodeNumber, named: string): Promise<Vfs> {
-  const top = await findTop(vfs, path, root, named);
+export async function subtreeVfs(vfs: Vfs, path: string, root: InodeNumber, named: string, handOver?: HandOver): Promise<Vfs> {
+  // The directory may have another path by now.
+  const top = (handOver?.fact("top") as InodeNumber | undefined) ?? (await findTop(vfs, path, root, named));
+  handOver?.note("top", top);
   if (top === rootInode) return vfs;
   const inner = forwarded(vfs, top);
   const above = (entry: Awaitable<Entry>): Awaitable<Entry> =>

@@ -3,7 +3,7 @@
 # connection. NODES=1: one server with six drives. Both store 4+2.
 # SNAPSHOTS=N: N snapshots at the start, and one more at each remount, so that files have versions.
 # FEED=1: the feed is on, and a watcher of an unused path has the servers read all of it.
-# ENCRYPTED=1: all drives are encrypted.
+# ENCRYPTED=1: all drives are encrypted. UNSUPERVISED=1: mounts have no supervisor.
 . "$(dirname "$0")/common.sh"
 cfs=${CFS:-$(cd "$(dirname "$0")/../../.." && pwd)}/cfs
 NODES=${NODES:-6}
@@ -13,7 +13,7 @@ address=10.77.0.1:9400; [ "$NODES" = 1 ] && address=127.0.0.1:9400
 admin() { inside "$cfs" admin "$@" --server "$address"; }
 serve() { local log=$1; shift; inside setsid "$cfs" server "$@" ${ENCRYPTED:+--drive-key-file "$HOME/drive.key"} >"$DIR/$log.log" 2>&1 </dev/null & }
 wait_for() { for _ in $(seq 240); do admin status 2>/dev/null | grep -q "$1" && return; sleep 0.5; done; echo "cfs: no '$1'" >&2; exit 1; }
-mount_it() { inside "$cfs" mount --server "$address" "$MNT" >/dev/null; }
+mount_it() { inside "$cfs" mount ${UNSUPERVISED:+--no-supervisor} --server "$address" "$MNT" >/dev/null; }
 snapshot() { admin snapshot create / --name "$1" >/dev/null || exit 1; }
 case $1 in
 start)

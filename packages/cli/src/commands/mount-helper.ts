@@ -69,6 +69,7 @@ export async function runMountHelper(request: HelperRequest, ui: Pick<Ui, "signa
     suid: suid && isRoot,
     cacheMode,
     directWrites,
+    supervisor: request.supervisor,
     logLevel,
     transport,
     privateNetwork,

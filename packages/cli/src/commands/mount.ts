@@ -2,7 +2,7 @@
 import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { listCfsMounts, logLevels, type LogLevel, shownText } from "@cfs/core";
-import { type CacheMode, cacheModes, mountCfs, type Mounted, type MountFlag, type MountOptions } from "@cfs/mount";
+import { type CacheMode, cacheModes, mountCfs, type Mounted, type MountFlag, type MountOptions, upgradeMount } from "@cfs/mount";
 import { serverText } from "@cfs/rpc";
 import type { TraceOptions } from "@cfs/traces";
 import { type Command, Option } from "commander";
@@ -38,6 +38,7 @@ export interface MountFlags extends TransportFlags, HttpFlags, KerberosFlags, Tr
   readonly options?: readonly MountFlag[];
   readonly cacheMode: CacheMode;
   readonly directWrites: boolean;
+  readonly supervisor?: boolean | undefined;
   readonly uid?: number;
   readonly gid?: number;
   readonly log?: string;
@@ -58,6 +59,7 @@ export async function mountOptions(mountpoint: string, flags: Omit<MountFlags, "
     flags: flags.options ?? [],
     cacheMode: flags.cacheMode,
     hasDirectWrites: flags.directWrites,
+    hasSupervisor: flags.supervisor ?? true,
     uid: flags.uid ?? null,
     gid: flags.gid ?? null,
     logFile: flags.log === undefined ? null : resolve(flags.log),
@@ -104,6 +106,17 @@ export async function runMount(options: MountOptions, isForeground: boolean, ui:
   return isForeground ? untilUnmounted(mounted, ui.signal) : 0;
 }
 
+async function runUpgrade(path: string, command: Command, ui: Ui): Promise<void> {
+  const given = command.options.filter((option) => command.getOptionValueSource(option.attributeName()) === "cli");
+  const other = given.find(({ long }) => long !== "--upgrade" && long !== "--json");
+  if (other) command.error(`--upgrade keeps the options of the mount; leave out ${other.long}, or unmount and mount again`);
+  const { before, after } = await upgradeMount(path, ui.signal);
+  const { mountpoint, server, pid, workerPid, version } = after;
+  ui.result({ mountpoint, server, pid, workerPid, version, previousVersion: before.version }, () => {
+    ui.print(`${shownText(mountpoint)} runs cfs ${version} now (worker ${workerPid}); it had ${before.version}`);
+  });
+}
+
 /** The flags that `cfs mount` and the mount helper share in meaning. */
 export function mountCommand(ui: Ui, ended: Ended): Command {
   const isRoot = process.getuid?.() === 0;
@@ -118,6 +131,7 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
       ["cfs mount --subdir /projects/a /mnt/a", "only this directory"],
       ["cfs mount --ro --log /var/log/cfs.log /mnt/cfs", "read only, with a log file"],
       ["cfs mount --http 127.0.0.1:9402 /mnt/cfs", "with metrics for Prometheus"],
+      ["cfs mount --upgrade /mnt/cfs", "change a mount to this release; its programs go on"],
       ["mount -t fuse.cfs 10.0.0.5:9400 /mnt/cfs -o ro", "the same with mount(8); see: cfs mount-helper --help"],
     ],
   });
@@ -146,8 +160,14 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
     .option("--log <file>", "the log file (default: none, or this terminal with --foreground)", flag(parsePath))
     .option("--log-level <level>", `how much to log: ${logLevels.join(", ")}`, flag(parseLogLevel), "info")
     .addOption(httpOption().env("CFS_MOUNT_HTTP"))
+    .option("--no-supervisor", "start no new worker after a kill or a defect; the mount then fails")
     .option("--foreground", "stay in the foreground; Ctrl-C unmounts");
-  return withTraceFlags(withTransportFlags(withKerberosFlags(command))).action(async (mountpoint: string, flags: MountFlags) => {
+  withTraceFlags(withTransportFlags(withKerberosFlags(command))).option(
+    "--upgrade",
+    "change the mount that is there to this release, without unmounting",
+  );
+  return command.action(async (mountpoint: string, flags: MountFlags & { readonly upgrade?: true }) => {
+    if (flags.upgrade) return runUpgrade(mountpoint, command, ui);
     const server = await chosenServer(command, ui);
     await useTicket(server, flags, ui.signal);
     const options = await mountOptions(mountpoint, { ...flags, server, dev: flags.dev && isRoot, suid: flags.suid && isRoot });

@@ -121,13 +121,21 @@ function printMount(mount: MountReport, ui: Ui): void {
   if (status.undurableCommands > 0)
     parts.push(`${formatCount(status.undurableCommands)} changes (${formatBytes(status.undurableBytes)}) not on the server yet`);
   parts.push(`${formatBytes(status.residentBytes)} memory`, `process ${status.pid}`);
+  if ((status.workerPid ?? status.pid) !== status.pid) parts.push(`worker ${status.workerPid}`);
   ui.print(`mount ${shownText(mountpoint)}  ${word}  ${parts.join(", ")}`);
   if (status.state === "waiting") {
     ui.print(
       `  ${ui.paint("yellow", "!")} the server has been away for ${formatDuration(status.waitingSeconds)}: ${status.reason}; programs wait, and continue when it is back`,
     );
   } else if (status.reason !== "") ui.print(`  ${ui.paint("red", "!")} ${status.reason}`);
+  printRestarts(status, ui);
   printTroubles(status, ui);
+}
+
+function printRestarts({ restartCount = 0, refusedCount = 0, lastRestart }: MountStatus, ui: Ui): void {
+  const line = (text: string): void => ui.print(`  ${ui.paint("yellow", "!")} ${text}`);
+  if (restartCount > 0) line(`restarts of its worker: ${restartCount}; this one began at ${lastRestart?.time} (${lastRestart?.cause})`);
+  if (refusedCount > 0) line(`calls that got EIO because they ended the worker again and again: ${refusedCount}; see the log of the mount`);
 }
 
 /** What the mount waits for, and who waits for it. */

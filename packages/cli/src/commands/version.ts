@@ -3,6 +3,7 @@ import { spawnSync } from "node:child_process";
 import { release } from "node:os";
 import { fileURLToPath } from "node:url";
 import { ownVersion, packagedCommit } from "@cfs/core";
+import { handOverVersion } from "@cfs/mount";
 import type { Command } from "commander";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
@@ -34,6 +35,7 @@ async function ownFormats(): Promise<Record<string, number>> {
   ]);
   return {
     ...(await server.serverFormats()),
+    handOver: handOverVersion,
     volumeRecord: volumes.recordFormat,
     volumeDirectory: volumes.directoryFormat,
     volumeLog: volumes.logFormat,

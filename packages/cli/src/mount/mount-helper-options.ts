@@ -34,6 +34,7 @@ export interface HelperRequest extends TransportFlags, HttpFlags, KerberosFlags,
   readonly suid: boolean;
   readonly cacheMode: CacheMode;
   readonly directWrites: boolean;
+  readonly supervisor?: false;
   readonly uid: number | null;
   readonly gid: number | null;
   readonly log: string | null;
@@ -63,6 +64,7 @@ interface Draft {
   suid: boolean;
   cacheMode: CacheMode;
   directWrites: boolean;
+  supervisor?: false;
   uid: number | null;
   gid: number | null;
   log: string | null;
@@ -98,6 +100,7 @@ const wordEffects: Readonly<Record<string, (draft: Draft) => void>> = {
   nodev: (draft) => void (draft.dev = false),
   suid: (draft) => void (draft.suid = true),
   nodirect_writes: (draft) => void (draft.directWrites = false),
+  nosupervisor: (draft) => void (draft.supervisor = false),
   nosuid: (draft) => void (draft.suid = false),
 };
 

@@ -1,5 +1,5 @@
 /** The end of a session in the mount. */
-export { KeptChanges, keptMemoryBytes } from "./kept-changes.ts";
+export { KeptChanges, keptMemoryBytes, readKept } from "./kept-changes.ts";
 export { replayKept } from "./replay.ts";
 export type { ReplayParts } from "./replay.ts";
 export { SessionQueries } from "./session-queries.ts";
@@ -11,3 +11,4 @@ export type { SessionClientOptions, SessionClientParts } from "./session-parts.t
 export type { SegmentSender } from "./packed-writes.ts";
 export type { SegmentPiece } from "../server/ports.ts";
 export type { ListedTrash, TrashPage, TrashQuery } from "../format/trash-format.ts";
+export { finalCodes } from "./reconnects.ts";

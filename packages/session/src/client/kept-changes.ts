@@ -5,6 +5,7 @@
  * Layout of the memory, numbers are u32, little-endian:
  *   | header, 4096 bytes | two areas for records, 80 MiB each | slabs with the payloads of writes, 96 MiB |
  *   header: | magic | version | has records | begin | end | length of the text | found | text: JSON of KeptBy |
+ *           at its end, only for the next worker of the same mount: | last seq, f64 | changes without room, f64 |
  *   record: | its bytes, a multiple of 8 | bytes of the head | seq, lower half | upper half | parts | later ns |
  *           | fate | bytes of the basis | offset, length of each part | head | basis |
  * Version 1 has neither fate nor basis.
@@ -64,6 +65,8 @@ const magic = 0x4b53_4643;
 export const version = 2;
 const headerBytes = 4096;
 const textAt = 28;
+const tailAt = headerBytes - 16;
+const tail = { lastSeq: 0, missing: 1 } as const;
 const recordHeadBytes = 32;
 const firstRecordHeadBytes = 24;
 /** Words of a record. */
@@ -86,6 +89,9 @@ export class KeptChanges {
   readonly #region: KeptMemory;
   readonly #words: Int32Array;
   readonly #bytes: Uint8Array;
+  readonly #tail: Float64Array;
+  /** Records of another process point into the slabs. */
+  #hasForeignSlabs = false;
   #begin = 0;
   #end = 0;
   /** Index of the first word of the last record. */
@@ -108,6 +114,7 @@ export class KeptChanges {
   static resume(region: KeptMemory): KeptChanges | null {
     const kept = new KeptChanges(region);
     if (kept.#words[word.version] !== version) return null;
+    kept.#hasForeignSlabs = true;
     if (kept.#words[word.hasRecords] !== 1) {
       kept.#clear();
       return kept;
@@ -122,14 +129,16 @@ export class KeptChanges {
     this.#region = region;
     this.#words = new Int32Array(region.memory);
     this.#bytes = new Uint8Array(region.memory);
+    this.#tail = new Float64Array(region.memory, tailAt, 2);
   }
 
   /** A session begins: what was kept of the one before is void. */
   begin(by: KeptBy): void {
     this.#clear();
     this.#missing = 0;
+    this.#tail.fill(0);
     const text = Buffer.from(JSON.stringify(by));
-    if (text.length > headerBytes - textAt) throw new CfsError("TOO_BIG", `a mount point of ${by.mountpoint.length} characters`);
+    if (text.length > tailAt - textAt) throw new CfsError("TOO_BIG", `a mount point of ${by.mountpoint.length} characters`);
     this.#store(word.magic, 0);
     this.#bytes.set(text, textAt);
     this.#store(word.textBytes, text.length);
@@ -143,8 +152,33 @@ export class KeptChanges {
     return this.#missing === 0;
   }
 
+  /** The same for the process that has left this memory. */
+  get wasComplete(): boolean {
+    return this.#tail[tail.missing] === 0;
+  }
+
+  get memory(): ArrayBuffer {
+    return this.#region.memory;
+  }
+
+  /**
+   * Of the newest command, which may be durable already. After `resume`, call `inventory` first.
+   */
+  get lastSeq(): number {
+    return this.#tail[tail.lastSeq] as number;
+  }
+
+  /** The result tells whether the process before has kept a command, and so much of its payload. */
+  inventory(): (seq: number, lengthBytes: number) => boolean {
+    const last = readKept(this.memory)?.changes.at(-1);
+    const lastSeq = (this.#tail[tail.lastSeq] = last?.seq ?? this.lastSeq);
+    const lastBytes = last?.payload[0]?.length ?? Infinity;
+    return (seq, lengthBytes) => seq < lastSeq || (seq === lastSeq && lengthBytes <= lastBytes);
+  }
+
   /** Memory for payloads that need not be copied to be kept; null when there is none left. */
   allocate(lengthBytes: number): Uint8Array | null {
+    if (this.#hasForeignSlabs) return null;
     const freed = this.#freed.at(-1);
     if (freed?.length === lengthBytes) return this.#region.reserve(freed.byteOffset, lengthBytes) ? (this.#freed.pop() ?? null) : null;
     const offset = headerBytes + 2 * areaBytes + this.#slabsUsed;
@@ -167,7 +201,8 @@ export class KeptChanges {
     const bytes = (recordHeadBytes + 8 * payload.length + head.length + basis.length + copiedBytes + 7) & ~7;
     const at = this.#missing > 0 ? null : this.#place(bytes);
     if (at === null) {
-      this.#missing++;
+      this.#tail[tail.missing] = ++this.#missing;
+      this.#tail[tail.lastSeq] = seq;
       return null;
     }
     this.#write(headerBytes + at, bytes, { seq, head, payload, basis });
@@ -176,6 +211,7 @@ export class KeptChanges {
     this.#store(word.end, this.#end);
     if (this.#isEmpty) this.#store(word.hasRecords, 1);
     this.#isEmpty = false;
+    this.#tail[tail.lastSeq] = seq;
     return { begin: at, end: this.#end };
   }
 
@@ -195,7 +231,7 @@ export class KeptChanges {
   }
 
   release(record: KeptRecord | null): void {
-    if (record === null) this.#missing--;
+    if (record === null) this.#tail[tail.missing] = --this.#missing;
     else if (record.end === this.#end) this.#clear();
     else {
       this.#begin = record.end;
@@ -209,6 +245,8 @@ export class KeptChanges {
     this.#begin = 0;
     this.#end = 0;
     this.#isEmpty = true;
+    if (this.#hasForeignSlabs) this.#region.release(headerBytes + 2 * areaBytes, slabsBytes);
+    this.#hasForeignSlabs = false;
   }
 
   #store(index: number, value: number): void {

@@ -9,10 +9,11 @@
  */
 import { CfsError, lockEndMax } from "@cfs/core";
 import type { ClientId, FileLock } from "@cfs/core";
-import type { VfsWait } from "@cfs/vfs";
+import type { HandOver, VfsWait } from "@cfs/vfs";
 import type { LockAction, LockMessage } from "../format/lease-format.ts";
 import { fileKey, LockTable } from "../locks/lock-table.ts";
 import type { LockedFile, LockRequest } from "../locks/lock-table.ts";
+import { KeptLocks } from "./kept-locks.ts";
 
 export interface MountLocksParts {
   /** The request is sent again on a new connection. */
@@ -59,26 +60,38 @@ export class MountLocks {
   readonly #parts: MountLocksParts;
   readonly #table: LockTable = new LockTable();
   readonly #used: Map<string, UsedFile> = new Map();
+  #kept: KeptLocks | null = null;
 
   constructor(parts: MountLocksParts) {
     this.#parts = parts;
   }
 
+  /** Takes over the locks that are there. */
+  keepIn(handOver: HandOver): void {
+    this.#kept = new KeptLocks(handOver, { apply: (lock, isUnlock) => this.#apply(lock, isUnlock), held: () => this.claim() });
+  }
+
+  #apply(lock: FileLock, isUnlock: boolean): void {
+    if (isUnlock) this.#table.unlock(ownLock(lock));
+    else this.#table.note(ownLock(lock));
+    this.#kept?.add(lock, isUnlock);
+  }
+
   async lock(lock: FileLock, waits: boolean, wait?: VfsWait): Promise<void> {
     const used = this.#use(lock);
     if (this.#decides(used)) {
-      if (this.#table.tryLock(ownLock(lock))) return;
+      if (this.#table.tryLock(ownLock(lock))) return this.#kept?.add(lock, false);
       if (!waits) throw new CfsError("AGAIN", `inode ${lock.ino} is locked by somebody else`);
       this.#giveBack(used, pauseTicks);
     }
     // The server may grant a lock before it confirms the change that has made room for it.
-    await this.#ask(used, { ...lock, action: waits ? "wait" : "try" }, () => this.#table.note(ownLock(lock)), wait);
+    await this.#ask(used, { ...lock, action: waits ? "wait" : "try" }, () => this.#apply(lock, false), wait);
   }
 
   async unlock(lock: FileLock): Promise<void> {
     const used = this.#use(lock);
     const isLocal = this.#decides(used);
-    const unlock = (): void => this.#table.unlock(ownLock(lock));
+    const unlock = (): void => this.#apply(lock, true);
     unlock();
     // The server may have granted the lock just before, and that reply comes first.
     if (!isLocal) await this.#ask(used, { ...lock, action: "unlock" }, unlock);

@@ -7,7 +7,7 @@ import type { SessionState } from "./session-parts.ts";
  * The server does not know this machine any more: to ask again would not change that. KEY_EXPIRED
  * is not final, because the clock of a machine that has slept may still be behind.
  */
-const finalCodes: ReadonlySet<ErrorCode> = new Set(["KEY_REVOKED", "KEY_REJECTED"]);
+export const finalCodes: ReadonlySet<ErrorCode> = new Set(["KEY_REVOKED", "KEY_REJECTED"]);
 
 /** Mostly the first server has only named the coordinator. */
 const firstPauseMs = 4;

@@ -101,8 +101,12 @@ export class SessionClient extends ClusterFacts implements Remote {
     this.#leaseClock = new LeaseClock(parts.machineClock);
     this.#space = new FreeSpace(parts.clock);
     this.#pings = new Periodic(parts, { intervalMs: pingMs, failure: "asking the server for a sign of life failed" }, () => this.#ping());
-    this.#clientId = left.length > 0 ? parts.newClientId() : this.#newClient();
-    if (left.length > 0) this.#goOnWith(left);
+    this.listener = parts.listener ?? null;
+    this.#clientId = parts.resumed?.clientId ?? (left.length > 0 ? parts.newClientId() : this.#newClient());
+    this.#isReturning = left.length > 0 || parts.resumed !== undefined;
+    this.#durableSeq = left[0] === undefined ? (parts.resumed?.lastSeq ?? 0) : left[0].seq - 1;
+    this.#unsettled.inherit(left.map(keptCommand));
+    if (parts.handOver !== undefined) this.#locks.keepIn(parts.handOver);
     this.#reconnects = new Reconnects({ ...parts, ...options, connect: () => this.#connect(), onShutOut: (why) => this.#shutOut(why) });
   }
 
@@ -123,12 +127,6 @@ export class SessionClient extends ClusterFacts implements Remote {
         if (untilMs === null || parts.clock.monotonicMs() > untilMs || CfsError.from(reason).code === "STALE_HANDLE") throw reason;
       }
     }
-  }
-
-  #goOnWith(left: readonly KeptChange[]): void {
-    this.#isReturning = true;
-    this.#durableSeq = (left[0] as KeptChange).seq - 1;
-    this.#unsettled.inherit(left.map(keptCommand));
   }
 
   #newClient(): ClientId {
@@ -475,10 +473,13 @@ export class SessionClient extends ClusterFacts implements Remote {
     return this.#locks.test(lock);
   }
 
-  /**
-   * Says goodbye: the server may give the session to another client at once. Everything should be
-   * durable before.
-   */
+  /** For the next worker. After an orderly close the servers wait longer for the session. */
+  async hangUp(): Promise<void> {
+    this.#goodbye = () => undefined;
+    await this.#connections?.close();
+  }
+
+  /** Says goodbye, which ends the session at once. Everything should be durable before. */
   async close(): Promise<void> {
     if (this.state.kind === "closed") return;
     this.openWrite?.end();

@@ -1,6 +1,7 @@
 /** What the end of a session in the mount needs, and what it says about itself. */
 import type { ClientId, Clock, Logger } from "@cfs/core";
 import type { Connection } from "@cfs/rpc";
+import type { HandOver, RemoteListener } from "@cfs/vfs";
 import type { KeptChanges } from "./kept-changes.ts";
 
 export interface SessionClientParts {
@@ -18,6 +19,12 @@ export interface SessionClientParts {
   readonly newClientId: () => ClientId;
   /** Keeps what is on its way for the time after this process; null keeps nothing. */
   readonly kept: KeptChanges | null;
+  /** Has the locks of the worker before, and keeps those of this one. */
+  readonly handOver?: HandOver | undefined;
+  /** The session of the worker before, and the number of its last command. */
+  readonly resumed?: { readonly clientId: ClientId; readonly lastSeq: number } | undefined;
+  /** Listens until a vfs does. */
+  readonly listener?: RemoteListener;
   /**
    * A server says where the others are. `serving`: the one to connect to, empty where nobody is
    * known.

@@ -15,6 +15,7 @@ import { TestDrive } from "./drive-bed.ts";
 import type { DriveKind } from "./drive-bed.ts";
 import { freePort } from "./free-port.ts";
 import { Janitor, testbedVariable } from "./janitor.ts";
+import { workerOf } from "./mount-worker.ts";
 import { programArguments, run, startLogged, tail } from "./program.ts";
 import type { CommandResult } from "./program.ts";
 
@@ -58,7 +59,7 @@ export function whyNoMounts(): string | null {
 /** A mount of a testbed. */
 export class ClusterMount {
   readonly path: string;
-  /** The process that serves it. */
+  /** The process of the mount: its supervisor, if it has one. */
   readonly pid: number;
   readonly logPath: string;
   readonly #cluster: Pick<Cluster, "cfsMust">;
@@ -70,6 +71,10 @@ export class ClusterMount {
     this.logPath = logPath;
   }
 
+  get workerPid(): number {
+    return workerOf(this.pid);
+  }
+
   get isMounted(): boolean {
     return readFileSync("/proc/self/mounts", "utf8").includes(` ${this.path} `);
   }
@@ -79,10 +84,12 @@ export class ClusterMount {
     await this.#cluster.cfsMust(["umount", this.path]);
   }
 
-  /** SIGKILL for the process that serves the mount. The dead mount stays and fails until `detach`. */
+  /** SIGKILL for the mount and so for its worker. The dead mount stays and fails until `detach`. */
   async kill9(): Promise<void> {
+    const { workerPid } = this;
     process.kill(this.pid, "SIGKILL");
     await untilGone(this.pid);
+    await untilGone(workerPid);
   }
 
   /** Takes a dead mount out of the tree. */
@@ -91,7 +98,8 @@ export class ClusterMount {
   }
 
   signal(name: NodeJS.Signals): void {
-    process.kill(this.pid, name);
+    // No process can pass these two on.
+    process.kill(name === "SIGSTOP" || name === "SIGCONT" ? this.workerPid : this.pid, name);
   }
 }
 

@@ -6,17 +6,39 @@
  * MB and twice the time.
  * Invariant: open addressing with linear probing; a removal moves later entries of its run back, so
  * there are no tombstones and a probe ends at the first free slot. Key 0 means free. 12 bytes per
- * slot, at most 3/4 of the slots in use.
+ * slot, at most 3/4 of the slots in use. A key is stored after its count, so a process that
+ * ends at any point leaves each pair whole, once or twice.
  */
 import { assert } from "@cfs/core";
 
 const slotsMin = 1024;
 
+const slotBytes = 12;
+
+export interface CountMemory {
+  /** The table of a process that has ended. */
+  readonly left: ArrayBuffer | null;
+  /** Has `fill` write into zeros, which then take the place of a table of another length. */
+  replace(lengthBytes: number, fill: (memory: ArrayBuffer) => void): void;
+}
+
+const ownMemory: CountMemory = { left: null, replace: (lengthBytes, fill) => fill(new ArrayBuffer(lengthBytes)) };
+
 export class CountTable {
-  #keys: Float64Array = new Float64Array(slotsMin);
-  #counts: Uint32Array = new Uint32Array(slotsMin);
+  readonly #memory: CountMemory;
+  #keys: Float64Array = new Float64Array(0);
+  #counts: Uint32Array = new Uint32Array(0);
   #mask = slotsMin - 1;
   #size = 0;
+
+  constructor(memory: CountMemory = ownMemory) {
+    this.#memory = memory;
+    if (memory.left !== null) this.#use(memory.left);
+    // What was left may have a gap in a run, so it is sorted in anew.
+    const slots = this.#keys.length;
+    this.#resize(Math.max(slotsMin, 2 * slots));
+    if (slots > 0) this.#resize(slots);
+  }
 
   /** How many keys have a count. */
   get size(): number {
@@ -35,8 +57,8 @@ export class CountTable {
       this.#counts[slot] = (this.#counts[slot] as number) + count;
       return;
     }
-    this.#keys[slot] = key;
     this.#counts[slot] = count;
+    this.#keys[slot] = key;
     this.#size++;
     if (this.#size * 4 > (this.#mask + 1) * 3) this.#resize((this.#mask + 1) * 2);
   }
@@ -67,9 +89,7 @@ export class CountTable {
   }
 
   clear(): void {
-    this.#keys = new Float64Array(slotsMin);
-    this.#counts = new Uint32Array(slotsMin);
-    this.#mask = slotsMin - 1;
+    this.#keys.fill(0);
     this.#size = 0;
   }
 
@@ -100,8 +120,9 @@ export class CountTable {
       const distanceFromHome = (probe - this.#home(key)) & this.#mask;
       const distanceFromHole = (probe - hole) & this.#mask;
       if (distanceFromHome < distanceFromHole) continue;
-      this.#keys[hole] = key;
+      this.#keys[hole] = 0;
       this.#counts[hole] = this.#counts[probe] as number;
+      this.#keys[hole] = key;
       hole = probe;
     }
     this.#keys[hole] = 0;
@@ -111,15 +132,24 @@ export class CountTable {
   #resize(slots: number): void {
     const keys = this.#keys;
     const counts = this.#counts;
-    this.#keys = new Float64Array(slots);
-    this.#counts = new Uint32Array(slots);
+    this.#memory.replace(slots * slotBytes, (memory) => {
+      this.#use(memory);
+      this.#size = 0;
+      for (let from = 0; from < keys.length; from++) {
+        const key = keys[from] as number;
+        if (key === 0) continue;
+        const slot = this.#find(key);
+        if (this.#keys[slot] === 0) this.#size++;
+        this.#keys[slot] = key;
+        this.#counts[slot] = counts[from] as number;
+      }
+    });
+  }
+
+  #use(memory: ArrayBuffer): void {
+    const slots = memory.byteLength / slotBytes;
+    this.#keys = new Float64Array(memory, 0, slots);
+    this.#counts = new Uint32Array(memory, 8 * slots, slots);
     this.#mask = slots - 1;
-    for (let from = 0; from < keys.length; from++) {
-      const key = keys[from] as number;
-      if (key === 0) continue;
-      const slot = this.#find(key);
-      this.#keys[slot] = key;
-      this.#counts[slot] = counts[from] as number;
-    }
   }
 }

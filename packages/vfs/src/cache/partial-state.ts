@@ -14,6 +14,7 @@ import { isSlotKey, rootInode, slotOfKey } from "@cfs/core";
 import type { ClientId, InodeNumber, LeaseKey, Name } from "@cfs/core";
 import { NotCached } from "@cfs/namespace";
 import type { Dirent, Inode, Missing, NamedDirent, State } from "@cfs/namespace";
+import { KeptOrphans } from "../hand-over/kept-handles.ts";
 import { NotLeased } from "../leases/leases.ts";
 import type { Leases } from "../leases/leases.ts";
 import type { ListedEntry } from "../remote.ts";
@@ -53,7 +54,7 @@ export class PartialState implements State {
   /** The sequence number that the command being run will get. */
   stampSeq = 1;
   /** Unlinked inodes of this session that have not been reaped. */
-  readonly orphans: Set<InodeNumber> = new Set();
+  readonly orphans: KeptOrphans = new KeptOrphans();
   /** A command runs: what it reads it may change. */
   isChanging = false;
   /** Is notified of each inode that a command reads. */

@@ -17,6 +17,7 @@ import { CfsError, isSlotKey } from "@cfs/core";
 import { NotCached } from "@cfs/namespace";
 import type { Missing } from "@cfs/namespace";
 import { Operation } from "../cache/pins.ts";
+import type { HandOver } from "../hand-over/hand-over.ts";
 import { inodeOfRecord, NotLeased } from "../leases/leases.ts";
 import type { Leases } from "../leases/leases.ts";
 import type { Awaitable } from "../vfs.ts";
@@ -41,12 +42,14 @@ type AttemptsLeases = Pick<Leases, "acquire" | "run" | "done" | "isRecalled" | "
 export class Attempts {
   readonly #fetch: (missing: Missing, forChange: boolean) => Promise<void>;
   readonly #leases: AttemptsLeases;
+  readonly #handOver: HandOver | undefined;
   /** Resolves when the one that has a turn has run; null while nobody has one. */
   #turn: Promise<void> | null = null;
   /** While it is set, only `runAhead` runs steps. It resolves when it is null again. */
   gate: Promise<void> | null = null;
 
-  constructor(fetch: (missing: Missing, forChange: boolean) => Promise<void>, leases: AttemptsLeases) {
+  constructor(fetch: (missing: Missing, forChange: boolean) => Promise<void>, leases: AttemptsLeases, handOver?: HandOver) {
+    this.#handOver = handOver;
     this.#fetch = fetch;
     this.#leases = leases;
   }
@@ -55,8 +58,9 @@ export class Attempts {
    * `isChange`: the step will change what it reads first, so it asks for leases to write at once.
    */
   run<T>(step: () => Awaitable<T>, isChange = false): Awaitable<T> {
-    if (this.gate !== null) return this.gate.then(() => this.run(step, isChange));
-    return this.#run(step, isChange, false);
+    if (this.gate === null) return this.#run(step, isChange, false);
+    const later = this.#handOver?.bound(step) ?? step;
+    return this.gate.then(() => this.run(later, isChange));
   }
 
   /** Runs a step that makes a change, although the gate is closed. It waits for no other step. */
@@ -68,7 +72,7 @@ export class Attempts {
     try {
       return step();
     } catch (reason) {
-      return this.#resume(reasonToWait(reason), step, isChange, isAhead);
+      return this.#resume(reasonToWait(reason), this.#handOver?.bound(step) ?? step, isChange, isAhead);
     }
   }
 

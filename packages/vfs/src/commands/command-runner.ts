@@ -10,6 +10,7 @@ import type { ClientId, Clock, InodeNumber } from "@cfs/core";
 import { applyCommand, homeShardOf, isAtimeUpdate, NotCached, shardOf } from "@cfs/namespace";
 import type { ApplyContext, ClientCommand, Moment, Write } from "@cfs/namespace";
 import type { PartialState } from "../cache/partial-state.ts";
+import type { HandOver } from "../hand-over/hand-over.ts";
 import { NotLeased } from "../leases/leases.ts";
 import { noteName, noteSeen } from "../outages/basis.ts";
 import type { Basis, GrowingBasis } from "../outages/basis.ts";
@@ -29,6 +30,7 @@ export interface CommandRunnerParts {
   readonly durability: Durability;
   readonly numbers: InodeNumbers;
   readonly attempts: Attempts;
+  readonly handOver?: HandOver | undefined;
 }
 
 const noPayload: readonly Uint8Array[] = Object.freeze([]);
@@ -51,6 +53,7 @@ export class CommandRunner {
   readonly #durability: Durability;
   readonly #numbers: InodeNumbers;
   readonly #attempts: Attempts;
+  readonly #handOver: HandOver | undefined;
   readonly #isReadOnly: boolean;
   readonly #withdrawals: WeakMap<Promise<unknown>, () => void> = new WeakMap();
   /** The home shard of the command that runs, and whether the command has used another one. */
@@ -70,6 +73,7 @@ export class CommandRunner {
     this.#durability = parts.durability;
     this.#numbers = parts.numbers;
     this.#attempts = parts.attempts;
+    this.#handOver = parts.handOver;
     this.#isReadOnly = options.isReadOnly;
     parts.state.onUse = (ino) => this.#use(ino);
     parts.state.onName = (parent, name, ino) => {
@@ -170,13 +174,19 @@ export class CommandRunner {
     const basis: GrowingBasis = { inodes: [], named: 0, replaced: 0 };
     this.#running = { command, basis };
     this.#applyAs(command, this.#durability.lastSeq + 1);
+    if (!isAtimeUpdate(command)) this.#announce(command, this.#durability.lastSeq + 1, 0);
     this.#submit(command, payload, spaceBytes, basis);
   }
 
   /** Applies a write as a part of the last command. The caller appends its bytes to that one. */
-  applyJoined(command: Write): void {
+  applyJoined(command: Write, runBytes: number): void {
     this.#applyAs(command, this.#durability.lastSeq);
     this.#durability.growLast(command.lengthBytes);
+    this.#announce(command, this.#durability.lastSeq, runBytes);
+  }
+
+  #announce(command: ClientCommand, seq: number, runBytes: number): void {
+    if (this.#handOver !== undefined && this.#handOver.request !== 0) this.#handOver.onCommand(command, seq, runBytes);
   }
 
   #applyAs(command: ClientCommand, seq: number): void {

@@ -5,7 +5,9 @@
  * and of the first handle opened after it if there was none. `syncAll` reports any error once.
  * Inodes with errors are bounded: the oldest are forgotten past `inodesMax`.
  */
-import type { CfsError, InodeNumber } from "@cfs/core";
+import { CfsError } from "@cfs/core";
+import type { ErrorCode, InodeNumber } from "@cfs/core";
+import type { Shelf } from "../hand-over/shelves.ts";
 
 interface Latched {
   /** How many errors this inode had. */
@@ -21,14 +23,32 @@ export class LatchedErrors {
   #anywhere: CfsError | null = null;
   /** For work that must know of an error, and must not take it from a program. */
   newest: CfsError | null = null;
+  /** By inode: | count | is seen |, and code and text as JSON. */
+  readonly #shelf: Shelf | undefined;
+
+  constructor(shelf?: Shelf) {
+    this.#shelf = shelf;
+    for (const { key, values, bytes } of shelf?.all() ?? []) {
+      const last = new CfsError(...(JSON.parse(Buffer.from(bytes).toString()) as [ErrorCode, string]));
+      this.#byInode.set(key as InodeNumber, { count: values[0] ?? 1, last, isSeen: values[1] === 1 });
+      this.latchAnywhere(last);
+    }
+  }
+
+  #set(ino: InodeNumber, latched: Latched): void {
+    const { count, isSeen, last } = latched;
+    this.#byInode.set(ino, latched);
+    this.#shelf?.put(ino, [count, Number(isSeen)], Buffer.from(JSON.stringify([last.code, last.text])));
+  }
 
   latch(ino: InodeNumber, error: CfsError): void {
     const known = this.#byInode.get(ino);
     this.#byInode.delete(ino);
-    this.#byInode.set(ino, { count: (known?.count ?? 0) + 1, last: error, isSeen: false });
+    this.#set(ino, { count: (known?.count ?? 0) + 1, last: error, isSeen: false });
     if (this.#byInode.size > inodesMax) {
       for (const oldest of this.#byInode.keys()) {
         this.#byInode.delete(oldest);
+        this.#shelf?.delete(oldest);
         break;
       }
     }
@@ -52,7 +72,7 @@ export class LatchedErrors {
   take(ino: InodeNumber, seen: number): { readonly error: CfsError; readonly seen: number } | null {
     const latched = this.#byInode.get(ino);
     if (latched === undefined || latched.count <= seen) return null;
-    latched.isSeen = true;
+    this.#set(ino, { ...latched, isSeen: true });
     return { error: latched.last, seen: latched.count };
   }
 

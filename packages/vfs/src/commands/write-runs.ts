@@ -45,7 +45,7 @@ export class WriteRuns {
     const open = remote.openWrite;
     const run = open === undefined ? null : this.#continued(command);
     if (run === null || open?.takes(data.length, command.time) !== true) return this.#begin(command, data, run?.lengthBytes ?? 0);
-    commands.applyJoined(command);
+    commands.applyJoined(command, run.lengthBytes + data.length);
     run.lengthBytes += data.length;
     open.append(data, command.time);
   }

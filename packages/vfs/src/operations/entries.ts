@@ -105,7 +105,7 @@ export class Entries {
     return (this.#written.get(ino)?.cachedHandles ?? 0) > 0;
   }
 
-  addWriter(inode: Inode, isCached: boolean): void {
+  addWriter(inode: Pick<Inode, "ino" | "sizeBytes">, isCached: boolean): void {
     const written = this.#written.get(inode.ino) ?? { handles: 0, cachedHandles: 0, toldSizeBytes: inode.sizeBytes };
     written.handles++;
     if (isCached) written.cachedHandles++;

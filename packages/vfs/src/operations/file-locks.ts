@@ -8,26 +8,34 @@
  */
 import { CfsError, lockEndMax } from "@cfs/core";
 import type { FileLock, InodeNumber } from "@cfs/core";
+import type { HandOver } from "../hand-over/hand-over.ts";
+import { keepHolder, keptHolders } from "../hand-over/kept-handles.ts";
+import type { Holder, LockOwner } from "../hand-over/kept-handles.ts";
+import type { Shelf } from "../hand-over/shelves.ts";
 import type { Remote } from "../remote.ts";
 import type { Awaitable, LockRange, VfsWait } from "../vfs.ts";
 import type { FileHandle } from "./handles.ts";
 
 export type LockService = Pick<Remote, "lock" | "unlock" | "testLock">;
-type LockOwner = Pick<FileLock, "kind" | "ino" | "owner">;
-
-interface Holder {
-  readonly owner: LockOwner;
-  readonly handles: Set<number>;
-  state: "asked" | "granted" | "lost";
-}
-
 export class FileLocks {
   readonly #remote: LockService;
+  readonly #shelf: Shelf | undefined;
+  #lastKey = 0;
   /** Owners by inode; each with the handles that it set locks through. */
   readonly #owners: Map<InodeNumber, Holder[]> = new Map();
 
-  constructor(remote: LockService) {
+  constructor(remote: LockService, handOver?: HandOver) {
     this.#remote = remote;
+    this.#shelf = handOver?.shelf("lockHolders");
+    for (const holder of handOver ? keptHolders(handOver) : []) {
+      this.#owners.set(holder.owner.ino, [...(this.#owners.get(holder.owner.ino) ?? []), holder]);
+      this.#lastKey = holder.key;
+    }
+  }
+
+  #change(holder: Holder, state: Holder["state"]): void {
+    holder.state = state;
+    if (this.#shelf !== undefined) keepHolder(this.#shelf, holder);
   }
 
   async set({ ino, handle }: FileHandle, range: LockRange, waits: boolean, wait?: VfsWait): Promise<void> {
@@ -37,7 +45,7 @@ export class FileLocks {
     await (converts && waits ? this.#convert(lock, wait) : this.#remote.lock(lock, waits, wait));
     // Another thread may have closed a descriptor or unlocked meanwhile, which drops the note.
     const holder = this.#note(lock, handle);
-    if (holder.state === "asked") holder.state = "granted";
+    if (holder.state === "asked") this.#change(holder, "granted");
   }
 
   /** flock(2) gives up the old lock before it waits. Else two readers would wait for each other. */
@@ -55,19 +63,23 @@ export class FileLocks {
     const owners = this.#owners.get(lock.ino) ?? [];
     this.#owners.set(lock.ino, owners);
     let holder = owners.find(({ owner }) => isSame(owner, lock));
-    if (holder === undefined) owners.push((holder = { owner: lock, handles: new Set(), state: "asked" }));
+    if (holder === undefined) owners.push((holder = { key: ++this.#lastKey, owner: lock, handles: new Set(), state: "asked" }));
+    if (holder.handles.has(handle)) return holder;
     holder.handles.add(handle);
+    // An owner that only asks has nothing to hand over.
+    if (holder.state !== "asked") this.#change(holder, holder.state);
     return holder;
   }
 
   /** The session has ended, and the server has freed its locks. */
   loseAll(): void {
-    for (const holder of [...this.#owners.values()].flat()) if (holder.state === "granted") holder.state = "lost";
+    for (const holder of [...this.#owners.values()].flat()) if (holder.state === "granted") this.#change(holder, "lost");
   }
 
   /** Another mount has taken the locks on the file while this one was silent. */
   lose({ ino, kind }: Pick<FileLock, "ino" | "kind">): void {
-    for (const holder of this.#owners.get(ino) ?? []) if (holder.state === "granted" && holder.owner.kind === kind) holder.state = "lost";
+    for (const holder of this.#owners.get(ino) ?? [])
+      if (holder.state === "granted" && holder.owner.kind === kind) this.#change(holder, "lost");
   }
 
   isLost({ ino, handle }: Pick<FileHandle, "ino" | "handle">): boolean {
@@ -111,6 +123,7 @@ export class FileLocks {
     const owners = this.#owners.get(ino);
     const over = owners?.filter(isOver) ?? [];
     if (owners === undefined || over.length === 0) return undefined;
+    for (const { key } of over) this.#shelf?.delete(key);
     const rest = owners.filter((one) => !isOver(one));
     if (rest.length === 0) this.#owners.delete(ino);
     else this.#owners.set(ino, rest);

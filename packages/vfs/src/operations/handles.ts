@@ -5,6 +5,7 @@
  */
 import type { InodeNumber } from "@cfs/core";
 import { quickError } from "../commands/quick-error.ts";
+import type { Shelf, ShelfRecord } from "../hand-over/shelves.ts";
 import type { Caller, ChangeGuard } from "../vfs.ts";
 
 export const openWriteOnly = 0o1;
@@ -35,13 +36,23 @@ export function canWrite(file: FileHandle): boolean {
   return access === openWriteOnly || access === openReadWrite;
 }
 
+/** Where handles outlive the process. */
+export interface HandleShelf<T> {
+  readonly shelf: Shelf;
+  readonly encode: (opened: T) => readonly number[];
+  readonly decode: (record: ShelfRecord) => T;
+}
+
 export class HandleTable<T extends { readonly handle: number }> {
   readonly #open: Map<number, T> = new Map();
   readonly #nextHandle: () => number;
+  readonly #kept: HandleShelf<T> | undefined;
 
   /** `nextHandle` is shared by all tables of a mount. */
-  constructor(nextHandle: () => number) {
+  constructor(nextHandle: () => number, kept?: HandleShelf<T>) {
     this.#nextHandle = nextHandle;
+    this.#kept = kept;
+    if (kept !== undefined) for (const record of kept.shelf.all()) this.#open.set(record.key, kept.decode(record));
   }
 
   get size(): number {
@@ -51,6 +62,7 @@ export class HandleTable<T extends { readonly handle: number }> {
   open(make: (handle: number) => T): T {
     const opened = make(this.#nextHandle());
     this.#open.set(opened.handle, opened);
+    this.#kept?.shelf.put(opened.handle, this.#kept.encode(opened));
     return opened;
   }
 
@@ -64,6 +76,7 @@ export class HandleTable<T extends { readonly handle: number }> {
   close(handle: number): T | null {
     const opened = this.#open.get(handle) ?? null;
     this.#open.delete(handle);
+    this.#kept?.shelf.delete(handle);
     return opened;
   }
 

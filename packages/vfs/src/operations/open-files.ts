@@ -18,6 +18,9 @@ import type { CommandRunner } from "../commands/command-runner.ts";
 import type { Durability } from "../commands/durability.ts";
 import { LatchedErrors } from "../commands/latched-errors.ts";
 import { quickError } from "../commands/quick-error.ts";
+import type { HandOver } from "../hand-over/hand-over.ts";
+import { decodeHandle, encodeHandle } from "../hand-over/kept-handles.ts";
+import type { ShelfRecord } from "../hand-over/shelves.ts";
 import type { Leases } from "../leases/leases.ts";
 import type { Seals } from "../leases/seals.ts";
 import type { Remote } from "../remote.ts";
@@ -56,6 +59,7 @@ export interface OpenFilesParts {
   readonly locks: FileLocks;
   readonly remote: Pick<Remote, "fetchXattr">;
   readonly clock: Clock;
+  readonly handOver?: HandOver | undefined;
 }
 
 export interface OpenFilesOptions {
@@ -80,10 +84,10 @@ export class OpenFiles {
   readonly #locks: FileLocks;
   readonly #uses: UseReports;
   readonly #options: OpenFilesOptions;
-  readonly errors: LatchedErrors = new LatchedErrors();
+  readonly errors: LatchedErrors;
   #lastHandle = 0;
-  readonly files: HandleTable<FileHandle> = new HandleTable(() => ++this.#lastHandle);
-  readonly directories: HandleTable<DirectoryHandle> = new HandleTable(() => ++this.#lastHandle);
+  readonly files: HandleTable<FileHandle>;
+  readonly directories: HandleTable<DirectoryHandle>;
 
   constructor(parts: OpenFilesParts, options: OpenFilesOptions) {
     this.#state = parts.state;
@@ -99,6 +103,17 @@ export class OpenFiles {
     this.#locks = parts.locks;
     this.#uses = new UseReports(parts.remote, parts.clock);
     this.#options = options;
+    const { handOver } = parts;
+    const next = (): number => handOver?.newNumber() ?? ++this.#lastHandle;
+    const encode = (opened: FileHandle | DirectoryHandle): number[] => encodeHandle(handOver?.request ?? 0, opened);
+    this.errors = new LatchedErrors(handOver?.shelf("errors"));
+    this.files = new HandleTable<FileHandle>(next, handOver && { shelf: handOver.shelf("files"), encode, decode: decodeHandle });
+    this.directories = new HandleTable<DirectoryHandle>(
+      next,
+      handOver && { shelf: handOver.shelf("directories"), encode, decode: decodeDirectory },
+    );
+    for (const { ino } of [...this.files.all(), ...this.directories.all()]) this.#references.addOpen(ino);
+    for (const file of this.files.all()) if (canWrite(file)) this.#entries.addWriter({ ino: file.ino, sizeBytes: 0 }, !file.mustSeeWrites);
   }
 
   open(ino: InodeNumber, flags: number, caller: Caller): Awaitable<OpenFile> {
@@ -257,6 +272,10 @@ export class OpenFiles {
     this.#references.addLookup(inode.ino);
     return { entry: this.#entries.of(inode), file };
   }
+}
+
+function decodeDirectory(record: ShelfRecord): DirectoryHandle {
+  return { ...decodeHandle(record), held: null, ahead: null };
 }
 
 function accessOf(flags: number): number {

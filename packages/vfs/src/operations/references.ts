@@ -8,6 +8,7 @@ import { CountTable } from "../cache/count-table.ts";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
 import type { Durability } from "../commands/durability.ts";
+import type { HandOver } from "../hand-over/hand-over.ts";
 import type { Leases } from "../leases/leases.ts";
 import type { Entries } from "./entries.ts";
 
@@ -16,6 +17,7 @@ export interface ReferencesParts {
   readonly commands: CommandRunner;
   readonly entries: Entries;
   readonly durability: Durability;
+  readonly handOver?: HandOver | undefined;
 }
 
 export class References {
@@ -23,7 +25,7 @@ export class References {
   readonly #commands: CommandRunner;
   readonly #entries: Entries;
   readonly #durability: Durability;
-  readonly #lookups: CountTable = new CountTable();
+  readonly #lookups: CountTable;
   readonly #open: Map<InodeNumber, number> = new Map();
   /** Open files that the server knows of, because their lease was given back meanwhile. */
   readonly #reported: Set<InodeNumber> = new Set();
@@ -38,11 +40,32 @@ export class References {
     this.#durability = parts.durability;
     this.#entries = parts.entries;
     this.#state = parts.state;
+    this.#lookups = parts.handOver?.lookups ?? new CountTable();
+    this.#state.orphans.shelf = parts.handOver?.shelf("orphans");
     this.#commands = parts.commands;
     this.#state.isOpen = (ino) => this.isOpen(ino);
     this.#commands.onOrphans = (orphans) => {
       for (const ino of orphans) this.#reapIfUnused(ino);
     };
+  }
+
+  /**
+   * The claim has named the open files of the worker before. Its other orphans count as closed, and
+   * the server reaps them.
+   */
+  inherit(): void {
+    const { orphans } = this.#state;
+    this.report(this.open());
+    const left = orphans.shelf?.all().map(({ key }) => key as InodeNumber) ?? [];
+    const close = (): void => {
+      for (const ino of left.filter((one) => !orphans.has(one))) {
+        if (!this.isOpen(ino)) this.onClosed(ino);
+        orphans.delete(ino);
+      }
+    };
+    // A late change may still use one of them.
+    if (this.#durability.isAllDurable) close();
+    else if (left.length > 0) this.#durability.whenDurable().then(close, close);
   }
 
   /** Inodes that the kernel knows. */

@@ -9,6 +9,7 @@ import type { InodeNumber, Name } from "@cfs/core";
 import { capabilityName, live } from "@cfs/namespace";
 import type { CachedVfs } from "../cached-vfs.ts";
 import { quickError } from "../commands/quick-error.ts";
+import type { HandOver } from "../hand-over/hand-over.ts";
 import type { Created } from "../operations/open-files.ts";
 import type {
   AttributeChange,
@@ -34,10 +35,10 @@ export class BrowsingVfs implements Vfs {
   readonly #files: SnapshotFiles;
   readonly #past: SnapshotVfs;
 
-  constructor(liveVfs: CachedVfs, files: SnapshotFiles) {
+  constructor(liveVfs: CachedVfs, files: SnapshotFiles, handOver?: HandOver) {
     this.#live = liveVfs;
     this.#files = files;
-    this.#past = new SnapshotVfs(files);
+    this.#past = new SnapshotVfs(files, handOver);
   }
 
   get onInvalidate(): Vfs["onInvalidate"] {

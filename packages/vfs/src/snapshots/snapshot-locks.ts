@@ -5,6 +5,7 @@
  * flock(2) can exclude, and its owner is the open file.
  */
 import { quickError } from "../commands/quick-error.ts";
+import type { Shelf } from "../hand-over/shelves.ts";
 import type { LockRange, VfsWait } from "../vfs.ts";
 
 interface LockedFile {
@@ -15,6 +16,18 @@ interface LockedFile {
 
 export class SnapshotLocks {
   readonly #files = new Map<number, LockedFile>();
+  /** By handle: | node | is exclusive | */
+  readonly #shelf: Shelf | undefined;
+
+  constructor(shelf?: Shelf) {
+    this.#shelf = shelf;
+    for (const { key, values } of shelf?.all() ?? []) {
+      const [node = 0, isExclusive] = values;
+      const file: LockedFile = this.#files.get(node) ?? { holders: new Map(), waiters: new Set() };
+      file.holders.set(key, isExclusive === 1 ? "write" : "read");
+      this.#files.set(node, file);
+    }
+  }
 
   async set(node: number, handle: number, { kind, type }: LockRange, waits: boolean, wait?: VfsWait): Promise<void> {
     if (kind === "range") return;
@@ -24,6 +37,7 @@ export class SnapshotLocks {
       const file: LockedFile = this.#files.get(node) ?? { holders: new Map(), waiters: new Set() };
       if ([...file.holders.values()].every((held) => held === "read" && type === "read")) {
         file.holders.set(handle, type);
+        this.#shelf?.put(handle, [node, Number(type === "write")]);
         this.#files.set(node, file);
         return;
       }
@@ -40,6 +54,7 @@ export class SnapshotLocks {
   clear(node: number, handle: number): void {
     const file = this.#files.get(node);
     if (file?.holders.delete(handle) !== true) return;
+    this.#shelf?.delete(handle);
     if (file.holders.size === 0) this.#files.delete(node);
     for (const wake of file.waiters) wake();
   }

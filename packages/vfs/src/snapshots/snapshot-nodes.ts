@@ -10,6 +10,7 @@
  */
 import type { InodeNumber } from "@cfs/core";
 import { quickError } from "../commands/quick-error.ts";
+import type { Shelf } from "../hand-over/shelves.ts";
 import type { SnapshotPlace } from "./snapshot-files.ts";
 
 interface Block {
@@ -27,6 +28,21 @@ export class SnapshotNodes {
   readonly #byKey = new Map<string, Block>();
   readonly #byNumber = new Map<number, Block>();
   #last = 0;
+  /** By number: | cut | top | ino | lookups | */
+  readonly #shelf: Shelf | undefined;
+
+  constructor(shelf?: Shelf) {
+    this.#shelf = shelf;
+    for (const { key: number, values } of shelf?.all() ?? []) {
+      const [cut, top, ino, lookups = 0] = values;
+      this.#last = number - 1;
+      this.#add(`${cut}/${top}/${ino}`, { cut, top, ino } as SnapshotPlace).lookups = lookups;
+    }
+  }
+
+  #keep({ number, first, lookups }: Block): void {
+    this.#shelf?.put(number, [first.cut, first.top, first.ino, lookups]);
+  }
 
   get blockCount(): number {
     return this.#byNumber.size;
@@ -38,6 +54,7 @@ export class SnapshotNodes {
     const key = `${cut}/${top}/${ino - low}`;
     const block = this.#byKey.get(key) ?? this.#add(key, { cut, top, ino: (ino - low) as InodeNumber });
     block.lookups++;
+    this.#keep(block);
     return -(block.number * blockSpan + low) as InodeNumber;
   }
 
@@ -59,7 +76,9 @@ export class SnapshotNodes {
 
   forget(node: number, count: number): void {
     const block = this.#byNumber.get(Math.floor(-node / blockSpan));
-    if (block === undefined || (block.lookups -= count) > 0) return;
+    if (block === undefined) return;
+    if ((block.lookups -= count) > 0) return this.#keep(block);
+    this.#shelf?.delete(block.number);
     this.#byKey.delete(block.key);
     this.#byNumber.delete(block.number);
   }

@@ -8,6 +8,7 @@
 import type { InodeNumber, Name } from "@cfs/core";
 import { isOwnXattr, live, mayExecute, mayRead, mayWrite } from "@cfs/namespace";
 import { quickError } from "../commands/quick-error.ts";
+import type { HandOver } from "../hand-over/hand-over.ts";
 import { hasPrivileges } from "../operations/attributes.ts";
 import { HandleTable, openAccessMask, openExecute, openTruncate } from "../operations/handles.ts";
 import type { Caller, DirectoryEntry, Entry, LockRange, OpenFile, ReadResult, VfsWait } from "../vfs.ts";
@@ -32,14 +33,24 @@ export function refuseChange(): never {
 }
 
 export class SnapshotVfs {
-  readonly nodes: SnapshotNodes = new SnapshotNodes();
+  readonly nodes: SnapshotNodes;
   readonly #files: SnapshotFiles;
-  readonly #locks = new SnapshotLocks();
-  #lastHandle = snapshotHandleMin;
-  readonly #open = new HandleTable<Opened>(() => ++this.#lastHandle);
+  readonly #locks: SnapshotLocks;
+  #lastHandle = 0;
+  readonly #open: HandleTable<Opened>;
 
-  constructor(files: SnapshotFiles) {
+  constructor(files: SnapshotFiles, handOver?: HandOver) {
     this.#files = files;
+    this.nodes = new SnapshotNodes(handOver?.shelf("snapshotBlocks"));
+    this.#locks = new SnapshotLocks(handOver?.shelf("snapshotLocks"));
+    this.#open = new HandleTable<Opened>(
+      () => snapshotHandleMin + (handOver?.newNumber() ?? ++this.#lastHandle),
+      handOver && {
+        shelf: handOver.shelf("snapshotFiles"),
+        encode: ({ node, place }) => [node, place.cut, place.ino, place.top],
+        decode: ({ key, values: [node, cut, ino, top] }) => ({ handle: key, node, place: { cut, ino, top } }) as Opened,
+      },
+    );
   }
 
   #counted(file: SnapshotFile): Entry {
