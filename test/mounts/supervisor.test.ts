@@ -121,26 +121,18 @@ describe.skipIf(whySkipped("the supervisor of a mount") !== null)("a mount whose
 
   test.runIf(isLong).each(["suspended", "evicted"])("goes on when its session was %s meanwhile", async (fate) => {
     const { clientId } = await statusOf(mount);
-    const file = await open(join(mount.path, fate), "a");
-    await file.sync();
-    process.kill(mount.pid, "SIGSTOP");
-    writeFileSync(join(faults, "commit"), "after");
-    const writing = file.write("late");
-    await expect.poll(() => existsSync(join(faults, "commit")), { timeout }).toBe(false);
-    // This waits for the lease, and so for the suspension.
-    expect(await readFile(join(other.path, fate), "utf8")).toBe("");
-    if (fate === "evicted") await cluster.cfsMust(["admin", "client", "evict", clientId, "--yes", "--server", cluster.address]);
-    process.kill(mount.pid, "SIGCONT");
-    await writing;
-    expect(
-      await file.sync().then(
-        () => "suspended",
-        () => "evicted",
-      ),
-    ).toBe(fate);
-    await file.write(" more");
-    await file.close();
-    expect(await readFile(join(other.path, fate), "utf8")).toBe(fate === "evicted" ? " more" : "late more");
+    // This process must not have the file open: each program that it starts would wait to close it.
+    const writing = programs(fate, faults);
+    try {
+      await expect.poll(() => existsSync(join(faults, fate)) && !existsSync(join(faults, "commit")), { timeout }).toBe(true);
+      // This waits for the lease, and so for the suspension.
+      expect(await readFile(join(other.path, fate, "file"), "utf8")).toBe("");
+      if (fate === "evicted") await cluster.cfsMust(["admin", "client", "evict", clientId, "--server", cluster.address]);
+    } finally {
+      process.kill(mount.pid, "SIGCONT");
+    }
+    expect(await writing).toBe(fate === "evicted" ? "EIO\nright\n" : "right\n");
+    expect(await readFile(join(other.path, fate, "file"), "utf8")).toBe(fate === "evicted" ? " more" : "late more");
   });
 
   test("waits for a server that is away, also if a thread of the old worker is stuck", async () => {

@@ -2,7 +2,7 @@
 
 Use: restarts.py CASE SUPERVISOR_PID DIRECTORY SAME_ON_ANOTHER_MOUNT [ARGUMENT...]
 """
-import fcntl, mmap, multiprocessing, os, random, signal, sqlite3, struct, sys, threading, time
+import errno, fcntl, mmap, multiprocessing, os, random, signal, sqlite3, struct, sys, threading, time
 
 case, supervisor, here, there, *arguments = sys.argv[1:]
 processes = multiprocessing.get_context("fork")
@@ -107,6 +107,21 @@ def once():
         expect(f"{word}: has died, is right", (not os.path.exists(f"{faults}/commit"), result()), (True, True))
 
 
+def late():
+    """The worker dies with a write, and the next one comes only when the caller allows that."""
+    file = os.open("file", os.O_CREAT | os.O_WRONLY | os.O_APPEND)
+    os.fsync(file)
+    os.kill(int(supervisor), signal.SIGSTOP)
+    for name in ("commit", case):
+        put(f"{arguments[0]}/{name}", b"after")
+    os.write(file, b"late")
+    try:
+        os.fsync(file)
+    except OSError as error:
+        print(errno.errorcode[error.errno])
+    os.write(file, b" more")
+
+
 def database(_seed, goes_on, mode):
     base = sqlite3.connect(f"{mode}.db", isolation_level=None)
     base.executescript(f"pragma journal_mode={mode}; create table rows(number primary key, data)")
@@ -193,5 +208,5 @@ def load():
 
 os.mkdir(here)
 os.chdir(here)
-{"state": state, "once": once, "load": load}[case]()
+{"state": state, "once": once, "load": load, "suspended": late, "evicted": late}[case]()
 print("right")
