@@ -42,5 +42,5 @@ export async function makeTree(tree: string, release: Release): Promise<void> {
   symlinkSync("../lib/cfs/cfs", join(tree, "bin/cfs"));
   // Whatever the modes in the checkout and in conda-forge were.
   tool("chmod", ["-R", "u=rwX,go=rX", tree]);
-  tool("sh", ["-c", "chmod 644 lib/* native/*"], { cwd: program });
+  tool("sh", ["-c", "chmod 644 lib/* native/* && chmod 755 native/cfs-supervisor"], { cwd: program });
 }
