@@ -1,5 +1,5 @@
 /**
- * The coordinator ends each maintenance at its time, and gives its own role away while it is in one.
+ * The coordinator ends each maintenance at its time, and gives its role away during its own.
  *
  * Invariant: only this compares the end with a clock. All others follow the table of nodes, so they
  * agree whatever their clocks say.

@@ -239,7 +239,10 @@ export class ServerNode {
     const tier = await this.#parts.openTier?.(engine, parts, this.process);
     const book = shards.team.isCoordinator ? new NodeBook(shards.first) : null;
     const maintenance = book && keepMaintenance({ ...parts, book });
-    const close = async (): Promise<void> => void (await Promise.all([maintenance?.close(), tier?.close()]).finally(() => engine.close()));
+    const close = async (): Promise<void> => {
+      await Promise.all([maintenance?.close(), tier?.close()]);
+      await engine.close();
+    };
     return { engine, book, isBusy: false, close };
   }
 
