@@ -15,7 +15,15 @@ export type * from "./commands.ts";
 export { decodeRegion, decodeSegment, encodeSegment, readList, readSource, writeSource } from "./format/content-format.ts";
 export { fragmentHeaderBytes } from "./content/segments.ts";
 export { firstNameCookie, hashAfterCookie, nameCookie, nameHash, nameHashMax } from "./names/cookie.ts";
-export { mustKnowRules, rulesVersionMax, rulesWithSuspension, rulesWithTenants, rulesWithTier, rulesWithTraces } from "./rules-version.ts";
+export {
+  mustKnowRules,
+  rulesVersionMax,
+  rulesWithDarkShards,
+  rulesWithSuspension,
+  rulesWithTenants,
+  rulesWithTier,
+  rulesWithTraces,
+} from "./rules-version.ts";
 export {
   appliedKey,
   keyAfter,

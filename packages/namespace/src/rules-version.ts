@@ -29,6 +29,8 @@ export const rulesWithDirectorySeries: number = 6;
 export const rulesWithDedupe: number = 6;
 /** The first version with rules for principals of Kerberos. */
 export const rulesWithKerberos: number = 6;
+/** The first version with groups of voters, and with epochs that lack some shards. */
+export const rulesWithDarkShards: number = 6;
 /** The first version with other sites. */
 export const rulesWithSites: number = 6;
 /** The first version with tenants. An older node would issue certificates without their tenant. */

@@ -8,12 +8,12 @@ import { CfsError, Periodic } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { firstGroup } from "@cfs/engine";
 import type { Replicas } from "@cfs/engine";
-import { listLogRuns, runOf } from "@cfs/namespace";
-import type { NodeRecord } from "@cfs/namespace";
+import { listLogRuns, rulesWithDarkShards, runOf } from "@cfs/namespace";
+import type { Superblock } from "@cfs/namespace";
 import type { GroupId, GroupStatus, LogPosition } from "@cfs/replication";
 import { basisOf } from "../epoch-calls.ts";
 import type { Beat, ReplicaReport, ShardReport } from "../epoch-calls.ts";
-import { areVotersSpread, chooseVoters, metadataNodes, nextSteps } from "./replica-plan.ts";
+import { areVotersSpread, chooseVoters, metadataNodes, nextSteps, planGroups } from "./replica-plan.ts";
 import type { GroupGoal } from "./replica-plan.ts";
 
 export interface ReplicaKeeperParts {
@@ -74,12 +74,13 @@ export class ReplicaKeeper {
     const [{ map }, beat] = [this.#parts.replicas, this.#parts.beat()];
     if (map === null || beat === null) return;
     const basis = basisOf(map.mapEpoch, beat);
-    if (basis !== this.#settledFor) this.#settledFor = (await this.#move(map.nodes, beat, basis)) ? basis : "";
+    const facts = `${basis}/${map.rulesVersion}`;
+    if (facts !== this.#settledFor) this.#settledFor = (await this.#move(map, beat, basis)) ? facts : "";
     await this.#packExposed();
   }
 
   /** Takes one step in each shard. Returns true when nothing is left to do or to report. */
-  async #move(nodes: readonly NodeRecord[], beat: Beat, basis: string): Promise<boolean> {
+  async #move({ nodes, shardCount, rulesVersion }: Superblock, beat: Beat, basis: string): Promise<boolean> {
     const { replicas, groups, areOthersMoving } = this.#parts;
     const { driver, self } = replicas;
     const everybody = nodes.filter(({ state }) => state !== "removed").map(({ number }) => number);
@@ -87,6 +88,8 @@ export class ReplicaKeeper {
     const few = everybody.filter((node, at) => at < 8 || this.#isUp(node));
     const view = { nodes, leader: self, isUp: this.#isUp, isLost: (node: number) => beat.lost.includes(node) };
     const wanted = metadataNodes(nodes, view.isLost);
+    // A leader of an older release would move the voters back.
+    const planned = rulesVersion >= rulesWithDarkShards ? planGroups(nodes, shardCount) : [];
     const changes: (readonly [GroupId, GroupGoal])[] = [];
     let isBehind = false;
     const shards = groups.map((group): ShardReport => {
@@ -94,7 +97,8 @@ export class ReplicaKeeper {
       const status = driver.status(group);
       const { voters, learners } = status.configuration;
       const isFirst = group === firstGroup;
-      const chosen = isFirst || !areVotersSpread(nodes) ? beat.voters : chooseVoters({ ...view, voters, wanted }, group - 1);
+      const chosen =
+        isFirst || !areVotersSpread(nodes) ? beat.voters : chooseVoters({ ...view, voters, wanted, group: planned[group - 1] }, group - 1);
       // The next leader takes the vote of this node away. The second node is on its way to vote.
       const goal = { voters: [...new Set([...chosen, self])], learners: isFirst ? everybody : chosen.length < 3 ? few : [] };
       const isMoving = !this.#isAt(group, goal);

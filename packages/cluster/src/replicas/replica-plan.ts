@@ -1,13 +1,15 @@
 /**
  * Decides which nodes vote, and how a group gets there (docs/adr/0012-five-voters.md). Pure. Up to
  * six nodes, all shards have the voters of the first shard. So one half of four or six nodes has
- * the majority in every shard. In larger clusters, rendezvous hashing gives each shard its own
- * voters among the metadata nodes. Every node has a replica of the first shard, which has the
+ * the majority in every shard. In larger clusters, each shard has its voters in one group of the
+ * metadata nodes (voter-groups.ts). Every node has a replica of the first shard, which has the
  * cluster map.
  */
 import { failureDomains } from "@cfs/engine";
 import type { NodeRecord } from "@cfs/namespace";
 import type { Configuration, ConfigurationStep } from "@cfs/replication";
+import { groupsOfShards, rankOf, voterGroups } from "./voter-groups.ts";
+import type { VoterGroup } from "./voter-groups.ts";
 
 export interface ClusterView {
   readonly nodes: readonly NodeRecord[];
@@ -19,6 +21,8 @@ export interface ClusterView {
   readonly isLost: (node: number) => boolean;
   /** Only these nodes get new votes. Default: all. */
   readonly wanted?: ReadonlySet<number>;
+  /** The group of the shard. Default: all nodes are one. */
+  readonly group?: VoterGroup | undefined;
 }
 
 /** Each mount connects to so many nodes, and the loss of each one ends an epoch. */
@@ -37,20 +41,19 @@ export function metadataNodes(nodes: readonly NodeRecord[], isLost: (node: numbe
   return new Set(ranked.slice(0, metadataNodesMax).map(({ node }) => node));
 }
 
+/** By shard. A node that is lost keeps its seat, so its return restores the old voters. */
+export function planGroups(nodes: readonly NodeRecord[], shardCount: number): readonly (VoterGroup | undefined)[] {
+  const seated = metadataNodes(nodes, () => false);
+  return groupsOfShards(voterGroups(nodes, seated, metadataNodesMax), shardCount);
+}
+
 /** Whether each shard has voters of its own. */
 export function areVotersSpread(nodes: readonly NodeRecord[]): boolean {
   return nodes.filter(({ state }) => state === "ok").length > 6;
 }
 
-function rankOf(shard: number, node: number): number {
-  let value = Math.imul(shard, 0x9e37_79b1) ^ Math.imul(node, 0x7feb_352d);
-  value = Math.imul(value ^ (value >>> 16), 0x85eb_ca6b);
-  value = Math.imul(value ^ (value >>> 13), 0xc2b2_ae35);
-  return (value ^ (value >>> 16)) >>> 0;
-}
-
 /** Returns the nodes that should vote. A voter stays as long as no other node can replace it. */
-export function chooseVoters({ nodes, voters, leader, isUp, isLost, wanted }: ClusterView, shard = 0): readonly number[] {
+export function chooseVoters({ nodes, voters, leader, isUp, isLost, wanted, group }: ClusterView, shard = 0): readonly number[] {
   const isFit = ({ number, state }: NodeRecord): boolean => state === "ok" && !isLost(number) && wanted?.has(number) !== false;
   const candidates = new Set(nodes.filter((node) => voters.includes(node.number) || (isFit(node) && isUp(node.number))));
   // Two voters are worse than one, because each needs the other.
@@ -64,6 +67,8 @@ export function chooseVoters({ nodes, voters, leader, isUp, isLost, wanted }: Cl
     Number(!isFit(node)),
     Number(count < voters.length && !isUp(node.number)),
     chosen.filter((other) => domainOf(other) === domainOf(node)).length,
+    // All shards of a group fill an empty seat with the same node.
+    group === undefined || group.members.includes(node.number) ? -1 : rankOf(~group.id, node.number),
     shard === 0 ? 0 : rankOf(shard, node.number),
     Number(node.number !== leader),
     Number(!voters.includes(node.number)),
