@@ -6,16 +6,19 @@
  *   serve   when all of them have: each node opens its engine
  *   beat    until a node fails, or other leaders would be better
  *
- * Invariant: nobody serves in an epoch before all earlier epochs have lost all shards. Nothing here
- * is stored, and no timeout decides about safety.
+ * Invariant: nobody serves in an epoch before all earlier epochs have lost all its shards. It
+ * leaves out those that lack a majority. Nothing is stored, and no timeout decides about safety.
  */
 import { CfsError, patient, pause, Periodic, waitAtMost } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { clientsOf, epochsPerTerm, firstGroup } from "@cfs/engine";
+import { clientsOf, epochsPerTerm, firstGroup, servingNodes } from "@cfs/engine";
 import type { Replicas, Roster } from "@cfs/engine";
+import { rulesWithDarkShards } from "@cfs/namespace";
 import { basisOf } from "./epoch-calls.ts";
 import type { Beat, EpochCalls, Offer, Pulse, ReplicaView } from "./epoch-calls.ts";
 import type { CallStreams } from "./peers/call-streams.ts";
+import { DarkWatch, newestReplica } from "./replicas/dark-watch.ts";
+import type { Darkness } from "./replicas/dark-watch.ts";
 import { prefer, replaceLeaders, spreadLeaders } from "./replicas/leader-plan.ts";
 import type { ShardChoice } from "./replicas/leader-plan.ts";
 import { ReplicaOverview } from "./replicas/replica-overview.ts";
@@ -52,11 +55,15 @@ const retryMs = 100;
 /** A node that does not coordinate waits for a change of the leader. */
 const followMs = 10_000;
 
+const nobody: ShardChoice = { leader: 0, fit: [0] };
+
 /** One epoch, as the coordinator follows it. */
 interface Round extends Roster {
   readonly overview: ReplicaOverview;
   /** The last answer of each node that answers. */
   readonly pulses: Map<number, Pulse>;
+  /** The nodes whose offers have counted. Any other one may bring a dark shard back. */
+  readonly known: readonly number[];
   readonly asking: Set<number>;
   /** The last beat that each node has answered, as text. A beat grows with the cluster. */
   readonly told: Map<number, string>;
@@ -69,6 +76,7 @@ interface Round extends Roster {
 export class Coordinator {
   readonly #parts: CoordinatorParts;
   readonly #rests = new Map<number, Rest>();
+  readonly #darkWatch: DarkWatch;
   readonly #runs: Periodic;
   readonly #beats: Periodic;
   #round: Round | null = null;
@@ -86,6 +94,7 @@ export class Coordinator {
 
   constructor(parts: CoordinatorParts) {
     this.#parts = parts;
+    this.#darkWatch = new DarkWatch(parts);
     this.#runs = new Periodic(parts, { intervalMs: 0, failure: "coordinating the nodes failed" }, () => this.#run());
     this.#beats = new Periodic(parts, { intervalMs: beatMs, failure: "asking the nodes failed" }, () => this.#beat());
   }
@@ -110,6 +119,7 @@ export class Coordinator {
     if (this.#round === null && replicas.leader !== replicas.self) {
       this.problem = "";
       this.#lostMajority = "";
+      this.#darkWatch.forget();
       return replicas.changed(followMs);
     }
     try {
@@ -133,14 +143,18 @@ export class Coordinator {
     const offers = await this.#offers(epoch);
     if (this.#isClosed) throw new CfsError("AGAIN", "this node stops");
     this.#lostMajority = "";
-    const owners = replaceLeaders(replicas.groups.map((group) => this.#choiceFor(group - 1, offers)));
-    const overview = new ReplicaOverview(owners, () => basisOf(replicas.map?.mapEpoch ?? 0, this.#view()));
+    const dark = this.#darkness(offers);
+    const owners = replaceLeaders(
+      replicas.groups.map((_, shard) => (dark.shards.includes(shard) ? nobody : this.#choiceFor(shard, offers))),
+    );
+    const overview = new ReplicaOverview(owners, () => basisOf(replicas.map?.mapEpoch ?? 0, this.#view()), dark);
     const found = { text: "", sinceMs: 0, isLogged: false };
     const round: Round = {
       epoch,
       owners,
       overview,
       found,
+      known: this.#up.filter((node) => offers.has(node)),
       pulses: new Map(),
       asking: new Set(),
       told: new Map(),
@@ -156,7 +170,8 @@ export class Coordinator {
     this.#lostMajority = "";
     this.#failureCount = 0;
     this.problem = "";
-    logger.info("this node coordinates", { node: replicas.self, epoch, serving: [...new Set(owners)].join() });
+    logger.info("this node coordinates", { node: replicas.self, epoch, serving: servingNodes(owners).join() });
+    if (dark.shards.length > 0) logger.error("some shards lack a majority", { shards: dark.shards.join(), missing: dark.missing.join() });
     this.#beat();
     return round;
   }
@@ -207,14 +222,19 @@ export class Coordinator {
     return offers;
   }
 
-  /** The replica with the newest log knows the voters. */
+  /** A node of an older release cannot serve beside a dark shard. */
+  #darkness(offers: ReadonlyMap<number, Offer>): Darkness {
+    const { map } = this.#parts.replicas;
+    if (map === null || map.rulesVersion < rulesWithDarkShards) return { shards: [], missing: [] };
+    const members = map.nodes.filter(({ state }) => state !== "removed").map(({ number }) => number);
+    return this.#darkWatch.judge(map.shardCount, members, offers);
+  }
+
   #choiceFor(shard: number, offers: ReadonlyMap<number, Offer>): ShardChoice {
     const { replicas, isUp } = this.#parts;
     if (shard === 0) return { leader: replicas.self, fit: [replicas.self] };
     const viewOf = (node: number): ReplicaView | undefined => offers.get(node)?.replicas[shard] ?? undefined;
-    const [best] = [...offers.keys()]
-      .flatMap((node) => viewOf(node) ?? [])
-      .toSorted((one, other) => other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex);
+    const best = newestReplica(shard, offers);
     if (best === undefined) {
       this.#lostMajority = `no server that has shard ${shard} can be reached`;
       throw new CfsError("UNREACHABLE", this.#lostMajority);
@@ -245,7 +265,7 @@ export class Coordinator {
   async #open(round: Round): Promise<void> {
     const { replicas, clock } = this.#parts;
     const { epoch, owners } = round;
-    const nodes = [...new Set(owners)];
+    const nodes = servingNodes(owners);
     const late = new Set(nodes);
     // A node without shards may still lead some, and has to give them away.
     for (const node of this.#up) if (!late.has(node)) this.#call(node, epoch, "lead", owners).catch(() => undefined);
@@ -267,7 +287,7 @@ export class Coordinator {
         if (node !== this.#parts.replicas.self) this.#blame(round, node, `cannot serve: ${CfsError.from(reason).text}`);
         throw reason;
       });
-    await Promise.all([...new Set(round.owners)].map(tryAt));
+    await Promise.all(servingNodes(round.owners).map(tryAt));
   }
 
   #blame(round: Round, node: number, what: string): void {
@@ -305,7 +325,7 @@ export class Coordinator {
     if (this.#isBeatLeftOut) return;
     const beat = round.isServing ? { ...this.#view(), shares: round.overview.shares } : null;
     const text = JSON.stringify(beat);
-    const nodes = new Set([...this.#up, ...round.owners]);
+    const nodes = new Set([...this.#up, ...servingNodes(round.owners)]);
     this.#beatCount++;
     for (const node of nodes) {
       const onlyStores = nodes.size > metadataNodesMax && (beat?.shares[node]?.replicas ?? 0) <= 1 && !round.owners.includes(node);
@@ -359,11 +379,18 @@ export class Coordinator {
     const { clock, logger, isBusy, replicas } = this.#parts;
     const { overview, owners } = round;
     const { shards } = overview;
-    if (shards.length < owners.length) return;
+    const isWhole = overview.dark.shards.length === 0;
+    const back = isWhole ? undefined : beat.up.find((node) => round.pulses.has(node) && !round.known.includes(node));
+    if (back !== undefined) {
+      this.#wanted = owners;
+      return round.ended.resolve(`server ${back} is back, and some shards wait`);
+    }
+    if (shards.length + overview.dark.shards.length < owners.length) return;
+    const fits = new Map(shards.map(({ shard, fit }) => [shard, fit]));
     const healthy = this.#healthy(round);
     const wanted = spreadLeaders(
-      shards.map(({ shard, fit }) => {
-        const leader = owners[shard] as number;
+      owners.map((leader, shard) => {
+        const fit = fits.get(shard) ?? [];
         const left = fit.filter((node) => healthy.has(node) && (node === leader || !this.#restOf(node).isOn));
         return { leader, fit: shard === 0 || left.length === 0 ? [leader] : left };
       }),
@@ -383,11 +410,11 @@ export class Coordinator {
       beat.up.every((node) => round.pulses.has(node) && !this.#restOf(node).isOn)
     ) {
       round.found.isLogged = true;
-      logger.info("all shards have their replicas", {
+      logger.info(isWhole ? "all shards have their replicas" : "the shards that work have their replicas", {
         epoch: round.epoch,
         voters: replicas.voters.join(),
         up: beat.up.join(),
-        serving: [...new Set(owners)].join(),
+        serving: servingNodes(owners).join(),
       });
     }
   }

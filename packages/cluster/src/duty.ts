@@ -12,7 +12,7 @@ import type { RulesKeeperParts } from "./rules-keeper.ts";
 
 /** What a node runs while it serves. */
 export interface Served {
-  readonly engine: Pick<Engine, "sessions" | "packer" | "close" | "others">;
+  readonly engine: Pick<Engine, "sessions" | "packer" | "close" | "others" | "shards">;
   /** A new epoch would interrupt a command of an operator. */
   readonly isBusy: boolean;
   close(): Promise<void>;

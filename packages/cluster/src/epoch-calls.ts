@@ -5,6 +5,8 @@ import type { LogPosition } from "@cfs/replication";
 /** A replica as its node sees it. */
 export interface ReplicaView {
   readonly voters: readonly number[];
+  /** While the voters change: the new and the old ones. The shard needs a majority of each. */
+  readonly quorums?: readonly (readonly number[])[];
   readonly lastTerm: number;
   readonly lastIndex: number;
   readonly isLeader: boolean;

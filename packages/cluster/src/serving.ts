@@ -98,7 +98,7 @@ export class Serving<Service extends Served> {
     return duty === null || duty.team.isOver || (duty.team.isCoordinator && !this.coordinator.isServing) ? null : duty.service;
   }
 
-  /** Names a shard without a majority, which stops all shards. Null if the coordinator has none. */
+  /** Names a shard without a majority, while no epoch has begun without it. Otherwise null. */
   get lostMajority(): string | null {
     const { text, untilMs } = this.#lost;
     return text !== "" && this.current === null && this.#parts.clock.monotonicMs() < untilMs ? text : null;
@@ -157,6 +157,7 @@ export class Serving<Service extends Served> {
       if (stableIndex === 0 && configuration.voters.length === 0) return null;
       return {
         voters: [...new Set([...configuration.voters, ...configuration.votersOutgoing])],
+        ...(configuration.votersOutgoing.length > 0 && { quorums: [configuration.voters, configuration.votersOutgoing] }),
         lastTerm,
         lastIndex: stableIndex,
         isLeader: role === "leader",
@@ -166,6 +167,7 @@ export class Serving<Service extends Served> {
   }
 
   #lead(owners: readonly number[]): Promise<void> {
+    if (owners.includes(0)) this.#lost = { text: "", untilMs: 0 };
     const { replicas, clock, open } = this.#parts;
     const epoch = this.#epoch;
     const team = new Team({ clock, send: (node, name, args) => this.streams.call(node, epoch, name, args) }, replicas.self, {
@@ -208,8 +210,8 @@ export class Serving<Service extends Served> {
       throw reason;
     }
     this.setServers(this.#servers);
-    const { self, epoch, owners } = duty.team;
-    this.#parts.logger.info("this node serves", { node: self, epoch, shards: owners.filter((node) => node === self).length });
+    const { self, epoch } = duty.team;
+    this.#parts.logger.info("this node serves", { node: self, epoch, shards: duty.service?.engine.shards.list.length ?? 0 });
   }
 
   #beat(news: Beat | null, releases: readonly Release[]): Pulse {

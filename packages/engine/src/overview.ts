@@ -2,7 +2,7 @@
  * The figures of all shards together, on the coordinator. It asks the other nodes twice a second,
  * and tells them what they need to know of each other.
  *
- * Invariant: a drive counts as empty only when every node says so, and knew the present tables.
+ * Invariant: a drive counts as empty only when every shard says so, and knew the present tables.
  */
 import { CfsError, jointProgress, Periodic } from "@cfs/core";
 import type { Clock, ErrorCode, Logger, Progress } from "@cfs/core";
@@ -177,7 +177,9 @@ export class Overview {
   }
 
   isEmpty(drive: number): boolean {
-    return this.#parts.engine.healer.isEmpty(drive) && this.#allOthersSay(({ emptyDrives }) => emptyDrives.includes(drive));
+    return (
+      this.#team.isWhole && this.#parts.engine.healer.isEmpty(drive) && this.#allOthersSay(({ emptyDrives }) => emptyDrives.includes(drive))
+    );
   }
 
   get #healings(): readonly Progress[] {

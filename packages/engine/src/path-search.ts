@@ -106,7 +106,7 @@ export class PathSearch {
   async #findLink(ino: InodeNumber, parent: InodeNumber | 0, budget: SearchBudget): Promise<Link> {
     let link = await this.#owner(parent === 0 ? ino : parent).pathLink(ino, parent === 0 ? "slot" : parent, budget.entries);
     // A file that was moved can be anywhere.
-    for (const node of parent === 0 ? this.#shards.team.nodes : [])
+    for (const node of parent === 0 ? this.#shards.team.present : [])
       if (link.parent === 0 && link.entriesLeft > 0) link = await this.#callsOf(node).pathLink(ino, "all", link.entriesLeft);
     budget.entries = link.entriesLeft;
     return link;

@@ -44,7 +44,7 @@ export interface ShardParts {
    * The shard takes no proposal when this is over, even if the node leads again. Another leader may
    * have freed the fragments that a late proposal names.
    */
-  readonly leadership?: { readonly isOver: boolean; readonly over: Promise<void> };
+  readonly leadership?: { readonly isOver: boolean; readonly over: Promise<void>; readonly dark?: readonly number[] };
 }
 
 export interface ShardOptions {
@@ -56,6 +56,10 @@ export interface ShardOptions {
   /** How often a caller that waits for room looks again, milliseconds. */
   readonly roomIntervalMs: number;
 }
+
+/** They take some seconds, which is far longer than a live transaction holds a lock. */
+const darkAttemptsMax = 60;
+const strandedLookMs = 50;
 
 function isMissing(reason: unknown): boolean {
   const { code } = CfsError.from(reason);
@@ -124,9 +128,41 @@ export class Shard {
     if (this.#parts.leadership?.isOver === true) throw new CfsError("AGAIN", `this node has lost the leadership of shard ${this.id}`);
   }
 
-  /** For who was postponed: resolves when a transaction has ended, at once when there is none. */
-  async whenReleased(): Promise<void> {
+  /** Nobody serves that shard in this epoch. */
+  isDark(shard: number): boolean {
+    return this.#parts.leadership?.dark?.includes(shard) === true;
+  }
+
+  /** The transactions whose home is dark. Nobody knows their fate, so they keep their locks. */
+  get #stranded(): ReturnType<KvState["transactions"]>["prepared"] {
+    return this.state.transactions().prepared.filter(({ id }) => this.isDark(id.shard));
+  }
+
+  /** The inode stays locked for the whole epoch. */
+  isStranded(ino: InodeNumber): boolean {
+    return isLocked({ prepared: this.#stranded, decisions: [] }, ino);
+  }
+
+  mustNotBeStranded(ino: InodeNumber): void {
+    if (this.isStranded(ino)) throw new CfsError("UNREACHABLE", `inode ${ino} waits for a shard that lacks a majority`);
+  }
+
+  /**
+   * For who was hindered so often. A command must not wait for a stranded transaction, because its
+   * session could then neither give leases back nor be suspended.
+   */
+  mustHaveHope(attempt: number): void {
+    if (attempt >= darkAttemptsMax && (this.#parts.leadership?.dark?.length ?? 0) > 0)
+      throw new CfsError("UNREACHABLE", "a change waits for a shard that lacks a majority");
+  }
+
+  /** For who was postponed: resolves when a transaction may have ended, at once without any. */
+  async whenReleased(attempt = 0): Promise<void> {
     this.mustLead();
+    if (this.#stranded.length > 0) {
+      this.mustHaveHope(attempt);
+      return pause(this.#parts.clock, strandedLookMs);
+    }
     if (this.state.transactions().prepared.length > 0) await this.#parts.machine.whenReleased();
   }
 
@@ -157,10 +193,10 @@ export class Shard {
 
   /** A command of the server's own. Resolves with its outcome, whatever it is. */
   async run(command: Command): Promise<Outcome> {
-    for (;;) {
+    for (let attempt = 0; ; attempt++) {
       const { outcome } = await this.propose({ clientId: null, seq: 0, seqCount: 0, command, payload: null });
       if (outcome.postponed !== "locked") return outcome;
-      await this.whenReleased();
+      await this.whenReleased(attempt);
     }
   }
 

@@ -174,12 +174,12 @@ export class Transactions implements ShardAccess {
   }
 
   async #carryOut(proposal: Proposal): Promise<Committed> {
-    for (;;) {
+    for (let attempt = 0; ; attempt++) {
       const committed = await this.#shard.propose(proposal);
       const { postponed } = committed.outcome;
       if (postponed === undefined) return committed;
       if (postponed === "elsewhere") return { index: committed.index, outcome: (await this.transact(proposal)).outcome };
-      await this.#shard.whenReleased();
+      await this.#shard.whenReleased(attempt);
       this.#mustBeOpen();
     }
   }
@@ -199,6 +199,7 @@ export class Transactions implements ShardAccess {
   async #decide<Result extends Transacted | null>(begin: (parts: TransactParts) => Course<Result>): Promise<Result> {
     const { shard, shardCount } = this.#place;
     const own: TransactionId[] = [];
+    let attempt = 0;
     const nextId = (): TransactionId => {
       const id = { shard, term: this.#shard.term, number: ++this.#shard.machine.transactionCount };
       this.#inWork.add(transactionText(id));
@@ -209,6 +210,7 @@ export class Transactions implements ShardAccess {
     // its locks block all later attempts.
     const endAttempt = (): void => {
       for (const id of own.splice(0)) this.#inWork.delete(transactionText(id));
+      this.#shard.mustHaveHope(attempt++);
     };
     let transacted: Result | undefined;
     try {
@@ -242,6 +244,7 @@ export class Transactions implements ShardAccess {
       unlocked !== null;
       unlocked = this.#shard.whenUnlocked(ownerOf(wanted))
     ) {
+      this.#shard.mustNotBeStranded(ownerOf(wanted));
       this.#settleLater();
       await unlocked;
       this.#mustBeOpen();
@@ -359,7 +362,10 @@ export class Transactions implements ShardAccess {
   /** Ends transactions that nobody works on. At a start: when all shards of the node are there. */
   async settle(): Promise<void> {
     const { prepared, decisions } = this.#shard.state.transactions();
-    const left = decisions.filter(({ id }) => !this.#inWork.has(transactionText(id)));
+    // A decision stays until its dark shards are back. The other shards ask for it by themselves.
+    const left = decisions.filter(
+      ({ id, participants }) => !this.#inWork.has(transactionText(id)) && !participants.some((one) => this.#shard.isDark(one)),
+    );
     // Each by itself: one may have to wait for a shard that is away.
     await Promise.all([
       ...prepared.map(({ id }) => this.#follow(settle(this.#place.shard, id))),

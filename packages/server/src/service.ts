@@ -18,6 +18,7 @@ import type { AbandonableIo, DriveKeys } from "@cfs/storage";
 import { TierHost } from "@cfs/tier";
 import { serviceHome } from "@cfs/trust";
 import { adminHandlers } from "./admin/admin-service.ts";
+import { refusedWhileDark } from "./admin/dark-status.ts";
 import { NodeStatus } from "./admin/node-status.ts";
 import { Waits } from "./admin/waits.ts";
 import { Webhooks } from "./feed/webhooks.ts";
@@ -146,8 +147,9 @@ export async function openService(
   const cluster = { webhooks, drives, nodes, book, reports, keeper, nodeCalls, pairs: new PairBook(engine, clock) };
   stack.defer(parts.sites.attach(cluster.pairs));
   const calls = adminHandlers({ ...parts, ...cluster, insight, layouts, engine, tier, status, waits });
+  const more = { ...siteCalls({ ...parts, ...cluster }), ...maintenanceCalls({ ...parts, ...cluster, engine, turns }) };
   return built(
-    { status, calls: { ...calls, ...siteCalls({ ...parts, ...cluster }), ...maintenanceCalls({ ...parts, ...cluster, engine, turns }) } },
+    { status, calls: refusedWhileDark(engine.shards.team, { ...calls, ...more }) },
     new Metrics(engine, { webhooks, drives, status, sites: parts.sites }),
   );
 }

@@ -91,7 +91,7 @@ export class TierHost {
   }
 
   async #spread(): Promise<void> {
-    await Promise.all(this.parts.engine.shards.team.nodes.map((node) => this.callsOf(node).tierFollow(this.settings)));
+    await Promise.all(this.parts.engine.shards.team.present.map((node) => this.callsOf(node).tierFollow(this.settings)));
     this.lead?.start();
   }
 

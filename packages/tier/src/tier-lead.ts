@@ -186,13 +186,15 @@ export class TierLead {
   }
 
   async #refresh(isWanted: boolean): Promise<void> {
-    const news = { isStoreUp: this.sets.problem === null, isUrgent: this.flushCount > 0, isWanted };
+    // No set can be made while a shard is dark, so no write may wait for one.
+    const { isWhole } = this.node.tier.engine.shards.team;
+    const news = { isStoreUp: isWhole && this.sets.problem === null, isUrgent: this.flushCount > 0, isWanted };
     const { uploadedBytes } = this.#figures;
-    this.#figures = sumOf(await this.node.everywhere((calls) => calls.tierFigures(news)));
+    this.#figures = sumOf(await this.node.wherePresent((calls) => calls.tierFigures(news)));
     if (this.#figures.uploadedBytes !== uploadedBytes || !this.node.tier.isActive) this.#uploadedMs = this.node.tier.nowMs;
     const hasSnapshots = this.node.tier.engine.shards.first.state.versions.newest > 0;
-    this.snapshotShare = sumOfShares(hasSnapshots ? await this.node.everywhere((calls) => calls.tierSnapshotShare()) : []);
-    this.#isCurrent = await this.sets.isCurrent();
+    this.snapshotShare = sumOfShares(hasSnapshots ? await this.node.wherePresent((calls) => calls.tierSnapshotShare()) : []);
+    this.#isCurrent = isWhole && (await this.sets.isCurrent());
   }
 
   get unreadableCount(): number {
@@ -235,6 +237,7 @@ export class TierLead {
     const { state, url, options } = this.node.tier.settings;
     if (state === "reading")
       return [`this cluster only reads ${url}, whose owner deletes old data; to fetch all of it: cfs admin tier remove`];
+    if (!this.node.tier.engine.shards.team.isWhole) return ["the bucket gets nothing new until all shards are back"];
     const problem = this.#problem;
     const { lostBytes } = this.#collector.figures;
     const stallMs = Math.min(lagMs - options.intervalMs, this.node.tier.nowMs - (this.#uploadedMs || this.#startedMs));

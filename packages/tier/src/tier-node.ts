@@ -106,6 +106,8 @@ export class TierNode {
       workers.add({
         name: "tier-evictor",
         task: "frees drives of data that the bucket has",
+        // It evicts nothing before it has the policies, and those need all shards.
+        needsAllShards: false,
         intervalMs: 250,
         step: async () => {
           this.cold.trim();
@@ -270,6 +272,11 @@ export class TierNode {
 
   everywhere<Result>(call: (calls: Called<TierNodeCalls>, node: number) => Promise<Result>): Promise<Result[]> {
     return Promise.all(this.tier.engine.shards.team.nodes.map((node) => call(this.callsOf(node), node)));
+  }
+
+  /** Only for figures, which may lack the dark shards. */
+  wherePresent<Result>(call: (calls: Called<TierNodeCalls>) => Promise<Result>): Promise<Result[]> {
+    return Promise.all(this.tier.engine.shards.team.present.map((node) => call(this.callsOf(node))));
   }
 
   ofInode(ino: InodeNumber): Called<TierNodeCalls> {

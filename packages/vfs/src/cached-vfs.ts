@@ -112,6 +112,7 @@ export class CachedVfs implements GuardedVfs {
     const leases: Leases = (this.#leases = new Leases({
       ...givingBack(clock, () => this.#forgetting),
       take: (wanted) => remote.takeLeases(wanted),
+      isDark: (key) => remote.dark?.has(key) === true,
       // Before late changes the kernel was told to forget everything, and it has got nothing since.
       forget: (key, keep, gate) => (this.#late.isPending ? Promise.resolve() : forgetLease(this.#forgetting, key, keep, gate)),
     }));

@@ -117,6 +117,8 @@ export interface RemoteListener {
   onRecall(recall: Recall): void;
   /** The connection was gone for so long that others may have the slots now. */
   onLeasesExpired(): void;
+  /** Nobody serves some shards now. No lease on them may be used any more. */
+  onDark?(): void;
   /** The server has given all leases to others. With `hasLate`, `onResumed` follows. */
   onSuspended?(hasLate: boolean): void;
   /** The session goes on. It may come again before the list is finished. */
@@ -152,6 +154,8 @@ export interface Remote extends Partial<QuotaRemote> {
   listener: RemoteListener | null;
   /** How the file system is divided; fixed when it was made. */
   readonly placement: Placement;
+  /** The shards that nobody serves now. Requests for their inodes and slots wait. */
+  readonly dark?: { readonly isEmpty: boolean; has(place: number): boolean };
   /** The directory of a tenant. The server shows it nothing above that. */
   readonly top?: { readonly root: InodeNumber } | undefined;
   /**

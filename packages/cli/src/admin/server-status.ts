@@ -9,6 +9,7 @@ import type { HealthLevel, NodeDetails } from "@cfs/server";
 import { clientName, clientState, printWaits } from "../mount/mount-waits.ts";
 import type { Style, Ui } from "../output/output.ts";
 import { lagText } from "../tier/tier-status.ts";
+import { printDarkPaths } from "./dark-paths.ts";
 
 /** What a server from before clusters reports under other names. */
 interface FirstDetails {
@@ -159,6 +160,7 @@ export function printServerLine(address: string, status: StatusReply, ui: Ui): v
   ];
   ui.print(`server ${address}  ${parts.join("  ")}`);
   printWarnings(status, ui);
+  printDarkPaths(detailsOf(status), ui, 10);
 }
 
 /** Where every byte of the drives is; the lines add up to the total. */
@@ -246,6 +248,7 @@ export function printStatus(address: string, status: StatusReply, ui: Ui): void 
   if (details.sessions.length === 0) return;
   ui.print();
   printClients(details.sessions, ui);
+  printDarkPaths(details, ui);
   printWaits(status.waits, details.sessions, ui);
 }
 

@@ -6,6 +6,7 @@
 import { verdictOf } from "@cfs/api";
 import type { Reason, StatusReply, Verdict } from "@cfs/api";
 import { formatBytes, formatCount } from "@cfs/core";
+import { printDarkPaths } from "../admin/dark-paths.ts";
 import { detailsOf, driveWord, reductionRows, styleByLevel, uptimeText } from "../admin/server-status.ts";
 import type { Ui } from "../output/output.ts";
 import { lagText } from "../tier/tier-status.ts";
@@ -88,6 +89,7 @@ function rowsOf(status: StatusReply, { mayFail }: Verdict): (readonly [string, s
 export function printFirstScreen(address: string, status: StatusReply, ui: Ui): void {
   const verdict = verdictOf(status);
   printVerdict(address, verdict, ui);
+  printDarkPaths(detailsOf(status), ui, 10);
   ui.print();
   ui.table(
     [{ title: "" }, { title: "" }],

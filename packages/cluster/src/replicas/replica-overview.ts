@@ -2,6 +2,7 @@
  * The replicas of all shards in one epoch, as their leaders have reported them to the coordinator.
  */
 import type { Beat, Release, ReplicaReport, ShardReport } from "../epoch-calls.ts";
+import type { Darkness } from "./dark-watch.ts";
 
 /** What the shards still need from a node. */
 export interface NodeDuties {
@@ -12,12 +13,14 @@ export interface NodeDuties {
 }
 
 export class ReplicaOverview {
+  readonly dark: Darkness;
   readonly #owners: readonly number[];
   readonly #basis: () => string;
   readonly #reports = new Map<number, ReplicaReport>();
 
   /** `basis`: what a report that is up to date names. */
-  constructor(owners: readonly number[], basis: () => string) {
+  constructor(owners: readonly number[], basis: () => string, dark: Darkness) {
+    this.dark = dark;
     this.#owners = owners;
     this.#basis = basis;
   }
@@ -26,7 +29,7 @@ export class ReplicaOverview {
     this.#reports.set(node, report);
   }
 
-  /** In ascending order; incomplete until all nodes have reported. */
+  /** In ascending order, without the dark ones; incomplete until all nodes have reported. */
   get shards(): readonly ShardReport[] {
     return [...this.#reports.values()].flatMap(({ shards }) => shards).toSorted((one, other) => one.shard - other.shard);
   }
@@ -34,7 +37,7 @@ export class ReplicaOverview {
   /** All leaders knew the cluster as it is now. */
   get isCurrent(): boolean {
     const basis = this.#basis();
-    return this.#owners.every((node) => this.#reports.get(node)?.basis === basis);
+    return this.#owners.every((node) => node === 0 || this.#reports.get(node)?.basis === basis);
   }
 
   get areOthersMoving(): boolean {
@@ -49,7 +52,7 @@ export class ReplicaOverview {
   /** The shards do not need a node that has no votes and holds no payloads. */
   dutiesOf(node: number): NodeDuties {
     const votes = this.shards.filter(({ voters }) => voters.includes(node)).length;
-    return { votes, holdsPayloads: votes > 0 || this.hasExposedPayloads };
+    return { votes, holdsPayloads: votes > 0 || this.dark.shards.length > 0 || this.hasExposedPayloads };
   }
 
   /** Returns which of these replicas the node may free. The first shard stays on every node. */
@@ -65,7 +68,7 @@ export class ReplicaOverview {
   get shares(): Beat["shares"] {
     const { shards } = this;
     const shares: Record<number, { replicas: number; leads: number }> = {};
-    for (const { shard, voters, learners } of shards.length < this.#owners.length ? [] : shards) {
+    for (const { shard, voters, learners } of shards.length + this.dark.shards.length < this.#owners.length ? [] : shards) {
       for (const node of [...voters, ...learners]) {
         const share = (shares[node] ??= { replicas: 0, leads: 0 });
         share.replicas++;

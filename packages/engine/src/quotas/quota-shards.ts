@@ -62,8 +62,9 @@ export class QuotaShards {
     });
   }
 
+  /** Writes must go on while shards are dark. What those hold does not count meanwhile. */
   #everywhere<Result>(call: (calls: Called<QuotaCalls>) => Promise<Result>): Promise<Result[]> {
-    return Promise.all(this.#shards.team.nodes.map((node) => call(this.#callsOf(node))));
+    return Promise.all(this.#shards.team.present.map((node) => call(this.#callsOf(node))));
   }
 
   /** For each group of accounts their sum. */
@@ -87,6 +88,7 @@ export class QuotaShards {
   }
 
   async countOwners(): Promise<boolean> {
+    this.#shards.team.mustBeWhole();
     return (await this.#everywhere((calls) => calls.quotaCountOwners())).every(Boolean);
   }
 }

@@ -104,7 +104,8 @@ export class Quotas implements QuotaPort {
       page = await shards.first.state.quotas.list(page.at(-1) ?? null, pageQuotas);
       for (const quota of page) this.#keep(quota);
     } while (page.length === pageQuotas);
-    for (const { root, uses } of await trees.list())
+    const known = await trees.list();
+    for (const { root, uses } of shards.team.isWhole ? known : [])
       if (uses.includes("quota") && !this.#ledgers.has(accountName({ kind: "directory", id: root }))) await trees.release(root, "quota");
   }
 
@@ -239,6 +240,7 @@ export class Quotas implements QuotaPort {
     this.#due.clear();
     await this.#read(due);
     await this.#judgeAll(due);
+    if (!this.#parts.shards.team.isWhole) return;
     // A file with a name outside still counts when its directory is gone. So one other is tried.
     const { value: other } = this.#search.next();
     if (other === undefined) this.#search = this.#ledgers.values();
@@ -268,7 +270,8 @@ export class Quotas implements QuotaPort {
 
   async #judge(ledger: QuotaLedger): Promise<void> {
     const now = this.#now;
-    const changed = ledger.withGrace(now.sec);
+    // A usage that lacks some shards must not end a grace period.
+    const changed = this.#parts.shards.team.isWhole ? ledger.withGrace(now.sec) : null;
     if (changed !== null) await this.#store(changed);
     const { isCounted } = this.#reportOf(ledger);
     for (const measure of measures) {

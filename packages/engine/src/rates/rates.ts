@@ -70,7 +70,7 @@ export class Rates {
     );
     const settle = (uses: readonly RateUse[]): ReturnType<Called<RateCalls>["ratesSettle"]> =>
       this.#callsOf(team.coordinator).ratesSettle(team.self, uses);
-    this.#scheduler = new RateScheduler({ ...parts, nodeCount: team.nodes.length, settle });
+    this.#scheduler = new RateScheduler({ ...parts, nodeCount: team.present.length, settle });
     this.#background = this.#scheduler.open([backgroundKey]);
     this.#pacing = {
       ...parts,
@@ -121,7 +121,7 @@ export class Rates {
       this.#published = this.#entries;
       const rules = [...this.#published.values()].map(ruleOf);
       this.#book.setRules(rules);
-      await Promise.all(this.#parts.shards.team.nodes.map((node) => this.#callsOf(node).ratesSet(rules)));
+      await Promise.all(this.#parts.shards.team.present.map((node) => this.#callsOf(node).ratesSet(rules)));
     });
   }
 

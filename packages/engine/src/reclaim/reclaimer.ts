@@ -137,6 +137,8 @@ export class Reclaimer {
   }
 
   async #reapOrHandOver(shard: Shard, ino: InodeNumber, clientId: ClientId): Promise<void> {
+    // The transaction may have given it a name. Otherwise the end of a later session finds it.
+    if (shard.isStranded(ino)) return;
     const heir = this.#parts.heirOf(ino, clientId);
     if (heir !== null) await openSessionIn(shard, heir);
     if (heir !== null) await this.#run(shard, { type: "handOver", ino, clientId: heir });

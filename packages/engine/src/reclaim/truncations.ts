@@ -9,7 +9,7 @@ import type { SetAttributes } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 
 export interface TruncationsParts {
-  readonly shard: Pick<Shard, "state" | "run">;
+  readonly shard: Pick<Shard, "state" | "run" | "isStranded">;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -17,6 +17,8 @@ export interface TruncationsParts {
 export async function endTruncations(parts: TruncationsParts): Promise<void> {
   // Each session has one at most, and a server admits far fewer sessions than one page holds.
   for (const { ino, sizeBytes } of await listTruncations(parts.shard.state, 0, listLimitMax)) {
+    // Nobody can change this file before a later epoch.
+    if (parts.shard.isStranded(ino)) continue;
     const inode = parts.shard.state.inode(ino);
     const isOpen = inode !== null && inode.kind === "file" && inode.sizeBytes > sizeBytes;
     if (isOpen) {

@@ -15,7 +15,7 @@ export interface OtherServersParts {
 
 export function otherServers({ shards, sessions, sharing, usages, addressOf }: OtherServersParts): OtherServers {
   const { team } = shards;
-  const { epoch, nodes, owners, others, isCoordinator } = team;
+  const { epoch, present, dark, others, isCoordinator } = team;
   const callsOf = team.offer({
     hasSession: (clientId: ClientId) => sessions().has(clientId),
     // A coordinator of an older release ignores the last argument, and ends the session.
@@ -27,10 +27,11 @@ export function otherServers({ shards, sessions, sharing, usages, addressOf }: O
     forgetSession: (clientId: ClientId) => sessions().forget(clientId),
   });
   const { hasSession, endSession, noteTaken } = callsOf(team.coordinator);
-  const servers = others.length === 0 ? [] : owners.map((node) => nodes.indexOf(node));
+  const length = others.length === 0 && team.isWhole ? 0 : shards.count;
+  const servers = Array.from({ length }, (_, shard) => (team.isDark(shard) ? 0 : present.indexOf(team.ownerOf(shard))));
   return {
     isCoordinator,
-    map: { epoch, others: nodes.slice(1).map((node) => addressOf(node) ?? ""), servers },
+    map: { epoch, others: present.slice(1).map((node) => addressOf(node) ?? ""), servers, ...(!team.isWhole && { dark }) },
     hasSession,
     suspendSession: (clientId, why) => endSession(clientId, why, true),
     noteTaken,

@@ -112,7 +112,7 @@ export class Replicas {
     this.#machines = parts.machines;
     this.#roles = parts.roles;
     parts.roles.onLost = (group) => {
-      if (group === null || this.#team?.ownerOf(group - 1) === self) this.#team?.end();
+      if (group === null || this.#team?.isOwn(group - 1) === true) this.#team?.end();
     };
     parts.roles.onChange = () => this.#yieldLater(0);
   }
@@ -230,7 +230,7 @@ export class Replicas {
    * committed before. The team ends when the node loses one of them.
    */
   async lead(team: Team): Promise<void> {
-    const own = this.groups.filter((group) => team.ownerOf(group - 1) === this.self);
+    const own = this.groups.filter((group) => team.isOwn(group - 1));
     team.mustLast();
     this.follow(team);
     await this.#takeOver(
@@ -269,7 +269,7 @@ export class Replicas {
     const team = this.#team;
     if (team === null || team.isOver) return false;
     const own = this.groups.filter(
-      (group) => group !== firstGroup && this.#roles.of(group).role === "leader" && team.ownerOf(group - 1) !== this.self,
+      (group) => group !== firstGroup && this.#roles.of(group).role === "leader" && !team.isOwn(group - 1) && !team.isDark(group - 1),
     );
     for (const group of own) this.driver.transferLeadership(group, team.ownerOf(group - 1));
     return own.length > 0;

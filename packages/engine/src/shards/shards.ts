@@ -61,7 +61,7 @@ export class Shards {
     this.#replicas = replicas;
     this.#isScattered = isScattered;
     this.#all = replicas.groups.map((id) => {
-      if (team.ownerOf(id - 1) !== team.self) return null;
+      if (!team.isOwn(id - 1)) return null;
       const shard = new Shard(id, { driver: replicas.driver, clock, window, barrier, leadership: team, machine: replicas.machine(id) });
       return { shard, transactions: new Transactions({ shard, access, clock, random, logger }) };
     });
@@ -92,12 +92,13 @@ export class Shards {
   /** Any shard of the file system, as transactions reach it. */
   access(shard: number): ShardAccess {
     if (this.#all[shard] !== null) return this.transactionsOf(shard);
-    const calls = this.#callsOf(this.team.ownerOf(shard));
+    // Each call to a dark shard rejects.
+    const calls = (): Called<TransactionCalls> => this.#callsOf(this.team.ownerOf(shard));
     return {
-      read: (wanted) => calls.read(shard, wanted),
-      run: (command) => calls.run(shard, encodeCommand(command)),
-      fateOf: (id) => calls.fateOf(id),
-      confirm: () => calls.confirm(shard),
+      read: async (wanted) => calls().read(shard, wanted),
+      run: async (command) => calls().run(shard, encodeCommand(command)),
+      fateOf: async (id) => calls().fateOf(id),
+      confirm: async () => calls().confirm(shard),
     };
   }
 
@@ -183,6 +184,7 @@ export class Shards {
       commit: (command, refusal) => shard.commit(command, refusal),
       whenRoom: (payloadBytes) => shard.whenRoom(payloadBytes),
       whenUnlocked: (ino) => shard.whenUnlocked(ino),
+      mustNotBeStranded: (ino) => shard.mustNotBeStranded(ino),
     };
   }
 

@@ -1,7 +1,9 @@
 /**
  * The nodes that serve in one epoch, as one of them sees them (docs/internals/cluster.md).
  *
- * Invariant: a call reaches only a node that is in the same epoch. It fails when the epoch is over.
+ * Invariants: a call reaches only a node that is in the same epoch, and fails when that is over.
+ * `owners`, `nodes` and `ownerOf` throw rather than leave a dark shard out. So no work can take the
+ * shards that answer for all shards, unless it asks for `present` or `others`.
  */
 import { assert, BackOff, CfsError, pause } from "@cfs/core";
 import type { Clock } from "@cfs/core";
@@ -9,7 +11,7 @@ import type { Clock } from "@cfs/core";
 export interface Roster {
   /** Rises with each roster. Drives take it as their term. */
   readonly epoch: number;
-  /** The node of each shard. That of the first shard is the coordinator. */
+  /** The node of each shard, or 0 for a dark one. That of the first shard is the coordinator. */
   readonly owners: readonly number[];
 }
 
@@ -37,15 +39,25 @@ export function isPassing(reason: unknown): boolean {
   return reason instanceof CfsError && (reason.code === "AGAIN" || reason.code === "TIMED_OUT");
 }
 
+export function servingNodes(owners: Roster["owners"]): number[] {
+  return [...new Set(owners)].filter((node) => node !== 0);
+}
+
+function darkError(text: string): CfsError {
+  return new CfsError("UNREACHABLE", text, { details: { next: "start the servers that are down; see: cfs admin status" } });
+}
+
 export class Team {
   readonly epoch: number;
-  readonly owners: readonly number[];
+  /** The shards that lack a majority. Their old leaders may still commit, out of reach. */
+  readonly dark: readonly number[];
   readonly self: number;
   readonly coordinator: number;
-  /** The coordinator is the first. */
-  readonly nodes: readonly number[];
+  /** The nodes that serve, for work that is right without the dark shards. The coordinator first. */
+  readonly present: readonly number[];
   readonly others: readonly number[];
   isOver = false;
+  readonly #owners: readonly number[];
   readonly #over: PromiseWithResolvers<void> = Promise.withResolvers();
   readonly #send: SendCall;
   readonly #clock: Pick<Clock, "after">;
@@ -56,11 +68,12 @@ export class Team {
     this.#send = send;
     this.#clock = clock;
     this.epoch = epoch;
-    this.owners = owners;
+    this.#owners = owners;
+    this.dark = owners.flatMap((node, shard) => (node === 0 ? shard : []));
     this.self = self;
     this.coordinator = this.ownerOf(0);
-    this.nodes = [...new Set(owners)];
-    this.others = this.nodes.filter((node) => node !== self);
+    this.present = servingNodes(owners);
+    this.others = this.present.filter((node) => node !== self);
   }
 
   get isCoordinator(): boolean {
@@ -72,8 +85,37 @@ export class Team {
     return this.#over.promise;
   }
 
+  get isWhole(): boolean {
+    return this.dark.length === 0;
+  }
+
+  mustBeWhole(): void {
+    if (!this.isWhole) throw darkError(`this needs all shards, and ${this.dark.length} of ${this.#owners.length} lack a majority`);
+  }
+
+  /** The node of each shard. */
+  get owners(): readonly number[] {
+    this.mustBeWhole();
+    return this.#owners;
+  }
+
+  /** Together they serve all shards. The coordinator is the first. */
+  get nodes(): readonly number[] {
+    this.mustBeWhole();
+    return this.present;
+  }
+
+  isDark(shard: number): boolean {
+    return this.#owners[shard] === 0;
+  }
+
+  isOwn(shard: number): boolean {
+    return this.#owners[shard] === this.self;
+  }
+
   ownerOf(shard: number): number {
-    const node = this.owners[shard];
+    const node = this.#owners[shard];
+    if (node === 0) throw darkError(`shard ${shard} lacks a majority`);
     assert(node !== undefined, "each shard has a node");
     return node;
   }
@@ -85,7 +127,7 @@ export class Team {
   offer<Calls extends object>(calls: Calls, once: readonly (keyof Calls)[] = []): (node: number) => Called<Calls> {
     for (const [name, handler] of Object.entries(calls)) this.#handlers.set(name, handler as Handler);
     const stubs = new Map<number, Called<Calls>>();
-    for (const node of this.nodes) {
+    for (const node of this.present) {
       const stubOf = (name: string): Handler =>
         node === this.self || once.includes(name as keyof Calls)
           ? (...args) => this.#call(node, name, args)

@@ -61,7 +61,8 @@ function listed(state: KvState, id: TrashId): ListedTrash | null {
 
 /** A removal over two shards is answered before the shard of its inode has the entry. */
 export async function whenFinished(shard: Shard): Promise<void> {
-  const openIds = (): string[] => shard.state.transactions().prepared.map(({ id }) => transactionText(id));
+  const openIds = (): string[] =>
+    shard.state.transactions().prepared.flatMap(({ id }) => (shard.isDark(id.shard) ? [] : transactionText(id)));
   for (const earlier = new Set(openIds()); openIds().some((id) => earlier.has(id));) await shard.whenReleased();
 }
 

@@ -60,8 +60,10 @@ export class Trees {
     if (this.#table !== null) return this.#table;
     const { state } = this.#parts.shards.first;
     const table = await tableOf(state);
-    if (state.trees.number > 0) await this.#all.settle(state.trees.number);
-    for (const { root, isCounted } of table.values()) if (!isCounted) await this.#plant(root);
+    if (this.#parts.shards.team.isWhole) {
+      if (state.trees.number > 0) await this.#all.settle(state.trees.number);
+      for (const { root, isCounted } of table.values()) if (!isCounted) await this.#plant(root);
+    }
     this.#inner.clear();
     for (const tree of table.values()) this.#nest(tree);
     return (this.#table = table);
@@ -91,7 +93,8 @@ export class Trees {
   }
 
   async #change(trees: readonly Tree[], dropped: readonly InodeNumber[] = []): Promise<void> {
-    const { first } = this.#parts.shards;
+    const { first, team } = this.#parts.shards;
+    team.mustBeWhole();
     const change = { number: first.state.trees.number + 1, trees, dropped };
     await changeTreesIn(first, { kind: "table", ...change });
     await this.#all.copy(change);

@@ -106,6 +106,7 @@ function addTreeWorkers(add: Add, engine: Engine): Pick<EngineWorkers, "deduper"
     }),
     quotas: add("quotas", {
       task: "follows grace periods, and stops mounts that ignore a quota",
+      needsAllShards: false,
       intervalMs: 250,
       step: () => (engine.shards.team.isCoordinator ? engine.quotas.round() : "done"),
     }),
@@ -126,6 +127,7 @@ export function addEngineWorkers(workers: Workers, engine: Engine): EngineWorker
     ...addTreeWorkers(add, engine),
     repairer: add("repairer", {
       task: "rebuilds and moves fragments",
+      needsAllShards: false,
       intervalMs: 10_000,
       step: () => engine.repairer.addMissing().then(() => "done"),
       progress: () => ({ doneBytes: engine.repairer.repairedBytes, remainingBytes: engine.healer.census.moveBytes }),
@@ -133,6 +135,7 @@ export function addEngineWorkers(workers: Workers, engine: Engine): EngineWorker
     }),
     healer: add("healer", {
       task: "finds data that has to move",
+      needsAllShards: false,
       intervalMs: 250,
       step: () => engine.healer.tick(),
       close: () => engine.healer.close(),
@@ -147,6 +150,7 @@ export function addEngineWorkers(workers: Workers, engine: Engine): EngineWorker
     }),
     reclaimer: add("reclaimer", {
       task: "frees deleted data",
+      needsAllShards: false,
       intervalMs: 500,
       step: () => engine.reclaimer.round(),
       progress: () => ({ doneBytes: engine.reclaimer.bytesDropped, remainingBytes: engine.reclaimer.deadBytes }),
@@ -154,6 +158,7 @@ export function addEngineWorkers(workers: Workers, engine: Engine): EngineWorker
     }),
     defragmenter: add("defragmenter", {
       task: "puts overwritten parts of files together again",
+      needsAllShards: false,
       // At most 12 MiB/s.
       intervalMs: 500,
       step: () => engine.defragmenter.step(),
@@ -161,6 +166,7 @@ export function addEngineWorkers(workers: Workers, engine: Engine): EngineWorker
     }),
     compactor: add("compactor", {
       task: "compacts and re-encodes segments",
+      needsAllShards: false,
       // At most 32 MiB/s are re-encoded, unless the safety of data waits for it.
       intervalMs: 500,
       step: () => engine.compactor.reencode(),
@@ -169,12 +175,14 @@ export function addEngineWorkers(workers: Workers, engine: Engine): EngineWorker
     }),
     references: add("references", {
       task: "finds the files that share a segment",
+      needsAllShards: false,
       intervalMs: 500,
       step: () => engine.references.walkIfDue(),
       close: async () => engine.references.close(),
     }),
     packer: add("packer", {
       task: "moves data from the journal to segments",
+      needsAllShards: false,
       intervalMs: 2_000,
       step: () => engine.packer.requeue().then(() => "done"),
       progress: () => ({ doneBytes: engine.packer.bytesPacked, remainingBytes: engine.packQueue.bytes }),

@@ -21,6 +21,8 @@ export interface WorkerPlan {
   readonly intervalMs: number;
   /** "done": the worker rests until something starts it again. */
   readonly step: PeriodicWork;
+  /** False only for work that is right while some shards are dark. All other work waits then. */
+  readonly needsAllShards?: false;
   /** Since the epoch began. Absent where the work has no size. */
   readonly progress?: () => Pick<Progress, "doneBytes" | "remainingBytes">;
   /** True while failures have a cause that the log has told already. */
@@ -35,6 +37,7 @@ export class Worker {
   readonly name: string;
   readonly #parts: WorkerParts;
   readonly #plan: WorkerPlan;
+  readonly #waitsForShards: boolean;
   readonly #steps: Periodic;
   readonly #pauses: BackOff;
   readonly #pace: { intervalMs: number; readonly failure: string };
@@ -47,7 +50,8 @@ export class Worker {
   #isFailing = false;
   isClosed = false;
 
-  constructor(parts: WorkerParts, plan: WorkerPlan) {
+  constructor(parts: WorkerParts, plan: WorkerPlan, waitsForShards = false) {
+    this.#waitsForShards = waitsForShards;
     this.name = plan.name;
     this.#parts = parts;
     this.#plan = plan;
@@ -62,7 +66,7 @@ export class Worker {
 
   /** Does nothing while a step runs or waits for its time. */
   start(delayMs?: number): void {
-    if (!this.isStopped) this.#steps.start(delayMs);
+    if (!this.isStopped && !this.#waitsForShards) this.#steps.start(delayMs);
   }
 
   async #step(): Promise<void | "done"> {
@@ -77,7 +81,7 @@ export class Worker {
    * the worker is stopped. Rejects only with a defect.
    */
   async run<Result>(work: () => Result | Promise<Result>): Promise<Result | undefined> {
-    if (this.isStopped) return undefined;
+    if (this.isStopped || this.#waitsForShards) return undefined;
     const { guard, clock, logger } = this.#parts;
     const failuresBefore = this.#failureCount;
     if (this.#busyCount++ === 0) this.#busySinceMs = clock.monotonicMs();
@@ -114,7 +118,7 @@ export class Worker {
     const activity = this.#busyCount > 0 ? "WORKER_BUSY" : "WORKER_IDLE";
     return {
       name: this.name,
-      task: this.#plan.task,
+      task: this.#waitsForShards ? `waits for all shards; then it ${this.#plan.task}` : this.#plan.task,
       state: defect !== undefined ? "WORKER_STOPPED" : this.#isFailing ? "WORKER_FAILING" : activity,
       // A stopped worker does not count what waits for it.
       progress: this.#plan.progress === undefined || defect !== undefined ? null : { ...progress, remainingMs: remainingMs ?? 0 },

@@ -33,7 +33,7 @@ export class Workers {
 
   /** It is on the list until it is closed. */
   add(plan: WorkerPlan): Worker {
-    const worker = new Worker(this.#parts, plan);
+    const worker = new Worker(this.#parts, plan, !this.#team.isWhole && plan.needsAllShards !== false);
     this.#list = [...this.list, worker];
     return worker;
   }
@@ -58,7 +58,7 @@ export class Workers {
   }
 
   async everywhere(): Promise<WorkerListReply> {
-    const { nodes } = this.#team;
+    const nodes = this.#team.present;
     const answers = await Promise.allSettled(nodes.map((node) => this.#callsOf(node).workerReports()));
     return {
       workers: answers.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : [])),

@@ -9,6 +9,7 @@ import type { Client, Node, ReduceSavings, TierStatus } from "@cfs/api";
 import type { ConnectionDetails, DrainDetails, MoveDetails } from "@cfs/cluster";
 import type { Progress } from "@cfs/core";
 import type { SpaceReport } from "@cfs/drives";
+import type { DarkPaths } from "@cfs/engine";
 import type { HealthLevel } from "./health.ts";
 
 /** Which losses the stored data survives now. The sizes are explained in census.ts. */
@@ -38,7 +39,16 @@ export interface SnapshotDetails {
   readonly failingScheduleCount: number;
 }
 
+/** The shards that lack a majority, and where the tree leads into them. */
+export interface DarkDetails extends Readonly<DarkPaths> {
+  readonly shards: readonly number[];
+  /** They wait for these servers. */
+  readonly servers: readonly number[];
+}
+
 export interface NodeDetails {
+  /** Absent while all shards work. With it, the other figures lack the dark shards. */
+  readonly dark?: DarkDetails;
   /** An older release does not report them. */
   readonly snapshots?: SnapshotDetails;
   /** At the last count. Absent until a directory gets dedupe or zstd. */

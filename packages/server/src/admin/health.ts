@@ -42,6 +42,7 @@ export interface HealthFacts extends ClusterFacts {
   readonly latencyWarnings?: readonly string[];
   readonly quotaCounts?: { readonly soft: number; readonly full: number };
   readonly tenants?: readonly TenantFigures[];
+  readonly darkReasons?: readonly Reason[];
   readonly siteReasons?: readonly Reason[];
   readonly tierWarnings?: readonly string[];
   readonly stoppedWorkers?: readonly { readonly node: number; readonly name: string }[];
@@ -101,7 +102,7 @@ function snapshotHints({ heldBytes = 0 }: HealthFacts): string[] {
 }
 
 function criticalOf(facts: HealthFacts): Reason[] {
-  const found: Reason[] = [];
+  const found: Reason[] = [...(facts.darkReasons ?? [])];
   if (facts.fatal !== null) found.push(reason("server-stopped", `this server has stopped: ${facts.fatal}`));
   if (facts.silentMs !== null) {
     const text = `no drive has answered for ${Math.round(facts.silentMs / 1000)} s: everything waits and goes on when they do`;
@@ -218,7 +219,9 @@ function notesOf(facts: HealthFacts): Reason[] {
   }
   for (const mount of (facts.silentMounts ?? []).slice(0, silentMountsMax)) {
     const subject = mount.clientId;
-    const advice = `if it will not come back: cfs admin client evict ${subject.slice(0, 8)}`;
+    const advice = facts.darkReasons?.length
+      ? "it may wait for a shard, with changes that an eviction would lose"
+      : `if it will not come back: cfs admin client evict ${subject.slice(0, 8)}`;
     found.push(reason("mount-silent", `the mount ${mountName(mount)} is silent, and the others go on without it`, { subject, advice }));
   }
   const { encryption = [] } = facts;

@@ -5,7 +5,7 @@
 import { mayFailOf } from "@cfs/api";
 import type { Client, SpaceSample, StatusReply, TierStatus, Verdict } from "@cfs/api";
 import type { Beat, ClusterDrives, ClusterNodes, NodeReports, ReplicaOverview } from "@cfs/cluster";
-import type { Clock } from "@cfs/core";
+import type { Clock, Logger } from "@cfs/core";
 import { waitAtMost } from "@cfs/core";
 import { explainSpace } from "@cfs/drives";
 import type { DriveSet, MeasuredSpace, OwnReport, SpaceReport } from "@cfs/drives";
@@ -15,6 +15,7 @@ import type { JsonObject } from "@cfs/rpc";
 import type { Drive, Io } from "@cfs/storage";
 import type { TierHost } from "@cfs/tier";
 import type { ClusterFacts, DetourFacts } from "./cluster-health.ts";
+import { DarkStatus } from "./dark-status.ts";
 import type { NodeDetails, ProtectionDetails, SnapshotDetails } from "./details.ts";
 import { encryptionOf } from "./encryption-calls.ts";
 import { judgeHealth } from "./health.ts";
@@ -32,13 +33,14 @@ export interface NodeStatusParts {
   readonly drives: ClusterDrives;
   readonly nodes: ClusterNodes;
   readonly reports: NodeReports;
-  readonly keeper: Pick<ReplicaOverview, "hasExposedPayloads">;
+  readonly keeper: Pick<ReplicaOverview, "hasExposedPayloads" | "dark">;
   readonly shares: () => Beat["shares"];
   readonly upkeep: { readonly driveSet: DriveSet; readonly ownReport: OwnReport };
   readonly open: readonly Drive[];
   readonly io: Io;
   readonly blockThreads: { readonly description: string };
   readonly clock: Clock;
+  readonly logger: Logger;
   readonly replicas: Replicas;
   readonly isUp: (node: number) => boolean;
   /** Why the node cannot go on; null while it can. */
@@ -58,10 +60,12 @@ const measureWaitMs = 1_000;
 
 export class NodeStatus {
   readonly #parts: NodeStatusParts;
+  readonly #dark: DarkStatus;
   readonly #options: NodeStatusOptions;
 
   constructor(parts: NodeStatusParts, options: NodeStatusOptions) {
     this.#parts = parts;
+    this.#dark = new DarkStatus(parts);
     this.#options = options;
   }
 
@@ -110,6 +114,7 @@ export class NodeStatus {
   async currentVerdict(): Promise<Verdict> {
     const { engine, clock } = this.#parts;
     if (!engine.overview.isCurrent) await waitAtMost(clock, measureWaitMs, Promise.allSettled([engine.overview.current()]));
+    if (!engine.shards.team.isWhole) await waitAtMost(clock, measureWaitMs, this.#dark.search());
     return this.#verdict(this.health());
   }
 
@@ -153,6 +158,7 @@ export class NodeStatus {
       latencyWarnings: latencyWarnings(engine),
       quotaCounts: engine.quotas.counts,
       tenants: tenantFigures(engine),
+      darkReasons: this.#dark.reasons,
       siteReasons: this.#parts.sites.reasons,
       tierWarnings: this.tier?.warnings ?? [],
       stoppedWorkers: summaries.flatMap(({ stoppedWorkers = [] }) => stoppedWorkers),
@@ -270,7 +276,9 @@ export class NodeStatus {
     const { engine, nodes, keeper } = this.#parts;
     const { census, isCurrent } = engine.overview;
     const { unreadableBytes, degradedBytes, nodeRiskBytes, domainRiskBytes } = census;
-    const data = census.tolerance ?? census.planner.newTolerance;
+    // Nobody knows what the data of a dark shard survives.
+    const { isWhole } = engine.shards.team;
+    const data = isWhole ? (census.tolerance ?? census.planner.newTolerance) : { drives: 0, nodes: 0, domains: 0 };
     const exposedLogBytes = engine.table.nodes.length > 1 && keeper.hasExposedPayloads ? engine.overview.usage.journalLiveBytes : 0;
     const log = exposedLogBytes > 0 ? { nodes: 0, domains: 0 } : nodes.spareVoters;
     return {
@@ -296,6 +304,7 @@ export class NodeStatus {
     const memory = process.memoryUsage();
     return {
       ...(this.tier === null ? {} : { tier: this.tier }),
+      ...(this.#dark.details !== null && { dark: this.#dark.details }),
       snapshots: this.snapshots,
       nodes: this.nodes,
       protection: this.protection,
@@ -383,6 +392,10 @@ export class NodeStatus {
   async refresh(): Promise<void> {
     const { engine, reports, clock } = this.#parts;
     const asked = reports.nodes.map((node) => reports.ask(node, true));
-    await waitAtMost(clock, measureWaitMs, Promise.allSettled([...asked, engine.capacity.refresh(), engine.overview.current()]));
+    await waitAtMost(
+      clock,
+      measureWaitMs,
+      Promise.allSettled([...asked, this.#dark.search(), engine.capacity.refresh(), engine.overview.current()]),
+    );
   }
 }

@@ -26,7 +26,7 @@ export interface Sight {
 
 // prettier-ignore
 export type ReasonCode =
-  | "no-majority" | "server-stopped" | "drives-silent" | "data-unreadable" | "no-drive" | "space-full" | "reserve-used"
+  | "no-majority" | "shards-dark" | "server-stopped" | "drives-silent" | "data-unreadable" | "no-drive" | "space-full" | "reserve-used"
   | "repair-failed" | "state-damaged" | "no-coordinator" | "server-down" | "server-behind" | "server-silent" | "drive-lost"
   | "drive-suspect" | "drive-full" | "space-low" | "data-degraded" | "data-at-risk" | "no-spare-server" | "no-redundancy"
   | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "tier" | "schedule"
@@ -85,6 +85,7 @@ const redundancy = "drives.md#redundancy";
 
 const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "no-majority": { level: "critical", page: down, command: nodes, story: { ...lasting("server % reaches a majority again"), holdMs: 2_000 } },
+  "shards-dark": { level: "critical", page: "servers.md#some-directories-wait", command: nodes, story: sudden("all shards work again") },
   "server-stopped": { level: "critical", page: down, command: "cfs doctor" },
   "drives-silent": { level: "critical", page: fails, command: "dmesg", story: sudden("the drives answer again") },
   "data-unreadable": { level: "critical", page: fails, command: drives, story: { ...lasting("all file data can be read again"), holdMs: 2_000 } },

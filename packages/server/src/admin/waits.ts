@@ -10,6 +10,7 @@ import type { Clock, InodeNumber, Logger } from "@cfs/core";
 import type { Called, PathSearch, Shards } from "@cfs/engine";
 import type { CallContext, Handlers } from "@cfs/rpc";
 import type { Sharing, SharingWait } from "@cfs/session/server";
+import type { NodeDetails } from "./details.ts";
 import { KeptPaths } from "./kept-paths.ts";
 
 export interface WaitsParts {
@@ -60,7 +61,7 @@ export class Waits {
     const { shards, clock } = this.#parts;
     const all: SharingWait[] = [];
     const ask = async (node: number): Promise<unknown> => all.push(...(await this.#callsOf(node).waits()));
-    await waitAtMost(clock, patienceMs, Promise.allSettled(shards.team.nodes.map(ask)));
+    await waitAtMost(clock, patienceMs, Promise.allSettled(shards.team.present.map(ask)));
     const waits = longest(all);
     await this.#paths.find(waits.map(({ key }) => key));
     return waits.map(({ key, ...wait }) => {
@@ -76,12 +77,20 @@ export class Waits {
  */
 export function withVisibleWaits<Calls extends Pick<Handlers<AdminService>, "status" | "clientList">>(calls: Calls): Calls {
   const visible =
-    <Request, Reply extends { readonly waits: readonly Wait[] }>(call: (request: Request, context: CallContext) => Promise<Reply>) =>
+    <Request, Reply extends { readonly waits: readonly Wait[]; readonly details?: object | null }>(
+      call: (request: Request, context: CallContext) => Promise<Reply>,
+    ) =>
     async (request: Request, context: CallContext): Promise<Reply> => {
       const reply = await call(request, context);
       const { identity } = context;
       if (identity === null || identity.role === "node" || identity.grants.includes("root")) return reply;
-      return { ...reply, waits: reply.waits.map((wait) => (wait.isPathPublic ? wait : { ...wait, path: "" })) };
+      const { dark }: Partial<NodeDetails> = reply.details ?? {};
+      const details = dark && { ...reply.details, dark: { ...dark, paths: dark.paths.filter(({ isPublic }) => isPublic) } };
+      return {
+        ...reply,
+        ...(details && { details }),
+        waits: reply.waits.map((wait) => (wait.isPathPublic ? wait : { ...wait, path: "" })),
+      };
     };
   return { ...calls, status: visible(calls.status), clientList: visible(calls.clientList) };
 }

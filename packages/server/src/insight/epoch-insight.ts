@@ -33,7 +33,7 @@ const namedServersMax = 8;
 function epochText({ shards: { team }, table }: Engine): string {
   const version = `cfs ${ownVersion()}`;
   if (table.nodes.length <= 1) return `server ${team.self} serves, with ${version}`;
-  const nodes = team.nodes.toSorted((one, other) => one - other);
+  const nodes = team.present.toSorted((one, other) => one - other);
   const serving = nodes.length > namedServersMax ? `${nodes.length} servers serve` : `servers ${nodes.join(", ")} serve`;
   return `a new epoch begins: server ${team.self} (${version}) coordinates, and ${nodes.length > 1 ? serving : "serves"} the shards`;
 }
@@ -71,7 +71,7 @@ export function openEpochInsight({ engine, status, insight, clock, logger }: Epo
     });
   const loads = new LoadWatch({
     mounts: () => engine.sessions.watched,
-    nodes: team.nodes,
+    nodes: team.present,
     fetch: async (node) => (await insight.mountTraffic(node)).mounts,
     paths: new KeptPaths({ paths: engine.paths, clock, logger }),
     clock,

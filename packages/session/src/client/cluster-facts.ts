@@ -2,6 +2,7 @@
 import { rulesWithTraces } from "@cfs/namespace";
 import type { Placement } from "@cfs/namespace";
 import type { Welcome } from "./connections.ts";
+import { DarkShards } from "./dark-shards.ts";
 import { SessionQueries } from "./session-queries.ts";
 
 export abstract class ClusterFacts extends SessionQueries {
@@ -9,11 +10,13 @@ export abstract class ClusterFacts extends SessionQueries {
   placement: Placement = { shardCount: 1, isScattered: false };
   top: Welcome["top"] = undefined;
   nodesTakeTraces = false;
+  dark: DarkShards = new DarkShards({ servers: [] });
 
-  protected learn({ clusterId, placement, top, rulesVersion = 0 }: Welcome): void {
+  protected learn({ clusterId, placement, top, map, rulesVersion = 0 }: Welcome): void {
     this.clusterId = clusterId;
     this.placement = placement;
     this.top = top;
+    this.dark = new DarkShards(map);
     this.nodesTakeTraces = rulesVersion >= rulesWithTraces;
   }
 }

@@ -4,7 +4,7 @@
  *
  * Invariant: they end together. So a mount never listens to servers of two epochs.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, waitAtMost } from "@cfs/core";
 import type { QuotaNews } from "@cfs/namespace";
 import type { ReceivedFrame } from "@cfs/rpc";
 import type { Backlog } from "@cfs/vfs";
@@ -14,6 +14,7 @@ import type { ServerMessage } from "../format/server-format.ts";
 import type { ClientMessage } from "../format/session-format.ts";
 import { Lane, Lanes } from "./lanes.ts";
 import type { SessionClientParts } from "./session-parts.ts";
+import type { UnsettledCommand } from "./unsettled-commands.ts";
 
 /**
  * Leases count for so long after a question that the server answered; it keeps them for half a
@@ -30,6 +31,8 @@ export interface ConnectionEvents {
   onMessage(lane: Lane, message: SessionMessage, payload: Uint8Array): void;
   /** All servers have welcomed the mount. */
   onOpen(lanes: Lanes, welcome: Welcome): void;
+  /** The commands that a server may still need. */
+  unsettled(): readonly UnsettledCommand[];
   onQuotas(news: QuotaNews): void;
   onEnded(reason: CfsError): void;
 }
@@ -66,7 +69,13 @@ export class Connections {
     this.mayHaveSession = true;
     const others = await Promise.all(map.others.map(async (address) => (await this.#greet(map.epoch, address))[0]));
     while (this.#lanes.some((lane) => this.#isOld(lane))) await this.#pingAll();
-    if (!this.#stop.signal.aborted) this.#events.onOpen(new Lanes(first, others, map), welcome);
+    if (this.#stop.signal.aborted) return;
+    const lanes = new Lanes(first, others, map);
+    if (lanes.dark.isEmpty || !lanes.dark.block(this.#events.unsettled(), welcome.isSuspended)) return this.#events.onOpen(lanes, welcome);
+    // The coordinator ends the connection.
+    lanes.send(first, { type: "standBy" }, "none");
+    await waitAtMost(this.#parts.clock, leaseMs, this.#ended.promise);
+    throw new CfsError("UNREACHABLE", "a change of this mount waits for a shard that lacks a majority");
   }
 
   /**

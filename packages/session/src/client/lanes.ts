@@ -16,6 +16,7 @@ import type { ShardMap } from "../format/map-format.ts";
 import { isUnordered } from "../format/quota-format.ts";
 import { encodeClientMessage } from "../format/session-format.ts";
 import type { ClientMessage, Request } from "../format/session-format.ts";
+import { DarkShards, isDispensable } from "./dark-shards.ts";
 import { OutgoingFrames } from "./outgoing-frames.ts";
 import type { OutgoingFramesParts } from "./outgoing-frames.ts";
 import { PackedWrites } from "./packed-writes.ts";
@@ -84,6 +85,7 @@ export class Lanes {
   /** The lane of the coordinator is the first. */
   readonly list: readonly Lane[];
   readonly first: Lane;
+  readonly dark: DarkShards;
   readonly #byShard: readonly Lane[];
   readonly #held: Fifo<Held> = new Fifo();
   /** The last command that may change shards of other lanes. */
@@ -92,10 +94,11 @@ export class Lanes {
   #holdId: number | null = null;
   #isHolding = false;
 
-  constructor(first: Lane, others: readonly Lane[], { servers }: Pick<ShardMap, "servers">) {
+  constructor(first: Lane, others: readonly Lane[], map: Pick<ShardMap, "servers" | "dark">) {
+    this.dark = new DarkShards(map);
     this.first = first;
     this.list = [first, ...others];
-    this.#byShard = others.length === 0 ? [first] : servers.map((server) => this.list[server] as Lane);
+    this.#byShard = others.length === 0 ? [first] : map.servers.map((server) => this.list[server] as Lane);
     this.#crossing = { lane: first, seq: 0 };
   }
 
@@ -110,28 +113,21 @@ export class Lanes {
   }
 
   ofRequest(request: Request): Lane {
-    switch (request.kind) {
-      case "view":
-        return this.ofRequest(request.request);
-      case "snapshots":
-      case "trash":
-      case "watch":
-      case "credit":
-      case "quotas":
-      case "statistics":
-        return this.first;
-      case "lock":
-        return this.ofLock(request.lock);
-      case "grant":
-        return this.of(request.shard);
-      case "lease":
-        return this.of(request.leases[0]?.key ?? 0);
-      default:
-        return this.of("parent" in request ? request.parent : request.ino);
-    }
+    return request.kind === "lock" ? this.ofLock(request.lock) : this.of(placeOf(request));
+  }
+
+  /** The request has to wait for a later epoch. */
+  needsDark(request: Request): boolean {
+    return !this.dark.isEmpty && this.dark.has(request.kind === "snapshots" ? request.ino : placeOf(request));
+  }
+
+  /** The command is durable, or was given up. */
+  isSettled(command: UnsettledCommand): boolean {
+    return this.dark.has(command.slot) ? isDispensable(command) : command.seq <= this.of(command.slot).durableSeq;
   }
 
   request(id: number, request: Request): void {
+    if (this.needsDark(request)) return;
     const [lane, message] = [this.ofRequest(request), { type: "request", id, request } as const];
     // The orders for a batch of segments leave together and behind its fragments. Then each node
     // stores its fragments with one write.
@@ -149,9 +145,9 @@ export class Lanes {
     for (const lane of this.list) {
       lane.openClaims++;
       const own = {
-        leases: leases.filter(({ key }) => this.of(key) === lane),
-        openFiles: openFiles.filter((ino) => this.of(ino) === lane),
-        locks: locks.filter((lock) => this.ofLock(lock) === lane),
+        leases: leases.filter(({ key }) => this.of(key) === lane && !this.dark.has(key)),
+        openFiles: openFiles.filter((ino) => this.of(ino) === lane && !this.dark.has(ino)),
+        locks: locks.filter((lock) => this.ofLock(lock) === lane && !this.dark.has(lock.ino)),
       };
       this.send(lane, { type: "claim", ...own, ...flags }, "all");
     }
@@ -162,6 +158,7 @@ export class Lanes {
    * another server, so frames of the order "all" wait until this server has confirmed the close.
    */
   closed(ino: InodeNumber): void {
+    if (this.dark.has(ino)) return;
     const frame = { head: encodeClientMessage({ type: "closed", ino }), payload: [] };
     this.of(ino).heldCloses++;
     this.#held.push({ lane: this.of(ino), frame, order: "crossing", seq: 0, packable: null, isClose: true });
@@ -223,7 +220,7 @@ export class Lanes {
 
   command({ seq, frame: plain, slot, isCrossing, span }: UnsettledCommand, packable: Packable | null = null): void {
     const lane = this.of(slot);
-    if (seq <= lane.durableSeq) return;
+    if (seq <= lane.durableSeq || this.dark.has(slot)) return;
     const frame = span === undefined ? plain : tracedFrame(plain, span);
     const order = isCrossing ? "all" : "crossing";
     if (this.#held.length === 0 && this.#mayGo(lane, order)) this.#sendCommand({ lane, frame, order, seq, packable });
@@ -266,6 +263,29 @@ export class Lanes {
       writes.hurry();
       frames.hurry();
     }
+  }
+}
+
+/** An inode, a slot or a shard. */
+function placeOf(request: Request): number {
+  switch (request.kind) {
+    case "view":
+      return placeOf(request.request);
+    case "snapshots":
+    case "trash":
+    case "watch":
+    case "credit":
+    case "quotas":
+    case "statistics":
+      return 0;
+    case "lock":
+      return request.lock.ino;
+    case "grant":
+      return request.shard;
+    case "lease":
+      return request.leases[0]?.key ?? 0;
+    default:
+      return "parent" in request ? request.parent : request.ino;
   }
 }
 

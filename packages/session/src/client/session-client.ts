@@ -174,6 +174,7 @@ export class SessionClient extends ClusterFacts implements Remote {
       {
         onMessage: (lane, message, payload) => this.#take(lane, message, payload),
         onOpen: (lanes, welcome) => this.#welcome(lanes, welcome),
+        unsettled: () => this.#unsettled.plain,
         onQuotas: (news) => (this.quotaNews = news),
         onEnded: (reason) => this.#disconnected(reason),
       },
@@ -233,6 +234,7 @@ export class SessionClient extends ClusterFacts implements Remote {
   #welcome(lanes: Lanes, welcome: Welcome): void {
     const { availableBytes, isSuspended } = welcome;
     this.openWrite?.end();
+    if (!lanes.dark.isWithin(this.dark)) this.listener?.onDark?.();
     this.learn(welcome);
     const wasHere = this.#isReturning;
     this.checkLeases();
@@ -254,9 +256,9 @@ export class SessionClient extends ClusterFacts implements Remote {
   }
 
   /** Others may have changed what these commands rely on. */
-  #withdrawUnapplied({ list }: Lanes): void {
+  #withdrawUnapplied({ list, dark }: Lanes): void {
     const applied = new Map(list.flatMap((lane) => lane.applied.map(({ shard, seq }) => [shard, seq] as const)));
-    this.#unsettled.withdraw(({ seq, slot }) => seq <= (applied.get(slot % this.placement.shardCount) ?? 0));
+    this.#unsettled.withdraw(({ seq, slot }) => dark.has(slot) || seq <= (applied.get(slot % this.placement.shardCount) ?? 0));
     this.#parts.logger.warn("the server had suspended this session", { lateChanges: this.#unsettled.late.length });
     this.listener?.onSuspended?.(this.#unsettled.hasLate);
   }
@@ -291,6 +293,8 @@ export class SessionClient extends ClusterFacts implements Remote {
   #ping(): void {
     this.checkLeases();
     if (this.#lanes !== null) this.#leaseClock.ping(this.#lanes);
+    // No server reports the progress of a command that was given up.
+    if (this.#lanes?.dark.isEmpty === false) this.#progress(this.#lanes, null, this.#availableBytes);
     this.#locks.tick();
   }
 
@@ -347,10 +351,9 @@ export class SessionClient extends ClusterFacts implements Remote {
 
   #progress(lanes: Lanes, from: Lane | null, reportedBytes: number): void {
     const isSpread = lanes.list.length > 1;
-    const settledSeq = this.#unsettled.settle(({ seq, slot, spaceBytes }) => {
-      const lane = lanes.of(slot);
-      if (seq > lane.durableSeq) return false;
-      if (isSpread && spaceBytes > 0) this.#space.spend(lane, spaceBytes);
+    const settledSeq = this.#unsettled.settle((command) => {
+      if (!lanes.isSettled(command)) return false;
+      if (isSpread && command.spaceBytes > 0) this.#space.spend(lanes.of(command.slot), command.spaceBytes);
       return true;
     });
     this.#durableSeq = Math.max(this.#durableSeq, settledSeq);
@@ -431,6 +434,7 @@ export class SessionClient extends ClusterFacts implements Remote {
   #sendRequest(id: number, request: Request): boolean {
     const lanes = this.#lanes;
     if (lanes === null || this.#isResuming || (this.#unsettled.hasLate && !forLateCommands.has(request.kind))) return false;
+    if (lanes.needsDark(request)) return false;
     const isOfContent = request.kind === "read" || request.kind === "plan" || request.kind === "seek";
     const isFree = isOfContent ? !this.#unsettled.change(request.ino) : isHeld(request);
     if (isFree && lanes.ofRequest(request).openClaims === 0) lanes.requestAhead(id, request);
@@ -483,7 +487,7 @@ export class SessionClient extends ClusterFacts implements Remote {
   async close(): Promise<void> {
     if (this.state.kind === "closed") return;
     this.openWrite?.end();
-    if (this.#lanes !== null) {
+    if (this.#lanes !== null && (this.dark.isEmpty || this.undurableCount === 0)) {
       const gone = new Promise<void>((resolve) => (this.#goodbye = resolve));
       this.#lanes.send(this.#lanes.first, { type: "goodbye" }, "all");
       await waitAtMost(this.#parts.clock, 1_000, gone);

@@ -2,6 +2,8 @@
  * The shard map in a welcome. v = varint.
  *
  *     | epoch v | count v | address … | count v | server v … |
+ *
+ * The number behind that of the last server stands for a dark shard.
  */
 import { CfsError } from "@cfs/core";
 import type { ByteReader, ByteWriter } from "@cfs/core";
@@ -14,13 +16,15 @@ export interface ShardMap {
   readonly others: readonly string[];
   /** By shard: 0 for the coordinator, 1 for the first of the others. Empty without others. */
   readonly servers: readonly number[];
+  /** The shards that nobody serves; absent without any. With it, `servers` has all, and 0 for these. */
+  readonly dark?: readonly number[];
 }
 
-export function writeMap(writer: ByteWriter, { epoch, others, servers }: ShardMap): ByteWriter {
+export function writeMap(writer: ByteWriter, { epoch, others, servers, dark }: ShardMap): ByteWriter {
   writer.varint(epoch).varint(others.length);
   for (const address of others) writer.utf8(address);
   writer.varint(servers.length);
-  for (const server of servers) writer.varint(server);
+  for (const [shard, server] of servers.entries()) writer.varint(dark?.includes(shard) === true ? others.length + 1 : server);
   return writer;
 }
 
@@ -28,6 +32,8 @@ export function readMap(reader: ByteReader): ShardMap {
   const epoch = reader.varint();
   const others = readList(reader, reader.varint(), () => reader.utf8());
   const servers = readList(reader, reader.varint(), () => reader.varint());
+  const dark = servers.flatMap((server, shard) => (shard > 0 && server === others.length + 1 ? shard : []));
+  for (const shard of dark) servers[shard] = 0;
   if (servers.some((server) => server > others.length)) throw new CfsError("CORRUPT", "a shard map names an unknown server");
-  return { epoch, others, servers };
+  return { epoch, others, servers, ...(dark.length > 0 && { dark }) };
 }

@@ -44,6 +44,8 @@ export const sessionVersionWithSnapshots = 14;
 export const sessionVersionWithTenants = 14;
 /** The first version that asks for credit under a quota. */
 export const sessionVersionWithQuotas = 14;
+/** The first version that works while some shards are dark. */
+export const sessionVersionWithDarkShards = 14;
 /** The oldest version that a server takes. A silent mount of this version loses its session. */
 export const sessionVersionMin = 12;
 
@@ -95,6 +97,8 @@ export type ClientMessage =
       /** It has late changes. Locks that it has released since stay until `redone`. */
       readonly hasLate?: true;
     }
+  /** The mount cannot go on before the dark shards are back. Only for the coordinator. */
+  | { readonly type: "standBy" }
   /** All late changes have been sent. */
   | { readonly type: "redone" }
   /** All servers have answered the claim of a suspended session. Only for the coordinator. */
@@ -167,6 +171,8 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
       writeLeases(writer.u8(5), message.leases);
       writeLocks(writeInodes(writer, message.openFiles), message.locks);
       return writer.u8((message.isResuming === true ? 1 : 0) | (message.hasLate === true ? 2 : 0)).take();
+    case "standBy":
+      return writer.u8(70).take();
     case "redone":
       return writer.u8(15).take();
     case "resume":
@@ -253,6 +259,8 @@ function readSharingMessage(reader: ByteReader, type: number): ClientMessage {
       const flags = reader.remaining > 0 ? reader.u8() : 0;
       return { ...claim, ...((flags & 1) === 0 ? {} : { isResuming: true }), ...((flags & 2) === 0 ? {} : { hasLate: true }) };
     }
+    case 70:
+      return { type: "standBy" };
     case 15:
       return { type: "redone" };
     case 13:

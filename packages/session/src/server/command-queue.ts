@@ -252,6 +252,8 @@ export class CommandQueue {
         await opened;
       } else if (item.kind === "judged") {
         const why = await item.why;
+        // A dark shard has kept the rules from judging. The command must come again.
+        if (why?.code === "UNREACHABLE") throw why;
         if (this.#isClosed) return;
         this.#items.shift();
         if (why === null) this.#items.unshift([{ ...item, kind: "command" }]);

@@ -9,7 +9,7 @@ import type { ClientId, InodeNumber } from "@cfs/core";
 import { live, makesLostFound } from "@cfs/namespace";
 import type { ClientCommand, Inode, QuotaNews, Tenant } from "@cfs/namespace";
 import type { PeerIdentity } from "@cfs/rpc";
-import { sessionVersionWithQuotas, sessionVersionWithTenants } from "../format/session-format.ts";
+import { sessionVersionWithDarkShards, sessionVersionWithQuotas, sessionVersionWithTenants } from "../format/session-format.ts";
 import type { ClientMessage, Request } from "../format/session-format.ts";
 import type { Reach } from "../leases/reach.ts";
 import type { CommandQueue } from "./command-queue.ts";
@@ -20,10 +20,12 @@ import type { OtherServers, QuotaPort, ShardLogs, Tenants, TrashPort } from "./p
 import { QuotaGuard } from "./quota-guard.ts";
 import { RootSquash, squashedTo } from "./root-squash.ts";
 import { findLog, isInTree } from "./shard-logs.ts";
+import type { Sharing } from "./sharing.ts";
 
 export interface LinkRulesParts {
   readonly shards: ShardLogs;
-  readonly others: Pick<OtherServers, "read">;
+  readonly others: Pick<OtherServers, "read" | "map">;
+  readonly sharing: Pick<Sharing, "onStandby">;
   readonly trash?: TrashPort;
   readonly tenants?: Tenants;
   readonly quotas?: QuotaPort;
@@ -62,6 +64,9 @@ export class LinkRules {
 
   /** Throws unless the client may have a session. Nothing else is asked before this. */
   greet({ version, isAlone, clientId }: Hello): void {
+    if (this.#parts.sharing.onStandby.has(clientId)) throw this.standBy(clientId);
+    if (this.#parts.others.map.dark !== undefined && version < sessionVersionWithDarkShards)
+      throw new CfsError("UNREACHABLE", "some shards lack a majority, and this release of cfs needs all; see: cfs admin status");
     this.#quotas.knowsQuotas = version >= sessionVersionWithQuotas;
     if (this.#tenantId === "") return;
     const { shards, tenants } = this.#parts;
@@ -88,6 +93,14 @@ export class LinkRules {
     // A transaction can show the name of an inode before it has made the inode.
     const mayCome = (ino: InodeNumber): boolean => parts.isGranted(ino) || (findLog(shards, ino)?.whenUnlocked(ino) ?? null) !== null;
     this.reach = { root: tenant.root, isRelated: parts.isRelated, has: (ino) => parts.isInTree(ino, live) ?? mayCome(ino) };
+  }
+
+  /** Turns the client away until the epoch ends, if a dark shard is the cause. Returns why. */
+  standBy(clientId: ClientId, cause?: CfsError): CfsError {
+    const isDark = this.#parts.others.map.dark !== undefined && (cause === undefined || cause.code === "UNREACHABLE");
+    if (!isDark) return cause ?? new CfsError("INVALID", "no shard is dark");
+    this.#parts.sharing.onStandby.add(clientId);
+    return new CfsError("UNREACHABLE", "a change of this mount waits for a shard that lacks a majority; see: cfs admin status");
   }
 
   #elsewhere(inos: readonly InodeNumber[]): InodeNumber[] {

@@ -74,6 +74,8 @@ export interface ShardLog {
    * Null when the inode can be read. Else a transaction is about to change it: wait, and ask again.
    */
   whenUnlocked(ino: InodeNumber): Promise<void> | null;
+  /** Throws UNREACHABLE if only a dark shard could unlock the inode. */
+  mustNotBeStranded?(ino: InodeNumber): void;
 }
 
 /** The shards of a file system. */

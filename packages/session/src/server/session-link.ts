@@ -188,6 +188,8 @@ export class SessionLink {
         return this.#lists.add(message);
       case "claim":
         return queue.request(() => this.#claim(this.#rules.held(message), clientId));
+      case "standBy":
+        throw this.#rules.standBy(clientId);
       case "redone":
         return queue.request(() => sharing.redone(clientId));
       case "resume":
@@ -306,7 +308,7 @@ export class SessionLink {
     const queue = new CommandQueue(this.#parts, clientId, {
       onDurable: (seq) => this.#durable(seq),
       onRejected: (seq, command, error) => this.#rejected(seq, command, error),
-      onFailed: (error) => this.drop(error),
+      onFailed: (error) => this.drop(this.#rules.standBy(clientId, error)),
       spanOf: (firstSeq, lastSeq) => this.#traces.spanOf(firstSeq, lastSeq),
     });
     queue.onRoom = () => {

@@ -46,7 +46,9 @@ export function whenFilesExist(shards: ShardLogs, commands: readonly { readonly 
     for (const ino of command.type === "copyRange" ? [command.source, command.target] : [command.ino]) {
       const log = findLog(shards, ino);
       const unlocked = log?.whenUnlocked(ino) ?? null;
-      if (unlocked !== null && log?.state.inode(ino) === null) return unlocked;
+      if (unlocked === null || log?.state.inode(ino) !== null) continue;
+      log.mustNotBeStranded?.(ino);
+      return unlocked;
     }
   }
   return null;

@@ -27,6 +27,8 @@ export class Sharing {
   readonly delegations: Delegations = new Delegations();
   readonly lockWaits: LockWaits = new LockWaits(this.locks, this.delegations);
   readonly suspendedLocks: SuspendedLocks = new SuspendedLocks(this.locks, this.delegations);
+  /** Their next command needs a dark shard. They are turned away, and so get suspended. */
+  readonly onStandby: Set<ClientId> = new Set();
   /** Who has a file open, of those who named it when they gave up the lease on it. */
   readonly #openFiles: Map<InodeNumber, Set<ClientId>> = new Map();
   /** What clients have claimed that still redo late changes. */
@@ -232,6 +234,7 @@ export class Sharing {
     this.delegations.drop(client);
     this.suspendedLocks.drop(client);
     this.#claimedLocks.delete(client);
+    this.onStandby.delete(client);
     this.#forgetOpen(client);
     this.#settled(client);
   }

@@ -10,7 +10,7 @@ import { fileKey } from "../locks/lock-table.ts";
 import type { LockedFile } from "../locks/lock-table.ts";
 import { takenLocksMax } from "../locks/suspended-locks.ts";
 import type { Hello } from "./link-owner.ts";
-import type { ShardLogs } from "./ports.ts";
+import type { OtherServers, ShardLogs } from "./ports.ts";
 import { logAt } from "./shard-logs.ts";
 
 export const keepMsDefault: number = 24 * 3_600_000;
@@ -22,6 +22,7 @@ const repeatableKeepMs = 60_000;
 
 export interface SuspensionsParts {
   readonly shards: ShardLogs;
+  readonly others: Pick<OtherServers, "map">;
   readonly clock: Clock;
   readonly logger: Logger;
   /** For so long a suspended session waits for its mount. */
@@ -78,7 +79,9 @@ export class Suspensions {
   }
 
   #expire(): void | "done" {
-    const { clock, keepMs, away, end } = this.#parts;
+    const { clock, others, away, end } = this.#parts;
+    // A mount may only be waiting for a dark shard, with changes that nobody else has.
+    const keepMs = others.map.dark === undefined ? this.#parts.keepMs : Infinity;
     const nowSec = clock.wallTime().sec;
     const all = away().map(({ clientId, hello }) => ({
       clientId,

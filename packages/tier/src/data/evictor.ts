@@ -150,7 +150,7 @@ export class Evictor {
     }
     // All nodes see the same drives, and each one evicts its share.
     const excessBytes = (this.#tier.fullness - fullness.evictionEnds) * this.#tier.capacityBytes;
-    let [leftBytes, uploadBytes] = [Math.min(batchBytesMax, excessBytes / engine.shards.team.nodes.length), 0];
+    let [leftBytes, uploadBytes] = [Math.min(batchBytesMax, excessBytes / engine.shards.team.present.length), 0];
     const ids: SegmentId[] = [];
     while (leftBytes > 0 && uploadBytes < uploadBatchBytesMax && this.#queue.length > 0) {
       const segment = engine.shards.segment((this.#queue.pop() as AgedSegment).id);

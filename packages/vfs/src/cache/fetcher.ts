@@ -88,11 +88,20 @@ export class Fetcher {
   async page(parent: InodeNumber, cookie: number, limit: number, withInline: boolean): Promise<FetchedPage> {
     const durability = this.#durability;
     const isSettled = this.#isUnchanged(parent, "changeSeq");
-    if (!isSettled && !durability.isAllDurable && !this.#state.accepts(durability.seqBeforeAtimes)) await durability.whenDurable();
-    const question = isSettled ? this.#askSettled() : { ...this.ask(), seq: durability.seqBeforeAtimes };
+    const needsAtimes = !isSettled && !durability.isAllDurable && !this.#state.accepts(durability.seqBeforeAtimes);
+    const knownSeq = needsAtimes ? await this.#whenApplied(parent) : 0;
+    const question = isSettled ? this.#askSettled() : { ...this.ask(), seq: Math.max(knownSeq, durability.seqBeforeAtimes) };
     const { entries, isEnd } = await this.#remote.fetchDirectory(parent, cookie, limit, withInline, isSettled ? "held" : "read");
     // It may have passed the release of a lease. A later lease must not make those inodes true.
     return { question, entries: isSettled ? entries.map((entry) => this.#trueEntry(entry, question)) : entries, isEnd };
+  }
+
+  /** Resolves when the server of the directory has applied its commands up to the result. */
+  async #whenApplied(parent: InodeNumber): Promise<number> {
+    const { lastSeq } = this.#durability;
+    // Commands for a dark shard do not become durable. A fetch waits only for those of its server.
+    await (this.#remote.dark?.isEmpty === false ? this.#remote.fetchInode(parent, false, "read") : this.#durability.whenDurable());
+    return lastSeq;
   }
 
   /** False when the page may no longer be taken in. */

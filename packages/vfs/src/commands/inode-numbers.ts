@@ -76,7 +76,8 @@ export class InodeNumbers {
     const isAway = beside !== undefined && wanted !== home;
     this.#peekedShard = null;
     if (kind === "directory" || isAway) {
-      const numbers = this.#ready(wanted ?? this.#shardFor(place, home));
+      const shard = wanted ?? this.#shardFor(place, home);
+      const numbers = this.#ready(wanted === null && this.#remote.dark?.has(shard) === true ? home : shard);
       const slot = this.#freshSlot(numbers) ?? (isAway ? shardKeyOf(beside) : null);
       if (slot !== null) return nextOf(numbers, slot);
     }

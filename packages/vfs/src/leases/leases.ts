@@ -46,6 +46,8 @@ export function inodeOfRecord(missing: Missing): InodeNumber {
 export interface LeasesParts extends GivingBack {
   /** Asks the server; resolves when all are granted, which `granted` hears before. */
   readonly take: (leases: readonly WantedLease[]) => Promise<void>;
+  /** Nobody serves its shard now. */
+  readonly isDark?: (key: LeaseKey) => boolean;
 }
 
 /** Long enough to cost nothing, short enough that a kernel drops what it never uses again. */
@@ -234,6 +236,8 @@ export class Leases {
     const [recall] = this.#recalls.inTheWay(key, operation);
     if (recall !== undefined) return recall.given.promise;
     if (this.#held.covering(key, mode) !== undefined) return this.#pinNow(operation, key);
+    // This wait can take days. Other mounts must get what the operation has pinned.
+    if (this.#parts.isDark?.(key) === true) this.done(operation);
     const waiting = { operation, key, mode, isPinned: Promise.withResolvers<void>() };
     const wanted: WantedLease = operation.hasPinnedIn(slotOfKey(key)) ? { key, mode, isUrgent: true } : { key, mode };
     this.#waiting.add(waiting);

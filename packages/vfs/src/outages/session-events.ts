@@ -45,6 +45,10 @@ export function sessionEvents(parts: SessionEventsParts): RemoteListener {
       logger.warn("the server has been away for longer than the lease, dropping all caches");
       endLeases(parts);
     },
+    onDark: () => {
+      logger.warn("some shards lack a majority, and calls that need them wait; see: cfs admin status");
+      endLeases(parts);
+    },
     onSuspended: (hasLate) => {
       endLeases(parts);
       late.suspended(hasLate);

@@ -54,6 +54,7 @@ export class ServerGroup {
     const overview = this.#coordinator?.serving?.coordinator.overview;
     if (engine === undefined || !overview) return "no server coordinates";
     if (this.list.length === 1) return null;
+    if (!engine.shards.team.isWhole) return "some shards are dark";
     const { nodes } = engine.table;
     if (nodes.length < this.list.length || overview.areOthersMoving || overview.shards[0]?.isMoving === true) return "replicas move";
     const fitCount = nodes.filter(({ state }) => state === "ok").length;
