@@ -3,6 +3,7 @@ import type { ClientId } from "@cfs/core";
 import type { Engine, ShardsOptions, ShardsParts, Team } from "@cfs/engine";
 import { Shards } from "@cfs/engine";
 import type { Beat, ReplicaReport } from "./epoch-calls.ts";
+import type { KeptLeases } from "./kept-leases.ts";
 import { ReplicaKeeper } from "./replicas/replica-keeper.ts";
 import type { ReplicaKeeperParts } from "./replicas/replica-keeper.ts";
 import { SlowLeaderWatch } from "./replicas/slow-leader.ts";
@@ -12,7 +13,7 @@ import type { RulesKeeperParts } from "./rules-keeper.ts";
 
 /** What a node runs while it serves. */
 export interface Served {
-  readonly engine: Pick<Engine, "sessions" | "packer" | "close" | "others" | "shards">;
+  readonly engine: Pick<Engine, "sessions" | "packer" | "close" | "others" | "shards" | "sharing">;
   /** A new epoch would interrupt a command of an operator. */
   readonly isBusy: boolean;
   close(): Promise<void>;
@@ -25,6 +26,7 @@ export interface DutyParts<Service extends Served>
     Pick<SlowLeaderParts, "onSlow">,
     ShardsParts,
     ShardsOptions {
+  readonly keptLeases: KeptLeases;
   readonly open: (shards: Shards, clientIds: readonly ClientId[]) => Promise<Service>;
 }
 
@@ -75,6 +77,7 @@ export class Duty<Service extends Served> {
     const service = await parts.open(shards, clientIds);
     this.service = service;
     team.mustLast();
+    parts.keptLeases.passOn(shards, service.engine.sharing);
     const groups = shards.list.map(({ id }) => id);
     this.#keeper = new ReplicaKeeper({ ...parts, groups, beat: () => this.beat, packNow: () => service.engine.packer.hurry() });
     this.#keeper.start();

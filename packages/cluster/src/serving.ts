@@ -15,6 +15,7 @@ import { Coordinator } from "./coordinator.ts";
 import { Duty } from "./duty.ts";
 import type { DutyParts, Served } from "./duty.ts";
 import type { Beat, EpochCalls, Offer, Pulse, Release } from "./epoch-calls.ts";
+import { KeptLeases } from "./kept-leases.ts";
 import { Lobby } from "./lobby.ts";
 import { CallStreams } from "./peers/call-streams.ts";
 import type { CallStreamsParts } from "./peers/call-streams.ts";
@@ -25,7 +26,9 @@ import { SpareReplicas } from "./replicas/spare-replicas.ts";
 import { Rest } from "./rest.ts";
 
 export interface ServingParts<Service extends Served>
-  extends Omit<DutyParts<Service>, "team" | "areOthersMoving" | "onSlow" | "open">, Pick<CallStreamsParts, "clusterId" | "connect"> {
+  extends
+    Omit<DutyParts<Service>, "team" | "keptLeases" | "areOthersMoving" | "onSlow" | "open">,
+    Pick<CallStreamsParts, "clusterId" | "connect"> {
   /** `overview` is null unless this node coordinates. */
   readonly open: (shards: Shards, clientIds: readonly ClientId[], overview: ReplicaOverview | null) => Promise<Service>;
   readonly isUp: (node: number) => boolean;
@@ -48,6 +51,7 @@ export class Serving<Service extends Served> {
   readonly #rest: Rest;
   readonly #lobby: Lobby;
   readonly #spares: SpareReplicas;
+  readonly #keptLeases = new KeptLeases();
   readonly #calls: EpochCalls;
   /** Engines of earlier epochs close beside the new one. They can change nothing any more. */
   readonly #closing = new Set<Promise<void>>();
@@ -179,6 +183,7 @@ export class Serving<Service extends Served> {
       {
         ...this.#parts,
         team,
+        keptLeases: this.#keptLeases,
         open: (shards, clientIds) => open(shards, clientIds, overview),
         areOthersMoving: () => overview?.areOthersMoving !== false,
         onSlow: async (faster) => {

@@ -43,6 +43,8 @@ export class Shards {
   /** In ascending order. */
   readonly list: readonly Shard[];
   readonly team: Team;
+  /** By shard: the Raft term in which this node leads it. */
+  readonly terms: ReadonlyMap<number, number>;
   readonly gate: TransactionGate;
   readonly barrier: ProposalBarrier = new ProposalBarrier();
   readonly #replicas: Replicas;
@@ -66,6 +68,7 @@ export class Shards {
       return { shard, transactions: new Transactions({ shard, access, clock, random, logger }) };
     });
     this.list = this.#all.flatMap((own) => own?.shard ?? []);
+    this.terms = new Map(this.list.map(({ id, term }) => [id - 1, term]));
     this.gate = new TransactionGate({ shards: this.list, clock });
     this.#callsOf = team.offer<TransactionCalls>(
       {

@@ -214,6 +214,13 @@ export class LeaseTable {
     return this.waits().some(({ holders }) => holders.includes(session));
   }
 
+  /** By slot: the sessions that have a lease in it. */
+  holders(): Map<number, ClientId[]> {
+    const holders = new Map([...this.#slots.keys()].map((number) => [number, [] as ClientId[]]));
+    for (const [session, slots] of this.#bySession) for (const { number } of slots) holders.get(number)?.push(session);
+    return holders;
+  }
+
   /** How many leases the session has. */
   countOf(session: ClientId): number {
     let count = 0;

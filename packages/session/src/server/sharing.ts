@@ -3,10 +3,11 @@
  * name. None of it is in the log.
  *
  * After a start the clients from before it have some time to come back and claim what they had
- * (`expect`); until then nobody else gets anything. docs/internals/leases.md has the rules.
+ * (`expect`); until then nobody else gets what they may have (`inherit`).
+ * docs/internals/leases.md has the rules.
  */
-import { CfsError } from "@cfs/core";
-import type { ClientId, GrantedLease, InodeNumber, WantedLease } from "@cfs/core";
+import { CfsError, slotOfKey } from "@cfs/core";
+import type { ClientId, GrantedLease, InodeNumber, LeaseKey, WantedLease } from "@cfs/core";
 import { LeaseTable } from "../leases/lease-table.ts";
 import { Delegations } from "../locks/delegations.ts";
 import { fileKey, LockTable } from "../locks/lock-table.ts";
@@ -36,6 +37,33 @@ export class Sharing {
   /** Clients from before the start that may still come back. */
   readonly #expected: Set<ClientId> = new Set();
   #waiting: (() => void)[] = [];
+  /** What the last epoch knew. Null when nobody is expected any more. */
+  #inherited: {
+    readonly holders: ReadonlyMap<number, readonly ClientId[]>;
+    readonly isKept: (slot: number) => boolean;
+    readonly claimed: Set<ClientId>;
+  } | null = null;
+  /** Requests for leases, by the client whose claim they wait for. */
+  readonly #behindClaims: Map<ClientId, (() => void)[]> = new Map();
+
+  /** `isKept`: nobody has granted a lease in the slot since `earlier` did. */
+  inherit(earlier: Sharing, isKept: (slot: number) => boolean): void {
+    // A table that lacks a claim proves nothing.
+    if (earlier.#expected.size === 0 && this.#expected.size > 0)
+      this.#inherited = { holders: earlier.leases.holders(), isKept, claimed: new Set() };
+  }
+
+  /** Runs `work` when the table has all leases that mounts may have in the slot of the key. */
+  #whenKnown(client: ClientId, key: LeaseKey, work: () => void): void {
+    const [inherited, slot] = [this.#inherited, slotOfKey(key)];
+    // The server's own work makes no claim, and relies on the open files of all mounts too.
+    if (inherited === null || !inherited.claimed.has(client) || !inherited.isKept(slot)) return this.whenSettled(work);
+    const late = inherited.holders.get(slot)?.find((holder) => this.#expected.has(holder));
+    if (late === undefined) return work();
+    const behind = this.#behindClaims.get(late) ?? [];
+    this.#behindClaims.set(late, behind);
+    behind.push(() => this.#whenKnown(client, key, work));
+  }
 
   /** Nobody gets a new lease or lock before these have claimed theirs, or were given up. */
   expect(clients: Iterable<ClientId>): void {
@@ -64,6 +92,7 @@ export class Sharing {
       else this.redone(client);
     }
     this.leases.claim(client, claim.leases, (leases) => granted(leases, lostLocks));
+    this.#inherited?.claimed.add(client);
     this.#settled(client);
   }
 
@@ -90,7 +119,11 @@ export class Sharing {
   }
 
   #settled(client: ClientId): void {
-    if (!this.#expected.delete(client) || this.#expected.size > 0) return;
+    if (!this.#expected.delete(client)) return;
+    for (const go of this.#behindClaims.get(client) ?? []) go();
+    this.#behindClaims.delete(client);
+    if (this.#expected.size > 0) return;
+    this.#inherited = null;
     for (const go of this.#waiting.splice(0)) go();
   }
 
@@ -126,7 +159,8 @@ export class Sharing {
       });
       if (takenCount === before) cancel = giveUp;
     };
-    this.whenSettled(next);
+    if (wanted.length === 1) this.#whenKnown(client, (wanted[0] as WantedLease).key, next);
+    else this.whenSettled(next);
     return () => {
       isCancelled = true;
       cancel();
