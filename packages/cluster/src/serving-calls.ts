@@ -10,6 +10,7 @@ import type { Replicas } from "@cfs/engine";
 import { isPassing } from "@cfs/engine";
 import { addressOf, UnaryClient } from "@cfs/rpc";
 import type { CallContext, ClientSecurity, Handlers, ServerStreamMethod, UnaryMethod } from "@cfs/rpc";
+import { lastingScrub } from "./lasting-scrub.ts";
 import type { NodeCard } from "./node-book.ts";
 import type { PeerLinks } from "./peers/peer-links.ts";
 
@@ -44,7 +45,6 @@ const lookMs = 100;
 /** These calls begin again when the end of an epoch interrupts them. */
 const repeatable: ReadonlySet<string> = new Set([
   "fsck",
-  "scrub",
   "rebalance",
   "nodeJoin",
   "nodeDrain",
@@ -176,5 +176,6 @@ export function callsOfNode(parts: ServingCallsParts, own: OwnCalls): Handlers<A
       return [name, method.kind === "unary" ? unary : answers];
     },
   );
-  return Object.fromEntries(routed) as Handlers<AdminService>;
+  const calls = Object.fromEntries(routed) as Handlers<AdminService>;
+  return { ...calls, scrub: lastingScrub(parts.clock, calls.scrub) };
 }

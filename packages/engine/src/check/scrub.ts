@@ -5,6 +5,9 @@
  * Fragments come and go while it runs: one that is wrong counts only if the segment still names
  * that place when it is looked at again. `bytesPerSecondMax` holds it back, so that work in the
  * foreground keeps its drives.
+ *
+ * Each report has a cursor, from which the scrub goes on in another epoch. It never passes a
+ * fragment that could not be read, nor damage that it does not list.
  */
 import type { ScrubProgress, ScrubRequest } from "@cfs/api";
 import { CfsError, pause } from "@cfs/core";
@@ -32,6 +35,8 @@ export interface ScrubParts {
 const inParallel = 4;
 /** Damaged fragments that are remembered one by one; past it only their number is. */
 const damagedMax = 10_000;
+const cursorDamagedMax = 100;
+const cursorMs = 500;
 
 interface Damaged {
   readonly segment: SegmentId;
@@ -50,6 +55,7 @@ class ScrubRun {
   readonly #absent = new AbsentDrives();
   #findings: string[] = [];
   #startedMs = 0;
+  #cursor: ScrubRequest["cursor"];
   bytesChecked = 0;
   bytesTotal = 0;
   fragmentsChecked = 0;
@@ -60,6 +66,10 @@ class ScrubRun {
     this.#parts = parts;
     this.#request = request;
     this.#drive = drive;
+    this.#cursor = request.cursor;
+    const { bytesChecked = 0, fragmentsChecked = 0, damaged = [] } = request.cursor ?? {};
+    [this.bytesChecked, this.fragmentsChecked, this.fragmentsBad] = [bytesChecked, fragmentsChecked, damaged.length];
+    this.#damaged.push(...(damaged as readonly Damaged[]));
   }
 
   report(isDone: boolean): ScrubProgress {
@@ -74,6 +84,7 @@ class ScrubRun {
       fragmentsRepaired,
       findings,
       isDone,
+      ...(this.#cursor && { cursor: this.#cursor }),
     };
   }
 
@@ -83,8 +94,12 @@ class ScrubRun {
     this.bytesTotal = await this.#total();
     // What could not be repaired before is tried again, once.
     await engine.allShards.repairMissing();
+    // The queue of repairs has ended with the last epoch.
+    for (const { segment, fragment } of this.#damaged)
+      if ((await this.#stillWrong(segment, fragment)) !== null) await engine.allShards.repair(segment, fragment);
     const working = new Set<Promise<unknown>>();
-    for await (const segment of engine.allShards.segments()) {
+    let dueMs = clock.monotonicMs() + cursorMs;
+    for await (const segment of engine.allShards.segments(this.#cursor?.segment as SegmentId | undefined)) {
       for (let fragment = 0; fragment < segment.places.length; fragment++) {
         signal.throwIfAborted();
         if (this.#drive !== null && segment.places[fragment]?.drive !== this.#drive) continue;
@@ -95,6 +110,10 @@ class ScrubRun {
         working.add(work);
         if (working.size >= inParallel) await Promise.race(working);
       }
+      if (clock.monotonicMs() < dueMs) continue;
+      await Promise.all(working);
+      this.#advanceCursor(segment.id);
+      dueMs = clock.monotonicMs() + cursorMs;
     }
     await Promise.all(working);
     await this.#repair(signal);
@@ -104,6 +123,12 @@ class ScrubRun {
       bad: this.fragmentsBad,
       repaired: this.fragmentsRepaired,
     });
+  }
+
+  #advanceCursor(segment: SegmentId): void {
+    const { bytesChecked, fragmentsChecked, fragmentsBad } = this;
+    if (fragmentsBad === this.#damaged.length && fragmentsBad <= cursorDamagedMax)
+      this.#cursor = { segment, bytesChecked, fragmentsChecked, damaged: [...this.#damaged] };
   }
 
   async #total(): Promise<number> {
@@ -118,11 +143,12 @@ class ScrubRun {
 
   /** Waits as long as more was read than the rate allows. */
   async #hold(signal: AbortSignal): Promise<void> {
-    const { bytesPerSecondMax } = this.#request;
+    const { bytesPerSecondMax, cursor } = this.#request;
     if (bytesPerSecondMax === 0) return;
     const { clock } = this.#parts;
     for (;;) {
-      const aheadMs = (this.bytesChecked * 1000) / bytesPerSecondMax - (clock.monotonicMs() - this.#startedMs);
+      const aheadMs =
+        ((this.bytesChecked - (cursor?.bytesChecked ?? 0)) * 1000) / bytesPerSecondMax - (clock.monotonicMs() - this.#startedMs);
       if (aheadMs <= 0 || signal.aborted) return;
       await pause(clock, Math.min(aheadMs, 500));
     }
@@ -198,7 +224,7 @@ class ScrubRun {
 
   async #stillWrong(id: SegmentId, fragment: number): Promise<CfsError | null> {
     const segment = await this.#parts.engine.allShards.segment(id);
-    return segment === null ? null : this.#verify(segment, fragment);
+    return segment === null || fragment >= segment.places.length ? null : this.#verify(segment, fragment);
   }
 
   /**

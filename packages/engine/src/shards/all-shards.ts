@@ -1,6 +1,7 @@
 /**
  * The segments and repairs of all shards, for scrub and fsck. Each call goes to the shard's node.
  */
+import { CfsError } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import { decodeCommand, encodeCommand, listSegments, shardOfSegment } from "@cfs/namespace";
 import type { Command, Segment } from "@cfs/namespace";
@@ -60,11 +61,12 @@ export class AllShards {
     return Promise.all(this.#team.nodes.map((node) => call(this.#callsOf(node))));
   }
 
-  async *segments(): AsyncGenerator<Segment> {
+  /** In ascending order. */
+  async *segments(after: SegmentId | 0 = 0): AsyncGenerator<Segment> {
     for (const shard of this.#team.owners.keys()) {
       let page: readonly Segment[] = [];
       do {
-        page = await this.#of(shard).segmentPage(shard, page.at(-1)?.id ?? 0);
+        page = await this.#of(shard).segmentPage(shard, page.at(-1)?.id ?? after);
         yield* page;
       } while (page.length === segmentsPerPage);
     }
@@ -72,6 +74,7 @@ export class AllShards {
 
   /** A copy of the record as it is now. */
   segment(id: SegmentId): Promise<Segment | null> {
+    if (shardOfSegment(id) >= this.#team.owners.length) return Promise.reject(new CfsError("INVALID", `no shard has segment ${id}`));
     return this.#of(shardOfSegment(id)).segment(id);
   }
 
