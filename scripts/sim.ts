@@ -26,6 +26,7 @@ const ciSeeds: Readonly<Record<string, number>> = {
   sharded: 2,
   transaction: 6,
   cluster: 10,
+  dark: 4,
   snapshots: 10,
   trash: 4,
   feed: 4,
@@ -36,6 +37,8 @@ const ciSeeds: Readonly<Record<string, number>> = {
 /** These seeds found the rare planted bugs last time. `--planted` prints the present ones. */
 const firstSeeds: Readonly<Record<string, number>> = {
   "cluster trustParity": 14,
+  "dark abortForDarkHome": 10,
+  "dark keepLeasesOverMissedEpoch": 4,
   "mount compactBeyondDurable": 7,
   "mount forgetClaimedLocks": 21,
   "mount giveBeforeClaims": 5,

@@ -1,6 +1,7 @@
 /** Every family there is. */
 import { assert } from "@cfs/core";
 
+import { darkFamily } from "./dark/dark-family.ts";
 import type { Family } from "./family.ts";
 import { clusterFamily, feedFamily, mountFamily, shardedFamily, snapshotsFamily, trashFamily } from "./mount/mount-family.ts";
 import { raftFamily } from "./raft/raft-family.ts";
@@ -19,6 +20,7 @@ export const families: readonly Family[] = [
   shardedFamily,
   transactionFamily,
   clusterFamily,
+  darkFamily,
   snapshotsFamily,
   trashFamily,
   feedFamily,

@@ -34,12 +34,14 @@ interface Commands {
   readonly applied: Map<number, number>;
   /** Late ones: they are never applied under their number. */
   readonly withdrawn: Set<number>;
+  /** Access times and reaps, and whether the mount may have given them up. */
+  readonly dispensable: Map<number, boolean>;
   /** So many are applied or withdrawn without a gap. */
   count: number;
 }
 
-function isApplied({ homes, applied, withdrawn }: Commands, seq: number): boolean {
-  return !withdrawn.has(seq) && seq <= (applied.get(homes[seq - 1] ?? -1) ?? 0);
+function isApplied({ homes, applied, withdrawn, dispensable }: Commands, seq: number): boolean {
+  return !withdrawn.has(seq) && (dispensable.get(seq) === true || seq <= (applied.get(homes[seq - 1] ?? -1) ?? 0));
 }
 
 function advance(commands: Commands): void {
@@ -67,13 +69,28 @@ export class MountHistory {
   }
 
   #of(clientId: ClientId): Commands {
-    const commands: Commands = this.#sessions.get(clientId) ?? { homes: [], applied: new Map(), withdrawn: new Set(), count: 0 };
+    const commands: Commands = this.#sessions.get(clientId) ?? {
+      homes: [],
+      applied: new Map(),
+      withdrawn: new Set(),
+      dispensable: new Map(),
+      count: 0,
+    };
     this.#sessions.set(clientId, commands);
     return commands;
   }
 
-  submitted(clientId: ClientId, shard: number): void {
-    this.#of(clientId).homes.push(shard);
+  submitted(clientId: ClientId, shard: number, isDispensable = false): void {
+    const { homes, dispensable } = this.#of(clientId);
+    homes.push(shard);
+    if (isDispensable) dispensable.set(homes.length, false);
+  }
+
+  /** These shards need not apply the access times and reaps of the client. */
+  givenUp(clientId: ClientId, isDark: (shard: number) => boolean): void {
+    const commands = this.#of(clientId);
+    for (const seq of commands.dispensable.keys()) if (isDark(commands.homes[seq - 1] ?? 0)) commands.dispensable.set(seq, true);
+    advance(commands);
   }
 
   applied(clientId: ClientId, shard: number, seq: number): void {

@@ -34,7 +34,9 @@ export interface MountNodeParts {
   readonly rules: MountRules;
   readonly logger: (who: number) => Logger;
   readonly plan: MountPlan;
-  readonly history: Pick<MountHistory, "submitted" | "promised">;
+  readonly history: Pick<MountHistory, "submitted" | "promised"> & Partial<Pick<MountHistory, "givenUp">>;
+  /** An epoch has lacked some shards, so a mount may have had to stand by. */
+  readonly wasDark?: () => boolean;
   /** Without it, nothing checks late changes. */
   readonly late?: LateWatch;
   /** Once for each life. */

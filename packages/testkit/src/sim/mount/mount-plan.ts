@@ -17,7 +17,7 @@ export const mountTroubles = [
 ] as const;
 const clusterTroubles = [...mountTroubles, "partition", "cutLink", "drain"] as const;
 const serverTroubles = ["killServer", "losePower", "pauseServer", "partition", "cutLink", "drain"] as const;
-export type MountTrouble = (typeof mountTroubles)[number] | "partition" | "cutLink" | "drain";
+export type MountTrouble = (typeof mountTroubles)[number] | "partition" | "cutLink" | "drain" | "loseMajority";
 
 export interface SnapshotPlan {
   /** Between two commands of the operator. */

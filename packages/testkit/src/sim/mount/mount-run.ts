@@ -88,6 +88,7 @@ class MountRun {
   readonly #cutOff: Set<number> = new Set();
   #areApart: (one: number, other: number) => boolean = () => false;
   #epoch = 0;
+  #wasDark = false;
   #places: Places | null = null;
   #phase: "begin" | "trouble" | "outage" | "calm" = "begin";
 
@@ -111,7 +112,7 @@ class MountRun {
     this.#feed = plan.hasFeed === true ? new FeedWatch(sim, this.#servers) : null;
     const add = (own: Pick<MountNodeParts, "history" | "late" | "onMounted">): void => {
       const id = plan.serverCount + this.#mounts.length + 1;
-      this.#mounts.push(new MountNode({ ...parts, random: sim.random.fork(`mount ${id}`), ...own }, id));
+      this.#mounts.push(new MountNode({ ...parts, random: sim.random.fork(`mount ${id}`), wasDark: () => this.#wasDark, ...own }, id));
     };
     for (let count = 0; count < plan.mountCount; count++)
       add({ history: this.history, late: this.#late, onMounted: (mount) => this.#mounted(mount) });
@@ -122,6 +123,7 @@ class MountRun {
   }
 
   #observe({ list, team }: Shards, sharing: Sharing): void {
+    this.#wasDark ||= !team.isWhole;
     this.#locks.observe(sharing);
     this.#observeWaits(sharing);
     // A node that has stood still may open its engine after the next epoch has begun.
@@ -307,6 +309,8 @@ class MountRun {
       case "partition":
       case "cutLink":
         return this.#partition(kind, server.process.id);
+      case "loseMajority":
+        return this.#loseMajority();
       case "outage":
         this.#setCutOff(mount, true);
         return this.#undo(random.pick([1e6, 4e6, 8e6]), () => this.#setCutOff(mount, false));
@@ -315,6 +319,15 @@ class MountRun {
       case "delay":
         this.#wires.delayMeanUs = this.#plan.delayMeanUs * 4 ** (random.next() * 4 - 1);
     }
+  }
+
+  /** Three voters of a shard are away for so long that an epoch begins without it. */
+  #loseMajority(): void {
+    const shards = this.#servers.shardVoters;
+    if (shards.length === 0 || this.#servers.engine?.shards.team.isWhole !== true) return;
+    const side = this.#random.pick(shards).slice(-3);
+    this.#setApart((one, other) => side.includes(one) !== side.includes(other));
+    this.#sim.queue.schedule(this.#random.between(8, 20) * 1e6, () => this.#phase === "trouble" && this.#setApart(() => false));
   }
 
   /** Cuts off the server with some others, or from one other server or mount. */

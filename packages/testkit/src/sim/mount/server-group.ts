@@ -37,6 +37,11 @@ export class ServerGroup {
     return this.list.flatMap(({ service }) => service?.engine.shards.list ?? []);
   }
 
+  /** As the coordinator knows them. */
+  get shardVoters(): (readonly number[])[] {
+    return this.#coordinator?.serving?.coordinator.overview?.shards.map(({ voters }) => voters) ?? [];
+  }
+
   /** Drains a server, or ends the drain that is under way. */
   toggleDrain(number: number): void {
     const { book, engine } = this.#coordinator?.service ?? {};

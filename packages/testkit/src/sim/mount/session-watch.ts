@@ -3,7 +3,7 @@
  * be durable, what is redone after a suspension, and what is lost with a session.
  */
 import { assert, errnoByCode } from "@cfs/core";
-import { homeShardOf } from "@cfs/namespace";
+import { homeShardOf, isAtimeUpdate } from "@cfs/namespace";
 import type { LateChange, LateList } from "@cfs/vfs";
 
 import { SafetyViolation } from "../violation.ts";
@@ -24,9 +24,11 @@ export function watchSession(mounted: Mounted, parts: MountNodeParts): void {
   const { listener } = session;
   assert(listener !== null, "the vfs listens");
   let durableSeq = 0;
+  const giveUp = (): void => (session.dark.isEmpty ? undefined : history.givenUp?.(session.clientId, (shard) => session.dark.has(shard)));
   session.listener = {
     ...listener,
     onProgress: (progress) => {
+      giveUp();
       durableSeq = progress.durableSeq;
       checked(parts, () => history.promised(session.clientId, durableSeq));
       listener.onProgress(progress);
@@ -36,7 +38,9 @@ export function watchSession(mounted: Mounted, parts: MountNodeParts): void {
       sim.fail(new SafetyViolation("no errors", `command ${rejected.seq} of mount ${node.process.id}: ${rejected.message}`));
     },
     onSuspended: (hasLate) => {
-      if (plan.keepsSessions) sim.fail(new SafetyViolation("sessions last", `the session of mount ${node.process.id} was suspended`));
+      if (plan.keepsSessions && parts.wasDark?.() !== true)
+        sim.fail(new SafetyViolation("sessions last", `the session of mount ${node.process.id} was suspended`));
+      giveUp();
       mounted.suspensionCount++;
       late?.suspended(session.clientId);
       if (hasLate) redo.replacements ??= [];
@@ -49,7 +53,7 @@ export function watchSession(mounted: Mounted, parts: MountNodeParts): void {
     },
     onResumed: (list) => listener.onResumed?.(late === undefined ? list : watchedList(list, mounted, { ...parts, late }, redo)),
     onSessionLost: (message) => {
-      if (plan.keepsSessions || plan.sessionKeepMs === undefined)
+      if ((plan.keepsSessions && parts.wasDark?.() !== true) || plan.sessionKeepMs === undefined)
         sim.fail(new SafetyViolation("sessions last", `mount ${node.process.id}: ${message}`));
       if (mounted.lastSeq > durableSeq) mounted.tellsLoss = "must";
       mounted.lastSeq = mounted.redoneSeq = durableSeq = 0;
@@ -76,7 +80,11 @@ function watchSubmits(mounted: Mounted, { history, late }: MountNodeParts, redo:
   mounted.onCall = () => (calledAt = late?.tick() ?? 0);
   session.submit = (seq, command, payload, ...rest) => {
     mounted.lastSeq = seq;
-    history.submitted(session.clientId, homeShardOf(command, session.placement.shardCount));
+    history.submitted(
+      session.clientId,
+      homeShardOf(command, session.placement.shardCount),
+      command.type === "reap" || isAtimeUpdate(command),
+    );
     const submitted = late?.submitted(session.clientId, seq, command, payload, calledAt);
     const note = (added?: Submitted): void => {
       if (redo.replacements !== null) redo.replacements.push(...(added === undefined ? [] : [added]));

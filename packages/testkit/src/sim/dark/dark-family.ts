@@ -1,0 +1,77 @@
+/** Epochs that lack some shards or some mounts, and the bugs to plant in them. */
+import type { SimRandom } from "../engine/sim-random.ts";
+import type { Family, RunOptions, RunOutcome } from "../family.ts";
+import { simulationOf } from "../family.ts";
+import { drawClusterPlan } from "../mount/mount-plan.ts";
+import type { MountPlan } from "../mount/mount-plan.ts";
+import { standardMountRules } from "../mount/mount-rules.ts";
+import type { MountRules } from "../mount/mount-rules.ts";
+import { runMount } from "../mount/mount-run.ts";
+import { DarkSite } from "./dark-site.ts";
+import { comeLate } from "./late-mount.ts";
+import { loseMajority, moments } from "./lost-majority.ts";
+
+const plantedBugs: Readonly<Record<string, Partial<MountRules>>> = {
+  /** The sweeper takes the shards that answer for all. */
+  sweepWhileDark: {
+    engine: ({ shards: { team }, sweeper }) => {
+      if (team.isWhole || !team.isCoordinator) return;
+      team.mustBeWhole = () => undefined;
+      sweeper.sweep().catch(() => undefined);
+    },
+  },
+  /** A transaction whose home does not answer counts as aborted. */
+  abortForDarkHome: {
+    shards: (shards) => {
+      const access = shards.access.bind(shards);
+      shards.access = (shard) => (shards.team.isDark(shard) ? { ...access(shard), fateOf: async () => "aborted" } : access(shard));
+    },
+  },
+  /** A shard that returns keeps the sessions that the first shard has dropped. */
+  deadSessionReturns: {
+    shard: (shard) => {
+      const run = shard.run.bind(shard);
+      shard.run = async (command) => (command.type === "closeSession" ? { errno: 0 } : run(command));
+    },
+    engine: ({ shards }) => shards.list.forEach((shard) => Reflect.deleteProperty(shard, "run")),
+  },
+  /** A node trusts its last table of leases, whoever has served the shard since. */
+  keepLeasesOverMissedEpoch: {
+    shards: (shards) => void Object.assign(shards, { terms: new Map([...shards.terms.keys()].map((shard) => [shard, 1])) }),
+  },
+};
+
+/** As the family `cluster`, whose other faults are rarer here. */
+function drawDarkPlan(random: SimRandom): MountPlan {
+  const plan = drawClusterPlan(random);
+  const meanUsBetween = new Map([...plan.meanUsBetween].map(([kind, meanUs]) => [kind, 5 * meanUs])).set("loseMajority", 2e6);
+  const servers = { serverCount: random.between(10, 15), lateCount: 0, victim: null, graceMs: 600_000 };
+  return { ...plan, ...servers, placement: { shardCount: 8, isScattered: true }, meanUsBetween, troubleUs: 40e6 };
+}
+
+/** The last digit of the seed: 0 to 3 the moments, 4 a late mount, and from 5 on random work. */
+async function run(seed: number, options: RunOptions): Promise<RunOutcome> {
+  const rules = { ...standardMountRules, ...plantedBugs[options.planted ?? ""] };
+  if (seed % 10 > moments.length) return runMount(seed, options, rules, drawDarkPlan);
+  const sim = simulationOf(seed, options);
+  const site = new DarkSite(sim, rules);
+  const moment = moments[seed % 10];
+  let violation: Error | null = null;
+  try {
+    await site.start();
+    await (moment === undefined ? comeLate(site) : loseMajority(site, moment));
+  } catch (reason) {
+    violation = reason instanceof Error ? reason : new Error(String(reason), { cause: reason });
+    sim.note(0, violation.message);
+  }
+  const { checkCount, operationCount, faultCount } = site;
+  const counts = { eventCount: sim.queue.runCount, checkCount, operationCount, faultCount };
+  return { seed, hash: sim.trace.hash, simulatedUs: sim.nowUs, ...counts, violation };
+}
+
+export const darkFamily: Family = {
+  name: "dark",
+  about: "10 to 15 servers: a group loses its majority during a transaction, or a mount is late for an epoch",
+  planted: Object.keys(plantedBugs),
+  run,
+};
