@@ -175,7 +175,8 @@ export class CachedVfs implements GuardedVfs {
     const invalidate = (what: Invalidation): void => this.onInvalidate?.(what);
     const load = (this.load = new LoadMeter(clock));
     const permits = (this.permits = new ReadPermits({ state, attempts, leases, content, load }));
-    remote.listener = sessionEvents({ forgetting, permits, content, numbers, locks, errors, late, conflicts, logger, invalidate, load });
+    const told = { forgetting, attempts, permits, content, numbers, locks, errors, late, conflicts };
+    remote.listener = sessionEvents({ ...told, logger, invalidate, load });
   }
 
   #listenToParts(seals: Seals, logger: Logger): void {
@@ -208,8 +209,8 @@ export class CachedVfs implements GuardedVfs {
     };
   }
 
-  lookup(parent: InodeNumber, name: Name, caller: Caller): Awaitable<Entry> {
-    const result = this.#tree.lookup(parent, name, caller);
+  lookup(parent: InodeNumber, name: Name, caller: Caller, isLocking?: boolean): Awaitable<Entry> {
+    const result = this.#tree.lookup(parent, name, caller, isLocking === true ? this.#forgetting.remote.dark : undefined);
     return this.load.counting?.naming(caller, parent, result) ?? result;
   }
 

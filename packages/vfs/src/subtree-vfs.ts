@@ -95,7 +95,8 @@ export async function subtreeVfs(vfs: Vfs, path: string, root: InodeNumber, name
   let listener: Vfs["onInvalidate"] = null;
   return {
     ...inner,
-    lookup: (parent, name, caller) => (name === ".." ? parentOf(parent, caller) : above(inner.lookup(parent, name, caller))),
+    lookup: (parent, name, caller, isLocking) =>
+      name === ".." ? parentOf(parent, caller) : above(inner.lookup(parent, name, caller, isLocking)),
     getAttributes: (ino, isExact) => above(inner.getAttributes(ino, isExact)),
     setAttributes(ino, change, caller) {
       const entry = inner.setAttributes(ino, change, caller);

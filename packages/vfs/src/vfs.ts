@@ -189,7 +189,11 @@ export interface VfsWait {
 export type LockRange = Omit<FileLock, "ino">;
 
 export interface Vfs {
-  lookup(parent: InodeNumber, name: Name, caller: Caller): Awaitable<Entry>;
+  /**
+   * `isLocking`: a kernel holds the lock of `parent` until the answer. Then a directory in a dark
+   * shard gets attributes that are valid for no time, and the next call on it waits instead.
+   */
+  lookup(parent: InodeNumber, name: Name, caller: Caller, isLocking?: boolean): Awaitable<Entry>;
   /** Gives back `count` lookups of an inode. Never fails. */
   forget(ino: InodeNumber, count: number): void;
   /**

@@ -10,13 +10,13 @@ export abstract class ClusterFacts extends SessionQueries {
   placement: Placement = { shardCount: 1, isScattered: false };
   top: Welcome["top"] = undefined;
   nodesTakeTraces = false;
-  dark: DarkShards = new DarkShards({ servers: [] });
+  readonly dark: DarkShards = new DarkShards({ servers: [] });
 
   protected learn({ clusterId, placement, top, map, rulesVersion = 0 }: Welcome): void {
     this.clusterId = clusterId;
     this.placement = placement;
     this.top = top;
-    this.dark = new DarkShards(map);
+    this.dark.follow(map);
     this.nodesTakeTraces = rulesVersion >= rulesWithTraces;
   }
 }

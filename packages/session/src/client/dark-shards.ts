@@ -11,10 +11,14 @@ import { decodeClientMessage } from "../format/session-format.ts";
 import type { UnsettledCommand } from "./unsettled-commands.ts";
 
 export class DarkShards {
-  readonly #shards: ReadonlySet<number>;
-  readonly #shardCount: number;
+  #shards: ReadonlySet<number> = new Set();
+  #shardCount = 0;
 
-  constructor({ servers, dark }: Pick<ShardMap, "servers" | "dark">) {
+  constructor(map: Pick<ShardMap, "servers" | "dark">) {
+    this.follow(map);
+  }
+
+  follow({ servers, dark }: Pick<ShardMap, "servers" | "dark">): void {
     this.#shards = new Set(dark);
     this.#shardCount = servers.length;
   }

@@ -43,6 +43,7 @@ export class Attempts {
   readonly #fetch: (missing: Missing, forChange: boolean) => Promise<void>;
   readonly #leases: AttemptsLeases;
   readonly #handOver: HandOver | undefined;
+  readonly #sleepers: Set<() => void> = new Set();
   /** Resolves when the one that has a turn has run; null while nobody has one. */
   #turn: Promise<void> | null = null;
   /** While it is set, only `runAhead` runs steps. It resolves when it is null again. */
@@ -120,7 +121,7 @@ export class Attempts {
   }
 
   async #waitFor(reason: Reason, operation: Operation, attempt: number, isAhead: boolean): Promise<void> {
-    if (reason instanceof MustWait) return reason.until();
+    if (reason instanceof MustWait) return this.#wakeable(reason.until());
     if (reason instanceof NotLeased && !this.#comesAlong(reason, operation, attempt)) return this.#leases.acquire(operation, reason);
     if (operation.pinned.size === 0) while (this.#turn !== null && !isAhead) await this.#turn;
     else if (!operation.hasPinned(inodeOfRecord(reason.missing))) {
@@ -128,7 +129,20 @@ export class Attempts {
       return this.#leases.acquire(operation, new NotLeased("read", reason.missing));
     }
     // A fetch for a change joins no prefetch, which would wait for the gate.
-    await this.#fetch(reason.missing, isAhead || (reason instanceof NotLeased && reason.mode === "write"));
+    await this.#wakeable(this.#fetch(reason.missing, isAhead || (reason instanceof NotLeased && reason.mode === "write")));
+  }
+
+  /** Runs the steps that wait again. One may do without what it waits for, if that is dark now. */
+  wake(): void {
+    for (const wake of this.#sleepers) wake();
+  }
+
+  #wakeable(wait: Promise<void>): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const end = (): boolean => this.#sleepers.delete(resolve);
+      this.#sleepers.add(resolve);
+      wait.then(resolve, reject).then(end, end);
+    });
   }
 
   /**

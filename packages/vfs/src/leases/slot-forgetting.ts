@@ -25,7 +25,7 @@ import type { GivingBack } from "./recalls.ts";
 import type { SlotContents } from "./slot-splits.ts";
 
 export interface SlotForgettingParts {
-  readonly remote: Pick<Remote, "keepLeases" | "releaseLease">;
+  readonly remote: Pick<Remote, "keepLeases" | "releaseLease" | "dark">;
   readonly state: PartialState;
   readonly durability: Durability;
   readonly references: References;

@@ -136,6 +136,14 @@ export class Entries {
   }
 }
 
+/** For a directory that nobody serves. The kernel must ask again before it uses any of this. */
+export function standInFor(ino: InodeNumber): Entry {
+  const never = { sec: 0, nsec: 0 };
+  const times = { atime: never, mtime: never, ctime: never, birth: never };
+  const zeros = { mode: 0, flags: 0, uid: 0, gid: 0, rdev: 0, sizeBytes: 0, allocatedBytes: 0 };
+  return { attributes: { ino, generation: 1, kind: "directory", nlink: 2, ...zeros, ...times }, validity: { attributesMs: 0, entryMs: 0 } };
+}
+
 function isPrivilegedProgram(inode: Inode): boolean {
   return (inode.mode & 0o111) !== 0 && hasPrivileges(inode);
 }

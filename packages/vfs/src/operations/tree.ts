@@ -28,10 +28,13 @@ import type { Attempts } from "../commands/attempts.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
 import type { Durability } from "../commands/durability.ts";
 import { quickError } from "../commands/quick-error.ts";
+import { NotLeased } from "../leases/leases.ts";
 import type { Seals } from "../leases/seals.ts";
 import type { Charge, QuotaGate } from "../quotas/quota-gate.ts";
+import type { Remote } from "../remote.ts";
 import type { AttributeChange, Awaitable, Caller, Entry, NewNode } from "../vfs.ts";
 import { setAttributesOf, withSetIdJudged } from "./attributes.ts";
+import { standInFor } from "./entries.ts";
 import type { Entries } from "./entries.ts";
 import type { FileContent } from "./file-content.ts";
 import type { FileLocks } from "./file-locks.ts";
@@ -97,8 +100,22 @@ export class Tree {
     if (!mayAccess(this.#state, inode, caller, mask)) throw quickError("ACCESS_DENIED", `inode ${inode.ino}`);
   }
 
-  lookup(parent: InodeNumber, name: Name, caller: Caller): Awaitable<Entry> {
-    return this.#attempts.run(() => this.#counted(this.find(parent, name, caller)));
+  lookup(parent: InodeNumber, name: Name, caller: Caller, dark?: Remote["dark"]): Awaitable<Entry> {
+    return this.#attempts.run(() =>
+      dark?.isEmpty === false ? this.#lookUpBeside(dark, parent, name, caller) : this.#counted(this.find(parent, name, caller)),
+    );
+  }
+
+  /** See `Vfs.lookup`. A kernel that knows the directory only asks again, and holds no lock. */
+  #lookUpBeside(dark: NonNullable<Remote["dark"]>, parent: InodeNumber, name: Name, caller: Caller): Entry {
+    try {
+      return this.#counted(this.find(parent, name, caller));
+    } catch (reason) {
+      if (!(reason instanceof NotLeased) || !dark.has(reason.ino) || name === "..") throw reason;
+      if (this.#state.dirent(parent, name)?.kind !== "directory" || this.#references.lookupCount(reason.ino) > 0) throw reason;
+      this.#references.addLookup(reason.ino);
+      return standInFor(reason.ino);
+    }
   }
 
   withdraw(change: Promise<unknown>): void {

@@ -1,6 +1,7 @@
 /** What a vfs does when its session reports something: leases, progress, rejections and outages. */
 import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
+import type { Attempts } from "../commands/attempts.ts";
 import type { InodeNumbers } from "../commands/inode-numbers.ts";
 import type { LatchedErrors } from "../commands/latched-errors.ts";
 import { forgetAllSlots } from "../leases/slot-forgetting.ts";
@@ -16,6 +17,7 @@ import type { LateChanges } from "./late-changes.ts";
 
 export interface SessionEventsParts {
   readonly forgetting: SlotForgettingParts;
+  readonly attempts: Pick<Attempts, "wake">;
   readonly content: Pick<FileContent, "directoryAtimes">;
   readonly numbers: InodeNumbers;
   readonly locks: FileLocks;
@@ -48,6 +50,7 @@ export function sessionEvents(parts: SessionEventsParts): RemoteListener {
     onDark: () => {
       logger.warn("some shards lack a majority, and calls that need them wait; see: cfs admin status");
       endLeases(parts);
+      parts.attempts.wake();
     },
     onSuspended: (hasLate) => {
       endLeases(parts);

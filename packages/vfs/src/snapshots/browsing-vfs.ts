@@ -49,8 +49,8 @@ export class BrowsingVfs implements Vfs {
     this.#live.onInvalidate = listener;
   }
 
-  lookup(parent: InodeNumber, name: Name, caller: Caller): Awaitable<Entry> {
-    if (parent > 0) return name === snapshotsName ? this.#realOrFolder(parent, caller) : this.#live.lookup(parent, name, caller);
+  lookup(parent: InodeNumber, name: Name, caller: Caller, isLocking?: boolean): Awaitable<Entry> {
+    if (parent > 0) return name === snapshotsName ? this.#realOrFolder(parent, caller) : this.#live.lookup(parent, name, caller, isLocking);
     const place = this.#past.nodes.placeOf(parent);
     return name === ".." && place.cut === live ? this.#live.lookup(place.ino, "." as Name, caller) : this.#past.lookup(place, name, caller);
   }
