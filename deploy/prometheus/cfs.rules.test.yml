@@ -69,6 +69,8 @@ tests:
   - name: cfs-data
     interval: 1m
     input_series:
+      - { series: 'cfs_dark_shards_count{cluster="CfsShardsDark"}', values: 43x70 }
+      - { series: 'cfs_dark_shards_count{cluster="fine-CfsShardsDark"}', values: 0x69 43 }
       - { series: 'cfs_unreadable_bytes{cluster="CfsDataUnreadable"}', values: 4096x70 }
       - { series: 'cfs_unreadable_bytes{cluster="fine-CfsDataUnreadable"}', values: 0x69 4096 }
       - { series: 'cfs_degraded_bytes{cluster="CfsRebuildStuck"}', values: 9000x70 }
@@ -123,6 +125,7 @@ tests:
       - expr: group by (alertname, cluster) (ALERTS{alertstate="firing"})
         eval_time: 70m
         exp_samples:
+          - { labels: '{alertname="CfsShardsDark",cluster="CfsShardsDark"}', value: 1 }
           - { labels: '{alertname="CfsDataUnreadable",cluster="CfsDataUnreadable"}', value: 1 }
           - { labels: '{alertname="CfsRebuildStuck",cluster="CfsRebuildStuck"}', value: 1 }
           - { labels: '{alertname="CfsRepairFailed",cluster="CfsRepairFailed"}', value: 1 }

@@ -65,6 +65,13 @@ groups:
 
   - name: cfs-data
     rules:
+      - alert: CfsShardsDark
+        expr: max by (cluster) (cfs_dark_shards_count) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} shards lack a majority, so programs wait in some directories."
+          runbook_url: file:///usr/share/doc/cfs/operating/servers.md#some-directories-wait
       - alert: CfsDataUnreadable
         expr: max by (cluster) (cfs_unreadable_bytes) > 0
         for: 1m
