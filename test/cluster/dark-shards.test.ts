@@ -1,4 +1,4 @@
-/** A group loses its majority, and a scrub its epoch. Needs root, /dev/fuse and CFS_LONG=1. */
+/** Some shards lose their majority, and a scrub its epoch. Needs root, /dev/fuse and CFS_LONG=1. */
 import { readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { adminService } from "@cfs/api";
@@ -12,17 +12,17 @@ import { Operator } from "./operator.ts";
 const isSkipped = whySkipped("a cluster with dark shards") !== null || !isLong;
 const names = Array.from({ length: 10 }, (_, number) => `d${number}`);
 
-test.skipIf(isSkipped)("only the directories of a group without a majority wait", { timeout: 900_000 }, async () => {
-  await Operator.with({ nodes: 10, drives: 1, serverFlags: ["--shards", "10"] }, async (operator) => {
+test.skipIf(isSkipped)("only the directories of shards without a majority wait", { timeout: 900_000 }, async () => {
+  await Operator.with({ nodes: 7, drives: 1, serverFlags: ["--shards", "10"] }, async (operator) => {
     const { cluster, mount } = operator;
     const replicaCount = async (): Promise<number> => (await cluster.list()).reduce((sum, { replicas }) => sum + replicas, 0);
-    await expect.poll(replicaCount, { timeout: 200_000, interval: 1_000 }).toBe(10 * 5 + 5);
+    await expect.poll(replicaCount, { timeout: 200_000, interval: 1_000 }).toBe(10 * 5 + 2);
     for (const name of names) await operator.write(name, 1);
     await operator.settled();
-    const victims = [7, 8, 9].map((number) => operator.node(number));
+    const victims = [5, 6, 7].map((number) => operator.node(number));
     await Promise.all(victims.map((node) => node.end("SIGKILL")));
 
-    const { dark } = await operator.until((status) => status.dark?.isComplete === true && status.dark.servers.join() === "7,8,9");
+    const { dark } = await operator.until((status) => status.dark?.isComplete === true && status.dark.servers.join() === "5,6,7");
     const waits = (name: string): boolean => dark?.paths.some(({ path }) => path === `/${name}`) === true;
     const [away = ""] = names.filter(waits);
     const live = names.filter((name) => !waits(name));
@@ -40,7 +40,6 @@ test.skipIf(isSkipped)("only the directories of a group without a majority wait"
     await writeFile(join(second.path, "top"), "top", { flush: true });
     expect(await readFile(join(mount.path, "top"), "utf8")).toBe("top");
     for (const line of ["status", "admin status"]) expect((await operator.cfs(line)).stdout).toContain(`\n  /${away}\n`);
-    console.log((await operator.cfs("admin status")).stdout);
     expect(await operator.metrics(await cluster.serving())).toMatch(/^cfs_dark_shards_count [1-9]/m);
     for (const line of ["fsck", "admin node remove --force 7"]) expect((await operator.cfs(line)).stderr).toContain("needs all shards");
     expect(hasRead).toBe(false);
@@ -62,8 +61,7 @@ test.skipIf(isSkipped)("a scrub goes on where it was when its coordinator dies",
     await using client = await UnaryClient.open({ clock: systemClock() }, addressOf(address), { timeoutMs: 10_000 });
     const scrub = (bytesPerSecondMax: number): AsyncIterable<ScrubProgress> =>
       client.stream(adminService.scrub, { driveId: "", bytesPerSecondMax }, { timeoutMs: 200_000 });
-    const { fragmentsChecked } = (await Array.fromAsync(scrub(0))).at(-1) ?? {};
-    let [keptBytes, last] = [0, {}];
+    let [keptBytes, last] = [0, { isDone: false, bytesChecked: 0 }];
     for await (const progress of scrub(1 << 20)) {
       expect((last = progress).bytesChecked).toBeGreaterThanOrEqual(keptBytes);
       if (keptBytes > 0 || progress.bytesChecked < 5 << 20) continue;
@@ -71,6 +69,7 @@ test.skipIf(isSkipped)("a scrub goes on where it was when its coordinator dies",
       await coordinator.end("SIGKILL");
     }
     expect(keptBytes).toBeGreaterThan(2 << 20);
-    expect(last).toMatchObject({ isDone: true, fragmentsChecked });
+    expect(last.isDone).toBe(true);
+    expect(last.bytesChecked).toBeGreaterThan(1.5 * (names.length << 20));
   });
 });

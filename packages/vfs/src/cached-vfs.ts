@@ -149,10 +149,8 @@ export class CachedVfs implements GuardedVfs {
       invalidate: (what, done) => (this.onInvalidate === null ? done() : this.onInvalidate(what, done)),
     });
     [this.#remote, this.#options, this.sorted] = [remote, options, sortedListing(this, remote)];
-    this.#durability = durability;
+    [this.#durability, this.#fetcher, this.#pool] = [durability, fetcher, pool];
     this.#statistics = new RecentStatistics({ remote, durability, clock });
-    this.#fetcher = fetcher;
-    this.#pool = pool;
     this.#tree = tree;
     this.#content = content;
     this.#open = new OpenFiles(

@@ -84,7 +84,7 @@ function list(parts: MaintenanceParts): MaintenanceReply {
   const { engine, replicas, book, isUp, clock } = parts;
   const servers = replicas.inMaintenance.map((number) => {
     const { address, maintenanceUntilSec: untilSec = 0 } = book.node(number);
-    const leads = engine.shards.team.owners.filter((node) => node === number).length;
+    const leads = engine.shards.team.shardCountOf(number);
     return { number, address, isUp: isUp(number), leads, untilSec, leftSec: Math.max(0, untilSec - clock.wallTime().sec) };
   });
   return { servers, risk: riskOf(parts, replicas.inMaintenance) ?? "" };

@@ -25,7 +25,9 @@ function planOf(count: number, { rackOf, removed = [], lost = [], hasGroups = tr
   return planGroups(nodes, shardCount).map((group, shard) => chooseVoters(hasGroups && shard > 0 ? { ...view, group } : view, shard));
 }
 
-/** Of all losses of 3 of 30 nodes: the percentage that takes the majority of one of these shards. */
+/**
+ * Of all losses of 3 of 30 nodes: the percentage that takes the majority of one of these shards.
+ */
 function fatalPercent(plan: Plan): number {
   const triplesOf = (nodes: readonly number[]): string[] =>
     nodes.flatMap((a) => nodes.flatMap((b) => nodes.filter((c) => a < b && b < c).map((c) => [a, b, c].join())));

@@ -105,3 +105,26 @@ test("bytes that only a snapshot has are named by their path in it", async () =>
   const scrubbed = await findingsOf(scrub(parts, { driveId: "", bytesPerSecondMax: 0 }, null, never));
   expect(scrubbed).toContainEqual(expect.stringMatching(files));
 });
+
+test("a scrub that goes on from its cursor reads the rest, and reports the damage from before", async () => {
+  await using bed = await EngineBed.start();
+  const ino = await bed.create();
+  for (let index = 0; index < 5; index++) await bed.write({ ino, offsetBytes: index * 100_000, lengthBytes: 100_000 });
+  const [first, , third] = await bed.segments();
+  await bed.damage(first?.places[0] ?? expect.unreachable("there are segments"));
+  let nowMs = 0;
+  const drives = { members: [], noteDamage: () => undefined };
+  const parts = { engine: bed.engine, drives, clock: { ...clock, monotonicMs: () => (nowMs += 1_000) }, logger: silentLogger };
+  const request = { driveId: "", bytesPerSecondMax: 0 };
+  const { segments } = bed.engine;
+  const [check, gate] = [segments.checkFragment.bind(segments), Promise.withResolvers<void>()];
+  segments.checkFragment = (segment, at) => (segment.id === third?.id ? gate.promise : Promise.resolve()).then(() => check(segment, at));
+  for await (const { cursor } of scrub(parts, request, null, never)) {
+    if (cursor?.fragmentsChecked !== 12) continue;
+    Object.assign(request, { cursor });
+    gate.resolve();
+    break;
+  }
+  const last = (await Array.fromAsync(scrub(parts, request, null, never))).at(-1);
+  expect(last).toMatchObject({ isDone: true, fragmentsChecked: 30, fragmentsBad: 1, fragmentsRepaired: 1 });
+});

@@ -12,7 +12,9 @@ import { pathEntriesMax } from "../path-search.ts";
 import type { FoundPath } from "../path-search.ts";
 
 export interface DarkPaths {
-  /** Those near the root come first. Mostly directories; a file keeps its shard when it is moved. */
+  /**
+   * Those near the root come first. Mostly directories; a file keeps its shard when it is moved.
+   */
   readonly paths: FoundPath[];
   /** The walk has seen all that it can reach. */
   isComplete: boolean;

@@ -53,7 +53,9 @@ export class Team {
   readonly dark: readonly number[];
   readonly self: number;
   readonly coordinator: number;
-  /** The nodes that serve, for work that is right without the dark shards. The coordinator first. */
+  /**
+   * The nodes that serve, for work that is right without the dark shards. The coordinator first.
+   */
   readonly present: readonly number[];
   readonly others: readonly number[];
   isOver = false;
@@ -107,6 +109,10 @@ export class Team {
 
   isDark(shard: number): boolean {
     return this.#owners[shard] === 0;
+  }
+
+  shardCountOf(node: number): number {
+    return this.#owners.filter((owner) => owner === node).length;
   }
 
   isOwn(shard: number): boolean {

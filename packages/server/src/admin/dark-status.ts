@@ -29,7 +29,9 @@ export class DarkStatus {
     this.#parts = parts;
   }
 
-  /** Resolves when the paths are fresh. It never rejects, and the end of the epoch ends a search. */
+  /**
+   * Resolves when the paths are fresh. It never rejects, and the end of the epoch ends a search.
+   */
   search(): Promise<void> {
     const { engine, clock, logger } = this.#parts;
     if (engine.shards.team.isWhole || clock.monotonicMs() < this.#dueMs) return this.#search;
@@ -64,9 +66,11 @@ export class DarkStatus {
 
 /** These need only the first shard, or change nothing and fail where they meet a dark one. */
 const partial =
-  /^(status|health|space|top|fileInfo|driveAdd|nodeJoin|trustChange|sitePause|index(Query|Users|Usage|Ages)|(client|key|maintenance|rate|worker)\w*|\w+(List|Show|Status))$/;
+  /^(status|health|space|top|fileInfo|driveAdd|nodeJoin|maintenanceStop|trustChange|sitePause|index(Query|Users|Usage|Ages)|(client|key|rate|worker)\w*|\w+(List|Show|Status))$/;
 
-/** All other calls are refused before they change anything. A removal could give up a last voter. */
+/**
+ * All other calls are refused before they change anything. A removal could give up a last voter.
+ */
 export function refusedWhileDark(team: Team, calls: ServingCalls): ServingCalls {
   if (team.isWhole) return calls;
   const refused = Object.keys(calls).filter((name) => !partial.test(name));

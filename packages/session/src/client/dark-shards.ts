@@ -1,5 +1,6 @@
 /**
- * The shards that nobody serves in an epoch, as a mount treats them (docs/internals/dark-shards.md).
+ * The shards that nobody serves in an epoch, as a mount treats them
+ * (docs/internals/dark-shards.md).
  *
  * Requests for them wait in the mount. So do commands, and all other frames pass those: nobody can
  * see their shard before this mount has sent them and its claim, or was suspended.
@@ -45,7 +46,9 @@ export class DarkShards {
   }
 }
 
-/** An access time is not worth that each later fsync waits. Nor is a reap: a session ends with it. */
+/**
+ * An access time is not worth that each later fsync waits. Nor is a reap: a session ends with it.
+ */
 export function isDispensable({ frame }: UnsettledCommand): boolean {
   const message = decodeClientMessage(frame.head);
   return message.type === "command" && (message.command.type === "reap" || isAtimeUpdate(message.command));

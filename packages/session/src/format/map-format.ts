@@ -16,7 +16,9 @@ export interface ShardMap {
   readonly others: readonly string[];
   /** By shard: 0 for the coordinator, 1 for the first of the others. Empty without others. */
   readonly servers: readonly number[];
-  /** The shards that nobody serves; absent without any. With it, `servers` has all, and 0 for these. */
+  /**
+   * The shards that nobody serves; absent without any. With it, `servers` has all, and 0 for these.
+   */
   readonly dark?: readonly number[];
 }
 
