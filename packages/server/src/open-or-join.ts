@@ -15,7 +15,7 @@ import { clusterSecurity } from "@cfs/rpc";
 import type { DriveKeys } from "@cfs/storage";
 import type { NodeSecrets } from "@cfs/trust";
 import { mustNotBeOfCluster } from "./cluster-note.ts";
-import { mustBeRepaired } from "./force-quorum/unfinished.ts";
+import { mustBeRepaired } from "./repair-mark.ts";
 import type { ServerOptions } from "./main.ts";
 import { keepSecrets } from "./trust/authority-secret.ts";
 import type { SecretPlace } from "./trust/authority-secret.ts";

@@ -22,7 +22,7 @@ import { SecretsFiles } from "../trust/secrets-files.ts";
 import type { RepairPlan } from "./plan.ts";
 import { base64, recordsFrom } from "./survivor-calls.ts";
 import type { Greeting, Order, ShardSource } from "./survivor-calls.ts";
-import { markName } from "./unfinished.ts";
+import { markName } from "../repair-mark.ts";
 
 export interface Decision {
   readonly order: Order;

@@ -2,7 +2,7 @@
  * Gives a survivor a new journal and a new state. The old ones move to `DRIVE/before-repair/TIME`,
  * and the fragments stay as they are.
  *
- * Invariant: it runs only under the mark of unfinished.ts, and begins anew after a kill. Once the
+ * Invariant: it runs only under the mark of repair-mark.ts, and begins anew after a kill. Once the
  * old folder has moved, whatever lies in its place is from an interrupted attempt.
  */
 import { existsSync } from "node:fs";
