@@ -12,6 +12,8 @@ import { emptyResult, memoryResult } from "../cache/read-results.ts";
 import { quickError } from "../commands/quick-error.ts";
 import { attributesOf } from "../operations/attributes.ts";
 import type { Attributes, Caller, FileKind, ReadResult, Vfs, VfsWait } from "../vfs.ts";
+import { namedByTime } from "./names-by-time.ts";
+import type { TimedCut } from "./names-by-time.ts";
 import { SnapshotRecords } from "./snapshot-records.ts";
 import type { NamedCut, SnapshotRemote } from "./snapshot-records.ts";
 
@@ -21,7 +23,10 @@ export interface SnapshotPlace {
   /** `live` for the folder `.snapshots` of the directory `ino`. */
   readonly cut: number;
   readonly ino: InodeNumber;
-  /** For a directory: the live one whose `.snapshots` leads to it. 0 for other kinds. */
+  /**
+   * For a directory: the live one whose `.snapshots` leads to it, negated if the way leads through
+   * `.by-time`. 0 for other kinds.
+   */
   readonly top: InodeNumber | 0;
 }
 
@@ -54,17 +59,17 @@ export class SnapshotFiles {
   }
 
   /** The folder `.snapshots` of a live directory. Its times may be old. */
-  async folderOf(directory: InodeNumber): Promise<SnapshotFile> {
+  async folderOf(directory: InodeNumber, isByTime = false): Promise<SnapshotFile> {
     const list = await this.#records.listAbout(directory, null);
     if (list.length === 0) throw quickError("NOT_FOUND", `no snapshot shows directory ${directory}`);
-    return folderWith(directory, list);
+    return folderWith(directory, isByTime, list);
   }
 
   async status({ cut, ino, top }: SnapshotPlace): Promise<SnapshotFile> {
     if (cut !== live) return fileOf(cut, top, await this.#records.inode(cut, ino));
     const list = await this.#records.list(ino);
     if (list.length === 0) throw quickError("STALE_HANDLE", `the snapshots of directory ${ino} have been deleted`);
-    return folderWith(ino, list);
+    return folderWith(ino, top < 0, list);
   }
 
   /** Null for the folder, which has no record. */
@@ -93,14 +98,21 @@ export class SnapshotFiles {
     await this.mustAllow(place, mayExecute, caller);
     if (cut !== live)
       return name === ".." ? this.status(await this.#parentOf(place)) : fileOf(cut, top, await this.#records.child(cut, ino, name));
-    const snapshot = (await this.#records.listAbout(ino, name)).find((one) => one.name === name);
+    const snapshot = top < 0 ? await this.#atTime(ino, name) : (await this.#records.listAbout(ino, name)).find((one) => one.name === name);
     if (snapshot === undefined) throw quickError("NOT_FOUND", `no snapshot ${name} shows directory ${ino}`);
     return this.status({ cut: snapshot.cut, ino: snapshot.ino, top });
   }
 
+  async #atTime(directory: InodeNumber, name: Name): Promise<NamedCut | undefined> {
+    const find = (list: readonly NamedCut[]): TimedCut | undefined => namedByTime(list).find((one) => one.name === name);
+    const known = find(await this.#records.listAbout(directory, null));
+    return find(await this.#records.listAbout(directory, known?.ownName ?? name));
+  }
+
   async #parentOf({ cut, ino, top }: SnapshotPlace): Promise<SnapshotPlace> {
-    const isFirst = ino === top || ino === (await this.#records.firstOf(cut, top as InodeNumber));
-    return isFirst ? { cut: live, ino: top as InodeNumber, top } : { cut, ino: (await this.#records.inode(cut, ino)).parent || ino, top };
+    const directory = Math.abs(top) as InodeNumber;
+    const isFirst = ino === directory || ino === (await this.#records.firstOf(cut, directory));
+    return isFirst ? { cut: live, ino: directory, top } : { cut, ino: (await this.#records.inode(cut, ino)).parent || ino, top };
   }
 
   /** Offers the entries after the cookie, with "." and "..", until `take` returns false. */
@@ -113,7 +125,8 @@ export class SnapshotFiles {
       if (!offer(".", 1, shownNumberOf(place)) || !offer("..", 2, above)) return;
     }
     if (cut !== live) return this.#listNames(place, cookie, take);
-    for (const one of await this.#records.list(ino)) if (!offer(one.name, firstNameCookie + one.cut, shownNumberOf(one))) return;
+    const list = await this.#records.list(ino);
+    for (const one of place.top < 0 ? namedByTime(list) : list) if (!offer(one.name, firstNameCookie + one.cut, shownNumberOf(one))) return;
   }
 
   async #listNames({ cut, ino: directory, top }: SnapshotPlace, from: number, take: (entry: SnapshotListed) => boolean): Promise<void> {
@@ -178,8 +191,8 @@ function fileOf(cut: number, top: InodeNumber | 0, inode: Inode): SnapshotFile {
   return { place, attributes: { ...attributesOf(inode), mode: modeOf(inode), shownIno: shownNumberOf(place) } };
 }
 
-function folderWith(ino: InodeNumber, list: readonly NamedCut[]): SnapshotFile {
-  const place = { cut: live, ino, top: ino };
+function folderWith(ino: InodeNumber, isByTime: boolean, list: readonly NamedCut[]): SnapshotFile {
+  const place = { cut: live, ino, top: (ino * (isByTime ? -1 : 1)) as InodeNumber };
   // An NFS client keeps the names for as long as the times stay, so each list needs its own.
   const nsec = list.reduce((sum, { cut }) => (sum * 31 + cut) % 1e9, 0);
   const time = { sec: Math.floor((list.at(-1)?.timeMs ?? 0) / 1000), nsec };

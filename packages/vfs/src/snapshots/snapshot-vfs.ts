@@ -12,6 +12,7 @@ import type { HandOver } from "../hand-over/hand-over.ts";
 import { hasPrivileges } from "../operations/attributes.ts";
 import { HandleTable, openAccessMask, openExecute, openTruncate } from "../operations/handles.ts";
 import type { Caller, DirectoryEntry, Entry, LockRange, OpenFile, ReadResult, VfsWait } from "../vfs.ts";
+import { byTimeName } from "./names-by-time.ts";
 import type { SnapshotFile, SnapshotFiles, SnapshotPlace } from "./snapshot-files.ts";
 import { SnapshotLocks } from "./snapshot-locks.ts";
 import { generationOf, SnapshotNodes } from "./snapshot-nodes.ts";
@@ -62,6 +63,7 @@ export class SnapshotVfs {
   }
 
   async lookup(parent: SnapshotPlace, name: Name, caller: Caller): Promise<Entry> {
+    if (name === byTimeName && parent.cut === live && parent.top > 0) return this.#counted(await this.#files.folderOf(parent.ino, true));
     const entry = this.#counted(await this.#files.lookup(parent, name, caller));
     return parent.cut === live ? { ...entry, validity: { ...entry.validity, entryMs: 0 } } : entry;
   }
