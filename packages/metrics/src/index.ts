@@ -1,3 +1,4 @@
 /** The figures of a process as text for Prometheus. */
 export { FrontEndMetrics } from "./front-end-metrics.ts";
 export { MetricSet } from "./metric-set.ts";
+export { serveMetrics } from "./serve-metrics.ts";
