@@ -65,6 +65,9 @@ importers:
       '@cfs/session':
         specifier: workspace:*
         version: link:packages/session
+      '@cfs/smb':
+        specifier: workspace:*
+        version: link:packages/smb
       '@cfs/storage':
         specifier: workspace:*
         version: link:packages/storage
@@ -213,6 +216,9 @@ importers:
       '@cfs/sites':
         specifier: workspace:*
         version: link:../sites
+      '@cfs/smb':
+        specifier: workspace:*
+        version: link:../smb
       '@cfs/storage':
         specifier: workspace:*
         version: link:../storage
@@ -703,6 +709,24 @@ importers:
       zod:
         specifier: 4.6.7
         version: 4.6.7
+
+  packages/smb:
+    dependencies:
+      '@cfs/client':
+        specifier: workspace:*
+        version: link:../client
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+      '@cfs/metrics':
+        specifier: workspace:*
+        version: link:../metrics
+      '@cfs/mount':
+        specifier: workspace:*
+        version: link:../mount
+      '@cfs/rpc':
+        specifier: workspace:*
+        version: link:../rpc
 
   packages/storage:
     dependencies:

@@ -84,6 +84,10 @@ const needs = [
   { apt: "krb5-admin-server", for: "test", isService: true, found: () => onPath("kadmin.local") },
   { apt: "krb5-user", for: "test", found: () => onPath("kinit") },
   { apt: "libnfs-dev", for: "test", found: () => hasLibrary("libnfs.so") },
+  { apt: "samba", for: "test", isService: true, units: ["smbd", "nmbd", "samba-ad-dc"], found: () => onPath("smbd") },
+  { apt: "samba-vfs-modules", for: "test", found: () => hasLibrary("samba/vfs/acl_xattr.so") },
+  { apt: "samba-testsuite", for: "test", found: () => onPath("smbtorture") },
+  { apt: "smbclient", for: "test", found: () => onPath("smbclient") },
   { apt: "kmod", for: "test", found: () => onPath("modprobe") },
 ];
 
@@ -203,7 +207,7 @@ export async function checkSystem(level) {
     if (!isRoot()) throw new SetupProblem(`system packages are missing: ${missing.join(" ")}`, cure);
     await install(missing);
     // Debian starts a server when it is installed. The tests start their own.
-    const services = unmet.filter((need) => need.isService && missing.includes(need.apt)).map((need) => need.apt);
+    const services = unmet.filter((need) => need.isService && missing.includes(need.apt)).flatMap((need) => need.units ?? need.apt);
     if (services.length > 0) probe("systemctl", ["disable", ...(existsSync("/run/systemd/system") ? ["--now"] : []), ...services]);
   }
   await ensureRust(level);

@@ -8,8 +8,9 @@ import type { CommandFactory, Ended } from "../program.ts";
 import { nbdGatewayCommand } from "./gateway-nbd.ts";
 import { nfsCommand } from "./gateway-nfs.ts";
 import { s3GatewayCommand } from "./gateway-s3.ts";
+import { smbGatewayCommand } from "./gateway-smb.ts";
 
-const gateways: readonly CommandFactory[] = [nfsCommand, nbdGatewayCommand, s3GatewayCommand];
+const gateways: readonly CommandFactory[] = [nfsCommand, nbdGatewayCommand, s3GatewayCommand, smbGatewayCommand];
 
 export function gatewayCommand(ui: Ui, ended: Ended): Command {
   const command = new Command("gateway").description("serve machines that do not have cfs").helpOption("-h, --help", "show this help");
