@@ -26,6 +26,8 @@ export interface TicketOffer {
 }
 
 type Work = [context: object, operation: number, parts: readonly Uint8Array[], signature: Uint8Array];
+/** Where a large result goes. */
+type Memory = { take(lengthBytes: number): Buffer };
 type NativeTicket = Omit<AcceptedTicket, "context"> & { readonly context: object; readonly flags: number };
 
 interface GssAddon {
@@ -34,7 +36,8 @@ interface GssAddon {
   gssBegin(target: string, cache: string | undefined, binding: Uint8Array): Promise<{ readonly initiator: object; readonly token: Buffer }>;
   gssFinish(initiator: object, answer: Uint8Array): object;
   gssRun(...work: Work): Buffer;
-  gssRunOnThread(...work: Work): Promise<Buffer>;
+  gssRunOnThread(...work: Work): Promise<{ readonly bytes: object; readonly lengthBytes: number }>;
+  gssTake(bytes: object, target: Uint8Array): void;
 }
 
 /** Why a ticket or a message does not count. */
@@ -124,19 +127,23 @@ export class GssContext {
     return this.#run(operation.verify, [message], signature);
   }
 
-  encrypt(parts: readonly Uint8Array[]): Buffer | Promise<Buffer> {
-    return this.#run(operation.encrypt, parts, nothing);
+  encrypt(parts: readonly Uint8Array[], memory?: Memory): Buffer | Promise<Buffer> {
+    return this.#run(operation.encrypt, parts, nothing, memory);
   }
 
   decrypt(token: Uint8Array): Buffer | Promise<Buffer> {
     return this.#run(operation.decrypt, [token], nothing);
   }
 
-  #run(number: number, parts: readonly Uint8Array[], signature: Uint8Array): Buffer | Promise<Buffer> {
+  #run(number: number, parts: readonly Uint8Array[], signature: Uint8Array, memory?: Memory): Buffer | Promise<Buffer> {
     const work: Work = [this.#native, number, parts.filter(({ length }) => length > 0), signature];
     if (parts.reduce((sum, { length }) => sum + length, 0) < threadBytesMin) return checked(() => addon().gssRun(...work));
     const running = addon().gssRunOnThread(...work);
-    return running.catch(fail);
+    return running.then(({ bytes, lengthBytes }) => {
+      const result = memory?.take(lengthBytes) ?? Buffer.allocUnsafe(lengthBytes);
+      if (lengthBytes > 0) addon().gssTake(bytes, result);
+      return result;
+    }, fail);
   }
 }
 

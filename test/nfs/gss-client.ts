@@ -64,7 +64,7 @@ export class GssClient {
   }
 
   async message(procedure: Procedure, args: XdrWriter, step: number = steps.data): Promise<Buffer> {
-    const protection = { context: this.#context as GssContext, flavor: this.flavor, sequence: ++this.sequence };
+    const protection = { context: this.#context as GssContext, flavor: this.flavor, pool: this.pool, sequence: ++this.sequence };
     const out = this.#header(procedure, step, protection.sequence);
     const signature = await protection.context.sign(out.views(4));
     return Buffer.concat(sealRecord(await sealBody(protection, out.u32(6).string(signature.toString("latin1")), args)).views());
@@ -79,7 +79,7 @@ export class GssClient {
 
   /** Checks the reply, and returns its results. */
   async send(message: Buffer): Promise<XdrReader> {
-    const protection = { context: this.#context as GssContext, flavor: this.flavor, sequence: message.readUInt32BE(44) };
+    const protection = { context: this.#context as GssContext, flavor: this.flavor, pool: this.pool, sequence: message.readUInt32BE(44) };
     const { reply, signature } = accepted(await this.exchange(message));
     await protection.context.verify(Buffer.concat(wordOf(protection.sequence)), signature);
     return openBody(protection, reply);

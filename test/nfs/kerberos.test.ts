@@ -1,10 +1,11 @@
 /** What a gateway with a keytab takes and refuses, message by message. Needs MIT Kerberos. */
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { offerTicket } from "@cfs/native";
+import { Keytab, offerTicket } from "@cfs/native";
 import type { TicketOffer } from "@cfs/native";
 import { programs } from "@cfs/nfs/testing";
 import type { Flavor, RpcClient } from "@cfs/nfs/testing";
-import { freePort, Kdc, MovableClock, whyNoKdc } from "@cfs/testkit";
+import { freePort, Kdc, MovableClock, programArguments, whyNoKdc } from "@cfs/testkit";
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { GssClient, nullProcedure, steps } from "./gss-client.ts";
@@ -239,10 +240,13 @@ describe.skipIf(whyNot !== null)("a gateway with a keytab", () => {
     expect(statuses).toEqual(["WRONG_CRED", "CONN_NOT_BOUND_TO_SESSION", "OK", "OK"]);
   });
 
-  test("does not start without its key", async () => {
-    await expect(
-      site.cfs("gateway", "nfs", site.directory("files"), "--listen", String(await freePort()), "--keytab", await kdc.keytab("root")),
-    ).rejects.toThrow(/a key of nfs\/HOST/);
+  test("names what is missing: the key, or the package of the library", async () => {
+    for (const path of [await kdc.keytab("root"), site.base, join(site.base, "missing"), import.meta.filename])
+      expect(() => new Keytab(path, "nfs")).toThrow(/^NO_KEY/);
+    writeFileSync(join(site.directory("libraries"), "libgssapi_krb5.so.2"), "");
+    const check = programArguments(["gateway", "nfs", "check", join(site.base, `gateway-${gateway.port}.yaml`)]);
+    const { stderr } = await site.run(`LD_LIBRARY_PATH=${site.base}/libraries`, process.execPath, ...check);
+    expect(stderr).toContain("install the package libgssapi-krb5-2");
   });
 
   // The last one, because it moves the clock.

@@ -2,7 +2,7 @@
 //! The message of an error is "MAJOR MINOR TEXT".
 
 use cfs_gss::{Context, Failure, Initiator};
-use napi::bindgen_prelude::{AsyncTask, Buffer, External, ToNapiValue, TypeName, Uint8ArraySlice};
+use napi::bindgen_prelude::{AsyncTask, Buffer, External, ToNapiValue, TypeName, Uint8Array, Uint8ArraySlice};
 use napi::{Env, Error, Result, Task};
 use napi_derive::napi;
 use std::cell::Cell;
@@ -84,13 +84,17 @@ pub fn gss_finish(initiator: &External<Cell<Option<Initiator>>>, answer: &[u8]) 
 
 /// The operations are: sign, verify, encrypt, decrypt.
 fn work_of(context: &Arc<Context>, operation: u32, parts: &[Uint8ArraySlice], signature: &[u8]) -> Work<Vec<u8>> {
-    let mut message = parts.iter().map(|part| &part[..]).collect::<Vec<&[u8]>>().concat();
+    // The spare room is for the header and the trailer of a token.
+    let mut message: Vec<u8> = Vec::with_capacity(parts.iter().map(|part| part.len()).sum::<usize>() + 256);
+    for part in parts {
+        message.extend_from_slice(&part[..]);
+    }
     let (context, signature) = (Arc::clone(context), signature.to_vec());
     Box::new(move || {
         let result = match operation {
             0 => context.sign(&message),
             1 => context.verify(&message, &signature).map(|()| Vec::new()),
-            2 => context.encrypt(&message),
+            2 => context.encrypt(message),
             _ => context.decrypt(&mut message),
         };
         result.map_err(error_of)
@@ -102,14 +106,31 @@ pub fn gss_run(context: &External<Arc<Context>>, operation: u32, parts: Vec<Uint
     work_of(context, operation, &parts, signature)().map(Buffer::from)
 }
 
+/// Waits for `gss_take`. A new Buffer for each MiB would keep the garbage collector busy.
+#[napi(object, object_from_js = false)]
+pub struct GssResult {
+    pub bytes: External<Cell<Vec<u8>>>,
+    pub length_bytes: u32,
+}
+
+#[napi(catch_unwind)]
+pub fn gss_take(bytes: &External<Cell<Vec<u8>>>, mut target: Uint8Array) {
+    // SAFETY: JavaScript does not run during this call, so nothing else uses the array.
+    let place = unsafe { target.as_mut() };
+    place.copy_from_slice(&bytes.take());
+}
+
 #[napi(catch_unwind)]
 pub fn gss_run_on_thread(
     context: &External<Arc<Context>>,
     operation: u32,
     parts: Vec<Uint8ArraySlice>,
     signature: &[u8],
-) -> AsyncTask<Job<Vec<u8>, Buffer>> {
-    AsyncTask::new(Job(Some(work_of(context, operation, &parts, signature)), Buffer::from))
+) -> AsyncTask<Job<Vec<u8>, GssResult>> {
+    AsyncTask::new(Job(Some(work_of(context, operation, &parts, signature)), |bytes: Vec<u8>| GssResult {
+        length_bytes: bytes.len() as u32,
+        bytes: External::new(Cell::new(bytes)),
+    }))
 }
 
 /// The id of a group, or the ids of a user. The list is empty if there is no such account.

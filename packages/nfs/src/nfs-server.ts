@@ -114,7 +114,9 @@ export class NfsServer {
       nlmProgram({ shares, locks, waiters, monitor, logger }),
       monitor,
     ];
-    this.#kerberos = options.kerberos ? new GssAcceptor({ clock, random, logger, refusals: shares.refusals }, options.kerberos) : null;
+    this.#kerberos = options.kerberos
+      ? new GssAcceptor({ clock, random, pool, logger, refusals: shares.refusals }, options.kerberos)
+      : null;
     const dispatcher = new Dispatcher({
       kerberos: this.#kerberos,
       programs: [...this.#programs, ...portmapPrograms(this.#programs, options.port)],

@@ -4,7 +4,7 @@
 //! each other's sequence numbers. These are no part of any key or nonce, and RFC 2203 turns their
 //! check off, because it has its own.
 
-use crate::library::{Bytes, Failure, Handle, Kind, Library, Output, Owned, call};
+use crate::library::{Bytes, Failure, Handle, Kind, Library, Output, Owned, Piece, call};
 use std::ptr::null_mut;
 use std::sync::{Mutex, PoisonError};
 
@@ -51,11 +51,23 @@ impl Context {
         self.with_copy(|gss, minor, handle, _| unsafe { (gss.verify_mic)(minor, handle, &message, &signature, null_mut()) }).map(drop)
     }
 
-    pub fn encrypt(&self, message: &[u8]) -> Result<Vec<u8>, Failure> {
-        let (message, mut is_secret) = (Bytes::of(message), 0);
-        // SAFETY: the handle is a context, and the library only reads the message.
-        let token = self.with_copy(|gss, minor, handle, out| unsafe { (gss.wrap)(minor, handle, 1, 0, &message, &mut is_secret, out) })?;
-        if is_secret == 0 { Err(Failure::other("the context cannot encrypt")) } else { Ok(token) }
+    /// Turns the message into its token, in the same memory if that has some spare room.
+    pub fn encrypt(&self, mut message: Vec<u8>) -> Result<Vec<u8>, Failure> {
+        let (length, mut is_secret) = (message.len(), 0);
+        // Header, data, padding and trailer. In this order they are the token of gss_wrap.
+        let mut pieces = [(2, 0), (1, length), (9, 0), (7, 0)].map(|(kind, length)| Piece { kind, length, address: null_mut() });
+        // SAFETY: the handle is a context, and the library uses only the lengths of the pieces.
+        self.with_copy(|gss, minor, handle, _| unsafe { (gss.wrap_iov_length)(minor, handle, 1, 0, &mut is_secret, &mut pieces, 4) })?;
+        message.resize(pieces.iter().map(|piece| piece.length).sum(), 0);
+        message.copy_within(..length, pieces[0].length);
+        let mut address = message.as_mut_ptr();
+        for piece in &mut pieces {
+            piece.address = address;
+            address = address.wrapping_add(piece.length);
+        }
+        // SAFETY: the handle is a context, and the pieces are separate parts of the message.
+        self.with_copy(|gss, minor, handle, _| unsafe { (gss.wrap_iov)(minor, handle, 1, 0, &mut is_secret, &mut pieces, 4) })?;
+        if is_secret == 0 { Err(Failure::other("the context cannot encrypt")) } else { Ok(message) }
     }
 
     /// The library may rotate the token in place.

@@ -108,7 +108,7 @@ impl Initiator {
     fn step(&mut self, input: &[u8]) -> Result<(Vec<u8>, bool), Failure> {
         let (input, bindings) = (Bytes::of(input), Bindings::of(&self.binding));
         let (mut token, mut flags, none) = (Output::default(), 0, null_mut());
-        // SAFETY: the handles are of the kinds that the function takes, and all pointers are to locals.
+        // SAFETY: the handles are of the right kinds, and all pointers are to locals.
         let unfinished = call(|gss, minor| unsafe {
             let (own, context, target, bound) = (self.tickets.0, &mut self.context.0, self.target.0, bindings.as_ref());
             (gss.init_sec_context)(

@@ -20,6 +20,14 @@ impl Bytes {
     }
 }
 
+/// A part of a token that is made in place.
+#[repr(C)]
+pub struct Piece {
+    pub kind: u32,
+    pub length: usize,
+    pub address: *mut u8,
+}
+
 #[repr(C)]
 pub struct Oid(u32, *const u8);
 #[repr(C)]
@@ -68,7 +76,7 @@ macro_rules! functions {
             // SAFETY: the name ends with a zero. The library is never closed.
             let file = std::ptr::NonNull::new(unsafe { libc::dlopen(c"libgssapi_krb5.so.2".as_ptr(), libc::RTLD_NOW) })?;
             Some(Library {
-                // SAFETY: gssapi.h and gssapi_ext.h declare the symbol with this type. Null becomes None.
+                // SAFETY: the headers declare the symbol with this type. Null becomes None.
                 $($name: unsafe {
                     let symbol = libc::dlsym(file.as_ptr(), concat!("gss_", stringify!($name), "\0").as_ptr().cast());
                     std::mem::transmute::<Handle, Option<unsafe extern "C" fn(*mut u32, $($argument),*) -> u32>>(symbol)?
@@ -89,7 +97,8 @@ functions! {
     import_sec_context(&Bytes, &mut Handle);
     get_mic(Handle, u32, &Bytes, &mut Output);
     verify_mic(Handle, &Bytes, &Bytes, Handle);
-    wrap(Handle, c_int, u32, &Bytes, &mut c_int, &mut Output);
+    wrap_iov_length(Handle, c_int, u32, &mut c_int, &mut [Piece; 4], c_int);
+    wrap_iov(Handle, c_int, u32, &mut c_int, &mut [Piece; 4], c_int);
     unwrap(Handle, &Bytes, &mut Output, &mut c_int, Handle);
     display_status(u32, c_int, Option<&Oid>, &mut u32, &mut Output);
     release_buffer(&mut Output);
@@ -101,7 +110,7 @@ functions! {
 fn library() -> Result<&'static Library, Failure> {
     static LOADED: OnceLock<Result<Library, Failure>> = OnceLock::new();
     let missing = || {
-        // SAFETY: dlerror returns null, or a text that is valid until this thread calls the loader again.
+        // SAFETY: dlerror returns null, or a text that is valid until the next call of the loader.
         let text = unsafe { libc::dlerror().as_ref().map(|first| CStr::from_ptr(first).to_string_lossy().into_owned()) };
         Failure { major: 0, minor: 0, text: text.unwrap_or_default() }
     };

@@ -11,6 +11,7 @@ import type { AcceptedTicket, GssContext, Keytab } from "@cfs/native";
 import type { GssLayer, Peer, Serve } from "../rpc/dispatcher.ts";
 import { acceptStatus, authDenial, authStatus, beginReply, beginSignedReply, gssStep, replyHeadBytes } from "../rpc/message-format.ts";
 import type { CallHeader, Credentials, GssCredential } from "../rpc/message-format.ts";
+import type { RecordMemory } from "../rpc/record-format.ts";
 import { XdrError } from "../rpc/xdr-format.ts";
 import type { XdrReader, XdrWriter } from "../rpc/xdr-format.ts";
 import { accountMs, Accounts } from "./accounts.ts";
@@ -26,6 +27,7 @@ export interface GssAcceptorParts {
   readonly clock: Pick<Clock, "wallTime" | "monotonicMs">;
   readonly random: Pick<Random, "bytes">;
   readonly logger: Logger;
+  readonly pool: RecordMemory;
 }
 
 interface Login {
@@ -74,7 +76,7 @@ export class GssAcceptor implements GssLayer {
       this.#logins.delete(handle);
       return reply.u32(acceptStatus.success);
     }
-    const protection = { context, flavor, sequence };
+    const protection = { context, flavor, sequence, pool: this.#parts.pool };
     const body = await openBody(protection, args).catch((reason: unknown) => this.#changed(reason, login, peer));
     if (body === null) return reply.u32(acceptStatus.garbage);
     const principal = { name, flavor, accounts: this.#parts.accounts };

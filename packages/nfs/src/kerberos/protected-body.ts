@@ -7,6 +7,7 @@
  */
 import { GssError } from "@cfs/native";
 import type { GssContext } from "@cfs/native";
+import type { RecordMemory } from "../rpc/record-format.ts";
 import { XdrReader, XdrWriter } from "../rpc/xdr-format.ts";
 import type { Attachment } from "../rpc/xdr-format.ts";
 import type { Flavor } from "./flavors.ts";
@@ -15,6 +16,7 @@ export interface Protection {
   readonly context: GssContext;
   readonly flavor: Flavor;
   readonly sequence: number;
+  readonly pool: RecordMemory;
 }
 
 const signatureBytesMax = 400;
@@ -38,13 +40,19 @@ export async function openBody({ context, flavor, sequence }: Protection, messag
 }
 
 /** Appends what `body` has behind the mark, and takes over its attachments. */
-export async function sealBody({ context, flavor, sequence }: Protection, out: XdrWriter, body: XdrWriter, mark = 0): Promise<XdrWriter> {
+export async function sealBody(
+  { context, flavor, sequence, pool }: Protection,
+  out: XdrWriter,
+  body: XdrWriter,
+  mark = 0,
+): Promise<XdrWriter> {
   if (flavor === "krb5") return out.append(attachmentOf(body.views(mark), () => body.rewind(0)));
   const parts = [...wordOf(sequence), ...body.views(mark)];
   // File data may be a view of a cache, which a write can change after the signature was made.
   const signed = flavor === "krb5i" ? [Buffer.concat(parts)] : null;
-  const sealing = signed === null ? context.encrypt(parts) : context.sign(signed);
+  const sealing = signed === null ? context.encrypt(parts, pool) : context.sign(signed);
   body.rewind(0);
   if (signed !== null) out.attach(attachmentOf(signed));
-  return out.attach(attachmentOf([await sealing]));
+  const sealed = await sealing;
+  return out.attach(attachmentOf([sealed], () => pool.give(sealed)));
 }
