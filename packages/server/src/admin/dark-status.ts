@@ -60,7 +60,11 @@ export class DarkStatus {
     const hasMore = !isComplete || paths.length > named.length;
     const where = named.length === 0 ? "their directories" : `${named.join(", ")}${hasMore ? " and others" : ""}`;
     const text = `${shards.length} of ${this.#parts.engine.shards.count} shards lack a majority, so programs wait in ${where}`;
-    return [reason("shards-dark", text, { advice: `start the servers ${servers.join(", ")}, or repair the network; the rest goes on` })];
+    return [
+      reason("shards-dark", text, {
+        advice: `start the servers ${servers.join(", ")}, or repair the network; the rest goes on; if they are lost for good, see docs/operating/disasters.md`,
+      }),
+    ];
   }
 }
 
