@@ -7,6 +7,7 @@ const limits: readonly (readonly [cases: RegExp, reason: string, onlyVersion?: s
   [/zero-range|keep-size-allocates/, "NFS 4.2 lacks these modes of fallocate"],
   [/^xattr\/(a-namespace-alone|security-|trusted-|user-only-on)/, "NFS 4.2 has only the attributes of users"],
   [/^xattr\/value-of-(4096|16384|65536)-/, "a shared directory on ext4 has no room for such a value"],
+  [/^fallocate\/takes-whole-blocks/, "the used space after a write to a cluster is an estimate, which the client caches"],
   [/exchange|^rename\/(whiteout|noreplace.*nothing)/, "RENAME has no flags"],
   [/tmpfile/, "no call creates a file without a name"],
   [/^atime\//, "the server keeps access times, and the client reads from its cache"],

@@ -165,6 +165,8 @@ export class SharedFile {
     if (offsetBytes + lengthBytes > fileBytesMax) throw refusal("FBIG");
     await this.#changing(() => this.#tree.allocate({ id: this.id, offsetBytes, lengthBytes }, mode, this.caller));
     await this.#sync(this);
+    // The client keeps the used space that it gets with the reply.
+    await this.refresh(true);
   }
 
   /** As `allocate`. The source is in the same share. */
@@ -172,6 +174,7 @@ export class SharedFile {
     if (offsetBytes + source.lengthBytes > fileBytesMax) throw refusal("FBIG");
     await this.#changing(() => this.#tree.clone(source, this.id, offsetBytes, this.caller));
     await this.#sync(this);
+    await this.refresh(true);
   }
 
   async changeXattr(change: XattrChange): Promise<void> {
