@@ -10,7 +10,7 @@ import { queryMount } from "@cfs/mount";
 import { withNodes } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
 import { describe, expect, test, vi } from "vitest";
-import { whySkipped } from "../settings.ts";
+import { isLong, whySkipped } from "../settings.ts";
 
 const reason = whySkipped("direct reads from several servers");
 const mebi = 1 << 20;
@@ -132,6 +132,21 @@ describe.skipIf(reason !== null)("direct reads from three servers", () => {
       await emptyContainers(node);
       await using fresh = await open(join(there.path, "file"), constants.O_RDONLY | constants.O_DIRECT);
       for (const by of [file, fresh]) expect(await differences(by, expected)).toEqual([]);
+    });
+  });
+
+  test.runIf(isLong)("outlive the worker of the mount, and the server that it was told", { timeout: 600_000 }, async () => {
+    await withNodes({ host: "127.0.0.2", serverFlags: ["--shards", "4"] }, async (cluster) => {
+      const [mount, expected] = [await cluster.mount(), randomBytes(8 * mebi)];
+      await writeFile(join(mount.path, "file"), expected);
+      process.kill(mount.workerPid, "SIGKILL");
+      await using file = await open(join(mount.path, "file"), constants.O_RDONLY | constants.O_DIRECT);
+      await readNatively(mount.path, file, expected, mebi);
+      const readers = [0, 1, 2, 3].map((at) => readAround(file, expected, mebi + at));
+      await file.read(Buffer.alloc(4096), 0, 4096, mebi);
+      process.kill(mount.workerPid, "SIGKILL");
+      await Promise.all([...readers, cluster.nodes[0]?.end("SIGKILL")]);
+      expect(await differences(file, expected)).toEqual([]);
     });
   });
 });

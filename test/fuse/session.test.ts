@@ -5,7 +5,6 @@ import { closeSync, constants, fstatSync, mkdtempSync, openSync, readSync, rmdir
 import { readFile, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
 import { Worker } from "node:worker_threads";
 import { CfsError, type InodeNumber, type Name, rootInode, silentLogger, systemClock } from "@cfs/core";

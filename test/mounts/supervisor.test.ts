@@ -87,7 +87,7 @@ describe.skipIf(whySkipped("the supervisor of a mount") !== null)("a mount whose
       writeFileSync(join(faults, fault), "");
       expect(await cluster.cfs(["mount", "--upgrade", mount.path], timeout)).toMatchObject({
         code: 1,
-        stderr: expect.stringContaining(message),
+        stderr: expect.stringContaining(message) as string,
       });
       rmSync(join(faults, fault));
       await file.write(`${fault} `);
