@@ -5,6 +5,7 @@
  * cluster starts, reads and deletes; the space of deleted files comes back.
  */
 import { CfsError } from "@cfs/core";
+import { blockBytes } from "@cfs/storage";
 
 import { simulationOf } from "../family.ts";
 import type { Family } from "../family.ts";
@@ -74,10 +75,15 @@ async function fillUp(cluster: SmallCluster): Promise<void> {
   if (emptied !== undefined) throw new SafetyViolation("the reserve stays", `server ${emptied.node} has ${emptied.freeBytes} bytes left`);
 }
 
+/** A log may keep four files and the next one. The record of the term takes two blocks. */
+function isOnlyLog(usedBytes: number): boolean {
+  return usedBytes < 6 * logFileBytes && usedBytes % logFileBytes <= 2 * blockBytes;
+}
+
 async function awaitSpace(cluster: SmallCluster): Promise<void> {
   await cluster.until(() => {
     const drives = cluster.servers.engine?.capacity.report.drives;
-    const full = drives?.find(({ freeBytes }) => ownBytes - freeBytes > 3.1 * logFileBytes);
+    const full = drives?.find(({ freeBytes }) => !isOnlyLog(ownBytes - freeBytes));
     if (drives === undefined) return "no server coordinates";
     return full === undefined ? null : `server ${full.node} uses ${ownBytes - full.freeBytes} bytes without any file`;
   });

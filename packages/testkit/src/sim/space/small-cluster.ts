@@ -17,8 +17,8 @@ import { Filler } from "./filler.ts";
 
 export const driveBytes: number = 160 << 20;
 export const logFileBytes: number = 4 << 20;
-/** What cfs may use of a drive: the reserve of 16 MiB, two log files, and 12 MiB for data. */
-export const ownBytes: number = 36 << 20;
+/** What cfs may use of a drive: the reserve of 16 MiB, two to five log files, and data. */
+export const ownBytes: number = 40 << 20;
 
 /** Causes a fault, and returns what ends it. */
 export type Fault = (server: ServerNode) => (() => void) | null;
