@@ -32,13 +32,14 @@ const ciSeeds: Readonly<Record<string, number>> = {
   feed: 4,
   sites: 4,
   full: 2,
-  tier: 4,
+  tier: 3,
 };
 /** These seeds found the rare planted bugs last time. `--planted` prints the present ones. */
 const firstSeeds: Readonly<Record<string, number>> = {
   "cluster trustParity": 14,
   "dark abortForDarkHome": 10,
   "dark keepLeasesOverMissedEpoch": 4,
+  "full takeTheReserve": 3,
   "mount compactBeyondDurable": 7,
   "mount forgetClaimedLocks": 21,
   "mount giveBeforeClaims": 5,

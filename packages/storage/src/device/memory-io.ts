@@ -194,6 +194,11 @@ export class MemoryIo implements Io {
     this.#files.clear();
   }
 
+  /** Of a directory that has only files. */
+  usedBytesIn(directory: string): number {
+    return this.#tree.list(directory).reduce((sum, name) => sum + this.#tree.file(`${directory}/${name}`, "stat").storedBytes, 0);
+  }
+
   get usedBytes(): number {
     return this.#tree.files().reduce((sum, file) => sum + file.storedBytes, 0);
   }

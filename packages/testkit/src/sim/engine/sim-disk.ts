@@ -67,6 +67,10 @@ export class SimDisk {
     return this.#memory.usedBytes;
   }
 
+  usedBytesIn(directory: string): number {
+    return this.#memory.usedBytesIn(directory);
+  }
+
   /** Files may take so much from now on. Default: there is no limit. */
   limit(capacityBytes: number): void {
     this.#memory.capacityBytes = capacityBytes;

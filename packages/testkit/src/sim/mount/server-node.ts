@@ -75,6 +75,7 @@ export class ServerNode {
   /** What its drive reports, unless the plan gives it a size. */
   freeBytes: number = endlessDriveBytes;
   onFailedStart: (reason: unknown) => void = (reason) => this.#parts.sim.fail(reason);
+  #own: OwnDrives | null = null;
   #rebuilder: Rebuilder | null = null;
   readonly #parts: ServerNodeParts;
   readonly #store: SimStore;
@@ -95,6 +96,11 @@ export class ServerNode {
   /** Null while it does not serve. */
   get service(): SimService | null {
     return this.serving?.current ?? null;
+  }
+
+  /** What its fragments take of the drive, with the record of the term. */
+  get fragmentBytes(): number {
+    return this.disk.usedBytesIn("/drive/segments") - (this.#own?.containers.get(this.#card.id)?.unusedBytes ?? 0);
   }
 
   start(): void {
@@ -152,6 +158,7 @@ export class ServerNode {
       onFailed,
     );
     this.replicas = replicas;
+    this.#own = own;
     const parts: NodeParts = {
       ...{ io, log, replicas, drives, own, clock, random, logger },
       packer: new NativePacker(

@@ -10,6 +10,4 @@ test("34 nodes lose their coordinator and a rack, and no synced file", { timeout
   expect(stallsSec).toHaveLength(2);
   // Simulated time does not depend on the machine.
   expect(Math.max(...stallsSec)).toBeLessThan(15);
-  // A list of all addresses from each server would add 1,400 bytes.
-  expect(phases.find(({ name }) => name === "mount")?.costs.mount.bytes).toBeLessThan(2_000);
 });

@@ -29,7 +29,7 @@ export class Filler {
   callCount = 0;
   readonly #sim: Simulation;
   readonly #random: SimRandom;
-  readonly #mounted: Mounted;
+  #mounted: Mounted;
   readonly #directory: InodeNumber;
 
   constructor(sim: Simulation, mounted: Mounted, directory: InodeNumber) {
@@ -77,6 +77,12 @@ export class Filler {
     this.callCount++;
     file.removedUs = this.#sim.nowUs;
     return this.#unlink(file);
+  }
+
+  /** Ends the session of its mount, and goes on with another mount. */
+  async remount(replace: (old: Mounted) => Promise<Mounted>): Promise<void> {
+    await succeeds(this.#mounted.vfs.syncAll(), "NO_SPACE");
+    this.#mounted = await replace(this.#mounted);
   }
 
   async #unlink({ directory, name }: SavedFile): Promise<void> {

@@ -13,7 +13,7 @@ import { standardMountRules } from "../mount/mount-rules.ts";
 import type { MountRules } from "../mount/mount-rules.ts";
 import type { ServerNode } from "../mount/server-node.ts";
 import { SafetyViolation } from "../violation.ts";
-import { logFileBytes, ownBytes, SmallCluster } from "./small-cluster.ts";
+import { ownBytes, SmallCluster } from "./small-cluster.ts";
 
 const planted: Readonly<Record<string, Partial<MountRules>>> = {
   /** Writes count the reserve as free space. */
@@ -75,17 +75,11 @@ async function fillUp(cluster: SmallCluster): Promise<void> {
   if (emptied !== undefined) throw new SafetyViolation("the reserve stays", `server ${emptied.node} has ${emptied.freeBytes} bytes left`);
 }
 
-/** A log may keep four files and the next one. The record of the term takes two blocks. */
-function isOnlyLog(usedBytes: number): boolean {
-  return usedBytes < 6 * logFileBytes && usedBytes % logFileBytes <= 2 * blockBytes;
-}
-
 async function awaitSpace(cluster: SmallCluster): Promise<void> {
   await cluster.until(() => {
-    const drives = cluster.servers.engine?.capacity.report.drives;
-    const full = drives?.find(({ freeBytes }) => !isOnlyLog(ownBytes - freeBytes));
-    if (drives === undefined) return "no server coordinates";
-    return full === undefined ? null : `server ${full.node} uses ${ownBytes - full.freeBytes} bytes without any file`;
+    // The record of the term takes two blocks.
+    const full = cluster.servers.list.find(({ fragmentBytes }) => fragmentBytes > 2 * blockBytes);
+    return full === undefined ? null : `server ${full.process.id} has ${full.fragmentBytes} bytes of fragments without any file`;
   });
   await cluster.each("an empty cluster takes no file", async (filler) => {
     while (!(await filler.save())) await filler.think();

@@ -15,8 +15,8 @@ import type { ServerNode, ServerNodeParts } from "../mount/server-node.ts";
 import { SimCluster } from "../mount/sim-cluster.ts";
 import { Filler } from "./filler.ts";
 
-export const driveBytes: number = 160 << 20;
-export const logFileBytes: number = 4 << 20;
+const driveBytes = 160 << 20;
+const logFileBytes = 4 << 20;
 /** What cfs may use of a drive: the reserve of 16 MiB, two to five log files, and data. */
 export const ownBytes: number = 40 << 20;
 
@@ -100,7 +100,7 @@ export class SmallCluster extends SimCluster {
     await this.until(() => (servers.list.every(({ serving }) => serving !== null) ? null : "a server does not start"));
   }
 
-  /** All servers lose power. Then each program reads the files of the other, and deletes its own. */
+  /** All servers lose power. Each program reads the files of the other, and deletes its own. */
   async readAndRemoveAll(): Promise<void> {
     this.sim.note(0, "all servers lose power");
     for (const server of this.servers.list) {
@@ -116,6 +116,15 @@ export class SmallCluster extends SimCluster {
     await this.each("deletes wait", async (filler) => {
       for (const file of filler.files) await filler.remove(file);
     });
+    // A deleted file can stay until a session ends: see "Unlinked files" in the known gaps.
+    await this.until(() => this.servers.unsettled);
+    await this.each("new mounts wait", (filler) =>
+      filler.remount(async ({ node, session }) => {
+        node.crash();
+        await this.servers.engine?.sessions.evict(session.clientId, "it is unmounted");
+        return this.mount();
+      }),
+    );
   }
 
   async checkState(): Promise<void> {

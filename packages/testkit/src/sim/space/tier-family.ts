@@ -126,7 +126,7 @@ class TierRun {
       mode: random.pick(["cache", "cache", "tiered"] as const),
       ageMs: 2_000,
       intervalMs: random.pick([300, 1_500]),
-      retentionMs: 6_000,
+      retentionMs: 4_000,
       uploadBytesPerSecond: 0,
       downloadBytesPerSecond: 0,
       drillEveryMs: 0,
