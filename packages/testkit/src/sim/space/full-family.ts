@@ -41,13 +41,18 @@ export const fullFamily: Family = {
   },
 };
 
+/** A log without space for its next file answers AGAIN. */
+function lacksSpace({ code, text }: CfsError): boolean {
+  return code === "NO_SPACE" || (code === "AGAIN" && text.includes("no free space"));
+}
+
 function squeezeDrives(cluster: SmallCluster): Promise<void> {
   const { sim, servers } = cluster;
   const squeezed = new Set<ServerNode>();
   for (const server of servers.list)
     server.onFailedStart = (reason) => {
       // Others may have taken the space of the ballast too. The operator tries again.
-      if (!squeezed.has(server) || CfsError.from(reason).code !== "NO_SPACE") return sim.fail(reason);
+      if (!squeezed.has(server) || !lacksSpace(CfsError.from(reason))) return sim.fail(reason);
       server.crash("kill");
       sim.queue.schedule(1e6, () => server.start());
     };
