@@ -39,7 +39,7 @@ const firstSeeds: Readonly<Record<string, number>> = {
   "cluster trustParity": 14,
   "dark abortForDarkHome": 10,
   "dark keepLeasesOverMissedEpoch": 4,
-  "full takeTheReserve": 3,
+  "full takeTheReserve": 4,
   "mount compactBeyondDurable": 7,
   "mount forgetClaimedLocks": 21,
   "mount giveBeforeClaims": 5,
