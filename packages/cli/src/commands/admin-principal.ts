@@ -17,15 +17,27 @@ interface AllowFlags extends ServerFlags {
   readonly grant?: readonly Grant[];
 }
 
-async function setRule(rule: PrincipalSetRequest, { server }: ServerFlags, ui: Ui): Promise<void> {
-  await withAdmin(server, ui, (admin) => admin.call(trustService.principalSet, rule));
-  const effect = rule.isDenied ? "has no access any more; its mounts end now" : "may mount: cfs mount --kerberos --server HOST DIR";
-  ui.result(rule, () => ui.print(`${shownText(rule.pattern)} ${effect}`));
+/** A rule with a typo is valid and fits nobody, so the answer says what it has done. */
+async function runDeny(pattern: string, { server }: ServerFlags, ui: Ui): Promise<void> {
+  const rule: PrincipalSetRequest = { pattern, grants: [], isDenied: true };
+  const lostCount = await withAdmin(server, ui, async (admin) => {
+    const machineCount = async (): Promise<number> =>
+      (await admin.call(trustService.principalList, {})).rules.reduce((sum, { machines }) => sum + machines, 0);
+    const before = await machineCount();
+    await admin.call(trustService.principalSet, rule);
+    return before - (await machineCount());
+  });
+  const who = lostCount <= 0 ? "no machine has" : lostCount === 1 ? "1 machine has" : `${formatCount(lostCount)} machines have`;
+  ui.result(rule, () => ui.print(`${shownText(pattern)} is denied; ${who} lost access`));
+  if (lostCount <= 0) ui.note("capitals matter, and a narrower rule comes first; see: cfs admin principal list");
 }
 
 async function runAllow(pattern: string, { server, grant = [], tenant }: AllowFlags, ui: Ui): Promise<void> {
   const grants = tenant === undefined ? grant : [...grant, tenantGrant((await tenantNamed(tenant, { server }, ui)).id)];
-  await setRule({ pattern, grants, isDenied: false }, { server }, ui);
+  const rule: PrincipalSetRequest = { pattern, grants, isDenied: false };
+  await withAdmin(server, ui, (admin) => admin.call(trustService.principalSet, rule));
+  ui.result(rule, () => ui.print(`${shownText(pattern)} may mount: cfs mount --kerberos --server HOST DIR`));
+  if (/@.*[a-z]/.test(pattern)) ui.note("most realms are in capitals, and capitals matter; compare the name with that in: klist");
   if (grant.length === 0) ui.note("its machines can act as any user but root; to limit that, add --grant ids:FIRST-LAST");
 }
 
@@ -88,7 +100,7 @@ export function adminPrincipalCommand(ui: Ui): Command {
     examples: [["cfs admin principal allow alice@EXAMPLE.COM", "then she can use: cfs mount --kerberos"]],
   })
     .addCommand(allow.action((pattern: string, flags: AllowFlags) => runAllow(pattern, flags, ui)))
-    .addCommand(deny.action((pattern: string, flags: ServerFlags) => setRule({ pattern, grants: [], isDenied: true }, flags, ui)))
+    .addCommand(deny.action((pattern: string, flags: ServerFlags) => runDeny(pattern, flags, ui)))
     .addCommand(remove.action((pattern: string, flags: ServerFlags) => runRemove(pattern, flags, ui)))
     .addCommand(list.addOption(serverOption()).action((flags: ServerFlags) => runList(flags, ui)));
 }

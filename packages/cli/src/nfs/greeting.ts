@@ -42,6 +42,8 @@ export function greeting(config: GatewayConfig, gateway: NfsGateway, hasFile: bo
       `  mount    sudo mount -t nfs ${words.length === 0 ? "" : `-o ${words.join(",")} `}${shellWord(`${host.includes(":") ? `[${host}]` : host}:${share.name}`)} /mnt`,
     );
   });
+  if (config.kerberos)
+    lines.push("", `With Kerberos, clients must name the HOST of a key nfs/HOST. See: klist -k ${shellWord(config.kerberos.keytab)}`);
   const lacks = (program: string): boolean => gateway.unannounced?.includes(program) ?? true;
   const options = [...(lacks("nfs3") || lacks("mount") ? [`port=${port}`, `mountport=${port}`] : []), ...(lacks("nlm") ? ["nolock"] : [])];
   if (options.length > 0)
@@ -57,7 +59,10 @@ export function greeting(config: GatewayConfig, gateway: NfsGateway, hasFile: bo
 }
 
 function usersText(share: ShareConfig, { squash, anonymousUid, rootMay }: ServedShare, remedy: string): string {
-  if ((share.sec ?? "sys") !== "sys" && squash !== "all") return "a principal acts as its user on this machine, or else as nobody";
+  if ((share.sec ?? "sys") !== "sys" && squash !== "all") {
+    const root = squash === "root" ? `; root acts as user ${anonymousUid}, to change that use ${remedy}` : "";
+    return `a principal acts as its user on this machine, or else as nobody${root}`;
+  }
   if (squash === "none") return "all users keep their ids, also root";
   const who = squash === "all" ? `all users act as user ${anonymousUid}` : `root of a client acts as user ${anonymousUid}`;
   const limit = rootMay === "nothing" ? ", who CANNOT READ here" : rootMay === "read" && !share.isReadOnly ? ", who CANNOT WRITE here" : "";
