@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { datesOf, renew, trustService } from "@cfs/api";
 import type { EnrolByTicketReply, EnrolByTicketRequest, TrustService } from "@cfs/api";
 import { enrolByTicket, OwnCertificate } from "@cfs/client";
-import { silentLogger, systemClock, systemRandom } from "@cfs/core";
+import { mountAt, silentLogger, systemClock, systemRandom } from "@cfs/core";
+import { queryMount } from "@cfs/mount";
 import { offerTicket } from "@cfs/native";
 import { callUnary, clusterSecurity, RpcServer, serveUnary, UnaryClient } from "@cfs/rpc";
 import type { Address, Handlers } from "@cfs/rpc";
@@ -74,6 +75,15 @@ async function refusals(reason: string, line: string, attempt: Promise<unknown>)
   await expect.poll(() => server.log).toContain(`refused ${line}`);
   const text = await (await fetch(`http://127.0.0.1:${httpPort}/metrics`, { headers: { connection: "close" } })).text();
   return Number(new RegExp(`^cfs_kerberos_refusals_total.*"${reason}".* (\\d+)$`, "m").exec(text)?.[1]);
+}
+
+async function workerPidOf(mountpoint: string): Promise<number> {
+  const mount = mountAt(mountpoint);
+  return vi.waitFor(async () => {
+    const answer = mount && (await queryMount(mount));
+    if (answer?.kind !== "answers" || answer.status.workerPid === undefined) throw new Error(`${mountpoint} does not answer`);
+    return answer.status.workerPid;
+  }, patiently);
 }
 
 /** A server of this test with a certificate of its own, and no keytab. */
@@ -151,9 +161,14 @@ describe.skipIf(whyNot !== null)("a cluster with a keytab", () => {
     const write = (text: string): Promise<void> => writeFile(join(mount, "file"), text, { flush: true, flag: "a" });
     const [first, tickets] = [saved("bob"), KRB5CCNAME.slice("FILE:".length)];
     await write("one");
+    const workerPid = await workerPidOf(mount);
     renameSync(tickets, `${tickets}.away`);
     date.setAhead(2 * hourSec);
     await expect.poll(() => readFileSync(log, "utf8"), patiently).toContain("waits for a ticket");
+    // The next worker finds a certificate that has ended, and must wait too.
+    process.kill(workerPid, "SIGKILL");
+    await expect.poll(() => readFileSync(log, "utf8"), patiently).toMatch(/takes over.*(waits for a ticket|process failed)/s);
+    expect(readFileSync(log, "utf8")).not.toContain("process failed");
     const waiting = write(" two");
     renameSync(`${tickets}.away`, tickets);
     await waiting;
@@ -162,7 +177,8 @@ describe.skipIf(whyNot !== null)("a cluster with a keytab", () => {
     expect(await admin("principal", "list")).toMatch(/bob@CFS.TEST +allowed +root,tenant:team +1/);
     await login("ada", "-l", "20m");
     expect(await refusals("expired", "an expired ticket", enrol("ada"))).toBe(1);
-    await admin("principal", "deny", "bob@CFS.TEST");
+    expect(await admin("principal", "deny", "bob@cfs.test")).toContain("no machine has lost access");
+    expect(await admin("principal", "deny", "bob@CFS.TEST")).toContain("1 machine has lost access");
     await expect.poll(() => write("!").then(() => "written", String), patiently).not.toBe("written");
     const audit = readFileSync(join(site.base, "drive/audit.log"), "utf8");
     expect(audit).toMatch(/allow principal.*enrol by ticket[^\n]*of bob@CFS.TEST.*renew by ticket.*deny principal/s);

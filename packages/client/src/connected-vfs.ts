@@ -97,7 +97,8 @@ export async function connectVfs(
   const choice = await TransportChoice.open({ clock, logger, random: systemRandom() }, options);
   const { nodeSecurity, home, server, supervised } = options;
   const handOver = supervised?.handOver;
-  const certificate = nodeSecurity ? null : await OwnCertificate.keep({ clock, logger }, home, server, { timeoutMs: connectTimeoutMs });
+  const opening = { timeoutMs: connectTimeoutMs, renewsLater: supervised?.isResumed };
+  const certificate = nodeSecurity ? null : await OwnCertificate.keep({ clock, logger }, home, server, opening);
   const ways = new ClusterWays({ clock, logger, pool: memory, choice, certificate, nodeSecurity, handOver }, server);
   const keeping = supervised?.keeping ?? (options.settings?.isReadOnly === true || nodeSecurity ? null : keepChanges(logger));
   const [conflicts, ids] = [[] as Conflict[], certificate?.ids ?? null];

@@ -21,6 +21,14 @@ export interface OwnCertificateParts {
   readonly logger: Logger;
 }
 
+interface OpenOptions extends EnrolOptions {
+  /**
+   * For a worker that takes over a mount. It must neither fail nor linger here: `renewIfEnded`
+   * follows.
+   */
+  readonly renewsLater?: boolean | undefined;
+}
+
 const lookEveryMs = 60_000;
 const firstLookMs = 5_000;
 const renewTimeoutMs = 10_000;
@@ -58,11 +66,12 @@ export class OwnCertificate {
     parts: OwnCertificateParts,
     home: string,
     server: ServerAddress,
-    options: EnrolOptions,
+    { renewsLater = false, ...options }: OpenOptions,
   ): Promise<OwnCertificate | null> {
     const chosen = await chooseCertificate(parts.clock, [home], server, options);
     if (chosen === null) return null;
     const certificate = new OwnCertificate(parts, new CredentialStore(home), server, chosen.credentials);
+    if (renewsLater) return certificate;
     try {
       await certificate.#renewWhenDue(options);
     } catch (reason) {

@@ -96,7 +96,8 @@ async function tradeAt(
   const binding = ticketBinding(shown, certificateRequest);
   const offer = await offerTicket(`${kerberosService}@${host}`, { binding }).catch((reason: unknown) => {
     if (!(reason instanceof GssError)) throw reason;
-    const next = "run kinit; if the principal of the server has another host, name it: --kerberos-host HOST";
+    const next =
+      "run kinit; if the principal of the server has another host, name it: --kerberos-host HOST, or kerberos_host=HOST in fstab";
     throw new CfsError("NO_KEY", `this user gets no ticket for ${kerberosService}/${host}: ${reason.text}`, { details: { next } });
   });
   const request = { token: offer.token, name: hostname(), certificateRequest, id: last?.id ?? "", isRenewal };
