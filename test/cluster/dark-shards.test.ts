@@ -1,22 +1,31 @@
 /** Some shards lose their majority, and a scrub its epoch. Needs root, /dev/fuse and CFS_LONG=1. */
-import { readdir, readFile, writeFile } from "node:fs/promises";
+import { mkdir, open, readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { adminService } from "@cfs/api";
 import type { ScrubProgress } from "@cfs/api";
 import { systemClock } from "@cfs/core";
 import { addressOf, UnaryClient } from "@cfs/rpc";
+import { run } from "@cfs/testkit";
 import { expect, test } from "vitest";
+import { buildMs, builtRelease } from "../releases/built-release.ts";
 import { isLong, whySkipped } from "../settings.ts";
 import { Operator } from "./operator.ts";
 
 const isSkipped = whySkipped("a cluster with dark shards") !== null || !isLong;
 const names = Array.from({ length: 10 }, (_, number) => `d${number}`);
 
-test.skipIf(isSkipped)("only the directories of shards without a majority wait", { timeout: 900_000 }, async () => {
-  await Operator.with({ nodes: 7, drives: 1, serverFlags: ["--shards", "10"] }, async (operator) => {
-    const { cluster, mount } = operator;
-    const replicaCount = async (): Promise<number> => (await cluster.list()).reduce((sum, { replicas }) => sum + replicas, 0);
+function withSeven(body: (operator: Operator) => Promise<void>): Promise<void> {
+  return Operator.with({ nodes: 7, drives: 1, serverFlags: ["--shards", "10"] }, async (operator) => {
+    const replicaCount = async (): Promise<number> => (await operator.cluster.list()).reduce((sum, { replicas }) => sum + replicas, 0);
     await expect.poll(replicaCount, { timeout: 200_000, interval: 1_000 }).toBe(10 * 5 + 2);
+    await body(operator);
+  });
+}
+
+test.skipIf(isSkipped)("only the directories of shards without a majority wait", { timeout: 900_000 }, async () => {
+  await withSeven(async (operator) => {
+    const { cluster, mount } = operator;
     for (const name of names) await operator.write(name, 1);
     await operator.settled();
     const victims = [5, 6, 7].map((number) => operator.node(number));
@@ -49,6 +58,28 @@ test.skipIf(isSkipped)("only the directories of shards without a majority wait",
     await operator.settled();
     await operator.compare();
     await operator.must("fsck");
+  });
+});
+
+test.skipIf(isSkipped)("a mount of release e887cd6e waits, and keeps its session", { timeout: buildMs }, async () => {
+  const old = await builtRelease("e887cd6e");
+  await withSeven(async (operator) => {
+    const { cluster, mount } = operator;
+    const path = join(cluster.base, "old");
+    await operator.settled();
+    await mkdir(path);
+    const words = ["mount", "--server", operator.node(1).address, path];
+    expect(await run(old, words, { env: cluster.environment, timeoutMs: 90_000 })).toMatchObject({ code: 0 });
+    await using file = await open(join(path, "file"), "w");
+    const victims = [5, 6, 7].map((number) => operator.node(number));
+    await Promise.all(victims.map((node) => node.end("SIGKILL")));
+    const written = file.writeFile("late").then(() => file.sync());
+    await operator.until(({ dark }) => dark?.servers.join() === "5,6,7");
+    // The pause is the fault: it outlasts the time that a mount has for its return.
+    await setTimeout(15_000);
+    await Promise.all(victims.map((node) => cluster.restart(node)));
+    await written;
+    expect(await readFile(join(mount.path, "file"), "utf8")).toBe("late");
   });
 });
 

@@ -9,7 +9,7 @@ import type { ClientId, InodeNumber } from "@cfs/core";
 import { live, makesLostFound } from "@cfs/namespace";
 import type { ClientCommand, Inode, QuotaNews, Tenant } from "@cfs/namespace";
 import type { PeerIdentity } from "@cfs/rpc";
-import { sessionVersionWithDarkShards, sessionVersionWithQuotas, sessionVersionWithTenants } from "../format/session-format.ts";
+import { sessionVersionWithQuotas, sessionVersionWithTenants } from "../format/session-format.ts";
 import type { ClientMessage, Request } from "../format/session-format.ts";
 import type { Reach } from "../leases/reach.ts";
 import type { CommandQueue } from "./command-queue.ts";
@@ -65,8 +65,6 @@ export class LinkRules {
   /** Throws unless the client may have a session. Nothing else is asked before this. */
   greet({ version, isAlone, clientId }: Hello): void {
     if (this.#parts.sharing.onStandby.has(clientId)) throw this.standBy(clientId);
-    if (this.#parts.others.map.dark !== undefined && version < sessionVersionWithDarkShards)
-      throw new CfsError("UNREACHABLE", "some shards lack a majority, and this release of cfs needs all; see: cfs admin status");
     this.#quotas.knowsQuotas = version >= sessionVersionWithQuotas;
     if (this.#tenantId === "") return;
     const { shards, tenants } = this.#parts;

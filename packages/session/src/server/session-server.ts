@@ -236,6 +236,7 @@ export class SessionServer {
     }
     this.#mustNotBeSuspending(clientId);
     if (others.isCoordinator) {
+      this.suspensions.mustNotNeedAllShards(hello);
       if (!this.has(clientId) && !this.#returning.has(clientId)) this.#suspendAbsent();
       this.#mustFit(hello);
     } else if (!this.#returning.has(clientId) && !(await others.hasSession(clientId)))
@@ -399,7 +400,7 @@ export class SessionServer {
   }
 
   #suspend(clientId: ClientId, why: string): void {
-    if (this.#ending.has(clientId) || this.#suspending.has(clientId)) return;
+    if (this.#ending.has(clientId) || this.#suspending.has(clientId) || this.suspensions.isSpared(clientId)) return;
     const { others } = this.#parts;
     if (others.isCoordinator && !this.#maySuspend(clientId)) return this.#evict(clientId, why);
     const fenced = this.fence(clientId, why, true);

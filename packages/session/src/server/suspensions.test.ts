@@ -2,7 +2,7 @@ import { silentLogger } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import { expect, test, vi } from "vitest";
-import { decodeClientMessage, encodeClientMessage, sessionVersion } from "../format/session-format.ts";
+import { decodeClientMessage, encodeClientMessage, sessionVersion, sessionVersionMin } from "../format/session-format.ts";
 import type { Hello } from "./link-owner.ts";
 import { keepMsDefault, Suspensions } from "./suspensions.ts";
 
@@ -18,9 +18,32 @@ test("the session of a client whose users repeat their work ends after a minute,
   const suspension = { sinceSec: clock.wallTime().sec, host: "h", mountpoint: "/m", takenLocks: [] };
   const shards = { list: [{ state: { session: () => ({ suspension }) } }] } as never;
   const end = vi.fn<(clientId: ClientId, why: string) => void>();
-  const suspensions = new Suspensions({ shards, clock, logger: silentLogger, keepMs: keepMsDefault, away: () => away, end });
+  const suspensions = new Suspensions({
+    shards,
+    others: { map: {} } as never,
+    clock,
+    logger: silentLogger,
+    keepMs: keepMsDefault,
+    away: () => away,
+    end,
+  });
   await suspensions.suspend(gateway, suspension);
   clock.advance(60_000);
   await suspensions.close();
   expect(end.mock.calls).toEqual([[gateway, expect.stringContaining("no changes to bring")]]);
+});
+
+test("beside a dark shard, a mount that cannot redo late changes is spared while it keeps asking", () => {
+  const [clientId, clock] = ["a".repeat(32) as ClientId, new ManualClock()];
+  const cluster = { shards: { list: [{ state: { session: () => ({}) } }] } as never, others: { map: { dark: [1] } } as never };
+  const suspensions = new Suspensions({ ...cluster, clock, logger: silentLogger, keepMs: 1, away: () => [], end: () => undefined });
+  suspensions.mustNotNeedAllShards({ clientId, version: sessionVersion });
+  expect(suspensions.isSpared(clientId)).toBe(false);
+  for (let round = 0; round < 3; round++) {
+    expect(() => suspensions.mustNotNeedAllShards({ clientId, version: sessionVersionMin })).toThrow("needs all");
+    clock.advance(20_000);
+    expect(suspensions.isSpared(clientId)).toBe(true);
+  }
+  clock.advance(10_000);
+  expect(suspensions.isSpared(clientId)).toBe(false);
 });

@@ -6,6 +6,7 @@
 import { CfsError, formatDuration, Periodic, Serial } from "@cfs/core";
 import type { ClientId, Clock, Logger } from "@cfs/core";
 import type { Suspension } from "@cfs/namespace";
+import { sessionVersionMin, sessionVersionWithDarkShards } from "../format/session-format.ts";
 import { fileKey } from "../locks/lock-table.ts";
 import type { LockedFile } from "../locks/lock-table.ts";
 import { takenLocksMax } from "../locks/suspended-locks.ts";
@@ -19,6 +20,8 @@ const suspendedMax = 2_048;
 const expiryCheckMs = 60_000;
 /** Such a session holds no work, but its unnamed files take space and quota. */
 const repeatableKeepMs = 60_000;
+/** A living mount asks again within this time, also if it first tries servers that are down. */
+const sparedMs = 30_000;
 
 export interface SuspensionsParts {
   readonly shards: ShardLogs;
@@ -37,6 +40,8 @@ export class Suspensions {
   /** Each change replaces a whole record, so it must see the one before it. */
   readonly #changes: Serial = new Serial();
   readonly #expiry: Periodic;
+  /** At most one entry for each session. */
+  readonly #sparedUntilMs = new Map<ClientId, number>();
 
   constructor(parts: SuspensionsParts) {
     this.#parts = parts;
@@ -46,6 +51,24 @@ export class Suspensions {
 
   of(clientId: ClientId): Suspension | null {
     return logAt(this.#parts.shards, 0).state.session(clientId)?.suspension ?? null;
+  }
+
+  /**
+   * Turns a client of an older release away while a shard is dark. A suspension would cost the
+   * oldest ones their unsent changes, so others wait for them as long as they keep asking.
+   */
+  mustNotNeedAllShards({ clientId, version }: Pick<Hello, "clientId" | "version">): void {
+    const { others, shards, clock, logger } = this.#parts;
+    if (others.map.dark === undefined || version >= sessionVersionWithDarkShards) return;
+    if (version === sessionVersionMin && logAt(shards, 0).state.session(clientId) !== null && this.of(clientId) === null) {
+      if (!this.isSpared(clientId)) logger.warn("a mount of an older release needs all shards; other mounts wait for it", { clientId });
+      this.#sparedUntilMs.set(clientId, clock.monotonicMs() + sparedMs);
+    }
+    throw new CfsError("UNREACHABLE", "some shards lack a majority, and this release of cfs needs all; see: cfs admin status");
+  }
+
+  isSpared(clientId: ClientId): boolean {
+    return this.#parts.clock.monotonicMs() < (this.#sparedUntilMs.get(clientId) ?? 0);
   }
 
   /** A session that is suspended already keeps its record. */
