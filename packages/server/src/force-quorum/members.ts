@@ -9,7 +9,10 @@ import { ClusterTrust } from "../trust/cluster-trust.ts";
 import type { Found } from "./others.ts";
 import type { OwnSurvivor } from "./own-survivor.ts";
 
-/** All other nodes and drives count as removed, and their numbers are never used again. */
+/**
+ * All other nodes and drives count as removed, and their numbers are never used again. Drains and
+ * maintenance end, because the survivors must do all the work.
+ */
 export function tablesOf(
   { nodes, drives, mapEpoch }: Superblock,
   survivors: readonly Found[],
@@ -23,7 +26,7 @@ export function tablesOf(
   const present = new Set(survivors.flatMap(({ greeting }) => greeting.driveIds));
   return {
     mapEpoch: mapEpoch + 1,
-    nodes: nodes.map((node): NodeRecord => {
+    nodes: nodes.map(({ maintenanceUntilSec: _ended, ...node }): NodeRecord => {
       const found = survivors.find(({ greeting }) => greeting.nodeId === node.id);
       return { ...node, address: found?.address ?? node.address, state: found === undefined ? "removed" : "ok" };
     }),
