@@ -483,7 +483,8 @@ function withReleaseHint(reason: unknown): unknown {
 /** A server of a cluster gives a certificate only to the user who runs it. */
 function withUserHint(reason: unknown): unknown {
   if (!(reason instanceof CfsError) || reason.code !== "UNREACHABLE" || !reason.text.includes("needs a certificate")) return reason;
-  const next = "on a server of a cluster, be the user who runs it; if systemd runs it, be root";
+  const next =
+    "on a server of a cluster, be the user who runs it; if systemd runs it, be root; a server without authority.secret gives no certificate";
   return new CfsError(reason.code, reason.text, { cause: reason, details: { ...reason.details, next } });
 }
 
