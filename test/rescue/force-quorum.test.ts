@@ -57,6 +57,10 @@ test.skipIf(isSkipped)("one server of three gives what it has, and the others st
     await shell('touch "$1/before-repair"', second.data[1] ?? "");
     expect((await repair(bed, second, "--yes")).code).toBe(1);
     await expect(cluster.restart(second)).rejects.toThrow("has not ended");
+    const midway = join(cluster.base, "midway");
+    expect((await report(["salvage", "--to", midway], second.data)).error?.code).toBe("BUSY");
+    const moved = await report(["salvage", "--before-repair", "--to", midway], second.data.slice(0, 1));
+    expectSalvaged(moved, midway, files);
     await shell('rm "$1/before-repair"', second.data[1] ?? "");
     expect(await repair(bed, second)).toMatchObject({ code: 3, isRepaired: true, isResumed: true, survivors: [2] });
 

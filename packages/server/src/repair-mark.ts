@@ -3,6 +3,8 @@ import { existsSync } from "node:fs";
 import { CfsError } from "@cfs/core";
 
 export const markName = "repair-unfinished";
+/** Has a folder for each repair, named by its time, with the journal and state that it replaced. */
+export const replacedName = "before-repair";
 
 export function mustBeRepaired(data: readonly string[]): void {
   if (!data.some((path) => existsSync(`${path}/${markName}`))) return;

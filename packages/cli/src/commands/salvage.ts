@@ -17,6 +17,7 @@ import type { ServerStartFlags } from "./server.ts";
 interface SalvageFlags extends Pick<ServerStartFlags, "data" | "config" | "driveKeyFile" | "driveKeyCommand"> {
   readonly to: string;
   readonly snapshots: boolean;
+  readonly beforeRepair?: true;
 }
 
 function parseTarget(text: string): string {
@@ -35,7 +36,8 @@ async function runSalvage(flags: SalvageFlags, ui: Ui, ended: Ended): Promise<vo
     bars.clear();
     printFinding(finding, ui);
   };
-  const report = await salvage({ data, driveKey, to: flags.to, hasSnapshots: flags.snapshots, onFinding }, { progress, signal: ui.signal });
+  const options = { data, driveKey, to: flags.to, hasSnapshots: flags.snapshots, isBeforeRepair: flags.beforeRepair === true, onFinding };
+  const report = await salvage(options, { progress, signal: ui.signal });
   bars.clear();
   ui.result({ findings: [], ...report }, () => {
     ui.print(`whole files in ${flags.to}: ${formatCount(report.fileCount)} with ${formatBytes(report.dataBytes)}`);
@@ -58,6 +60,7 @@ export function salvageCommand(ui: Ui, ended: Ended): Command {
     .option("--data <dir...>", "the directories of all drives that are left", repeatedFlag(parseDirectory))
     .requiredOption("--to <dir>", "a new or empty directory on another disk", flag(parseTarget))
     .option("--config <file>", "take the drives and their key from the configuration file of a server", flag(parsePath))
+    .option("--before-repair", "read the state that cfs repair --force-quorum has replaced, on drives that still have it")
     .option("--no-snapshots", "leave out snapshots and the trash");
   return withDriveKeyFlags(command, "the file with the keys of encrypted drives, one in each line").action((flags: SalvageFlags) =>
     runSalvage(flags, ui, ended),

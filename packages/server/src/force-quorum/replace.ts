@@ -18,13 +18,14 @@ import type { GroupUpdate } from "@cfs/replication";
 import { secretsName } from "@cfs/trust";
 import { recordPages } from "@cfs/tier/recovery";
 import { openState } from "../main.ts";
+import { replacedName } from "../repair-mark.ts";
 import type { OwnSurvivor } from "./own-survivor.ts";
 import { writesOf } from "./survivor-calls.ts";
 import type { Order } from "./survivor-calls.ts";
 
 async function moveAside({ paths, parts: { io } }: OwnSurvivor, { timeMs }: Order): Promise<void> {
   for (const path of paths) {
-    const folder = `${path}/before-repair/${new Date(timeMs).toISOString().replaceAll(":", "")}`;
+    const folder = `${path}/${replacedName}/${new Date(timeMs).toISOString().replaceAll(":", "")}`;
     await mkdir(folder, { recursive: true, mode: 0o700 });
     for (const parent of [dirname(folder), path]) await io.syncDirectory(parent);
     if (existsSync(`${path}/${secretsName}`) && !existsSync(`${folder}/${secretsName}`))

@@ -25,6 +25,8 @@ export interface SalvageOptions {
   readonly driveKey?: KeySource | undefined;
   /** Also copies snapshots and the trash. */
   readonly hasSnapshots: boolean;
+  /** Reads the journal and state that the last repair has replaced, where a drive has them. */
+  readonly isBeforeRepair: boolean;
   readonly onFinding: (finding: Finding) => void;
 }
 
@@ -41,8 +43,9 @@ export interface SalvageReport {
   readonly report: string;
 }
 
-export async function salvage({ data, to, driveKey, hasSnapshots, onFinding }: SalvageOptions, job: Job): Promise<SalvageReport> {
-  const drives = await findDrives(data, driveKey);
+export async function salvage(options: SalvageOptions, job: Job): Promise<SalvageReport> {
+  const { data, to, driveKey, hasSnapshots, isBeforeRepair, onFinding } = options;
+  const drives = await findDrives(data, driveKey, isBeforeRepair);
   await using target = await Target.create(to, data, onFinding);
   await using stack = new AsyncDisposableStack();
   const note = (reason: string): void => target.report({ kind: "note", reason });
@@ -64,12 +67,7 @@ export async function salvage({ data, to, driveKey, hasSnapshots, onFinding }: S
     note(
       `${shardsWithoutState.length} of ${source.states.length} shards lack a current state, so names and small files are missing without a trace`,
     );
-  const absent =
-    source.states[0]
-      ?.superblock()
-      ?.nodes.filter(({ id, state }) => state !== "removed" && drives.every(({ identity }) => identity?.nodeId !== id)) ?? [];
-  if (absent.length > 0)
-    note(`these servers have no drive here, and may have had later changes: ${absent.map(({ number }) => number).join(", ")}`);
+  noteServers(source, note);
   await copyLiveTree(parts);
   if (hasSnapshots) await copyHistory(parts);
   const hasDamage = nodes.some((node) => node.hasDamagedState);
@@ -83,6 +81,19 @@ export async function salvage({ data, to, driveKey, hasSnapshots, onFinding }: S
     counts.incomplete + counts.lost + counts.nameless + counts.attributes + shardsWithoutState.length === 0 &&
     nodes.every(({ hasLoss }) => !hasLoss);
   return { clusterId: source.clusterId, isComplete, ...parts.whole, counts, shardsWithoutState, report: await target.finish() };
+}
+
+/** Names the servers whose changes the copy may lack without a trace. */
+function noteServers({ states, drives }: Source, note: (reason: string) => void): void {
+  const nodes = states[0]?.superblock()?.nodes ?? [];
+  const here = new Set(drives.map(({ identity }) => identity?.nodeId));
+  const absent = nodes.flatMap(({ id, state, number }) => (state !== "removed" && !here.has(id) ? number : []));
+  const removed = nodes.flatMap(({ id, state, number }) => (state === "removed" && here.has(id) ? number : []));
+  if (absent.length > 0) note(`these servers have no drive here, and may have had later changes: ${absent.join(", ")}`);
+  if (removed.length > 0)
+    note(
+      `these servers were removed: ${removed.join(", ")}; for changes that only they had, use --before-repair or name only their drives`,
+    );
 }
 
 /** Leaves room for the number within 255 bytes. */

@@ -13,6 +13,7 @@ import type { FoundBytes } from "@cfs/storage/remains";
 import { newestFirst } from "../remains/node-remains.ts";
 import type { NodeRemains, RemainingReplica } from "../remains/node-remains.ts";
 import { endTransactions } from "../remains/open-transactions.ts";
+import { markName, replacedName } from "../repair-mark.ts";
 
 /** To take the lock would need a drive that can be written. Source: proc_locks(5), makedev(3). */
 async function mustBeIdle(path: string): Promise<void> {
@@ -27,7 +28,11 @@ async function mustBeIdle(path: string): Promise<void> {
   });
 }
 
-export async function findDrives(data: readonly string[], driveKey: KeySource | undefined): Promise<DriveRemains[]> {
+export async function findDrives(
+  data: readonly string[],
+  driveKey: KeySource | undefined,
+  isBeforeRepair: boolean,
+): Promise<DriveRemains[]> {
   mustBeOutsideCfs(data);
   await using io = await RingIo.open({ engine: "threads", threadCount: 1, poolBytes: 4 << 20 });
   const keys = await DriveKeys.open({ io, clock: systemClock(), random: systemRandom() }, driveKey ?? null);
@@ -41,6 +46,11 @@ export async function findDrives(data: readonly string[], driveKey: KeySource | 
     if (!["identity.json", "journal", "segments", "state"].some((name) => names.includes(name)))
       throw new CfsError("NOT_FOUND", `${path} is no drive of cfs`, { details });
     await mustBeIdle(path);
+    // In a state that is half written, missing extents would look like holes of whole files.
+    if (names.includes(markName) && !isBeforeRepair)
+      throw new CfsError("BUSY", `the repair of ${path} has not ended`, {
+        details: { next: "add --before-repair, or first repeat cfs repair --force-quorum" },
+      });
     const identity = await readIdentity(io, path).catch((reason: unknown) => {
       if (["NOT_FOUND", "CORRUPT", "IO"].includes(CfsError.from(reason).code)) return null;
       throw reason;
@@ -50,7 +60,9 @@ export async function findDrives(data: readonly string[], driveKey: KeySource | 
       throw new CfsError("INVALID", `${other.path} and ${path} belong to different file systems`, {
         details: { next: "salvage each by itself" },
       });
-    drives.push(await DriveRemains.open(keys, path, identity));
+    const replaced = `${path}/${replacedName}`;
+    const last = isBeforeRepair ? (await readdir(replaced).catch((): string[] => [])).sort().at(-1) : undefined;
+    drives.push(await DriveRemains.open(keys, path, identity, last === undefined ? undefined : `${replaced}/${last}`));
   }
   return drives;
 }

@@ -34,12 +34,13 @@ export class DriveRemains {
     this.identity = identity;
   }
 
-  static async open(keys: DriveKeys, path: string, identity: DriveIdentity | null): Promise<DriveRemains> {
+  /** A journal or a state in the folder `earlier` takes the place of the current one. */
+  static async open(keys: DriveKeys, path: string, identity: DriveIdentity | null, earlier?: string): Promise<DriveRemains> {
     const drive = new DriveRemains(path, identity);
     const cipher = identity?.wraps === undefined ? undefined : keys.unlock(path, identity);
     // While the draft of a conversion exists, nothing is encrypted yet (unconverted-files.ts).
     const draft = `${unconvertedName}.new`;
-    await drive.#find(path, (await drive.#namesIn(path)).includes(draft) ? undefined : cipher);
+    await drive.#find(path, (await drive.#namesIn(path)).includes(draft) ? undefined : cipher, earlier);
     for (const name of [draft, unconvertedName]) await drive.#find(`${path}/${name}`, undefined);
     return drive;
   }
@@ -58,15 +59,17 @@ export class DriveRemains {
     return (await readdir(folder).catch((reason: unknown) => this.#failed(reason))) ?? [];
   }
 
-  async #find(top: string, cipher: DriveCipher | undefined): Promise<void> {
-    for (const name of await this.#namesIn(`${top}/journal`))
-      if (/^\d+\.log$/.test(name))
-        this.journal.set(Number(name.slice(0, -4)), await this.#file(`${top}/journal/${name}`, cipher?.journal, 0));
+  async #find(top: string, cipher: DriveCipher | undefined, earlier = top): Promise<void> {
+    const moved = await this.#namesIn(earlier);
+    const placeOf = (name: string): string => `${moved.includes(name) ? earlier : top}/${name}`;
+    const [journal, state] = [placeOf("journal"), placeOf("state")];
+    for (const name of await this.#namesIn(journal))
+      if (/^\d+\.log$/.test(name)) this.journal.set(Number(name.slice(0, -4)), await this.#file(`${journal}/${name}`, cipher?.journal, 0));
     for (const name of await this.#namesIn(`${top}/segments`)) {
       const number = Number(name.slice(1, -4));
       if (/^c\d+\.cfs$/.test(name)) this.containers.set(number, await this.#file(`${top}/segments/${name}`, cipher?.containers, number));
     }
-    for (const directory of [`${top}/state/kv`, `${top}/state/kv-before-start`])
+    for (const directory of [`${state}/kv`, `${state}/kv-before-start`])
       if ((await this.#namesIn(directory)).length > 0) this.states.push({ directory, key: cipher?.stateKey });
   }
 
