@@ -128,10 +128,11 @@ describe.skipIf(why !== null)("snapshots and quotas", () => {
 describe.skipIf(why !== null)("logins", () => {
   test("guests, wrong passwords and removed users stay out", async () => {
     expect(await site.client("pwd", ["-U", "%"])).toContain("NT_STATUS_ACCESS_DENIED");
-    await site.addUser(other.name, "x".repeat(254));
+    const longest = "x".repeat(253) + " ";
+    expect((await site.command(["user", "add", other.name], longest)).stderr).toContain("ends with a space");
     expect(await site.client("pwd", as(other))).toContain("NT_STATUS_LOGON_FAILURE");
     await expect.poll(() => gateway.log).toContain("NT_STATUS_WRONG_PASSWORD");
-    const renewed = ["-U", `bin%${"x".repeat(254)}`];
+    const renewed = ["-U", `bin%${longest}`];
     expect(await site.client("pwd", renewed)).toContain(connected);
     await site.command(["user", "remove", "BIN"]);
     expect(await site.client("pwd", renewed)).toContain("NT_STATUS_LOGON_FAILURE");

@@ -5,6 +5,12 @@ import { stdinText } from "../input/token-input.ts";
 import type { Ui } from "../output/output.ts";
 
 export async function askPassword(ui: Ui): Promise<string> {
+  const password = await readPassword(ui);
+  if (/^ | $/.test(password)) ui.note("the password begins or ends with a space, which clients must type too");
+  return password;
+}
+
+async function readPassword(ui: Ui): Promise<string> {
   if (!process.stdin.isTTY) return (await stdinText("password", ui.signal)).replace(/[\r\n]+$/, "");
   // Without an output it shows nothing of what is typed.
   using terminal = createInterface({ input: process.stdin, terminal: true, historySize: 0, signal: ui.signal });
