@@ -27,7 +27,7 @@ const mounter: Caller = { uid: 0, gid: 0, pid: 0, groups: null };
 
 /** The directory keeps one lookup for good, as the root of a kernel does. */
 async function findTop(vfs: Vfs, path: string, root: InodeNumber, named: string): Promise<InodeNumber> {
-  const details = { next: "give --subdir the path of a directory from the root of the file system, without symbolic links" };
+  const details = { next: "give the path of a directory from the root of the file system, without symbolic links" };
   const names = Buffer.from(path).toString("latin1").split("/").filter(Boolean);
   let at = root;
   for (const name of (names.length === 0 && root !== rootInode ? ["."] : names) as Name[]) {
