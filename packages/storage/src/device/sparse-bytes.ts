@@ -1,5 +1,5 @@
 /**
- * The bytes of a file in memory: pages that exist where other bytes than zeros were written, zeros elsewhere.
+ * The bytes of a file in memory. A page exists only where other bytes than zeros were written.
  *
  * Why sparse: a simulated node preallocates journals of hundreds of MiB and writes little of them.
  */

@@ -1,8 +1,8 @@
 /**
  * The S3 tier over small drives, while servers and the store fail.
  *
- * Promises, beside those of filler.ts and recovery-check.ts: the bucket catches up; data leaves full
- * drives; no blob is left when all files are deleted and their recovery points have expired.
+ * Promises, beside those of filler.ts and recovery-check.ts: the bucket catches up; data leaves
+ * full drives; no blob is left when all files are deleted and their recovery points have expired.
  */
 import type { Engine, EngineParts } from "@cfs/engine";
 import { TierHost } from "@cfs/tier";
