@@ -69,8 +69,8 @@ tests:
   - name: cfs-data
     interval: 1m
     input_series:
-      - { series: 'cfs_dark_shards_count{cluster="CfsShardsDark"}', values: 43x70 }
-      - { series: 'cfs_dark_shards_count{cluster="fine-CfsShardsDark"}', values: 0x69 43 }
+      - { series: 'cfs_dark_shards{cluster="CfsShardsDark"}', values: 43x70 }
+      - { series: 'cfs_dark_shards{cluster="fine-CfsShardsDark"}', values: 0x69 43 }
       - { series: 'cfs_unreadable_bytes{cluster="CfsDataUnreadable"}', values: 4096x70 }
       - { series: 'cfs_unreadable_bytes{cluster="fine-CfsDataUnreadable"}', values: 0x69 4096 }
       - { series: 'cfs_degraded_bytes{cluster="CfsRebuildStuck"}', values: 9000x70 }

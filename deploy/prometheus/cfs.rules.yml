@@ -66,7 +66,7 @@ groups:
   - name: cfs-data
     rules:
       - alert: CfsShardsDark
-        expr: max by (cluster) (cfs_dark_shards_count) > 0
+        expr: max by (cluster) (cfs_dark_shards) > 0
         for: 1m
         labels: { severity: critical }
         annotations:

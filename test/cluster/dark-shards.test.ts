@@ -49,7 +49,7 @@ test.skipIf(isSkipped)("only the directories of shards without a majority wait",
     await writeFile(join(second.path, "top"), "top", { flush: true });
     expect(await readFile(join(mount.path, "top"), "utf8")).toBe("top");
     for (const line of ["status", "admin status"]) expect((await operator.cfs(line)).stdout).toContain(`\n  /${away}\n`);
-    expect(await operator.metrics(await cluster.serving())).toMatch(/^cfs_dark_shards_count [1-9]/m);
+    expect(await operator.metrics(await cluster.serving())).toMatch(/^cfs_dark_shards [1-9]/m);
     for (const line of ["fsck", "admin node remove --force 7"]) expect((await operator.cfs(line)).stderr).toContain("needs all shards");
     expect(hasRead).toBe(false);
 

@@ -253,7 +253,7 @@ export class Metrics {
     this.#set.gauge("cfs_node_maintenance", "1 if the server is in maintenance, and may be off", () =>
       status.nodes.map(({ number, address, maintenanceUntilSec }) => [{ node: number, address }, Number(maintenanceUntilSec > 0)]),
     );
-    this.#set.gauge("cfs_dark_shards_count", "Shards that lack a majority", () => this.#engine.shards.team.dark.length);
+    this.#set.gauge("cfs_dark_shards", "Shards that lack a majority", () => this.#engine.shards.team.dark.length);
     this.#set.gauge("cfs_certificate_issuers", "Servers that answer and can issue certificates", () => status.issuerCount);
     this.#set.gauge("cfs_spare_nodes_count", "Servers that can be lost now while everything goes on", () => status.protection.nodes);
     this.#set.gauge(
