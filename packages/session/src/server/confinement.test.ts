@@ -86,7 +86,7 @@ test("what is not listed is refused", () => {
 });
 
 test("the certificate of a tenant that the cluster does not know gets no session", () => {
-  const parts = { tenants: () => new Map() } as unknown as LinkRulesParts;
+  const parts = { tenants: () => new Map(), sharing: { onStandby: new Set() } } as unknown as LinkRulesParts;
   const rules = new LinkRules(parts, { role: "client", grants: ["root", tenantGrant("a".repeat(32))] } as unknown as PeerIdentity);
   expect(() => rules.greet({ version: sessionVersion } as Hello)).toThrow(/KEY_REVOKED/);
 });
