@@ -214,9 +214,9 @@ export class GroupReplica<Result> {
     this.raft.openCommitGate(index, this.#entries.term(index) ?? 0);
   }
 
-  /** This replica does not lead, and has seen no new entry for a long time, or never a leader. */
+  /** This replica does not lead, and has seen no new entry for a long time, or is empty. */
   get isForsaken(): boolean {
-    return this.#soft.role !== "leader" && (this.#idleTicks > forsakenTicks || (this.term === 0 && this.desk.voters.length === 0));
+    return this.#soft.role !== "leader" && (this.#idleTicks > forsakenTicks || (this.term === 0 && this.#voters().length === 0));
   }
 
   /** Something was asked of the group: it stays awake. */
