@@ -1,7 +1,7 @@
 /** What the status says about a store that is slow but not down. */
 import { systemClock } from "@cfs/core";
 import { EngineBed } from "@cfs/engine/testing";
-import { MemoryStore, S3Store } from "@cfs/object-store";
+import { MemoryStore } from "@cfs/object-store";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { memoryTier } from "./testing/memory-tier.ts";
 import { TierContext } from "./tier-context.ts";
@@ -11,11 +11,10 @@ import { TierNode } from "./tier-node.ts";
 test("the status warns when changes wait and no upload has ended for a minute", async () => {
   await using bed = await EngineBed.start({ driveCount: 1, shardCount: 1 });
   const store = new MemoryStore();
-  const { host, settings } = await memoryTier(bed, systemClock(), store);
+  const { host, settings, bucket } = await memoryTier(bed, systemClock(), store);
   let nowMs = Date.now();
   vi.spyOn(TierContext.prototype, "nowMs", "get").mockImplementation(() => nowMs);
-  vi.spyOn(S3Store, "open").mockResolvedValue(store as unknown as S3Store);
-  const node = await TierNode.open(host, settings, async () => {});
+  const node = TierNode.open(host, bucket, settings, async () => {});
   const lead = new TierLead(node);
   onTestFinished(() => void vi.restoreAllMocks());
   const warningsAfter = async (passedMs: number): Promise<readonly string[]> => {

@@ -1,9 +1,9 @@
 /** No listing makes the collector delete or forget what is in use. */
 import { CfsError } from "@cfs/core";
 import { EngineBed } from "@cfs/engine/testing";
-import { MemoryStore, S3Store } from "@cfs/object-store";
+import { MemoryStore } from "@cfs/object-store";
 import type { ListedObject } from "@cfs/object-store";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import { blobKey } from "../bucket/blob.ts";
 import { Bucket } from "../bucket/bucket.ts";
 import { mustBeFree } from "../bucket/owner.ts";
@@ -40,10 +40,8 @@ test.for(Object.entries(lies))("a listing that is %s loses nothing, and a lost b
   await bed.write({ ino: await bed.create(), offsetBytes: 0, lengthBytes: 1 << 20 });
   const store = new LyingStore();
   const { host, settings, bucket } = await memoryTier(bed, undefined, store);
-  const open = vi.spyOn(S3Store, "open").mockResolvedValue(store as unknown as S3Store);
-  onTestFinished(() => open.mockRestore());
   await using stack = new AsyncDisposableStack();
-  const node = await TierNode.open(host, { ...settings, options: { ...settings.options, mode: "cache" } }, () => Promise.resolve());
+  const node = TierNode.open(host, bucket, { ...settings, options: { ...settings.options, mode: "cache" } }, () => Promise.resolve());
   stack.defer(() => node.close());
   const sets = new SetKeeper(node);
   const collector = new Collector(node, sets);

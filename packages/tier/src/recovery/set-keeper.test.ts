@@ -3,7 +3,7 @@ import { systemClock } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { EngineBed } from "@cfs/engine/testing";
 import { KvState, MemoryKv } from "@cfs/namespace";
-import { MemoryStore, S3Store } from "@cfs/object-store";
+import { MemoryStore } from "@cfs/object-store";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { newProgress } from "../job.ts";
 import { memoryTier } from "../testing/memory-tier.ts";
@@ -25,9 +25,8 @@ class Member {
 
   static async start(): Promise<Member> {
     const [bed, store] = [await EngineBed.start({ driveCount: 1 }), new MemoryStore()];
-    const { host, settings } = await memoryTier(bed, systemClock(), store);
-    vi.spyOn(S3Store, "open").mockResolvedValue(store as unknown as S3Store);
-    const node = await TierNode.open(host, settings, async () => {});
+    const { host, settings, bucket } = await memoryTier(bed, systemClock(), store);
+    const node = TierNode.open(host, bucket, settings, async () => {});
     onTestFinished(async () => {
       vi.restoreAllMocks();
       await node.close();
