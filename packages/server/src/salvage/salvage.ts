@@ -86,7 +86,7 @@ export async function salvage(options: SalvageOptions, job: Job): Promise<Salvag
 /** Names the servers whose changes the copy may lack without a trace. */
 function noteServers({ states, drives }: Source, note: (reason: string) => void): void {
   const nodes = states[0]?.superblock()?.nodes ?? [];
-  const here = new Set(drives.map(({ identity }) => identity?.nodeId));
+  const here = new Set<string | undefined>(drives.map(({ identity }) => identity?.nodeId));
   const absent = nodes.flatMap(({ id, state, number }) => (state !== "removed" && !here.has(id) ? number : []));
   const removed = nodes.flatMap(({ id, state, number }) => (state === "removed" && here.has(id) ? number : []));
   if (absent.length > 0) note(`these servers have no drive here, and may have had later changes: ${absent.join(", ")}`);

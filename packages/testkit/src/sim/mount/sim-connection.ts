@@ -15,8 +15,13 @@ import type { SimRandom } from "../engine/sim-random.ts";
 import type { Simulation } from "../engine/simulation.ts";
 
 const noBytes = new Uint8Array(0);
-/** Its `then` is a microtask without the async resource of `queueMicrotask`. */
 const now = Promise.resolve();
+
+/** A microtask without the async resource of `queueMicrotask`. */
+function soon(work: () => void): void {
+  // oxlint-disable-next-line typescript/no-floating-promises -- A defect must stay uncaught.
+  now.then(work);
+}
 const delayMinUs = 30;
 const connectTimeoutUs = 1_000_000;
 /** A side that closes waits so long for the other one's consent. */
@@ -204,7 +209,7 @@ class SimEnd implements Connection {
     if (this.#state !== "open") throw new CfsError("UNREACHABLE", `the connection to ${this.peer} is closed`);
     const frame = { head: Buffer.from(head), payload: payload.length === 0 ? noBytes : Buffer.concat(payload) };
     // Everything of one turn leaves together.
-    if (this.#outgoing.length === 0) void now.then(() => this.flush());
+    if (this.#outgoing.length === 0) soon(() => this.flush());
     this.#outgoing.push({ frame, onSent: onSent ?? null });
     this.queuedBytes += frame.head.length + frame.payload.length;
   }
@@ -214,7 +219,7 @@ class SimEnd implements Connection {
     const parcels = this.#outgoing;
     this.#outgoing = [];
     this.queuedBytes = 0;
-    for (const { onSent } of parcels) if (onSent !== null) void now.then(onSent);
+    for (const { onSent } of parcels) if (onSent !== null) soon(onSent);
     const frames = parcels.map(({ frame }) => frame);
     this.#wires.onMessage(this.#process.id, this.#other.#process.id, frames);
     this.#carry(this.#isClient ? (this.#wires.reorder?.(frames) ?? frames) : frames);

@@ -48,7 +48,7 @@ export class SimBucket {
     const request: Way["request"] = (work) =>
       new Promise((resolve, reject) => {
         const answer = (run: () => void): unknown => queue.schedule(random.exponential(wayMeanUs), () => process.arriveIn(life, run));
-        void closed.promise.then(() => reject(new CfsError("INTERRUPTED", "the store is closed")));
+        closed.promise.then(() => reject(new CfsError("INTERRUPTED", "the store is closed")), reject);
         queue.schedule(random.exponential(wayMeanUs), () => {
           if (!this.isDown && !random.chance(this.faultRate)) return answer(resolve.bind(null, work()));
           if (!this.isDown && random.chance(0.5)) queue.schedule(random.pick([0, random.exponential(lateMeanUs)]), work);

@@ -76,7 +76,9 @@ class TierRun {
       await host.start();
       return host;
     } catch (reason) {
-      await host.close().finally(() => engine.close());
+      await using closing = new AsyncDisposableStack();
+      closing.defer(() => engine.close());
+      await host.close();
       throw reason;
     }
   }
