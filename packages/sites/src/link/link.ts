@@ -142,7 +142,7 @@ export class Link implements Disposable {
       if (this.#stop.signal.aborted) return;
       work()
         .then(() => pauses.reset(), failed)
-        .then(() => this.#parts.clock.after(pauses.next(), step), failed);
+        .then(() => this.#stop.signal.aborted || this.#parts.clock.after(pauses.next(), step), failed);
     };
     step();
   }
