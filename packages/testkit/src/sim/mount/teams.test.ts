@@ -175,7 +175,11 @@ test.each(seeds)("credit of the last epoch counts in the next one: seed %i", pat
 test.each(seeds)("only the clock of a server ends a lock: seed %i", patient, (seed) => lockAgainstWrongClock(seed));
 
 test("these runs notice the planted bugs", patient, async () => {
-  await expect(fillThroughFaults(1, chownKeepsCharge())).rejects.toThrow(/sound state/);
+  // Not each random run shows this one.
+  const fillSeveral = async (): Promise<void> => {
+    for (let seed = 1; seed <= 5; seed++) await fillThroughFaults(seed, chownKeepsCharge());
+  };
+  await expect(fillSeveral()).rejects.toThrow(/sound state/);
   await expect(spendDuringFailOver(1, creditOutlivesEpoch())).rejects.toThrow(/a quota holds/);
   await expect(lockAgainstWrongClock(1, trustMountTime())).rejects.toThrow(/a lock holds/);
 });
