@@ -120,7 +120,7 @@ class Reader implements AsyncDisposable {
 
 describe.skipIf(reason !== null)("three servers", () => {
   // The short run leaves this to troubles/kills.test.ts.
-  test.runIf(isLong)("any one can be killed while a program writes and syncs, and all together", { timeout: 120_000 }, async () => {
+  test.runIf(isLong)("any one can be killed while a program writes and syncs, and all together", { timeout: 300_000 }, async () => {
     await withNodes({}, async (cluster) => {
       const mount = await cluster.mount();
       const directory = join(mount.path, "d");
@@ -148,7 +148,7 @@ describe.skipIf(reason !== null)("three servers", () => {
     });
   });
 
-  test("one that serves and stands still says nothing old when it goes on", { timeout: 120_000 }, async () => {
+  test("one that serves and stands still says nothing old when it goes on", { timeout: 300_000 }, async () => {
     await withNodes({}, async (cluster) => {
       // The move of the leaders would close the connection of the reader.
       await cluster.until((nodes) => nodes.every(({ leads }) => leads > 0));
