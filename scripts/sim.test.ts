@@ -3,8 +3,8 @@
  * for a failure, an exit code.
  */
 import { spawnSync } from "node:child_process";
-import { beforeAll, describe, expect, test } from "vitest";
-import { families, Trace } from "@cfs/testkit/sim";
+import { expect, test } from "vitest";
+import { families } from "@cfs/testkit/sim";
 import { readArguments } from "./sim/arguments.ts";
 
 const timeoutMs = 400_000;
@@ -19,6 +19,7 @@ function sim(...args: readonly string[]): Ran {
   const done = spawnSync(process.execPath, ["--conditions=cfs-source", "--disable-warning=ExperimentalWarning", script, ...args], {
     encoding: "utf8",
     timeout: timeoutMs,
+    maxBuffer: 256 << 20,
   });
   return { output: done.stdout + done.stderr, status: done.status };
 }
@@ -27,16 +28,14 @@ function sim(...args: readonly string[]): Ran {
 const contained = ["sharded", "cluster", "snapshots", "trash"];
 const compared = families.filter(({ name }) => !contained.includes(name));
 
-describe("one seed is one trace, in another process and told as a story", () => {
-  let elsewhere: Ran;
-  beforeAll(() => void (elsewhere = sim(...compared.map(({ name }) => `--${name}`), "--seed", "11")), timeoutMs);
-
-  test.each(compared)("$name", { timeout: timeoutMs }, async (family) => {
-    const trace = new Trace({ isTold: true });
-    expect((await family.run(11, { trace, planted: null })).violation).toBeNull();
-    expect(elsewhere.output).toMatch(new RegExp(`^${family.name} seed 11: .*\ntrace ${trace.hash}$`, "m"));
-    expect(trace.story.length).toBeGreaterThan(20);
-  });
+// Not in this process: a timer that another test file has left would count as one of the run.
+test("one seed is one trace, in another process and told as a story", { timeout: 2 * timeoutMs }, () => {
+  const words = [...compared.map(({ name }) => `--${name}`), "--seed", "11"];
+  const [plain, told] = [sim(...words), sim(...words, "--trace")];
+  const ends = ({ output }: Ran): string[] => output.match(/^\w+ seed 11: .*\ntrace [\da-f]{16}$/gm) ?? [];
+  expect([plain.status, told.status, ends(plain).length]).toEqual([0, 0, compared.length]);
+  expect(ends(told)).toEqual(ends(plain));
+  expect(told.output.split("\n").length).toBeGreaterThan(20 * compared.length);
 });
 
 test("different seeds are different runs", async () => {

@@ -36,12 +36,12 @@ const ciSeeds: Readonly<Record<string, number>> = {
 };
 /** These seeds found the rare planted bugs last time. `--planted` prints the present ones. */
 const firstSeeds: Readonly<Record<string, number>> = {
-  "cluster trustParity": 14,
+  "cluster trustParity": 24,
   "dark abortForDarkHome": 10,
   "dark keepLeasesOverMissedEpoch": 4,
   "full takeTheReserve": 4,
   "mount compactBeyondDurable": 7,
-  "mount forgetClaimedLocks": 21,
+  "mount forgetClaimedLocks": 30,
   "mount giveBeforeClaims": 5,
   "mount keepLeasesOfTheDead": 6,
   "mount keepLocksOfTheDead": 9,
@@ -55,7 +55,7 @@ const firstSeeds: Readonly<Record<string, number>> = {
   "sites cursorBeforeSync": 10,
   "sites echo": 10,
   "sites tieByArrival": 3,
-  "snapshots cutWithoutBarrier": 8,
+  "snapshots cutWithoutBarrier": 17,
   "snapshots mountsHoldNothing": 6,
   "snapshots swapOnlyLive": 4,
   "swim deathByHearsay": 14,
