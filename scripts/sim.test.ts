@@ -28,7 +28,6 @@ function sim(...args: readonly string[]): Ran {
 const contained = ["sharded", "cluster", "snapshots", "trash"];
 const compared = families.filter(({ name }) => !contained.includes(name));
 
-// Not in this process: a timer that another test file has left would count as one of the run.
 test("one seed is one trace, in another process and told as a story", { timeout: 2 * timeoutMs }, () => {
   const words = [...compared.map(({ name }) => `--${name}`), "--seed", "11"];
   const [plain, told] = [sim(...words), sim(...words, "--trace")];

@@ -25,12 +25,14 @@ const forbidden: readonly (readonly [object: Record<string, unknown>, name: stri
 
 /**
  * Forbids until the returned function is called. `report` hears each use too, because a caller may
- * swallow the error.
+ * swallow the error. While `isForeign` holds, the caller is other work of this process, and passes.
  */
-export function forbidMachine(report: (what: string) => void): () => void {
+export function forbidMachine(report: (what: string) => void, isForeign: () => boolean = () => false): () => void {
   const saved = forbidden.map(([object, name]) => Object.getOwnPropertyDescriptor(object, name));
   for (const [object, name, shown] of forbidden) {
-    const refuse = (): never => {
+    const real = object[name] as (...args: readonly unknown[]) => unknown;
+    const refuse = (...args: readonly unknown[]): unknown => {
+      if (isForeign()) return real.call(object, ...args);
       report(shown);
       throw new AssertionError(`${shown} was called in a simulation: take it as a port (Clock, Random)`);
     };

@@ -308,6 +308,21 @@ test("time and chance of the machine are refused while a simulation runs, and ar
   expect(Date.now()).toBeGreaterThan(1.6e12);
 });
 
+test("a timer that other work has left may use the machine, but what the caller set off may not", async () => {
+  const sim = new Simulation({ seed: 1 });
+  const times: number[] = [];
+  using _timer = setInterval(() => times.push(Date.now()), 1);
+  const again = () => void sim.queue.schedule(1, again);
+  again();
+  await sim.run(1e12, () => times.length >= 3);
+  expect(times[2]).toBeGreaterThan(1.6e12);
+  Promise.resolve()
+    .then(() => 0)
+    .then(() => Math.random())
+    .catch(() => 0);
+  await expect(sim.run(sim.nowUs + 10)).rejects.toThrow("Math.random was called in a simulation");
+});
+
 test("a failure of a promise that nobody heard ends the run", async () => {
   const sim = new Simulation({ seed: 1 });
   const unheard: Promise<never>[] = [];

@@ -31,6 +31,8 @@ export class Simulation {
   readonly random: SimRandom;
   readonly trace: Trace;
   #failure: Error | null = null;
+  /** Timers and sockets of the machine have their turn then, such as those of an earlier test. */
+  #isBetweenBatches = false;
 
   constructor(options: SimulationOptions) {
     this.seed = options.seed;
@@ -70,7 +72,10 @@ export class Simulation {
   }
 
   async run(endUs: number, isOver: () => boolean = () => false): Promise<void> {
-    const allow = forbidMachine((what) => this.fail(new Error(`${what} was called in a simulation`)));
+    const allow = forbidMachine(
+      (what) => this.fail(new Error(`${what} was called in a simulation`)),
+      () => this.#isBetweenBatches,
+    );
     const onRejection = (reason: unknown): void => this.fail(reason);
     process.on("unhandledRejection", onRejection);
     const unwatch = watchDefects(onRejection);
@@ -100,11 +105,16 @@ export class Simulation {
         }
       };
       const batch = (): void => {
+        realSetImmediate(() => (this.#isBetweenBatches = false));
         for (let count = 0; count < turnsPerBatch; count++) realSetImmediate(turn);
         realSetImmediate(() => {
+          this.#isBetweenBatches = true;
           if (!isDone) batch();
         });
       };
+      // What the caller has set off belongs to the run. This tick comes after all its microtasks.
+      this.#isBetweenBatches = false;
+      queueMicrotask(() => process.nextTick(() => (this.#isBetweenBatches = true)));
       batch();
     });
   }
