@@ -6,7 +6,7 @@ import type { Command } from "commander";
 import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
 import { grantsText } from "../admin/trust-tables.ts";
 import { flag } from "../input/parse.ts";
-import { parsePrincipals } from "../input/principal.ts";
+import { hasSmallRealm, parsePrincipals, smallRealmNote } from "../input/principal.ts";
 import type { Ui } from "../output/output.ts";
 import { tenantNamed, tenantsBehind } from "./admin-tenant.ts";
 import { grantOption } from "./admin-token.ts";
@@ -37,7 +37,7 @@ async function runAllow(pattern: string, { server, grant = [], tenant }: AllowFl
   const rule: PrincipalSetRequest = { pattern, grants, isDenied: false };
   await withAdmin(server, ui, (admin) => admin.call(trustService.principalSet, rule));
   ui.result(rule, () => ui.print(`${shownText(pattern)} may mount: cfs mount --kerberos --server HOST DIR`));
-  if (/@.*[a-z]/.test(pattern)) ui.note("most realms are in capitals, and capitals matter; compare the name with that in: klist");
+  if (hasSmallRealm(pattern)) ui.note(smallRealmNote);
   if (grant.length === 0) ui.note("its machines can act as any user but root; to limit that, add --grant ids:FIRST-LAST");
 }
 

@@ -13,3 +13,10 @@ export function parsePrincipal(text: string): string {
   if (text.includes("*")) throw new UsageError("expected one principal without *; rules for many belong into auth_to_local of krb5.conf");
   return parsePrincipals(text);
 }
+
+export const smallRealmNote = "most realms are in capitals, and capitals matter; compare the name with that in: klist";
+
+/** Such a realm is valid, but mostly a typo. */
+export function hasSmallRealm(principal: string): boolean {
+  return /@.*[a-z]/.test(principal);
+}

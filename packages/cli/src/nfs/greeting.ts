@@ -4,6 +4,7 @@ import { hostname, networkInterfaces } from "node:os";
 import { shellWord, shownText } from "@cfs/core";
 import type { GatewayConfig, NfsGateway, ServedShare, ShareConfig } from "@cfs/nfs/gateway";
 import { formatAddress } from "../input/parse.ts";
+import { hasSmallRealm, smallRealmNote } from "../input/principal.ts";
 import { nfsPort, ownMachine, securityFlavors } from "./values.ts";
 
 export function sourceText({ source }: ShareConfig, { stores }: GatewayConfig): string {
@@ -44,6 +45,8 @@ export function greeting(config: GatewayConfig, gateway: NfsGateway, hasFile: bo
   });
   if (config.kerberos)
     lines.push("", `With Kerberos, clients must name the HOST of a key nfs/HOST. See: klist -k ${shellWord(config.kerberos.keytab)}`);
+  for (const principal of Object.keys(config.kerberos?.users ?? {}).filter(hasSmallRealm))
+    lines.push(`${shownText(principal)} may fit nobody: ${smallRealmNote}`);
   const lacks = (program: string): boolean => gateway.unannounced?.includes(program) ?? true;
   const options = [...(lacks("nfs3") || lacks("mount") ? [`port=${port}`, `mountport=${port}`] : []), ...(lacks("nlm") ? ["nolock"] : [])];
   if (options.length > 0)
