@@ -27,7 +27,7 @@ export async function shell(script: string, ...args: string[]): Promise<string> 
 }
 
 export async function report(args: readonly string[], data: readonly string[], env: NodeJS.ProcessEnv = process.env): Promise<Report> {
-  const all = programArguments([...args, "--json", ...data.flatMap((path) => ["--data", path])]);
+  const all = programArguments([...args, "--json", ...(data.length === 0 ? [] : ["--data", ...data])]);
   const { code, stdout, stderr } = await run(process.execPath, all, { env, timeoutMs: 200_000 });
   expect(stdout, stderr).toMatch(/^\{(?![^]*"BUG")/);
   return { ...(JSON.parse(stdout) as Report), code };

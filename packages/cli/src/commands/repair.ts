@@ -138,7 +138,8 @@ export function repairCommand(ui: Ui, ended: Ended): Command {
       "take the bucket without asking whether its cluster still runs; with --force-quorum: repair a majority that cannot start",
     )
     .option("--verify", "also download and verify all file data");
-  return withServerFlags(withQuorumFlags(command)).action((flags: RepairFlags) =>
+  // People come here from `cfs salvage`, with the same list of drives.
+  return withServerFlags(withQuorumFlags(command), "<dir...>").action((flags: RepairFlags) =>
     (flags.forceQuorum === true ? runForceQuorum : runRepair)(flags, ui, ended),
   );
 }

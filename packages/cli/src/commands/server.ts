@@ -253,9 +253,9 @@ export async function runServerStart(options: ServerOptions, ui: Ui, { keyFile =
 }
 
 /** What `init`, `join` and `start` have in common. */
-export function withServerFlags(command: Command): Command {
+export function withServerFlags(command: Command, drives: "<dir>" | "<dir...>" = "<dir>"): Command {
   command
-    .option("--data <dir>", "the directory of one drive; repeat it for each", repeatedFlag(parseDirectory))
+    .option(`--data ${drives}`, "the directory of one drive; repeat it for each", repeatedFlag(parseDirectory))
     .option(
       "--listen <address>",
       `the address for mounts and commands, HOST:PORT (default: ${formatAddress(listenDefault)}; of a cluster ${formatAddress(clusterDefault)})`,

@@ -113,7 +113,8 @@ function criticalOf(facts: HealthFacts): Reason[] {
   const { unreadableBytes } = facts.protection;
   if (unreadableBytes > 0) {
     const text = `${formatBytes(unreadableBytes)} of file data cannot be read, because too many drives are missing`;
-    found.push(reason("data-unreadable", text, { advice: "bring back drives or servers" }));
+    const advice = "bring back drives or servers; if they are lost for good, see docs/operating/disasters.md";
+    found.push(reason("data-unreadable", text, { advice }));
   }
   if (!facts.layout) found.push(reasonOfLine("no-drive", "no drive is healthy, so nothing can be written; see: cfs admin drive list"));
   if (facts.layout && facts.availableBytes <= 0) {
