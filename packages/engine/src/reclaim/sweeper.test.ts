@@ -37,3 +37,13 @@ test("an old segment that goes during the walk does, until the next walk", async
   sweeper.dropped(1_000_000 as SegmentId);
   expect(await sweeperOf(bed).sweep()).toBe(true);
 });
+
+test("a drive that comes back during the walk gets another one", async () => {
+  await using bed = await bedWithSegments(1);
+  const { segments } = bed.engine;
+  const sweeper = sweeperOf(bed);
+  const drive = segments.removeDrive(segments.driveIndexes[0] ?? 0) ?? expect.unreachable();
+  const walk = sweeper.sweep();
+  segments.addDrive(drive);
+  expect([await walk, await sweeper.sweep()]).toEqual([false, true]);
+});

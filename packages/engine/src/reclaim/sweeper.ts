@@ -66,14 +66,16 @@ export class Sweeper {
     this.#isClosed = true;
   }
 
-  /** One walk, and what it proves; false when it proves nothing. */
+  get #drives(): FragmentDrive[] {
+    const { store } = this.#parts;
+    return store.driveIndexes.flatMap((index) => store.drive(index) ?? []);
+  }
+
+  /** One walk. False when it proves nothing, or has missed a drive that came back meanwhile. */
   async sweep(): Promise<boolean> {
-    const { store, logger } = this.#parts;
+    const { logger } = this.#parts;
     const before = new Map<FragmentDrive, readonly number[]>();
-    for (const index of store.driveIndexes) {
-      const drive = store.drive(index);
-      if (drive !== null) before.set(drive, await drive.oldContainers());
-    }
+    for (const drive of this.#drives) before.set(drive, await drive.oldContainers());
     const used = await Promise.all(this.#parts.shards.team.nodes.map((node) => this.#callsOf(node).usedRanges()));
     if (!used.every((ranges) => ranges !== null)) {
       logger.info("segments changed while they were counted; the search for unused space starts again later");
@@ -84,7 +86,7 @@ export class Sweeper {
         await this.#sweepContainer(drive, number, rangesOf(used.flatMap((ranges) => ranges[`${drive.index}/${number}`] ?? [])));
     }
     if (this.bytesGivenBack > 0) logger.info("freed space that no segment uses", { bytes: this.bytesGivenBack });
-    return true;
+    return this.#drives.every((drive) => before.has(drive));
   }
 
   /** Used ranges by drive and container; null when the walk cannot prove that it saw everything. */

@@ -4,6 +4,7 @@
  *
  * Invariant: `planner` is the same object as long as nothing about the drives has changed.
  */
+import { CfsError } from "@cfs/core";
 import type { FragmentPlace } from "@cfs/namespace";
 import type { DrivePresence, FragmentDrive } from "./fragment-drive.ts";
 import type { Layout } from "./placement.ts";
@@ -144,7 +145,16 @@ export class StoreDrives {
   async free(place: FragmentPlace, fragmentBytes: number): Promise<void> {
     if (place.container === 0) return;
     const drive = this.drive(place.drive);
-    if (drive?.presence === "here") return drive.free(place, fragmentBytes + headerBytes);
+    if (drive?.presence !== "here") return this.#owe(place, fragmentBytes);
+    try {
+      await drive.free(place, fragmentBytes + headerBytes);
+    } catch (reason) {
+      if (CfsError.from(reason).code === "UNREACHABLE") this.#owe(place, fragmentBytes);
+      throw reason;
+    }
+  }
+
+  #owe(place: FragmentPlace, fragmentBytes: number): void {
     if (!this.#table.some(({ index }) => index === place.drive)) return;
     const owed = this.#owed.get(place.drive) ?? [];
     this.#owed.set(place.drive, owed);
