@@ -11,7 +11,6 @@ const patiently = { timeout: 60_000, interval: 1_000 };
 test.skipIf(reason !== null)("the coordinator hands over, and nothing is rebuilt until its time ends", async () => {
   const prepare = (node: TestNode): void => void (node.flags = ["--rebuild-after", "3s"]);
   await Operator.with({ nodes: 3, drives: 1, prepare }, async (operator) => {
-    await operator.cluster.whenSpread();
     await operator.write("before", 4);
     await operator.settled();
     expect(await operator.must("admin maintenance start 1")).toMatch("server 1 is in maintenance for 2 h 00 min, and you can stop it");

@@ -96,7 +96,6 @@ describe.skipIf(whySkipped("the dashboard") !== null)("the dashboard", () => {
       await writeFile(path, Buffer.alloc(8 << 20, "data"));
       await rename(join(operator.mount.path, "small/large"), join(operator.mount.path, "small/home/alice/large"));
       await chown(path, 54_321, 0);
-      await operator.cluster.whenSpread();
       await operator.must("admin snapshot create /small --name monday");
       const url = urlOf(await operator.must("admin dashboard --json", operator.node(1)));
       const browser = await openBrowser();

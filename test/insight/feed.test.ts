@@ -126,7 +126,6 @@ test.skipIf(reason !== null)(
       const env = cluster.environment;
       using receiver = await startReceiver();
       const { path } = await cluster.mount();
-      await cluster.whenSpread();
       const server = cluster.nodes.map(({ address }) => address).join(",");
       const admin = async <Reply>(...args: string[]) =>
         JSON.parse((await cluster.cfsMust(["admin", ...args, "--json", "--server", server])).stdout) as Reply;

@@ -59,7 +59,6 @@ async function checkFigures(operator: Operator): Promise<void> {
 
 test.skipIf(reason !== null)("each loss has its verdict and one event, also without a majority and after restarts", async () => {
   await Operator.with({ nodes: 3, drives: 2 }, async (operator) => {
-    await operator.cluster.whenSpread();
     await operator.settled(({ protection }) => protection.nodes === 1);
     await checkFigures(operator);
     const screen = (await operator.cfs("admin status")).stdout;

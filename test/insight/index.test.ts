@@ -122,7 +122,6 @@ describe.skipIf(whySkipped("the index") !== null)("the index", () => {
     const other = cluster.nodes.find((node) => node !== coordinator);
     const { paths, state } = commandsOf(cluster, other?.address ?? "");
     const mount = await cluster.mount("mnt", other);
-    await cluster.whenSpread();
     const files = Array.from({ length: 12 }, (_, number) => `/${number}/file`).toSorted();
     const make = (file: string): void => {
       mkdirSync(join(mount.path, file, ".."));

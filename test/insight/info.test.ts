@@ -86,7 +86,6 @@ test.skipIf(reason !== null)("one server: each kind of place, and a file that su
 test.skipIf(reason !== null)("three racks: the file survives the one that serves it, and then no other", async () => {
   const prepare = (node: TestNode): void => void (node.flags = [...node.flags, "--label", `rack=r${node.number}`]);
   await Operator.with({ nodes: 3, drives: 2, prepare }, async (operator) => {
-    await operator.cluster.whenSpread();
     const coordinator = (await operator.cluster.serving()).number;
     const servingOf = ({ replicas }: FileInfoReply): number => replicas.find(({ role }) => role === "serves")?.node ?? 0;
     // The records of the file must be on another server than the one that answers.

@@ -205,7 +205,6 @@ export async function withTierBed(
   };
   await withNodes({ nodes, drives, prepare, serverFlags: ["--shards", String(shards)] }, async (cluster) => {
     await cluster.mount();
-    if (nodes >= 3) await cluster.whenSpread();
     await body(new TierBed(cluster, proxy, direct, url));
   });
 }

@@ -28,7 +28,7 @@ export interface ClusterOptions {
   readonly driveBytes?: number;
   /** More flags for `cfs server start`. */
   readonly serverFlags?: readonly string[];
-  /** Every new directory goes to another shard than its parent. Default: CFS_TEST_SHARDS, or one shard. */
+  /** Every new directory goes to another shard than its parent. Default: CFS_TEST_SHARDS, or as for users. */
   readonly shards?: number;
 }
 

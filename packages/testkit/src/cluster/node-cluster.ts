@@ -135,6 +135,7 @@ export class NodeCluster implements AsyncDisposable {
       await cluster.until(
         (all) => all.length === nodes && (nodes < 3 || all.filter(({ role }) => role === "ROLE_VOTES").length >= (nodes < 5 ? 2 : 4)),
       );
+      await cluster.#whenSpread();
       return cluster;
     } catch (reason) {
       const report = cluster.report();
@@ -184,12 +185,14 @@ export class NodeCluster implements AsyncDisposable {
   }
 
   /**
-   * Resolves when each node of a new cluster serves, and no shard waits for another leader. That
-   * move comes some seconds after the start and ends an epoch, which an admin call may not outlast.
-   * The file system must have a shard for each node.
+   * Some seconds after the start the shards get other leaders, and that ends an epoch. It would
+   * fail an admin call of the test, or make a mount send its writes twice.
    */
-  async whenSpread(): Promise<void> {
-    const line = new RegExp(String.raw`"all shards have their replicas".*"serving":"\d+(,\d+){${this.nodes.length - 1}}"`);
+  async #whenSpread(): Promise<void> {
+    const count = this.nodes.length;
+    if (count < 3) return;
+    const atLeast = (length: number): string => String.raw`"\d+(,\d+){${length - 1},}"`;
+    const line = new RegExp(`"all shards have their replicas".*"voters":${atLeast(count < 5 ? 3 : 5)},"up":${atLeast(count)}`);
     await this.until(() => this.nodes.some(({ logPath }) => line.test(readFileSync(logPath, "utf8"))));
   }
 
