@@ -8,6 +8,7 @@ import { Guest, programArguments, whyNoGuests } from "@cfs/testkit";
 import { buildC, judge, listCases, parseResult } from "@cfs/testkit/posix";
 import type { CaseResult } from "@cfs/testkit/posix";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { heavy } from "../posix/heavy-cases.ts";
 import { isLong } from "../settings.ts";
 
 const whyNot = whyNoGuests();
@@ -46,7 +47,8 @@ function python(script: string, args: string): Promise<string> {
 async function failedCases(): Promise<string[]> {
   const files = readdirSync(join(import.meta.dirname, "../posix/cases")).sort();
   const cases = program("posix-cases", "posix/cases", files, isLong ? ["-DCASE_SECONDS_MAX=400"] : []);
-  const names = listCases(cases).filter((name, at) => name !== needsWritableRoot && (isLong || name.startsWith("mmap/") || at % 8 === 0));
+  const isInShortRun = (name: string, at: number): boolean => name.startsWith("mmap/") || (at % 8 === 0 && !heavy.test(name));
+  const names = listCases(cases).filter((name, at) => name !== needsWritableRoot && (isLong || isInShortRun(name, at)));
   const results = new Map<string, CaseResult>();
   const failed = (): string[] => names.filter((name) => judge(results.get(name), "cfs", name).type === "fail");
   // Some cases give another process 100 ms, which a guest on a busy machine can miss.

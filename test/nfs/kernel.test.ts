@@ -8,6 +8,7 @@ import type { Guest } from "@cfs/testkit";
 import { buildC, listCases, parseResult } from "@cfs/testkit/posix";
 import type { CaseResult } from "@cfs/testkit/posix";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { heavy } from "../posix/heavy-cases.ts";
 import { isLong } from "../settings.ts";
 import { isLimitOfNfs } from "./nfs-limits.ts";
 import { patiently, Site } from "./site.ts";
@@ -16,9 +17,6 @@ import type { Service } from "./site.ts";
 const whyNot = whyNoGuests();
 if (whyNot !== null) console.warn(`the NFS client of the kernel is not tested: ${whyNot}`);
 
-/** These make thousands of calls, which are slow in User-Mode Linux. */
-const heavy =
-  /thousand|^names\/many|many-(descriptors|files|waiters)|while-(listing|others)|^readdir\/(removed-entries|two|cookie|parallel|telldir)/;
 const shares = ["directory", "cluster"];
 let site: Site;
 let gateway: Service;
