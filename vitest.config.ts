@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer } from "vitest/node";
 import type { TestSpecification } from "vitest/node";
+import { EarlyFailures } from "./scripts/early-failures.ts";
 import { TestTimes } from "./scripts/test-times.ts";
 
 /** One for each product. `npm test` runs these, and `npm run test:system` the rest. */
@@ -37,7 +38,7 @@ class UnitFirst extends BaseSequencer {
 export default defineConfig({
   test: {
     maxWorkers: 3,
-    reporters: [new TestTimes(), "default"],
+    reporters: [new TestTimes(), new EarlyFailures(), "default"],
     sequence: { sequencer: UnitFirst },
     projects: [
       {

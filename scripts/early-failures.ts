@@ -1,0 +1,10 @@
+/** Says at once why a test has failed. The full report can come half an hour later. */
+import type { Reporter, TestCase } from "vitest/node";
+
+export class EarlyFailures implements Reporter {
+  onTestCaseResult(test: TestCase): void {
+    const result = test.result();
+    for (const { stack, message } of result.state === "failed" ? result.errors : [])
+      console.error(`failed: ${test.module.relativeModuleId} > ${test.fullName}\n${stack ?? message}`);
+  }
+}
