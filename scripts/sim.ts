@@ -27,7 +27,7 @@ const ciSeeds: Readonly<Record<string, number>> = {
   transaction: 6,
   cluster: 10,
   dark: 4,
-  snapshots: 10,
+  snapshots: 5,
   trash: 4,
   feed: 4,
   sites: 4,

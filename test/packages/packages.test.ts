@@ -110,7 +110,7 @@ describe.skipIf(whySkipped("the packages") !== null)("the packages", { timeout }
     expect(await host.must(`systemctl start ${units} && cat /mnt/cfs/file`)).toBe("kept\n");
   });
 
-  test("lintian finds no error, and no fault in a manual page", async () => {
+  test.runIf(isLong)("lintian finds no error, and no fault in a manual page", async () => {
     expect(await must("lintian", "--allow-root", "--fail-on", "error", fileOf(".deb"))).not.toMatch(/^E:|groff|whatis/m);
   });
 
@@ -152,12 +152,12 @@ describe.skipIf(whySkipped("the packages") !== null)("the packages", { timeout }
     await expect.poll(() => collector.texts).toContain("nfs: write");
   });
 
-  test("npm installs a clone", async () => {
+  // The first run compiles for minutes.
+  test.runIf(isLong)("npm installs a clone", async () => {
     await must("npm", "install", "--global", "--prefix", "from-git", `git+file://${root}`);
     expect(existsSync(join(out, "from-git/bin/cfs"))).toBe(true);
     expect(existsSync(join(out, "from-git/lib/node_modules/cfs/pnpm-lock.yaml"))).toBe(true);
-    // The first run compiles for minutes.
-    if (isLong) expect(await must("from-git/bin/cfs", "--version")).toBe(`${version}\n`);
+    expect(await must("from-git/bin/cfs", "--version")).toBe(`${version}\n`);
   });
 
   test("the code cache fits, and a stack names the lines of the sources", async () => {

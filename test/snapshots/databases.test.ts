@@ -3,13 +3,14 @@ import { chmodSync, globSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { programArguments, withCluster } from "@cfs/testkit";
 import { expect, test } from "vitest";
-import { whySkipped } from "../settings.ts";
+import { isLong, whySkipped } from "../settings.ts";
 
+const count = isLong ? "20" : "6";
 const [programs] = globSync("/usr/lib/postgresql/*/bin");
 if (programs === undefined) console.warn("snapshots of databases are not tested: PostgreSQL is not installed");
 
 test.skipIf(programs === undefined || whySkipped("a snapshot of a database") !== null)(
-  "20 snapshots of running SQLite and PostgreSQL databases have all that had committed",
+  `${count} snapshots of running SQLite and PostgreSQL databases have all that had committed`,
   { timeout: 600_000 },
   () =>
     withCluster({ drives: 3, shards: 3 }, async (cluster) => {
@@ -18,8 +19,8 @@ test.skipIf(programs === undefined || whySkipped("a snapshot of a database") !==
       chmodSync(cluster.base, 0o755);
       for (const path of [top, scratch]) mkdirSync(path);
       const create = programArguments(["admin", "snapshot", "create", "/databases", "--server", cluster.address, "--name"]);
-      const words = [join(import.meta.dirname, "src/databases.py"), top, scratch, String(programs), "20", process.execPath, ...create];
+      const words = [join(import.meta.dirname, "src/databases.py"), top, scratch, String(programs), count, process.execPath, ...create];
       const { stdout, stderr } = await cluster.run("python3", words, 500_000);
-      expect(stdout + stderr).toBe("20 recovered\n");
+      expect(stdout + stderr).toBe(`${count} recovered\n`);
     }),
 );

@@ -60,7 +60,10 @@ class Clones:
 
     def step(self, number):
         if number == 0:
-            subprocess.check_call(["cp", "-r", os.path.join(os.path.dirname(__file__), "../../../docs/operating"), self.origin])
+            os.mkdir(self.origin)
+            for at in range(50 if is_long else 14):
+                with open(os.path.join(self.origin, str(at)), "w") as file:
+                    file.write(noise[at * 5000 : at * 5500].hex())
             for command in ("init -q", "add .", "-c user.name=test -c user.email=test@example.org commit -qm all"):
                 subprocess.check_call(["git", "-C", self.origin, *command.split()])
         subprocess.check_call(["git", "clone", "-q", f"file://{self.origin}", f"{place}-{number}"])
