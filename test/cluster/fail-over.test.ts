@@ -151,8 +151,6 @@ describe.skipIf(reason !== null)("three servers", () => {
 
   test("one that serves and stands still says nothing old when it goes on", { timeout: 300_000 }, async () => {
     await withNodes({}, async (cluster) => {
-      // The move of the leaders would close the connection of the reader.
-      await cluster.until((nodes) => nodes.every(({ leads }) => leads > 0));
       const stopped = await cluster.serving();
       const mount = await cluster.mount("mnt", stopped);
       const path = join(mount.path, "f");
