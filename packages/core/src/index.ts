@@ -15,6 +15,8 @@ export { callOn, Channel } from "./channel.ts";
 export type { Message } from "./channel.ts";
 export { ChurnMap } from "./churn-map.ts";
 export { ByteReader, ByteWriter } from "./codec.ts";
+export { draftName, isDraftName } from "./drafts.ts";
+export type { DraftKind } from "./drafts.ts";
 export { CfsError, errnoByCode } from "./errors.ts";
 export type { ErrorCode, ErrorDetails } from "./errors.ts";
 export { hasEnded } from "./process-end.ts";
