@@ -4,13 +4,18 @@
  *
  * Its name is its only mark. So a program can make one through every door, also `cfs sync` through
  * the kernel, and no crash leaves a draft without its mark, or a finished file with it.
+ * Invariant: a draft is born with its name. No rename makes one of a user's file, so a service that
+ * leaves drafts out loses nothing (docs/adr/0068-drafts.md).
  */
 import { assert } from "./assert.ts";
 import type { Name } from "./brand.ts";
 
 export type DraftKind = "clone" | "restore" | "s3" | "site" | "sync";
 
-const draftPattern = /^\.cfs-draft-(?:clone|restore|s3|site|sync)-[\da-z-]{1,100}$/;
+/** For other languages too, so it uses only what all regular expressions have. */
+export const draftNameSource = "\\.cfs-draft-(?:clone|restore|s3|site|sync)-[0-9a-z-]{1,100}";
+const draftPattern = new RegExp(`^${draftNameSource}$`);
+const oldDraftPattern = /^\.cfs-(?:s3-new|sync-[\da-f]{24}|clone-\d+-\d+|site-[\da-z-]+)$/;
 
 /** `id` has up to 100 small letters, digits and hyphens. */
 export function draftName(kind: DraftKind, id: string): Name {
@@ -21,4 +26,17 @@ export function draftName(kind: DraftKind, id: string): Name {
 
 export function isDraftName(name: string): boolean {
   return name.startsWith(".cfs-") && draftPattern.test(name);
+}
+
+/** Whether the path leads to a draft, or through one. */
+export function isDraftPath(path: string): boolean {
+  return path.includes(".cfs-draft-") && path.split("/").some(isDraftName);
+}
+
+/**
+ * Release 0.2.0 names its unfinished files so. It also parks files of users under such names, so
+ * they prove nothing: such a file is ordinary, except that no retention default locks it.
+ */
+export function isOldDraftName(name: string): boolean {
+  return name.startsWith(".cfs-") && oldDraftPattern.test(name);
 }

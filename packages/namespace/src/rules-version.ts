@@ -9,7 +9,7 @@
 import { CfsError } from "@cfs/core";
 
 /** This release knows all rules from version 1 up to this one. */
-export const rulesVersionMax: number = 6;
+export const rulesVersionMax: number = 7;
 /** The first version with the S3 tier. */
 export const rulesWithTier: number = 2;
 /** The first version in which a transaction may have several commands. */
@@ -39,6 +39,9 @@ export const rulesWithTenants: number = 6;
 export const rulesWithShortLease: number = 6;
 /** The first version in which a node can be in maintenance. */
 export const rulesWithMaintenance: number = 6;
+
+/** The first version in which the trash keeps no draft, and a finished draft waits for its lock. */
+export const rulesWithDrafts: number = 7;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

@@ -1,7 +1,7 @@
 /** What changes without events, large directories, deep trees, and a full disk. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { rootInode, systemClock } from "@cfs/core";
+import { draftName, rootInode, systemClock } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { EngineBed } from "@cfs/engine/testing";
 import type { FeedEvent, Segment } from "@cfs/namespace";
@@ -37,6 +37,20 @@ test("sizes count a file once, and the tier follows without an event", async () 
   index.skippedMs = 900_000;
   await index.catchUp();
   expect(await tiers()).toEqual([["s3"], ["s3"]]);
+});
+
+test("a draft and what is below it are files only when it is finished", async () => {
+  await using bed = await EngineBed.start({ driveCount: 1 });
+  const name = draftName("s3", "1");
+  await bed.create(0, await bed.makeDirectory(name));
+  await bed.makeDirectory(".cfs-draft-of-mine");
+  using index = await IndexBed.start(new FileScan(bed.engine, systemClock()));
+  await index.catchUp();
+  const directories = (): Promise<unknown[][]> => index.rows("SELECT directory FROM inodes WHERE name <> '' ORDER BY 1");
+  expect(await directories()).toEqual([["/"]]);
+  await bed.run({ type: "rename", parent: rootInode, name, newParent: rootInode, newName: "d" as Name, flags: 0, whiteout: 0, ...change });
+  await index.catchUp();
+  expect(await directories()).toEqual([["/"], ["/"], ["/d"]]);
 });
 
 test("a directory of several pages is read whole, and other tools read the Parquet file", async () => {

@@ -7,7 +7,7 @@
  */
 import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { rootInode, shardKeyCount } from "@cfs/core";
+import { draftNameSource, rootInode, shardKeyCount } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { fileKinds } from "@cfs/namespace";
 import type { DuckDBAppender, DuckDBConnection } from "@duckdb/node-api";
@@ -18,7 +18,7 @@ import type { Database } from "./database.ts";
 import { nameText } from "./name-text.ts";
 
 /** An index with other tables is built again. */
-const tablesVersion = 1;
+const tablesVersion = 2;
 /** PATH_MAX. Without a limit, the paths of a deep tree would take the square of its depth. */
 const pathBytesMax = 4_096;
 export const parquetName = "files.parquet";
@@ -29,14 +29,22 @@ const wordOf = (column: string, words: readonly (string | null)[]): string =>
   `CASE ${column} ${words.flatMap((word, at) => (word === null ? [] : [`WHEN ${at} THEN '${word}'`])).join(" ")} END AS ${column}`;
 export const directoryType: number = fileKinds.indexOf("directory");
 
-/** SHOW TABLES lists only these, because the tables are in a schema of their own. */
+/** The plain search comes first, because it is much faster. A directory can lack its path. */
+const isDraft = (text: string): string =>
+  `CASE WHEN contains(${text}, '.cfs-draft-') THEN regexp_matches(${text}, '(^|/)${draftNameSource}(/|$)') ELSE false END`;
+
+/**
+ * SHOW TABLES lists only these, because the tables are in a schema of their own. The tables have
+ * the drafts too, so a rename finishes a whole directory, and sums count the space of drafts.
+ */
 const views = `
   CREATE VIEW files AS SELECT
     directories.path || '/' || name AS path, name, ${wordOf("type", fileKinds)}, entries.ino // ${shardKeyCount} AS inode,
     size, allocated, stored, uid, gid, mode::INTEGER AS mode, links,
     make_timestamptz(atime) AS atime, make_timestamptz(mtime) AS mtime, make_timestamptz(ctime) AS ctime, ${wordOf("tier", tiers)},
     CASE WHEN entries.parent = 0 THEN NULL WHEN directories.path = '' THEN '/' ELSE directories.path END AS directory
-  FROM own.entries LEFT JOIN own.directories ON directories.ino = CASE entries.parent WHEN 0 THEN ${rootInode} ELSE entries.parent END;
+  FROM own.entries LEFT JOIN own.directories ON directories.ino = CASE entries.parent WHEN 0 THEN ${rootInode} ELSE entries.parent END
+  WHERE NOT ${isDraft("name")} AND NOT ${isDraft("directories.path")};
   CREATE VIEW inodes AS
     FROM files WHERE links = 1 OR type = 'directory'
     UNION ALL (SELECT DISTINCT ON (inode) * FROM files WHERE links > 1 AND type <> 'directory' ORDER BY inode, path)`;

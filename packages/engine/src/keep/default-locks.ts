@@ -3,12 +3,13 @@
  * have stopped changing. It works through the list of waiting files of each shard.
  *
  * Invariant: only the clock of a server measures the wait. The times in a file only show that it
- * has changed.
+ * has changed. Work of cfs gets no lock: it joins the list again when it gets its real name.
  */
-import { rootInode, slotOfKey } from "@cfs/core";
+import { isOldDraftName, rootInode, slotOfKey } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
-import { isCached, keepItemsMax, live, lockOf, shardOf } from "@cfs/namespace";
+import { isCached, keepItemsMax, knowsDrafts, live, lockOf, shardOf } from "@cfs/namespace";
 import type { Due, Inode, KvState, RetentionDefault, WaitingFile, WaitingStep } from "@cfs/namespace";
+import { WorkPlaces } from "../drafts/work-places.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
 import type { Views } from "../snapshots/views.ts";
@@ -41,6 +42,14 @@ const depthMax = 100_000;
 
 function stampOf({ ctimeSec, ctimeNsec, sizeBytes }: Inode): string {
   return `${ctimeSec}.${ctimeNsec} ${sizeBytes}`;
+}
+
+/** A file with a second name is a user's file under that one. */
+async function isUnfinished(places: WorkPlaces, { kind, nlink, home, uid }: Inode): Promise<boolean> {
+  if (home === undefined || (kind === "file" && nlink > 1)) return false;
+  if (kind === "file" && isOldDraftName(home.name)) return true;
+  const { workOwnerUid, isParked } = await places.of(home.parent, home.name, uid);
+  return workOwnerUid !== null || isParked;
 }
 
 export class DefaultLocks {
@@ -110,11 +119,15 @@ export class DefaultLocks {
     const step = ({ ino, dueSec, round }: Waiting, next: Next): unknown => steps.push({ ino, dueSec, round, next });
     const ripe: (Waiting & { readonly rule: RetentionDefault })[] = [];
     const known: Known = new Map();
+    const places = new WorkPlaces(this.#parts.views);
     for (const waiting of page) {
       const inode = state.inode(waiting.ino);
       const rule = inode === null ? null : await this.#ruleOf(state, inode, waiting, known);
       if (inode === null || rule === null) {
         step(waiting, null);
+      } else if (await isUnfinished(places, inode)) {
+        // By older rules, a rename inside a directory would not bring it back to the list.
+        step(waiting, knowsDrafts(state) ? null : { stamp: "", sinceSec: 0, dueSec: nowSec + Math.min(retrySec, rule.afterSec) });
       } else if (inode.kind === "directory") {
         if (await this.#addEntries(inode.ino)) step(waiting, null);
       } else {

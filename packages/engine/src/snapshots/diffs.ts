@@ -4,6 +4,7 @@ import type { Clock, InodeNumber } from "@cfs/core";
 import { historyPage, isModified, listChangedRecords, listChangedSpans, live, shardOf } from "@cfs/namespace";
 import type { ChangedPage, ChangedRecord, CutPair, History, Snapshot, SpanPage, VersionId } from "@cfs/namespace";
 import { shownName } from "../check/paths.ts";
+import { withoutDrafts } from "../drafts/without-drafts.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
 import { likenessOf, marksOf } from "./likeness.ts";
@@ -75,7 +76,8 @@ export class Diffs {
    * Either may be the older one. The live tree may change meanwhile.
    */
   async *between(first: Snapshot, second: Snapshot | null, signal: AbortSignal): AsyncGenerator<DiffBatch, void, void> {
-    const { shards, views, clock } = this.#parts;
+    const { shards, clock } = this.#parts;
+    const views = withoutDrafts(this.#parts.views);
     const from = new ViewTree(views, first.cut, first.root);
     const to = new ViewTree(views, second?.cut ?? live, await this.#rootIn(second, first));
     const isBackward = to.cut !== live && to.cut < from.cut;

@@ -1,16 +1,17 @@
 /**
  * Gives new entries of the trash their time, and purges entries: those outside all trash
- * directories, those that have expired, and the oldest when space is short.
+ * directories, work of cfs, those that have expired, and the oldest when space is short.
  *
  * Invariant: only the clock of a server decides when an entry expires. A mount's may be wrong.
  */
-import { rootInode, Serial } from "@cfs/core";
+import { isDraftName, rootInode, Serial } from "@cfs/core";
 import type { Clock, InodeNumber, Logger } from "@cfs/core";
 import { computeCapacity } from "@cfs/drives";
 import type { Capacity } from "@cfs/drives";
-import { live, trashItemsMax } from "@cfs/namespace";
+import { goesWithWork, isStash, live, trashItemsMax } from "@cfs/namespace";
 import type { Expiry, TrashId } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
+import { WorkPlaces } from "../drafts/work-places.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Views } from "../snapshots/views.ts";
 import { changeTrashIn } from "./trash-shards.ts";
@@ -35,6 +36,15 @@ const tightShare = 0.1;
 const freeingMs = 15_000;
 /** Damage can close a circle of directories. */
 const depthMax = 100_000;
+
+/** Work gets an entry if it lies below a directory of another shard, or by older rules. */
+async function isWork({ state }: Shard, places: WorkPlaces, { ino, parent, name }: TrashId): Promise<boolean> {
+  const inode = state.inode(ino);
+  if (inode === null) return false;
+  if (isDraftName(name) || isStash(inode, name)) return true;
+  const { workOwnerUid } = await places.of(parent, name, inode.uid);
+  return workOwnerUid !== null && goesWithWork(inode, workOwnerUid);
+}
 
 export class TrashPurger {
   readonly #parts: TrashPurgerParts;
@@ -72,8 +82,10 @@ export class TrashPurger {
     const byKeepMs = new Map<number, TrashId[]>();
     const known = new Map<InodeNumber, number>();
     const due = (await state.trash.listByExpiry(null, trashItemsMax)).filter(({ expiresMs }) => expiresMs <= nowMs);
+    const places = new WorkPlaces(this.#parts.views);
     for (const { id, expiresMs } of due) {
-      const keepMs = expiresMs > 0 ? 0 : (state.trash.entry(id)?.keepMs ?? 0) || (await this.#keepMsIn(shard, id.parent, known));
+      const isOver = expiresMs > 0 || (await isWork(shard, places, id));
+      const keepMs = isOver ? 0 : (state.trash.entry(id)?.keepMs ?? 0) || (await this.#keepMsIn(shard, id.parent, known));
       byKeepMs.set(keepMs, [...(byKeepMs.get(keepMs) ?? []), id]);
     }
     // The moment is rounded down to a second, and no entry may go early.

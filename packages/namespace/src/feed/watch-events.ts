@@ -1,9 +1,10 @@
 /**
  * Events as one user gets them: with paths, and only below the path that it watches.
  *
- * Invariant: an event has only names that its user could have listed at that moment.
+ * Invariant: an event has only names that its user could have listed at that moment. Nobody
+ * gets the events of a draft, so the rename that finishes one is a creation.
  */
-import { shownInode } from "@cfs/core";
+import { isDraftPath, shownInode } from "@cfs/core";
 import type { Caller } from "../commands.ts";
 import type { BatchReader } from "./batch-reader.ts";
 import { maySee } from "./event-places.ts";
@@ -74,10 +75,14 @@ export async function watchEventOf(
   { caller, path: top }: Omit<WatchQuery, "since">,
 ): Promise<WatchEvent | null> {
   if (event.kind === "accessed") return null;
-  const visible = (place: NamePlace | null): NamePlace | null => (place !== null && maySee(caller, place) ? place : null);
+  const isDraft = (place: NamePlace | null): boolean => place !== null && isDraftPath(place.path);
+  const visible = (place: NamePlace | null): NamePlace | null =>
+    place !== null && !isDraft(place) && maySee(caller, place) ? place : null;
   const isRename = event.kind === "renamed";
-  const to = visible(await places.ofName(reader, event.directory, event.name, event.ino));
-  const from = isRename ? visible(await places.ofName(reader, event.fromDirectory, event.fromName, event.ino)) : null;
+  const newPlace = await places.ofName(reader, event.directory, event.name, event.ino);
+  const oldPlace = isRename ? await places.ofName(reader, event.fromDirectory, event.fromName, event.ino) : null;
+  const [to, from] = [visible(newPlace), visible(oldPlace)];
+  if (isDraft(newPlace) && from === null) return null;
   const isWanted = (place: NamePlace | null): boolean =>
     place !== null && (isWithin(place.path, top) || (isRename && isWithin(top, place.path)));
   if (!isWanted(to) && !isWanted(from) && !(caller.uid === 0 && top === "")) return null;

@@ -8,6 +8,7 @@ import type { ErrorCode, InodeNumber } from "@cfs/core";
 import { inheritedFlags, isImmutable } from "../access/inode-flags.ts";
 import { mayAccess, mayExecute, mayWrite } from "../access/permission.ts";
 import type { Moment, Rename } from "../commands.ts";
+import { isTemporaryName, knowsDrafts } from "../drafts/draft-rules.ts";
 import { noteName, noteRename } from "../feed/note-events.ts";
 import { borderError, isCached } from "../keep/cache-marks.ts";
 import { noteArrival } from "../keep/retention.ts";
@@ -197,6 +198,8 @@ export function rename(state: State, command: Rename, context: ApplyContext): Ou
     touchDirectory(newParent, command.time);
     noteArrival(state, moved, newParent);
     if (isExchange && target !== null) noteArrival(state, target, parent);
+  } else if (isTemporaryName(command.name) && knowsDrafts(state.contentOf(moved.ino))) {
+    noteArrival(state, moved, newParent);
   }
   if (isExchange && target !== null) exchange(state, { parent, newParent, moved, target }, command);
   else move(state, parties, command, context);

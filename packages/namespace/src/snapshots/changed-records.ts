@@ -2,6 +2,7 @@
  * What differs in one shard between a kept cut and a later one, or the live state. It reads only
  * versions, so inodes that were made in between are not in it.
  */
+import { isDraftName } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import * as keys from "../format/keys.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
@@ -90,6 +91,7 @@ export async function listChangedRecords(state: KvState, cuts: CutPair, after: V
       continue;
     }
     const { name } = keys.parseDirentKey(key);
+    if (isDraftName(name)) continue;
     const [older, newer] = [state.at(cuts.older).dirent(ino, name), state.at(cuts.newer).dirent(ino, name)];
     if (older?.ino !== newer?.ino) records.push({ kind: "name", parent: ino, name, older, newer });
   }

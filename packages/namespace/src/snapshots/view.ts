@@ -2,8 +2,9 @@
  * A view: the records of one shard as they were at a kept cut. It is good until the next command.
  *
  * Invariant: a view never shows other content than the cut had. What was trimmed is an error.
+ * No name leads to a draft, but the counts of its directory include it.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, isDraftName } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import * as keys from "../format/keys.ts";
 import { corrupt, decodeDirent, decodeInode } from "../format/record-format.ts";
@@ -69,7 +70,7 @@ export class View implements ReadableState {
 
   /** An inode that is younger than the cut has saved no versions, so its records do not count. */
   dirent(parent: InodeNumber, name: Name): Dirent | null {
-    if (this.inode(parent) === null) return null;
+    if (isDraftName(name) || this.inode(parent) === null) return null;
     return this.#read(keys.direntKey(parent, nameHash(name), name), decodeDirent, () =>
       isCacheTop(this.#state, parent) ? null : this.#state.dirent(parent, name),
     );

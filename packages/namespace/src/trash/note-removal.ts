@@ -3,10 +3,11 @@
  * inode does it, also in a transaction.
  *
  * Invariant: a name gets no entry only if the shard's own records prove that no trash directory is
- * above it. In doubt it gets one, and the worker decides.
+ * above it, or that it is work of cfs. In doubt it gets one, and the worker decides.
  */
-import { rootInode } from "@cfs/core";
+import { isDraftName, rootInode } from "@cfs/core";
 import type { Unlink } from "../commands.ts";
+import { goesWithWork, isOwnWork, isStash, knowsDrafts } from "../drafts/draft-rules.ts";
 import { isOwnInode } from "../names/placement.ts";
 import type { Inode } from "../state/records.ts";
 import type { ContentState, State } from "../state/state.ts";
@@ -35,13 +36,32 @@ function keepMsIn(state: State, content: ContentState, directory: Inode): number
   return 0;
 }
 
+/** As far as this shard can tell: the copy of a directory of another shard lacks its name. */
+function isWork(state: State, content: ContentState, inode: Inode, removal: Removal): boolean {
+  if (isStash(inode, removal.name)) return true;
+  const isOwn = isOwnInode(content);
+  let { directory, name } = removal;
+  let ownerUid = inode.uid;
+  for (let level = 0; level < levelsMax; level++) {
+    if (isOwnWork(directory, name)) return goesWithWork(inode, ownerUid);
+    const { home, uid } = directory;
+    if (home === undefined || !isOwn(directory.ino)) return false;
+    const above = isOwn(home.parent) ? state.inode(home.parent) : null;
+    if (above === null) return isDraftName(home.name) && goesWithWork(inode, uid);
+    [directory, name, ownerUid] = [above, home.name, uid];
+  }
+  return false;
+}
+
 export function trashTimeUs({ sec, nsec }: Removal["time"]): number {
   return Math.min(Math.max(sec * 1e6 + Math.floor(nsec / 1e3), 0), Number.MAX_SAFE_INTEGER);
 }
 
-export function noteRemoval(state: State, content: ContentState, { ino }: Inode, { directory, name, time, caller }: Removal): void {
+export function noteRemoval(state: State, content: ContentState, inode: Inode, removal: Removal): void {
+  const { ino } = inode;
+  const { directory, name, time, caller } = removal;
   const keepMs = content.trash.keepMsOf.get(ino) ?? keepMsIn(state, content, directory);
-  if (keepMs === null) return;
+  if (keepMs === null || (knowsDrafts(content) && isWork(state, content, inode, removal))) return;
   const timeUs = trashTimeUs(time);
   const removerUid = caller.uid === unnamedUid ? directory.uid : caller.uid;
   content.trash.setEntry({ parent: directory.ino, timeUs, ino, name }, { removerUid, keepMs, expiresMs: 0 });

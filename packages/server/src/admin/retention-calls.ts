@@ -1,7 +1,7 @@
 /** The admin calls about retention, on the coordinator. A wrong request changes nothing. */
 import type { RetentionDefaultInfo, RetentionInfo, RetentionSetRequest } from "@cfs/api";
 import type { ServingCalls } from "@cfs/cluster";
-import { CfsError } from "@cfs/core";
+import { CfsError, isDraftPath } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { shownName } from "@cfs/engine";
 import type { Engine, LockStep } from "@cfs/engine";
@@ -75,6 +75,8 @@ async function infoOf(engine: Engine, target: Target): Promise<RetentionInfo> {
 async function changeLock(engine: Engine, target: Target, step: LockStep): Promise<RetentionInfo> {
   if (target.kind === "directory")
     invalid(`${shownTarget(target)} is a directory, and only files and snapshots have a legal hold`, "hold a snapshot of it");
+  if (target.kind === "file" && isDraftPath(target.path) && (step.kind === "date" || step.isHeld))
+    invalid(`${shownTarget(target)} is unfinished work of cfs, which a lock would stop`, "lock the file when it has its real name");
   const { untilMs } = await infoOf(engine, target);
   if (step.kind === "date" && step.untilSec * 1000 < untilMs) {
     const text = `${shownTarget(target)} is locked until ${shownDate(untilMs / 1000)}, and a date can only grow`;

@@ -1,6 +1,6 @@
 /** What a command must be, so that a server takes it from a client. */
 import { CfsError } from "@cfs/core";
-import { homeShardOf, rulesWithSnapshots } from "@cfs/namespace";
+import { homeShardOf, makesDraftOfFile, rulesWithSnapshots } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import type { ShardLogs } from "./ports.ts";
 import { logAt } from "./shard-logs.ts";
@@ -22,6 +22,12 @@ const clientCommands: ReadonlySet<string> = new Set([
 
 export function mustBeOfClient({ type }: ClientCommand): void {
   if (!clientCommands.has(type)) throw new CfsError("NOT_PERMITTED", `a client may not send ${type}`);
+}
+
+/** A mount of an earlier release does not refuse this by itself. Its session goes on. */
+export function refusalOfDraftName(command: ClientCommand): CfsError | null {
+  if (command.type !== "rename" || !makesDraftOfFile(command)) return null;
+  return new CfsError("NOT_PERMITTED", "rename: only unfinished work of cfs can have the name of a draft");
 }
 
 /** A node of an older release could not read the entry. */

@@ -12,6 +12,7 @@ import type { PeerIdentity } from "@cfs/rpc";
 import { sessionVersionWithQuotas, sessionVersionWithTenants } from "../format/session-format.ts";
 import type { ClientMessage, Request } from "../format/session-format.ts";
 import type { Reach } from "../leases/reach.ts";
+import { refusalOfDraftName } from "./client-commands.ts";
 import type { CommandQueue } from "./command-queue.ts";
 import { Confinement, inodesOf } from "./confinement.ts";
 import type { ConfinementParts } from "./confinement.ts";
@@ -127,6 +128,8 @@ export class LinkRules {
 
   /** Why the command is not carried out; null when it may be. */
   refusalOf(command: ClientCommand, clientId: ClientId, queue: CommandQueue): Promise<CfsError | null> | null {
+    const ofName = refusalOfDraftName(command);
+    if (ofName !== null) return Promise.resolve(ofName);
     const [ofAccess, ofQuota] = [this.#refusalOfAccess(command, clientId, queue), this.#quotas.refusalOf(command, queue)];
     return ofAccess === null || ofQuota === null ? (ofAccess ?? ofQuota) : ofAccess.then((refusal) => refusal ?? ofQuota);
   }

@@ -15,6 +15,7 @@ import {
   isImmutable,
   isOwnXattr,
   isRetained,
+  makesDraftOfFile,
   mayAccess,
   mayExecute,
   mayWrite,
@@ -289,6 +290,7 @@ export class Tree {
   rename(parent: InodeNumber, name: Name, newParent: InodeNumber, newName: Name, flags: number, caller: Caller): Awaitable<void> {
     const common = { type: "rename", parent, name, newParent, newName, flags, caller } as const;
     return this.#commands.change(() => {
+      if (makesDraftOfFile(common)) throw quickError("NOT_PERMITTED", "only unfinished work of cfs can have the name of a draft");
       this.#quotas.mustShareBorder(parent, newParent);
       if ((flags & renameWhiteout) === 0) return this.#commands.apply({ ...common, whiteout: 0, time: this.#commands.now() });
       const charge = this.#checkNew(parent, caller);
