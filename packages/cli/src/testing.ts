@@ -1,6 +1,7 @@
 /**
  * A Ui whose terminals are memory and whose clock is moved by hand, for the tests of this package.
  */
+import type { Command } from "commander";
 import { Ui, type UiParts } from "./output/output.ts";
 
 export interface MemoryUi {
@@ -40,4 +41,9 @@ export function memoryUi(options: { readonly isTerminal?: boolean; readonly env?
     outText: () => text.out,
     errText: () => text.err,
   };
+}
+
+/** The command and all below it. `path` has the words that lead there, without `cfs`. */
+export function everyCommand(command: Command, path = ""): { readonly path: string; readonly command: Command }[] {
+  return [{ path, command }, ...command.commands.flatMap((child) => everyCommand(child, `${path} ${child.name()}`.trim()))];
 }

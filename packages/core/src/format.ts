@@ -53,6 +53,11 @@ export function formatDuration(seconds: number): string {
   return restDays > 0 ? `${years} y ${restDays} d` : `${years} y`;
 }
 
+/** A moment for people. It is in UTC, as in the names of snapshots. */
+export function shownMoment(timeMs: number): string {
+  return `${new Date(timeMs).toISOString().slice(0, 19).replace("T", " ")} UTC`;
+}
+
 function pad(value: number): string {
   return String(value).padStart(2, "0");
 }

@@ -22,10 +22,10 @@ export type { ErrorCode, ErrorDetails } from "./errors.ts";
 export { hasEnded } from "./process-end.ts";
 export { listCfsMounts, listMounts, mountAt, mustBeOutsideCfs, placeOf, splitSource } from "./mount-table.ts";
 export type { MountEntry, Place } from "./mount-table.ts";
-export { mountName, shellWord, shownText } from "./shown-text.ts";
+export { jsonText, mountName, shellWord, shownLines, shownText } from "./shown-text.ts";
 export { silentLogger } from "./ports.ts";
 export type { Clock, LogFields, Logger, Random } from "./ports.ts";
-export { formatBytes, formatCount, formatDuration, formatLatency, formatThroughput } from "./format.ts";
+export { formatBytes, formatCount, formatDuration, formatLatency, formatThroughput, shownMoment } from "./format.ts";
 export { allButRoot, idsOfGrants, mayActAs, nobodyId, parseIdsGrant } from "./id-range.ts";
 export type { IdRange } from "./id-range.ts";
 export { loadRowsMax, noLoad, weightOfLoad } from "./load-report.ts";
@@ -62,10 +62,22 @@ export { inParallel, slicesOf } from "./in-parallel.ts";
 export { defects, isDefect } from "./defects.ts";
 export { jointProgress, progressOf } from "./progress.ts";
 export type { Progress } from "./progress.ts";
-export { defaultPort, formatAddress, formatServers, parseAddress, parseAdvertised, parseServers } from "./typed-addresses.ts";
-export type { Address, ServerAddress } from "./typed-addresses.ts";
+export {
+  defaultPort,
+  formatAddress,
+  formatServers,
+  listenAt,
+  parseAddress,
+  parseAdvertised,
+  parseServers,
+  splitAddress,
+} from "./typed-addresses.ts";
+export type { Address, AddressParts, ServerAddress } from "./typed-addresses.ts";
 export { mustNotAbandon, readConfigText, readSmallFile, typedPath } from "./typed-paths.ts";
-export { countBetween, oneOf, parseDuration, parseLabel, parseRate, parseSize, parseSwitch, UsageError } from "./typed-values.ts";
+export { parseDuration, parsePeriod } from "./typed-durations.ts";
+export { parseMoment, parseMomentOrAge } from "./typed-moments.ts";
+export { countBetween, numberBetween, parseCount, parseHexId, parseOwnerId, parseRate, parseSize } from "./typed-numbers.ts";
+export { oneOf, orNoLimit, orNone, parseLabel, parseSwitch, UsageError, within } from "./typed-values.ts";
 export { FrameLog } from "./frame-log.ts";
 export { ownVersion, packagedCommit } from "./own-version.ts";
 export { nameByTime, snapshotName } from "./snapshot-names.ts";

@@ -1,6 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { mountName, shellWord, shownText } from "./shown-text.ts";
+import { jsonText, mountName, shellWord, shownText } from "./shown-text.ts";
+import { jsonLogger } from "./system.ts";
 
 test("a line stays a line, and a terminal gets no orders", () => {
   expect(shownText("a\nb\tc\r\u001B[31m\u0085ü 文")).toBe("a\\nb\\tc\\r\\x1b[31m\\x85ü 文");
@@ -20,4 +21,20 @@ test("what needs no quotes gets none", () => {
 
 test("a mount without a name is known by its session", () => {
   expect(mountName({ clientId: "0123456789", host: "", mountpoint: "" })).toBe("with the session 01234567");
+});
+
+const tricky = "a\u009B31m\u202Efdp\u200B\u2028\u007F\u{E0041}\n😀";
+
+test("marks that turn or hide text become escapes", () => {
+  expect(shownText(tricky)).toBe("a\\x9b31m\\u202efdp\\u200b\\u2028\\x7f\\U000e0041\\n😀");
+  expect(execFileSync("bash", ["-c", `printf %s ${shellWord(tricky)}`], { encoding: "utf8", env: { LC_ALL: "C" } })).toBe(tricky);
+});
+
+test("JSON and log lines have escapes, and read back exactly", () => {
+  let logged = "";
+  jsonLogger((line) => (logged = line), "info").info("x", { [tricky]: tricky });
+  for (const text of [jsonText({ [tricky]: tricky }, 2), logged]) {
+    expect(text).toMatch(/^[\n -~😀]+$/u);
+    expect(JSON.parse(text)).toMatchObject({ [tricky]: tricky });
+  }
 });

@@ -6,6 +6,7 @@ import { randomFillSync } from "node:crypto";
 import { writeSync } from "node:fs";
 import { looseDelayMs } from "./loose-delay.ts";
 import type { Clock, LogFields, Logger, Random } from "./ports.ts";
+import { jsonText } from "./shown-text.ts";
 
 type Time = ReturnType<Clock["wallTime"]>;
 
@@ -67,7 +68,7 @@ export function jsonLogger(write: (line: string) => void, least: LogLevel): Logg
   const log = (level: LogLevel, message: string, fields?: LogFields): void => {
     if (logLevels.indexOf(level) < from) return;
     const time = new Date().toISOString();
-    write(`${JSON.stringify({ time, level, message, ...fields })}\n`);
+    write(`${jsonText({ time, level, message, ...fields })}\n`);
   };
   return {
     debug: (message, fields) => log("debug", message, fields),

@@ -1,6 +1,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { parseDuration, parseRate, parseSize, UsageError } from "./typed-values.ts";
+import { formatBytes, formatCount, formatDuration, formatThroughput } from "./format.ts";
+import { parseDuration, parsePeriod } from "./typed-durations.ts";
+import { parseCount, parseRate, parseSize } from "./typed-numbers.ts";
+import { UsageError } from "./typed-values.ts";
 
 const blank = fc.constantFrom("", " ", "\t", "\r");
 
@@ -23,16 +26,29 @@ test("a duration is the sum of its parts", () => {
 });
 
 test("any text is a whole number or a UsageError", () => {
-  const texts = fc.string({ unit: fc.constantFrom("1", "999999999", ".", ",", "-", " ", "k", "M", "h", "s", "B", "/", "e") });
+  const texts = fc.string({
+    unit: fc.constantFrom("1", "999999999", ".", ",", "-", " ", "k", "M", "h", "s", "B", "/", "e", "000", "b", "mo"),
+  });
   fc.assert(
-    fc.property(texts, fc.constantFrom(parseSize, parseRate, parseDuration), (text, parse) => {
+    fc.property(texts, fc.constantFrom(parseSize, parseRate, parseCount, parseDuration, parsePeriod), (text, parse) => {
       let isSound: boolean;
       try {
-        isSound = Number.isSafeInteger(parse(text)) && !/[,-]/.test(text);
+        isSound = Number.isSafeInteger(parse(text)) && !/-/.test(text);
       } catch (reason) {
         isSound = reason instanceof UsageError;
       }
       expect(isSound).toBe(true);
+    }),
+  );
+});
+
+test("the numbers that cfs prints read back, within the digits that they show", () => {
+  fc.assert(
+    fc.property(fc.integer({ min: 1e6, max: 2 ** 31 }), (number) => {
+      expect(parseCount(formatCount(number))).toBe(number);
+      expect(parseRate(formatThroughput(number * 10)) / (number * 10)).toBeCloseTo(1, 1);
+      expect(parseRate(`${formatBytes(number)}/s`) / number).toBeCloseTo(1, 1);
+      expect(parseDuration(formatDuration(number / 10)) / (number * 100)).toBeCloseTo(1, 1);
     }),
   );
 });

@@ -2,7 +2,8 @@
  * The values that people type in flags, variables and files.
  *
  * Invariant: an ordinary form gives the same result as the clean one. Every other text is a
- * UsageError that says what is expected.
+ * UsageError that says what is expected. A text with two readings is refused with a spelling for
+ * each. Each type has one reader, here or in a file `typed-*.ts` beside this one.
  */
 
 /**
@@ -20,47 +21,33 @@ export class UsageError extends Error {
   }
 }
 
-/** 4096, 64K, 20Gi and 256MiB have binary units. 1MB is decimal. Returns bytes. */
-export function parseSize(text: string): number {
-  const [, digits, unit = "", suffix = ""] = /^(\d+(?:\.\d+)?)\s*(?:([kmgtp])(ib?|b)?|i?b)?$/i.exec(text.trim()) ?? [];
-  if (digits === undefined) throw new UsageError(`"${text}" is not a size; expected a number with K, M, G or T, such as 256M or 1.5G`);
-  const exponent = unit === "" ? 0 : "kmgtp".indexOf(unit.toLowerCase()) + 1;
-  const bytes = Math.round(Number(digits) * (suffix.toLowerCase() === "b" ? 1000 : 1024) ** exponent);
-  if (!Number.isSafeInteger(bytes)) throw new UsageError(`"${text}" is above the largest size, 8P`);
-  return bytes;
+/**
+ * For a limit or an interval that can be lifted: the words for "no limit" give `lifted`, and so
+ * does 0. Tables show "-" for it.
+ */
+export function orNoLimit(parse: (text: string) => number, lifted = 0): (text: string) => number {
+  const words = /^(?:none|off|no|false|never|unlimited|no[ -]?limit|inf(?:inity|inite)?|-|0)$/i;
+  return (text) => (words.test(text.trim()) ? lifted : parse(text) || lifted);
 }
 
-/** A size, with or without "/s". Returns bytes per second. */
-export function parseRate(text: string): number {
-  if (/(?:b\/s|bps|bit(?:\/s)?)$/.test(text.trim()))
-    throw new UsageError(`"${text}" may mean bits; expected bytes per second, such as 200MB/s`);
-  return parseSize(text.trim().replace(/\/s$/i, ""));
+/** For an amount of which 0 is the least, and not the most: "none" is 0, and "unlimited" is not. */
+export function orNone(parse: (text: string) => number): (text: string) => number {
+  return (text) => (/^(?:none|off|no)$/i.test(text.trim()) ? 0 : parse(text));
 }
 
-const durationUnits: readonly (readonly [pattern: RegExp, ms: number])[] = [
-  [/^ms$/i, 1],
-  [/^s(?:ec(?:ond)?s?)?$/i, 1_000],
-  // "M" is missing, because it is a month for systemd.
-  [/^m$|^[Mm]in(?:ute)?s?$/, 60_000],
-  [/^h(?:(?:ou)?rs?)?$/i, 3_600_000],
-  [/^d(?:ays?)?$/i, 86_400_000],
-  [/^w(?:eeks?)?$/i, 604_800_000],
-  [/^y(?:(?:ea)?rs?)?$/i, 365 * 86_400_000],
-];
-
-/** 500ms, 10s, 1h30m, 2 days, 1w, 1y (365 days). Returns milliseconds. */
-export function parseDuration(text: string): number {
-  const parts = [...text.trim().matchAll(/(\d+(?:\.\d+)?)\s*([a-z]+)\s*|.+/gis)];
-  const amounts = parts.map(([, digits, unit = ""]) => Number(digits) * (durationUnits.find(([one]) => one.test(unit))?.[1] ?? Number.NaN));
-  const totalMs = Math.round(amounts.reduce((sum, ms) => sum + ms, 0));
-  if (parts.length > 0 && Number.isSafeInteger(totalMs)) return totalMs;
-  throw new UsageError(`"${text}" is not a duration; expected numbers with ms, s, m (minutes), h, d, w or y, such as 10s or 1h30m`);
+/** Both ends are in the form that `parse` reads. Without `max`, only `parse` has a limit. */
+export function within(parse: (text: string) => number, min: string, max?: string): (text: string) => number {
+  return (text) => {
+    const value = parse(text);
+    if (value >= parse(min) && (max === undefined || value <= parse(max))) return value;
+    throw new UsageError(`"${text}" is out of range; say ${min} ${max === undefined ? "or more" : `to ${max}`}`);
+  };
 }
 
 export function parseSwitch(text: string): boolean {
   if (/^(?:true|yes|on|1)$/i.test(text.trim())) return true;
   if (/^(?:false|no|off|0)$/i.test(text.trim())) return false;
-  throw new UsageError(`"${text}" is neither true nor false`);
+  throw new UsageError(`"${text}" is neither true nor false; expected on, off, yes, no, true or false`);
 }
 
 /** A parser of one of these words, in any case. `what` is like "a log level". */
@@ -69,15 +56,6 @@ export function oneOf<Word extends string>(words: readonly Word[], what: string)
     const word = words.find((one) => one === text.trim().toLowerCase());
     if (word === undefined) throw new UsageError(`"${text}" is not ${what}; expected ${words.join(", ")}`);
     return word;
-  };
-}
-
-/** A parser of whole numbers from `min` to `max`. */
-export function countBetween(min: number, max: number): (text: string) => number {
-  return (text) => {
-    const count = /^\d+$/.test(text.trim()) ? Number(text) : Number.NaN;
-    if (!(count >= min && count <= max)) throw new UsageError(`"${text}" is not a whole number from ${min} to ${max}`);
-    return count;
   };
 }
 

@@ -1,11 +1,9 @@
 /** Words for people. Sizes and durations are those of the command line, from @cfs/core. */
 import { formatCount, formatDuration } from "@cfs/core/format";
-import { shownText } from "@cfs/core/shown-text";
+import { shownText as shown } from "@cfs/core/shown-text";
 
-/** Text of users. Marks that turn the direction of writing would let one name look like another. */
-export function shown(text: string): string {
-  return shownText(text).replaceAll(/\p{Bidi_Control}/gu, (mark) => `\\u${mark.charCodeAt(0).toString(16).padStart(4, "0")}`);
-}
+/** Every text of users passes it, as on the command line. */
+export { shown };
 
 /**
  * The servers' messages begin in lower case, and have no full stop. Paths and hosts keep their

@@ -8,7 +8,7 @@
 import { flushCompileCache } from "node:module";
 import { totalmem } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
-import { CfsError, writeToStderr } from "@cfs/core";
+import { CfsError, jsonText, writeToStderr } from "@cfs/core";
 import { notifyThreadsMax } from "@cfs/fuse";
 import { fuseUnmount, guardExit, letHeapGrow } from "@cfs/native";
 import { Supervision } from "./supervision.ts";
@@ -35,13 +35,13 @@ async function unmount(): Promise<void> {
   try {
     await fuseUnmount(mountpoint, { lazy: true });
   } catch (reason) {
-    writeToStderr(`${JSON.stringify({ level: "error", message: "unmounting failed", reason: String(reason) })}\n`);
+    writeToStderr(`${jsonText({ level: "error", message: "unmounting failed", reason: String(reason) })}\n`);
     worker?.close();
   }
   await ending;
   if (!(worker?.isLeftToNext ?? supervision?.isResumed ?? false)) return;
   writeToStderr(
-    `${JSON.stringify({ level: "error", message: "ended without the server, which is away; the next mount brings what it lacks" })}\n`,
+    `${jsonText({ level: "error", message: "ended without the server, which is away; the next mount brings what it lacks" })}\n`,
   );
   process.exit(1);
 }
@@ -71,7 +71,7 @@ async function serve(config: WorkerConfig): Promise<void> {
 /** What nobody expected ends the process, and the log says why. */
 function crash(reason: unknown): void {
   writeToStderr(
-    `${JSON.stringify({ level: "error", message: "the mount process failed", reason: reason instanceof Error ? (reason.stack ?? reason.message) : String(reason) })}\n`,
+    `${jsonText({ level: "error", message: "the mount process failed", reason: reason instanceof Error ? (reason.stack ?? reason.message) : String(reason) })}\n`,
   );
   process.exit(1);
 }

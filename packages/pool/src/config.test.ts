@@ -24,7 +24,7 @@ test.each([
   ["mountpoint /no", "overlap"],
   ['content "/no/x"', "without quotes"],
   ["content /no/x# old", "a blank before a comment"],
-  ["placement best", "is not one of mostfree"],
+  ["placement best", "expected mostfree"],
   ["blocksize 6", "a multiple of 4"],
 ])("%s is refused", (line, message) => {
   expect(() => parseConfig("/no/conf", least + line)).toThrow(message);

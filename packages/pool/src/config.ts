@@ -5,7 +5,7 @@
  */
 import { existsSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { CfsError, parseSwitch, readConfigText, typedPath } from "@cfs/core";
+import { CfsError, countBetween, oneOf, parseDuration, parseSize, parseSwitch, readConfigText, typedPath, within } from "@cfs/core";
 import { isInside, realPath } from "./paths.ts";
 import { refusal } from "./refusal.ts";
 
@@ -39,14 +39,14 @@ function firstWord(text: string): [word: string, rest: string] {
   return [word, rest];
 }
 
-function numberIn(text: string, min: number, max: number): number {
-  return /^\d+$/.test(text) && Number(text) >= min && Number(text) <= max
-    ? Number(text)
-    : invalid(`"${text}" is not a number from ${min} to ${max}`);
+/** A bare number counts KiB, as in liveraid. */
+function blockBytesOf(text: string): number {
+  return /^\d+$/.test(text) ? countBetween(4, 16_384)(text) * 1024 : within(parseSize, "4K", "16M")(text);
 }
 
-function oneOf<T extends string>(text: string, words: readonly T[]): T {
-  return words.find((word) => word === text) ?? invalid(`"${text}" is not one of ${words.join(", ")}`);
+/** A bare number counts seconds, as in liveraid. */
+function secondsOf(text: string): number {
+  return /^\d+$/.test(text) ? countBetween(1, 86_400)(text) : Math.round(within(parseDuration, "1s", "1d")(text) / 1000);
 }
 
 export function parityName(level: number): string {
@@ -55,7 +55,7 @@ export function parityName(level: number): string {
 
 /** The level of a name like "parity2", from 0. Null for the name of a data drive. */
 export function levelOfName(name: string): number | null {
-  return /^parity\d+$/.test(name) ? numberIn(name.slice(6), 1, levelsMax) - 1 : null;
+  return /^parity\d+$/.test(name) ? countBetween(1, levelsMax)(name.slice(6)) - 1 : null;
 }
 
 /** The name and the path of the drive that a line defines. */
@@ -90,10 +90,10 @@ function readLine(config: Config, line: string): void {
   } else if (word === "content") config.content.push(realPath(absolute(rest)));
   // A pool that is mounted there must not look at itself.
   else if (word === "mountpoint") config.mountpoint = absolute(rest);
-  else if (word === "blocksize") config.blockBytes = numberIn(rest, 4, 16_384) * 1024;
-  else if (word === "placement") config.placement = oneOf(rest, placements);
-  else if (word === "parity_threads") config.parityThreads = numberIn(rest, 1, 64);
-  else if (word === "bitmap_interval") config.retrySeconds = numberIn(rest, 1, 86_400);
+  else if (word === "blocksize") config.blockBytes = blockBytesOf(rest);
+  else if (word === "placement") config.placement = oneOf(placements, "a placement")(rest);
+  else if (word === "parity_threads") config.parityThreads = countBetween(1, 64)(rest);
+  else if (word === "bitmap_interval") config.retrySeconds = secondsOf(rest);
   else if (word === "passthrough") config.hasPassthrough = parseSwitch(rest);
   else if (word !== "") invalid(`"${word}" is not a directive`);
 }

@@ -6,7 +6,7 @@
  */
 import { existsSync, writeFileSync } from "node:fs";
 import { readdir, readFile, rm } from "node:fs/promises";
-import { defects, ownVersion, shownText, writeToStderr } from "@cfs/core";
+import { defects, ownVersion, shownLines, shownText, writeToStderr } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { currentWorker, WorkerGuard } from "@cfs/engine";
 import { exitAfter } from "@cfs/native";
@@ -46,7 +46,7 @@ export function endAtDefects(drives: Drives, keys: TextCipher): void {
     exitAfter(writeMsMax, exitStatus, "");
     const worker = currentWorker();
     const message = shownText(defect instanceof Error ? defect.message : String(defect));
-    const report = `${message}\ncfs ${ownVersion()}, ${new Date().toISOString()}\n${traceOf(defect)}\n`;
+    const report = `${message}\ncfs ${ownVersion()}, ${new Date().toISOString()}\n${shownLines(traceOf(defect))}\n`;
     const rest = worker === null ? "" : `; its worker ${worker} stays stopped then, see: cfs admin workers`;
     writeToStderr(`cfs: BUG: ${message}\n  what was acknowledged is on the drives: start the server again${rest}\n`);
     writeToStderr(`  this is a bug in cfs; please report it with the lines below\n${report}`);

@@ -111,9 +111,9 @@ export class CredentialStore {
    * has written down. But a server on this machine needs no certificates unless one names it.
    */
   candidates(server: HostAndPort): Candidate[] {
-    const address = textOf(server);
+    const address = textOf(server).toLowerCase();
     return this.all()
-      .map((credentials) => ({ credentials, isNamed: credentials.addresses.includes(address) }))
+      .map((credentials) => ({ credentials, isNamed: credentials.addresses.some((one) => one.toLowerCase() === address) }))
       .filter(({ isNamed }) => isNamed || !isLoopback(server.host))
       .toReversed();
   }

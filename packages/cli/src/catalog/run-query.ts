@@ -1,11 +1,12 @@
 /** Runs SQL on the index, and writes the result as a table, JSON, CSV or Parquet. */
 import { open } from "node:fs/promises";
 import { extname } from "node:path";
+import { isatty } from "node:tty";
 import type { IndexQueryReply, IndexState } from "@cfs/api";
-import { CfsError, formatBytes, formatCount, shownText } from "@cfs/core";
+import { CfsError, formatBytes, formatCount, jsonText, shownText } from "@cfs/core";
 import { type Command, Option } from "commander";
 import { withAdmin } from "../admin/admin-client.ts";
-import { countBetween, flag, parseDuration, parsePath, UsageError } from "../input/parse.ts";
+import { countBetween, flag, orNoLimit, parseDuration, parsePath, UsageError, within } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { runProgram } from "../setup/run-program.ts";
 import { askIndex, noteAge, withIndexFlags } from "./ask-index.ts";
@@ -41,23 +42,17 @@ const rowsMax = 10_000_000_000;
 const tableRowsMax = 50_000;
 const numberTypes = /^(?:U?(?:TINY|SMALL|BIG|HUGE)INT|U?INTEGER|FLOAT|DOUBLE|DECIMAL.*)$/;
 
-function parseTimeout(text: string): number {
-  const timeoutMs = parseDuration(text);
-  if (timeoutMs >= 1 && timeoutMs <= 3_600_000) return timeoutMs;
-  throw new UsageError(`"${text}" is not a time limit of a query; say 1ms to 1h`);
-}
-
 export function withQueryFlags(command: Command): Command {
   return withIndexFlags(
     command
       .addOption(new Option("--format <format>", "the form of the result (default: by the name of --output, or a table)").choices(formats))
       .option("--output <file>", "write JSON, CSV or Parquet to this file", flag(parsePath))
       .option(
-        "--limit <rows>",
+        "--limit <count>",
         "at most so many rows (default: a table is short, and other forms have all)",
-        flag(countBetween(1, rowsMax)),
+        flag(orNoLimit(countBetween(1, rowsMax))),
       )
-      .option("--timeout <duration>", "the time limit, up to 1h (default: 60s)", flag(parseTimeout)),
+      .option("--timeout <duration>", "the time limit, up to 1h (default: 60s)", flag(within(parseDuration, "1ms", "1h"))),
   );
 }
 
@@ -116,10 +111,10 @@ async function* csvOf({ columns }: Head, pieces: Pieces, shown: (line: string) =
 async function* jsonOf(head: Head, pieces: Pieces): AsyncGenerator<string> {
   const objectOf = (cells: readonly Cell[]): object => Object.fromEntries(head.columns.map(({ name }, at) => [name, cells[at]]));
   let comma = "";
-  yield `${JSON.stringify(head, null, 2).slice(0, -2)},\n  "rows": [`;
+  yield `${jsonText(head, 2).slice(0, -2)},\n  "rows": [`;
   for await (const { rows } of pieces) {
     if (rows.length === 0) continue;
-    yield comma + rows.map((row) => `\n    ${JSON.stringify(objectOf(cellsOf(row)))}`).join(",");
+    yield comma + rows.map((row) => `\n    ${jsonText(objectOf(cellsOf(row)))}`).join(",");
     comma = ",";
   }
   yield "\n  ]\n}\n";
@@ -130,7 +125,7 @@ async function* parquetOf(pieces: Pieces): AsyncGenerator<Uint8Array> {
 }
 
 /** After a failure the file is empty, so that nobody takes a part for the whole. */
-async function writeFile(path: string, parts: AsyncIterable<string | Uint8Array>): Promise<void> {
+async function writeFile(path: string, partsFor: (isTerminal: boolean) => AsyncIterable<string | Uint8Array>): Promise<void> {
   await using file = await open(path, "w", 0o600).catch((cause: unknown) => {
     const { errno = 0, message } = cause as NodeJS.ErrnoException;
     throw CfsError.fromErrno(-errno, `the result cannot be written: ${message}`, {
@@ -139,7 +134,7 @@ async function writeFile(path: string, parts: AsyncIterable<string | Uint8Array>
     });
   });
   try {
-    for await (const part of parts) await file.writeFile(part);
+    for await (const part of partsFor(isatty(file.fd))) await file.writeFile(part);
   } catch (reason) {
     if ((await file.stat()).isFile()) await file.truncate();
     throw reason;
@@ -147,12 +142,16 @@ async function writeFile(path: string, parts: AsyncIterable<string | Uint8Array>
 }
 
 async function write(format: Format, [head, pieces]: readonly [Head, Pieces], { output }: QueryFlags, ui: Ui): Promise<void> {
-  const shown = output === undefined && ui.stdout.isTerminal ? shownText : (line: string): string => line;
-  const texts = format === "csv" ? csvOf(head, pieces, shown) : jsonOf(head, pieces);
+  const textsFor = (isTerminal: boolean): AsyncGenerator<string> =>
+    format === "csv" ? csvOf(head, pieces, isTerminal ? shownText : String) : jsonOf(head, pieces);
   if (output !== undefined) {
-    await writeFile(output, format === "parquet" ? parquetOf(pieces) : texts);
+    await writeFile(output, (isTerminal) => {
+      if (format === "parquet" && isTerminal) throw new UsageError(`${output} is a terminal, and Parquet is no text`, "name a file");
+      return format === "parquet" ? parquetOf(pieces) : textsFor(isTerminal);
+    });
     return ui.result({ ...head, output }, () => ui.print(`wrote ${formatCount(head.rowCount)} rows to ${output}`));
   }
+  const texts = textsFor(ui.stdout.isTerminal);
   if (format === "csv") for await (const text of texts) ui.stdout.write(text);
   else {
     // A failure on the way must not leave half a JSON value.
@@ -166,7 +165,8 @@ async function write(format: Format, [head, pieces]: readonly [Head, Pieces], { 
 export async function runQuery(query: Query, flags: QueryFlags, ui: Ui, printSum?: () => Promise<void>): Promise<void> {
   const format = formatOf(flags, ui);
   const { sql, parameters, tableRows = 1_000 } = query;
-  const limits = { rowsMax: flags.limit ?? (format === "table" ? tableRows : rowsMax), timeoutMs: flags.timeout ?? 0 };
+  const [usualRows, allRows] = format === "table" ? [tableRows, tableRowsMax] : [rowsMax, rowsMax];
+  const limits = { rowsMax: flags.limit === 0 ? allRows : (flags.limit ?? usualRows), timeoutMs: flags.timeout ?? 0 };
   const request = { sql, parameters, asParquet: format === "parquet", fresh: flags.fresh === true, ...limits };
   const { index, isCut, rowCount } = await withAdmin(flags.server, ui, async (admin) => {
     const { pieces, ...head } = await askIndex(ui, async () => {

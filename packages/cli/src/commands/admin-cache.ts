@@ -6,7 +6,7 @@ import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
-import { flag, parseDuration, parseSize } from "../input/parse.ts";
+import { flag, orNoLimit, parseDuration, parseSize } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
@@ -14,9 +14,6 @@ interface SetFlags extends ServerFlags {
   readonly ttl?: number;
   readonly size?: number;
 }
-
-const orNone = (parse: (text: string) => number) =>
-  flag((text: string): number => (text.trim().toLowerCase() === "none" ? 0 : parse(text)));
 
 function printSetting({ path, ttlMs, sizeBytes }: CacheInfo, ui: Ui): void {
   ui.print(`${path} is a cache: its files are in no snapshot, trash or S3 tier`);
@@ -57,8 +54,8 @@ export function adminCacheCommand(ui: Ui): Command {
     ],
   })
     .argument("<path>", clusterPathHelp)
-    .option("--ttl <duration>", "delete a file so long after its last change: from 1s to 3650d, or none", orNone(parseDuration))
-    .option("--size <size>", "above this, delete the files that were not used for longest: from 1M, or none", orNone(parseSize))
+    .option("--ttl <duration>", "delete a file so long after its last change: from 1s to 3650d, or none", flag(orNoLimit(parseDuration)))
+    .option("--size <size>", "above this, delete the files that were not used for longest: from 1M, or none", flag(orNoLimit(parseSize)))
     .addOption(serverOption())
     .action((path: string, flags: SetFlags) => runSet(path, flags, ui));
   const list = newCommand({

@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
 import { printClients } from "../admin/server-status.ts";
 import { printEnrolments } from "../admin/trust-tables.ts";
-import { formatAddress } from "../input/parse.ts";
+import { formatAddress, parseHexId } from "../input/parse.ts";
 import { printWaits } from "../mount/mount-waits.ts";
 import type { Ui } from "../output/output.ts";
 import { tenantsBehind } from "./admin-tenant.ts";
@@ -74,7 +74,7 @@ function evictCommand(ui: Ui): Command {
       ["cfs admin client evict 3f2a91bc", "a mount by the beginning of its client id"],
     ],
   })
-    .argument("<client>", "the id of the client or its beginning, a mount point, or HOST:MOUNTPOINT")
+    .argument("<client>", "the id of the client or its beginning, a mount point, or HOST:MOUNTPOINT", parseHexId)
     .addOption(serverOption())
     .action(async (client: string, flags: ServerFlags) => runClientEvict(client, flags, ui));
 }
@@ -88,7 +88,11 @@ function revokeCommand(ui: Ui): Command {
       ["cfs admin client revoke laptop:/mnt/cfs", "the certificate of a mount"],
     ],
   })
-    .argument("<client>", "the id of a certificate or its beginning, the name of a machine, or a mount, as in `cfs admin client list`")
+    .argument(
+      "<client>",
+      "the id of a certificate or its beginning, the name of a machine, or a mount, as in `cfs admin client list`",
+      parseHexId,
+    )
     .addOption(serverOption())
     .action(async (client: string, flags: ServerFlags) => runClientRevoke(client, flags, ui));
 }

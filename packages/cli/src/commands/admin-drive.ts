@@ -9,7 +9,7 @@ import type { Command } from "commander";
 import { type ServerFlags, serverOption, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
 import { detailsOf, driveWord, printDrives, shortId } from "../admin/server-status.ts";
 import { exitCodes } from "../exit.ts";
-import { countBetween, flag, parsePath } from "../input/parse.ts";
+import { flag, numberBetween, parseHexId, parsePath } from "../input/parse.ts";
 import { followWork } from "../output/follow-work.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
@@ -132,7 +132,7 @@ function addCommand(ui: Ui): Command {
   })
     .argument("<dir>", "an empty directory on the server's machine", flag(parsePath))
     .addOption(serverOption())
-    .option("--node <number>", "the server that has the directory; a cluster of several needs it", flag(countBetween(1, 1_000_000)))
+    .option("--node <number>", "the server that has the directory; a cluster of several needs it", flag(numberBetween(1, 1_000_000)))
     .action(async (dir: string, flags: AddFlags) => runDriveAdd(dir, flags, ui));
 }
 
@@ -145,7 +145,7 @@ function removeCommand(ui: Ui, ended: Ended): Command {
       ["cfs admin drive remove /srv/d3 --force", "forget the drive now, and rebuild its data from the others"],
     ],
   })
-    .argument("<drive>", driveArgument)
+    .argument("<drive>", driveArgument, parseHexId)
     .addOption(serverOption())
     .option("--force", "forget the drive without moving its data, and accept less redundancy")
     .option("--no-wait", "return at once; the server continues")
@@ -160,7 +160,7 @@ function replaceCommand(ui: Ui, ended: Ended): Command {
     description: "replace a drive by an empty directory, and move or rebuild its data there",
     examples: [["cfs admin drive replace 3f2a91bc /srv/new", "shows the progress and waits until all data is redundant"]],
   })
-    .argument("<drive>", driveArgument)
+    .argument("<drive>", driveArgument, parseHexId)
     .argument("<dir>", "an empty directory on the server's machine", flag(parsePath))
     .addOption(serverOption())
     .option("--no-wait", "return at once; the server continues")

@@ -7,7 +7,7 @@ import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { exitCodes } from "../exit.ts";
-import { flag, parseRate } from "../input/parse.ts";
+import { flag, orNoLimit, parseRate } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
@@ -110,7 +110,7 @@ export function adminEncryptionCommand(ui: Ui, ended: Ended): Command {
       ["cfs admin encryption convert --rate 50M", "leaves more of the drives to programs"],
     ],
   })
-    .option("--rate <size>", "bytes per second for each server (default: no limit)", flag(parseRate))
+    .option("--rate <rate>", "bytes per second for each server (default: no limit)", flag(orNoLimit(parseRate)))
     .addOption(serverOption())
     .action(async (flags: ConvertFlags) => {
       if (!(await runConvert(flags, ui))) ended.exitCode = exitCodes.unhealthy;

@@ -1,12 +1,10 @@
 /** `cfs admin events`: what has happened to the cluster, and what happens next. */
 import type { ClusterEvent } from "@cfs/api";
-import { formatCount } from "@cfs/core";
+import { formatCount, jsonText, shownMoment } from "@cfs/core";
 import type { Command } from "commander";
 import { type AdminClient, type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
-import { parseMoment } from "../input/moment.ts";
-import { countBetween, flag, parseDuration } from "../input/parse.ts";
+import { countBetween, flag, parseSince } from "../input/parse.ts";
 import { keepAsking } from "../insight/keep-asking.ts";
-import { shownMoment } from "../output/moment.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
@@ -19,11 +17,6 @@ interface EventsFlags extends ServerFlags {
 const countDefault = 50;
 const countMax = 10_000;
 const waitMs = 5_000;
-
-/** A duration back from now, or a moment. A moment without a zone is in UTC, as those shown. */
-export function parseSince(text: string, nowMs: number = Date.now()): number {
-  return /^\d{4}-/.test(text) ? parseMoment(text) : Math.max(0, nowMs - parseDuration(text));
-}
 
 function printEvent({ timeMs, level, phase, text }: ClusterEvent, ui: Ui): void {
   const word = (level !== "note" ? level : phase === "end" ? "over" : "").padEnd(8);
@@ -41,7 +34,7 @@ function follow(server: ServerFlags["server"], first: { readonly sinceMs: number
     Object.assign(request, { position, waitMs, countMax });
     for (const event of events.filter(({ id }) => !shown.has(id))) {
       shown.add(event.id);
-      if (ui.isJson) ui.stdout.write(`${JSON.stringify(event)}\n`);
+      if (ui.isJson) ui.stdout.write(`${jsonText(event)}\n`);
       else printEvent(event, ui);
     }
     for (const id of shown) if (shown.size > 2 * countMax) shown.delete(id);

@@ -1,13 +1,12 @@
 /** `cfs admin feed` and `cfs admin webhook`: how much the feed keeps, and who gets it by HTTP. */
 import type { FeedReply, FeedSetRequest } from "@cfs/api";
-import { countBetween, formatCount, formatDuration } from "@cfs/core";
+import { countBetween, formatCount, formatDuration, shownMoment } from "@cfs/core";
 import type { Command } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { AdminClient, ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
-import { flag, parseDuration, UsageError } from "../input/parse.ts";
-import { shownMoment } from "../output/moment.ts";
+import { flag, orNoLimit, parseDuration, UsageError, within } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
@@ -39,7 +38,6 @@ async function ask(flags: ServerFlags, ui: Ui, call: (admin: AdminClient) => Pro
 
 function runSet(flags: ServerFlags & { readonly keep?: number; readonly maxEvents?: number }, ui: Ui): Promise<void> {
   const { keep: keepMs = 0, maxEvents: eventsMax = 0 } = flags;
-  if (flags.keep === 0) throw new UsageError("to drop all events, use: cfs admin feed off");
   if (keepMs + eventsMax === 0) throw new UsageError("give --keep or --max-events");
   return ask(flags, ui, (admin) => admin.feedSet({ ...unchanged, keepMs, eventsMax }));
 }
@@ -57,8 +55,12 @@ export function adminFeedCommand(ui: Ui): Command {
     description: "set how many events the feed keeps",
     examples: [["cfs admin feed set --keep 7d", "readers may be away for a week"]],
   })
-    .option("--keep <duration>", "for how long, from 1s to 365d (at first: 1d)", flag(parseDuration))
-    .option("--max-events <count>", "at most so many, of about 40 bytes each (at first: 10000000)", flag(countBetween(1_000, 1e10)))
+    .option("--keep <duration>", "for how long, from 1s to 365d (at first: 1d)", flag(within(parseDuration, "1s")))
+    .option(
+      "--max-events <count>",
+      "at most so many, of about 40 bytes each (at first: 10000000)",
+      flag(orNoLimit(countBetween(1_000, 1e10), 1e10)),
+    )
     .addOption(serverOption())
     .action((flags: ServerFlags) => runSet(flags, ui));
   const off = newCommand({

@@ -1,12 +1,10 @@
 /** `cfs admin space` and `cfs admin figures`: the numbers behind the plots of the dashboard. */
 import type { FiguresReply, SpaceReply } from "@cfs/api";
-import { formatBytes, formatCount, formatLatency } from "@cfs/core";
+import { formatBytes, formatCount, formatLatency, shownMoment } from "@cfs/core";
 import type { Command } from "commander";
 import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
-import { flag } from "../input/parse.ts";
-import { shownMoment } from "../output/moment.ts";
+import { flag, parseSince } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
-import { parseSince } from "./admin-events.ts";
 import { newCommand } from "./command.ts";
 
 const right = (title: string) => ({ title, align: "right" as const });

@@ -80,7 +80,7 @@ export function adminKeyCommand(ui: Ui): Command {
     description: "end an access key",
     examples: [["cfs admin key revoke CFSN4QZ7RW2KD5XH3TBM", "all gateways refuse it within 5 seconds"]],
   })
-    .argument("<access-key>", "as in `cfs admin key list`")
+    .argument("<access-key>", "as in `cfs admin key list`", (text) => text.trim().toUpperCase())
     .addOption(serverOption())
     .action(async (accessKey: string, { server }: ServerFlags) => {
       const key = await insist(() => withAdmin(server, ui, (admin) => admin.keyRevoke(accessKey)));

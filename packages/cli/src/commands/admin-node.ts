@@ -8,7 +8,7 @@ import type { Command } from "commander";
 import { type ServerFlags, serverOption, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
 import { printNodes, spareText } from "../admin/server-status.ts";
 import { exitCodes } from "../exit.ts";
-import { countBetween, flag, parseAddress, type ServerAddress } from "../input/parse.ts";
+import { flag, numberBetween, parseAddress, type ServerAddress } from "../input/parse.ts";
 import { followWork } from "../output/follow-work.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
@@ -69,7 +69,7 @@ export async function runNodeRemove(number: number, { server, wait, force }: Rem
 
 export function aboutNode(texts: Parameters<typeof newCommand>[0]): Command {
   return newCommand(texts)
-    .argument("<number>", "as in `cfs admin node list`", flag(countBetween(1, 1_000_000)))
+    .argument("<number>", "as in `cfs admin node list`", flag(numberBetween(1, 1_000_000)))
     .addOption(serverOption());
 }
 

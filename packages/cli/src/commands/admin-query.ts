@@ -8,9 +8,9 @@ import { askIndex } from "../catalog/ask-index.ts";
 import { runQuery, withQueryFlags } from "../catalog/run-query.ts";
 import type { QueryFlags } from "../catalog/run-query.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
-import { countBetween, flag, parseDuration, parseSize, repeatedFlag, UsageError } from "../input/parse.ts";
+import { flag, parseSince, parseSize, repeatedFlag } from "../input/parse.ts";
+import { ownerId } from "../input/quota-values.ts";
 import type { Ui } from "../output/output.ts";
-import { runProgram } from "../setup/run-program.ts";
 import { newCommand } from "./command.ts";
 
 interface FindFlags extends QueryFlags {
@@ -40,14 +40,9 @@ const typeByLetter: Readonly<Record<string, string>> = {
 };
 const types = [...Object.values(typeByLetter), ...Object.keys(typeByLetter)];
 const lastUse = "greatest(atime, mtime)";
-const ageOf = (time: string): string => `epoch_ms(now()) - epoch_ms(${time})`;
 
-async function idOf(table: "passwd" | "group", text: string | undefined, ui: Ui): Promise<number | undefined> {
-  if (text === undefined) return undefined;
-  if (/^\d+$/.test(text)) return countBetween(0, 0xffff_ffff)(text);
-  const { code, out } = await runProgram(["getent", table, "--", text], { signal: ui.signal });
-  if (code !== 0) throw new UsageError(`this machine has no ${table === "group" ? table : "user"} "${text}"; give the number`);
-  return Number(out.split(":")[2]);
+async function idOf(kind: "user" | "group", text: string | undefined, ui: Ui): Promise<number | undefined> {
+  return text === undefined ? undefined : ownerId(kind, text, ui.signal);
 }
 
 /** A path that leads to no directory is an error, and not an empty list. */
@@ -57,7 +52,7 @@ async function filterOf(text: string | undefined, flags: FindFlags, tests: reado
   if (path !== "/") await withAdmin(server, ui, (admin) => askIndex(ui, () => admin.indexUsers(request)));
   const all: Test[] = [
     ["starts_with(path, ?)", path === "/" ? undefined : `${path.replace(/\/$/, "")}/`],
-    ["uid = ?::BIGINT", await idOf("passwd", flags.user, ui)],
+    ["uid = ?::BIGINT", await idOf("user", flags.user, ui)],
     ["size > ?::BIGINT", flags.largerThan],
     ...tests,
   ];
@@ -78,8 +73,8 @@ async function runFind(text: string | undefined, given: FindFlags, ui: Ui): Prom
     ["type = ?", typeByLetter[given.type ?? ""] ?? given.type],
     ["gid = ?::BIGINT", await idOf("group", given.group, ui)],
     ["size < ?::BIGINT", given.smallerThan],
-    [`${ageOf("mtime")} < ?::BIGINT`, given.newerThan],
-    [`${ageOf("mtime")} > ?::BIGINT`, given.olderThan],
+    ["epoch_ms(mtime) > ?::BIGINT", given.newerThan],
+    ["epoch_ms(mtime) < ?::BIGINT", given.olderThan],
     ["tier = ?", given.tier],
   ];
   const { flags, where, parameters } = await filterOf(text, given, tests, ui);
@@ -100,7 +95,7 @@ async function totalOf({ flags, where, parameters }: Filter, ui: Ui): Promise<[c
 async function runStale(text: string | undefined, given: FindFlags, ui: Ui): Promise<void> {
   const tests: Test[] = [
     ["type = ?", "file"],
-    [`${ageOf(lastUse)} > ?::BIGINT`, given.olderThan],
+    [`epoch_ms(${lastUse}) < ?::BIGINT`, given.olderThan],
   ];
   const filter = await filterOf(text, given, tests, ui);
   const sql = `SELECT allocated, uid, ${lastUse} AS last_use, path FROM files WHERE ${filter.where} ORDER BY allocated DESC, path`;
@@ -154,8 +149,8 @@ export function adminFindCommand(ui: Ui): Command {
     .option("--name <pattern>", "with such a name; *, ? and [a-z] work as in a shell")
     .addOption(new Option("--type <type>", "of this type").choices(types))
     .option("--group <group>", "of this group, by name or number")
-    .option("--newer-than <duration>", "written within this time", flag(parseDuration))
-    .option("--older-than <duration>", "not written for so long", flag(parseDuration))
+    .option("--newer-than <when>", "written since then: a duration such as 2d, or a moment such as 2026-03-01", flag(parseSince))
+    .option("--older-than <when>", "not written since then", flag(parseSince))
     .addOption(new Option("--tier <tier>", "with the data there").choices(["drives", "both", "s3", "mixed"]));
   return withQueryFlags(command).action((path: string | undefined, flags: FindFlags) => runFind(path, flags, ui));
 }
@@ -169,7 +164,7 @@ export function adminStaleCommand(ui: Ui): Command {
       ["cfs admin stale /scratch --older-than 4w --output stale.csv", "all of them"],
     ],
   });
-  const olderThan = new Option("--older-than <duration>", "not used for so long").argParser(flag(parseDuration));
-  withFilters(command).addOption(olderThan.default(parseDuration("180d"), "180d"));
+  const olderThan = new Option("--older-than <when>", "not used since then: a duration, or a moment").argParser(flag(parseSince));
+  withFilters(command).addOption(olderThan.default(parseSince("180d"), "180d"));
   return withQueryFlags(command).action((path: string | undefined, flags: FindFlags) => runStale(path, flags, ui));
 }

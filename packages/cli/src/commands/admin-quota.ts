@@ -6,9 +6,9 @@ import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
-import { flag, parseDuration, parseSize, UsageError } from "../input/parse.ts";
+import { flag, orNoLimit, parseCount, parseDuration, parseSize, UsageError } from "../input/parse.ts";
 import type { ServerAddress } from "../input/parse.ts";
-import { ownerId, parseCount } from "../input/quota-values.ts";
+import { ownerId } from "../input/quota-values.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import { quotaName, showQuotas } from "../output/quota-table.ts";
@@ -35,7 +35,7 @@ interface Aim {
 }
 
 const pollMs = 200;
-const oneTarget = "name one directory, user or group: --path, --user or --group";
+const oneTarget = "name one directory, user or group: PATH, --user or --group";
 
 async function aimOf({ server, path, user, group }: TargetFlags, { signal }: Ui): Promise<Aim> {
   if ([path, user, group].filter((text) => text !== undefined).length > 1) throw new UsageError(oneTarget);
@@ -90,35 +90,40 @@ async function runRemove(flags: TargetFlags, ui: Ui): Promise<void> {
   ui.result(reply, () => ui.print(`${reply.quota ? quotaName(reply.quota) : "it"} has no quota any more`));
 }
 
-function withTarget(command: Command): Command {
+function withTarget<Flags extends TargetFlags>(command: Command, run: (flags: Flags) => Promise<void>): Command {
   return command
-    .option("--path <path>", `a directory: ${clusterPathHelp}`)
+    .argument("[path]", `a directory: ${clusterPathHelp}`)
+    .option("--path <path>", "the same as the argument")
     .option("--user <user>", "a name or a number")
     .option("--group <group>", "a name or a number")
-    .addOption(serverOption());
+    .addOption(serverOption())
+    .action((path: string | undefined) => {
+      const flags = command.opts<Flags>();
+      if (path !== undefined && flags.path !== undefined) throw new UsageError(oneTarget);
+      return run({ ...flags, ...(path !== undefined && { path }) });
+    });
 }
 
 export function adminQuotaCommand(ui: Ui): Command {
-  const example = ["cfs admin quota set --path /projects/a --bytes 10T --inodes 50M", "for all files below it"] as const;
+  const example = ["cfs admin quota set /projects/a --bytes 10T --inodes 50M", "for all files below it"] as const;
   const set = newCommand({
     name: "set",
     description: "set or change a quota; limits that you leave out stay",
     examples: [example, ["cfs admin quota set --user ada --bytes 1T --soft 800G --grace 3d", "for her files in all directories"]],
   });
-  withTarget(set)
-    .option("--bytes <size>", "the hard limit of bytes; 0 for none", flag(parseSize))
-    .option("--inodes <number>", "the hard limit of files and directories; 0 for none", flag(parseCount))
-    .option("--soft <size>", "a limit of bytes that may be exceeded for the grace period", flag(parseSize))
-    .option("--soft-inodes <number>", "the same for inodes", flag(parseCount))
+  withTarget(set, (flags: SetFlags) => runSet(flags, ui))
+    .option("--bytes <size>", "the hard limit of bytes, or none", flag(orNoLimit(parseSize)))
+    .option("--inodes <count>", "the hard limit of files and directories, or none", flag(orNoLimit(parseCount)))
+    .option("--soft <size>", "a limit of bytes that may be exceeded for the grace period", flag(orNoLimit(parseSize)))
+    .option("--soft-inodes <count>", "the same for inodes", flag(orNoLimit(parseCount)))
     .option("--grace <duration>", "7d for a new quota", flag(parseDuration))
-    .option("--no-wait", "return before the existing files are counted")
-    .action((flags: SetFlags) => runSet(flags, ui));
+    .option("--no-wait", "return before the existing files are counted");
   const list = newCommand({
     name: "list",
     description: "show quotas and their usage",
     examples: [["cfs admin quota list", "all of them"]],
   });
-  withTarget(list).action(async (flags: TargetFlags) => {
+  withTarget(list, async (flags: TargetFlags) => {
     const quotas = await listed(await aimOf(flags, ui), ui);
     if (quotas.length > 0) await showQuotas({ quotas }, quotas, ui);
     else ui.result({ quotas }, () => ui.print("there are no quotas; see: cfs admin quota set --help"));
@@ -128,7 +133,7 @@ export function adminQuotaCommand(ui: Ui): Command {
     description: "end a quota",
     examples: [["cfs admin quota remove --user ada", "the files stay"]],
   });
-  withTarget(remove).action((flags: TargetFlags) => runRemove(flags, ui));
+  withTarget(remove, (flags: TargetFlags) => runRemove(flags, ui));
   return newCommand({ name: "quota", description: "limit the bytes and inodes of directories, users and groups", examples: [example] })
     .addCommand(set)
     .addCommand(list)

@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
-import { UsageError } from "../input/parse.ts";
+import { parseHexId, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 import { withLimitFlags } from "./limit-flags.ts";
@@ -55,12 +55,12 @@ export function adminRateCommand(ui: Ui): Command {
     description: "change the limits of a machine, or the weight of background work",
     examples: [
       example,
-      ["cfs admin rate set web1 --rate 0", "removes this limit; the others stay"],
+      ["cfs admin rate set web1 --rate none", "removes this limit; the others stay"],
       ["cfs admin rate set --background --weight 20", "rebuilds give way on a busy server"],
     ],
   });
   withLimitFlags(set)
-    .argument("[machine]", "a machine, a mount or a certificate, as in `cfs admin client list`", "")
+    .argument("[machine]", "a machine, a mount or a certificate, as in `cfs admin client list`", parseHexId, "")
     .option("--background", "for rebuilds, moves and compaction; takes only --weight")
     .action((client: string, flags: SetFlags) => runSet(client, flags, ui));
   const list = newCommand({
@@ -76,7 +76,19 @@ export function adminRateCommand(ui: Ui): Command {
         ui,
       );
     });
+  const remove = newCommand({
+    name: "remove",
+    description: "remove all limits of a machine, or the weight of background work",
+    examples: [["cfs admin rate remove web1", "the limits of its tenant stay"]],
+  })
+    .argument("[machine]", "as in `cfs admin rate list`", parseHexId, "")
+    .option("--background", "for rebuilds, moves and compaction")
+    .addOption(serverOption())
+    .action((client: string, flags: SetFlags) =>
+      runSet(client, { ...flags, weight: 0, ...(client !== "" && { rate: 0, ops: 0, latency: 0 }) }, ui),
+    );
   return newCommand({ name: "rate", description: "limit machines, and see who is at a limit", examples: [example] })
     .addCommand(set)
-    .addCommand(list);
+    .addCommand(list)
+    .addCommand(remove);
 }

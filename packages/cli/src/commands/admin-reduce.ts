@@ -2,14 +2,14 @@
 import { setTimeout } from "node:timers/promises";
 import { adminService } from "@cfs/api";
 import type { ReduceDirectory, ReduceListReply, ReduceSavings, ReduceSetRequest, ReduceStatusProgress } from "@cfs/api";
-import { CfsError, formatBytes, formatCount, formatDuration, oneOf, shellWord } from "@cfs/core";
+import { CfsError, formatBytes, formatCount, formatDuration, oneOf, parseSwitch, shellWord } from "@cfs/core";
 import type { Command } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { AdminClient, ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { exitCodes } from "../exit.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
-import { flag, formatServers, parseDuration, parsePath, UsageError } from "../input/parse.ts";
+import { flag, formatServers, parseDuration, parsePath, UsageError, within } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
@@ -24,15 +24,21 @@ interface StatusFlags extends ServerFlags {
   readonly wait?: true;
 }
 
-const afterSecMax = 3_650 * 86_400;
 const pollMs = 500;
 /** `set` waits for the count of a small directory. */
 const countPollsMax = 6;
 
 function parseAge(text: string): number {
-  const ageSec = text.trim() === "0" ? 0 : Math.ceil(parseDuration(text) / 1000);
-  if (ageSec > afterSecMax) throw new UsageError(`"${text}" is longer than 3650d`);
-  return ageSec;
+  return Math.ceil(within(parseDuration, "0", "3650d")(text) / 1000);
+}
+
+function parseDedupe(text: string): "on" | "off" | "inherit" {
+  if (text.trim().toLowerCase() === "inherit") return "inherit";
+  try {
+    return parseSwitch(text) ? "on" : "off";
+  } catch {
+    throw new UsageError(`"${text}" is not a choice for dedupe; expected on, off, inherit`);
+  }
 }
 
 function settingText({ path, dedupe, compress, afterSec }: ReduceDirectory): string {
@@ -143,6 +149,17 @@ async function runEstimate(path: string, { server }: ServerFlags, ui: Ui, ended:
   });
 }
 
+function removeCommand(ui: Ui): Command {
+  return newCommand({
+    name: "remove",
+    description: "remove the setting of a directory, so that it follows the one above",
+    examples: [["cfs admin reduce remove /backup", "data that is reduced stays so"]],
+  })
+    .argument("<path>", clusterPathHelp)
+    .addOption(serverOption())
+    .action((path: string, flags: ServerFlags) => runSet(path, { ...flags, dedupe: "inherit", compress: "inherit" }, ui));
+}
+
 export function adminReduceCommand(ui: Ui, ended: Ended): Command {
   const set = newCommand({
     name: "set",
@@ -154,7 +171,7 @@ export function adminReduceCommand(ui: Ui, ended: Ended): Command {
     ],
   })
     .argument("<path>", clusterPathHelp)
-    .option("--dedupe <on|off|inherit>", "store equal chunks once", flag(oneOf(["on", "off", "inherit"], "a choice for dedupe")))
+    .option("--dedupe <on|off|inherit>", "store equal chunks once", flag(parseDedupe))
     .option(
       "--compress <lz4|zstd|inherit>",
       "zstd: recompress old data, and store similar chunks as deltas",
@@ -190,6 +207,7 @@ export function adminReduceCommand(ui: Ui, ended: Ended): Command {
     examples: [["cfs admin reduce set /backup --dedupe on --compress zstd", "for daily backups"]],
   })
     .addCommand(set)
+    .addCommand(removeCommand(ui))
     .addCommand(status)
     .addCommand(reduceGatherCommand(ui, ended))
     .addCommand(estimate);

@@ -1,15 +1,13 @@
 /** `cfs admin retention`: locks files and snapshots, so that nobody can change or delete them. */
 import type { RetentionDefaultInfo, RetentionHoldRequest, RetentionInfo, RetentionListReply } from "@cfs/api";
-import { formatCount, formatDuration } from "@cfs/core";
+import { formatCount, formatDuration, shownMoment } from "@cfs/core";
 import { Option } from "commander";
 import type { Command } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
-import { parseMoment } from "../input/moment.ts";
-import { flag, parseDuration, UsageError } from "../input/parse.ts";
-import { shownMoment } from "../output/moment.ts";
+import { flag, parseDuration, parseMoment, parsePeriod, UsageError, within } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
@@ -22,20 +20,6 @@ interface SetFlags extends TargetFlags {
   readonly until?: number;
   readonly after?: number;
   readonly existing?: true;
-}
-
-const dayMs = 86_400_000;
-
-function parseWait(text: string): number {
-  const waitMs = parseDuration(text);
-  if (waitMs < 1_000) throw new UsageError(`"${text}" is less than one second`);
-  return waitMs;
-}
-
-/** Years get as many leap days as they can have, so a lock never ends before the calendar says. */
-export function parsePeriod(text: string): number {
-  const years = [...text.matchAll(/(\d+(?:\.\d+)?)\s*y/gi)].reduce((sum, [, digits]) => sum + Number(digits), 0);
-  return parseWait(text) + Math.ceil(years / 4) * dayMs;
 }
 
 async function targetOf(text: string | undefined, { snapshot, server }: TargetFlags): Promise<ServerFlags & RetentionHoldRequest> {
@@ -73,6 +57,11 @@ function printList({ defaults, snapshots, lockedCount, heldCount, waitingCount }
   );
 }
 
+async function runList({ server }: ServerFlags, ui: Ui): Promise<void> {
+  const reply = await insist(() => withAdmin(server, ui, (admin) => admin.retentionList()));
+  ui.result(reply, () => printList(reply, ui));
+}
+
 async function runSet(text: string | undefined, flags: SetFlags, ui: Ui): Promise<void> {
   if (flags.for === undefined && flags.until === undefined) throw new UsageError("give --for, such as 7y, or --until, such as 2035-12-31");
   const { server, ...target } = await targetOf(text, flags);
@@ -95,8 +84,9 @@ function targetCommands(ui: Ui): Command[] {
   return all.map(([name, call, description, note]) =>
     withTarget(newCommand({ name, description, examples: [[`cfs admin retention ${name} /records/a.pdf`, note]] })).action(
       async (text: string | undefined, flags: TargetFlags) => {
+        if (name === "show" && (text ?? flags.snapshot) === undefined) return runList(flags, ui);
         const { server, ...target } = await targetOf(text, flags);
-        printInfo(await insist(() => withAdmin(server, ui, (admin) => admin.retentionOf(call, target))), ui);
+        return printInfo(await insist(() => withAdmin(server, ui, (admin) => admin.retentionOf(call, target))), ui);
       },
     ),
   );
@@ -112,11 +102,15 @@ export function adminRetentionCommand(ui: Ui): Command {
       ["cfs admin retention set --snapshot weekly --for 90d", "nobody can delete the snapshot"],
     ],
   })
-    .option("--for <duration>", "for how long, from 1s to 100y; m means minutes", flag(parsePeriod))
+    .option("--for <duration>", "for how long, from 1s to 100y; m means minutes, and mo months", flag(within(parsePeriod, "1s")))
     .addOption(
-      new Option("--until <date>", "until this day begins in UTC, or until a moment").argParser(flag(parseMoment)).conflicts("for"),
+      new Option("--until <moment>", "until this day begins in UTC, or until a moment").argParser(flag(parseMoment)).conflicts("for"),
     )
-    .option("--after <duration>", "for a directory: how long a new file must be unchanged (default: 10m)", flag(parseWait))
+    .option(
+      "--after <duration>",
+      "for a directory: how long a new file must be unchanged (default: 10m)",
+      flag(within(parseDuration, "1s")),
+    )
     .option("--existing", "for a directory: also lock the files that it has now");
   withTarget(set).action((text: string | undefined, flags: SetFlags) => runSet(text, flags, ui));
   const remove = newCommand({
@@ -136,10 +130,7 @@ export function adminRetentionCommand(ui: Ui): Command {
     examples: [["cfs admin retention list", "for one file, see cfs admin retention show"]],
   })
     .addOption(serverOption())
-    .action(async ({ server }: ServerFlags) => {
-      const reply = await insist(() => withAdmin(server, ui, (admin) => admin.retentionList()));
-      ui.result(reply, () => printList(reply, ui));
-    });
+    .action((flags: ServerFlags) => runList(flags, ui));
   const group = newCommand({
     name: "retention",
     description: "lock files and snapshots until a date, also against root",

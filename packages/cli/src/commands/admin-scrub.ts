@@ -7,7 +7,7 @@ import { formatBytes, formatCount, shownText } from "@cfs/core";
 import type { Command } from "commander";
 import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
 import { exitCodes } from "../exit.ts";
-import { flag, parseRate } from "../input/parse.ts";
+import { flag, orNoLimit, parseHexId, parseRate } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
@@ -62,8 +62,8 @@ export function adminScrubCommand(ui: Ui, ended: Ended): Command {
     ],
   })
     .addOption(serverOption())
-    .option("--drive <drive>", "only this drive: the first digits of its id, or its directory")
-    .option("--rate <size>", "the maximum speed in bytes per second (default: no limit)", flag(parseRate))
+    .option("--drive <drive>", "only this drive: the first digits of its id, or its directory", parseHexId)
+    .option("--rate <rate>", "the maximum speed in bytes per second (default: no limit)", flag(orNoLimit(parseRate)))
     .action(async (flags: ScrubFlags) => {
       if (!(await runScrub(flags, ui))) ended.exitCode = exitCodes.unhealthy;
     });

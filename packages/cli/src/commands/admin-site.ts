@@ -10,8 +10,8 @@ import { insist } from "../admin/insist.ts";
 import { exitCodes } from "../exit.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
 import type { ClusterPath } from "../input/cluster-path.ts";
-import { flag, formatAddress, repeatedFlag, UsageError } from "../input/parse.ts";
-import { parseBandwidth, parseIdPairs, parseSiteAddress } from "../input/site-values.ts";
+import { flag, formatAddress, orNoLimit, parseRate, repeatedFlag, UsageError } from "../input/parse.ts";
+import { parseIdPairs, parseSiteAddress } from "../input/site-values.ts";
 import { tokenText } from "../input/token-input.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
@@ -62,7 +62,7 @@ const addressOption = (help: string): Option =>
 const listenOption = (): Option =>
   new Option("--listen <address>", "where the coordinator takes the other site (usually port 9444)").argParser(flag(parseSiteAddress));
 const bandwidthOption = (): Option =>
-  new Option("--bandwidth <rate>", "bytes a second in each direction, such as 10M, or none").argParser(flag(parseBandwidth));
+  new Option("--bandwidth <rate>", "bytes a second in each direction, such as 10M, or none").argParser(flag(orNoLimit(parseRate)));
 const conduitOption = (): Option =>
   new Option("--conduit <address>", "both sites connect to this `cfs conduit`")
     .argParser(flag((text) => formatAddress(parseConduit(text))))

@@ -1,6 +1,6 @@
 /** `cfs admin snapshot schedule`: has the servers make and delete the snapshots of a directory. */
 import type { ScheduleInfo } from "@cfs/api";
-import { formatDuration } from "@cfs/core";
+import { formatDuration, shownMoment } from "@cfs/core";
 import { Option } from "commander";
 import type { Command } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
@@ -8,8 +8,7 @@ import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { exitCodes } from "../exit.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
-import { countBetween, flag, parseDuration, UsageError } from "../input/parse.ts";
-import { shownMoment } from "../output/moment.ts";
+import { countBetween, flag, orNone, parseDuration, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
@@ -60,6 +59,17 @@ async function runSet(text: string, flags: ScheduleFlags, ui: Ui): Promise<void>
   ui.result({ schedule }, () => printSchedules([schedule], ui));
 }
 
+/** As in other groups, a verb may come first. Beside a flag, a lone word is a directory. */
+function withVerb(words: readonly string[], flags: ScheduleFlags): { readonly path: string | undefined; readonly flags: ScheduleFlags } {
+  const [first = "", path, ...rest] = words;
+  const isBare = (flags.every ?? flags.keep ?? flags.keepDaily ?? flags.list ?? flags.remove) === undefined;
+  if (path === undefined && isBare && /^(?:list|ls|show|status)$/.test(first)) return { path, flags: { ...flags, list: true } };
+  if (path === undefined) return { path: words[0], flags };
+  if (rest.length === 0 && isBare && /^(?:remove|delete|rm|off)$/.test(first)) return { path, flags: { ...flags, remove: true } };
+  if (rest.length === 0 && flags.remove === undefined && /^(?:set|create|add)$/.test(first)) return { path, flags };
+  throw new UsageError("too many arguments; a schedule has one directory", "see: cfs admin snapshot schedule --help");
+}
+
 export function snapshotScheduleCommand(ui: Ui, ended: Ended): Command {
   const rule = ["every", "keep", "keepDaily"];
   return newCommand({
@@ -72,13 +82,15 @@ export function snapshotScheduleCommand(ui: Ui, ended: Ended): Command {
     ],
   })
     .argument("[path]", clusterPathHelp)
-    .option("--every <duration>", "from 1m to 366d", flag(parseDuration))
+    .option("--every <duration>", "from 1m to 366d, or hourly, daily, weekly or monthly", flag(parseDuration))
     .option("--keep <count>", "so many of the newest stay", flag(countBetween(1, keepMax)))
-    .option("--keep-daily <count>", "the first one of each of so many days stays too (default: 0)", flag(countBetween(0, keepMax)))
+    .option("--keep-daily <count>", "the first one of each of so many days stays too (default: 0)", flag(orNone(countBetween(0, keepMax))))
     .addOption(new Option("--list", "show all schedules").conflicts([...rule, "remove"]))
     .addOption(new Option("--remove", "end the schedule of this directory").conflicts(rule))
     .addOption(serverOption())
-    .action((path: string | undefined, flags: ScheduleFlags) => {
+    .allowExcessArguments()
+    .action((_path: unknown, given: ScheduleFlags, { args }: Command) => {
+      const { path, flags } = withVerb(args, given);
       if (flags.list === true && path === undefined) return runList(flags, ui, ended);
       if (flags.list === true || path === undefined) throw new UsageError("name a directory, or use --list without one");
       return flags.remove === true ? runRemove(path, flags, ui) : runSet(path, flags, ui);

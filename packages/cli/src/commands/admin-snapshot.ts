@@ -1,6 +1,6 @@
 /** `cfs admin snapshot`: makes, lists and deletes the snapshots of directories. */
 import type { SnapshotCreateReply, SnapshotInfo, SnapshotListReply } from "@cfs/api";
-import { formatBytes, mountName, nameByTime, snapshotName } from "@cfs/core";
+import { formatBytes, mountName, nameByTime, shownMoment, snapshotName } from "@cfs/core";
 import type { Command } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
@@ -8,7 +8,6 @@ import { insist } from "../admin/insist.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
 import { flag } from "../input/parse.ts";
 import type { ServerAddress } from "../input/parse.ts";
-import { shownMoment } from "../output/moment.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { snapshotDiffCommand } from "./admin-snapshot-diff.ts";

@@ -8,7 +8,7 @@ import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { AdminClient, ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { exitCodes } from "../exit.ts";
-import { countBetween, flag, parseDuration, parseRate, UsageError } from "../input/parse.ts";
+import { countBetween, flag, orNoLimit, parseDuration, parseRate, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import {
@@ -74,10 +74,6 @@ async function runSet(flags: SetFlags, ui: Ui): Promise<void> {
   });
 }
 
-function parseDurationOrNever(text: string): number {
-  return text === "0" ? 0 : parseDuration(text);
-}
-
 function setCommand(ui: Ui): Command {
   const command = tierCommand(
     "set",
@@ -91,13 +87,13 @@ function setCommand(ui: Ui): Command {
     .option("--age <duration>", "in tiered mode, a file is old after this time without use (at first: 7d)", flag(parseDuration))
     .option("--interval <duration>", "the time from one consistent set to the next (at first: 5s)", flag(parseDuration))
     .option("--retention <duration>", "how long older sets and their data stay (at first: 7d)", flag(parseDuration))
-    .option("--upload-rate <size>", "bytes per second for each server; 0 is no limit", flag(parseRate))
-    .option("--download-rate <size>", "bytes per second for each server; 0 is no limit", flag(parseRate))
-    .option("--drill-every <duration>", "run a drill by itself; 0 is never", flag(parseDurationOrNever))
+    .option("--upload-rate <rate>", "bytes per second for each server, or none", flag(orNoLimit(parseRate)))
+    .option("--download-rate <rate>", "bytes per second for each server, or none", flag(orNoLimit(parseRate)))
+    .option("--drill-every <duration>", "run a drill by itself, or never", flag(orNoLimit(parseDuration)))
     .option(
       "--snapshot-age <duration>",
-      "data that only older snapshots use leaves the drives; 0 is never (at first: 7d)",
-      flag(parseDurationOrNever),
+      "data that only older snapshots use leaves the drives, or never (at first: 7d)",
+      flag(orNoLimit(parseDuration)),
     )
     .action((flags: SetFlags) => runSet(flags, ui));
 }

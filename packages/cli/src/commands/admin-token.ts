@@ -5,7 +5,7 @@ import { type Grant, grantNames, isGrant, lifetimes } from "@cfs/trust";
 import { type Command, Option } from "commander";
 import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
 import { printTokens } from "../admin/trust-tables.ts";
-import { flag, parseDuration, repeatedFlag, UsageError } from "../input/parse.ts";
+import { flag, parseDuration, parseHexId, repeatedFlag, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { tenantNamed, tenantsBehind } from "./admin-tenant.ts";
 import { newCommand } from "./command.ts";
@@ -99,7 +99,7 @@ function revokeCommand(ui: Ui): Command {
     description: "make a token useless; a machine that came in with it stays",
     examples: [["cfs admin token revoke 5d01c2aa", "a token by the beginning of its id"]],
   })
-    .argument("<token>", "its id or the beginning of it, as in `cfs admin token list`")
+    .argument("<token>", "its id or the beginning of it, as in `cfs admin token list`", parseHexId)
     .addOption(serverOption())
     .action(async (id: string, flags: ServerFlags) => runTokenRevoke(id, flags, ui));
 }

@@ -6,12 +6,12 @@ import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
-import { flag, parseDuration, UsageError } from "../input/parse.ts";
+import { flag, orNone, parseDuration, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
 function parseKeep(text: string): number {
-  const keepMs = parseDuration(text);
+  const keepMs = orNone(parseDuration)(text);
   if (keepMs === 0) throw new UsageError("to turn a trash off, use: cfs admin trash off PATH");
   return keepMs;
 }

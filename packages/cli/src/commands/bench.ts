@@ -4,7 +4,7 @@ import { formatBytes, formatCount, formatDuration, formatLatency, formatThroughp
 import { type Command, Option } from "commander";
 import { type BenchOptions, type Figure, blockBytes, transferBytes } from "../bench/plan.ts";
 import { runBenchSteps } from "../bench/run.ts";
-import { countBetween, flag, parseSize, UsageError, parsePath } from "../input/parse.ts";
+import { countBetween, flag, parseDuration, parsePath, parseSize, UsageError, within } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
@@ -14,6 +14,10 @@ function parseFileSize(text: string): number {
   const bytes = parseSize(text);
   if (bytes < transferBytes || bytes % blockBytes !== 0) throw new UsageError(`"${text}" is not a multiple of 4K of at least 1M`);
   return Math.ceil(bytes / transferBytes) * transferBytes;
+}
+
+function parseSeconds(text: string): number {
+  return /^[\d\s]+$/.test(text) ? countBetween(1, 3600)(text) : Math.round(within(parseDuration, "1s", "1h")(text) / 1000);
 }
 
 function row(figure: Figure): readonly string[] {
@@ -71,7 +75,7 @@ export function benchCommand(ui: Ui): Command {
     .addOption(new Option("--size <size>", "the size of the large file").argParser(flag(parseFileSize)).default(defaults.sizeBytes, "256M"))
     .option("--files <count>", "the number of small files for each thread", flag(countBetween(1, 1_000_000)), defaults.fileCount)
     .option("--threads <count>", "the number of threads in parallel steps", flag(countBetween(1, 64)), defaults.threadCount)
-    .option("--seconds <count>", "the length of each random step", flag(countBetween(1, 3600)), defaults.seconds)
+    .option("--seconds <duration>", "the length of each random step", flag(parseSeconds), defaults.seconds)
     .option("--transport", "compare the transports instead; it needs no path")
     .action(async (path: string | undefined, flags: BenchFlags) => {
       if (path === undefined && !flags.transport) throw new UsageError("missing required argument 'path'; see: cfs bench --help");

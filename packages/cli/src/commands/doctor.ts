@@ -6,7 +6,8 @@ import { type Command, Option } from "commander";
 import type { DoctorFlags } from "../doctor/examine.ts";
 import { printFindings } from "../doctor/finding.ts";
 import { exitCodes } from "../exit.ts";
-import { flag, parseAddress, parsePath, parseServers, repeatedFlag } from "../input/parse.ts";
+import { flag, parsePath, parseServers, repeatedFlag } from "../input/parse.ts";
+import { parseClusterListen } from "../input/server-values.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { serverConfigPath } from "../setup/config-files.ts";
@@ -40,7 +41,7 @@ export function doctorCommand(ui: Ui, ended: Ended): Command {
     ],
   })
     .option("--data <dir>", "the directory of one drive; repeat it for each", repeatedFlag(parseDirectory))
-    .option("--listen <address>", "where the server of these drives is to listen (default: 0.0.0.0:9400)", flag(parseAddress))
+    .option("--listen <address>", "where the server of these drives is to listen (default: 0.0.0.0:9400)", flag(parseClusterListen))
     .option("--config <file>", `the configuration of the server (default: ${serverConfigPath})`, flag(parsePath))
     .addOption(server.argParser(flag(parseServers)).env("CFS_SERVER"))
     .option("--s3 <url>", "a bucket to read from: s3://BUCKET/PREFIX", flag(parseBucket))

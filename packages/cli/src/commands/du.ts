@@ -10,7 +10,7 @@ import type { IndexFlags } from "../catalog/ask-index.ts";
 import { describeFailure, exitCodes } from "../exit.ts";
 import { clusterPath, clusterPathHelp, pathInMount } from "../input/cluster-path.ts";
 import type { ClusterPath } from "../input/cluster-path.ts";
-import { countBetween, flag, parsePath } from "../input/parse.ts";
+import { countBetween, flag, orNoLimit, parsePath } from "../input/parse.ts";
 import type { Column, Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
@@ -152,11 +152,13 @@ async function runTopUsers(text: string | undefined, flags: SumFlags, ui: Ui): P
 }
 
 function withLimit(command: Command): Command {
-  return withIndexFlags(command.option("--limit <count>", "list only the largest ones", flag(countBetween(1, 10_000)), 20));
+  return withIndexFlags(
+    command.option("--limit <count>", "list only the largest ones", flag(orNoLimit(countBetween(1, 10_000), 10_000)), 20),
+  );
 }
 
 function withDepth(command: Command): Command {
-  return withLimit(command.option("--depth <levels>", "list the directories so far below it", flag(countBetween(1, 64)), 1));
+  return withLimit(command.option("--depth <count>", "list the directories so many levels below it", flag(countBetween(1, 64)), 1));
 }
 
 export function duCommand(ui: Ui, ended: Ended): Command {

@@ -11,6 +11,7 @@ import type { ServerFlags } from "../admin/admin-client.ts";
 import { type DriveKeyFlags, driveKeyOf, withDriveKeyFlags } from "../input/drive-key-flags.ts";
 import { type HttpFlags, httpOption } from "../input/http-option.ts";
 import { flag, parsePath, parseSize, repeatedFlag, UsageError } from "../input/parse.ts";
+import { parseLogLevel } from "../input/server-values.ts";
 import { withTraceFlags } from "../input/trace-flags.ts";
 import type { Ui } from "../output/output.ts";
 import { apiPort, chosenStore, endpointParser, nbdPort, storeFlags, withStack, withStoreOptions } from "../volumes/volume-store.ts";
@@ -115,6 +116,6 @@ export function nbdGatewayCommand(ui: Ui): Command {
     .option("--hive <directory>", "also serve the subjects of Hive, with a socket there for each volume", flag(parsePath))
     .option("--hive-node <name>", "the name of this machine in a Hive of several nodes", flag(parseHiveNode))
     .addOption(httpOption())
-    .addOption(new Option("--log-level <level>", "what to log on stderr").choices(logLevels).default("info"))
+    .option("--log-level <level>", `how much to log: ${logLevels.join(", ")}`, flag(parseLogLevel), "info")
     .action(async () => runNbdGateway(command, ui));
 }

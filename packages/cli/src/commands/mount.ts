@@ -12,7 +12,7 @@ import { exitCodes } from "../exit.ts";
 import { chosenServer, tokenOption } from "../input/chosen-server.ts";
 import { type HttpFlags, httpOption } from "../input/http-option.ts";
 import { type KerberosFlags, useTicket, withKerberosFlags } from "../input/kerberos-flags.ts";
-import { countBetween, flag, parsePath, type ServerAddress } from "../input/parse.ts";
+import { flag, parseOwnerId, parsePath, type ServerAddress } from "../input/parse.ts";
 import { parseLogLevel } from "../input/server-values.ts";
 import { withTraceFlags } from "../input/trace-flags.ts";
 import { type TransportFlags, withTransportFlags } from "../input/transport-flags.ts";
@@ -21,9 +21,6 @@ import { parseSubdir } from "../mount/subdir.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
-
-/** uid_t without the one that means "unchanged". */
-const idMax = 4_294_967_294;
 
 export interface MountFlags extends TransportFlags, HttpFlags, KerberosFlags, TraceOptions {
   readonly server: ServerAddress;
@@ -155,8 +152,8 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
         .default("writethrough"),
     )
     .option("--no-direct-writes", "let the servers encode large writes; this machine then sends a third less")
-    .option("--uid <number>", "show and store all files as owned by this user", flag(countBetween(0, idMax)))
-    .option("--gid <number>", "show and store all files as owned by this group", flag(countBetween(0, idMax)))
+    .option("--uid <number>", "show and store all files as owned by this user", flag(parseOwnerId))
+    .option("--gid <number>", "show and store all files as owned by this group", flag(parseOwnerId))
     .option("--log <file>", "the log file (default: none, or this terminal with --foreground)", flag(parsePath))
     .option("--log-level <level>", `how much to log: ${logLevels.join(", ")}`, flag(parseLogLevel), "info")
     .addOption(httpOption().env("CFS_MOUNT_HTTP"))

@@ -5,7 +5,7 @@ import { Option } from "commander";
 import type { Command } from "commander";
 import { exitCodes } from "../exit.ts";
 import { driveWords } from "../input/drive-key-flags.ts";
-import { flag, formatAddress, parseDuration, UsageError } from "../input/parse.ts";
+import { flag, formatAddress, parseDuration, parseSince, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { keysForRestore, parseBucket, withBucketFlags } from "../tier/tier-key.ts";
@@ -29,14 +29,6 @@ interface RepairFlags extends QuorumFlags {
 
 /** A server needs less for a restart, or to give up a request that hangs. */
 const silenceMsDefault = 30_000;
-
-/** A date with a time, or a duration before now. Returns milliseconds since 1970. */
-function parseMoment(text: string): number {
-  if (/^[\d.]+\s*[a-z]+$/.test(text)) return Date.now() - parseDuration(text);
-  const timeMs = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d/.test(text) ? Date.parse(text) : Number.NaN;
-  if (Number.isNaN(timeMs)) throw new UsageError(`"${text}" is not a time; expected 2026-12-24T18:00:00Z, or 2h for two hours ago`);
-  return timeMs;
-}
 
 function printReport({ timeMs, inodeCount, dataBytes, isCopy, missing }: RestoreReport, ui: Ui): void {
   for (const { path, missingBytes, reason } of missing)
@@ -129,7 +121,11 @@ export function repairCommand(ui: Ui, ended: Ended): Command {
       new Option("--init", "serve other machines and more servers: read-only at once, then as cfs server init does").conflicts("start"),
     )
     .option("--list", "show the times of all sets, and restore nothing")
-    .option("--at <time>", "restore a copy of the last set before this time: 2026-12-24T18:00:00Z, or 2h", flag(parseMoment))
+    .option(
+      "--at <when>",
+      "restore a copy of the last set before this time: 2026-12-24T18:00:00Z, or 2h",
+      flag((text) => parseSince(text, { wasLocal: true })),
+    )
     .option("--copy", "leave the bucket to its cluster; the new one only reads it")
     .addOption(new Option("--take-over", "with --at: the new cluster gets the bucket").conflicts("copy"))
     .option("--wait <duration>", "how long the old cluster must be silent before it loses the bucket (default: 30s)", flag(parseDuration))

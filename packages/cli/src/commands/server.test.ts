@@ -55,7 +55,7 @@ test("the number of shards is left to the file system unless somebody names it",
 
 test.each([
   ["", "no drive is given"],
-  ["data: /a\nshards: many", '"many" is not a number of shards'],
+  ["data: /a\nshards: many", '"many" is not a whole number'],
   ["data: [/a, /a]", "/a is given twice"],
   ["data: /a\nlog: loud", '"loud" is not a log level'],
   ["data: /a\ndrives: 6", 'cfs.yaml:2: "drives": unknown key'],
@@ -89,7 +89,7 @@ test("a relative drive begins at the file, unless the working directory has data
     rebuildBytesPerSecond: 2e8,
     driveThreads: 0,
   });
-  await expect(serverOptions({ config: configFile("driveThreads: 257") })).rejects.toThrow("say 0 to 256");
+  await expect(serverOptions({ config: configFile("driveThreads: 257") })).rejects.toThrow("from 0 to 256");
   await expect(serverOptions({ config: configFile("data: .") })).rejects.toThrow("which holds data");
   expect((await serverOptions({ config: configFile("data: ~/no-such-drive") })).data).toEqual([join(homedir(), "no-such-drive")]);
   await expect(serverOptions({ config: "/dev/zero" })).rejects.toThrow("larger than 1 MiB");

@@ -10,6 +10,7 @@ import { flushCompileCache } from "node:module";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
 import {
+  type AddressParts,
   CfsError,
   type ErrorCode,
   type LogLevel,
@@ -18,6 +19,7 @@ import {
   mustNotAbandon,
   parseAdvertised,
   parseLabel,
+  splitAddress,
 } from "@cfs/core";
 import type { RunningServer, ServerOptions } from "@cfs/server";
 import type { TraceOptions } from "@cfs/traces";
@@ -37,7 +39,15 @@ import {
   type ServerAddress,
   UsageError,
 } from "../input/parse.ts";
-import { parseDriveThreads, parseEvictAfter, parseGrace, parseLogLevel, parseRebuildRate, parseShards } from "../input/server-values.ts";
+import {
+  parseDriveThreads,
+  parseEvictAfter,
+  parseGrace,
+  parseLogLevel,
+  parseRebuildRate,
+  parseServerHttp,
+  parseShards,
+} from "../input/server-values.ts";
 import { tokenText } from "../input/token-input.ts";
 import { withServerTraceFlags } from "../input/trace-flags.ts";
 import { type TransportFlags, withTransportFlags } from "../input/transport-flags.ts";
@@ -73,7 +83,7 @@ function testShards(): number | null {
 export interface ServerStartFlags extends BucketFlags, DriveKeyFlags, ServerIndexFlags, TransportFlags, TraceOptions {
   readonly s3?: string;
   readonly data?: readonly string[];
-  readonly listen?: Address;
+  readonly listen?: AddressParts;
   readonly http?: Address;
   readonly log?: LogLevel;
   readonly degraded?: true;
@@ -131,9 +141,11 @@ export async function serverOptions(flags: ServerStartFlags, kind: "init" | "joi
       details: { next: "mount the drives; for a new server, see: cfs setup --help" },
     });
   }
+  const { host = null, port = null } = flags.listen ?? file.listen ?? {};
+  const usual = (): Address => (kind !== "start" || belongToCluster(data) ? clusterDefault : listenDefault);
   return {
     data,
-    listen: flags.listen ?? file.listen ?? (kind !== "start" || belongToCluster(data) ? clusterDefault : listenDefault),
+    listen: { host: host ?? usual().host, port: port ?? defaultPort },
     http: flags.http ?? file.http ?? null,
     logLevel: flags.log ?? file.log ?? "info",
     degraded: flags.degraded ?? file.degraded ?? false,
@@ -259,7 +271,7 @@ export function withServerFlags(command: Command, drives: "<dir>" | "<dir...>" =
     .option(
       "--listen <address>",
       `the address for mounts and commands, HOST:PORT (default: ${formatAddress(listenDefault)}; of a cluster ${formatAddress(clusterDefault)})`,
-      flag(parseAddress),
+      flag(splitAddress),
     )
     .option(
       "--advertise <address>",
@@ -273,7 +285,7 @@ export function withServerFlags(command: Command, drives: "<dir>" | "<dir...>" =
     )
     .option("--keytab <file>", "let mounts in with Kerberos; the file has the key of cfs/HOST", flag(parsePath))
     .option("--strict-audit", "refuse admin commands and certificates while no drive takes the audit log")
-    .option("--http <address>", "the address for the dashboard, /metrics and /healthz (default: off)", flag(parseAddress))
+    .option("--http <address>", "the address for the dashboard, /metrics and /healthz (default: off)", flag(parseServerHttp))
     .option("--config <file>", "a YAML file with these options as keys, such as data, listen, labels and rebuildAfter", flag(parsePath))
     .option("--log <level>", `how much to log: ${logLevels.join(", ")} (default: info)`, flag(parseLogLevel))
     .option(
@@ -286,7 +298,11 @@ export function withServerFlags(command: Command, drives: "<dir>" | "<dir...>" =
       "how long a mount may be away before its unsent changes are lost (default: 24h)",
       flag(parseEvictAfter),
     )
-    .option("--rebuild-rate <size>", "bytes per second that a rebuild may write for each server (default: 200M)", flag(parseRebuildRate))
+    .option(
+      "--rebuild-rate <rate>",
+      "bytes per second that a rebuild may write for each server, or none (default: 200M)",
+      flag(parseRebuildRate),
+    )
     .option(
       "--drive-threads <count>",
       "at most so many threads send file data to mounts: 0 to 256; 0 leaves it to the main thread (default: one for each core)",

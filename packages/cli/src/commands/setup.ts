@@ -7,8 +7,8 @@ import { type JoinToken, lifetimes, parseToken } from "@cfs/trust";
 import type { Command } from "commander";
 import { withDriveKeyFlags } from "../input/drive-key-flags.ts";
 import { type HttpFlags, httpOption } from "../input/http-option.ts";
-import { flag, parseAddress, parseDuration, parsePath, parseServers, repeatedFlag, type ServerAddress } from "../input/parse.ts";
-import { parseShards } from "../input/server-values.ts";
+import { flag, parseDuration, parsePath, parseServers, repeatedFlag, type ServerAddress } from "../input/parse.ts";
+import { parseClusterListen, parseServerHttp, parseShards } from "../input/server-values.ts";
 import { tokenText } from "../input/token-input.ts";
 import type { Ui } from "../output/output.ts";
 import { serverConfigPath } from "../setup/config-files.ts";
@@ -53,9 +53,9 @@ function withSetupFlags(command: Command): Command {
       repeatedFlag(parseDirectory),
     )
     .option("--advertise <address>", "where other machines reach this server (default: its addresses)", repeatedFlag(parseAdvertised))
-    .option("--listen <address>", "the address of the server, HOST:PORT (default: 0.0.0.0:9400)", flag(parseAddress))
+    .option("--listen <address>", "the address of the server, HOST:PORT (default: 0.0.0.0:9400)", flag(parseClusterListen))
     .option("--label <name=value>", "where the server stands, such as rack=r7", repeatedFlag(parseLabel))
-    .option("--http <address>", "the address for the dashboard, /metrics and /healthz (default: 127.0.0.1:9401)", flag(parseAddress))
+    .option("--http <address>", "the address for the dashboard, /metrics and /healthz (default: 127.0.0.1:9401)", flag(parseServerHttp))
     .option("--force", `replace values that ${serverConfigPath} has already`);
 }
 

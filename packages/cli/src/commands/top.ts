@@ -5,7 +5,7 @@ import type { TopReply, TopRequest } from "@cfs/api";
 import type { CfsError } from "@cfs/core";
 import { type Command, Option } from "commander";
 import { type AdminClient, type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
-import { countBetween, flag, parseDuration, UsageError } from "../input/parse.ts";
+import { countBetween, flag, parseDuration, within } from "../input/parse.ts";
 import { keepAsking } from "../insight/keep-asking.ts";
 import { topLines } from "../insight/top-screen.ts";
 import type { Ui } from "../output/output.ts";
@@ -23,12 +23,6 @@ const unknownUid = 2 ** 32 - 1;
 const refreshMs = 1_000;
 const sortByKey: Readonly<Record<string, string>> = { a: "all", o: "operations", r: "read", w: "written" };
 const [enterScreen, leaveScreen] = ["\u001B[?1049h\u001B[?25l", "\u001B[?25h\u001B[?1049l"];
-
-function parseWindow(text: string): number {
-  const windowMs = parseDuration(text);
-  if (windowMs >= 1_000 && windowMs <= 10_000) return windowMs;
-  throw new UsageError(`"${text}" is not a window; say 1s to 10s`);
-}
 
 /** By the users of this machine. The servers know only numbers. */
 function userNames(): (uid: number) => string {
@@ -115,7 +109,11 @@ export function topCommand(ui: Ui): Command {
     .addOption(serverOption())
     .option("--once", "measure once and print; the default without a terminal, and with --json")
     .addOption(new Option("--sort <by>", "what comes first").choices(Object.values(sortByKey)).default("all"))
-    .addOption(new Option("--window <duration>", "rates are means over so long").argParser(flag(parseWindow)).default(2_000, "2s"))
+    .addOption(
+      new Option("--window <duration>", "rates are means over so long")
+        .argParser(flag(within(parseDuration, "1s", "10s")))
+        .default(2_000, "2s"),
+    )
     .option("-n, --count <count>", "rows of each list", flag(countBetween(1, 1_024)))
     .action(async (flags: TopFlags) => runTop(flags, ui));
 }

@@ -1,14 +1,13 @@
 /** `cfs trash`: a user's deleted files. The mount does the work, with the rights of that user. */
 import { basename, dirname, join, resolve } from "node:path";
-import { countBetween, formatBytes, formatCount, placeOf, shownText } from "@cfs/core";
+import { countBetween, formatBytes, formatCount, placeOf, shownMoment, shownText } from "@cfs/core";
 import type { MountEntry } from "@cfs/core";
 import { callMount } from "@cfs/mount";
 import type { Restored, TrashItem, TrashListed, TrashProgress, TrashTotals } from "@cfs/mount";
 import { type Command, Option } from "commander";
 import { localPaths, pathInMount } from "../input/cluster-path.ts";
 import { confirm } from "../input/confirm.ts";
-import { flag, parseDuration, parsePath, UsageError } from "../input/parse.ts";
-import { shownMoment } from "../output/moment.ts";
+import { flag, orNoLimit, parsePath, parseSince, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import { newestFirst, rowOf, treeRows } from "../output/trash-rows.ts";
@@ -102,7 +101,7 @@ async function runRestore(text: string, flags: RestoreFlags, ui: Ui, ended: Ende
   const { mount, path } = await placeIn(text);
   const target = flags.to === undefined ? null : await placeIn(flags.to);
   if (target !== null && target.mount.mountpoint !== mount.mountpoint) throw new UsageError(`--to must be a path in ${mount.mountpoint}`);
-  const sinceSec = flags.since === undefined ? null : Math.max(0, Math.floor((Date.now() - flags.since) / 1000));
+  const sinceSec = flags.since === undefined ? null : Math.floor(flags.since / 1000);
   const args = { path, to: target?.path, id: flags.id, sinceSec };
   const result = await withProgress<Restored>(mount, { method: "trashRestore", args }, "restoring", ui);
   const { restoredCount, olderCount, takenCount, refusedCount } = result;
@@ -140,7 +139,9 @@ async function runEmpty(text: string, isAgreed: boolean, ui: Ui): Promise<void> 
 
 export function trashCommand(ui: Ui, ended: Ended): Command {
   const pathHelp = "only what was at or below this path in a cfs mount";
-  const limit = new Option("--limit <count>", "show the newest so many, up to 1000000").argParser(flag(countBetween(1, 1_000_000)));
+  const limit = new Option("--limit <count>", "show the newest so many, up to 1000000").argParser(
+    flag(orNoLimit(countBetween(1, 1_000_000), 1_000_000)),
+  );
   const list = newCommand({
     name: "list",
     description: "show your deleted files; root sees those of all users",
@@ -162,9 +163,9 @@ export function trashCommand(ui: Ui, ended: Ended): Command {
     .option("--to <path>", "its new path, in the same mount")
     .option("--id <id>", "this entry of cfs trash list (default: the newest of the path)")
     .option(
-      "--since <duration>",
-      "in a directory, all that was deleted in this time (default: what was deleted together)",
-      flag(parseDuration),
+      "--since <when>",
+      "in a directory, all that was deleted since then, such as 2h or a moment (default: what was deleted together)",
+      flag(parseSince),
     )
     .action((path: string, flags: RestoreFlags) => runRestore(path, flags, ui, ended));
   const empty = newCommand({

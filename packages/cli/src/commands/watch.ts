@@ -3,13 +3,13 @@ import { access, constants, stat } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { linesOfPage } from "@cfs/client";
 import type { FeedLine, FeedPage, WatchEvent } from "@cfs/client";
-import { CfsError, shownText, withoutCallNames } from "@cfs/core";
+import { CfsError, jsonText, shownMoment, shownText, withoutCallNames } from "@cfs/core";
 import { callMount } from "@cfs/mount";
 import type { Command } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { clusterPath, localPaths, pathInMount } from "../input/cluster-path.ts";
-import { flag, parseDuration, parsePath, UsageError } from "../input/parse.ts";
+import { flag, parsePath, parseSince, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
@@ -30,16 +30,11 @@ interface Source {
 
 const retryMs = 500;
 
-function parseSince(text: string): string {
+/** A position of the feed, or a time as the servers take it. */
+function parsePosition(text: string): string {
   const word = text.trim();
   if (/^\d{1,15}-\d{1,10}$/.test(word) && !/^\d{4}-\d\d$/.test(word)) return word;
-  const timeMs = /^\d{4}-\d\d-\d\d/.test(word)
-    ? Date.parse(word)
-    : /^[\d.]+ ?[a-z]/i.test(word)
-      ? Date.now() - parseDuration(word)
-      : Number.NaN;
-  if (Number.isNaN(timeMs)) throw new UsageError(`"${text}" is no position, duration (2h) or time (2026-01-31T12:00Z)`);
-  return `t${Math.max(0, Math.floor(timeMs))}`;
+  return `t${parseSince(text, { wasLocal: true })}`;
 }
 
 const noteMissing = (text: string, ui: Ui): void => ui.note(`${shownText(text)} does not exist now; it may have been deleted`);
@@ -95,11 +90,11 @@ async function sourceOf(text: string, flags: WatchFlags, ui: Ui): Promise<Source
 
 function show(line: FeedLine, source: Source, ui: Ui): void {
   const { kind, path, from, type, timeMs = 0 } = line;
-  if (ui.isJson) return ui.stdout.write(`${JSON.stringify(line)}\n`);
+  if (ui.isJson) return ui.stdout.write(`${jsonText(line)}\n`);
   if (kind === "gap") return ui.print(ui.paint("yellow", "gap: changes before this line are missing; the feed does not reach back so far"));
   const nameOf = (name: string): string => join(source.shown(name), type === "directory" ? "/" : "");
   const names = path === undefined ? `inode ${line.inode ?? 0}` : `${from === undefined ? "" : `${nameOf(from)} -> `}${nameOf(path)}`;
-  const time = new Date(timeMs).toJSON()?.slice(0, 19).replace("T", " ") ?? "";
+  const time = Number.isNaN(new Date(timeMs).getTime()) ? "" : shownMoment(timeMs);
   ui.print(`${ui.paint("dim", time)}  ${kind.padEnd(10)}  ${names}`);
 }
 
@@ -147,7 +142,7 @@ export function watchCommand(ui: Ui, ended: Ended): Command {
     ],
   })
     .argument("<path>", "a path in a cfs mount; administrators may also name one from the root of the file system")
-    .option("--since <position>", "begin behind this position, or at a time such as 2h or 2026-01-31T12:00Z", flag(parseSince))
+    .option("--since <when>", "begin behind a position, or at a time such as 2h or 2026-01-31T12:00Z", flag(parsePosition))
     .option("--no-follow", "end at the present")
     .addOption(serverOption())
     .action((path: string, flags: WatchFlags) => runWatch(path, flags, ui, ended));

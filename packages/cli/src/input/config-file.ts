@@ -10,7 +10,7 @@ import { z } from "zod";
 import { fromNodeError } from "../node-error.ts";
 
 /** Aliases within aliases multiply. */
-const aliasUsesMax = 10_000;
+export const aliasUsesMax = 10_000;
 
 const noValue = 'it has no value, because YAML reads ~, null and an empty place as "nothing"; for your home, write ~/';
 

@@ -3,7 +3,7 @@ import { homedir } from "node:os";
 import { isAbsolute, join, resolve } from "node:path";
 import type { ServerOptions } from "@cfs/server";
 import type { Command } from "commander";
-import { flag, parsePath, parseSize, UsageError } from "./parse.ts";
+import { flag, parsePath, parseSize, within } from "./parse.ts";
 
 export interface ServerIndexFlags {
   readonly index?: boolean | undefined;
@@ -11,13 +11,7 @@ export interface ServerIndexFlags {
   readonly indexMemory?: number | undefined;
 }
 
-const memoryBytesMin = 512 << 20;
-
-export function parseIndexMemory(text: string): number {
-  const bytes = parseSize(text);
-  if (bytes >= memoryBytesMin) return bytes;
-  throw new UsageError(`"${text}" is too little memory for the indexer; say 512M or more`);
-}
+export const parseIndexMemory: (text: string) => number = within(parseSize, "512M");
 
 export function withServerIndexFlags(command: Command): Command {
   return command

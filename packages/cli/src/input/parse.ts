@@ -1,9 +1,24 @@
 /** Joins commander with the readers of typed values, which are in core. */
-import { typedPath, UsageError } from "@cfs/core";
+import { parseMomentOrAge, typedPath, UsageError } from "@cfs/core";
 import { InvalidArgumentError } from "commander";
 
-export { countBetween, parseDuration, parseRate, parseSize, UsageError } from "@cfs/core";
-export { type Address, defaultPort, formatAddress, formatServers, parseAddress, parseServers, type ServerAddress } from "@cfs/core";
+export { countBetween, numberBetween, parseCount, parseHexId, parseOwnerId, parseRate, parseSize } from "@cfs/core";
+export { orNoLimit, orNone, parseDuration, parseMoment, parsePeriod, UsageError, within } from "@cfs/core";
+export {
+  type Address,
+  defaultPort,
+  formatAddress,
+  formatServers,
+  listenAt,
+  parseAddress,
+  parseServers,
+  type ServerAddress,
+} from "@cfs/core";
+
+/** A moment, or a duration back from now. Returns milliseconds since 1970. */
+export function parseSince(text: string, options: { readonly wasLocal?: boolean } = {}): number {
+  return parseMomentOrAge(text, Date.now(), options);
+}
 
 /** A path on the command line. */
 export function parsePath(text: string): string {

@@ -1,18 +1,26 @@
 /** The file of `cfs server start --config FILE`. Its keys are the long flags. */
-import { type LogLevel, parseAdvertised, parseLabel, parseSwitch } from "@cfs/core";
+import { type AddressParts, type LogLevel, parseAdvertised, parseLabel, parseSwitch, splitAddress } from "@cfs/core";
 import type { TransportMode } from "@cfs/rpc";
 import { parseTraceEndpoint, parseTraceLimit } from "@cfs/traces";
 import type { z } from "zod";
 import { checked, configText, keys, listOf, parsed, parseYaml } from "./config-file.ts";
 import { type DriveKeyFlags, parseKeyCommand } from "./drive-key-flags.ts";
 import { parseIndexMemory, type ServerIndexFlags } from "./index-flags.ts";
-import { type Address, parseAddress, parsePath } from "./parse.ts";
-import { parseDriveThreads, parseEvictAfter, parseGrace, parseLogLevel, parseRebuildRate, parseShards } from "./server-values.ts";
+import { type Address, parsePath } from "./parse.ts";
+import {
+  parseDriveThreads,
+  parseEvictAfter,
+  parseGrace,
+  parseLogLevel,
+  parseRebuildRate,
+  parseServerHttp,
+  parseShards,
+} from "./server-values.ts";
 import { parseTransport } from "./transport-flags.ts";
 
 export interface ServerFile extends ServerIndexFlags, DriveKeyFlags {
   readonly data?: readonly string[] | undefined;
-  readonly listen?: Address | undefined;
+  readonly listen?: AddressParts | undefined;
   readonly http?: Address | undefined;
   readonly log?: LogLevel | undefined;
   readonly degraded?: boolean | undefined;
@@ -34,8 +42,8 @@ export interface ServerFile extends ServerIndexFlags, DriveKeyFlags {
 
 const schema: z.ZodType<ServerFile> = keys({
   data: listOf(parsed(parsePath)),
-  listen: parsed(parseAddress),
-  http: parsed(parseAddress),
+  listen: parsed(splitAddress),
+  http: parsed(parseServerHttp),
   log: parsed(parseLogLevel),
   degraded: parsed(parseSwitch),
   shards: parsed(parseShards),

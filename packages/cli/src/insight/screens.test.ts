@@ -2,7 +2,6 @@
 import type { Reason, StatusReply, TopReply } from "@cfs/api";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { parseSince } from "../commands/admin-events.ts";
 import { memoryUi } from "../testing.ts";
 import { printFirstScreen } from "./first-screen.ts";
 import { topLines } from "./top-screen.ts";
@@ -74,11 +73,4 @@ test("cfs top fits into any terminal, and a name cannot control it", () => {
       expect(lines.length <= rows && lines.every((line) => Array.from(line).length <= columns && !/\p{Cc}/u.test(line))).toBe(true);
     }),
   );
-});
-
-test("--since takes durations and moments, also as the events show them", () => {
-  const moments = ["2026-03-01T14:30", "2026-03-01 14:30:00 UTC", "2026-03-01T15:30+01:00"].map((text) => parseSince(text));
-  expect([parseSince("2h", 1e7), parseSince("9999w", 5), ...new Set(moments)]).toEqual([2_800_000, 0, Date.UTC(2026, 2, 1, 14, 30)]);
-  for (const text of ["2026-02-30", "2026-13-01", "2026-03-01T25:00", "2026-", "yesterday", ""])
-    expect(() => parseSince(text), text).toThrow(/is not a/);
 });

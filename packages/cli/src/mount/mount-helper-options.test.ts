@@ -66,7 +66,7 @@ test("flags of mount(8): sloppy, fake, read only, namespace, type", () => {
 
 test.each([
   [["h:1", "/m", "-o", "made-up"], 'unknown mount option "made-up"'],
-  [["h:1", "/m", "-o", "cache_mode=fast"], "cache_mode=fast is not one of writethrough, writeback, none"],
+  [["h:1", "/m", "-o", "cache_mode=fast"], "is not a cache mode; expected writethrough, writeback, none"],
   [["h:1", "/m", "-o", "uid=joe"], '"joe" is not a whole number'],
   [["h:1"], "expected HOST:PORT and MOUNTPOINT"],
   [["h:1", "/m", "/n"], "expected HOST:PORT and MOUNTPOINT"],

@@ -6,14 +6,14 @@
  * does not know, which are refused unless `-s` asks for silence.
  * Source: mount(8) "External helpers", fuse(8).
  */
-import { splitSource } from "@cfs/core";
+import { oneOf, parseOwnerId, splitSource } from "@cfs/core";
 import type { Address, LogLevel } from "@cfs/core";
 import { type CacheMode, cacheModes } from "@cfs/mount";
 import { parseTraceEndpoint, parseTraceLimit, parseTraceRatio } from "@cfs/traces";
 import type { TraceOptions } from "@cfs/traces";
 import type { HttpFlags } from "../input/http-option.ts";
 import { type KerberosFlags, parseKerberosHost } from "../input/kerberos-flags.ts";
-import { countBetween, parsePath, parseServers, type ServerAddress, UsageError } from "../input/parse.ts";
+import { parsePath, parseServers, type ServerAddress, UsageError } from "../input/parse.ts";
 import { parseLogLevel } from "../input/server-values.ts";
 import { parseTransport, type TransportFlags } from "../input/transport-flags.ts";
 import { parseMetrics } from "../nfs/values.ts";
@@ -80,13 +80,7 @@ interface Draft {
   readonly flags: FlagWords;
 }
 
-const parseId = countBetween(0, 4_294_967_294);
-
-function parseCacheMode(text: string): CacheMode {
-  const mode = cacheModes.find((name) => name === text);
-  if (mode === undefined) throw new UsageError(`cache_mode=${text} is not one of ${cacheModes.join(", ")}`);
-  return mode;
-}
+const parseCacheMode = oneOf(cacheModes, "a cache mode");
 
 const wordEffects: Readonly<Record<string, (draft: Draft) => void>> = {
   ro: (draft) => void (draft.readOnly = true),
@@ -106,8 +100,8 @@ const wordEffects: Readonly<Record<string, (draft: Draft) => void>> = {
 
 const valueEffects: Readonly<Record<string, (draft: Draft, value: string) => void>> = {
   cache_mode: (draft, value) => void (draft.cacheMode = parseCacheMode(value)),
-  uid: (draft, value) => void (draft.uid = parseId(value)),
-  gid: (draft, value) => void (draft.gid = parseId(value)),
+  uid: (draft, value) => void (draft.uid = parseOwnerId(value)),
+  gid: (draft, value) => void (draft.gid = parseOwnerId(value)),
   log: (draft, value) => void (draft.log = parsePath(value)),
   transport: (draft, value) => void (draft.transport = parseTransport(value)),
   kerberos_host: (draft, value) => void (draft.kerberosHost = parseKerberosHost(value)),

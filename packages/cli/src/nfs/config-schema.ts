@@ -3,7 +3,7 @@ import type { StoreConfig } from "@cfs/nfs/gateway";
 import { parseTraceEndpoint, parseTraceLimit, parseTraceRatio } from "@cfs/traces";
 import { z } from "zod";
 import { keys, listOf, parsed, yesOrNo } from "../input/config-file.ts";
-import { parseDuration, parseServers, parseSize } from "../input/parse.ts";
+import { parseDuration, parseOwnerId, parseServers, parseSize } from "../input/parse.ts";
 import {
   durabilityLevels,
   parseAdvertised,
@@ -61,7 +61,12 @@ export interface ConfigFile {
 /** read-config.ts reads it, because it knows the directory of the file. */
 const uncheckedPath = (text: string): string => text;
 
-const id = z.int().min(0).max(4_294_967_294).optional();
+const id = parsed(parseOwnerId).optional();
+
+/** One of these words, in any case. The JSON schema lists them. */
+function choice<const Words extends readonly string[]>(words: Words): z.ZodType<Words[number]> {
+  return z.preprocess((value) => (typeof value === "string" ? value.trim().toLowerCase() : value), z.enum(words));
+}
 
 const store = z.discriminatedUnion(
   "type",
@@ -107,7 +112,7 @@ const share = keys({
     .optional()
     .describe("A directory of a cluster that is both stores (default /), or else a tree (default: the name)."),
   "read-only": yesOrNo.default(false),
-  squash: z.enum(squashModes).default("root").describe("Which users of clients act as the anonymous user."),
+  squash: choice(squashModes).default("root").describe("Which users of clients act as the anonymous user."),
   "anonymous-uid": id.describe("Default: the owner of the top directory, or 65534 if that is root."),
   "anonymous-gid": id.describe("Default: the group of the top directory, or 65534 if it belongs to root."),
   allow: listOf(parsed(parseNetwork))
@@ -118,7 +123,7 @@ const share = keys({
   sec: parsed(parseFlavor, "expected one flavour, the weakest that clients may use")
     .optional()
     .describe("The weakest flavour: sys (default), krb5, krb5i or krb5p."),
-  durability: z.enum(durabilityLevels).optional().describe("Default: the best level that the stores have."),
+  durability: choice(durabilityLevels).optional().describe("Default: the best level that the stores have."),
 });
 
 export const configSchema: z.ZodType<ConfigFile> = keys({

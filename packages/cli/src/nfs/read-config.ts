@@ -7,7 +7,7 @@ import type { GatewayConfig, ShareConfig, StoreConfig } from "@cfs/nfs/gateway";
 import type { TraceOptions } from "@cfs/traces";
 import { principalProblem } from "@cfs/trust";
 import { isScalar, visit } from "yaml";
-import { checked, type Complain, parseYaml } from "../input/config-file.ts";
+import { aliasUsesMax, checked, type Complain, parseYaml } from "../input/config-file.ts";
 import { configSchema } from "./config-schema.ts";
 import type { ConfigFile, ShareEntry, StoreEntry } from "./config-schema.ts";
 import { fromDittoFs } from "./dittofs.ts";
@@ -27,7 +27,7 @@ export interface Overrides extends Pick<ConfigFile, "listen" | "portmapper" | "m
 
 /** Relative paths begin at the directory of the file. */
 export function configOfText(text: string, file: string, overrides: Overrides): NfsConfig {
-  const { document, value, errorAt, complain } = parseYaml(text, file, "see the example in: cfs gateway nfs check --help");
+  const { document, errorAt, complain } = parseYaml(text, file, "see the example in: cfs gateway nfs check --help");
   visit(document, {
     Pair(_, { key, value: node }) {
       if (!isScalar(key) || !isScalar(node) || typeof node.value !== "number" || String(node.value) === node.source) return;
@@ -37,9 +37,11 @@ export function configOfText(text: string, file: string, overrides: Overrides): 
           node.range?.[0] ?? 0,
           `put ${node.source} in quotes; without them it is a number, which cfs 0.1.0 read as "${node.value}"`,
         );
+      // YAML makes 16 of 16.000, and the reader must see that it has two readings.
+      if (/^\d+\.\d{3}$/.test(node.source ?? "")) node.value = node.source;
     },
   });
-  return configOf(fromDittoFs(value, complain), resolve(file, ".."), overrides, complain);
+  return configOf(fromDittoFs(document.toJS({ maxAliasCount: aliasUsesMax }), complain), resolve(file, ".."), overrides, complain);
 }
 
 export function configOf(value: unknown, base: string, overrides: Overrides, complain: Complain): NfsConfig {

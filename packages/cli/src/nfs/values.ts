@@ -2,7 +2,8 @@
 import { isIP } from "node:net";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { countBetween, parseAddress, parseDuration, UsageError } from "../input/parse.ts";
+import { splitAddress } from "@cfs/core";
+import { countBetween, orNoLimit, parseDuration, UsageError, within } from "../input/parse.ts";
 import { parsePrincipal } from "../input/principal.ts";
 
 export const nfsPort = 2049;
@@ -23,9 +24,10 @@ export function defaultStateDirectory(): string {
 
 /** HOST:PORT, HOST, :PORT or PORT. */
 export function parseListen(text: string, defaultPort: number = nfsPort): Listen {
-  const port = Number(/(?:^|:)(\d+)$/.exec(text)?.[1] ?? defaultPort);
-  if (port < 1 || port > 65_535) throw new UsageError(`"${text}" needs a port from 1 to 65535`);
-  return { host: /^:?\d+$/.test(text) ? null : parseAddress(text).host, port };
+  const parts = splitAddress(text);
+  const port = parts.port ?? defaultPort;
+  if (port === 0) throw new UsageError(`"${text}" needs a port from 1 to 65535`);
+  return { host: parts.host, port };
 }
 
 export function parseMetrics(text: string): { readonly host: string; readonly port: number } {
@@ -35,10 +37,10 @@ export function parseMetrics(text: string): { readonly host: string; readonly po
 
 /** The port is null unless the text has one. */
 export function parseAdvertised(text: string): { readonly host: string; readonly port: number | null } {
-  const { host, port } = isIP(text.trim()) === 0 ? parseListen(text.trim()) : { host: text.trim(), port: null };
-  if (host === null || host === "0.0.0.0" || host === "::" || host.includes("%"))
+  const { host, port } = isIP(text.trim()) === 0 ? splitAddress(text) : { host: text.trim(), port: null };
+  if (host === null || port === 0 || host === "0.0.0.0" || host === "::" || host.includes("%"))
     throw new UsageError(`"${text}" is not an address that clients can reach; expected one such as 192.168.1.5`);
-  return { host, port: /:\d+\s*$/.test(text) ? port : null };
+  return { host, port };
 }
 
 /** As in a host name, the case of the letters does not count. */
@@ -48,7 +50,8 @@ export function parseServiceName(text: string): string {
   throw new UsageError(`"${text}" is not a name of a service; expected up to 63 letters, digits, dots and dashes, such as office`);
 }
 
-export function parseNetwork(text: string): string {
+export function parseNetwork(given: string): string {
+  const text = given.trim();
   const [, address = "", bits = "0"] = /^([^/%]+)(?:\/(\d{1,3}))?$/.exec(text) ?? [];
   if (text === "*" || (isIP(address) !== 0 && Number(bits) <= (isIP(address) === 4 ? 32 : 128))) return text;
   throw new UsageError(`"${text}" is not a network; expected an address, a network such as 192.168.1.0/24, or '*' for everybody`);
@@ -83,13 +86,7 @@ export function parsePrincipalUser(text: string): readonly [principal: string, u
   return [parsePrincipal(text.slice(0, at)), parseUser(text.slice(at + 1))];
 }
 
-/** 0 means as many as the limit of open files allows. */
-export function parseConnectionsMax(text: string): number {
-  return text.trim() === "0" ? Number.MAX_SAFE_INTEGER : countBetween(2, Number.MAX_SAFE_INTEGER)(text);
-}
+/** No limit means as many as the limit of open files allows. */
+export const parseConnectionsMax: (text: string) => number = orNoLimit(countBetween(2, Number.MAX_SAFE_INTEGER), Number.MAX_SAFE_INTEGER);
 
-export function parseStopTimeout(text: string): number {
-  const timeoutMs = parseDuration(text);
-  if (timeoutMs >= 1_000 && timeoutMs <= 86_400_000) return timeoutMs;
-  throw new UsageError(`"${text}" is not a time to wait for a stop; say 1s to 24h`);
-}
+export const parseStopTimeout: (text: string) => number = within(parseDuration, "1s", "24h");

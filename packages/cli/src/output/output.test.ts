@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { memoryUi } from "../testing.ts";
 import { painter, renderTable, Ui } from "./output.ts";
+import { Progress } from "./progress.ts";
 
 const plain = (_style: string, text: string): string => text;
 
@@ -55,3 +56,15 @@ test.each([[{ items: [], count: 2 }], [{ error: { code: "IO" } }], [{}]])(
     expect(JSON.parse(memory.outText())).toEqual({ ...result, items: ["a", { b: "\n" }] });
   },
 );
+
+test.each([false, true])("no way to a terminal lets the marks of a name through; --json: %s", (isJson) => {
+  const name = "a\u009B31m\u202Eb\u0007";
+  const { ui, outText, errText } = memoryUi({ isTerminal: true });
+  ui.isJson = isJson;
+  ui.note(name);
+  new Progress(ui, { label: name, unit: "items", total: null }).update(1);
+  ui.item("names", name, () => ui.drawScreen([name]));
+  ui.result({ name }, () => ui.table([{ title: name }], [[name]]));
+  for (const mark of ["\u009B", "\u202E", "\u0007"]) expect(outText() + errText()).not.toContain(mark);
+  expect(outText()).toContain(isJson ? "a\\u009b31m\\u202eb\\u0007" : "a\\x9b31m\\u202eb\\x07");
+});

@@ -7,7 +7,7 @@
  * "dumb".
  */
 import { randomUUID } from "node:crypto";
-import { shownText } from "@cfs/core";
+import { jsonText, shownText } from "@cfs/core";
 
 /** Where text goes: stdout or stderr in the program, memory in tests. */
 export interface Terminal {
@@ -101,26 +101,21 @@ export class Ui {
    */
   item(list: string, value: unknown, show: () => void): void {
     if (!this.isJson) return show();
-    this.stdout.write(`${this.#openList === null ? `{\n  "${list}": [` : ","}\n    ${JSON.stringify(value, jsonValue)}`);
+    this.stdout.write(`${this.#openList === null ? `{\n  "${list}": [` : ","}\n    ${jsonText(value)}`);
     this.#openList = list;
   }
 
   /** The result: `value` as JSON with `--json`, otherwise whatever `show` prints. */
   result(value: unknown, show: () => void): void {
     if (!this.isJson) return show();
-    if (this.#openList === null) return this.stdout.write(`${JSON.stringify(value, jsonValue, 2)}\n`);
-    const rest = JSON.stringify({ ...(value as object), [this.#openList]: undefined }, jsonValue, 2);
+    if (this.#openList === null) return this.stdout.write(`${jsonText(value, 2)}\n`);
+    const rest = jsonText({ ...(value as object), [this.#openList]: undefined }, 2);
     this.stdout.write(`\n  ]${rest === "{}" ? "\n}" : `,${rest.slice(1)}`}\n`);
   }
 
   table(columns: readonly Column[], rows: readonly (readonly string[])[]): void {
     for (const line of renderTable(columns, rows, this.paint)) this.print(line);
   }
-}
-
-/** JSON has no bigint; ids and counters past 2^53 become strings. */
-function jsonValue(_key: string, value: unknown): unknown {
-  return typeof value === "bigint" ? String(value) : value;
 }
 
 export interface Column {

@@ -7,7 +7,7 @@
  * Invariant: nothing is written with `--json`, and on a terminal the bar is gone when `end`
  * returns.
  */
-import { formatBytes, formatCount, formatDuration } from "@cfs/core";
+import { formatBytes, formatCount, formatDuration, shownText } from "@cfs/core";
 import type { Terminal, Ui } from "./output.ts";
 
 export interface ProgressOptions {
@@ -39,7 +39,7 @@ export function rateOf(samples: readonly Sample[]): number | null {
 /** One line of text, without colours and line end. */
 export function renderProgress(options: ProgressOptions, done: number, perSecond: number | null): string {
   const amount = options.unit === "bytes" ? formatBytes : formatCount;
-  const parts = [options.label];
+  const parts = [shownText(options.label)];
   if (options.total !== null) {
     const share = options.total === 0 ? 1 : Math.min(1, done / options.total);
     const filled = Math.floor(share * barColumns);

@@ -1,7 +1,6 @@
 /** Shared directories and their conflicts, for people. */
 import type { SiteConflictListReply, SiteInfo, SiteVerifyReply } from "@cfs/api";
-import { formatBytes, formatCount, formatDuration } from "@cfs/core";
-import { shownMoment } from "./moment.ts";
+import { formatBytes, formatCount, formatDuration, shownMoment } from "@cfs/core";
 import type { Ui } from "./output.ts";
 
 const roleTexts = { both: "in both directions", source: "one way, from here", copy: "one way, to here" } as const;

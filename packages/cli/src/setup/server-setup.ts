@@ -30,7 +30,7 @@ import { diskAccessFinding } from "../doctor/kernel.ts";
 import { memoryFinding } from "../doctor/limits.ts";
 import { isTaken, portFindings } from "../doctor/ports.ts";
 import type { DriveKeyFlags } from "../input/drive-key-flags.ts";
-import { formatAddress, UsageError } from "../input/parse.ts";
+import { type Address, formatAddress, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { localAddress, replaceFile, serverConfigPath, type Settings, textOf, withSettings } from "./config-files.ts";
 import { invitationLines, invite, lacksSecret } from "./invitation.ts";
@@ -38,8 +38,8 @@ import { mustRun, runProgram } from "./run-program.ts";
 import { giveDrives, ownProgram, type ServiceUser, serviceUser } from "./service-user.ts";
 import { drivesDropIn, dropInPath, enableAndStart, hasSystemd, installUnit, isEnabled, serverUnit } from "./systemd.ts";
 
-export interface ServerSetupFlags
-  extends DriveKeyFlags, Pick<ServerStartFlags, "data" | "listen" | "advertise" | "label" | "http" | "shards"> {
+export interface ServerSetupFlags extends DriveKeyFlags, Pick<ServerStartFlags, "data" | "advertise" | "label" | "http" | "shards"> {
+  readonly listen?: Address;
   readonly force?: true;
 }
 

@@ -7,7 +7,7 @@ import { type Command, Option } from "commander";
 import { serverOption } from "../admin/admin-client.ts";
 import { certificateHome } from "../admin/certificate-home.ts";
 import { chosenServer, tokenOption } from "../input/chosen-server.ts";
-import { flag, parseAddress, parsePath, UsageError } from "../input/parse.ts";
+import { flag, listenAt, parsePath, UsageError } from "../input/parse.ts";
 import { fromNodeError } from "../node-error.ts";
 import type { Ui } from "../output/output.ts";
 import { parseBucket, parseEndpoint } from "../tier/tier-key.ts";
@@ -31,8 +31,7 @@ export function endpointParser(port: number): (text: string) => Endpoint {
   return (given) => {
     const text = given.trim().replace(/^(?:http|nbd):\/\/([^/]*)\/?$/, "$1");
     if (text.includes("/")) return { path: resolve(parsePath(given)) };
-    if (/^\d+$/.test(text)) return parseAddress(`127.0.0.1:${text}`);
-    return parseAddress(/:\d+$/.test(text) ? text : `${text}:${port}`);
+    return listenAt({ host: "127.0.0.1", port })(text);
   };
 }
 

@@ -4,8 +4,7 @@ import { Ballast, openPlain } from "@cfs/storage";
 import type { Io } from "@cfs/storage";
 
 export const endlessDriveBytes: number = 2 ** 40;
-export const simDrivePath = "/drive";
-const path = simDrivePath;
+const path = "/drive";
 const noBallast = { bytes: 0, keep: async () => undefined, drop: async () => undefined };
 
 type SimDrive = Pick<Parameters<typeof OwnDrives.open>[0], "drives" | "measure">;
