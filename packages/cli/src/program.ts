@@ -6,7 +6,7 @@
  * end here: one line for people, one JSON object with `--json`.
  */
 import { oneOf, ownVersion, shownText } from "@cfs/core";
-import { Command, type CommanderError } from "commander";
+import { Command, type CommanderError, Help } from "commander";
 import { adminCommand } from "./commands/admin.ts";
 import { benchCommand } from "./commands/bench.ts";
 import { cloneCommand } from "./commands/clone.ts";
@@ -37,6 +37,7 @@ import { watchCommand } from "./commands/watch.ts";
 import { describeFailure, exitCodes, type ExitCode, type Failure } from "./exit.ts";
 import { flag, UsageError } from "./input/parse.ts";
 import { Ui, type UiParts } from "./output/output.ts";
+import { addSiblingVerbs, withSafeHint } from "./verbs.ts";
 
 /** Makes a command; its action leaves the exit code in `ended`. */
 export type CommandFactory = (ui: Ui, ended: Ended) => Command;
@@ -103,10 +104,10 @@ export function commandTree(): Command {
  * What commander says about a wrong command line, as one sentence, and where to look; help and
  * version texts, which it throws too, stay as they are.
  */
-function refuse(path: string, reason: CommanderError): never {
+function refuse(command: Command, path: string, reason: CommanderError): never {
   if (reason.exitCode === 0) throw reason;
   const message = reason.code === "commander.help" ? "a command is missing" : reason.message.replace(/^error: /, "").replaceAll("\n", " ");
-  throw new UsageError(message, `see: ${path} --help`);
+  throw new UsageError(withSafeHint(message, command), `see: ${path} --help`);
 }
 
 /**
@@ -115,7 +116,7 @@ function refuse(path: string, reason: CommanderError): never {
  */
 function settle(command: Command, ui: Ui, path: string): void {
   command
-    .exitOverride((reason) => refuse(path, reason))
+    .exitOverride((reason) => refuse(command, path, reason))
     .configureOutput({
       writeOut: (text) => ui.stdout.write(text),
       // Errors are printed by `report`, in one form for all kinds.
@@ -127,7 +128,20 @@ function settle(command: Command, ui: Ui, path: string): void {
     });
   // The parser that commander makes for choices knows only the exact words.
   for (const option of command.options) if (option.argChoices) option.argParser(flag(oneOf(option.argChoices, "a choice")));
+  addSiblingVerbs(command);
+  showOtherNames(command);
   for (const child of command.commands) settle(child, ui, `${path} ${child.name()}`);
+}
+
+/** Commander would show the first alias beside the name, and none of the others. */
+function showOtherNames(command: Command): void {
+  const withoutAlias = (text: string): string => text.replace(/\|[a-z]+/, "");
+  const help = new Help();
+  command.configureHelp({
+    subcommandTerm: (child) => withoutAlias(help.subcommandTerm(child)),
+    commandUsage: (own) => withoutAlias(help.commandUsage(own)),
+  });
+  if (command.aliases().length > 0) command.addHelpText("after", `\nOther names: ${command.aliases().join(", ")}`);
 }
 
 function report(failure: Failure, ui: Ui): void {
@@ -153,7 +167,7 @@ function asksForJson(args: readonly string[]): boolean {
 function mustKnow(program: Command, args: readonly string[]): void {
   const [first, word] = args;
   if (first !== "help" || word === undefined || word.startsWith("-")) return;
-  if (program.commands.some((command) => command.name() === word)) return;
+  if (program.commands.some((command) => command.name() === word || command.aliases().includes(word))) return;
   throw new UsageError(`unknown command '${word}'`, "see: cfs --help");
 }
 

@@ -253,7 +253,7 @@ export class Volumes {
 
 function exists(name: string): CfsError {
   return new CfsError("EXISTS", `${name} exists already`, {
-    details: { next: `choose another name, or delete it: cfs volume delete ${name}` },
+    details: { next: `choose another name; to look at it: cfs volume describe ${name.replace(/@.*/s, "")}` },
   });
 }
 

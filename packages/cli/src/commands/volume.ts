@@ -52,29 +52,31 @@ function createCommand(ui: Ui): Command {
     });
 }
 
+async function runList(command: Command, ui: Ui): Promise<void> {
+  const { volumes } = await withVolumes(command, ui, (call) => call("list", {}));
+  const numbers = ["size", "data", "snapshots"].map((title) => ({ title, align: "right" }) as const);
+  ui.result({ volumes }, () => {
+    if (volumes.length === 0) return ui.print("there are no volumes; make one: cfs volume create NAME --size 20G");
+    ui.table(
+      [{ title: "volume" }, { title: "state" }, ...numbers, { title: "attached to" }],
+      volumes.map((one) => [
+        one.name,
+        one.state,
+        formatBytes(one.sizeBytes),
+        formatBytes(one.allocatedBytes),
+        String(one.snapshots.length),
+        clientsOf(one),
+      ]),
+    );
+  });
+}
+
 function listCommand(ui: Ui): Command {
   return newCommand({
     name: "list",
     description: "list the volumes",
     examples: [["cfs volume list", "with their states and sizes"]],
-  }).action(async (_flags: unknown, command: Command) => {
-    const { volumes } = await withVolumes(command, ui, (call) => call("list", {}));
-    const numbers = ["size", "data", "snapshots"].map((title) => ({ title, align: "right" }) as const);
-    ui.result({ volumes }, () => {
-      if (volumes.length === 0) return ui.print("there are no volumes; make one: cfs volume create NAME --size 20G");
-      ui.table(
-        [{ title: "volume" }, { title: "state" }, ...numbers, { title: "attached to" }],
-        volumes.map((one) => [
-          one.name,
-          one.state,
-          formatBytes(one.sizeBytes),
-          formatBytes(one.allocatedBytes),
-          String(one.snapshots.length),
-          clientsOf(one),
-        ]),
-      );
-    });
-  });
+  }).action((_flags: unknown, command: Command) => runList(command, ui));
 }
 
 function describeCommand(ui: Ui): Command {
@@ -83,10 +85,11 @@ function describeCommand(ui: Ui): Command {
     description: "show one volume",
     examples: [["cfs volume describe db", "with its attachments and snapshots"]],
   })
-    .argument("<volume>", "its name")
-    .action(async (name: string, _flags: unknown, command: Command) => {
+    .argument("[volume]", "its name; without one, all volumes are listed")
+    .action(async (name: string | undefined, _flags: unknown, command: Command) => {
+      if (name === undefined) return runList(command, ui);
       const volume = await withVolumes(command, ui, (call) => call("describe", { name }));
-      ui.result(volume, () => printVolume(volume, ui));
+      return ui.result(volume, () => printVolume(volume, ui));
     });
 }
 

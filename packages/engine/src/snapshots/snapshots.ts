@@ -167,7 +167,7 @@ export class Snapshots {
     const old = all.find((one) => one.name === name);
     if (old !== undefined) {
       const text = `a snapshot ${shownName(name)} exists: that of ${shownName(old.path)} from ${new Date(old.timeMs).toISOString()}`;
-      throw new CfsError("EXISTS", text, { details: { next: "choose another name, or delete it" } });
+      throw new CfsError("EXISTS", text, { details: { next: "choose another name; see: cfs admin snapshot list" } });
     }
     if (all.length < snapshotsMax) return;
     throw new CfsError("NO_SPACE", `a file system can have ${snapshotsMax} snapshots at most`, {
