@@ -19,9 +19,16 @@ def with_boto3(buckets):
     s3.upload_fileobj(io.BytesIO(large), **key)
     assert (buckets / "boto" / key["Key"]).read_bytes() == large
     assert s3.get_object(**key)["Body"].read() == large
-    signer = boto3.client("s3", config=Config(signature_version="s3v4"))
-    url = signer.generate_presigned_url("get_object", {**key, "VersionId": first})
-    assert urllib.request.urlopen(url).read() == b"first"
+    for version in (None, "s3", "s3v4"):
+        signer = boto3.client("s3", config=Config(signature_version=version))
+        url = signer.generate_presigned_url("get_object", {**key, "VersionId": first, "ResponseContentDisposition": "ü; a=b&c"})
+        assert urllib.request.urlopen(url).read() == b"first"
+        url = signer.generate_presigned_url("put_object", {**key, "ContentType": "a/b", "Metadata": {"note": "n"}})
+        urllib.request.urlopen(urllib.request.Request(url, b"by URL", {"Content-Type": "a/b", "x-amz-meta-note": "n"}, method="PUT"))
+        assert signer.head_object(**key)["Metadata"] == {"note": "n"}
+        assert signer.list_objects_v2(Bucket="boto")["KeyCount"] == 1
+        assert signer.get_object_tagging(**key)["TagSet"] == []
+        assert signer.get_bucket_versioning(Bucket="boto")["Status"] == "Enabled"
     bucket = boto3.resource("s3").Bucket("boto")
     bucket.object_versions.delete()
     bucket.delete()

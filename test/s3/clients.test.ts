@@ -116,6 +116,9 @@ describe.skipIf(why !== null)("a gateway serves", () => {
     await s3cmd("modify", "--acl-public", "--add-header=Cache-Control:no-cache", "s3://s3cmd/p+q");
     const answer = await fetch(`http://${host}/s3cmd/p%2Bq`);
     expect([answer.headers.get("cache-control"), await answer.text()]).toEqual(["no-cache", "p+q"]);
+    const link = (await s3cmd("signurl", "s3://s3cmd/a b/c d.txt", "+60")).trim();
+    expect(await (await fetch(link)).text()).toBe("a b/c d.txt");
+    await s3cmd("--signature-v2", "put", join(source, "large"), "s3://s3cmd/large", "--multipart-chunk-size-mb=5");
     await expectRoundTrip("s3cmd", (directory) => s3cmd("sync", "s3://s3cmd", `${directory}/`));
   });
 

@@ -50,7 +50,7 @@ function sizeIn(value: unknown): number {
 
 /** The names of `fields` are in lower case, and `bucket` is among them. */
 export function checkFormPolicy(encoded: string, fields: ReadonlyMap<string, string>, nowMs: number): SizeRange {
-  const covered = new Set(["policy", "x-amz-signature"]);
+  const covered = new Set(["policy", "x-amz-signature", "awsaccesskeyid", "signature"]);
   let [bytesMin, bytesMax] = [0, Infinity];
   for (const [first, subject, expected] of conditionsOf(encoded, nowMs)) {
     const test = typeof first === "string" ? first.toLowerCase() : "";

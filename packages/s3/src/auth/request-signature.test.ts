@@ -71,8 +71,10 @@ test("other kinds of signature are refused with their reason", async () => {
   const wire = await gateway.sign(put);
   const authorization = wire.headers["authorization"] ?? "";
   const cases: [WireRequest, string][] = [
-    [withHeader(wire, "authorization", "AWS KEY:c2ln"), "InvalidRequest"],
-    [{ method: "GET", url: "/b/k?AWSAccessKeyId=KEY&Signature=c2ln&Expires=1", headers: {} }, "InvalidRequest"],
+    [withHeader(wire, "authorization", "Bearer c2ln"), "InvalidRequest"],
+    [withHeader(wire, "authorization", "AWS KEY"), "InvalidArgument"],
+    [{ method: "GET", url: "/b/k?AWSAccessKeyId=KEY&Signature=c2ln", headers: {} }, "AccessDenied"],
+    [{ ...wire, url: `${wire.url}&AWSAccessKeyId=KEY` }, "InvalidArgument"],
     [withHeader(wire, "authorization", authorization.replace("/s3/", "/sts/")), "AuthorizationHeaderMalformed"],
     [withHeader(wire, "authorization", authorization.replace(/, Signature.*/, "")), "AuthorizationHeaderMalformed"],
     [withHeader(wire, "authorization", authorization.replace("host;", "")), "AccessDenied"],
@@ -98,10 +100,7 @@ test("a checksum in a presigned URL is verified, unless it is the SDK's placehol
 test("a refusal for the version or the time says what to do", async () => {
   const textOf = async (wire: WireRequest): Promise<string> => (await gateway.sendWire(wire)).body.toString();
   const wire = await gateway.sign(put);
-  expect(await textOf({ method: "GET", url: "/b/k?AWSAccessKeyId=KEY&Signature=c2ln&Expires=1", headers: {} })).toContain(
-    "Config(signature_version='s3v4')",
-  );
-  expect(await textOf(withHeader(wire, "authorization", "AWS KEY:c2ln"))).toContain("Please use AWS4-HMAC-SHA256.</Message>");
+  expect(await textOf(withHeader(wire, "authorization", "Bearer c2ln"))).toContain("Please use AWS4-HMAC-SHA256.</Message>");
   clock.advance(3_600_000);
   expect(await textOf(wire)).toMatch(/signed at \S+Z, and the gateway's clock shows \S+Z. Set the clock/);
 });

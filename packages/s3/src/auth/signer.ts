@@ -74,7 +74,12 @@ export function sha256Of(text: string): string {
   return hash("sha256", Buffer.from(text, "latin1"));
 }
 
-export function signatureMismatch(fields: Readonly<Record<string, string>> = {}): S3Error {
+export function signatureMismatch(fields: Readonly<Record<string, string>> = {}, hint = ""): S3Error {
   const message = "The request signature we calculated does not match the signature you provided. Check your key and signing method.";
-  return new S3Error("SignatureDoesNotMatch", message, { fields });
+  return new S3Error("SignatureDoesNotMatch", `${message} ${hint}`.trimEnd(), { fields });
+}
+
+/** Clients know this text of AWS, and some change to version 4 when they get it. */
+export function unsupportedSignature(): S3Error {
+  return new S3Error("InvalidRequest", "The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.");
 }

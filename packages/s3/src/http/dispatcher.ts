@@ -6,7 +6,7 @@
  */
 import { assert, type Clock } from "@cfs/core";
 import type { AccessKey, KeyRing } from "../auth/caller.ts";
-import { claimOf, verifySignature } from "../auth/request-signature.ts";
+import { claimOf } from "../auth/request-signature.ts";
 import { findKey } from "../auth/signer.ts";
 import { msOf } from "../store/times.ts";
 import { bodyClaimsOf } from "./body-claims.ts";
@@ -80,10 +80,11 @@ export class Dispatcher {
   async dispatch(exchange: Exchange, facts: RequestFacts): Promise<S3Response> {
     const { method = "", url = "", rawHeaders } = exchange.incoming;
     const { keys } = this.#parts;
-    const head = parseHead(method, url, rawHeaders, this.#domains);
-    facts.resource = head.path;
+    const sent = parseHead(method, url, rawHeaders, this.#domains);
+    facts.resource = sent.path;
     // A browser asks with the URL, and so with the signature, of another method.
-    const claim = method === "OPTIONS" ? null : claimOf(head);
+    const claim = method === "OPTIONS" ? null : claimOf(sent);
+    const head = claim?.head ?? sent;
     const headers = method === "OPTIONS" ? head.headers : headersOf(head);
     const operation = operationOf(method, head.level, head.query, headers.has("x-amz-copy-source"));
     facts.operation = operation;
@@ -92,8 +93,8 @@ export class Dispatcher {
       const upload = await readFormUpload(head, exchange, { keys, isSecure: this.#isSecure, nowMs: this.#nowMs });
       return upload.responseFor(await this.#run(exchange, facts, head, { ...upload, operation: "PutObject" }));
     }
-    const signed = claim && { accessKey: claim.credential.accessKey, key: await findKey(keys, claim.credential.accessKey) };
-    const signing = claim && signed && { signer: verifySignature(head, claim, signed.key, this.#nowMs()), signature: claim.signature };
+    const signed = claim && { accessKey: claim.accessKey, key: await findKey(keys, claim.accessKey) };
+    const signing = claim && signed && claim.verify(signed.key, this.#nowMs());
     if ((operation === "PutObject" || operation === "UploadPart") && !headers.has("content-length") && !headers.has("transfer-encoding"))
       throw new S3Error("MissingContentLength", "You must provide the Content-Length HTTP header.");
     const body = new VerifiedBody(exchange, bodyClaimsOf(operation, headers, signing));

@@ -1,4 +1,5 @@
 /** Uploads by a browser's form, and their policies. */
+import { createHmac } from "node:crypto";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { timestampOf } from "../auth/signer.ts";
 import { MapService } from "../testing/map-service.ts";
@@ -81,4 +82,18 @@ test("a form can do nothing but what its policy allows", async () => {
   for (const [at, [code, body]] of cases.entries()) expect([at, (await post(body)).code]).toEqual([at, code]);
   expect((await post(formOf(fields), "/other")).code).toBe("AccessDenied");
   expect(service.objects.size).toBe(0);
+});
+
+test("a form of signature version 2 obeys its policy too", async () => {
+  const { accessKeyId, secretAccessKey } = gateway.credentials;
+  const conditions = [{ bucket: "b" }, { key: "k" }];
+  const policy = Buffer.from(JSON.stringify({ expiration: "2999-01-01T00:00:00Z", conditions })).toString("base64");
+  const signature = createHmac("sha1", secretAccessKey).update(policy).digest("base64");
+  const fields = { key: "k", AWSAccessKeyId: accessKeyId, policy, signature };
+  const changes: Fields[] = [{ key: "other" }, { acl: "public-read" }, { policy: `${policy} ` }, { signature: "" }];
+  const codes = await Promise.all(changes.map(async (change) => (await post(formOf({ ...fields, ...change }))).code));
+  expect(codes).toEqual(["AccessDenied", "AccessDenied", "SignatureDoesNotMatch", "InvalidArgument"]);
+  expect(service.objects.size).toBe(0);
+  expect((await post(formOf(fields))).status).toBe(204);
+  expect(service.textOf("b/k")).toBe("content");
 });

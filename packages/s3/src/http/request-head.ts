@@ -15,6 +15,8 @@ export interface RequestHead {
   readonly path: string;
   readonly level: Level;
   readonly bucket: string;
+  /** The host names the bucket, so the path is only the key. */
+  readonly isHosted: boolean;
   readonly key: string;
   readonly query: ReadonlyMap<string, string>;
   /** As sent. Repeated ones are joined with commas. */
@@ -98,5 +100,5 @@ export function parseHead(method: string, url: string, rawHeaders: readonly stri
   if (bucket === "" && path !== "/") throw new S3Error("InvalidBucketName", "The path does not start with the name of a bucket.");
   checkKeyLength(key);
   const level = bucket === "" ? "service" : key === "" ? "bucket" : "object";
-  return { method, rawPath, path, level, bucket, key, query: parseQuery(url.slice(mark + 1)), headers };
+  return { method, rawPath, path, level, bucket, isHosted: hosted !== null, key, query: parseQuery(url.slice(mark + 1)), headers };
 }
