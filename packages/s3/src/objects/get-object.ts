@@ -45,7 +45,7 @@ function select(bucket: Bucket, { query, headers }: S3Request, object: StoredObj
   if (partNumber !== undefined && headers.has("range")) throw new S3Error("InvalidRequest", "Give a range or a part number, not both.");
   if (partNumber !== undefined) return selectPart(bucket, object, partNumberOf({ query }));
   const ifRange = headers.get("if-range");
-  const isSame = ifRange === undefined || ifRange === `"${object.etag}"` || secondsOf(ifRange) === object.modified.sec;
+  const isSame = ifRange === undefined || [`"${object.etag}"`, object.etag].includes(ifRange) || secondsOf(ifRange) === object.modified.sec;
   const range = isSame ? rangeOf(headers.get("range"), object.sizeBytes) : null;
   return { range, checksum: range === null || range.lengthBytes === object.sizeBytes ? object.checksum : null };
 }

@@ -7,6 +7,7 @@ import { readParts } from "../store/stored-parts.ts";
 import { xmlResponse } from "../xml/xml-writer.ts";
 import type { XmlContent } from "../xml/xml-writer.ts";
 import { checksumElements, dateOf, versionHeader } from "./object-headers.ts";
+import { isWanted } from "./preconditions.ts";
 
 const attributeNames = ["ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize"];
 const listHeader = "x-amz-object-attributes";
@@ -45,6 +46,7 @@ async function get(store: Store, request: S3Request): Promise<S3Response> {
   const bucket = await store.bucket(request.caller, request.bucket);
   await using open = await store.hooks.open(bucket, request.key, request.query.get("versionId") ?? null);
   const { object } = open;
+  if (!isWanted(request, object)) return { status: 304, headers: { etag: `"${object.etag}"` } };
   const { checksum } = object;
   const all: XmlContent = {
     ETag: object.etag,

@@ -51,7 +51,7 @@ test("a body with a wrong digest, and labels beyond their limits, store nothing"
     MetadataTooLarge: { Metadata: { a: "x".repeat(2048) } },
     InvalidTag: { Tagging: "a=1&a=2" },
     InvalidStorageClass: { StorageClass: "GLACIER" },
-    NotImplemented: { IfNoneMatch: '"etag"' },
+    NotImplemented: { WriteOffsetBytes: 1 },
   } as const;
   for (const [name, more] of Object.entries(refused)) await expect(put("refused", more)).rejects.toMatchObject({ name });
   expect((await get("refused")).code).toBe("NoSuchKey");
