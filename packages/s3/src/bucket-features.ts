@@ -2,6 +2,9 @@
 import { accessOperations, aclInterceptor } from "./access/access-operations.ts";
 import { aclHeader, parseAcl, writeObjectAcl } from "./access/acl.ts";
 import { Admission } from "./access/admission.ts";
+import { expectedOwnerInterceptor } from "./access/expected-owner.ts";
+import { grantInterceptor } from "./access/grant-headers.ts";
+import { absentFeatureOperations } from "./buckets/absent-features.ts";
 import { notificationOperations } from "./events/notifications.ts";
 import { S3Error } from "./http/s3-error.ts";
 import type { S3Service, ServiceParts } from "./operations.ts";
@@ -43,12 +46,20 @@ export function bucketFeatures(store: Store, parts: ServiceParts): S3Service {
   return {
     operations: [
       ...accessOperations(store),
+      ...absentFeatureOperations(store),
       ...corsOperations(store),
       ...versionOperations({ store, clock }),
       ...lifecycleOperations(store),
       ...notificationOperations(store, background?.webhooks ?? null),
     ],
-    interceptors: [corsInterceptor(store), admission, aclInterceptor(store), lockInterceptor({ store, clock })],
+    interceptors: [
+      corsInterceptor(store),
+      grantInterceptor(store),
+      admission,
+      expectedOwnerInterceptor(store),
+      aclInterceptor(store),
+      lockInterceptor({ store, clock }),
+    ],
     close: async () => jobs?.close(),
   };
 }

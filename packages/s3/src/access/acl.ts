@@ -67,18 +67,27 @@ export function xmlOfAcl(acl: Acl, uid: number): XmlContent {
   return { Owner, AccessControlList: { Grant: [{ Grantee: grantee("CanonicalUser", Owner), Permission: "FULL_CONTROL" }, ...others] } };
 }
 
+function notCanned(): S3Error {
+  return new S3Error("NotImplemented", "The gateway has only canned ACLs. Use a bucket policy to name a user.");
+}
+
+/** Each grant is "GROUP_URI PERMISSION" or "user ID PERMISSION". `uid` is the owner. */
+export function aclOfGrants(grants: readonly string[], uid: number): Acl {
+  const distinct = new Set(grants.map((grant) => grant.replace(groups, "")));
+  // The owner has each permission in any case.
+  const others = [...distinct].filter((grant) => !grant.startsWith(`user ${uid} `)).toSorted();
+  const found = Object.entries(grantsByAcl).find(([, list]) => list.join("\n") === others.join("\n"));
+  if (found === undefined) throw notCanned();
+  return found[0] as Acl;
+}
+
 /** Some clients send a canned ACL as its list of grants. `uid` is the owner. */
 export function aclOfXml(root: XmlNode, uid: number): Acl {
-  const grants = root
-    .only("Owner", "AccessControlList")
-    .requiredChild("AccessControlList")
-    .only("Grant")
-    .elements.map((grant) => {
-      const grantee = grant.only("Grantee", "Permission").requiredChild("Grantee");
-      return `${grantee.text("URI")?.replace(groups, "") ?? `user ${grantee.text("ID") ?? ""}`} ${grant.requiredText("Permission")}`;
-    });
-  const others = [...new Set(grants)].filter((grant) => grant !== `user ${uid} FULL_CONTROL`).toSorted();
-  const found = Object.entries(grantsByAcl).find(([, list]) => list.join("\n") === others.join("\n"));
-  if (found !== undefined && (root.child("Owner")?.text("ID") ?? String(uid)) === String(uid)) return found[0] as Acl;
-  throw new S3Error("NotImplemented", "The gateway has only canned ACLs. Use a bucket policy to name a user.");
+  const list = root.only("Owner", "AccessControlList").requiredChild("AccessControlList").only("Grant");
+  const grants = list.elements.map((grant) => {
+    const grantee = grant.only("Grantee", "Permission").requiredChild("Grantee");
+    return `${grantee.text("URI") ?? `user ${grantee.text("ID") ?? ""}`} ${grant.requiredText("Permission")}`;
+  });
+  if ((root.child("Owner")?.text("ID") ?? String(uid)) !== String(uid)) throw notCanned();
+  return aclOfGrants(grants, uid);
 }

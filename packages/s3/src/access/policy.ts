@@ -23,6 +23,9 @@ const bucketActions = [
   "GetBucketAcl PutBucketAcl GetBucketCORS PutBucketCORS GetBucketVersioning PutBucketVersioning GetBucketNotification",
   "PutBucketNotification GetLifecycleConfiguration PutLifecycleConfiguration GetBucketObjectLockConfiguration",
   "PutBucketObjectLockConfiguration GetBucketPolicy PutBucketPolicy DeleteBucketPolicy GetBucketPolicyStatus",
+  "PutBucketRequestPayment GetBucketWebsite DeleteBucketWebsite GetReplicationConfiguration PutReplicationConfiguration",
+  "GetBucketLogging PutBucketLogging GetAccelerateConfiguration PutAccelerateConfiguration GetAnalyticsConfiguration",
+  "GetIntelligentTieringConfiguration GetInventoryConfiguration GetMetricsConfiguration",
 ];
 /** All that a policy can name. */
 export const knownActions: readonly string[] = [...objectActions, ...bucketActions]
@@ -134,8 +137,8 @@ export function parsePolicy(json: string, bucket: string | null): Policy {
   let document: unknown;
   try {
     document = JSON.parse(json);
-  } catch {
-    throw malformedPolicy("The policy is not valid JSON.");
+  } catch (reason) {
+    throw malformedPolicy(`The policy is not valid JSON: ${(reason as SyntaxError).message.toWellFormed()}.`);
   }
   refuseRepeatedNames(json);
   const members = membersOf(document, "A policy");

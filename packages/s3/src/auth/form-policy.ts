@@ -4,6 +4,7 @@
  * Invariant: every field meets its conditions, and every field has a condition. So the holder of a
  * form can add nothing to what it allows.
  */
+import { documentText } from "../http/document-text.ts";
 import { S3Error } from "../http/s3-error.ts";
 
 export interface SizeRange {
@@ -26,7 +27,7 @@ function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
 function conditionsOf(encoded: string, nowMs: number): (readonly unknown[])[] {
   let policy: unknown;
   try {
-    policy = JSON.parse(Buffer.from(encoded, "base64").toString());
+    policy = JSON.parse(documentText(Buffer.from(encoded, "base64")) ?? "");
   } catch (cause) {
     throw invalid("it is not JSON in base64", cause);
   }

@@ -3,16 +3,27 @@ import type { Name } from "@cfs/core";
 import type { NewNode } from "@cfs/vfs";
 import type { S3Request, S3Response } from "../http/operation.ts";
 import { S3Error } from "../http/s3-error.ts";
+import { bucketTagsMax, tagsOfXml } from "../objects/tags.ts";
 import { durably } from "../store/durably.ts";
+import type { Pairs } from "../store/stored-object.ts";
 import { findEntry, hasCode } from "../store/walk.ts";
+import { writeStored } from "../store/xattrs.ts";
 import { parseXmlBytes } from "../xml/xml-reader.ts";
 
 const newBucket: NewNode = { kind: "directory", mode: 0o777, umask: 0o077, rdev: 0, target: null };
-const configurationBytesMax = 4096;
+/** The largest tags fit. */
+const configurationBytesMax = 128 << 10;
 
 /** The rules of AWS, which make the name usable in a host name. */
 function isNewName(name: string): boolean {
   return /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(name) && !/\.\.|\.-|-\./.test(name) && !/^\d+(?:\.\d+){3}$/.test(name);
+}
+
+function tagsOfConfiguration(bytes: Buffer): Pairs {
+  if (bytes.length === 0) return [];
+  // Clients name the region of their profile. The gateway accepts any, as in signatures.
+  const tags = parseXmlBytes(bytes, "CreateBucketConfiguration").only("LocationConstraint", "Tags").child("Tags");
+  return tags === null ? [] : tagsOfXml(tags, bucketTagsMax);
 }
 
 export async function createBucket({ bucket: name, body, caller }: S3Request): Promise<S3Response> {
@@ -22,11 +33,13 @@ export async function createBucket({ bucket: name, body, caller }: S3Request): P
     const rule = "A bucket name has 3 to 63 lower-case letters, digits, dashes and dots, and is no IP address.";
     throw new S3Error("InvalidBucketName", `${rule} A letter or digit stands at both ends and beside each dot.`, { fields });
   }
-  const configuration = await body.bytes(configurationBytesMax);
-  // Clients name the region of their profile. The gateway accepts any, as in signatures.
-  if (configuration.length > 0) parseXmlBytes(configuration, "CreateBucketConfiguration").only("LocationConstraint");
+  const tags = tagsOfConfiguration(await body.bytes(configurationBytesMax));
   try {
-    await durably(vfs, async () => vfs.forget((await vfs.makeNode(root, name as Name, newBucket, user)).attributes.ino, 1));
+    await durably(vfs, async () => {
+      const { ino } = (await vfs.makeNode(root, name as Name, newBucket, user)).attributes;
+      vfs.forget(ino, 1);
+      if (tags.length > 0) await writeStored(vfs, ino, "tags", tags);
+    });
   } catch (reason) {
     if (!hasCode(reason, "EXISTS")) throw reason;
     const found = await findEntry(vfs, root, name as Name, user);

@@ -37,12 +37,18 @@ function md5In(headers: Headers): string | null {
   return Buffer.from(text, "base64").toString("hex");
 }
 
-function checksumClaims(headers: Headers, trailerName: string | null): Pick<BodyClaims, "algorithm" | "checksum"> {
+function checksumClaims(
+  operation: OperationName,
+  headers: Headers,
+  trailerName: string | null,
+): Pick<BodyClaims, "algorithm" | "checksum"> {
   const sent = checksumIn(headers);
   const trailing = trailerName === null ? null : algorithmByHeader.get(trailerName);
   if (trailing === undefined) throw new S3Error("InvalidRequest", "The value specified in the x-amz-trailer header is not supported.");
   if (sent !== null && trailing !== null) throw new S3Error("InvalidRequest", "Expecting a single x-amz-checksum- header.");
-  const name = headers.get("x-amz-sdk-checksum-algorithm");
+  // In other operations, the second header is about the object and not about the body.
+  const isUpload = operation === "PutObject" || operation === "UploadPart";
+  const name = headers.get("x-amz-sdk-checksum-algorithm") ?? (isUpload ? headers.get("x-amz-checksum-algorithm") : undefined);
   const named = name === undefined ? null : parseAlgorithm(name);
   return {
     algorithm: sent?.algorithm ?? trailing ?? named,
@@ -78,7 +84,7 @@ export function bodyClaimsOf(operation: OperationName, headers: Headers, signing
   const trailerName = headers.get("x-amz-trailer")?.toLowerCase() ?? null;
   // The checksum header of a completion is that of the object, not that of the list of parts.
   const isOfBody = operation !== "CompleteMultipartUpload" || trailerName !== null;
-  const { algorithm, checksum } = isOfBody ? checksumClaims(headers, trailerName) : { algorithm: null, checksum: null };
+  const { algorithm, checksum } = isOfBody ? checksumClaims(operation, headers, trailerName) : { algorithm: null, checksum: null };
   const { sizeBytes, decoder, sha256 } = framingClaims(headers, trailerName, signing);
   return { sizeBytes, decoder, sha256, md5: md5In(headers), algorithm, checksum };
 }

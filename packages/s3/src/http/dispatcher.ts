@@ -109,7 +109,7 @@ export class Dispatcher {
     exchange.sender = facts.accessKey;
     const found = this.#served.get(operation);
     if (found === undefined) throw new S3Error("NotImplemented", `The gateway does not implement ${operation}.`);
-    refuseIgnoredHeaders(head.method, headers, found.headers);
+    refuseIgnoredHeaders(operation, headers, found.headers);
     const caller = await (signed === null ? keys.anonymous() : signed.key.caller());
     if (caller.isReadOnly && isChange(head.method)) throw new S3Error("AccessDenied", "Access Denied. The access key is read-only.");
     if (signed !== null) connection.setAdmitted(true);

@@ -11,7 +11,7 @@ import { type Form, readForm } from "./form-reader.ts";
 import type { S3Response } from "./operation.ts";
 import type { RequestBody } from "./request-body.ts";
 import { checkKeyLength, type RequestHead, uriEncoded, uriEncodedPath } from "./request-head.ts";
-import { headerValueOf } from "./request-headers.ts";
+import { headerValueOf, isUnset } from "./request-headers.ts";
 import { S3Error } from "./s3-error.ts";
 import { type ByteSource, tooLarge, VerifiedBody } from "./verified-body.ts";
 
@@ -72,6 +72,7 @@ function headersOfForm(head: RequestHead, fields: Fields): Map<string, string> {
     else if (standardFields.test(name) || (name.startsWith("x-amz-") && !signatureFields.includes(name)))
       headers.set(name, headerValueOf(name, value));
   }
+  for (const [name, value] of headers) if (isUnset(name, value)) headers.delete(name);
   // The length of the file is not known before its end.
   return headers.set("transfer-encoding", "chunked");
 }

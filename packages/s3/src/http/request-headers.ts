@@ -3,7 +3,9 @@
  * asks for encryption or a condition must not get "200 OK" without it.
  */
 import { algorithmByHeader } from "./checksums.ts";
+import { isFulfilled } from "./fulfilled-headers.ts";
 import type { RequestHead } from "./request-head.ts";
+import { type OperationName, routes } from "./routes.ts";
 import { S3Error } from "./s3-error.ts";
 
 const signatureParameters = /^x-amz-(algorithm|credential|date|expires|signedheaders|signature)$/;
@@ -36,9 +38,22 @@ export function headerValueOf(name: string, text: string): string {
   throw new S3Error("InvalidArgument", `"${name}" has a character that a header cannot hold.`);
 }
 
+/** An empty source or condition is a mistake. Without it, the request would overwrite an object. */
+const meantIfEmpty = /^x-amz-(meta-|copy-source(-range|-if-match)?$|if-match-)/;
+
+/** Clients send a setting that is not set as an empty header, which asks for nothing. */
+export function isUnset(name: string, value: string): boolean {
+  return value === "" && name.startsWith("x-amz-") && !meantIfEmpty.test(name);
+}
+
+function hasUnset(headers: ReadonlyMap<string, string>): boolean {
+  for (const [name, value] of headers) if (isUnset(name, value)) return true;
+  return false;
+}
+
 export function headersOf({ headers: sent, query }: RequestHead): ReadonlyMap<string, string> {
   const encoding = sent.get("content-encoding") ?? "";
-  if (query.size === 0 && !/aws-chunked/i.test(encoding)) return sent;
+  if (query.size === 0 && !/aws-chunked/i.test(encoding) && !hasUnset(sent)) return sent;
   const headers = new Map(sent);
   for (const [parameter, text] of query) {
     const name = parameter.toLowerCase();
@@ -50,6 +65,7 @@ export function headersOf({ headers: sent, query }: RequestHead): ReadonlyMap<st
     if ((headers.get(name) ?? value) !== value) throw new S3Error("InvalidArgument", `The request has two values for ${name}.`);
     headers.set(name, value);
   }
+  for (const [name, value] of headers) if (isUnset(name, value)) headers.delete(name);
   if (/aws-chunked/i.test(encoding)) {
     const rest = encoding.split(",").filter((coding) => coding.trim().toLowerCase() !== "aws-chunked");
     if (rest.length === 0) headers.delete("content-encoding");
@@ -58,12 +74,18 @@ export function headersOf({ headers: sent, query }: RequestHead): ReadonlyMap<st
   return headers;
 }
 
-export function refuseIgnoredHeaders(method: string, headers: ReadonlyMap<string, string>, honoured: readonly string[]): void {
-  for (const name of headers.keys()) {
+export function refuseIgnoredHeaders(operation: OperationName, headers: ReadonlyMap<string, string>, honoured: readonly string[]): void {
+  const { method } = routes[operation];
+  for (const [name, value] of headers) {
     if (name.startsWith("x-amz-") ? commonHeaders.has(name) : !(restrictions.has(name) && isChange(method))) continue;
     if (honoured.some((each) => (each.endsWith("-") ? name.startsWith(each) : name === each))) continue;
-    throw new S3Error("NotImplemented", `The gateway does not implement the header ${name} for this operation.`, {
-      fields: { Header: name },
-    });
+    if (isFulfilled(operation, name, value)) continue;
+    throw new S3Error(
+      "NotImplemented",
+      `The gateway does not implement the header ${name} for ${operation}. Send the request without it.`,
+      {
+        fields: { Header: name },
+      },
+    );
   }
 }

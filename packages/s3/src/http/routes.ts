@@ -38,7 +38,10 @@ export type OperationName =
   | `${"Get" | "Put"}Bucket${"Acl" | "LifecycleConfiguration" | "NotificationConfiguration" | "Versioning"}`
   | `${"Get" | "Put"}Object${ObjectSetting | "LockConfiguration"}`
   | `${"Get" | "Put" | "Delete"}${"PublicAccessBlock" | "BucketOwnershipControls"}`
-  | `GetBucket${"Encryption" | "Location" | "PolicyStatus" | "RequestPayment"}`
+  | `GetBucket${"Encryption" | "Location" | "PolicyStatus"}`
+  | `${"Get" | "Put"}Bucket${"AccelerateConfiguration" | "Logging" | "RequestPayment"}`
+  | `${"Get" | "Delete"}Bucket${"Replication" | "Website"}`
+  | `ListBucket${"Analytics" | "IntelligentTiering" | "Inventory" | "Metrics"}Configurations`
   | `${"Create" | "Head" | "Delete"}Bucket`
   | `${"Put" | "Post" | "Copy" | "Get" | "Head" | "Delete"}Object`
   | `${"Create" | "Complete" | "Abort"}MultipartUpload`
@@ -59,6 +62,19 @@ export const routes: Readonly<Record<OperationName, Route>> = {
   GetBucketLocation: route("GET", "bucket", "location", "GetBucketLocation"),
   GetBucketEncryption: route("GET", "bucket", "encryption", "GetEncryptionConfiguration"),
   GetBucketRequestPayment: route("GET", "bucket", "requestPayment", "GetBucketRequestPayment"),
+  PutBucketRequestPayment: route("PUT", "bucket", "requestPayment", "PutBucketRequestPayment"),
+  GetBucketWebsite: route("GET", "bucket", "website", "GetBucketWebsite"),
+  DeleteBucketWebsite: route("DELETE", "bucket", "website", "DeleteBucketWebsite"),
+  GetBucketReplication: route("GET", "bucket", "replication", "GetReplicationConfiguration"),
+  DeleteBucketReplication: route("DELETE", "bucket", "replication", "PutReplicationConfiguration"),
+  GetBucketLogging: route("GET", "bucket", "logging", "GetBucketLogging"),
+  PutBucketLogging: route("PUT", "bucket", "logging", "PutBucketLogging"),
+  GetBucketAccelerateConfiguration: route("GET", "bucket", "accelerate", "GetAccelerateConfiguration"),
+  PutBucketAccelerateConfiguration: route("PUT", "bucket", "accelerate", "PutAccelerateConfiguration"),
+  ListBucketAnalyticsConfigurations: route("GET", "bucket", "analytics", "GetAnalyticsConfiguration"),
+  ListBucketIntelligentTieringConfigurations: route("GET", "bucket", "intelligent-tiering", "GetIntelligentTieringConfiguration"),
+  ListBucketInventoryConfigurations: route("GET", "bucket", "inventory", "GetInventoryConfiguration"),
+  ListBucketMetricsConfigurations: route("GET", "bucket", "metrics", "GetMetricsConfiguration"),
   GetBucketTagging: route("GET", "bucket", "tagging", "GetBucketTagging"),
   PutBucketTagging: route("PUT", "bucket", "tagging", "PutBucketTagging"),
   DeleteBucketTagging: route("DELETE", "bucket", "tagging", "PutBucketTagging"),

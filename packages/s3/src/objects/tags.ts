@@ -7,6 +7,7 @@ import { arePairs } from "../store/stored-object.ts";
 import type { Pairs } from "../store/stored-object.ts";
 import { damaged, readStored } from "../store/xattrs.ts";
 import { readXml } from "../xml/xml-reader.ts";
+import type { XmlNode } from "../xml/xml-reader.ts";
 import { xmlResponse } from "../xml/xml-writer.ts";
 
 export const objectTagsMax = 10;
@@ -30,12 +31,16 @@ export function tagsOfHeader({ headers }: Pick<S3Request, "headers">): Pairs {
   return text === undefined ? [] : checked([...new URLSearchParams(Buffer.from(text, "latin1").toString())], objectTagsMax);
 }
 
-export async function tagsOfBody(request: S3Request, countMax: number): Promise<Pairs> {
-  const set = (await readXml(request, "Tagging")).only("TagSet").requiredChild("TagSet").only("Tag");
+export function tagsOfXml(set: XmlNode, countMax: number): Pairs {
+  const tags = set.only("Tag").children("Tag");
   return checked(
-    set.children("Tag").map((tag) => [tag.requiredText("Key"), tag.requiredText("Value")]),
+    tags.map((tag) => [tag.requiredText("Key"), tag.requiredText("Value")]),
     countMax,
   );
+}
+
+export async function tagsOfBody(request: S3Request, countMax: number): Promise<Pairs> {
+  return tagsOfXml((await readXml(request, "Tagging")).only("TagSet").requiredChild("TagSet"), countMax);
 }
 
 export async function readTags(vfs: Vfs, ino: InodeNumber): Promise<Pairs> {

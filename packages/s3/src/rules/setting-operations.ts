@@ -1,7 +1,7 @@
 /** The operations that read, store and remove a setting. All settings behave alike. */
-import { isUtf8 } from "node:buffer";
 import { mayExecute } from "@cfs/namespace";
 import type { Awaitable } from "@cfs/vfs";
+import { documentText } from "../http/document-text.ts";
 import type { Operation, S3Request, S3Response } from "../http/operation.ts";
 import type { OperationName } from "../http/routes.ts";
 import { S3Error } from "../http/s3-error.ts";
@@ -40,9 +40,8 @@ export function settingOperations<Value extends object | string>(store: Store, a
   };
   const put = async (request: S3Request): Promise<S3Response> => {
     const bucket = await ownBucket(store, request);
-    const bytes = await request.body.bytes(settingBytesMax);
-    if (!isUtf8(bytes)) throw new S3Error(isJson ? "MalformedPolicy" : "MalformedXML", "The document is not UTF-8.");
-    const text = bytes.toString();
+    const text = documentText(await request.body.bytes(settingBytesMax));
+    if (text === null) throw new S3Error(isJson ? "MalformedPolicy" : "MalformedXML", "The document is not UTF-8. Save it as UTF-8.");
     const value = setting.parse(text);
     await api.prepare?.(bucket, value, request, text);
     await setting.write(bucket, text);

@@ -2,8 +2,8 @@
  * Reads the XML of requests. A library parses it; this file sets limits and refuses document types,
  * so there are no entities but the five of XML itself. Every failure is an S3Error.
  */
-import { isUtf8 } from "node:buffer";
 import { parseXml, XmlDocumentType, XmlElement, XmlText } from "@rgrove/parse-xml";
+import { documentText } from "../http/document-text.ts";
 import { xmlDepthMax, xmlTagsMax } from "../http/limits.ts";
 import type { S3Request } from "../http/operation.ts";
 import { S3Error } from "../http/s3-error.ts";
@@ -85,9 +85,9 @@ function tagCountOf(bytes: Buffer): number {
 }
 
 export function parseXmlBytes(bytes: Buffer, root: string): XmlNode {
-  if (!isUtf8(bytes)) throw malformed("it is not UTF-8");
+  const text = documentText(bytes);
+  if (text === null) throw malformed("it is not UTF-8");
   if (tagCountOf(bytes) > xmlTagsMax) throw malformed(`it has more than ${xmlTagsMax} tags`);
-  const text = bytes.toString();
   // oxlint-disable-next-line no-control-regex -- Clients put keys with these into DeleteObjects.
   if (/[\u0000-\u0008\v\f\u000e-\u001f]/.test(text))
     throw malformed("it has a control character. If that is part of a key, delete that object by itself");
