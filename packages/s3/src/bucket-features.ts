@@ -4,6 +4,9 @@ import { aclHeader, parseAcl, writeObjectAcl } from "./access/acl.ts";
 import { Admission } from "./access/admission.ts";
 import { expectedOwnerInterceptor } from "./access/expected-owner.ts";
 import { grantInterceptor } from "./access/grant-headers.ts";
+import { mustTakeAcl } from "./access/grants-in-force.ts";
+import { applyOwnership, ownershipInterceptor, ownershipOperations } from "./access/ownership.ts";
+import { publicAccessOperations } from "./access/public-access.ts";
 import { absentFeatureOperations } from "./buckets/absent-features.ts";
 import { notificationOperations } from "./events/notifications.ts";
 import { S3Error } from "./http/s3-error.ts";
@@ -21,7 +24,12 @@ function hooksOf(versions: VersionedObjects, admission: Admission): ObjectHooks 
     around: (change, run) => versions.around(change, run),
     newVersionId: (change) => Promise.resolve(versions.newVersionId(change)),
     async prepare({ bucket, key, request }, ino) {
-      const acl = parseAcl(request?.headers.get(aclHeader) ?? "private");
+      const canned = request?.headers.get(aclHeader) ?? "private";
+      const acl = parseAcl(canned);
+      // The settings can have changed since the upload began.
+      await mustTakeAcl(bucket, acl);
+      // The directory of a folder marker may hold the files of others, so it keeps its owner.
+      if (!key.endsWith("/")) await applyOwnership(bucket, ino, canned);
       // A new file has no ACL, but the directory of a folder marker may have one.
       if (acl !== "private" || key.endsWith("/")) await writeObjectAcl(bucket, ino, acl);
     },
@@ -46,6 +54,8 @@ export function bucketFeatures(store: Store, parts: ServiceParts): S3Service {
   return {
     operations: [
       ...accessOperations(store),
+      ...publicAccessOperations(store),
+      ...ownershipOperations(store),
       ...absentFeatureOperations(store),
       ...corsOperations(store),
       ...versionOperations({ store, clock }),
@@ -58,6 +68,7 @@ export function bucketFeatures(store: Store, parts: ServiceParts): S3Service {
       admission,
       expectedOwnerInterceptor(store),
       aclInterceptor(store),
+      ownershipInterceptor(store),
       lockInterceptor({ store, clock }),
     ],
     close: async () => jobs?.close(),

@@ -2,6 +2,7 @@
 import type { Interceptor, Operation, S3Request, S3Response } from "../http/operation.ts";
 import { S3Error } from "../http/s3-error.ts";
 import { ownBucket, settingOperations } from "../rules/setting-operations.ts";
+import type { Stored } from "../rules/setting.ts";
 import { durably } from "../store/durably.ts";
 import type { Bucket, Store } from "../store/store.ts";
 import type { StoredObject } from "../store/stored-object.ts";
@@ -11,6 +12,8 @@ import { xmlResponse } from "../xml/xml-writer.ts";
 import { aclHeader, aclOfXml, aclSetting, parseAcl, readObjectAcl, writeObjectAcl, xmlOfAcl } from "./acl.ts";
 import type { Acl } from "./acl.ts";
 import { policySetting } from "./admission.ts";
+import { aclInForce, mustTakeAcl, mustTakePolicy } from "./grants-in-force.ts";
+import { mustHaveAclsOn } from "./ownership.ts";
 import { isPublic, parsePolicy } from "./policy.ts";
 
 const aclBytesMax = 16 << 10;
@@ -19,11 +22,20 @@ function noPolicy(): never {
   throw new S3Error("NoSuchBucketPolicy", "The bucket policy does not exist.");
 }
 
-async function wantedAcl({ headers, body }: S3Request, ownerUid: number): Promise<Acl> {
+async function wantedAcl(bucket: Bucket, { headers, body }: S3Request, ownerUid: number): Promise<Acl> {
+  await mustHaveAclsOn(bucket);
   const [canned, bytes] = [headers.get(aclHeader), await body.bytes(aclBytesMax)];
   if ((canned === undefined) === (bytes.length === 0))
     throw new S3Error("InvalidRequest", `Send an ACL either in ${aclHeader} or as the body.`);
-  return canned === undefined ? aclOfXml(parseXmlBytes(bytes, "AccessControlPolicy"), ownerUid) : parseAcl(canned);
+  const acl = canned === undefined ? aclOfXml(parseXmlBytes(bytes, "AccessControlPolicy"), ownerUid) : parseAcl(canned);
+  await mustTakeAcl(bucket, acl);
+  return acl;
+}
+
+/** As at AWS, the answer shows what is in force. */
+async function aclResponse(bucket: Bucket, stored: Stored<Acl> | null, ownerUid: number): Promise<S3Response> {
+  const acl = await aclInForce(bucket, stored);
+  return xmlResponse("AccessControlPolicy", xmlOfAcl(acl?.value ?? "private", ownerUid));
 }
 
 const writeBucketAcl = (bucket: Bucket, acl: Acl): Promise<void> => aclSetting.write(bucket, acl === "private" ? null : acl);
@@ -43,20 +55,20 @@ export function accessOperations(store: Store): Operation[] {
   };
   const getBucketAcl = async (request: S3Request): Promise<S3Response> => {
     const bucket = await ownBucket(store, request);
-    return xmlResponse("AccessControlPolicy", xmlOfAcl((await aclSetting.read(bucket))?.value ?? "private", bucket.attributes.uid));
+    return aclResponse(bucket, await aclSetting.read(bucket), bucket.attributes.uid);
   };
   const putBucketAcl = async (request: S3Request): Promise<S3Response> => {
     const bucket = await ownBucket(store, request);
-    await writeBucketAcl(bucket, await wantedAcl(request, bucket.attributes.uid));
+    await writeBucketAcl(bucket, await wantedAcl(bucket, request, bucket.attributes.uid));
     return {};
   };
   const getObjectAcl = (request: S3Request): Promise<S3Response> =>
     withOwnObject(store, request, async (bucket, { attributes }) =>
-      xmlResponse("AccessControlPolicy", xmlOfAcl((await readObjectAcl(bucket, attributes.ino))?.value ?? "private", attributes.uid)),
+      aclResponse(bucket, await readObjectAcl(bucket, attributes.ino), attributes.uid),
     );
   const putObjectAcl = (request: S3Request): Promise<S3Response> =>
     withOwnObject(store, request, async (bucket, { attributes }) => {
-      const acl = await wantedAcl(request, attributes.uid);
+      const acl = await wantedAcl(bucket, request, attributes.uid);
       await durably(bucket.vfs, () => writeObjectAcl(bucket, attributes.ino, acl));
       return {};
     });
@@ -65,7 +77,7 @@ export function accessOperations(store: Store): Operation[] {
       setting: policySetting,
       names: ["GetBucketPolicy", "PutBucketPolicy", "DeleteBucketPolicy"],
       missing: noPolicy,
-      prepare: (bucket, _policy, _request, text) => parsePolicy(text, bucket.name),
+      prepare: (bucket, _policy, _request, text) => mustTakePolicy(bucket, parsePolicy(text, bucket.name)),
       isJson: true,
     }),
     { name: "GetBucketPolicyStatus", handle: getStatus },
@@ -80,8 +92,13 @@ export function accessOperations(store: Store): Operation[] {
 export function aclInterceptor(store: Store): Interceptor {
   const withAcl = async (request: S3Request, next: Parameters<Interceptor["intercept"]>[1], text: string): Promise<S3Response> => {
     const acl = parseAcl(text);
+    if (acl === "private") return next(request);
+    if (request.operation !== "CreateBucket") {
+      await mustTakeAcl(await store.bucket(request.caller, request.bucket), acl);
+      return next(request);
+    }
     const response = await next(request);
-    if (request.operation === "CreateBucket" && acl !== "private") await writeBucketAcl(await ownBucket(store, request), acl);
+    await writeBucketAcl(await ownBucket(store, request), acl);
     return response;
   };
   const names = [aclHeader];

@@ -5,7 +5,7 @@
  * 2. An Allow or an ACL lets it act as the user who has stored that policy or ACL.
  * 3. Otherwise it acts as the user of its key. Without a key it is refused.
  *
- * In each case the permissions of the files decide the rest.
+ * In each case the permissions of the files decide the rest. Only grants that are in force count.
  */
 import type { Clock, InodeNumber } from "@cfs/core";
 import type { Caller } from "@cfs/vfs";
@@ -21,6 +21,7 @@ import { superuser } from "../store/walk.ts";
 import { lockHeaders } from "../versions/lock-rules.ts";
 import { asksToBypass } from "../versions/versioned-objects.ts";
 import { aclHeader, aclSetting, bucketAclAllows, letsRead, parseAcl, readObjectAcl } from "./acl.ts";
+import { aclInForce, mayGrant } from "./grants-in-force.ts";
 import type { ConditionKey } from "./policy-conditions.ts";
 import { judge, knownActions, parsePolicy } from "./policy.ts";
 import type { Policy } from "./policy.ts";
@@ -128,7 +129,7 @@ export class Admission {
     if (policyActions.includes(access.action) && this.#isOwner(request, bucket)) return null;
     const policy = await policySetting.read(bucket);
     const isOwner = this.#isOwner(request, bucket);
-    const acl = isOwner ? null : await aclSetting.read(bucket);
+    const acl = isOwner ? null : await aclInForce(bucket, await aclSetting.read(bucket));
     if (policy === null && acl === null) return null;
     const uid = request.caller.accessKey === null ? null : request.caller.user.uid;
     const actions = actionsOf(access, request);
@@ -139,7 +140,7 @@ export class Admission {
       throw new S3Error("AccessDenied", "The policy of the bucket denies this.");
     // Who could change the policy could grant itself all the rest.
     if (isOwner || policyActions.includes(access.action)) return null;
-    if (policy !== null && verdicts.every((verdict) => verdict === "allow")) return policy.author;
+    if (policy !== null && verdicts.every((verdict) => verdict === "allow") && (await mayGrant(bucket, policy.value))) return policy.author;
     return acl !== null && actions.every((action) => bucketAclAllows(acl.value, action, uid !== null)) ? acl.author : null;
   }
 
@@ -158,7 +159,7 @@ export class Admission {
       if (S3Error.from(reason).status < 500) return null;
       throw reason;
     }
-    const acl = await readObjectAcl(bucket, ino);
+    const acl = await aclInForce(bucket, await readObjectAcl(bucket, ino));
     if (acl === null || !letsRead(acl.value, caller.accessKey !== null)) return null;
     const author = { ...acl.author };
     this.#onlyFile.set(author, ino);

@@ -23,7 +23,12 @@ const kindByKey = {
 export type ConditionKey = keyof typeof kindByKey;
 /** What a request has for a key. */
 export type Facts = (key: ConditionKey) => string | undefined;
-export type Condition = (facts: Facts) => boolean;
+
+export interface Condition {
+  readonly holds: (facts: Facts) => boolean;
+  /** Only few can meet it. A header proves nothing, because a client can send any. */
+  readonly isConfining: boolean;
+}
 
 export const malformedPolicy = (message: string): S3Error => new S3Error("MalformedPolicy", message);
 
@@ -57,6 +62,14 @@ function network(text: string): Matcher {
   const list = new BlockList();
   list.addSubnet(address, Number(bits ?? bitsMax), familyOf(address));
   return (source) => isIP(source) !== 0 && list.check(source, familyOf(source));
+}
+
+/** The limits are those of AWS. `text` is a valid network. */
+function isSmallNetwork(text: string): boolean {
+  const [address = "", bits = "128"] = text.split("/");
+  if (isIP(address) === 4) return Number(bits) >= 8;
+  // IPv4 has a place in this network of IPv6.
+  return Number(bits) >= (network("::/32")(address) ? 104 : 32);
 }
 
 function time(text: string, holds: (differenceMs: number) => boolean): Matcher {
@@ -94,18 +107,19 @@ function conditionOf(operator: string, keyText: string, values: readonly string[
   const key = keyText.toLowerCase() as ConditionKey;
   if (operator === "Null") {
     const wanted = values.map(truthOf);
-    return (facts) => wanted.includes(facts(key) === undefined);
+    return { holds: (facts) => wanted.includes(facts(key) === undefined), isConfining: false };
   }
   const known = operators.get(operator.replace(/IfExists$/, ""));
   if (known === undefined) throw malformedPolicy(`This gateway does not know the condition ${operator}.`);
   if (known[0] !== kindByKey[key]) throw malformedPolicy(`${operator} does not fit the key ${keyText}.`);
   const matchers = values.map(known[1]);
   const isNegated = operator.includes("Not");
-  return (facts) => {
+  const holds = (facts: Facts): boolean => {
     const fact = facts(key);
     if (fact === undefined) return isNegated || operator.endsWith("IfExists");
     return matchers.some((matches) => matches(fact)) !== isNegated;
   };
+  return { holds, isConfining: operator === "IpAddress" && values.every(isSmallNetwork) };
 }
 
 /** All of them must hold. */

@@ -154,14 +154,16 @@ export function parsePolicy(json: string, bucket: string | null): Policy {
 export function judge({ statements }: Policy, { uid, action, key, facts }: Question): "allow" | "deny" | null {
   let verdict: "allow" | null = null;
   for (const { isDeny, hasUser, actions, hasKey, conditions } of statements) {
-    if (!actions.has(action) || !hasUser(uid) || !hasKey(key) || !conditions.every((holds) => holds(facts))) continue;
+    if (!actions.has(action) || !hasUser(uid) || !hasKey(key) || !conditions.every(({ holds }) => holds(facts))) continue;
     if (isDeny) return "deny";
     verdict = "allow";
   }
   return verdict;
 }
 
-/** It may allow something without a signature. */
+/** It may allow something without a signature, and from almost anywhere. */
 export function isPublic({ statements }: Policy): boolean {
-  return statements.some(({ isDeny, hasUser }) => !isDeny && hasUser(null));
+  return statements.some(
+    ({ isDeny, hasUser, conditions }) => !isDeny && hasUser(null) && !conditions.some(({ isConfining }) => isConfining),
+  );
 }

@@ -6,7 +6,6 @@ import { bucketTagsMax, readTags, tagsOfBody, tagsResponse } from "../objects/ta
 import { mustOwn } from "../store/store.ts";
 import type { Bucket, Store } from "../store/store.ts";
 import { writeSetting } from "../store/xattrs.ts";
-import { readXml } from "../xml/xml-reader.ts";
 import { xmlResponse } from "../xml/xml-writer.ts";
 import { createBucket } from "./create-bucket.ts";
 import { deleteBucket } from "./delete-bucket.ts";
@@ -23,20 +22,6 @@ async function setTags(bucket: Bucket, request: S3Request): Promise<S3Response> 
   mustOwn(bucket);
   await writeSetting(bucket, "tags", request.method === "DELETE" ? null : await tagsOfBody(request, bucketTagsMax));
   return { status: 204 };
-}
-
-const blocks = ["BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"];
-
-/** Recipes for a public bucket begin by lifting the blocks of AWS. Here they are always off. */
-async function publicAccessBlock(bucket: Bucket, request: S3Request): Promise<S3Response> {
-  const root = "PublicAccessBlockConfiguration";
-  mustOwn(bucket);
-  if (request.method === "GET") return xmlResponse(root, Object.fromEntries(blocks.map((name) => [name, false])));
-  if (request.method === "DELETE") return { status: 204 };
-  const wanted = (await readXml(request, root)).only(...blocks);
-  const block = blocks.find((name) => wanted.boolean(name) === true);
-  if (block === undefined) return {};
-  throw new S3Error("NotImplemented", `The gateway does not implement ${block}. A bucket is private until a policy or an ACL opens it.`);
 }
 
 export function bucketOperations(store: Store, region: string): Operation[] {
@@ -63,9 +48,6 @@ export function bucketOperations(store: Store, region: string): Operation[] {
     onBucket("GetBucketEncryption", mayExecute, () => {
       throw new S3Error("ServerSideEncryptionConfigurationNotFoundError", "Buckets have no encryption settings.");
     }),
-    onBucket("GetPublicAccessBlock", mayExecute, publicAccessBlock),
-    onBucket("PutPublicAccessBlock", mayExecute, publicAccessBlock),
-    onBucket("DeletePublicAccessBlock", mayExecute, publicAccessBlock),
     onBucket("GetBucketTagging", mayExecute, getTags),
     onBucket("PutBucketTagging", mayExecute, setTags),
     onBucket("DeleteBucketTagging", mayExecute, setTags),

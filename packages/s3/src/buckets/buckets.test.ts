@@ -58,14 +58,3 @@ test("a bucket has tags", async () => {
   await gateway.call("DeleteBucketTagging");
   expect((await gateway.call("GetBucketTagging")).code).toBe("NoSuchTagSet");
 });
-
-test("the blocks of public access can be lifted, and not set", async () => {
-  const gateway = await start();
-  const put = async (value: boolean): Promise<string | null> => {
-    const body = `<PublicAccessBlockConfiguration><BlockPublicPolicy>${value}</BlockPublicPolicy></PublicAccessBlockConfiguration>`;
-    return (await gateway.call("PutPublicAccessBlock", { body })).code;
-  };
-  expect([await put(false), await put(true)]).toEqual([null, "NotImplemented"]);
-  expect((await gateway.call("DeletePublicAccessBlock")).status).toBe(204);
-  expect((await gateway.call("GetPublicAccessBlock")).text.match(/>false</g)).toHaveLength(4);
-});

@@ -29,6 +29,12 @@ export async function ownBucket(store: Store, request: S3Request): Promise<Bucke
   return bucket;
 }
 
+export async function settingTextOf({ body }: S3Request, isJson = false): Promise<string> {
+  const text = documentText(await body.bytes(settingBytesMax));
+  if (text === null) throw new S3Error(isJson ? "MalformedPolicy" : "MalformedXML", "The document is not UTF-8. Save it as UTF-8.");
+  return text;
+}
+
 export function settingOperations<Value extends object | string>(store: Store, api: SettingApi<Value>): Operation[] {
   const { setting, names, isJson = false } = api;
   const get = async (request: S3Request): Promise<S3Response> => {
@@ -40,8 +46,7 @@ export function settingOperations<Value extends object | string>(store: Store, a
   };
   const put = async (request: S3Request): Promise<S3Response> => {
     const bucket = await ownBucket(store, request);
-    const text = documentText(await request.body.bytes(settingBytesMax));
-    if (text === null) throw new S3Error(isJson ? "MalformedPolicy" : "MalformedXML", "The document is not UTF-8. Save it as UTF-8.");
+    const text = await settingTextOf(request, isJson);
     const value = setting.parse(text);
     await api.prepare?.(bucket, value, request, text);
     await setting.write(bucket, text);
