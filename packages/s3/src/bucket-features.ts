@@ -1,4 +1,4 @@
-/** Adds versions, locks, policies, ACLs, CORS, lifecycle rules and notifications to a store. */
+/** Adds all that the settings of a bucket control to a store: versions, access, rules and more. */
 import { accessOperations, aclInterceptor } from "./access/access-operations.ts";
 import { aclHeader, parseAcl, writeObjectAcl } from "./access/acl.ts";
 import { Admission } from "./access/admission.ts";
@@ -8,6 +8,7 @@ import { mustTakeAcl } from "./access/grants-in-force.ts";
 import { applyOwnership, ownershipInterceptor, ownershipOperations } from "./access/ownership.ts";
 import { publicAccessOperations } from "./access/public-access.ts";
 import { absentFeatureOperations } from "./buckets/absent-features.ts";
+import { encryptionInterceptor, encryptionOperations, plainDrives } from "./buckets/encryption.ts";
 import { notificationOperations } from "./events/notifications.ts";
 import { S3Error } from "./http/s3-error.ts";
 import type { S3Service, ServiceParts } from "./operations.ts";
@@ -47,8 +48,8 @@ function hooksOf(versions: VersionedObjects, admission: Admission): ObjectHooks 
 }
 
 export function bucketFeatures(store: Store, parts: ServiceParts): S3Service {
-  const { clock, background } = parts;
-  const admission = new Admission(store, clock);
+  const { clock, background, drives = plainDrives } = parts;
+  const admission = new Admission(store, clock, drives);
   store.hooks = hooksOf(new VersionedObjects(parts), admission);
   const jobs = background === undefined ? null : new BucketJobs({ ...parts, store, background });
   return {
@@ -56,6 +57,7 @@ export function bucketFeatures(store: Store, parts: ServiceParts): S3Service {
       ...accessOperations(store),
       ...publicAccessOperations(store),
       ...ownershipOperations(store),
+      ...encryptionOperations(store, drives),
       ...absentFeatureOperations(store),
       ...corsOperations(store),
       ...versionOperations({ store, clock }),
@@ -67,6 +69,7 @@ export function bucketFeatures(store: Store, parts: ServiceParts): S3Service {
       grantInterceptor(store),
       admission,
       expectedOwnerInterceptor(store),
+      encryptionInterceptor(store, drives),
       aclInterceptor(store),
       ownershipInterceptor(store),
       lockInterceptor({ store, clock }),

@@ -2,6 +2,7 @@
 import type { Clock, Logger, Random } from "@cfs/core";
 import { bucketFeatures } from "./bucket-features.ts";
 import { bucketOperations } from "./buckets/bucket-operations.ts";
+import type { Drives } from "./buckets/encryption.ts";
 import type { Interceptor, Operation } from "./http/operation.ts";
 import { listingOperations } from "./listing/list-objects.ts";
 import { multipartOperations } from "./multipart/multipart-operations.ts";
@@ -17,6 +18,8 @@ export interface ServiceParts {
   readonly region: string;
   /** Without it no lifecycle rule is applied, and there are no targets for notifications. */
   readonly background?: Background;
+  /** Without it the drives count as plain. */
+  readonly drives?: Drives;
 }
 
 export interface S3Service {

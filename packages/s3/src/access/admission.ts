@@ -10,6 +10,9 @@
 import type { Clock, InodeNumber } from "@cfs/core";
 import type { Caller } from "@cfs/vfs";
 import type { S3Caller } from "../auth/caller.ts";
+import { encryptionAlgorithm, encryptionHeader } from "../buckets/encryption.ts";
+import type { Drives } from "../buckets/encryption.ts";
+import { laterSteps } from "../http/fulfilled-headers.ts";
 import type { S3Request, S3Response } from "../http/operation.ts";
 import { routes } from "../http/routes.ts";
 import { S3Error } from "../http/s3-error.ts";
@@ -64,14 +67,16 @@ function alsoDeniedBy({ action, versionId }: Access, { operation }: S3Request): 
 export class Admission {
   readonly #store: Store;
   readonly #clock: Pick<Clock, "wallTime">;
+  readonly #drives: Drives;
   /** Who has really sent a request that acts as another user. */
   readonly #senders: WeakMap<S3Caller, S3Caller> = new WeakMap();
   /** Callers that the ACL of one file has admitted. */
   readonly #onlyFile: WeakMap<Caller, InodeNumber> = new WeakMap();
 
-  constructor(store: Store, clock: Pick<Clock, "wallTime">) {
+  constructor(store: Store, clock: Pick<Clock, "wallTime">, drives: Drives) {
     this.#store = store;
     this.#clock = clock;
+    this.#drives = drives;
   }
 
   async intercept(request: S3Request, next: Next): Promise<S3Response> {
@@ -166,7 +171,11 @@ export class Admission {
     return author;
   }
 
-  #fact({ headers, query, sourceAddress, isSecure }: S3Request, { action, versionId }: Access, name: ConditionKey): string | undefined {
+  #fact(
+    { operation, headers, query, sourceAddress, isSecure }: S3Request,
+    { action, versionId }: Access,
+    name: ConditionKey,
+  ): string | undefined {
     switch (name) {
       case "aws:sourceip":
         return sourceAddress;
@@ -185,6 +194,10 @@ export class Admission {
         return versionId ?? undefined;
       case "s3:x-amz-acl":
         return headers.get(aclHeader);
+      case "s3:x-amz-server-side-encryption":
+        // Only the start of an upload has the header. Its parts get the encryption of the drives.
+        if (laterSteps.includes(operation) && this.#drives.encryption === "encrypted") return encryptionAlgorithm;
+        return headers.get(encryptionHeader);
     }
   }
 }

@@ -18,6 +18,7 @@ const kindByKey = {
   "s3:delimiter": "String",
   "s3:versionid": "String",
   "s3:x-amz-acl": "String",
+  "s3:x-amz-server-side-encryption": "String",
 } as const;
 
 export type ConditionKey = keyof typeof kindByKey;

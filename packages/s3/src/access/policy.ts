@@ -19,7 +19,7 @@ const objectActions = [
 const bucketActions = [
   "ListBucket ListBucketVersions ListBucketMultipartUploads GetBucketLocation DeleteBucket GetBucketTagging PutBucketTagging",
   "GetEncryptionConfiguration GetBucketRequestPayment GetBucketPublicAccessBlock PutBucketPublicAccessBlock",
-  "GetBucketOwnershipControls PutBucketOwnershipControls",
+  "GetBucketOwnershipControls PutBucketOwnershipControls PutEncryptionConfiguration",
   "GetBucketAcl PutBucketAcl GetBucketCORS PutBucketCORS GetBucketVersioning PutBucketVersioning GetBucketNotification",
   "PutBucketNotification GetLifecycleConfiguration PutLifecycleConfiguration GetBucketObjectLockConfiguration",
   "PutBucketObjectLockConfiguration GetBucketPolicy PutBucketPolicy DeleteBucketPolicy GetBucketPolicyStatus",

@@ -45,9 +45,6 @@ export function bucketOperations(store: Store, region: string): Operation[] {
     // AWS reports its first region as the empty text.
     onBucket("GetBucketLocation", mayExecute, () => xmlResponse("LocationConstraint", region === "us-east-1" ? "" : region)),
     onBucket("GetBucketRequestPayment", mayExecute, () => xmlResponse("RequestPaymentConfiguration", { Payer: "BucketOwner" })),
-    onBucket("GetBucketEncryption", mayExecute, () => {
-      throw new S3Error("ServerSideEncryptionConfigurationNotFoundError", "Buckets have no encryption settings.");
-    }),
     onBucket("GetBucketTagging", mayExecute, getTags),
     onBucket("PutBucketTagging", mayExecute, setTags),
     onBucket("DeleteBucketTagging", mayExecute, setTags),

@@ -11,6 +11,7 @@ class Servers implements KeySource {
   /** The servers that have the secret of the authority. */
   unlocked = [0, 1, 2];
   isCutOff = false;
+  encryption: string | undefined = undefined;
   /** Holds back the answers that are on their way. */
   delay: Promise<void> = Promise.resolve();
   callCount = 0;
@@ -24,7 +25,7 @@ class Servers implements KeySource {
     const keys = this.ids.map((accessKey): GatewayKey => ({ key: { ...rest, accessKey }, secretKey, tenantId: "", sealed: "" }));
     const version = `of ${this.ids.join()}`;
     await this.delay;
-    return { version, keys: version === known ? [] : keys, tenants: [] };
+    return { version, keys: version === known ? [] : keys, tenants: [], encryption: this.encryption };
   }
 
   async turn(): Promise<void> {
@@ -109,4 +110,15 @@ test("the gateway looks for a server that opens the secrets, and keeps what it h
   servers.unlocked = [0, 1, 2];
   await pass(61_000);
   expect(await ask("B")).toBe("secret");
+});
+
+test("drives count as encrypted once the cluster says so, and also through an outage", async () => {
+  const servers = new Servers();
+  const { keys, pass } = await gateway(servers);
+  const seen: string[] = [];
+  for (servers.encryption of [undefined, "converting", "unknown", "encrypted", "unknown", undefined, "plain"]) {
+    await pass(1_500);
+    seen.push(keys.encryption);
+  }
+  expect(seen).toEqual(["unknown", "converting", "unknown", "encrypted", "encrypted", "encrypted", "plain"]);
 });

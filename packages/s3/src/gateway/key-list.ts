@@ -1,6 +1,6 @@
 /**
  * The access keys, as a gateway knows them. It asks the cluster every second, and at once for a key
- * that it does not know.
+ * that it does not know. Each answer also says whether the drives are encrypted.
  *
  * Invariant: each answer comes from a list that the cluster has confirmed in a call that began at
  * most `validMs` ago. So a revoked key stops in that time, also on a gateway that is cut off.
@@ -9,6 +9,7 @@ import type { GatewayKey, GatewayTenant, KeyFetchReply } from "@cfs/api";
 import { CfsError, isDefect, pause, Periodic } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import type { Awaitable } from "@cfs/vfs";
+import type { Drives, DriveState } from "../buckets/encryption.ts";
 
 export interface KeySource {
   /** Rejects within a few seconds if the server does not answer. */
@@ -34,12 +35,13 @@ const gapMs = 100;
 /** After each server has failed to open a secret, the gateway asks for it so rarely. */
 const lockedAgainMs = 60_000;
 
-export class KeyList {
+export class KeyList implements Drives {
   readonly #parts: KeyListParts;
   readonly #rounds: Periodic;
   #keys: ReadonlyMap<string, GatewayKey> = new Map();
   #tenants: ReadonlyMap<string, GatewayTenant> = new Map();
   #version = "";
+  #encryption: DriveState = "unknown";
   /** When the last call began, and the last one that was answered. */
   #askedMs = -Infinity;
   #confirmedMs = -Infinity;
@@ -74,6 +76,14 @@ export class KeyList {
 
   get tenants(): ReadonlyMap<string, GatewayTenant> {
     return this.#tenants;
+  }
+
+  get encryption(): DriveState {
+    return this.#encryption;
+  }
+
+  refresh(): Promise<void> {
+    return this.#whenConfirmed();
   }
 
   /** The same object while the key lives. Rejects with UNREACHABLE when the answer is in doubt. */
@@ -124,6 +134,7 @@ export class KeyList {
       if (triesAnother) await source.turn();
       const reply = await source.fetch(known);
       if (reply.version !== known) this.#take(reply);
+      this.#takeEncryption(reply);
       if (this.#failure !== null) logger.info("the cluster confirms the access keys again");
       [this.#confirmedMs, this.#failure] = [askedMs, null];
     } catch (reason) {
@@ -133,6 +144,13 @@ export class KeyList {
       this.#failure = failure;
       await source.turn();
     }
+  }
+
+  #takeEncryption({ encryption }: KeyFetchReply): void {
+    if (encryption === "encrypted" || encryption === "converting" || encryption === "plain") this.#encryption = encryption;
+    // A drive never becomes plain again. So an outage, or a server of an earlier release, does not
+    // take back what the cluster has confirmed.
+    else if (this.#encryption !== "encrypted") this.#encryption = "unknown";
   }
 
   #take({ version, keys, tenants }: KeyFetchReply): void {

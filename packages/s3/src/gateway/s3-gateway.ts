@@ -72,7 +72,7 @@ export async function startS3Gateway(config: S3GatewayConfig, logger: Logger): P
   const rates = vfs.root === rootInode ? new TenantRates(machineClock) : null;
   const access = new KeyAccess({ keys, roots, rates, vfs, checkLeases: () => remote.checkLeases() });
   const background = { roots: () => allRoots(connected, roots, keys), webhooks: targets && { targets, feed: remote } };
-  const service = owner.adopt(s3Service({ ...parts, region, background }), (opened) => opened.close());
+  const service = owner.adopt(s3Service({ ...parts, region, background, drives: keys }), (opened) => opened.close());
   const counting = metrics === null ? {} : { onAnswer: (answer: Answer) => countAnswer(metrics.calls, answer) };
   const server = await S3Server.listen(
     { ...parts, ...counting, keys: access, service: { ...service, interceptors: [access, ...service.interceptors] } },

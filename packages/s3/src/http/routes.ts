@@ -30,7 +30,7 @@ const listing = ["prefix", "delimiter", "encoding-type"];
 const overrides = ["cache-control", "content-disposition", "content-encoding", "content-language", "content-type", "expires"];
 const reading = [...version, "partNumber", ...overrides.map((name) => `response-${name}`)];
 
-type BucketSetting = "Cors" | "Policy" | "Tagging";
+type BucketSetting = "Cors" | "Encryption" | "Policy" | "Tagging";
 type ObjectSetting = "Acl" | "LegalHold" | "Retention" | "Tagging";
 
 export type OperationName =
@@ -38,7 +38,7 @@ export type OperationName =
   | `${"Get" | "Put"}Bucket${"Acl" | "LifecycleConfiguration" | "NotificationConfiguration" | "Versioning"}`
   | `${"Get" | "Put"}Object${ObjectSetting | "LockConfiguration"}`
   | `${"Get" | "Put" | "Delete"}${"PublicAccessBlock" | "BucketOwnershipControls"}`
-  | `GetBucket${"Encryption" | "Location" | "PolicyStatus"}`
+  | `GetBucket${"Location" | "PolicyStatus"}`
   | `${"Get" | "Put"}Bucket${"AccelerateConfiguration" | "Logging" | "RequestPayment"}`
   | `${"Get" | "Delete"}Bucket${"Replication" | "Website"}`
   | `ListBucket${"Analytics" | "IntelligentTiering" | "Inventory" | "Metrics"}Configurations`
@@ -61,6 +61,8 @@ export const routes: Readonly<Record<OperationName, Route>> = {
   DeleteBucket: route("DELETE", "bucket", null, "DeleteBucket"),
   GetBucketLocation: route("GET", "bucket", "location", "GetBucketLocation"),
   GetBucketEncryption: route("GET", "bucket", "encryption", "GetEncryptionConfiguration"),
+  PutBucketEncryption: route("PUT", "bucket", "encryption", "PutEncryptionConfiguration"),
+  DeleteBucketEncryption: route("DELETE", "bucket", "encryption", "PutEncryptionConfiguration"),
   GetBucketRequestPayment: route("GET", "bucket", "requestPayment", "GetBucketRequestPayment"),
   PutBucketRequestPayment: route("PUT", "bucket", "requestPayment", "PutBucketRequestPayment"),
   GetBucketWebsite: route("GET", "bucket", "website", "GetBucketWebsite"),

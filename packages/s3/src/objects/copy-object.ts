@@ -62,7 +62,7 @@ function checkAnnotationDirective({ headers }: S3Request): void {
 function mustChangeSomething(request: S3Request): void {
   const { bucket, key, versionId } = copySourceOf(request);
   if (bucket !== request.bucket || key !== request.key || versionId !== null || replaces(request, metadataDirective)) return;
-  if (!request.headers.has(algorithmHeader) && !request.headers.has("x-amz-storage-class"))
+  if (![algorithmHeader, "x-amz-storage-class", "x-amz-server-side-encryption"].some((name) => request.headers.has(name)))
     throw new S3Error("InvalidRequest", `A copy of an object onto itself must change it. Set ${metadataDirective} to REPLACE.`);
 }
 

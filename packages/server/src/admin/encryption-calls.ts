@@ -33,6 +33,12 @@ export function encryptionOf({ drives, reports }: Pick<EncryptionParts, "drives"
   });
 }
 
+/** The state that all drives have at least, by the last reports. It asks no node. */
+export function weakestEncryption(parts: Pick<EncryptionParts, "drives" | "reports">): string {
+  const states = new Set(encryptionOf(parts).map(({ state }) => state));
+  return ["plain", "converting", "unknown", "encrypted"].find((state) => states.has(state)) ?? "unknown";
+}
+
 async function current(parts: EncryptionParts): Promise<DriveEncryption[]> {
   await Promise.all(parts.reports.nodes.map((node) => parts.reports.ask(node)));
   return encryptionOf(parts);

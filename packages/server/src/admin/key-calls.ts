@@ -12,9 +12,11 @@ import type { Engine, Replicas } from "@cfs/engine";
 import { accessKeysMax, rulesWithTenants } from "@cfs/namespace";
 import type { AccessKeyChange, AccessKeyRecord, TrustBook } from "@cfs/namespace";
 import { accessKeyPattern } from "@cfs/trust";
+import { weakestEncryption } from "./encryption-calls.ts";
+import type { EncryptionParts } from "./encryption-calls.ts";
 import { tenantNamed } from "./tenant-calls.ts";
 
-export interface KeyCallsParts {
+export interface KeyCallsParts extends Pick<EncryptionParts, "drives" | "reports"> {
   readonly engine: Engine;
   readonly replicas: Pick<Replicas, "driver">;
   readonly clock: Clock;
@@ -47,6 +49,8 @@ export function keyCalls({
   engine,
   replicas: { driver },
   clock,
+  drives,
+  reports,
 }: KeyCallsParts): Pick<ServingCalls, "keyCreate" | "keyList" | "keyRevoke" | "keyFetch"> {
   const { shards } = engine;
   const book = (): TrustBook => shards.first.state.trust();
@@ -71,7 +75,7 @@ export function keyCalls({
     keyFetch: async ({ version }) => {
       // A coordinator that is cut off must not confirm a key that its successor has revoked.
       if (!driver.holdsLease(firstGroup)) await driver.readIndex(firstGroup);
-      return listFor(book(), version);
+      return { ...listFor(book(), version), encryption: weakestEncryption({ drives, reports }) };
     },
   };
 }

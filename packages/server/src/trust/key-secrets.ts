@@ -89,7 +89,7 @@ export function withKeySecrets<Calls extends KeyCalls>({ random, audit }: KeySec
         await audit?.write({ who: `${peerName(identity)} at ${peer}`, did: "get access keys", object, result: "ok" });
         audited.set(identity.id, `${reply.version} ${object}`);
       }
-      return { version: reply.version, keys, tenants: reply.tenants.filter(({ id }) => isShown(id)) };
+      return { ...reply, keys, tenants: reply.tenants.filter(({ id }) => isShown(id)) };
     },
   };
   return { ...calls, ...own };
