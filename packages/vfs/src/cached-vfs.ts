@@ -68,6 +68,7 @@ import type {
   LockRange,
   NewNode,
   OpenFile,
+  QuotaAdvance,
   ReadResult,
   VfsWait,
   ViewedRange,
@@ -377,9 +378,10 @@ export class CachedVfs implements GuardedVfs {
     targetOffsetBytes: number,
     lengthBytes: number,
     caller: Caller,
+    advance?: QuotaAdvance,
   ): Awaitable<number> {
     const { files } = this.#open;
-    return this.#ranges.copy(files.get(source), sourceOffsetBytes, files.get(target), targetOffsetBytes, lengthBytes, caller);
+    return this.#ranges.copy(files.get(source), sourceOffsetBytes, files.get(target), targetOffsetBytes, lengthBytes, caller, advance);
   }
 
   /**

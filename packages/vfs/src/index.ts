@@ -31,6 +31,7 @@ export type {
   LockRange,
   NewNode,
   OpenFile,
+  QuotaAdvance,
   ReadResult,
   Time,
   Vfs,
@@ -38,7 +39,7 @@ export type {
   ViewedRange,
   WriteOptions,
 } from "./vfs.ts";
-export { swapName } from "./operations/name-swaps.ts";
+export { isSwapName, oldSwapName, swapName } from "./operations/name-swaps.ts";
 export type { PermitTaker, ReadPermit } from "./operations/read-permits.ts";
 export type { SortedEntry, SortedListing, SortedPage } from "./operations/sorted-listing.ts";
 export type { Basis, SeenInode } from "./outages/basis.ts";

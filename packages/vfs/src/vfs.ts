@@ -6,6 +6,7 @@
  * Names are byte strings (core Name); times are seconds and nanoseconds since 1970, seconds may be negative.
  */
 import type { CfsError, FileLock, InodeNumber, Name } from "@cfs/core";
+import type { Account } from "@cfs/namespace";
 import type { Conflicts } from "./outages/conflicts.ts";
 
 export type Awaitable<T> = T | Promise<T>;
@@ -85,6 +86,14 @@ export interface AttributeChange {
   readonly isFromCache?: boolean;
 }
 
+/**
+ * The caller is about to free a file, and uses its space first. So these quotas do not limit the
+ * call. The servers still stop a quota that is far above its limit.
+ */
+export interface QuotaAdvance {
+  readonly accounts: readonly Account[];
+}
+
 export interface NewNode {
   readonly kind: FileKind;
   /** Permission bits before umask and default ACL. */
@@ -96,6 +105,7 @@ export interface NewNode {
   readonly target: Uint8Array | null;
   /** Makes it in the shard of this inode, so that the two, or files below them, can share data. */
   readonly beside?: InodeNumber;
+  readonly advance?: QuotaAdvance | undefined;
 }
 
 /** Bytes of a file as a kept cut has it. */

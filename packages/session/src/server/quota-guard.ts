@@ -20,7 +20,7 @@ export interface QuotaGuardParts {
   readonly quotas?: Pick<QuotaPort, "bars" | "tooFullFor">;
 }
 
-type Charged = Pick<Inode, "tree" | "uid" | "gid" | "mode">;
+type Charged = Pick<Inode, "tree" | "uid" | "gid" | "mode" | "nlink">;
 type Growth = readonly [accounts: readonly Account[], measures: readonly Measure[]];
 
 /** More than a mount has on its way. */
@@ -111,8 +111,9 @@ export class QuotaGuard {
     };
     switch (command.type) {
       case "makeNode": {
-        const parent = inodeOf(command.parent) ?? { uid: 0, gid: 0, mode: 0 };
-        const made = { tree: parent.tree, mode: parent.mode, uid: command.caller.uid, gid: groupOfNew(parent, command.caller) };
+        const parent = inodeOf(command.parent) ?? { uid: 0, gid: 0, mode: 0, nlink: 1 };
+        const owners = { uid: command.caller.uid, gid: groupOfNew(parent, command.caller) };
+        const made = { ...owners, tree: parent.tree, mode: parent.mode, nlink: command.name === null ? 0 : 1 };
         return [this.#accounts(this.#made.set(command.ino, made)), ["inodes"]];
       }
       case "write":
@@ -120,7 +121,7 @@ export class QuotaGuard {
       case "allocate":
         return command.action === "punch" ? null : this.#filling(command.ino, command.offsetBytes, command.lengthBytes);
       case "copyRange":
-        return this.#filling(command.target, command.targetOffsetBytes, command.lengthBytes);
+        return this.#growthOfCopy(command);
       case "link":
         return [command.restores === undefined ? entered(command.ino, command.parent) : this.#trees(inodeOf(command.parent)), measures];
       case "rename":
@@ -133,6 +134,17 @@ export class QuotaGuard {
       default:
         return null;
     }
+  }
+
+  /**
+   * A file without a name may take the place of its source, as an S3 object takes that of its
+   * parts. It needs no space on the drives, so a quota that counts the source does not bar it.
+   */
+  #growthOfCopy({ source, target, targetOffsetBytes, lengthBytes, cut }: CopyRange): Growth | null {
+    const growth = this.#filling(target, targetOffsetBytes, lengthBytes);
+    if (growth === null || cut !== undefined || this.#known(target)?.nlink !== 0) return growth;
+    const counting = this.#accounts(this.#known(source)).map(accountName);
+    return [growth[0].filter((account) => !counting.includes(accountName(account))), growth[1]];
   }
 
   #unallocated(ino: InodeNumber, offsetBytes: number, lengthBytes: number): number {

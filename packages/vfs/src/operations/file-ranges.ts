@@ -17,7 +17,7 @@ import type { SpaceGate, SpaceQuestion } from "../commands/space-gate.ts";
 import type { Seals } from "../leases/seals.ts";
 import type { Charge, QuotaGate } from "../quotas/quota-gate.ts";
 import type { Remote } from "../remote.ts";
-import type { Awaitable, Caller, ViewedRange } from "../vfs.ts";
+import type { Awaitable, Caller, QuotaAdvance, ViewedRange } from "../vfs.ts";
 import { setAttributesOf } from "./attributes.ts";
 import type { FileContent } from "./file-content.ts";
 import type { FileLocks } from "./file-locks.ts";
@@ -133,6 +133,7 @@ export class FileRanges {
     toOffsetBytes: number,
     lengthBytes: number,
     caller: Caller,
+    advance?: QuotaAdvance,
   ): Awaitable<number> {
     if ((from.flags & openAccessMask) === openWriteOnly) throw quickError("BAD_HANDLE", `handle ${from.handle} is not open for reading`);
     if (!canWrite(to) || (to.flags & openAppend) !== 0) throw quickError("BAD_HANDLE", `handle ${to.handle} is not open for plain writing`);
@@ -153,10 +154,10 @@ export class FileRanges {
         throw quickError("CROSS_DEVICE", `inodes ${source.ino} and ${target.ino} are in different shards`);
       if (source.hasExtents) {
         const range = { offsetBytes: toOffsetBytes, lengthBytes: length, question: space };
-        const charge = this.#quotas.checkContent(target, Math.min(length, source.allocatedBytes), range);
+        const charge = this.#quotas.checkContent(target, Math.min(length, source.allocatedBytes), range, advance);
         this.#share({ source: source.ino }, fromOffsetBytes, caller, target, toOffsetBytes, length);
         charge?.();
-      } else this.#copyInline(source, fromOffsetBytes, caller, target, toOffsetBytes, length, space);
+      } else this.#copyInline(source, fromOffsetBytes, caller, target, toOffsetBytes, length, space, advance);
       return length;
     });
   }
@@ -219,12 +220,17 @@ export class FileRanges {
     toOffsetBytes: number,
     lengthBytes: number,
     space: SpaceQuestion,
+    advance: QuotaAdvance | undefined,
   ): void {
     const inline = this.#state.inline(source)?.subarray(fromOffsetBytes, fromOffsetBytes + lengthBytes) ?? noBytes;
     // Everything that may be missing is asked for before the first change.
     this.#state.inline(target);
-    this.#space.check(inline.length, space);
-    const charge = inline.length === 0 ? null : this.#content.checkQuotas(target, toOffsetBytes, inline.length, space);
+    // A full server takes inline data from its reserve.
+    if (advance === undefined || !fitsInline(target, toOffsetBytes, inline.length)) this.#space.check(inline.length, space);
+    const charge =
+      advance !== undefined || inline.length === 0
+        ? this.#quotas.checkContent(target, inline.length, null, advance)
+        : this.#content.checkQuotas(target, toOffsetBytes, inline.length, space);
     const killSetId = caller.uid !== 0;
     const end = toOffsetBytes + lengthBytes;
     const holeBegin = toOffsetBytes + inline.length;

@@ -6,6 +6,7 @@
  * renamed in that step. Only a crash between these two commands leaves that name, and the next swap
  * in the directory removes it.
  */
+import { draftName } from "@cfs/core";
 import type { CfsError, InodeNumber, Name } from "@cfs/core";
 import { removeError } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
@@ -17,7 +18,14 @@ import type { Attributes, Awaitable, Caller } from "../vfs.ts";
 import { attributesOf, mountCaller } from "./attributes.ts";
 import type { Tree } from "./tree.ts";
 
-export const swapName = ".cfs-s3-new" as Name;
+export const swapName: Name = draftName("s3", "swap");
+
+/** Release 0.2.0 has another name for it. */
+export function isSwapName(name: string): boolean {
+  return name === swapName || name === oldSwapName;
+}
+
+export const oldSwapName = ".cfs-s3-new" as Name;
 
 export interface NameSwap {
   readonly parent: InodeNumber;

@@ -33,7 +33,7 @@ import { NotLeased } from "../leases/leases.ts";
 import type { Seals } from "../leases/seals.ts";
 import type { Charge, QuotaGate } from "../quotas/quota-gate.ts";
 import type { Remote } from "../remote.ts";
-import type { AttributeChange, Awaitable, Caller, Entry, NewNode } from "../vfs.ts";
+import type { AttributeChange, Awaitable, Caller, Entry, NewNode, QuotaAdvance } from "../vfs.ts";
 import { setAttributesOf, withSetIdJudged } from "./attributes.ts";
 import { standInFor } from "./entries.ts";
 import type { Entries } from "./entries.ts";
@@ -220,7 +220,7 @@ export class Tree {
       caller,
       time: this.#commands.now(),
     });
-    const charge = this.#quotas.isOn && !this.#isTaken(parent, name) ? this.#checkNew(parent, caller) : null;
+    const charge = this.#quotas.isOn && !this.#isTaken(parent, name) ? this.#checkNew(parent, caller, node.advance) : null;
     const beside = node.beside ?? (kind === "file" || kind === "directory" ? this.#quotas.dedupeHomeOf(parent) : undefined);
     const ino = this.#commands.applyNew({ kind, parent, name, beside }, make);
     charge?.();
@@ -234,8 +234,8 @@ export class Tree {
     return name !== null && (nameError(name) !== null || this.#state.dirent(parent, name) !== null);
   }
 
-  #checkNew(parent: InodeNumber, caller: Caller): Charge {
-    return this.#quotas.checkInode(parent, { uid: caller.uid, gid: groupOfNew(this.inodeOf(parent), caller) }, 0);
+  #checkNew(parent: InodeNumber, caller: Caller, advance?: QuotaAdvance): Charge {
+    return this.#quotas.checkInode(parent, { uid: caller.uid, gid: groupOfNew(this.inodeOf(parent), caller) }, 0, advance);
   }
 
   link(ino: InodeNumber, parent: InodeNumber, name: Name, caller: Caller): Awaitable<Entry> {

@@ -26,7 +26,7 @@ import type {
   Write,
 } from "@cfs/namespace";
 import type { FileContent } from "../operations/file-content.ts";
-import { swapName } from "../operations/name-swaps.ts";
+import { isSwapName } from "../operations/name-swaps.ts";
 import type { LateChange } from "../remote.ts";
 import { hasSameContent, isAsSeen } from "./basis.ts";
 import type { SeenInode } from "./basis.ts";
@@ -282,7 +282,7 @@ export class LateRedo {
     const isExchange = (late.flags & renameExchange) !== 0;
     const isFree = replaced === 0 || (this.#mayRemove(replaced, "replaced") && !(isExchange && this.#isChanged(replaced)));
     // A swap has compared what had the name, so a deletion is a conflict too.
-    const isSwap = late.name === swapName;
+    const isSwap = isSwapName(late.name);
     const mayRename = isFree && !(isSwap && replaced === 0);
     const refusal = mayRename ? this.#try(command) : "another mount has changed or replaced what has this name";
     if (refusal !== null && isSwap && this.#parts.conflicts.leaveToFrontEnd(ino, late))

@@ -13,7 +13,7 @@ import type { Durability } from "../commands/durability.ts";
 import { MustWait } from "../commands/must-wait.ts";
 import { quickError } from "../commands/quick-error.ts";
 import type { SpaceQuestion, WrittenRange } from "../commands/space-gate.ts";
-import type { FileSystemStatistics } from "../vfs.ts";
+import type { FileSystemStatistics, QuotaAdvance } from "../vfs.ts";
 import { Credits } from "./credits.ts";
 import type { CreditsParts } from "./credits.ts";
 
@@ -38,8 +38,13 @@ const placesMax = 262_144;
 const waitMaxMs = 15_000;
 const nowhere: TreePlace = { border: 0, quotas: [] };
 
-function accountsOf({ quotas }: TreePlace, { uid, gid }: Owners): Account[] {
-  return [...quotas.map((id): Account => ({ kind: "directory", id })), { kind: "user", id: uid }, { kind: "group", id: gid }];
+function accountsOf({ quotas }: TreePlace, { uid, gid }: Owners, advance?: QuotaAdvance): Account[] {
+  const all: Account[] = [
+    ...quotas.map((id): Account => ({ kind: "directory", id })),
+    { kind: "user", id: uid },
+    { kind: "group", id: gid },
+  ];
+  return advance === undefined ? all : all.filter((one) => !advance.accounts.some(({ kind, id }) => kind === one.kind && id === one.id));
 }
 
 export class QuotaGate {
@@ -126,19 +131,23 @@ export class QuotaGate {
   }
 
   /** For an inode that comes into the directory. */
-  checkInode(directory: InodeNumber, owners: Owners, bytes: number): Charge {
-    return this.isOn ? this.#check(accountsOf(this.#placeOf(directory), owners), { bytes, inodes: 1 }) : null;
+  checkInode(directory: InodeNumber, owners: Owners, bytes: number, advance?: QuotaAdvance): Charge {
+    return this.isOn ? this.#check(accountsOf(this.#placeOf(directory), owners, advance), { bytes, inodes: 1 }) : null;
   }
 
   /** The file grows by `bytes` at most. */
-  checkContent(inode: Inode, bytes: number, range: Filling | null): Charge {
+  checkContent(inode: Inode, bytes: number, range: Filling | null, advance?: QuotaAdvance): Charge {
     if (!this.isOn || bytes <= 0) return null;
     const learnt = range?.question.unallocated;
     const isLearnt = range !== null && learnt?.offsetBytes === range.offsetBytes && learnt.lengthBytes === range.lengthBytes;
     const need = { bytes: isLearnt ? Math.min(bytes, learnt.bytes) : bytes, inodes: 0 };
     if (need.bytes === 0) return null;
     const mayShrink = range !== null && !isLearnt && (inode.allocatedBytes > 0 || inode.isAllocatedStale);
-    return this.#check(accountsOf(this.#placeOf(inode.ino), inode), need, mayShrink ? () => this.#learn(inode.ino, range, bytes) : null);
+    return this.#check(
+      accountsOf(this.#placeOf(inode.ino), inode, advance),
+      need,
+      mayShrink ? () => this.#learn(inode.ino, range, bytes) : null,
+    );
   }
 
   async #learn(ino: InodeNumber, { offsetBytes, lengthBytes, question }: Filling, bytes: number): Promise<void> {

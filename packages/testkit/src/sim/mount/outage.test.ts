@@ -234,7 +234,7 @@ test.each([
   expect(await syncError()).toEqual(text === "far" ? undefined : expect.objectContaining({ code: "IO" }));
   expect(vfs.swaps.newestError === null).toBe(text === "far");
   const after = await tree();
-  expect([after["d/a"], Object.keys(after).filter((path) => /kept|lost|cfs-s3/.test(path))]).toEqual([text, []]);
+  expect([after["d/a"], Object.keys(after).filter((path) => /kept|lost|cfs-draft/.test(path))]).toEqual([text, []]);
 });
 
 test.each([
