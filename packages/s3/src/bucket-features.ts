@@ -23,7 +23,7 @@ import { VersionedObjects } from "./versions/versioned-objects.ts";
 function hooksOf(versions: VersionedObjects, admission: Admission): ObjectHooks {
   return {
     around: (change, run) => versions.around(change, run),
-    newVersionId: (change) => Promise.resolve(versions.newVersionId(change)),
+    newVersionId: (change) => versions.newVersionId(change),
     async prepare({ bucket, key, request }, ino) {
       const canned = request?.headers.get(aclHeader) ?? "private";
       const acl = parseAcl(canned);
@@ -34,6 +34,7 @@ function hooksOf(versions: VersionedObjects, admission: Admission): ObjectHooks 
       // A new file has no ACL, but the directory of a folder marker may have one.
       if (acl !== "private" || key.endsWith("/")) await writeObjectAcl(bucket, ino, acl);
     },
+    reserve: (change, ino) => versions.reserve(change, ino),
     keep: (change, old) => versions.keep(change, old),
     published: (change, object) => versions.published(change, object),
     async open(bucket, key, versionId, headers) {

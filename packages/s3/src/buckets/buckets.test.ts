@@ -1,4 +1,5 @@
 import { rootInode } from "@cfs/core";
+import { inodeFlag } from "@cfs/namespace";
 import { MemoryServer } from "@cfs/testkit";
 import { expect, test } from "vitest";
 import { makeHidden } from "../store/hidden.ts";
@@ -39,10 +40,26 @@ test.for(["a/object", "a/folder/", ".cfs-s3/versions/a/old", null])("a bucket wi
   await makeHidden(bucket, ["versions", "a"]);
   await gateway.make("box/.cfs-s3/uploads/one/part");
   for (const path of ["box/a", "box/a/empty"]) await gateway.make(path, { kind: "directory" });
+  await gateway.make("box/a/of root", { kind: "directory" }, 0);
+  await gateway.make("box/a/of root/.cfs-draft-restore-1", { kind: "directory" }, 0);
+  for (const path of ["a/of root/.cfs-draft-restore-1/file", "a/.cfs-s3-new", ".cfs-s3/versions/a/1.null.lock"])
+    await gateway.make(`box/${path}`);
   if (kept !== null) await (kept.startsWith(".") ? gateway.make(`box/${kept}`) : gateway.put(kept, ""));
   const before = await gateway.tree("");
   expect((await gateway.call("DeleteBucket")).code).toBe(kept === null ? null : "BucketNotEmpty");
   expect(await gateway.tree("")).toEqual(kept === null ? [] : before);
+});
+
+test.for(["", "box/.cfs-s3/uploads/two/part"])("a delete that the flag of '%s' refuses leaves the uploads", async (path) => {
+  const gateway = await start();
+  const bucket = await gateway.store.bucket({ vfs: gateway.vfs, root: rootInode, user: superuser }, "box");
+  for (const name of ["one", "two", "three"]) {
+    await makeHidden(bucket, ["uploads", name]);
+    await gateway.make(`box/.cfs-s3/uploads/${name}/part`);
+  }
+  await gateway.vfs.setFlags((await gateway.stat(path)).ino, inodeFlag.appendOnly, superuser);
+  const before = await gateway.tree();
+  expect([(await gateway.call("DeleteBucket")).code, await gateway.tree()]).toEqual(["AccessDenied", before]);
 });
 
 test("an upload into a bucket that is deleted meanwhile fails", async () => {

@@ -2,7 +2,7 @@
 import { shownInode } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import type { WatchEvent } from "@cfs/namespace";
-import { possiblePath } from "../store/key-paths.ts";
+import { keyOfPath, possiblePath } from "../store/key-paths.ts";
 import type { Bucket } from "../store/store.ts";
 import { describe } from "../store/stored-object.ts";
 import type { StoredObject } from "../store/stored-object.ts";
@@ -29,8 +29,8 @@ const [created, removed] = ["ObjectCreated:Put", "ObjectRemoved:Delete"] as cons
 function changesOf(event: WatchEvent, top: string): KeyChange[] {
   if (event.type !== "file" || event.kind === "attributes") return [];
   const at = (path: string, exactBytes: string, name: EventName): KeyChange[] => {
-    const key = path.slice(top.length + 1);
-    return path.startsWith(`${top}/`) && exactBytes === "" && possiblePath(key) !== null ? [{ name, key, event }] : [];
+    const key = keyOfPath(path.slice(top.length + 1));
+    return path.startsWith(`${top}/`) && exactBytes === "" && key !== null ? [{ name, key, event }] : [];
   };
   return [
     ...at(event.from, event.fromBase64, event.kind === "exchanged" ? created : removed),

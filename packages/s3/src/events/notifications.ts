@@ -16,8 +16,7 @@ import { Setting } from "../rules/setting.ts";
 import { durably } from "../store/durably.ts";
 import type { Bucket, Store } from "../store/store.ts";
 import { superuser } from "../store/walk.ts";
-import { readStored, writeStored } from "../store/xattrs.ts";
-import { asOnlyRunner, lockFile } from "../versions/bucket-locks.ts";
+import { asOnlyRunner, readProgress, writeProgress } from "../versions/bucket-locks.ts";
 import { xmlResponse } from "../xml/xml-writer.ts";
 import { recordsOf } from "./event-records.ts";
 import { parseNotifications } from "./notification-rules.ts";
@@ -59,7 +58,7 @@ async function present({ feed }: Webhooks): Promise<string> {
 }
 
 async function savePosition(bucket: Bucket, target: string, position: string): Promise<void> {
-  await writeStored(bucket.vfs, await lockFile(bucket), `sent.${target}`, position);
+  await writeProgress(bucket, `sent.${target}`, position);
 }
 
 export function notificationOperations(store: Store, webhooks: Webhooks | null): Operation[] {
@@ -89,7 +88,7 @@ function post({ targets, signal }: SenderParts, target: string, content: object)
 
 async function sendAll(parts: SenderParts, bucket: Bucket, target: string): Promise<void> {
   const { clock, feed, region, signal } = parts;
-  const saved = await readStored(bucket.vfs, await lockFile(bucket), `sent.${target}`).catch(() => null);
+  const saved = await readProgress(bucket, `sent.${target}`);
   // The feed reports a gap for this position.
   let position = typeof saved === "string" && /^\d+-\d+$/.test(saved) ? saved : "0-0";
   for (let savedMs = -Infinity; !signal.aborted;) {

@@ -1,21 +1,22 @@
 /** The walk against a sorted list of all keys: any prefix, delimiter and page, on two gateways. */
 import { rootInode, silentLogger, systemClock } from "@cfs/core";
-import type { InodeNumber, Name } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
 import { MemoryServer } from "@cfs/testkit";
 import { CachedVfs } from "@cfs/vfs";
 import type { SortedListing } from "@cfs/vfs";
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { nameOfPart } from "../store/key-paths.ts";
 import { findEntry, superuser } from "../store/walk.ts";
 import { writeStored } from "../store/xattrs.ts";
 import { bytesOfText, textOfBytes, walkKeys } from "./key-walk.ts";
 import { takePage } from "./list-query.ts";
 
 /** Around "/", and two that UTF-16 sorts the other way round. */
-const letters = ["-", ".a", "0", "a", "\uff5e", "\u{1f600}"];
+const letters = ["-", ".a", ".z", "0", "a", "\uff5e", "\u{1f600}"];
 const textOf = (units: readonly string[], minLength: number, maxLength: number): fc.Arbitrary<string> =>
   fc.string({ unit: fc.constantFrom(...units), minLength, maxLength });
-const path = fc.array(fc.oneof(textOf(["a"], 1, 1), textOf(letters, 1, 2)), { minLength: 1, maxLength: 3 });
+const path = fc.array(fc.oneof(textOf(["a"], 0, 1), textOf(letters, 1, 2)), { minLength: 1, maxLength: 3 });
 const node = fc.record({ path, kind: fc.constantFrom("file", "file", "marker", "directory") });
 const bound = fc.oneof(fc.constant(""), textOf([...letters, "a/", "a/", "/", "\0"], 1, 3));
 const delimiter = fc.oneof(fc.constantFrom("", "/", "/"), textOf([...letters, "/"], 1, 2));
@@ -42,8 +43,9 @@ function modelOf(keys: ReadonlySet<string>, { prefix, delimiter: cut, after }: D
 async function make(vfs: CachedVfs, { path: names, kind }: Drawn<typeof node>): Promise<string | null> {
   let at: InodeNumber = rootInode;
   for (const [index, text] of names.entries()) {
-    const name = bytesOfText(text) as Name;
+    const name = nameOfPart(bytesOfText(text));
     const wanted = kind === "file" && index === names.length - 1 ? "file" : "directory";
+    if (wanted === "file" && text === "") return null;
     const fresh = { kind: wanted, mode: 0o755, umask: 0, rdev: 0, target: null } as const;
     const found = (await findEntry(vfs, at, name, superuser)) ?? (await vfs.makeNode(at, name, fresh, superuser)).attributes;
     if (found.kind !== wanted) return null;

@@ -11,7 +11,7 @@ import { nameBytesMax } from "@cfs/namespace";
 import type { Attributes, SortedEntry, SortedPage } from "@cfs/vfs";
 import { keyBytesMax } from "../http/limits.ts";
 import { S3Error } from "../http/s3-error.ts";
-import { textOfName } from "../store/key-paths.ts";
+import { emptyPartName, nameOfPart, textOfName } from "../store/key-paths.ts";
 import type { Bucket } from "../store/store.ts";
 import { recordName } from "../store/stored-object.ts";
 import { findEntry, hasCode, isGone } from "../store/walk.ts";
@@ -54,6 +54,7 @@ const shortPageEntries = 64;
 const aheadMax = 16;
 /** UTF-8 never has this byte, so it sorts behind all keys that begin alike. */
 const lastByte = "\xff";
+const emptyPartKey = `${emptyPartName}/`;
 
 export function bytesOfText(text: string): string {
   return Buffer.from(text).toString("latin1");
@@ -73,8 +74,9 @@ export function rollUp(key: string, prefix: string, delimiter: string): string |
   return at < 0 ? null : key.slice(0, at + delimiter.length);
 }
 
+/** Only the directory of an empty part has the empty name here. */
 function isInKeys(name: string): boolean {
-  return !["", ".", ".."].includes(name) && name.length <= nameBytesMax && !name.includes("\0") && textOfName(name as Name) !== null;
+  return ![".", ".."].includes(name) && name.length <= nameBytesMax && !name.includes("\0") && textOfName(name as Name) !== null;
 }
 
 function levelOf(ino: InodeNumber, path: string): Level {
@@ -127,7 +129,7 @@ class KeyWalk {
     if (prefix.length > keyBytesMax) return null;
     let [ino, attributes] = [top, null as Attributes | null];
     for (const name of path.split("/").slice(0, -1)) {
-      attributes = isInKeys(name) ? await findEntry(vfs, ino, name as Name, caller) : null;
+      attributes = isInKeys(name) ? await findEntry(vfs, ino, nameOfPart(name), caller) : null;
       if (attributes?.kind !== "directory") return null;
       ({ ino } = attributes);
     }
@@ -225,8 +227,16 @@ class KeyWalk {
     }
   }
 
-  #fetch(ino: InodeNumber, from: string, limit: number): Promise<SortedPage> {
-    return this.#reader.vfs.sorted.page(ino, { from, limit, xattrName: recordName }, this.#reader.caller);
+  /** The directory of an empty part sorts as a bare slash, which is later than its name. */
+  async #fetch(ino: InodeNumber, from: string, limit: number): Promise<SortedPage> {
+    const { vfs, caller } = this.#reader;
+    const page = await vfs.sorted.page(ino, { from, limit, xattrName: recordName }, caller);
+    if (from > "/" || (page.next !== null && page.next <= "/")) return page;
+    const near = from > emptyPartKey ? await vfs.sorted.page(ino, { from: emptyPartKey, limit: 1, xattrName: recordName }, caller) : page;
+    const found = near.entries.find(({ sortKey }) => sortKey === emptyPartKey);
+    if (found === undefined) return page;
+    const entries = [...page.entries, { ...found, name: "" as Name, sortKey: "/" }];
+    return { ...page, entries: entries.toSorted((one, other) => (one.sortKey < other.sortKey ? -1 : 1)) };
   }
 }
 

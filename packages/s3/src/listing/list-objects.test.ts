@@ -62,9 +62,11 @@ test("what cannot be an object is left out, and no prefix leads out of the bucke
     ["pipe", "fifo"],
     ["\xff", "file"],
     ["plain", "file"],
+    [".cfs-draft-sync-1", "file"],
   ] as const)
     await make(gateway, name, kind);
   await make(gateway, "x", "file", await make(gateway, ".cfs-s3", "directory"));
+  await make(gateway, "x", "file", await make(gateway, ".cfs-draft-clone-1", "directory"));
   await make(gateway, "inner", "directory", await make(gateway, "empty", "directory"));
   let deep: InodeNumber | undefined;
   for (let level = 0; level < 4; level++) deep = await make(gateway, "l".repeat(255), "directory", deep);

@@ -3,10 +3,12 @@
  * offset, so no data moves. Only a last part of up to 4 KiB, which lies in its inode, is written.
  *
  * Invariant: the upload ends only after the object is durable. The object names its upload, so a
- * client that has lost the answer gets the same one again.
+ * client that has lost the answer gets the same one again. The parts do not change until then, and
+ * the object takes an advance on their quota.
  */
 import { inParallel, slicesOf } from "@cfs/core";
 import type { Logger } from "@cfs/core";
+import { inlineBytesMax } from "@cfs/namespace";
 import type { S3Request, S3Response } from "../http/operation.ts";
 import { S3Error } from "../http/s3-error.ts";
 import { checksumElements, newVersionHeader } from "../objects/object-headers.ts";
@@ -16,12 +18,13 @@ import { possiblePath } from "../store/key-paths.ts";
 import { openInode } from "../store/open-object.ts";
 import type { OpenObject } from "../store/open-object.ts";
 import { publish } from "../store/publish.ts";
+import { Advance, inodesAboveMax } from "../store/quota-advance.ts";
 import { stage } from "../store/staged-file.ts";
 import type { StagedFile } from "../store/staged-file.ts";
 import type { Bucket } from "../store/store.ts";
 import { describe } from "../store/stored-object.ts";
 import type { StoredObject } from "../store/stored-object.ts";
-import { despiteRaces, findDirectory, findEntry, isGone, superuser } from "../store/walk.ts";
+import { despiteRaces, findDirectory, findEntry, hasCode, isGone, superuser } from "../store/walk.ts";
 import { readStored, writeStored } from "../store/xattrs.ts";
 import { lockSetting } from "../versions/lock-rules.ts";
 import { readXml } from "../xml/xml-reader.ts";
@@ -48,29 +51,54 @@ function madeBefore(bucket: Bucket, request: S3Request, named: readonly NamedPar
   });
 }
 
-async function appendParts(bucket: Bucket, file: StagedFile, parts: readonly StoredObject[]): Promise<void> {
+async function openPart(bucket: Bucket, part: StoredObject): Promise<OpenObject> {
   const changed = (): S3Error => new S3Error("InvalidPart", "A part was replaced or removed while the upload was being completed.");
-  for (const batch of slicesOf(parts, filesAtOnce)) {
+  const open = await openInode({ ...bucket, caller: superuser }, part.attributes.ino).catch((reason: unknown) => {
+    throw isGone(reason) ? changed() : reason;
+  });
+  if (open.object.etag === part.etag) return open;
+  await open.close();
+  throw changed();
+}
+
+function bytesOf(parts: readonly StoredObject[]): number {
+  return parts.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+}
+
+/** False if the last part is in another shard. */
+async function placeTail(bucket: Bucket, file: StagedFile, parts: readonly StoredObject[]): Promise<boolean> {
+  await using tail = await openPart(bucket, parts.at(-1) as StoredObject);
+  try {
+    await file.placeTail(tail, bytesOf(parts.slice(0, -1)));
+    return true;
+  } catch (reason) {
+    if (hasCode(reason, "CROSS_DEVICE")) return false;
+    throw reason;
+  }
+}
+
+async function appendParts(bucket: Bucket, file: StagedFile, parts: readonly StoredObject[]): Promise<void> {
+  const last = parts.at(-1);
+  const hasTail = parts.length > 1 && last !== undefined && last.sizeBytes <= inlineBytesMax && (await placeTail(bucket, file, parts));
+  for (const batch of slicesOf(hasTail ? parts.slice(0, -1) : parts, filesAtOnce)) {
     await using owner = new AsyncDisposableStack();
     const opened = new Map<StoredObject, OpenObject>();
     await inParallel(batch, filesAtOnce, async (part) => {
-      const open = await openInode({ ...bucket, caller: superuser }, part.attributes.ino).catch((reason: unknown) => {
-        throw isGone(reason) ? changed() : reason;
-      });
-      opened.set(part, owner.use(open));
-      if (open.object.etag !== part.etag) throw changed();
+      opened.set(part, owner.use(await openPart(bucket, part)));
     });
     for (const part of batch) await file.appendFrom(opened.get(part) as OpenObject, 0, part.sizeBytes);
   }
 }
 
-async function assemble(bucket: Bucket, request: S3Request, named: readonly NamedPart[]): Promise<StoredObject> {
+async function assemble(own: Bucket, request: S3Request, named: readonly NamedPart[]): Promise<StoredObject> {
   const conditions = writeConditionsOf(request);
-  const upload = await uploadOf(bucket, request, "write");
+  const upload = await uploadOf(own, request, "write");
   const stored = new Map<number, StoredObject>();
-  for await (const { number, object } of partsOf(bucket, upload, 0)) stored.set(number, object);
+  for await (const { number, object } of partsOf(own, upload, 0)) stored.set(number, object);
   const parts = chosenParts(named, stored);
   const checksum = checksumOfParts(parts, upload.checksum, request.headers);
+  const freed = parts[0]?.attributes ?? { ino: upload.ino, uid: 0, gid: 0 };
+  const bucket = { ...own, advance: new Advance(freed, { bytes: bytesOf([...stored.values()]), inodes: inodesAboveMax }) };
   await using file = await stage(bucket, upload.key, { beside: upload.ino });
   await appendParts(bucket, file, parts);
   const writeOrigin = (): Promise<void> => writeStored(bucket.vfs, file.ino, originName, upload.id);
@@ -104,10 +132,14 @@ async function completed(bucket: Bucket, request: S3Request, named: readonly Nam
 
 export async function completeUpload(bucket: Bucket, request: S3Request, logger: Logger): Promise<S3Response> {
   const named = namedPartsOf(await readXml(request, "CompleteMultipartUpload"));
-  const { etag, checksum, versionId } = await completed(bucket, request, named);
-  await findUpload(bucket, request.key, uploadIdOf(request))
-    .then((upload) => upload && abortUpload(bucket, upload))
-    .catch(warnOfLeftovers(bucket, logger));
+  const completeAndEnd = async (): Promise<StoredObject> => {
+    const object = await completed(bucket, request, named);
+    await findUpload(bucket, request.key, uploadIdOf(request))
+      .then((upload) => upload && abortUpload(bucket, upload))
+      .catch(warnOfLeftovers(bucket, logger));
+    return object;
+  };
+  const { etag, checksum, versionId } = await bucket.store.doubleCounts.during(completeAndEnd());
   const result = {
     Location: request.url(),
     Bucket: request.bucket,

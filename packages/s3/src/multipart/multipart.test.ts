@@ -2,13 +2,15 @@
 import { createHash, randomBytes } from "node:crypto";
 import * as sdk from "@aws-sdk/client-s3";
 import type { Name } from "@cfs/core";
+import { inodeFlag } from "@cfs/namespace";
 import { MemoryServer } from "@cfs/testkit";
 import { expect, test } from "vitest";
 import { startChecksum } from "../http/checksums.ts";
+import { firstEntries } from "../store/directories.ts";
 import { findHidden } from "../store/hidden.ts";
 import { Store } from "../store/store.ts";
 import type { Bucket as OpenBucket } from "../store/store.ts";
-import { superuser } from "../store/walk.ts";
+import { findEntry, superuser } from "../store/walk.ts";
 import { writeStored } from "../store/xattrs.ts";
 import { TestGateway } from "../testing/test-gateway.ts";
 import { entriesOf, findUpload, sweepUploads } from "./uploads.ts";
@@ -114,6 +116,27 @@ test("a wrong list of parts is refused, and the upload stays", async () => {
     expect(await codeOf(put(gateway, { ...target, ...wrong }, 1, small))).toBe("NoSuchUpload");
   await complete(gateway, target, [two]);
   expect(await md5At(gateway)).toBe(md5Of(small));
+});
+
+test("an upload without parts becomes an empty object", async () => {
+  await using gateway = await started();
+  const target = await begin(gateway, { ChecksumAlgorithm: "CRC32" });
+  for (const _ of [1, 2]) expect(await complete(gateway, target, [])).toMatchObject({ ETag: `"${md5Of()}"`, ChecksumCRC32: "AAAAAA==" });
+  expect([await md5At(gateway), await storedUploads(gateway)]).toEqual([md5Of(), []]);
+});
+
+test("an upload with a locked part can be completed and aborted, and its other parts go", async () => {
+  await using gateway = await started();
+  for (const isCompleted of [true, false]) {
+    const target = await begin(gateway);
+    const parts = [await put(gateway, target, 1, large), await put(gateway, target, 2, small)];
+    const bucket = await bucketOf(gateway);
+    const { ino } = (await findUpload(bucket, Key, target.UploadId ?? ""))!;
+    await gateway.vfs.setFlags((await findEntry(gateway.vfs, ino, "00001" as Name, superuser))!.ino, inodeFlag.immutable, superuser);
+    await (isCompleted ? complete(gateway, target, parts) : gateway.client.send(new sdk.AbortMultipartUploadCommand(target)));
+    expect((await firstEntries(gateway.vfs, ino, 2)).map(({ name }) => name)).toEqual(["00001"]);
+  }
+  expect(await md5At(gateway)).toBe(md5Of(large, small));
 });
 
 test("a completion can be repeated, and honours conditions", async () => {

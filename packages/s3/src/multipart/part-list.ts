@@ -2,7 +2,7 @@
  * Checks the list of CompleteMultipartUpload, and derives the ETag and the checksum from it. Pure.
  */
 import { createHash } from "node:crypto";
-import { checksumAlgorithms, checksumIn, combinedCrc, compositeChecksum, isCrc, parseAlgorithm } from "../http/checksums.ts";
+import { checksumAlgorithms, checksumIn, combinedCrc, compositeChecksum, isCrc, parseAlgorithm, startChecksum } from "../http/checksums.ts";
 import type { Checksum, ChecksumAlgorithm } from "../http/checksums.ts";
 import { S3Error } from "../http/s3-error.ts";
 import type { StoredObject } from "../store/stored-object.ts";
@@ -47,8 +47,7 @@ export function checksumPlanOf(headers: Headers): ChecksumPlan | null {
 
 export function namedPartsOf(root: XmlNode): NamedPart[] {
   const nodes = root.only("Part").children("Part");
-  if (nodes.length === 0 || nodes.length > partNumberMax)
-    throw new S3Error("MalformedXML", `The list must have 1 to ${partNumberMax} parts.`);
+  if (nodes.length > partNumberMax) throw new S3Error("MalformedXML", `The list must have at most ${partNumberMax} parts.`);
   let before = 0;
   return nodes.map((node) => {
     // Some clients send back all that ListParts has told them.
@@ -70,6 +69,9 @@ export function invalidPart({ number, etag }: NamedPart, problem: string): S3Err
 
 /** The stored parts that the list names, in its order. */
 export function chosenParts(named: readonly NamedPart[], stored: ReadonlyMap<number, StoredObject>): StoredObject[] {
+  // Registries store an empty blob so. With stored parts, an empty list is a mistake that loses
+  // them.
+  if (named.length === 0 && stored.size > 0) throw new S3Error("MalformedXML", "The upload has parts, and the list names none of them.");
   const parts = named.map((one) => {
     const part = stored.get(one.number);
     if (part?.etag !== one.etag) throw invalidPart(one, "was not uploaded, or has another ETag");
@@ -88,7 +90,7 @@ export function chosenParts(named: readonly NamedPart[], stored: ReadonlyMap<num
 export function etagOfParts(parts: readonly { readonly etag: string }[]): string {
   const md5 = createHash("md5");
   for (const { etag } of parts) md5.update(etag, "hex");
-  return `${md5.digest("hex")}-${parts.length}`;
+  return md5.digest("hex") + (parts.length === 0 ? "" : `-${parts.length}`);
 }
 
 /** An upload that began without a plan can still have the checksum that its last request names. */
@@ -110,6 +112,11 @@ export function checksumOfParts(parts: readonly StoredObject[], begun: ChecksumP
   const plan = finalPlanOf(begun, claimed, headers.get("x-amz-checksum-type"));
   if (plan === null) return null;
   const { algorithm, type } = plan;
+  if (parts.length === 0) {
+    const value = startChecksum(algorithm).digest().toString("base64");
+    if (claimed === null || [value, `${value}-0`].includes(claimed.value)) return { algorithm, value };
+    throw new S3Error("BadDigest", `The ${algorithm} that you specified is not the checksum of an empty object.`);
+  }
   const sums = parts.map((part) => {
     if (part.checksum?.algorithm === algorithm) return { value: part.checksum.value, sizeBytes: part.sizeBytes };
     throw new S3Error("InvalidRequest", `Not all parts were uploaded with a ${algorithm} checksum.`);

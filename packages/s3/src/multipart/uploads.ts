@@ -7,11 +7,13 @@
  *
  * Invariant: one rename begins an upload and one ends it. So a gateway that dies leaves either a
  * whole upload or a name with "!", which a later upload in the bucket removes.
+ * The namespace knows this folder as unfinished work, and gateways of release 0.2.0 use it too.
  * The directory is in the shard of its key, and so are its parts. They can share their extents with
  * the object.
  */
 import { CfsError, inParallel } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, Name, Random } from "@cfs/core";
+import { isSealed } from "@cfs/namespace";
 import type { Attributes, SortedEntry } from "@cfs/vfs";
 import { S3Error } from "../http/s3-error.ts";
 import { durably } from "../store/durably.ts";
@@ -41,7 +43,7 @@ const uploadName = "upload";
 const endedMark = "!";
 /** Until then the gateway that gave the name is probably at work on it. */
 const abandonedAfterSec = 60;
-const sweptAtOnceMax = 4;
+const sweptAtOnceMax = 16;
 
 export function noSuchUpload(id: string): S3Error {
   return new S3Error("NoSuchUpload", "The upload does not exist. It may have been completed or aborted.", { fields: { UploadId: id } });
@@ -77,17 +79,25 @@ async function unlessGone(work: () => unknown): Promise<void> {
   }
 }
 
-/** Parts that were on their way may still arrive, and another gateway may do the same work. */
+/**
+ * Parts that were on their way may still arrive, and another gateway may do the same work. Locked
+ * parts stay for a later sweep.
+ */
 async function removeEnded(bucket: Bucket, parent: InodeNumber, name: Name, ino: InodeNumber): Promise<void> {
   const { vfs } = bucket;
   await despiteRaces(async () => {
     const parts = new Map<Name, InodeNumber>();
-    for await (const part of entriesOf(bucket, ino, "", recordName)) parts.set(part.name, part.attributes.ino);
+    let hasLocked = false;
+    for await (const { name: partName, attributes } of entriesOf(bucket, ino, "", recordName)) {
+      if (isSealed(attributes)) hasLocked = true;
+      else parts.set(partName, attributes.ino);
+    }
     await inParallel(parts, filesAtOnce, async ([partName, partIno]) => {
-      // A trash would keep the bytes.
+      // The trash of release 0.2.0 would keep the bytes.
       await unlessGone(() => vfs.setAttributes(partIno, { sizeBytes: 0 }, superuser));
       await unlessGone(() => vfs.unlink(ino, partName, superuser));
     });
+    if (hasLocked) return true;
     try {
       await unlessGone(() => vfs.removeDirectory(parent, name, superuser));
       return true;
@@ -98,17 +108,22 @@ async function removeEnded(bucket: Bucket, parent: InodeNumber, name: Name, ino:
   });
 }
 
-/** Removes some of what gateways have left when they died. */
-export async function sweepUploads(bucket: Bucket, clock: Pick<Clock, "wallTime">): Promise<void> {
+/** Removes what gateways have left when they died, from the first `countMax` ended uploads. */
+export async function sweepUploads(bucket: Bucket, clock: Pick<Clock, "wallTime">, countMax: number = sweptAtOnceMax): Promise<void> {
   const parent = await findHidden(bucket, folder);
   if (parent === null) return;
-  const { entries } = await bucket.vfs.sorted.page(parent, { from: "", limit: sweptAtOnceMax, xattrName: recordName }, superuser);
-  for (const { name, attributes } of entries)
-    if (name.startsWith(endedMark) && attributes.ctime.sec < clock.wallTime().sec - abandonedAfterSec)
-      await removeEnded(bucket, parent, name, attributes.ino);
+  for (let from: string | null = "", leftCount = countMax; from !== null && leftCount > 0;) {
+    const page = await bucket.vfs.sorted.page(parent, { from, limit: Math.min(leftCount, filesAtOnce), xattrName: recordName }, superuser);
+    for (const { name, attributes } of page.entries) {
+      if (!name.startsWith(endedMark)) return;
+      if (attributes.ctime.sec < clock.wallTime().sec - abandonedAfterSec) await removeEnded(bucket, parent, name, attributes.ino);
+    }
+    leftCount -= page.entries.length;
+    from = page.next;
+  }
 }
 
-/** Parts that stay, for example because an administrator has locked them, fail no other work. */
+/** Parts that stay fail no other work. */
 export function warnOfLeftovers({ name }: Bucket, logger: Logger): (reason: unknown) => void {
   return (reason) => logger.warn("the parts of an ended upload were not removed", { bucket: name, reason: CfsError.from(reason).message });
 }
@@ -173,8 +188,8 @@ export async function* listUploads(bucket: Bucket): AsyncGenerator<Upload> {
 }
 
 /**
- * Ends the upload and removes its parts. False if it had ended before. It checks no permission, and
- * is durable on return.
+ * Ends the upload and removes its parts, apart from locked ones. False if it had ended before. It
+ * checks no permission, and is durable on return.
  */
 export function abortUpload(bucket: Bucket, { id, ino, parent }: Upload): Promise<boolean> {
   const { vfs } = bucket;

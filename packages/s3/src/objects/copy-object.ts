@@ -3,12 +3,17 @@ import { parseAlgorithm, startChecksum } from "../http/checksums.ts";
 import type { Checksum } from "../http/checksums.ts";
 import type { Operation, S3Request, S3Response } from "../http/operation.ts";
 import { S3Error } from "../http/s3-error.ts";
+import { pathOfKey } from "../store/key-paths.ts";
 import type { OpenObject } from "../store/open-object.ts";
 import { publish } from "../store/publish.ts";
+import { Advance, inodesAboveMax } from "../store/quota-advance.ts";
 import { stage } from "../store/staged-file.ts";
-import type { Store } from "../store/store.ts";
-import type { Description } from "../store/stored-object.ts";
+import type { Bucket, Store } from "../store/store.ts";
+import { describe } from "../store/stored-object.ts";
+import type { Description, StoredObject } from "../store/stored-object.ts";
 import { readParts } from "../store/stored-parts.ts";
+import { findDirectory, findEntry } from "../store/walk.ts";
+import { versioningOf } from "../versions/versioning-state.ts";
 import { xmlResponse } from "../xml/xml-writer.ts";
 import { copySourceHeaders, copySourceOf, openCopySource } from "./copy-source.ts";
 import { checksumElements, dateOf, newVersionHeader } from "./object-headers.ts";
@@ -66,17 +71,35 @@ function mustChangeSomething(request: S3Request): void {
     throw new S3Error("InvalidRequest", `A copy of an object onto itself must change it. Set ${metadataDirective} to REPLACE.`);
 }
 
+/** A copy frees the file that it replaces, unless that stays as a version or under another name. */
+async function advanceOf(bucket: Bucket, key: string): Promise<Advance | undefined> {
+  if (!bucket.vfs.quotas.isOn) return undefined;
+  const { directories, name } = pathOfKey(key);
+  const directory = await findDirectory(bucket, directories);
+  const old = directory && name && (await findEntry(bucket.vfs, directory.ino, name, bucket.caller));
+  if (!old || old.kind !== "file" || old.nlink > 1) return undefined;
+  const state = await versioningOf(bucket);
+  const isKept = state === "Enabled" || (state === "Suspended" && ((await describe(bucket.vfs, old)).versionId ?? "null") !== "null");
+  return isKept ? undefined : new Advance(old, { bytes: old.allocatedBytes, inodes: inodesAboveMax });
+}
+
 async function copy(store: Store, request: S3Request): Promise<S3Response> {
-  const bucket = await store.bucket(request.caller, request.bucket);
+  const own = await store.bucket(request.caller, request.bucket);
   const conditions = writeConditionsOf(request);
   mustBeStandardClass(request);
   checkAnnotationDirective(request);
   mustChangeSomething(request);
   await using source = await openCopySource(store, request);
-  await using staged = await stage(bucket, request.key, { beside: source.object.attributes.ino });
-  const description = await descriptionOf(request, source);
-  await staged.appendFrom(source, 0, source.object.sizeBytes);
-  const object = await publish(bucket, request.key, staged, description, { conditions, request });
+  const bucket = { ...own, advance: await advanceOf(own, request.key) };
+  const share = async (): Promise<StoredObject> => {
+    await using staged = await stage(bucket, request.key, { beside: source.object.attributes.ino });
+    const description = await descriptionOf(request, source);
+    await staged.appendFrom(source, 0, source.object.sizeBytes);
+    // The source may be the file that the copy replaces, and counts until it is closed.
+    await source.close();
+    return await publish(bucket, request.key, staged, description, { conditions, request });
+  };
+  const object = await (bucket.advance === undefined ? share() : store.doubleCounts.during(share()));
   const result = { LastModified: dateOf(object.modified), ETag: `"${object.etag}"`, ...checksumElements(object.checksum) };
   return xmlResponse("CopyObjectResult", result, newVersionHeader(object));
 }

@@ -1,11 +1,14 @@
 import type { LifecycleRule } from "@aws-sdk/client-s3";
 import { silentLogger, systemRandom } from "@cfs/core";
 import type { Name } from "@cfs/core";
+import { inodeFlag } from "@cfs/namespace";
 import { retainUntil } from "@cfs/vfs";
 import { expect, test, vi } from "vitest";
+import { firstEntries } from "../store/directories.ts";
 import { dayMs } from "../store/times.ts";
 import { superuser } from "../store/walk.ts";
 import { Bucket, clockAhead, FeatureBed, outcome } from "../testing/feature-bed.ts";
+import { readProgress } from "../versions/bucket-locks.ts";
 import { expiryOf } from "./lifecycle-rules.ts";
 import { lifecycleSetting, sweepBucket } from "./lifecycle.ts";
 
@@ -141,4 +144,18 @@ test("an upload that cannot be removed does not stop the other rules", async () 
     await sweep(bed, aheadDays);
     expect(await bed.get("k")).toBe("NoSuchKey");
   }
+});
+
+test("locked files of the gateway and a version that cannot go stop no other removal", async () => {
+  await using bed = await FeatureBed.start("versions");
+  const { vfs } = bed.gateway;
+  for (const text of ["1", "2", "3", "4"]) await bed.put("k", text);
+  for (const path of [".cfs-s3/locks", ".cfs-s3/keys/0/k", "k"]) await retainUntil(vfs, (await bed.find(path))!, 4_000_000_000, superuser);
+  const [history] = await firstEntries(vfs, (await bed.find(".cfs-s3/versions"))!, 1);
+  const [second] = await firstEntries(vfs, history!.ino, 1, (name) => name.startsWith("000000000002"));
+  await vfs.setFlags(second!.ino, inodeFlag.immutable, superuser);
+  await setRules(bed, { Expiration: { Days: 1 }, NoncurrentVersionExpiration: { NoncurrentDays: 1 } });
+  await sweep(bed, 3);
+  expect(await bed.versions()).toEqual(["k=4*", "k=2"]);
+  expect(await readProgress(await bed.bucket(), "swept")).toMatch(/^\d+ /);
 });

@@ -19,14 +19,14 @@ import { objectOf } from "../store/stored-object.ts";
 import type { StoredObject } from "../store/stored-object.ts";
 import { dayMs, msOf } from "../store/times.ts";
 import { superuser } from "../store/walk.ts";
-import { readStored, writeStored } from "../store/xattrs.ts";
-import { asOnlyRunner, lockFile, withKey } from "../versions/bucket-locks.ts";
+import { asOnlyRunner, readProgress, writeProgress } from "../versions/bucket-locks.ts";
 import { History } from "../versions/history.ts";
 import type { Version } from "../versions/history.ts";
-import { addDeleteMarker, removeVersion, replacedMeanwhile } from "../versions/remove-version.ts";
+import { addDeleteMarker, changeHistory, removeVersion, replacedMeanwhile } from "../versions/remove-version.ts";
+import { newVersionId } from "../versions/version-ids.ts";
 import { keysWithVersions } from "../versions/version-listing.ts";
 import { isLocked } from "../versions/version-locks.ts";
-import { newVersionId, versioningOfKey } from "../versions/versioned-objects.ts";
+import { versioningOfKey } from "../versions/versioned-objects.ts";
 import type { VersionsParts } from "../versions/versioned-objects.ts";
 import { expiryOf, isLoneMarkerDue, isNoncurrentDue, isUploadDue, parseLifecycle } from "./lifecycle-rules.ts";
 import type { Candidate, LifecycleRule } from "./lifecycle-rules.ts";
@@ -93,7 +93,7 @@ class Sweep {
   }
 
   async run(): Promise<void> {
-    await this.#attempt("an ended upload", () => sweepUploads(this.#bucket, this.#parts.clock));
+    await this.#attempt("an ended upload", () => sweepUploads(this.#bucket, this.#parts.clock, Infinity));
     for await (const upload of listUploads(this.#bucket)) {
       if (!isUploadDue(this.#rules, upload.key, upload.startMs, this.#nowMs)) continue;
       await this.#attempt(upload.key, async () => {
@@ -157,39 +157,49 @@ class Sweep {
       if (await removeObject(bucket, key, { keep: check })) this.removedCount++;
       return;
     }
-    const history = new History(bucket, key);
-    await withKey(bucket, key, async () => {
-      const current = (await history.read())[0]?.current ?? null;
-      if (current !== null && (await this.#isDue(key, current))) {
-        await addDeleteMarker(history, newVersionId(this.#parts, state), { keep: check });
-        this.removedCount++;
-      }
-      await this.#sweepVersions(history);
-    });
+    const expire = async (history: History): Promise<void> => {
+      const current = (await history.newest())?.current ?? null;
+      if (current === null || !(await this.#isDue(key, current))) return;
+      await addDeleteMarker(history, (number) => newVersionId(this.#parts.random, state, number), { keep: check });
+      this.removedCount++;
+    };
+    // An object that cannot expire must not keep its old versions.
+    for (const step of [expire, (history: History) => this.#sweepVersions(history)]) {
+      const history = new History(bucket, key);
+      await this.#attempt(key, () => changeHistory(history, () => step(history)));
+    }
   }
 
   async #sweepVersions(history: History): Promise<void> {
     const { key } = history;
-    const versions = await history.read();
     const left: Version[] = [];
     // A version became noncurrent when the next one was made. After `rm` on a mount nobody knows.
     let replacedMs = Infinity;
-    for (const [at, version] of versions.entries()) {
-      const object = await history.objectOf(version);
-      const newerCount = versions[0]?.isLatest === true ? at - 1 : at;
-      const isDue = isNoncurrentDue(this.#rules, { ...(await this.#candidate(key, object)), replacedMs, newerCount }, this.#nowMs);
-      replacedMs = arrivedMs(object);
-      if (isDue && !(await isLocked(this.#bucket, version, false, this.#nowMs))) await this.#remove(history, version);
-      else left.push(version);
+    let newerCount = 0;
+    let hasKept = false;
+    for await (const version of await history.versions()) {
+      let isLeft = true;
+      await this.#attempt(key, async () => {
+        const object = await history.objectOf(version);
+        const age = { replacedMs, newerCount };
+        replacedMs = arrivedMs(object);
+        if (!isNoncurrentDue(this.#rules, { ...(await this.#candidate(key, object)), ...age }, this.#nowMs)) return;
+        if (await isLocked(this.#bucket, version, false, this.#nowMs)) return;
+        await this.#remove(history, version);
+        isLeft = false;
+      });
+      if (!version.isLatest) newerCount++;
+      if (isLeft && left.length < 2) left.push(version);
+      hasKept ||= version.kept !== null;
     }
     const [last] = left;
     if (left.length === 1 && last?.kept?.isMarker === true) {
       if (isLoneMarkerDue(this.#rules, key, createdMs(await history.objectOf(last)), this.#nowMs)) await this.#remove(history, last);
-    } else if (versions.every(({ kept }) => kept === null)) await history.forget();
+    } else if (!hasKept) await history.forget();
   }
 
   async #remove(history: History, version: Version): Promise<void> {
-    await removeVersion(history, [version], version);
+    await removeVersion(history, version);
     this.removedCount++;
   }
 }
@@ -199,7 +209,7 @@ export async function sweepBucket(parts: SweepParts, bucket: Bucket): Promise<vo
   const stored = await lifecycleSetting.read(bucket);
   if (stored === null) return;
   const stamp = `${Math.floor(msOf(parts.clock.wallTime()) / dayMs)} ${hash("sha256", stored.text)}`;
-  const isDone = async (): Promise<boolean> => (await readStored(bucket.vfs, await lockFile(bucket), "swept").catch(() => null)) === stamp;
+  const isDone = async (): Promise<boolean> => (await readProgress(bucket, "swept")) === stamp;
   if (await isDone()) return;
   await asOnlyRunner(bucket, "lifecycle", async () => {
     if (await isDone()) return;
@@ -208,6 +218,6 @@ export async function sweepBucket(parts: SweepParts, bucket: Bucket): Promise<vo
     const { removedCount, failedCount, firstFailure } = sweep;
     if (removedCount > 0) parts.logger.info("lifecycle rules were applied", { bucket: bucket.name, removedCount });
     if (failedCount > 0) parts.logger.warn("expired objects were not removed", { bucket: bucket.name, failedCount, firstFailure });
-    if (!sweep.mustRepeat) await writeStored(bucket.vfs, await lockFile(bucket), "swept", stamp);
+    if (!sweep.mustRepeat) await writeProgress(bucket, "swept", stamp);
   });
 }

@@ -7,9 +7,11 @@
  */
 import { constants } from "node:fs";
 import type { InodeNumber, Name } from "@cfs/core";
-import { swapName } from "@cfs/vfs";
+import { isSealed } from "@cfs/namespace";
+import { oldSwapName, swapName } from "@cfs/vfs";
 import type { Attributes, DirectoryEntry, NewNode, Vfs } from "@cfs/vfs";
 import { S3Error } from "../http/s3-error.ts";
+import { oneInode, withAdvance } from "./quota-advance.ts";
 import type { Bucket } from "./store.ts";
 import { recordName } from "./stored-object.ts";
 import { findEntry, hasCode, isGone, superuser, walk } from "./walk.ts";
@@ -28,17 +30,25 @@ export function noSuchBucket(name: string): S3Error {
 }
 
 function parentIsObject(): S3Error {
-  return new S3Error("KeyConflict", "A part of this key before a slash is a file. Delete that object, or choose another key.");
+  return new S3Error(
+    "KeyConflict",
+    "A part of this key before a slash is a file. Delete that object, or choose another key. A link that no listing shows must be removed on a mount.",
+  );
 }
 
 /** At most `countMax` of them, without `.` and `..`. */
-export async function firstEntries(vfs: Vfs, directory: InodeNumber, countMax: number): Promise<DirectoryEntry[]> {
+export async function firstEntries(
+  vfs: Vfs,
+  directory: InodeNumber,
+  countMax: number,
+  isWanted: (name: Name) => boolean = () => true,
+): Promise<DirectoryEntry[]> {
   const { handle } = await vfs.openDirectory(directory, constants.O_NOATIME, superuser);
   const entries: DirectoryEntry[] = [];
   let cookie = 0;
   const take = (entry: DirectoryEntry): boolean => {
     if (entries.length === countMax) return false;
-    if (entry.name !== "." && entry.name !== "..") entries.push(entry);
+    if (entry.name !== "." && entry.name !== ".." && isWanted(entry.name)) entries.push(entry);
     cookie = entry.cookie;
     return true;
   };
@@ -82,7 +92,8 @@ export async function makeDirectories(bucket: Bucket, names: readonly Name[]): P
   let at = last;
   for (const name of names.slice(chain.length - 1)) {
     try {
-      at = (await vfs.makeNode(at.ino, name, newNodeIn(at, "directory"), caller)).attributes;
+      const [parent, node] = [at.ino, newNodeIn(at, "directory")];
+      at = (await withAdvance(bucket, oneInode, (advance) => vfs.makeNode(parent, name, { ...node, advance }, caller))).attributes;
     } catch (reason) {
       if (!hasCode(reason, "EXISTS")) throw reason;
       const found = await findEntry(vfs, at.ino, name, caller);
@@ -113,6 +124,13 @@ export async function removeIfEmpty(
   }
 }
 
+/** Only a crash leaves one. A retention default of release 0.2.0 may have locked it. */
+async function removeSwapNames(vfs: Bucket["vfs"], parent: InodeNumber): Promise<void> {
+  const isExpected = (left: Attributes | null): boolean => left?.kind === "file" && !isSealed(left);
+  for (const name of [swapName, oldSwapName])
+    if ((await findEntry(vfs, parent, name, superuser)) !== null) await vfs.swaps.swap({ parent, name, ino: null, isExpected }, superuser);
+}
+
 /** Removes the directories of a path that have no purpose any more, from the deepest one up. */
 export async function pruneDirectories(bucket: Bucket, names: readonly Name[]): Promise<void> {
   const { vfs } = bucket;
@@ -122,8 +140,7 @@ export async function pruneDirectories(bucket: Bucket, names: readonly Name[]): 
     try {
       const made = await storedBytes(vfs, ino, madeName);
       if (made === null) return;
-      if ((await findEntry(vfs, ino, swapName, superuser)) !== null)
-        await vfs.swaps.swap({ parent: ino, name: swapName, ino: null, isExpected: (left) => left?.kind === "file" }, superuser);
+      await removeSwapNames(vfs, ino);
       const isAsMade = (current: Attributes, xattrNames: readonly string[]): boolean =>
         current.ino === ino && permissionsOf(current, xattrNames) === decodeStored(made);
       if (!(await removeIfEmpty(bucket, (chain[depth - 1] as Attributes).ino, names[depth - 1] as Name, isAsMade))) return;

@@ -29,7 +29,7 @@ export interface Removal {
   readonly isDeleteMarker: boolean;
 }
 
-/** `prepare`, `keep` and `published` run inside `around`. */
+/** `prepare`, `reserve`, `keep` and `published` run inside `around`. */
 export interface ObjectHooks {
   /** Surrounds each `publish`, for a lock. */
   around(change: Change, run: () => Promise<StoredObject>): Promise<StoredObject>;
@@ -37,6 +37,10 @@ export interface ObjectHooks {
   newVersionId(change: Change): Promise<string | null>;
   /** The file is sealed and has no name yet. For a folder marker it is the directory. */
   prepare(change: Change, ino: InodeNumber): Promise<void>;
+  /**
+   * After `prepare` of a file: takes all that `published` will need, so that this is not refused.
+   */
+  reserve(change: Change, ino: InodeNumber): Promise<void>;
   /**
    * Before each attempt to replace a file, which succeeds only if `old` still has the key.
    */
@@ -61,6 +65,7 @@ export const plainHooks: ObjectHooks = {
   around: (_change, run) => run(),
   newVersionId: () => Promise.resolve(null),
   prepare: () => Promise.resolve(),
+  reserve: () => Promise.resolve(),
   keep: () => Promise.resolve(),
   published: () => Promise.resolve(),
   async open(bucket, key, versionId) {

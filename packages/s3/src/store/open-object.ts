@@ -1,34 +1,32 @@
 /**
  * An object that is open for reading.
  *
- * Invariant: a reader gets all bytes of one object, or an error. A PUT or a delete changes only the
- * name, and the open file lives on. A write through a mount changes the file itself, so the last
- * piece is given out only if the file is still as it was opened.
+ * Invariant: a reader gets bytes that the file had at one moment, or an error. A PUT or a delete
+ * changes only the name, and the open file lives on. A write through a mount changes the file
+ * itself. So the last piece is given out only if the file is still as it was opened, or has grown
+ * and gives the same bytes a second time.
  */
 import { constants } from "node:fs";
 import type { InodeNumber } from "@cfs/core";
 import { mayRead } from "@cfs/namespace";
-import type { Attributes, ReadResult, Vfs } from "@cfs/vfs";
+import type { Attributes, ReadResult } from "@cfs/vfs";
 import { S3Error } from "../http/s3-error.ts";
+import type { ByteRange } from "../objects/byte-range.ts";
+import { hasUploadedBytes, startRangeSum, sumOfRange } from "./file-sums.ts";
+import type { SummedRange } from "./file-sums.ts";
 import { possiblePath } from "./key-paths.ts";
 import type { KeyPath } from "./key-paths.ts";
-import type { Bucket, Store } from "./store.ts";
+import { changedMeanwhile, readPieces } from "./read-pieces.ts";
+import type { OpenHandle } from "./read-pieces.ts";
+import type { Bucket } from "./store.ts";
 import { describe, isSameContent } from "./stored-object.ts";
 import type { StoredObject } from "./stored-object.ts";
+import { describeFully } from "./touched-files.ts";
 import { despiteRaces, findDirectory, findEntry } from "./walk.ts";
 import { damaged } from "./xattrs.ts";
 
-const pieceBytes = 1 << 20;
-const piecesAheadMax = 4;
-/** Beyond this for all readers together, each holds one small piece. Slow clients keep theirs. */
-const heldBytesMax = 256 << 20;
-const smallPieceBytes = 64 << 10;
-/** A server that has much more to send copies it to its heap, which takes four times the CPU. */
-const readingBytesMax = 8 << 20;
-
-function mayReadAhead({ heldBytes, readingBytes }: Store): boolean {
-  return heldBytes < heldBytesMax && readingBytes < readingBytesMax;
-}
+/** To prove a range, the gateway reads at most so much more of an uploaded object. */
+const provedBeyondBytesMax = 256 << 20;
 
 export function noSuchKey(key: string): S3Error {
   return new S3Error("NoSuchKey", "The specified key does not exist.", { fields: { Key: key } });
@@ -38,75 +36,80 @@ export class OpenObject {
   readonly object: StoredObject;
   /** Null for a folder marker. */
   readonly handle: number | null;
-  readonly #vfs: Vfs;
-  readonly #store: Store;
+  readonly #file: OpenHandle;
+  /** What the last complete call of `pieces` has given, if it had to sum all of it. */
+  #given: SummedRange | null = null;
 
   constructor({ vfs, store }: Bucket, object: StoredObject, handle: number | null) {
-    this.#store = store;
-    this.#vfs = vfs;
+    this.#file = { store, vfs, handle: handle ?? 0 };
     this.object = object;
     this.handle = handle;
   }
 
+  /** Its ETag proves its bytes later. So the usual download pays for no sum. */
+  get #hasProof(): boolean {
+    return this.object.isIntact && this.object.uploaded !== null;
+  }
+
   /** The range lies inside the object. Release each piece. */
   async *pieces(offsetBytes: number, lengthBytes: number): AsyncGenerator<ReadResult> {
-    const store = this.#store;
-    const ahead: Promise<ReadResult>[] = [];
+    const whole = { offsetBytes, lengthBytes };
     const endBytes = offsetBytes + lengthBytes;
-    let [askedBytes, givenBytes] = [offsetBytes, offsetBytes];
-    try {
-      while (givenBytes < endBytes) {
-        while (askedBytes < endBytes && ahead.length < (mayReadAhead(store) ? piecesAheadMax : 1)) {
-          const stepBytes = store.heldBytes < heldBytesMax ? pieceBytes : smallPieceBytes;
-          const wantedBytes = Math.min(endBytes - askedBytes, stepBytes - (askedBytes % stepBytes));
-          const reading = this.#read(askedBytes, wantedBytes);
-          // Its failure is reported when its turn comes.
-          reading.catch(() => undefined);
-          ahead.push(reading);
-          askedBytes += wantedBytes;
-          store.heldBytes += wantedBytes;
+    let summed = this.#hasProof ? null : { ...whole, running: startRangeSum() };
+    let atBytes = offsetBytes;
+    for await (const piece of readPieces(this.#file, whole)) {
+      try {
+        if (summed === null && (await this.#hasGrown()))
+          summed = { offsetBytes: atBytes, lengthBytes: endBytes - atBytes, running: startRangeSum() };
+        for (const part of piece.parts) summed?.running.update(part);
+        atBytes += piece.lengthBytes;
+        if (summed !== null && atBytes === endBytes) {
+          const given = { ...summed, sum: summed.running.digest() };
+          if (await this.#hasGrown()) await this.#mustStillHave(given, lengthBytes);
+          this.#given = given;
         }
-        const pieceLengthBytes = (await (ahead[0] as Promise<ReadResult>)).lengthBytes;
-        if (givenBytes + pieceLengthBytes === endBytes) await this.mustBeUnchanged();
-        yield await (ahead.shift() as Promise<ReadResult>);
-        givenBytes += pieceLengthBytes;
-        store.heldBytes -= pieceLengthBytes;
+      } catch (reason) {
+        piece.release();
+        throw reason;
       }
-    } finally {
-      store.heldBytes -= askedBytes - givenBytes;
-      for (const left of await Promise.allSettled(ahead)) if (left.status === "fulfilled") left.value.release();
+      yield piece;
     }
   }
 
-  async mustBeUnchanged(): Promise<void> {
-    const { attributes } = await this.#vfs.getAttributes(this.object.attributes.ino, false);
-    if (!isSameContent(attributes, this.object.attributes)) throw changedMeanwhile();
+  /** After the range was shared into `copy`, at `copyOffsetBytes`. */
+  async mustEqualCopy(range: ByteRange, copy: OpenHandle, copyOffsetBytes: number): Promise<void> {
+    if (!(await this.#hasGrown())) return;
+    const sum = await sumOfRange(copy, { ...range, offsetBytes: copyOffsetBytes });
+    const given = this.#given;
+    // The checksums of a copy come from an earlier pass.
+    if (given?.offsetBytes === range.offsetBytes && given.lengthBytes === range.lengthBytes && !given.sum.equals(sum))
+      throw changedMeanwhile();
+    await this.#mustStillHave({ ...range, sum }, range.lengthBytes);
+  }
+
+  /** It throws for any other change. */
+  async #hasGrown(): Promise<boolean> {
+    const { attributes } = await this.#file.vfs.getAttributes(this.object.attributes.ino, false);
+    if (isSameContent(attributes, this.object.attributes)) return false;
+    if (attributes.sizeBytes > this.object.sizeBytes) return true;
+    throw changedMeanwhile();
+  }
+
+  async #mustStillHave(range: SummedRange, wantedBytes: number): Promise<void> {
+    const { object } = this;
+    if (this.#hasProof && object.sizeBytes > 2 * wantedBytes + provedBeyondBytesMax) throw changedMeanwhile();
+    if (!range.sum.equals(await sumOfRange(this.#file, range))) throw changedMeanwhile();
+    if (this.#hasProof && !(await hasUploadedBytes(this.#file, object))) throw changedMeanwhile();
   }
 
   /** It may be called twice. */
   async close(): Promise<void> {
-    if (this.handle !== null) await this.#vfs.release(this.handle);
+    if (this.handle !== null) await this.#file.vfs.release(this.handle);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
-
-  async #read(offsetBytes: number, lengthBytes: number): Promise<ReadResult> {
-    this.#store.readingBytes += lengthBytes;
-    try {
-      const result = await this.#vfs.read(this.handle as number, offsetBytes, lengthBytes);
-      if (result.lengthBytes === lengthBytes) return result;
-      result.release();
-      throw changedMeanwhile();
-    } finally {
-      this.#store.readingBytes -= lengthBytes;
-    }
-  }
-}
-
-export function changedMeanwhile(): S3Error {
-  return new S3Error("ServiceUnavailable", "A program has written to the file while it was read. Send the request again.");
 }
 
 async function opened(bucket: Bucket, ino: InodeNumber, kind: Attributes["kind"]): Promise<OpenObject> {
@@ -114,7 +117,7 @@ async function opened(bucket: Bucket, ino: InodeNumber, kind: Attributes["kind"]
   if (kind === "directory") await vfs.access(ino, mayRead, caller);
   const handle = kind === "directory" ? null : (await vfs.open(ino, constants.O_RDONLY | constants.O_NOATIME, caller)).handle;
   try {
-    const object = await describe(vfs, (await vfs.getAttributes(ino, false)).attributes);
+    const object = await describeFully(bucket, (await vfs.getAttributes(ino, false)).attributes);
     if (object.isDamaged) throw damaged("object");
     return new OpenObject(bucket, object, handle);
   } catch (reason) {

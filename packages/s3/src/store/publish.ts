@@ -9,15 +9,18 @@ import { mayWrite } from "@cfs/namespace";
 import type { Attributes } from "@cfs/vfs";
 import { S3Error } from "../http/s3-error.ts";
 import { checkConditions } from "./conditions.ts";
-import { makeDirectories, pruneDirectories, removeIfEmpty } from "./directories.ts";
+import { makeDirectories, pruneDirectories } from "./directories.ts";
 import type { Change } from "./hooks.ts";
 import { pathOfKey } from "./key-paths.ts";
 import type { KeyPath } from "./key-paths.ts";
+import { removeUnlisted } from "./leftovers.ts";
 import { noSuchKey } from "./open-object.ts";
 import type { StagedFile } from "./staged-file.ts";
+import { isOwner } from "./store.ts";
 import type { Bucket } from "./store.ts";
 import { describe, encodeRecord, isSameContent, objectOf, recordName } from "./stored-object.ts";
 import type { Description, StoredObject } from "./stored-object.ts";
+import { settleDoubt } from "./touched-files.ts";
 import { despiteRaces, findDirectory, findEntry, hasCode, superuser } from "./walk.ts";
 import { writeStored } from "./xattrs.ts";
 
@@ -30,6 +33,12 @@ async function directoryFor({ bucket, key, conditions }: Change, { directories }
   const found = await findDirectory(bucket, directories);
   if (found === null) throw noSuchKey(key);
   return found;
+}
+
+function keyIsDirectory(bucket: Bucket, obstacle: string): S3Error {
+  const example = obstacle !== "" && isOwner(bucket) ? `, such as "${obstacle}"` : "";
+  const next = "Delete what is below it, or choose another key. What no listing shows must be removed on a mount.";
+  return new S3Error("KeyConflict", `This key is a folder marker or a directory with entries${example}. ${next}`);
 }
 
 /** Returns undefined after a race. */
@@ -47,11 +56,11 @@ async function tryToName(
   const old = mustCompare && found?.kind === "file" ? await describe(vfs, found) : null;
   if (conditions !== undefined) checkConditions(conditions, key, old);
   if (found?.kind === "directory") {
-    if (await removeIfEmpty(bucket, parent, name, () => true)) return undefined;
-    if ((await findEntry(vfs, parent, name, caller))?.ino !== found.ino) return undefined;
-    throw new S3Error("KeyConflict", "This key is a directory, because other keys begin with it and a slash. Choose another key.");
+    const obstacle = await removeUnlisted(bucket, parent, name, found);
+    if (obstacle === null) return undefined;
+    throw keyIsDirectory(bucket, obstacle);
   }
-  if (old !== null && versionId !== null) await bucket.store.hooks.keep(change, old);
+  if (old !== null && versionId !== null) await bucket.store.hooks.keep(change, await settleDoubt(bucket, old));
   const isExpected = (current: Attributes | null): boolean => {
     if (current?.kind === "directory") return false;
     return !mustCompare || (current === null || found === null ? current === found : isSameContent(current, found));
@@ -108,7 +117,10 @@ export async function publish(
   };
   const sealAndPlace = async (): Promise<StoredObject> => {
     const file = await staged.seal(description, path.name === null ? null : await store.hooks.newVersionId(change));
-    if (path.name !== null) await store.hooks.prepare(change, staged.ino);
+    if (path.name !== null) {
+      await store.hooks.prepare(change, staged.ino);
+      await store.hooks.reserve(change, staged.ino);
+    }
     return despiteRaces(() => place(file)).catch(async (reason: unknown) => {
       await pruneDirectories(bucket, path.directories);
       throw reason;

@@ -11,8 +11,9 @@ import type { Attributes, Awaitable, Time } from "@cfs/vfs";
 import { newNodeIn, walkToMake } from "./directories.ts";
 import { durably } from "./durably.ts";
 import { pathOfKey } from "./key-paths.ts";
-import { changedMeanwhile } from "./open-object.ts";
 import type { OpenObject } from "./open-object.ts";
+import { oneInode, withAdvance } from "./quota-advance.ts";
+import { changedMeanwhile } from "./read-pieces.ts";
 import type { Bucket } from "./store.ts";
 import { writeParts } from "./stored-parts.ts";
 import { encodeRecord, objectOf, recordName } from "./stored-object.ts";
@@ -71,13 +72,16 @@ export class StagedFile {
   }
 
   #writeEnd(bytes: Uint8Array): Awaitable<void> {
-    const written = this.#bucket.vfs.write(this.handle, this.sizeBytes - bytes.length, bytes, plainWrite);
-    return written instanceof Promise ? written.then(() => undefined) : undefined;
+    const { vfs, store, advance } = this.#bucket;
+    const write = (): Awaitable<number> => vfs.write(this.handle, this.sizeBytes - bytes.length, bytes, plainWrite);
+    const written = write();
+    if (!(written instanceof Promise)) return undefined;
+    // A request with an advance would wait for itself.
+    return (advance === undefined ? store.doubleCounts.outwait(written, write) : written).then(() => undefined);
   }
 
   /** It shares the extents of the source. Bytes move only if the source is in another shard. */
   async appendFrom(source: OpenObject, offsetBytes: number, lengthBytes: number): Promise<void> {
-    const { vfs, caller } = this.#bucket;
     if (source.handle === null || lengthBytes === 0) return;
     await this.#writeBatch();
     this.#hasShared = true;
@@ -85,12 +89,15 @@ export class StagedFile {
     try {
       while (doneBytes < lengthBytes) {
         const wantedBytes = Math.min(shareBytesMax, lengthBytes - doneBytes);
-        const count = await vfs.copyRange(source.handle, offsetBytes + doneBytes, this.handle, this.sizeBytes, wantedBytes, caller);
-        if (count === 0) throw changedMeanwhile();
+        const count = await this.#share(source, offsetBytes + doneBytes, this.sizeBytes, wantedBytes);
         doneBytes += count;
         this.sizeBytes += count;
       }
-      return await source.mustBeUnchanged();
+      return await source.mustEqualCopy(
+        { offsetBytes, lengthBytes },
+        { ...this.#bucket, handle: this.handle },
+        this.sizeBytes - lengthBytes,
+      );
     } catch (reason) {
       if (!hasCode(reason, "CROSS_DEVICE")) throw reason;
     }
@@ -101,6 +108,25 @@ export class StagedFile {
         piece.release();
       }
     }
+  }
+
+  /**
+   * Writes a file that lies in its inode to where the appends will end. It comes first, because
+   * the servers reject a write while a quota is far above its limit, as an advance can leave it.
+   */
+  async placeTail(source: OpenObject, offsetBytes: number): Promise<void> {
+    const { sizeBytes } = source.object;
+    if (sizeBytes > 0 && (await this.#share(source, 0, offsetBytes, sizeBytes)) < sizeBytes) throw changedMeanwhile();
+  }
+
+  async #share(source: OpenObject, offsetBytes: number, toOffsetBytes: number, lengthBytes: number): Promise<number> {
+    const { vfs, caller } = this.#bucket;
+    const need = { bytes: Math.min(lengthBytes, source.object.attributes.allocatedBytes), inodes: 0 };
+    const count = await withAdvance(this.#bucket, need, (advance) =>
+      vfs.copyRange(source.handle as number, offsetBytes, this.handle, toOffsetBytes, lengthBytes, caller, advance),
+    );
+    if (count === 0) throw changedMeanwhile();
+    return count;
   }
 
   /** Ends the writing, and stores the description. After this the file may get a name. */
@@ -146,7 +172,9 @@ export interface StageOptions {
 /** As `stage`, in a directory that the caller has found. */
 export async function stageIn(bucket: Bucket, directory: Attributes, options: StageOptions = {}): Promise<StagedFile> {
   const node = { ...newNodeIn(directory, "file"), ...options };
-  const { entry, file } = await bucket.vfs.createUnnamed(directory.ino, node, constants.O_RDWR, bucket.caller);
+  const { entry, file } = await withAdvance(bucket, oneInode, (advance) =>
+    bucket.vfs.createUnnamed(directory.ino, { ...node, advance }, constants.O_RDWR, bucket.caller),
+  );
   bucket.vfs.forget(entry.attributes.ino, 1);
   return new StagedFile(bucket, entry.attributes.ino, file.handle);
 }

@@ -143,10 +143,10 @@ describe("two gateways and a mount", () => {
 
   test("a write in place changes the ETag, also in the clock's tick of the upload", async () => {
     const gateway = await new DirectGateway(new MemoryServer(), new ManualClock({ tickMs: 0 })).prepare();
-    const { etag = "" } = (await gateway.put("key", "old", { headers: { "x-amz-meta-kept": "yes" } })).headers;
+    const { etag = "" } = (await gateway.put("key", "old")).headers;
     await gateway.write("box/key", "new");
     const { text, headers } = await gateway.get("key", { headers: { "if-none-match": etag } });
-    expect([text, headers["x-amz-meta-kept"]]).toEqual(["new", "yes"]);
+    expect(text).toBe("new");
     expect(headers["etag"]).toMatch(/^"[0-9a-f]{32}-1"$/);
     expect((await gateway.put("key", "lost", { headers: { "if-match": etag } })).status).toBe(412);
   });
@@ -158,9 +158,9 @@ describe("the border of a bucket", () => {
     "a/../../x",
     ".",
     "a/./b",
-    "/x",
-    "a//b",
-    "/",
+    "a//../x",
+    "a/.cfs-s3-slash/b",
+    ".cfs-draft-sync-1/x",
     "a\0b",
     ".cfs-s3/x",
     "a/.cfs-s3-new",
@@ -273,6 +273,34 @@ describe("directories", () => {
       200, 404, 404,
     ]);
     for (const key of await gateway.tree()) await gateway.delete(key);
+    expect(await gateway.tree()).toEqual([]);
+  });
+
+  test("empty directories and drafts are in the way of no key, and anything else is named", async () => {
+    const { gateway } = await start();
+    const directories = ["out", "out/day=1", "out/day=1/.cfs-draft-clone-1", "out/day=2"];
+    for (const path of directories) await gateway.make(`box/${path}`, { kind: "directory" }, 0);
+    for (const path of [".cfs-draft-sync-2", ".cfs-s3-new", "day=1/.cfs-draft-clone-1/file"]) await gateway.make(`box/out/${path}`, {}, 0);
+    await gateway.make("box/out/day=2/link", { kind: "symlink", target: Buffer.from("x") });
+    const before = await gateway.tree();
+    const refusal = await gateway.put("out", "text");
+    expect([refusal.code, refusal.text.includes('"day=2/link"')]).toEqual(["KeyConflict", true]);
+    expect(await gateway.tree()).toEqual(before);
+    await gateway.vfs.unlink((await gateway.stat("box/out/day=2")).ino, "link" as Name, superuser);
+    await gateway.vfs.setAttributes((await gateway.stat("box")).ino, { mode: 0o755 }, superuser);
+    expect([(await gateway.put("out", "text", { uid: 2000 })).status, (await gateway.tree()).length]).toEqual([403, before.length - 1]);
+    expect([(await gateway.put("out", "text")).code, await gateway.tree()]).toEqual([null, ["out"]]);
+  });
+
+  test("keys with empty parts are keys of their own", async () => {
+    const { gateway } = await start();
+    const keys = ["a/b", "a//b", "a///b", "/a/b"];
+    for (const key of keys) await gateway.put(key, key);
+    await gateway.put("a//", "");
+    for (const key of keys) expect((await gateway.get(key)).text).toBe(key);
+    expect((await gateway.call("CopyObject", copyOf("box/a//b", "copy"))).code).toBe(null);
+    expect([(await gateway.get("copy")).text, await gateway.tree()]).toEqual(["a//b", expect.arrayContaining(["a/.cfs-s3-slash/b"])]);
+    for (const key of [...keys, "a//", "copy"]) await gateway.delete(key);
     expect(await gateway.tree()).toEqual([]);
   });
 

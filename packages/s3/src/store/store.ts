@@ -12,6 +12,9 @@ import { noSuchBucket } from "./directories.ts";
 import { durably } from "./durably.ts";
 import { plainHooks } from "./hooks.ts";
 import type { ObjectHooks } from "./hooks.ts";
+import { DoubleCounts } from "./quota-advance.ts";
+import type { Advance } from "./quota-advance.ts";
+import type { StoredObject } from "./stored-object.ts";
 import { findEntry } from "./walk.ts";
 import { WriteBatches } from "./write-batches.ts";
 
@@ -25,6 +28,8 @@ export interface Bucket {
   readonly caller: Caller;
   /** Of the key that asks. Root of a tenant's mount can forge all that the gateway stores there. */
   readonly tenant: string | null;
+  /** Of a request that frees space, or that takes the place of what it shares. */
+  readonly advance?: Advance | undefined;
 }
 
 /** Wider than the rules for new buckets, so that more directories of a mount are buckets. */
@@ -32,8 +37,12 @@ export function isBucketName(name: string): boolean {
   return /^[A-Za-z0-9][A-Za-z0-9._-]{0,254}$/.test(name);
 }
 
-export function mustOwn({ attributes, caller }: Bucket): void {
-  if (caller.uid !== 0 && caller.uid !== attributes.uid) throw new S3Error("AccessDenied", "Only the owner of the bucket may do this.");
+export function isOwner({ attributes, caller }: Bucket): boolean {
+  return caller.uid === 0 || caller.uid === attributes.uid;
+}
+
+export function mustOwn(bucket: Bucket): void {
+  if (!isOwner(bucket)) throw new S3Error("AccessDenied", "Only the owner of the bucket may do this.");
 }
 
 export class Store {
@@ -43,6 +52,9 @@ export class Store {
   /** The part of them that the servers have not sent yet. */
   readingBytes = 0;
   readonly batches: WriteBatches = new WriteBatches();
+  readonly doubleCounts: DoubleCounts = new DoubleCounts();
+  /** The touched files that are being read. It has one entry for a request at most. */
+  readonly comparisons: Map<string, Promise<StoredObject>> = new Map();
   /** How many changes of each key are under way. It has one entry for a request at most. */
   readonly #changing: Map<string, number> = new Map();
 

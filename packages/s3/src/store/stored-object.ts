@@ -2,8 +2,9 @@
  * What the gateway knows of an object: the attributes of its file, and the record in
  * `trusted.cfs.s3.object`. A directory with a record is a folder marker.
  *
- * Invariant: what describes the bytes (ETag, checksum, parts) counts only while the file has the
- * size and the mtime that the record names. So a write through a mount changes the ETag.
+ * Invariant: nothing describes bytes that the file no longer has. ETag, checksum and parts count
+ * only while it has the size and the mtime that the record names. Version id, metadata and
+ * Content-Encoding also count after a `touch`, once the bytes were compared (touched-files.ts).
  */
 import { hash } from "node:crypto";
 import type { Attributes, Time, Vfs } from "@cfs/vfs";
@@ -50,6 +51,12 @@ export interface StoredObject extends Labels {
   readonly hasRecord: boolean;
   /** It has a record, and nobody has written to the file since. */
   readonly isIntact: boolean;
+  /** What can prove its bytes. Null if it has another size than the upload, or that has no MD5. */
+  readonly uploaded: { readonly etag: string; readonly partCount: number } | null;
+  /**
+   * Only the bytes can tell whether it still has its version id and metadata. Here it lacks them.
+   */
+  readonly isInDoubt: boolean;
   /** The record cannot be read. The other fields are then those of a file without one. */
   readonly isDamaged: boolean;
 }
@@ -62,6 +69,8 @@ interface ObjectRecord extends Labels {
   readonly checksum: Checksum | null;
   readonly parts: number;
   readonly version: string | null;
+  /** A later mtime at which the file had the same bytes. False once it had other ones. */
+  readonly compared?: readonly [sec: number, nsec: number] | false;
 }
 
 export const recordName: string = storedName("object");
@@ -79,6 +88,11 @@ export function encodeRecord(description: Description, sizeBytes: number, mtime:
     metadata,
   };
   return encodeStored(record);
+}
+
+/** `sameAt`: the mtime at which the file had the uploaded bytes. Null if it had other ones. */
+export function withVerdict(record: Uint8Array, sameAt: Time | null): Uint8Array {
+  return encodeStored({ ...(decodeStored(record) as object), compared: sameAt === null ? false : [sameAt.sec, sameAt.nsec] });
 }
 
 export function arePairs(value: unknown): value is Pairs {
@@ -130,14 +144,32 @@ function etagOfFile({ ino, sizeBytes, mtime }: Attributes): string {
   return `${hash("sha256", `${ino} ${sizeBytes} ${mtime.sec} ${mtime.nsec}`).slice(0, 32)}-1`;
 }
 
+function isAt(stored: unknown, { sec, nsec }: Time): boolean {
+  return Array.isArray(stored) && stored[0] === sec && stored[1] === nsec;
+}
+
+function uploadedOf({ etag, parts }: ObjectRecord): StoredObject["uploaded"] {
+  return etag !== null && (parts > 0 || !etag.includes("-")) ? { etag, partCount: parts } : null;
+}
+
+function isEncoding([name]: Pairs[number]): boolean {
+  return name === "content-encoding";
+}
+
+function saysMoreOfBytes({ version, metadata, headers }: ObjectRecord): boolean {
+  return version !== null || metadata.length > 0 || headers.some(isEncoding);
+}
+
 /** `bytes`: the value of the attribute `recordName`. */
 export function objectOf(attributes: Attributes, bytes: Uint8Array | null): StoredObject {
   const decoded = bytes === null ? null : decodeStored(bytes);
   const record = isRecord(decoded) ? decoded : null;
   const isFolder = attributes.kind === "directory";
   const { mtime } = attributes;
-  const isUnchanged = record?.size === attributes.sizeBytes && record.mtime[0] === mtime.sec && record.mtime[1] === mtime.nsec;
-  const intact = isFolder || isUnchanged ? record : null;
+  const mayBeSame = record?.size === attributes.sizeBytes && record.compared !== false;
+  const intact = isFolder || (mayBeSame && isAt(record.mtime, mtime)) ? record : null;
+  const same = intact ?? (mayBeSame && isAt(record.compared, mtime) ? record : null);
+  const uploaded = mayBeSame && !isFolder ? uploadedOf(record) : null;
   return {
     attributes,
     sizeBytes: isFolder ? 0 : attributes.sizeBytes,
@@ -145,11 +177,14 @@ export function objectOf(attributes: Attributes, bytes: Uint8Array | null): Stor
     etag: intact?.etag ?? etagOfFile(attributes),
     checksum: intact?.checksum ?? null,
     partCount: intact?.parts ?? 0,
-    headers: record?.headers ?? [],
-    metadata: record?.metadata ?? [],
-    versionId: intact?.version ?? null,
+    headers: same?.headers ?? record?.headers.filter((header) => !isEncoding(header)) ?? [],
+    // Sync tools keep times and sums there, under any name.
+    metadata: same?.metadata ?? [],
+    versionId: same?.version ?? null,
     hasRecord: bytes !== null,
     isIntact: intact !== null,
+    uploaded,
+    isInDoubt: same === null && uploaded !== null && record !== null && saysMoreOfBytes(record),
     isDamaged: bytes !== null && record === null,
   };
 }

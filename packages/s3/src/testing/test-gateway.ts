@@ -2,7 +2,7 @@
 import { S3Client, type S3ClientConfig } from "@aws-sdk/client-s3";
 import { type Clock, type InodeNumber, type Name, rootInode, silentLogger, systemClock, systemRandom } from "@cfs/core";
 import { type MemoryRemote, MemoryServer } from "@cfs/testkit";
-import { CachedVfs } from "@cfs/vfs";
+import { CachedVfs, type Remote } from "@cfs/vfs";
 import type { AccessKey, KeyRing, S3Caller } from "../auth/caller.ts";
 import { type Answer, S3Server, type S3ServerOptions } from "../http/s3-server.ts";
 import { s3Service, type S3Service, type ServiceParts } from "../operations.ts";
@@ -20,6 +20,8 @@ export interface TestUser {
 
 export interface TestGatewayOptions {
   readonly memory?: MemoryServer;
+  /** A session of a real engine, in place of the server in memory. The caller closes it. */
+  readonly session?: Remote;
   /** Of the HTTP server and the operations. Clients sign with its time at their creation. */
   readonly clock?: Clock;
   /** Instead of all operations. */
@@ -60,7 +62,7 @@ export class TestGateway {
     this.memory = options.memory ?? new MemoryServer();
     this.#clock = options.clock ?? systemClock();
     this.remote = this.#owner.adopt(this.memory.connect(), (remote) => remote.close());
-    const vfs = new CachedVfs({ remote: this.remote, clock: systemClock(), logger: silentLogger });
+    const vfs = new CachedVfs({ remote: options.session ?? this.remote, clock: systemClock(), logger: silentLogger });
     this.vfs = this.#owner.adopt(vfs, () => vfs.close());
     this.credentials = this.addKey();
   }

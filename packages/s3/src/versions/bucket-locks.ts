@@ -7,12 +7,36 @@
 import { hash } from "node:crypto";
 import { constants } from "node:fs";
 import type { InodeNumber, Name } from "@cfs/core";
+import { isSealed } from "@cfs/namespace";
 import { ensureFile, makeHidden } from "../store/hidden.ts";
+import { Advance } from "../store/quota-advance.ts";
 import type { Bucket } from "../store/store.ts";
 import { despiteRaces, hasCode, superuser } from "../store/walk.ts";
+import { decodeStored, storedBytes, writeStored } from "../store/xattrs.ts";
 
-export async function lockFile(bucket: Bucket): Promise<InodeNumber> {
-  return ensureFile(bucket.vfs, await makeHidden(bucket, []), "locks" as Name);
+/** Deletes need it. A bucket has only one, so a full quota does not refuse it. */
+async function lockFile(bucket: Bucket): Promise<InodeNumber> {
+  const payer = { ...bucket, advance: new Advance({ ino: bucket.ino, uid: 0, gid: 0 }, { bytes: 0, inodes: Infinity }) };
+  return ensureFile(payer, await makeHidden(payer, []), "locks" as Name);
+}
+
+/** A retention default of release 0.2.0 may have locked the file. Then its directory takes over. */
+async function keeperOf(bucket: Bucket, name: string): Promise<{ readonly reader: InodeNumber; readonly writer: InodeNumber }> {
+  const file = await lockFile(bucket);
+  const directory = await makeHidden(bucket, []);
+  const reader = (await storedBytes(bucket.vfs, directory, name)) === null ? file : directory;
+  return { reader, writer: isSealed((await bucket.vfs.getAttributes(file, false)).attributes) ? directory : reader };
+}
+
+/** How far a job has come. Null if that is unknown or damaged. */
+export async function readProgress(bucket: Bucket, name: string): Promise<unknown> {
+  const bytes = await storedBytes(bucket.vfs, (await keeperOf(bucket, name)).reader, name);
+  return (bytes && decodeStored(bytes)) ?? null;
+}
+
+/** It does not wait for the server. */
+export async function writeProgress(bucket: Bucket, name: string, value: string): Promise<void> {
+  await writeStored(bucket.vfs, (await keeperOf(bucket, name)).writer, name, value);
 }
 
 async function locked<T>(bucket: Bucket, kind: "key" | "job", name: string, work: () => Promise<T>): Promise<T | null> {

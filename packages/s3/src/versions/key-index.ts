@@ -6,6 +6,7 @@
  * Invariant: a key is here before its first version is kept, and until its last one is gone.
  */
 import type { Name } from "@cfs/core";
+import { isSealed } from "@cfs/namespace";
 import { S3Error } from "../http/s3-error.ts";
 import { makeDirectories, pruneDirectories } from "../store/directories.ts";
 import { ensureFile, findHidden, makeHidden } from "../store/hidden.ts";
@@ -31,7 +32,7 @@ async function addTo(tree: Bucket, directories: readonly Name[], name: Name): Pr
   try {
     const directory = await makeDirectories(tree, directories);
     if (directory === undefined) return undefined;
-    const ino = await ensureFile(tree.vfs, directory.ino, name);
+    const ino = await ensureFile(tree, directory.ino, name);
     return (await tree.vfs.getAttributes(ino, false)).attributes.kind === "file";
   } catch (reason) {
     if (reason instanceof S3Error && reason.code === "KeyConflict") return false;
@@ -51,8 +52,9 @@ export async function removeFromIndex(bucket: Bucket, key: string): Promise<void
   const { directories, name } = pathOfKey(key);
   for (const tree of await indexTrees(bucket)) {
     const directory = await findDirectory(tree, directories);
-    if (directory === null || (await findEntry(tree.vfs, directory.ino, name as Name, superuser))?.kind !== "file") continue;
-    await tree.vfs.unlink(directory.ino, name as Name, superuser);
+    const found = directory && (await findEntry(tree.vfs, directory.ino, name as Name, superuser));
+    // A retention default of release 0.2.0 may have locked it. Listings pass such a key.
+    if (directory !== null && found?.kind === "file" && !isSealed(found)) await tree.vfs.unlink(directory.ino, name as Name, superuser);
     await pruneDirectories(tree, directories);
   }
 }

@@ -9,11 +9,13 @@ import { mustOwn } from "../store/store.ts";
 import type { Bucket, Store } from "../store/store.ts";
 import { objectOf } from "../store/stored-object.ts";
 import type { StoredObject } from "../store/stored-object.ts";
+import { settleDoubt } from "../store/touched-files.ts";
 import { despiteRaces, isGone } from "../store/walk.ts";
 import { xmlResponse } from "../xml/xml-writer.ts";
 import type { XmlContent } from "../xml/xml-writer.ts";
-import { History, versionIdForm } from "./history.ts";
+import { History } from "./history.ts";
 import { indexTrees } from "./key-index.ts";
+import { versionIdForm } from "./version-ids.ts";
 import { versioningOf } from "./versioning-state.ts";
 
 /** Keys have one character for each byte. Null `version` is a common prefix. */
@@ -43,15 +45,18 @@ export async function* keysWithVersions(bucket: Bucket, query: WalkQuery): Async
   }
 }
 
+function unlessGone<T>(work: Promise<T> | T): Promise<T | null> {
+  return Promise.resolve(work).catch((reason: unknown) => {
+    if (isGone(reason)) return null;
+    throw reason;
+  });
+}
+
 /** If the version `afterId` is gone, all come: a client may see one twice, but misses none. */
 async function* rowsOfKey(bucket: Bucket, key: string, afterId: string): AsyncGenerator<Row> {
   const history = new History(bucket, textOfBytes(key));
-  const versions = await despiteRaces(() => history.read());
-  for (const version of versions.slice(versions.findIndex(({ id }) => id === afterId) + 1)) {
-    const object = await history.objectOf(version).catch((reason: unknown) => {
-      if (isGone(reason)) return null;
-      throw reason;
-    });
+  for await (const version of await despiteRaces(() => history.versions(afterId === "" ? null : afterId))) {
+    const object = await unlessGone(history.objectOf(version));
     if (object !== null) yield { key, version: { ...version, isMarker: version.kept?.isMarker === true, object } };
   }
 }
@@ -66,7 +71,8 @@ async function* rows(bucket: Bucket, query: WalkQuery, afterId: string, hasVersi
     if (walked.kind === "prefix") yield { key, version: null };
     else if (walked.isIndexed) yield* rowsOfKey(bucket, key, "");
     else {
-      const object = objectOf(walked.attributes, walked.xattr);
+      const listed = objectOf(walked.attributes, walked.xattr);
+      const object = (hasVersions ? await unlessGone(settleDoubt(bucket, listed)) : null) ?? listed;
       // A mount can move a file here from a bucket with versions.
       const id = (hasVersions ? object.versionId : null) ?? "null";
       yield { key, version: { id, isLatest: true, isMarker: false, object } };

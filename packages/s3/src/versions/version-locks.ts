@@ -7,10 +7,11 @@
  * Format of the attribute of `NUMBER.ID.lock`: {"retention": {"mode", "untilMs"} or null, "isHeld"}
  */
 import { retainUntil, retentionOf } from "@cfs/vfs";
+import { S3Error } from "../http/s3-error.ts";
 import type { Bucket } from "../store/store.ts";
 import { superuser } from "../store/walk.ts";
 import { damaged, readStored, writeStored } from "../store/xattrs.ts";
-import type { History, Version } from "./history.ts";
+import type { History, LockFiles, Version } from "./history.ts";
 import { binds, checkLockOfTenant, noLock } from "./lock-rules.ts";
 import type { ObjectLock } from "./lock-rules.ts";
 
@@ -36,15 +37,25 @@ export async function readLock({ vfs }: Bucket, { kept }: Version): Promise<Obje
 }
 
 /** The caller holds the key's lock, and has judged the change. */
-export async function writeLock(history: History, version: Version, lock: ObjectLock, nowMs: number): Promise<void> {
+export async function writeLock(
+  history: History,
+  version: Version,
+  lock: ObjectLock,
+  nowMs: number,
+  reserved: LockFiles | null = null,
+): Promise<void> {
   const { vfs, tenant } = history.bucket;
   const { retention } = lock;
   const retainedSec = version.kept === null ? 0 : (await retentionOf(vfs, version.kept.ino)).untilSec;
   if (retention !== null && retention.untilMs > Math.max(nowMs, retainedSec * 1000)) checkLockOfTenant(retention, tenant);
-  const kept = await history.keepApart(version);
-  const lockIno = await history.lockFileOf(kept);
+  const { ino, lockIno } = await history.keepApart(version, reserved);
+  if (await history.isSealed(lockIno))
+    throw new S3Error(
+      "AccessDenied",
+      "A retention default has locked the record of this lock, so the lock cannot change before that ends.",
+    );
   if (retention?.mode === "COMPLIANCE" && retention.untilMs > nowMs)
-    await retainUntil(vfs, kept.ino, Math.ceil(retention.untilMs / 1000), superuser);
+    await retainUntil(vfs, ino, Math.ceil(retention.untilMs / 1000), superuser);
   await writeStored(vfs, lockIno, "lock", lock);
 }
 

@@ -8,7 +8,6 @@ import { msOf } from "../store/times.ts";
 import { despiteRaces } from "../store/walk.ts";
 import { readXml } from "../xml/xml-reader.ts";
 import { xmlDocument, xmlResponse } from "../xml/xml-writer.ts";
-import { withKey } from "./bucket-locks.ts";
 import { History } from "./history.ts";
 import type { Version } from "./history.ts";
 import {
@@ -24,6 +23,7 @@ import {
   untilMsOf,
 } from "./lock-rules.ts";
 import type { BucketLock, ObjectLock } from "./lock-rules.ts";
+import { changeHistory } from "./remove-version.ts";
 import { listVersions } from "./version-listing.ts";
 import { readLock, writeLock } from "./version-locks.ts";
 import { asksToBypass, findVersion, mustOwnVersion, versioningOfKey } from "./versioned-objects.ts";
@@ -66,10 +66,10 @@ type LockChange = (old: ObjectLock, bucket: Bucket, nowMs: number) => ObjectLock
 
 async function changeLock({ store, clock }: Parts, request: S3Request, change: LockChange): Promise<S3Response> {
   const history = await historyOf(store, request);
-  const { bucket, key } = history;
+  const { bucket } = history;
   // A caller without rights must not take the lock of a key.
   await despiteRaces(() => ownVersion(history, request));
-  return withKey(bucket, key, async () => {
+  return changeHistory(history, async () => {
     const version = await ownVersion(history, request);
     const nowMs = msOf(clock.wallTime());
     await writeLock(history, version, change(await readLock(bucket, version), bucket, nowMs), nowMs);

@@ -4,10 +4,11 @@
  * An old version lies outside the directories whose permissions once guarded it. So only the owner
  * of the bucket, and the owner of the version, may read it.
  */
-import type { Clock } from "@cfs/core";
+import type { Clock, InodeNumber } from "@cfs/core";
 import { mayRead } from "@cfs/namespace";
 import { S3Error } from "../http/s3-error.ts";
 import { checkConditions } from "../store/conditions.ts";
+import { durably } from "../store/durably.ts";
 import type { Change, Removal } from "../store/hooks.ts";
 import { plainHooks } from "../store/hooks.ts";
 import { possiblePath } from "../store/key-paths.ts";
@@ -18,19 +19,32 @@ import type { Bucket } from "../store/store.ts";
 import type { StoredObject } from "../store/stored-object.ts";
 import { msOf } from "../store/times.ts";
 import { despiteRaces } from "../store/walk.ts";
-import { withKey } from "./bucket-locks.ts";
-import { History, versionIdForm } from "./history.ts";
-import type { Version } from "./history.ts";
+import { History } from "./history.ts";
+import type { LockFiles, Version } from "./history.ts";
+import type { Kept } from "./kept-versions.ts";
 import { bypassHeader, checkLockOfTenant, lockOfNew, lockSetting, noLock, protectedByLock } from "./lock-rules.ts";
 import type { ObjectLock } from "./lock-rules.ts";
-import { addDeleteMarker, dropOldNull, keepReplaced, removeVersion } from "./remove-version.ts";
+import { addDeleteMarker, changeHistory, keepReplaced, mustMayChange, oldNulls, removeVersion } from "./remove-version.ts";
+import { newVersionId, versionIdForm } from "./version-ids.ts";
+import type { RandomBytes } from "./version-ids.ts";
 import { headersOfLock, isLocked, readLock, writeLock } from "./version-locks.ts";
 import { versioningOf } from "./versioning-state.ts";
 import type { VersioningState } from "./versioning-state.ts";
 
 export interface VersionsParts {
   readonly clock: Pick<Clock, "wallTime">;
-  readonly random: { bytes(target: Uint8Array): Uint8Array };
+  readonly random: RandomBytes;
+}
+
+/** A put that holds the lock of its key. */
+interface Put {
+  readonly state: VersioningState;
+  readonly lock: ObjectLock;
+  readonly history: History;
+  readonly owner: AsyncDisposableStack;
+  /** The old versions "null" whose place it takes. */
+  replaced: readonly Kept[];
+  lockFiles: LockFiles | null;
 }
 
 /** A folder marker is a directory, which cannot have versions. */
@@ -51,13 +65,11 @@ function markerHeaders({ id }: Version): Record<string, string> {
 export async function findVersion(history: History, versionId: string | null): Promise<Version> {
   const { key } = history;
   if (versionId !== null && !versionIdForm.test(versionId)) throw new S3Error("InvalidArgument", "Invalid version id specified.");
-  const find = async (): Promise<Version | undefined> =>
-    (await history.read()).find(({ id, isLatest }) => (versionId === null ? isLatest : id === versionId));
-  // A version that was getting its key back can have passed between the two looks of `read`.
-  const version = (await find()) ?? (versionId === null ? undefined : await find());
+  // A version that was getting its key back can have passed between the two looks of `find`.
+  const version = versionId === null ? await history.newest() : ((await history.find(versionId)) ?? (await history.find(versionId)));
   await history.bucket.store.settled(history.bucket, key);
-  if (version === undefined && versionId === null) throw noSuchKey(key);
-  if (version === undefined)
+  if (versionId === null && version?.isLatest !== true) throw noSuchKey(key);
+  if (version === null)
     throw new S3Error("NoSuchVersion", "The specified version does not exist.", { fields: { Key: key, VersionId: versionId ?? "" } });
   if (version.kept?.isMarker !== true) return version;
   const headers = markerHeaders(version);
@@ -76,8 +88,7 @@ async function mustReadOrOwn({ vfs, caller, attributes }: Bucket, current: Store
 
 export class VersionedObjects {
   readonly #parts: VersionsParts;
-  /** The puts under way that hold the lock of their key. */
-  readonly #puts: WeakMap<Change, { readonly id: string; readonly lock: ObjectLock; readonly history: History }> = new WeakMap();
+  readonly #puts: WeakMap<Change, Put> = new WeakMap();
 
   constructor(parts: VersionsParts) {
     this.#parts = parts;
@@ -89,27 +100,39 @@ export class VersionedObjects {
     if (state === "Off") return run();
     const lock = lockOfNew(request?.headers ?? new Map(), (await lockSetting.read(bucket))?.value ?? null, this.#nowMs());
     checkLockOfTenant(lock.retention, bucket.tenant);
-    this.#puts.set(change, { id: this.#newId(state), lock, history: new History(bucket, key) });
-    return withKey(bucket, key, run);
+    const history = new History(bucket, key);
+    await using owner = new AsyncDisposableStack();
+    this.#puts.set(change, { state, lock, history, owner, replaced: [], lockFiles: null });
+    return await changeHistory(history, run);
   }
 
-  newVersionId(change: Change): string | null {
-    return this.#puts.get(change)?.id ?? null;
+  async newVersionId(change: Change): Promise<string | null> {
+    const put = this.#puts.get(change);
+    return put === undefined ? null : newVersionId(this.#parts.random, put.state, put.history.numberAfter(await put.history.newest()));
+  }
+
+  async reserve(change: Change, ino: InodeNumber): Promise<void> {
+    const put = this.#puts.get(change);
+    if (put === undefined) return;
+    const { state, lock, history, owner } = put;
+    if (state === "Suspended") put.replaced = await oldNulls(history);
+    if (lock.retention === null && lock.isHeld !== true) return;
+    await mustMayChange(change.bucket, change.key, null);
+    put.lockFiles = await durably(change.bucket.vfs, () => history.reserveLock(ino, owner));
   }
 
   async keep(change: Change, old: StoredObject): Promise<void> {
     const put = this.#puts.get(change);
-    if (put !== undefined) await keepReplaced(put.history, old, put.id);
+    if (put !== undefined) await keepReplaced(put.history, old, put.state === "Suspended");
   }
 
   /** The lock comes last, because a put that fails must leave nothing that cannot be deleted. */
   async published(change: Change, object: StoredObject): Promise<void> {
     const put = this.#puts.get(change);
     if (put === undefined) return;
-    const { id, lock, history } = put;
-    if (id === "null") await dropOldNull(history);
-    if (lock.retention === null && lock.isHeld !== true) return;
-    await writeLock(history, (await history.readWith(object))[0] as Version, lock, this.#nowMs());
+    const { lock, history, replaced, lockFiles } = put;
+    for (const kept of replaced) await history.drop(kept);
+    if (lockFiles !== null) await writeLock(history, await history.versionOf(object), lock, this.#nowMs(), lockFiles);
   }
 
   /** It adds the version's id and lock to `headers`. */
@@ -140,32 +163,23 @@ export class VersionedObjects {
     if (state === "Off") return plainHooks.remove(change, versionId);
     const history = new History(bucket, key);
     if (versionId === null) {
-      const id = this.#newId(state);
-      await withKey(bucket, key, () => addDeleteMarker(history, id, { conditions }));
+      const newId = (number: number): string => newVersionId(this.#parts.random, state, number);
+      const id = await changeHistory(history, () => addDeleteMarker(history, newId, { conditions }));
       return { versionId: id, isDeleteMarker: true };
     }
     if (!versionIdForm.test(versionId)) throw new S3Error("InvalidArgument", "Invalid version id specified.");
     mustOwn(bucket);
-    return withKey(bucket, key, async () => {
-      const versions = await history.read();
-      const version = versions.find(({ id }) => id === versionId);
-      if (conditions !== undefined) checkConditions(conditions, key, version === undefined ? null : await history.objectOf(version));
-      if (version === undefined) return { versionId, isDeleteMarker: false };
+    return changeHistory(history, async () => {
+      const version = await history.find(versionId);
+      if (conditions !== undefined) checkConditions(conditions, key, version === null ? null : await history.objectOf(version));
+      if (version === null) return { versionId, isDeleteMarker: false };
       if (await isLocked(bucket, version, asksToBypass(request), this.#nowMs())) throw protectedByLock();
-      await removeVersion(history, versions, version);
+      await removeVersion(history, version);
       return { versionId, isDeleteMarker: version.kept?.isMarker === true };
     });
-  }
-
-  #newId(state: VersioningState): string {
-    return newVersionId(this.#parts, state);
   }
 
   #nowMs(): number {
     return msOf(this.#parts.clock.wallTime());
   }
-}
-
-export function newVersionId({ random }: Pick<VersionsParts, "random">, state: VersioningState): string {
-  return state === "Enabled" ? Buffer.from(random.bytes(new Uint8Array(16))).toString("hex") : "null";
 }

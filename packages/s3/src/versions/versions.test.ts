@@ -1,7 +1,10 @@
 import type { HeadObjectRequest } from "@aws-sdk/client-s3";
-import { CfsError, errnoByCode, type Name } from "@cfs/core";
+import { CfsError, errnoByCode, type InodeNumber, type Name } from "@cfs/core";
+import { inodeFlag } from "@cfs/namespace";
+import { retainUntil } from "@cfs/vfs";
 import { expect, test, vi } from "vitest";
 import { firstEntries } from "../store/directories.ts";
+import { privateDirectory } from "../store/hidden.ts";
 import { superuser } from "../store/walk.ts";
 import { Bucket, FeatureBed, outcome } from "../testing/feature-bed.ts";
 import { withKey } from "./bucket-locks.ts";
@@ -202,4 +205,33 @@ test("a read reports only a version id that can be asked for", async () => {
     undefined,
     "null",
   ]);
+});
+
+test("a change that a locked file refuses leaves no trace, and replaces no version null", async () => {
+  await using bed = await FeatureBed.start();
+  const { vfs } = bed.gateway;
+  const lock = (ino: InodeNumber | null) => retainUntil(vfs, ino!, 4_000_000_000, superuser);
+  const changes = async (Key: string) => [await outcome(bed.put(Key, "new")), await outcome(bed.s3.deleteObject({ Bucket, Key }))];
+  for (const key of ["locked", "d/k", "k"]) await bed.put(key, "old");
+  await bed.setVersioning("Enabled");
+  await lock(await bed.find("locked"));
+  await vfs.setFlags((await bed.find("d"))!, inodeFlag.appendOnly, superuser);
+  expect([...(await changes("locked")), ...(await changes("d/k"))]).toEqual(Array.from({ length: 4 }, () => "AccessDenied"));
+  for (const name of ["versions", "keys/0"]) expect(await firstEntries(vfs, (await bed.find(`.cfs-s3/${name}`))!, 1)).toEqual([]);
+  const old = await bed.find("k");
+  const VersionId = await bed.put("k", "one");
+  await lock(old);
+  await bed.setVersioning("Suspended");
+  expect([...(await changes("k")), await bed.get("k")]).toEqual(["AccessDenied", "AccessDenied", "one"]);
+  await bed.s3.deleteObject({ Bucket, Key: "k", VersionId });
+  expect(await bed.versions()).toEqual(["d/k=old*", "k=old*", "locked=old*"]);
+});
+
+test("a version gets its key back although a mount has left empty directories there", async () => {
+  await using bed = await FeatureBed.start("versions");
+  await bed.put("k", "old");
+  const { VersionId } = await bed.s3.deleteObject({ Bucket, Key: "k" });
+  await bed.gateway.vfs.makeNode((await bed.bucket()).ino, "k" as Name, privateDirectory, superuser);
+  await bed.s3.deleteObject({ Bucket, Key: "k", VersionId });
+  expect(await bed.get("k")).toBe("old");
 });
