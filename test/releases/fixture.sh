@@ -45,11 +45,25 @@ start_s3() {
   unset "pids[s3]"
 }
 
+# The clock of cfs begins in 2010 for `make`, and 20 minutes later for `show`. So certificates,
+# tokens and locks are always valid for cfs, although they have ended in real time.
+use_past_clock() {
+  local begin
+  begin=$(date -d "2010-01-01 00:$([ "$action" = make ] && echo 00 || echo 20) UTC" +%s)
+  export CFS_FIXTURE_AGE_SEC=$(($(date +%s) - begin)) NODE_OPTIONS="--import=\"$here/past-clock.ts\""
+}
+# soon COMMAND...: repeats it until it succeeds, for up to two minutes.
+soon() {
+  local end=$((SECONDS + 120))
+  until "$@" >&2; do ((SECONDS < end)); sleep 0.5; done
+}
+
+# write_tree DIRECTORY BYTES_OF_LARGE
 write_tree() (
   cd "${1:-mnt}"
   mkdir -p a/b
   for lines in 0 9 900 9000; do seq $lines >a/lines-$lines; done
-  pattern large 3000000 | dd of=large bs=1M iflag=fullblock conv=fsync status=none
+  pattern large "${2:-3000000}" | dd of=large bs=1M iflag=fullblock conv=fsync status=none
   echo changed | dd of=large bs=1 seek=70000 conv=notrunc status=none
   echo far | dd of=holes bs=1 seek=9000000 status=none
   echo name >$'latin-\xe9'
@@ -91,7 +105,7 @@ clean_up() {
   local code=$?
   set +e
   [ $code = 0 ] || find run -name "*.log" -exec tail -v -n 8 {} + >&2
-  umount -l mnt 2>/dev/null
+  umount -l mnt* 2>/dev/null
   kill -KILL "${pids[@]}" $s3_pid 2>/dev/null
   rm -f "${left:-}"
   [ "$action" = show ] || rm -rf --one-file-system "$base"
@@ -99,7 +113,7 @@ clean_up() {
 pack() {
   # Most of a journal file is zeros.
   find . -path '*/journal/*.log' -exec fallocate --dig-holes {} \;
-  tar --format=posix --sparse --xattrs --acls --numeric-owner --exclude=./run --exclude=./mnt \
+  tar --format=posix --sparse --xattrs --acls --numeric-owner --exclude=./run --exclude='./mnt*' \
     --exclude=ballast --exclude='LOG*' --exclude=./pool.log -c . | gzip -9 >"$place/$kind-$1.tar.gz"
 }
 

@@ -1,5 +1,5 @@
 /**
- * A cluster of the last release gets this one as docs/operating/upgrade.md says, while mounts of
+ * A cluster of a release gets this one as docs/operating/upgrade.md says, while mounts of
  * the release work. Needs what test/troubles needs, the history of the repository and CFS_LONG=1.
  */
 import { writeFileSync } from "node:fs";
@@ -50,8 +50,14 @@ function hasNewRules({ servers }: Site): boolean {
   return servers.some((server) => server.logged("the shards of this node use new rules").length > 0);
 }
 
-test.skipIf(!isLong || isSkipped())("a cluster is upgraded node by node under load", { timeout: testTimeoutMs }, async () => {
-  const release = [await builtRelease("e887cd6e")];
+const releases = [
+  { commit: "e887cd6e", tooNew: ["snapshot create / --name early", "trash set / --keep 1d"] },
+  { commit: "04833741", tooNew: [] },
+];
+const options = { timeout: testTimeoutMs, skip: !isLong || isSkipped() };
+
+test.for(releases)("a cluster of $commit is upgraded node by node under load", options, async ({ commit, tooNew }) => {
+  const release = [await builtRelease(commit)];
   await withSite(async (site) => {
     site.program = release;
     await site.growTo(3);
@@ -72,11 +78,7 @@ test.skipIf(!isLong || isSkipped())("a cluster is upgraded node by node under lo
     const first = site.followers[0] as Server;
     await step("in the first upgrade", first, thisProgram);
     const { host, environment } = site.servers[0] as Server;
-    const early = ["snapshot create / --name early", "trash set / --keep 1d"].map((words) => [
-      ...thisProgram,
-      "admin",
-      ...words.split(" "),
-    ]);
+    const early = tooNew.map((words) => [...thisProgram, "admin", ...words.split(" ")]);
     for (const words of early) await expect(host.must(words, environment)).rejects.toThrow(/NOT_SUPPORTED/);
     await step("on the way back", first, release);
     // The coordinator goes first, so the service moves most often.
@@ -88,7 +90,7 @@ test.skipIf(!isLong || isSkipped())("a cluster is upgraded node by node under lo
     const present = await site.mount();
     const presentLoad = new Load(site, present, ["small"]);
     for (const load of [...loads, presentLoad]) await load.goesOn();
-    // A mount of the release deletes, and knows nothing of both.
+    // A mount of the release deletes. One of 0.1.0 knows nothing of both.
     await site.admin("admin", "snapshot", "create", "/resting", "--name", "s");
     await site.admin("admin", "trash", "set", "/resting", "--keep", "1d");
     await site.must("sh", "-ec", 'rm -r "$0/adr"; diff -r "$1" "$2"', resting, docs, join(present.path, "resting/.snapshots/s"));

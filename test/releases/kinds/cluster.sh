@@ -1,9 +1,5 @@
 # Three servers with certificates, a client machine, tokens, volumes and NFS stores.
-#
-# The clock of cfs begins in 2010 for `make`, and 20 minutes later for `show`. So the certificates
-# and tokens are always valid for cfs, although even their authority has ended in real time.
-begin=$(date -d "2010-01-01 00:$([ "$action" = make ] && echo 00 || echo 20) UTC" +%s)
-export CFS_FIXTURE_AGE_SEC=$(($(date +%s) - begin)) NODE_OPTIONS="--import=\"$here/past-clock.ts\""
+use_past_clock
 servers=(--server 127.0.0.1:9401,127.0.0.1:9402,127.0.0.1:9403)
 
 # launch_node NUMBER VERB FLAGS...

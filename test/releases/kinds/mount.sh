@@ -2,7 +2,9 @@
 ends_in_flight=yes
 # All mounts of the machine look at that file. No other test names this server.
 address=127.0.0.1:9477 shm=/dev/shm/cfs-0
-left=$shm/fixture.changes
+# The suffix says which format the file has. 0.1.0 wrote left.changes.
+suffix=$([ -e "$place/left.changes" ] && echo changes || echo kept)
+left=$shm/fixture.$suffix
 start() {
   [ -e d1-untouched ] || [ "$action" = make ] || cp -a d1 d1-untouched
   serve server server start --shards 1 --data d1 --listen $address
@@ -10,7 +12,7 @@ start() {
 write() {
   mkdir d1
   start
-  pids[mount]=$(cfs mount --server $address --json mnt | field pid)
+  pids[mount]=$(cfs mount --server $address --no-supervisor --json mnt | field pid)
   mkdir mnt/tree
   # Afterwards the mount has the leases and the inode numbers, and needs no server for a moment.
   touch mnt/tree/durable
@@ -36,19 +38,19 @@ PYTHON
 }
 crash() {
   local file
-  file=$(find "/proc/${pids[mount]}/fd" -lname "$shm/*.changes" -printf %l)
+  file=$(find "/proc/${pids[mount]}/fd" -lname "$shm/*.$suffix" -printf %l)
   kill -KILL "${pids[mount]}"
   unset "pids[mount]"
-  cp "$file" left.changes
+  cp "$file" left.$suffix
   rm -f "$file"
-  fallocate --dig-holes left.changes
+  fallocate --dig-holes left.$suffix
   end KILL server
   umount -l mnt
 }
 # Changes that are redone late get new times.
 show() {
   mkdir -p -m 700 $shm
-  cp left.changes $left.new
+  cp left.$suffix $left.new
   mv $left.new $left
   cfs mount --server $address mnt >&2
   show_tree mnt/tree | sed -E 's/ [0-9]+\.[0-9]{9}$//' | tee run/shown
