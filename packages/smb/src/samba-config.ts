@@ -8,6 +8,7 @@ import { isIPv6 } from "node:net";
 import { join } from "node:path";
 import { shownText, UsageError } from "@cfs/core";
 import type { Address } from "@cfs/core";
+import { hostsAllow } from "./hosts-allow.ts";
 
 type Settings = Readonly<Record<string, string | number | boolean>>;
 export type Sections = readonly (readonly [name: string, settings: Settings])[];
@@ -111,7 +112,7 @@ function serverSettings({ listen, allow, guest, kerberos, mustEncrypt, isVerbose
     "invalid users": "root",
     // inotify knows only this mount, and smbd reports its own changes without it.
     "kernel change notify": false,
-    ...(allow.length > 0 && !allow.includes("*") && { "hosts allow": [...allow, "127.0.0.1", "::1"].join(" ") }),
+    ...(allow.length > 0 && !allow.includes("*") && { "hosts allow": hostsAllow(allow) }),
     ...(mustEncrypt && { "server smb encrypt": "required" }),
     ...(guest === null ? { "restrict anonymous": 2 } : { "map to guest": "bad user", "guest account": guest }),
     ...(kerberos !== null && {
