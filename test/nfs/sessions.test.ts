@@ -92,6 +92,13 @@ describe.skipIf(whySkipped("NFS") !== null)("NFS 4.1", () => {
     expect(JSON.parse(readFileSync(recordsPath(), "utf8"))).toMatchObject({ clients: ["nfs4 holder", "nfs4 other"] });
   });
 
+  test("makes a session for a client that offers callbacks with Kerberos", async () => {
+    const { reply } = await exchange("offers");
+    const callbacks = [2, 6, 1, "a", "b", 0];
+    const request = [op.createSession, reply.bigint(), reply.u32(), 0, ...channel, ...channel, 0, ...callbacks];
+    expect((await compound(client.rpc, request)).status).toBe("OK");
+  });
+
   test("binds a client to the user who made it", async () => {
     const { reply } = await exchange("mine");
     const [id, number] = [reply.bigint(), reply.u32()];

@@ -46,7 +46,7 @@ export interface NfsServerOptions {
   readonly connectionsMax: number;
   /** Pairs of a process and a file. Each one can take a descriptor. */
   readonly lockHoldersMax: number;
-  /** The lease of NFSv4 clients, and the longest grace period. */
+  /** The lease of NFSv4 clients, and the usual grace period. */
   readonly leaseSeconds: number;
   readonly kerberos?: KerberosConfig | undefined;
 }

@@ -2,7 +2,8 @@
  * Which clients may take their locks and open files again after a restart.
  *
  * Invariant: a client is on stable storage before it gets its first lock or share reservation. The
- * grace period does not happen if no client is recorded, and ends when all of them are back.
+ * grace period does not happen if no client is recorded, and ends when all of them are back. It
+ * lasts longer for a client that is still reclaiming, up to three times its usual length.
  */
 import { Serial } from "@cfs/core";
 import type { FileId } from "../shares/file-tree.ts";
@@ -28,17 +29,24 @@ export interface LockRecords {
   save(clients: readonly string[]): Promise<void>;
 }
 
+const stretchMax = 3;
+
 export class Grace {
   readonly awaited: Set<string>;
   readonly #records: LockRecords;
   readonly #current = new Map<string, Promise<void>>();
   readonly #saves = new Serial();
-  #secondsLeft: number;
+  /** Until when each client that has begun to reclaim may take its next step. */
+  readonly #reclaiming = new Map<string, number>();
+  readonly #stepSeconds: number;
+  readonly #usualEndSec: number;
+  #ageSec = 0;
 
   constructor(records: LockRecords, seconds: number) {
     this.#records = records;
     this.awaited = new Set(records.clients);
-    this.#secondsLeft = seconds;
+    this.#usualEndSec = seconds;
+    this.#stepSeconds = Math.ceil(seconds / 2);
   }
 
   get keeper(): LockKeeper | undefined {
@@ -46,7 +54,19 @@ export class Grace {
   }
 
   get secondsLeft(): number {
-    return this.awaited.size === 0 ? 0 : Math.max(1, this.#secondsLeft);
+    return this.awaited.size === 0 ? 0 : Math.max(1, this.#endSec - this.#ageSec);
+  }
+
+  get #endSec(): number {
+    const wantedSec = [...this.#reclaiming.values()].reduce((one, other) => Math.max(one, other), this.#usualEndSec);
+    return Math.min(wantedSec, stretchMax * this.#usualEndSec);
+  }
+
+  /** Whether the client may reclaim now. If so, the period waits for its next step. */
+  admitReclaim(client: string): boolean {
+    if (!this.awaited.has(client)) return false;
+    this.#reclaiming.set(client, this.#ageSec + 1 + this.#stepSeconds);
+    return true;
   }
 
   /** Resolves when the client is recorded, and every removal before it. */
@@ -70,11 +90,13 @@ export class Grace {
 
   /** The client will reclaim nothing more. */
   async complete(client: string): Promise<void> {
+    this.#reclaiming.delete(client);
     if (this.awaited.delete(client)) await this.#save();
   }
 
   async tick(): Promise<void> {
-    if (this.awaited.size === 0 || --this.#secondsLeft > 0) return;
+    if (this.awaited.size === 0 || ++this.#ageSec < this.#endSec) return;
+    this.#reclaiming.clear();
     this.awaited.clear();
     await this.#save();
   }

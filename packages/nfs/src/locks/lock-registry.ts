@@ -96,7 +96,7 @@ export class LockRegistry implements LockedFiles {
 
   /** Returns the lock that is in the way, or null if the owner has got its lock. */
   async lock(owner: LockOwner, lock: ByteLock, isReclaim: boolean, pid = 0): Promise<Conflict | null> {
-    if (isReclaim && !this.grace.awaited.has(owner.client)) throw refusal("NO_GRACE");
+    if (isReclaim && !this.grace.admitReclaim(owner.client)) throw refusal("NO_GRACE");
     if (!isReclaim && this.grace.secondsLeft > 0) throw refusal("GRACE");
     return this.#with(owner, async (holder) => {
       if (holder.ranges.length >= rangesMax) throw this.#tooMany(owner, `${rangesMax} ranges of one process in one file`);

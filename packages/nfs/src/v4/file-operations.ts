@@ -57,7 +57,7 @@ function readCreation({ args, call }: Compound): Creation & { readonly numbers: 
 
 /** RFC 8881, sections 8.4.2.1 and 18.51.3. */
 function checkGrace({ client, parts }: Compound, isReclaim: boolean): void {
-  if (isReclaim && (client.hasReclaimed || !parts.locks.grace.awaited.has(client.key))) throw refusal("NO_GRACE");
+  if (isReclaim && (client.hasReclaimed || !parts.locks.grace.admitReclaim(client.key))) throw refusal("NO_GRACE");
   if (!isReclaim && (!client.hasReclaimed || parts.clients.awaitsOpens)) throw refusal("GRACE");
 }
 

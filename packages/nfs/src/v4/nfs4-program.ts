@@ -53,7 +53,7 @@ const operations: Readonly<Record<number, Operation>> = {
   34: ["SETATTR", files.setAttributes],
   37: ["VERIFY", (compound) => names.verify(compound, true)],
   38: ["WRITE", files.write],
-  40: ["BACKCHANNEL_CTL", sessions.readCallback],
+  40: ["BACKCHANNEL_CTL", sessions.controlBackChannel],
   41: ["BIND_CONN_TO_SESSION", sessions.bindConnection, "alone"],
   42: ["EXCHANGE_ID", sessions.exchangeId, "alone"],
   43: ["CREATE_SESSION", sessions.createSession, "alone"],

@@ -100,16 +100,30 @@ function readChannel(args: XdrReader, maxima: readonly number[], messageBytesMin
   return limits;
 }
 
-/** Reads how to call the client. The gateway never does that, so it keeps nothing. */
-export function readCallback({ args }: Compound): void {
+/**
+ * Reads how to call the client. The gateway never does that, so it keeps nothing. Returns whether
+ * the client has named a context of Kerberos for such calls.
+ */
+function readCallback(args: XdrReader): boolean {
+  let namesContext = false;
   args.u32();
   for (let left = args.upTo(16); left > 0; left--) {
     const flavor = args.u32();
     if (flavor === authSys) readCredentials(args);
-    // The client names a context of Kerberos, and the gateway makes no calls with one.
-    else if (flavor === authGss) throw refusal("NOENT");
-    else if (flavor !== 0) throw new XdrError(`${flavor} is no security flavor`);
+    else if (flavor === authGss) {
+      // The service, and the handles of both ends.
+      args.u32();
+      args.bytes();
+      args.bytes();
+      namesContext = true;
+    } else if (flavor !== 0) throw new XdrError(`${flavor} is no security flavor`);
   }
+  return namesContext;
+}
+
+/** Here the context is the whole request, and the gateway has none (RFC 8881, section 18.33.3). */
+export function controlBackChannel({ args }: Compound): void {
+  if (readCallback(args)) throw refusal("NOENT");
 }
 
 export async function createSession(compound: Compound): Promise<void> {
@@ -117,7 +131,7 @@ export async function createSession(compound: Compound): Promise<void> {
   const { clients } = compound.parts;
   const [client, number, flags] = [readClient(compound), args.u32(), args.u32()];
   const [fore, back] = [readChannel(args, foreChannelMax, 256), readChannel(args, backChannelMax, 64)];
-  readCallback(compound);
+  readCallback(args);
   if (flags > sessionFlagsMax) throw refusal("INVAL");
   const { creation } = client;
   if (number === creation.sequence && creation.reply !== null) return void reply.fixed(creation.reply);
@@ -136,6 +150,7 @@ export async function createSession(compound: Compound): Promise<void> {
   for (const limit of [...fore, 0, ...back, 0]) reply.u32(limit);
   creation.sequence = number;
   creation.reply = reply.text(mark);
+  compound.parts.locks.grace.admitReclaim(client.key);
   // The client has restarted, so its earlier incarnation needs nothing any more.
   for (const earlier of clients.withKey(client.key)) if (earlier !== client) await clients.remove(earlier);
 }
