@@ -282,13 +282,14 @@ export function decodeTrustBook(bytes: Uint8Array): TrustBook {
 }
 
 /**
- * What a new cluster takes over from this book: the tenants, and the rates that belong to no
- * certificate. Null if that is nothing.
+ * What a new cluster takes over from this book: the tenants, the rules for principals, and the
+ * rates that belong to no certificate. Null if that is nothing.
  */
 export function bequeathedTrust(bytes: Uint8Array): Uint8Array | null {
   const book = decodeTrustBook(bytes);
   const rates = new Map([...book.rates].filter(([key]) => !/^client:[0-9a-f]{32}$/.test(key)));
-  return book.tenants.size + rates.size === 0 ? null : encodeTrustBook({ ...emptyTrustBook(), tenants: book.tenants, rates });
+  const { tenants, principals } = book;
+  return tenants.size + principals.size + rates.size === 0 ? null : encodeTrustBook({ ...emptyTrustBook(), tenants, principals, rates });
 }
 
 export function writeChangeTrust(writer: ByteWriter, { nowSec, change }: ChangeTrust): void {

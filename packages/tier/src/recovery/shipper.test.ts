@@ -92,7 +92,7 @@ test("a chain with lost entries is not continued, also when the shard has passed
   expect(await isContinued({ index, term })).toBe(true);
 });
 
-test("a set has the tenants, rates, quotas and other settings of directories, and no certificates", async () => {
+test("a set has the tenants, principals, rates, quotas and other settings of directories, and no certificates", async () => {
   await using bed = await EngineBed.start({ driveCount: 1, shardCount: 1 });
   const tier = await memoryTier(bed);
   const { trees, quotas } = bed.engine;
@@ -114,6 +114,8 @@ test("a set has the tenants, rates, quotas and other settings of directories, an
   await change({ kind: "addTenant", tenant });
   await change({ kind: "enrol", tokenHash: null, enrolment: { ...enrolment, role: "client" } });
   for (const key of ["background", `client:${machine}`]) await change({ kind: "setRate", entry: { key, name: "", ...limits } });
+  const rule = { pattern: "host/*@EXAMPLE.COM", grants: ["root"], isDenied: false };
+  await change({ kind: "setPrincipal", rule });
   const top = { root: rootInode, path: "/" };
   const settings = {
     number: 1,
@@ -126,6 +128,7 @@ test("a set has the tenants, rates, quotas and other settings of directories, an
   const state = await restored(set, kv);
   const { tenants, rates, enrolments } = state.trust();
   expect([[...tenants.values()], [...rates.keys()], enrolments.size]).toEqual([[tenant], ["background"], 0]);
+  expect([...state.trust().principals.values()]).toEqual([rule]);
   expect(state.trees.get(rootInode)?.uses).toEqual(["quota", "tenant"]);
   expect(await state.quotas.list(null, 10)).toEqual([quota]);
   expect(state.keep.settings).toMatchObject({ defaults: settings.defaults, caches: [{ ...top, ttlSec: 9 }] });
