@@ -39,10 +39,16 @@ const lookMs = 100;
 const stopWaitMs = 10_000;
 const reserveBytesMax = 10 * 2 ** 30;
 const lastBytes = 64 << 20;
+const tmpfsMagic = 0x0102_1994;
 const damage =
   /^(?:IO|Serialization|Data Corruption|FATAL) Error:.*(?:corrupt|checksum|deserialize|not a valid DuckDB|read (?:enough|all) bytes)/is;
 
 export const quoted = (text: string): string => `'${text.replaceAll("'", "''")}'`;
+
+/** The index of an encrypted server lies there. What DuckDB spills to it takes memory too. */
+function isInMemory(directory: string): boolean {
+  return statfsSync(directory).type === tmpfsMagic;
+}
 
 function spaceOf(directory: string): { totalBytes: number; freeBytes: number } {
   const { bsize, blocks, bavail } = statfsSync(directory);
@@ -82,6 +88,8 @@ export class Database {
       allow_persistent_secrets: "false",
     });
     const connection = await instance.connect();
+    // DuckDB 2.0.0 ignores this limit among the options above.
+    if (isInMemory(directory)) await connection.run(`SET max_temp_directory_size = '${memoryBytes}B'`);
     await connection.run(`
       SET GLOBAL TimeZone = 'UTC';
       SET allowed_directories = [${quoted(results)}];
@@ -98,11 +106,12 @@ export class Database {
 
   /**
    * The disk may be a drive of cfs, or that of the system. A twentieth of it stays free. Only a
-   * small index goes on there, because people ask what has filled a disk when it is full.
+   * small index goes on there, because people ask what has filled a disk when it is full. Of a
+   * file system in memory half stays free, because mounts keep their unsent changes there.
    */
   mustHaveSpace(): void {
     const { totalBytes, freeBytes } = this.#parts.space?.() ?? spaceOf(this.directory);
-    const reserveBytes = Math.min(totalBytes / 20, reserveBytesMax);
+    const reserveBytes = isInMemory(this.directory) ? totalBytes / 2 : Math.min(totalBytes / 20, reserveBytesMax);
     if (freeBytes >= reserveBytes || freeBytes >= Math.max(lastBytes, 10 * this.diskBytes)) return;
     const text = `the index leaves ${formatBytes(reserveBytes)} of its disk free, and ${this.directory} has ${formatBytes(freeBytes)}`;
     throw new CfsError("NO_SPACE", text, { details: { next: "free some space there, or start the server with another --index-dir" } });
