@@ -2,3 +2,5 @@
 if [ -d /run/systemd/system ]; then
   systemctl stop 'cfs-*.service' || true
 fi
+# A link to a unit that is gone would fail each boot. `systemctl disable` takes no patterns.
+find /etc/systemd/system -path '*.wants/cfs-*.service' -lname '*/lib/systemd/system/cfs-*' -delete 2>/dev/null || true

@@ -16,6 +16,7 @@ export interface Order extends Release {
 
 const [machine, debianMachine] = process.arch === "x64" ? ["x86_64", "amd64"] : ["aarch64", "arm64"];
 const maintainer = process.env["CFS_MAINTAINER"] ?? "The cfs authors <cfs@example.org>";
+const needrestartPath = "/etc/needrestart/conf.d/cfs.conf";
 const summary = "POSIX file system from drives and machines";
 const explanation = [
   "cfs stores files on the drives of one machine or of many, with erasure coding",
@@ -46,7 +47,7 @@ function archive(order: Order): string {
 function npm(order: Order): string {
   const { version, description } = order;
   const folder = linkTree(order, "package");
-  // npm takes no symbolic links, and makes this one itself.
+  // npm makes its own link to the launcher.
   tool("rm", ["-r", join(folder, "bin")]);
   const needs = { os: ["linux"], cpu: [process.arch], libc: ["glibc"], engines: { node: ">=20" } };
   const manifest = { name: "cfs", version, description, license: "MIT", private: true, bin: { cfs: "lib/cfs/cfs" }, ...needs };
@@ -64,6 +65,8 @@ function deb(order: Order): string {
   put(join(usr, "share/doc/cfs/changelog.gz"), gzipped(`cfs (${version}) stable; urgency=medium\n\n  * See NEWS.gz.\n\n${signature}\n`));
   put(join(usr, "share/doc/cfs/copyright"), `${textOf("LICENSE")}\nlicences.txt has the licences of the programs that come with cfs.\n`);
   put(join(usr, "share/lintian/overrides/cfs"), textOf("deploy/package/lintian-overrides"));
+  put(join(top, needrestartPath), textOf("deploy/needrestart.conf"));
+  put(join(top, "DEBIAN/conffiles"), `${needrestartPath}\n`);
   const fields = {
     Package: "cfs",
     Version: version,

@@ -1,5 +1,5 @@
 /** The tree that all packages contain. It is laid out like /usr, and works from any place. */
-import { cpSync, mkdirSync, readdirSync, symlinkSync } from "node:fs";
+import { cpSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { describedCommands } from "./commands.ts";
@@ -38,8 +38,9 @@ export async function makeTree(tree: string, release: Release): Promise<void> {
     put(join(tree, "lib/systemd/system", unit), textOf(`deploy/${unit}`));
   for (const name of ["prometheus", "grafana"]) cpSync(join(root, "deploy", name), join(tree, "share/cfs", name), { recursive: true });
   put(join(tree, "sbin/mount.fuse.cfs"), textOf("deploy/mount.fuse.cfs"), 0o755);
-  mkdirSync(join(tree, "bin"));
-  symlinkSync("../lib/cfs/cfs", join(tree, "bin/cfs"));
+  // No link: SELinux gives all below lib/ the type lib_t, and a unit that ran it would stay in
+  // init_t.
+  put(join(tree, "bin/cfs"), textOf("cfs"), 0o755);
   // Whatever the modes in the checkout and in conda-forge were.
   tool("chmod", ["-R", "u=rwX,go=rX", tree]);
   tool("sh", ["-c", "chmod 644 lib/* native/* && chmod 755 native/cfs-supervisor"], { cwd: program });

@@ -17,6 +17,12 @@ dpkg -i old.deb
 old=$(cfs --version)
 [ "$(stat -c '%U:%G %a' ~cfs)" = "cfs:cfs 700" ]
 [ -z "$(find /etc/systemd -name 'cfs*')" ]
+# SELinux takes the domain of a unit from the file behind all links.
+[ "$(realpath /usr/bin/cfs)" = /usr/bin/cfs ]
+# needrestart reads its files as Perl, and restarts no unit whose pattern has the value 0.
+perl -e 'do "/etc/needrestart/conf.d/cfs.conf"; %rules = %{$nrconf{override_rc}};
+  for $unit (@ARGV) { grep { $unit =~ $_ && $rules{$_} == 0 } keys %rules or die $unit }' \
+  $(cd /usr/lib/systemd/system && echo cfs*) cfs-mount@mnt-cfs.service
 for unit in /usr/lib/systemd/system/cfs*; do
   complaints=$(systemd-analyze verify --man=no "${unit/@./@mnt.}" 2>&1)
   [ -z "$complaints" ]

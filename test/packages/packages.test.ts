@@ -88,27 +88,31 @@ describe.skipIf(whySkipped("the packages") !== null)("the packages", { timeout }
     expect(await must("bash", join(import.meta.dirname, "in-root.sh"), "debian", "/tmp/debian.sh")).toMatch(/^uid=\d+\(cfs\)/m);
   });
 
-  test.skipIf(whyNoMachines() !== null)("under systemd an upgrade restarts nothing, and a removal stops the units", async () => {
-    // The machine sees the checkout, but has a /tmp of its own.
-    const debs = mkdtempSync(join(root, ".toolchain/debs-"));
-    onTestFinished(() => rmSync(debs, { recursive: true }));
-    copyDebs(debs);
-    const host = await (await newSite())("n1", ["/srv/cfs/d1"]);
-    const install = (name: string): Promise<string> => host.must(`dpkg --no-triggers -i /opt/cfs/${relative(root, debs)}/${name}`);
-    const units = "cfs-server cfs-mount@mnt-cfs";
-    const processes = (): Promise<string> => host.must(`systemctl show --value -p InvocationID -p SubState ${units}`);
-    await host.must("rm /usr/local/bin/cfs");
-    await install("old.deb");
-    await host.must("cfs setup init --shards 2 --data /srv/cfs/d1 && cfs setup mount /mnt/cfs");
-    const before = await processes();
-    expect(before.match(/running/g)).toHaveLength(2);
-    await install("new.deb");
-    expect(await processes()).toBe(before);
-    await host.must("echo kept >/mnt/cfs/file && dpkg --no-triggers --purge cfs");
-    expect(await processes()).not.toContain("running");
-    await install("new.deb");
-    expect(await host.must(`systemctl start ${units} && cat /mnt/cfs/file`)).toBe("kept\n");
-  });
+  test.skipIf(whyNoMachines() !== null)(
+    "under systemd an upgrade restarts nothing, and a removal stops and disables the units",
+    async () => {
+      // The machine sees the checkout, but has a /tmp of its own.
+      const debs = mkdtempSync(join(root, ".toolchain/debs-"));
+      onTestFinished(() => rmSync(debs, { recursive: true }));
+      copyDebs(debs);
+      const host = await (await newSite())("n1", ["/srv/cfs/d1"]);
+      const install = (name: string): Promise<string> => host.must(`dpkg --no-triggers -i /opt/cfs/${relative(root, debs)}/${name}`);
+      const units = "cfs-server cfs-mount@mnt-cfs";
+      const processes = (): Promise<string> => host.must(`systemctl show --value -p InvocationID -p SubState ${units}`);
+      await host.must("rm /usr/local/bin/cfs");
+      await install("old.deb");
+      await host.must("cfs setup init --shards 2 --data /srv/cfs/d1 && cfs setup mount /mnt/cfs");
+      const before = await processes();
+      expect(before.match(/running/g)).toHaveLength(2);
+      await install("new.deb");
+      expect(await processes()).toBe(before);
+      await host.must("echo kept >/mnt/cfs/file && dpkg --no-triggers --purge cfs");
+      expect(await processes()).not.toContain("running");
+      expect(await host.must("find /etc/systemd/system -type l -name 'cfs-*'")).toBe("");
+      await install("new.deb");
+      expect(await host.must(`systemctl start ${units} && cat /mnt/cfs/file`)).toBe("kept\n");
+    },
+  );
 
   test.runIf(isLong)("lintian finds no error, and no fault in a manual page", async () => {
     expect(await must("lintian", "--allow-root", "--fail-on", "error", fileOf(".deb"))).not.toMatch(/^E:|groff|whatis/m);

@@ -27,8 +27,13 @@ test("no path can add a line or a specifier to a unit", () => {
 function settings(...data: string[]): string[] {
   return drivesDropIn(data)
     .split("\n")
-    .filter((line) => /^\w+=/.test(line));
+    .filter((line) => /^(?!After)\w+=/.test(line));
 }
+
+test("the server starts after each mount that may hold one of its drives", () => {
+  const units = ["srv", "srv-disk\\x2d1", "srv-disk\\x2d1-cfs", "srv-b"];
+  expect(drivesDropIn(["/srv/disk-1/cfs", "/srv/b"]).match(/^After=.*/gm)).toEqual(units.map((unit) => `After=${unit}.mount`));
+});
 
 test("the sandbox opens only as far as the drives need it", () => {
   expect(settings("/srv/cfs/d1", "/homework")).toEqual(["ReadWritePaths=-/srv/cfs/d1", "ReadWritePaths=-/homework"]);

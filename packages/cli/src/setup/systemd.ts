@@ -1,6 +1,6 @@
 /** The units of cfs: where they are missing, what the drives need of them, and their start. */
 import { existsSync, globSync, readFileSync } from "node:fs";
-import { basename } from "node:path";
+import { basename, dirname } from "node:path";
 import { CfsError, shellWord } from "@cfs/core";
 import { replaceFile } from "./config-files.ts";
 import { mustRun, runProgram } from "./run-program.ts";
@@ -14,6 +14,9 @@ const sources: Readonly<Record<Unit, URL>> = {
   [serverUnit]: new URL("../../../../deploy/cfs-server.service", import.meta.url),
   [mountUnit]: new URL("../../../../deploy/cfs-mount@.service", import.meta.url),
 };
+const needrestartSource = new URL("../../../../deploy/needrestart.conf", import.meta.url);
+const needrestartPath = "/etc/needrestart/conf.d/cfs.conf";
+const unitNameMax = 255;
 const ownFolder = "/etc/systemd/system";
 const folders: readonly string[] = [ownFolder, "/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"];
 
@@ -31,21 +34,33 @@ export function unitWord(text: string): string {
 
 /** Writes the unit unless a package or the operator has. True if it did. */
 export function installUnit(unit: Unit, program: string): boolean {
+  if (existsSync(dirname(needrestartPath)) && !existsSync(needrestartPath))
+    replaceFile(needrestartPath, readFileSync(needrestartSource, "utf8"));
   if (folders.some((folder) => existsSync(`${folder}/${unit}`))) return false;
   const text = readFileSync(sources[unit], "utf8").replace(/^ExecStart=cfs /m, () => `ExecStart=${unitWord(program)} `);
   return replaceFile(`${ownFolder}/${unit}`, text);
 }
 
+/** The units that may mount the disk of this path. systemd ignores those that do not exist. */
+function mountsAround(path: string): string[] {
+  if (path === "/") return [];
+  const unit = `${escapedPath(path)}.mount`;
+  return [...mountsAround(dirname(path)), ...(unit.length > unitNameMax ? [] : [unit])];
+}
+
 /**
- * Opens the sandbox of the server for these drives. `data` has no symbolic links. The assertion
- * is that of the unit of 0.1.0, which knows drives below /srv/cfs only.
+ * Starts the server after its disks, and opens its sandbox for them. `data` has no symbolic links.
+ * The assertion is that of the unit of 0.1.0, which knows drives below /srv/cfs only.
  */
 export function drivesDropIn(data: readonly string[]): string {
   const isAnyIn = (places: RegExp): boolean => data.some((path) => places.test(`${path}/`));
   const isInSrv = isAnyIn(/^\/srv\/cfs\/[^/]+\/$/);
   return [
     "# `cfs setup` writes this file. Put your own settings into another one: systemctl edit cfs-server",
-    ...(isInSrv ? [] : ["[Unit]", "AssertPathExistsGlob="]),
+    "[Unit]",
+    // With nofail, local-fs.target waits for no disk. RequiresMountsFor would fail with a dead one.
+    ...[...new Set(data.flatMap(mountsAround))].map((unit) => `After=${unit}`),
+    ...(isInSrv ? [] : ["AssertPathExistsGlob="]),
     "[Service]",
     // With "-", a drive that is missing does not keep a degraded server from its start.
     ...data.map((path) => `ReadWritePaths=${unitWord(`-${path}`)}`),
@@ -62,12 +77,17 @@ export function httpDropIn(unit: string, address: string): { readonly path: stri
   return { path: `${ownFolder}/${unit}.d/http.conf`, text: `[Service]\nEnvironment=${unitWord(`CFS_MOUNT_HTTP=${address}`)}\n` };
 }
 
-/** The unit that mounts at this absolute path, as systemd-escape --path names it. */
-export function mountUnitOf(mountpoint: string): string {
-  const bytes = Buffer.from(mountpoint.slice(1)).toString("latin1");
+/** As systemd-escape --path prints an absolute path. */
+function escapedPath(path: string): string {
+  const bytes = Buffer.from(path.slice(1)).toString("latin1");
   const escaped = bytes.replaceAll(/^\.|[^\w./:]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
-  const unit = mountUnit.replace("@", () => `@${escaped.replaceAll("/", "-")}`);
-  if (unit.length > 255) throw new CfsError("NAME_TOO_LONG", `${mountpoint} is too long for the name of a systemd unit`);
+  return escaped.replaceAll("/", "-");
+}
+
+/** The unit that mounts cfs at this absolute path. */
+export function mountUnitOf(mountpoint: string): string {
+  const unit = mountUnit.replace("@", () => `@${escapedPath(mountpoint)}`);
+  if (unit.length > unitNameMax) throw new CfsError("NAME_TOO_LONG", `${mountpoint} is too long for the name of a systemd unit`);
   return unit;
 }
 
