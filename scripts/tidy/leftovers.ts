@@ -77,10 +77,13 @@ function skippedTests(project: Project): Finding[] {
 /** Sources that nothing names: no import, no worker URL, no script of package.json. */
 function deadFiles(project: Project): Finding[] {
   const sources = project.matching(/^(packages\/[^/]+|native)\/src\/.*\.tsx?$/).filter(({ path }) => !isTestFile(path));
-  const texts = project.matching(/\.(tsx?|mjs|json)$/);
+  const mentions = project
+    .matching(/\.(tsx?|mjs|json)$/)
+    .flatMap(({ path, text }) => [...text.matchAll(/\/([\w.-]+\.tsx?)"/g)].map(([, name]) => ({ path, name })));
+  const mentionsByName = Map.groupBy(mentions, ({ name }) => name);
   return sources
     .filter(({ path }) => !/\/(index|main)\.tsx?$/.test(path))
-    .filter(({ path }) => !texts.some((other) => other.path !== path && other.text.includes(`/${basename(path)}"`)))
+    .filter(({ path }) => (mentionsByName.get(basename(path)) ?? []).every((other) => other.path === path))
     .map(({ path }) => ({ path, line: null, message: "nothing imports this file" }));
 }
 

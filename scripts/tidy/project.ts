@@ -116,7 +116,7 @@ export function walk(root: unknown, visit: (node: SyntaxNode, parent: SyntaxNode
     } else if (typeof value === "object" && value !== null && typeof (value as { type?: unknown }).type === "string") {
       const node = value as SyntaxNode;
       visit(node, parent);
-      for (const [field, child] of Object.entries(node)) if (field !== "parent") step(child, node);
+      for (const child of Object.values(node)) if (typeof child === "object" && child !== parent) step(child, node);
     }
   };
   step(root, null);
