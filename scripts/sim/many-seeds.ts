@@ -57,6 +57,7 @@ export async function runSeeds(ranges: readonly Range[], options: SeedsOptions):
       continue;
     }
     console.log(`${range.family.name}: ${described(sum, (performance.now() - beganMs) / 1000)}`);
+    if (range.family.coverage !== undefined) console.log(range.family.coverage(sum.covered));
   }
   await Promise.all(threads.map((thread) => thread.close()));
   console.log(`${hours.toFixed(1)} simulated cluster-hours, ${violationCount} broken promises`);
@@ -73,6 +74,7 @@ function added(all: readonly ShareFigures[]): ShareFigures {
     operationCount: sum((figures) => figures.operationCount),
     faultCount: sum((figures) => figures.faultCount),
     cpuSeconds: sum((figures) => figures.cpuSeconds),
+    covered: all.flatMap((figures) => figures.covered),
     violation: null,
   };
 }

@@ -30,6 +30,8 @@ export interface ShareFigures {
   readonly operationCount: number;
   readonly faultCount: number;
   readonly cpuSeconds: number;
+  /** Of each seed that reports it. */
+  readonly covered: readonly (readonly string[])[];
   /** The last one that was found. */
   readonly violation: FoundViolation | null;
 }
@@ -69,6 +71,7 @@ async function runShare(share: Share): Promise<ShareFigures> {
   const endsAtMs = share.minutes === null ? Infinity : performance.now() + share.minutes * 60_000;
   const figures = { seedCount: 0, simulatedUs: 0, eventCount: 0, checkCount: 0, operationCount: 0, faultCount: 0 };
   const before = process.threadCpuUsage();
+  const covered: (readonly string[])[] = [];
   let violation: FoundViolation | null = null;
   for (let seed = share.from; seed < share.end && performance.now() < endsAtMs; seed += share.step) {
     const outcome = await family.run(seed, { trace: null, planted: share.planted });
@@ -78,13 +81,14 @@ async function runShare(share: Share): Promise<ShareFigures> {
     figures.checkCount += outcome.checkCount;
     figures.operationCount += outcome.operationCount;
     figures.faultCount += outcome.faultCount;
+    if (outcome.covered !== undefined) covered.push(outcome.covered);
     if (outcome.violation === null) continue;
     violation = { seed, message: outcome.violation.message, promise: promiseOf(outcome.violation) };
     parentPort?.postMessage({ kind: "violation", found: violation } satisfies Told);
     if (share.stopsAtFirst) break;
   }
   const { user, system } = process.threadCpuUsage(before);
-  return { ...figures, cpuSeconds: (user + system) / 1e6, violation };
+  return { ...figures, cpuSeconds: (user + system) / 1e6, covered, violation };
 }
 
 if (!isMainThread) {

@@ -23,6 +23,8 @@ export interface RunOutcome {
   readonly operationCount: number;
   readonly faultCount: number;
   readonly violation: Error | null;
+  /** What this seed has covered, each word once. */
+  readonly covered?: readonly string[];
 }
 
 export function simulationOf(seed: number, { trace }: RunOptions): Simulation {
@@ -35,4 +37,6 @@ export interface Family {
   readonly about: string;
   readonly planted: readonly string[];
   run(seed: number, options: RunOptions): Promise<RunOutcome>;
+  /** A report, from the `covered` of all seeds that have run. */
+  coverage?(covered: readonly (readonly string[])[]): string;
 }

@@ -21,6 +21,7 @@ import type { NamespaceMachine } from "@cfs/replication";
 import type { Address } from "@cfs/rpc";
 import { Sharing } from "@cfs/session/server";
 import { NativePacker } from "@cfs/storage";
+import type { Io } from "@cfs/storage";
 
 import { SimClock } from "../engine/sim-clock.ts";
 import { SimDisk } from "../engine/sim-disk.ts";
@@ -54,6 +55,8 @@ export interface ServerNodeParts {
   readonly observe: (shards: Shards, sharing: Sharing) => void;
   /** Starts the S3 tier of an engine. Default: there is none. */
   readonly openTier?: (engine: Engine, parts: EngineParts, process: SimProcess) => Promise<{ close(): Promise<void> }>;
+  /** Stands between each incarnation and its disk, as encryption does. */
+  readonly filterIo?: (io: Io, driveId: string) => Io;
   readonly logger: (who: number) => Logger;
 }
 
@@ -133,7 +136,8 @@ export class ServerNode {
     const machineClock = new SimClock(process, sim.queue);
     const clock = new SteadyClock(machineClock, { isPatient: true });
     wires.clocks.set(self, clock);
-    const io = this.disk.mount(process);
+    const diskIo = this.disk.mount(process);
+    const io = this.#parts.filterIo?.(diskIo, id) ?? diskIo;
     const { drives, measure } = await openSimDrive(io, id, plan.driveBytes, () => this.freeBytes);
     const fileBytes = plan.logFileBytes;
     const sizes = { fileBytes, chunkBytes: plan.logChunkBytes ?? 64 << 10, cacheBytes: 1 << 20, reclaimBytes: 4 * fileBytes };

@@ -4,7 +4,8 @@ import { Ballast, openPlain } from "@cfs/storage";
 import type { Io } from "@cfs/storage";
 
 export const endlessDriveBytes: number = 2 ** 40;
-const path = "/drive";
+export const simDrivePath = "/drive";
+const path = simDrivePath;
 const noBallast = { bytes: 0, keep: async () => undefined, drop: async () => undefined };
 
 type SimDrive = Pick<Parameters<typeof OwnDrives.open>[0], "drives" | "measure">;

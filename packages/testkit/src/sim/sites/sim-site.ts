@@ -2,17 +2,25 @@
 import { assert, CfsError, rootInode, silentLogger } from "@cfs/core";
 import type { Logger, Name } from "@cfs/core";
 import type { Engine } from "@cfs/engine";
+import type { PeerIdentity } from "@cfs/rpc";
 import { Replica } from "@cfs/sites";
 import type { ReplicaPorts, ReplicaRules, ReplicaSettings } from "@cfs/sites";
 import { SimClock } from "../engine/sim-clock.ts";
 import type { Simulation } from "../engine/simulation.ts";
 import { MountNode } from "../mount/mount-node.ts";
-import type { Mounted } from "../mount/mount-node.ts";
+import type { Mounted, MountNodeParts } from "../mount/mount-node.ts";
 import { drawMountPlan } from "../mount/mount-plan.ts";
+import type { MountPlan } from "../mount/mount-plan.ts";
 import { standardMountRules } from "../mount/mount-rules.ts";
 import { PathShell } from "../mount/path-shell.ts";
 import { ServerGroup } from "../mount/server-group.ts";
+import type { ServerNodeParts } from "../mount/server-node.ts";
 import { SimWires } from "../mount/sim-connection.ts";
+
+/** What a run wants otherwise of the cluster of a site. */
+export interface SiteVariant extends Partial<Pick<ServerNodeParts, "rules" | "openTier" | "filterIo" | "logger">> {
+  readonly plan?: Partial<MountPlan>;
+}
 
 export interface SimSiteParts {
   readonly sim: Simulation;
@@ -35,9 +43,11 @@ export class SimSite {
   /** Bytes of all replies. */
   answeredBytes = 0;
   #formerSentBytes = 0;
+  #stop: (() => Promise<void>) | null = null;
   readonly #parts: SimSiteParts;
+  readonly #mountParts: Omit<MountNodeParts, "random" | "onMounted">;
 
-  constructor(parts: SimSiteParts, isFirst: boolean) {
+  constructor(parts: SimSiteParts, isFirst: boolean, variant: SiteVariant = {}) {
     const { sim, serverCount } = parts;
     this.#parts = parts;
     this.name = isFirst ? "a" : "b";
@@ -46,14 +56,30 @@ export class SimSite {
     const placement = { shardCount: random.between(serverCount, 3), isScattered: true };
     const sizes = { logFileBytes: 4 << 20, logChunkBytes: 1 << 20, packedRecordsMin: 0, wrongSegmentRate: 0 };
     const plan = { ...drawMountPlan(random), ...sizes, serverCount, placement, keepsSessions: false, sessionKeepMs: undefined };
-    const common = { sim, wires: new SimWires(sim, random, null), rules: standardMountRules, logger: () => silentLogger, plan };
+    const usual = { sim, wires: new SimWires(sim, random, null), rules: standardMountRules, logger: () => silentLogger };
+    const common = { ...usual, ...variant, plan: { ...plan, ...variant.plan } };
     const mounts = { ...common, history: { submitted: nothing, promised: nothing } };
+    this.#mountParts = mounts;
     this.servers = new ServerGroup({ ...common, onApplied: nothing, observe: nothing });
     this.user = new MountNode({ ...mounts, random: random.fork("user"), onMounted: nothing }, isFirst ? 10 : 20);
     this.host = new MountNode(
       { ...mounts, random: random.fork("host"), onMounted: (mounted) => this.#replicate(mounted) },
       isFirst ? 11 : 21,
     );
+  }
+
+  /** One more client, which is not started yet. */
+  addMount(id: number, identity: PeerIdentity | null = null): MountNode {
+    if (identity !== null) this.#mountParts.wires.identities.set(id, identity);
+    return new MountNode({ ...this.#mountParts, random: this.#parts.sim.random.fork(`mount ${id}`), onMounted: nothing }, id);
+  }
+
+  /** As `cfs admin site remove` does it. */
+  async leave(): Promise<void> {
+    const { replica } = this;
+    await this.#stop?.();
+    this.replica = null;
+    await replica?.forget();
   }
 
   get mounted(): Mounted {
@@ -128,6 +154,11 @@ export class SimSite {
       logger,
     };
     this.replica = new Replica(ports, this.settings, rules);
-    this.replica.run(new AbortController().signal).catch((reason: unknown) => sim.fail(reason));
+    const end = new AbortController();
+    const running = this.replica.run(end.signal).catch((reason: unknown) => sim.fail(reason));
+    this.#stop = () => {
+      end.abort();
+      return running;
+    };
   }
 }

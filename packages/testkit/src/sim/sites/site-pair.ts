@@ -11,6 +11,7 @@ import type { Simulation } from "../engine/simulation.ts";
 import type { PathShell } from "../mount/path-shell.ts";
 import { SafetyViolation } from "../violation.ts";
 import { SimSite } from "./sim-site.ts";
+import type { SiteVariant } from "./sim-site.ts";
 
 export interface Seen {
   readonly path: string;
@@ -62,11 +63,11 @@ export class SitePair {
   #freeAtUs = 0;
   readonly #orders = new WeakMap<Replica, Promise<Uint8Array>>();
 
-  constructor(sim: Simulation, serverCount = 1, rules: ReplicaRules = standardRules) {
+  constructor(sim: Simulation, serverCount = 1, rules: ReplicaRules = standardRules, variants: readonly SiteVariant[] = []) {
     const parts = { sim, rules, serverCount, ask: (from: SimSite, request: Uint8Array) => this.#ask(from, request) };
     this.sim = sim;
-    this.a = new SimSite(parts, true);
-    this.b = new SimSite(parts, false);
+    this.a = new SimSite(parts, true, variants[0]);
+    this.b = new SimSite(parts, false, variants[1]);
     this.sites = [this.a, this.b];
   }
 

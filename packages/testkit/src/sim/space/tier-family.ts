@@ -4,14 +4,9 @@
  * Promises, beside those of filler.ts and recovery-check.ts: the bucket catches up; data leaves
  * full drives; no blob is left when all files are deleted and their recovery points have expired.
  */
-import type { Engine, EngineParts } from "@cfs/engine";
-import { TierHost } from "@cfs/tier";
-import { claim } from "@cfs/tier/bucket";
 import type { Bucket, TierOptions } from "@cfs/tier/bucket";
-import { tierCode } from "@cfs/tier/testing";
 
 import { wallStartMs } from "../engine/sim-clock.ts";
-import type { SimProcess } from "../engine/sim-process.ts";
 import type { Simulation } from "../engine/simulation.ts";
 import { simulationOf } from "../family.ts";
 import type { Family } from "../family.ts";
@@ -19,12 +14,11 @@ import { standardMountRules } from "../mount/mount-rules.ts";
 import { clusterId } from "../mount/server-node.ts";
 import { SafetyViolation } from "../violation.ts";
 import { checkRecoveryPoint } from "./recovery-check.ts";
-import { bucketOn, SimBucket } from "./sim-bucket.ts";
+import { SimTier } from "./sim-tier.ts";
+import type { TierBug } from "./sim-tier.ts";
 import { SmallCluster } from "./small-cluster.ts";
 
-type Bug = (bucket: Bucket, engine: Engine) => void;
-
-const planted: Readonly<Record<string, Bug>> = {
+const planted: Readonly<Record<string, TierBug>> = {
   /** An upload without an answer counts as done. */
   trustUnansweredUploads: ({ store }) => {
     const put = store.put.bind(store);
@@ -52,44 +46,15 @@ const troubleUs = 14e6;
 
 class TierRun {
   readonly cluster: SmallCluster;
-  readonly #store: SimBucket;
-  readonly #bug: Bug | undefined;
-  readonly #hosts = new WeakMap<Engine, TierHost>();
+  readonly #tier: SimTier;
 
-  constructor(sim: Simulation, bug: Bug | undefined) {
-    this.cluster = new SmallCluster({ sim, rules: standardMountRules, openTier: (...what) => this.#openTier(...what) });
-    this.#store = new SimBucket(sim);
-    this.#bug = bug;
-  }
-
-  /** As `openService` does it. */
-  async #openTier(engine: Engine, parts: EngineParts, process: SimProcess): Promise<TierHost> {
-    const openBucket: typeof tierCode.openBucket = async (_parts, _address, dataKeys) => {
-      const bucket = bucketOn(this.#store.connect(process), parts, dataKeys);
-      this.#bug?.(bucket, engine);
-      return bucket;
-    };
-    const own = { engine, clusterId, startedMs: 0, pool: parts.io.pool, drivePath: () => "", code: { ...tierCode, openBucket } };
-    const host = new TierHost({ ...parts, ...own });
-    this.#hosts.set(engine, host);
-    try {
-      await host.start();
-      return host;
-    } catch (reason) {
-      await using closing = new AsyncDisposableStack();
-      closing.defer(() => engine.close());
-      await host.close();
-      throw reason;
-    }
-  }
-
-  get #host(): TierHost | undefined {
-    const { engine } = this.cluster.servers;
-    return engine && this.#hosts.get(engine);
+  constructor(sim: Simulation, bug: TierBug | undefined) {
+    this.#tier = new SimTier(sim, bug);
+    this.cluster = new SmallCluster({ sim, rules: standardMountRules, openTier: (...what) => this.#tier.open(...what) });
   }
 
   async script(): Promise<void> {
-    const [{ cluster }, store] = [this, this.#store];
+    const [{ cluster }, store] = [this, this.#tier.store];
     const { sim, random } = cluster;
     const frozen = await cluster.finish("the tier is to be set", this.#setTier());
     for (const at of [0, 0, -1])
@@ -109,7 +74,7 @@ class TierRun {
     });
     const savedMs = wallStartMs + sim.nowUs / 1000;
     await cluster.until(() => {
-      const { safeMs = 0, bucketOnlyBytes = 0 } = this.#host?.lead?.status ?? {};
+      const { safeMs = 0, bucketOnlyBytes = 0 } = this.#tier.hostIn(cluster.servers)?.lead?.status ?? {};
       return safeMs < savedMs ? "the bucket is behind" : bucketOnlyBytes === 0 ? "no data leaves the drives" : null;
     });
     if (!(await cluster.finish("the bucket is to be read", this.#checkSet(frozen(), -1))))
@@ -120,10 +85,8 @@ class TierRun {
   }
 
   /** The result opens the bucket as a total loss at that moment would leave it. */
-  async #setTier(): Promise<() => Bucket> {
-    const { random, servers, engine } = this.cluster;
-    const host = this.#host as TierHost;
-    const process = servers.list[engine.shards.team.self - 1]?.process as SimProcess;
+  #setTier(): Promise<() => Bucket> {
+    const { random, servers } = this.cluster;
     const options: TierOptions = {
       mode: random.pick(["cache", "cache", "tiered"] as const),
       ageMs: 2_000,
@@ -133,9 +96,7 @@ class TierRun {
       downloadBytesPerSecond: 0,
       drillEveryMs: 0,
     };
-    const dataKeys = await claim(bucketOn(this.#store.connect(process), host.parts), clusterId, "key");
-    await host.change({ url: "s3://simulated", endpoint: "", options, state: "active", dataKeys });
-    return () => bucketOn(this.#store.frozen(), host.parts, dataKeys);
+    return this.#tier.set(servers, options);
   }
 
   /** `at`: 0 for the oldest set, and -1 for the newest. False if there is none. */
