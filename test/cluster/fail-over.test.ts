@@ -3,7 +3,6 @@
  * acknowledged is lost, and a server that stood still says nothing old. Needs root and /dev/fuse.
  */
 import { randomBytes } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { mkdir, open, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
@@ -167,8 +166,6 @@ describe.skipIf(reason !== null)("three servers", () => {
       stopped.signal("SIGCONT");
       expect(await answer).toBe("the server closed the connection");
       expect(await readFile(path, "utf8")).toMatch(/^new /);
-      // The reader never comes back. Each new epoch waits for it again, and takes no new mount.
-      await cluster.until(() => cluster.nodes.some(({ logPath }) => readFileSync(logPath, "utf8").includes("a client is suspended")));
       const again = await cluster.mount("again", stopped);
       expect(await readFile(join(again.path, "f"), "utf8")).toMatch(/^new /);
     });

@@ -4,7 +4,8 @@
  *
  * A limit of one second stays four times as long as the longest recent delay. Delays of others
  * count for less than those of this process: a single starved node should lose its work.
- * Invariant: no lease and no other promise depends on this.
+ * Invariant: no lease and no other promise depends on this. Nor does a heartbeat or another sign
+ * of life, because its receiver has a factor of its own.
  */
 import type { Clock } from "./ports.ts";
 

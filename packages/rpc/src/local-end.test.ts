@@ -2,7 +2,9 @@
  * What only a local stream can get wrong: foreign, dead and silent peers, how it ends, and memory
  * that is given back while bytes come.
  */
-import type { CfsError } from "@cfs/core";
+import { Patience } from "@cfs/core";
+import type { CfsError, Clock } from "@cfs/core";
+import { ManualClock } from "@cfs/core/testing";
 import { connect as connectSocket } from "node:net";
 import type { Socket } from "node:net";
 import { setTimeout } from "node:timers/promises";
@@ -26,12 +28,11 @@ interface Accepted {
   readonly closed: Promise<CfsError | null>;
 }
 
-async function serve(options: { keepAliveMs?: number; pool?: PayloadPool } = {}): Promise<{ port: number; accepted: Promise<Accepted> }> {
-  const { keepAliveMs = 0, pool } = options;
-  const server = new NetworkTransport(
-    { clock: machineClock, ...(pool === undefined ? {} : { pool }) },
-    { closeTimeoutMs: 300, keepAliveMs },
-  );
+async function serve(
+  options: { keepAliveMs?: number; pool?: PayloadPool; clock?: Clock } = {},
+): Promise<{ port: number; accepted: Promise<Accepted> }> {
+  const { keepAliveMs = 0, pool, clock = machineClock } = options;
+  const server = new NetworkTransport({ clock, ...(pool === undefined ? {} : { pool }) }, { closeTimeoutMs: 300, keepAliveMs });
   const accepted = Promise.withResolvers<Accepted>();
   const listener = await server.listen({ host: "127.0.0.1", port: 0 }, (connection) => {
     const frames: ReceivedFrame[] = [];
@@ -138,6 +139,24 @@ test("a silent peer is found by its missing signs of life, and sent ours meanwhi
   const { closed } = await accepted;
   expect((await closed)?.message).toMatch(/^TIMED_OUT: local sent nothing for 200 ms/);
   expect(received()).toMatch(/\n\0{5}/);
+});
+
+test("a server that has stood still waits longer for its peer, but sends its own signs of life in time", async () => {
+  // This patience never fades, because its clock stands still.
+  const patience = new Patience(new ManualClock());
+  patience.noteLag(750);
+  const clock = Object.assign(new ManualClock(), { patience });
+  const { port, accepted } = await serve({ keepAliveMs: 50, clock });
+  const { socket, received, ended } = await rawPeer(port);
+  socket.write(preface);
+  const { closed } = await accepted;
+  for (let count = 1; count <= 6; count++) {
+    await clock.run(50);
+    await expect.poll(received).toBe(greeting + "\0".repeat(5 * count));
+  }
+  await clock.run(50);
+  await ended;
+  expect((await closed)?.message).toMatch(/^TIMED_OUT: local sent nothing for 300 ms/);
 });
 
 test("a connection of which we are paused is not blamed, and one with signs of life stays", async () => {

@@ -9,8 +9,12 @@
  * There are no windows: a receiver that is paused leaves bytes in the socket, and a sender keeps
  * what the socket does not take. A peer that says nothing for two intervals is dead: each end sends
  * a sign of life per interval. While we are paused nobody is blamed.
+ *
+ * Invariant: load makes this end wait longer for its peer, but never delays its own signs of life.
+ * The peer may have no load, and then waits only for the two intervals.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, stretchOf } from "@cfs/core";
+import type { Clock } from "@cfs/core";
 import { LocalStream } from "@cfs/native";
 import { grpcPrefixBytes, trailersFlag } from "./batch-format.ts";
 import { errorOfTrailers, trailersOf } from "./grpc-status.ts";
@@ -40,8 +44,7 @@ export interface LocalEndParts {
   /** A connected socket, which it takes. */
   readonly fd: number;
   readonly peer: string;
-  /** Calls back once after the time; returns how to cancel. */
-  readonly after: (delayMs: number, callback: () => void) => () => void;
+  readonly clock: Pick<Clock, "after" | "patience">;
   /** What this end asks for; null at a server, which is asked. */
   readonly service: StreamService | null;
   /** Called once when the stream has closed. */
@@ -260,8 +263,8 @@ export class LocalEnd implements HotStreamEnd {
       const isHeard = this.#hasHeard || (this.#isOpened && !this.#isReading);
       this.#silentIntervals = isHeard ? 0 : this.#silentIntervals + 1;
       this.#hasHeard = false;
-      if (this.#silentIntervals === 2) {
-        this.#failure ??= new CfsError("TIMED_OUT", `${this.#parts.peer} sent nothing for ${2 * intervalMs} ms`);
+      if (this.#silentIntervals >= 2 * stretchOf(this.#parts.clock)) {
+        this.#failure ??= new CfsError("TIMED_OUT", `${this.#parts.peer} sent nothing for ${this.#silentIntervals * intervalMs} ms`);
         this.#close();
         return;
       }
@@ -272,7 +275,7 @@ export class LocalEnd implements HotStreamEnd {
     // After the loop has polled: a long pause of our own process is not blamed on a peer whose
     // bytes already wait in the socket.
     const wait = (): void => {
-      this.#cancelCheck = this.#parts.after(intervalMs, () => setImmediate(check));
+      this.#cancelCheck = this.#parts.clock.after(intervalMs, () => setImmediate(check));
     };
     wait();
   }

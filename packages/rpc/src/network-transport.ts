@@ -154,7 +154,7 @@ export class NetworkTransport implements Transport {
     }
     const peer = addressText(address);
     const after = (delayMs: number, call: () => void): (() => void) => patient(this.#clock).after(delayMs, call);
-    const end = new LocalEnd({ fd, peer, after, service: options.service ?? "Session" }, { keepAliveMs: this.#keepAliveMs });
+    const end = new LocalEnd({ fd, peer, clock: this.#clock, service: options.service ?? "Session" }, { keepAliveMs: this.#keepAliveMs });
     const connection = new StreamConnection({ end, pool: this.#pool, peer, after }, { closeTimeoutMs: this.#closeTimeoutMs });
     try {
       await withDeadline(this.#clock, options, `cannot connect to ${peer}`, () => end.opened);

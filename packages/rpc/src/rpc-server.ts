@@ -221,7 +221,7 @@ export class RpcServer implements Listener {
     const isWelcome = this.#security === null || isSameUser(fd);
     const after = (delayMs: number, call: () => void): (() => void) => patient(this.#clock).after(delayMs, call);
     const onReleased = (): void => this.#forget(connection);
-    const end = new LocalEnd({ fd, peer, after, onReleased, service: null }, { keepAliveMs: this.#keepAliveMs });
+    const end = new LocalEnd({ fd, peer, clock: this.#clock, onReleased, service: null }, { keepAliveMs: this.#keepAliveMs });
     const connection: StreamConnection = new StreamConnection(
       { end, pool: this.#pool, peer, after },
       { closeTimeoutMs: this.#closeTimeoutMs },
