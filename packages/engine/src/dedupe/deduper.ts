@@ -181,6 +181,7 @@ export class Deduper {
 
   /** Each chunk is a piece, so the record joins none, and each can die by itself. */
   async #store(shard: Shard, load: readonly FoundChunk[]): Promise<void> {
+    this.#parts.engine.shards.team.mustLast();
     const pieces = load.map(({ bytes, uses: [{ ino, offsetBytes, lengthBytes }] }) => ({ views: [bytes], ino, offsetBytes, lengthBytes }));
     const { segment, extents } = await this.#parts.engine.writer.write(pieces, { isHashed: true });
     // The packer finds no border inside a chunk. If it did, the parts would only match nothing.

@@ -47,7 +47,7 @@ const referencesMax = 4096;
 export const pieceOverheadBytes = 512;
 
 export interface CompactorParts {
-  readonly shards: Pick<Shards, "ofSegment" | "usage">;
+  readonly shards: Pick<Shards, "ofSegment" | "usage" | "team">;
   readonly store: SegmentStore;
   readonly reads: ReadPath;
   readonly writer: SegmentWriter;
@@ -131,7 +131,13 @@ export class Compactor {
 
   /** Other work that swaps chunks. Beside a compaction, one of both would copy in vain. */
   inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
-    return this.#runs.run(() => this.#parts.rates.inBackground(turnLoadBytes, work));
+    const { rates, shards } = this.#parts;
+    const begin = async (): Promise<Result> => {
+      // Turns that have waited beyond the end of the epoch could commit nothing.
+      shards.team.mustLast();
+      return await work();
+    };
+    return this.#runs.run(() => rates.inBackground(turnLoadBytes, begin));
   }
 
   async #compact(segments: readonly Segment[], begun: SegmentId[]): Promise<number> {
@@ -236,6 +242,7 @@ export class Compactor {
 
   /** Takes the pieces of one chunk in; what is full meanwhile goes to a segment of its own. */
   async #add(before: Load, references: readonly Reference[]): Promise<Load> {
+    this.#parts.shards.team.mustLast();
     let load = before;
     const pieces = planPieces(joinReferences(references));
     const chunk = await this.#readPieces(pieces).catch((reason: unknown) => {
@@ -291,6 +298,8 @@ export class Compactor {
     const [first] = pieces;
     if (first === undefined) return;
     const { writer, shards } = this.#parts;
+    // Nothing can interrupt the packing, and zstd takes seconds on a loaded machine.
+    shards.team.mustLast();
     const shard = shards.ofSegment(first.piece.segment);
     const stored = await writer.write(
       pieces.map(({ piece: { lengthBytes, origin }, bytes }): Piece => ({ views: [bytes], lengthBytes, ...origin })),

@@ -17,7 +17,7 @@ import { joinReferences, planPieces, referencesWithin } from "../reclaim/moves.t
 import type { ChunkSource, MovedPiece, Reference } from "../reclaim/moves.ts";
 
 export interface ColdBatchParts {
-  readonly engine: Pick<Engine, "reads" | "writer" | "compactor" | "rates">;
+  readonly engine: Pick<Engine, "reads" | "writer" | "compactor" | "rates" | "shards">;
   readonly packer: Pick<SegmentPacker, "survey" | "tryCold">;
   readonly state: KvState;
   readonly logger: Logger;
@@ -114,6 +114,7 @@ export class ColdBatch {
     const { engine, packer } = this.#parts;
     const found: { chunk: ColdChunk; bytes: Uint8Array }[] = [];
     for (const { piece, tenant } of wanted) {
+      engine.shards.team.mustLast();
       const start = { kind: "chunk", segment: segment.id, chunkIndex: piece.chunkIndex, rawOffsetBytes: piece.rawOffsetBytes } as const;
       const range = await engine.reads.readChunk(start, piece.lengthBytes);
       const bytes = Buffer.concat(range.parts);
@@ -127,6 +128,7 @@ export class ColdBatch {
     }
     const chunks = found.map(({ chunk }) => chunk);
     if (isCold(segment)) return { segment, chunks, gainBytes: 0 };
+    engine.shards.team.mustLast();
     const trial = found.filter((_, at) => at % Math.ceil(found.length / trialChunks) === 0);
     const tried = await packer.tryCold(trial.map(({ bytes }) => bytes));
     const gainShare = 1 - total(tried.chunks, ({ storedBytes }) => storedBytes) / total(trial, ({ chunk }) => chunk.storedBytes);
@@ -189,6 +191,8 @@ export class ColdBatch {
   /** False if it had to yield before the end. */
   async store(onMoved: (rawBytes: number) => void): Promise<boolean> {
     const { engine, state, mustYield } = this.#parts;
+    // Sorting a large batch into families blocks the event loop.
+    if (mustYield()) return false;
     const members = this.#paying();
     const limits = { bytesMax: engine.writer.rawBytesMax - loadChunksMax * pieceOverheadBytes, countMax: loadChunksMax };
     for (const [tenant, families] of ColdBatch.#families(members)) {

@@ -142,6 +142,28 @@ test("a write and a copy in the middle of a batch keep their bytes", async () =>
   expect(await bed.check()).toEqual([]);
 });
 
+test.each(["examines", "moves"])("the end of the epoch stops a batch that %s its data, before it packs any", async (stage) => {
+  await using cold = await start();
+  const { engine, io } = cold.bed;
+  for (const seed of [1, 2]) await cold.put(text(seed));
+  await cold.set({ compress: "zstd" });
+  await expect.poll(() => engine.reduction.pending(), soon).toMatchObject({ files: 0, isSearching: false });
+  const packer = new NativePacker(io.pool, "0".repeat(32));
+  const worker = new Recompressor({ engine, packer, clock: new ManualClock(), logger: silentLogger });
+  const readChunk = engine.reads.readChunk.bind(engine.reads);
+  let lateReadCount = 0;
+  vi.spyOn(engine.reads, "readChunk").mockImplementation((...what) => {
+    if (engine.shards.team.isOver) lateReadCount++;
+    if (stage === "examines" || worker.waitingBytes > 0) engine.shards.team.end();
+    return readChunk(...what);
+  });
+  const write = vi.spyOn(engine.writer, "write");
+  await expect(async () => {
+    for (let count = 0; count < 100; count++) await worker.step();
+  }).rejects.toThrow("AGAIN");
+  expect([lateReadCount, write.mock.calls.length]).toEqual([0, 0]);
+});
+
 test("no delta has its base in another tenant, also after compaction", async () => {
   await using cold = await start();
   const { bed } = cold;

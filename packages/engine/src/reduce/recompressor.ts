@@ -22,7 +22,7 @@ import type { ColdCursor, ColdCursors } from "./cold-cursors.ts";
 import { ColdPartners, isMovable, sketchesOf } from "./cold-partners.ts";
 
 export interface RecompressorParts extends Pick<ColdBatchParts, "packer"> {
-  readonly engine: ColdBatchParts["engine"] & Pick<Engine, "shards" | "segments" | "others" | "healer" | "deduper" | "references">;
+  readonly engine: ColdBatchParts["engine"] & Pick<Engine, "segments" | "others" | "healer" | "deduper" | "references">;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -120,7 +120,7 @@ export class Recompressor {
     const { engine, clock } = this.#parts;
     for (const shard of engine.shards.list) {
       const { state } = shard;
-      if (!state.dedupe.wasEverSet) return;
+      if (!state.dedupe.wasEverSet || this.#isClosed) return;
       const known = this.#cursors.get(shard);
       const cursors = known?.tableNumber === state.trees.number ? known : await loadCursors(state);
       this.#cursors.set(shard, cursors);
