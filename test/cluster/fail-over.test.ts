@@ -168,6 +168,8 @@ describe.skipIf(reason !== null)("three servers", () => {
       expect(await readFile(path, "utf8")).toMatch(/^new /);
       const again = await cluster.mount("again", stopped);
       expect(await readFile(join(again.path, "f"), "utf8")).toMatch(/^new /);
+      const events = async (): Promise<string> => (await cluster.cfs(["admin", "events", "--server", stopped.address])).stdout;
+      await expect.poll(events, { interval: 1_000 }).toMatch(/server \d has lost its shards, because it (does not answer|is down)/);
     });
   });
 });

@@ -16,6 +16,7 @@ import type { Replicas, Roster } from "@cfs/engine";
 import { rulesWithDarkShards } from "@cfs/namespace";
 import { basisOf } from "./epoch-calls.ts";
 import type { Beat, EpochCalls, Offer, Pulse, ReplicaView } from "./epoch-calls.ts";
+import type { EpochChange, EpochChanges } from "./epoch-changes.ts";
 import type { CallStreams } from "./peers/call-streams.ts";
 import { DarkWatch, newestReplica } from "./replicas/dark-watch.ts";
 import type { Darkness } from "./replicas/dark-watch.ts";
@@ -34,6 +35,9 @@ export interface CoordinatorParts {
   readonly isLost: (node: number) => boolean;
   /** A new epoch would interrupt a command of an operator. */
   readonly isBusy: () => boolean;
+  readonly changes: EpochChanges;
+  /** This node has begun an epoch that follows another one. */
+  readonly onEpoch?: (change: EpochChange) => void;
   /** Stands still while this process does. */
   readonly clock: Clock;
   readonly logger: Logger;
@@ -172,8 +176,21 @@ export class Coordinator {
     this.problem = "";
     logger.info("this node coordinates", { node: replicas.self, epoch, serving: servingNodes(owners).join() });
     if (dark.shards.length > 0) logger.error("some shards lack a majority", { shards: dark.shards.join(), missing: dark.missing.join() });
+    this.#reportChange(owners, offers);
     this.#beat();
     return round;
+  }
+
+  #reportChange(owners: readonly number[], offers: ReadonlyMap<number, Offer>): void {
+    const { changes, onEpoch, replicas, isUp } = this.#parts;
+    const change = changes.changeTo(owners, (node) => ({
+      isUp: isUp(node),
+      hasOffered: offers.has(node),
+      isResting: offers.get(node)?.isResting === true,
+      isInMaintenance: replicas.inMaintenance.includes(node),
+      isLeaving: replicas.map?.nodes[node - 1]?.state !== "ok",
+    }));
+    if (change !== null) onEpoch?.(change);
   }
 
   #nextEpoch(): number {
@@ -295,12 +312,13 @@ export class Coordinator {
     round.told.delete(node);
     if (round !== this.#round || !round.owners.includes(node)) return;
     if (node !== this.#parts.replicas.self) this.#restOf(node).begin();
+    this.#parts.changes.noteFault(node, what);
     round.ended.resolve(`server ${node} ${what}`);
   }
 
   /** A stream to the node broke, or membership has declared it dead. */
-  nodeDown(node: number): void {
-    if (this.#round !== null) this.#blame(this.#round, node, "is down");
+  nodeDown(node: number, why: string): void {
+    if (this.#round !== null) this.#blame(this.#round, node, why);
   }
 
   /** This node has left the epoch. */
@@ -402,6 +420,8 @@ export class Coordinator {
     const isSteady = clock.monotonicMs() - round.found.sinceMs >= steadyMs * (isReady ? 1 : 60);
     if (losers.some((node) => !healthy.has(node)) || (losers.length > 0 && isSteady && !isBusy())) {
       this.#wanted = wanted;
+      const cutOff = losers.filter((node) => !healthy.has(node) && round.pulses.get(node)?.isResting === false);
+      for (const node of cutOff) this.#parts.changes.noteFault(node, "does not reach all other servers");
       round.ended.resolve(`${losers.length} shards get other leaders`);
     } else if (
       losers.length === 0 &&

@@ -12,9 +12,11 @@ import type { Shards } from "@cfs/engine";
 import type { Connection } from "@cfs/rpc";
 import { encodeServerMessage } from "@cfs/session";
 import { Coordinator } from "./coordinator.ts";
+import type { CoordinatorParts } from "./coordinator.ts";
 import { Duty } from "./duty.ts";
 import type { DutyParts, Served } from "./duty.ts";
 import type { Beat, EpochCalls, Offer, Pulse, Release } from "./epoch-calls.ts";
+import { EpochChanges } from "./epoch-changes.ts";
 import { KeptLeases } from "./kept-leases.ts";
 import { Lobby } from "./lobby.ts";
 import { CallStreams } from "./peers/call-streams.ts";
@@ -28,6 +30,7 @@ import { Rest } from "./rest.ts";
 export interface ServingParts<Service extends Served>
   extends
     Omit<DutyParts<Service>, "team" | "keptLeases" | "areOthersMoving" | "onSlow" | "open">,
+    Pick<CoordinatorParts, "onEpoch">,
     Pick<CallStreamsParts, "clusterId" | "connect"> {
   /** `overview` is null unless this node coordinates. */
   readonly open: (shards: Shards, clientIds: readonly ClientId[], overview: ReplicaOverview | null) => Promise<Service>;
@@ -52,12 +55,15 @@ export class Serving<Service extends Served> {
   readonly #lobby: Lobby;
   readonly #spares: SpareReplicas;
   readonly #keptLeases = new KeptLeases();
+  readonly #changes: EpochChanges;
   readonly #calls: EpochCalls;
   /** Engines of earlier epochs close beside the new one. They can change nothing any more. */
   readonly #closing = new Set<Promise<void>>();
   readonly streams: CallStreams;
   readonly coordinator: Coordinator;
   #epoch = 0;
+  /** The nodes of its shards. */
+  #owners: readonly number[] = [];
   /** The newest of this epoch. */
   #lastBeat: Beat | null = null;
   #reportText = "";
@@ -78,6 +84,7 @@ export class Serving<Service extends Served> {
     this.#rest = new Rest(parts.clock, slowRestMs);
     this.#lobby = new Lobby({ ...parts, hasAnswer: () => this.#knowsWhoServes, answer: (connection) => this.#admit(connection) });
     this.#spares = new SpareReplicas(parts);
+    this.#changes = new EpochChanges(parts.clock);
     this.#calls = {
       offer: (lostMajority) => this.#offer(lostMajority),
       lead: (owners) => this.#lead(owners),
@@ -91,6 +98,7 @@ export class Serving<Service extends Served> {
     this.coordinator = new Coordinator({
       ...parts,
       streams: this.streams,
+      changes: this.#changes,
       isLost: (number) => this.current?.engine.others.isGivenUp(number) === true,
       isBusy: () => this.current?.isBusy === true,
     });
@@ -125,8 +133,8 @@ export class Serving<Service extends Served> {
   }
 
   /** A stream to the node broke, or membership has declared it dead. */
-  nodeDown(node: number): void {
-    this.coordinator.nodeDown(node);
+  nodeDown(node: number, why = "is down"): void {
+    this.coordinator.nodeDown(node, why);
     this.streams.reset(node);
   }
 
@@ -174,6 +182,7 @@ export class Serving<Service extends Served> {
     if (owners.includes(0)) this.#lost = { text: "", untilMs: 0 };
     const { replicas, clock, open } = this.#parts;
     const epoch = this.#epoch;
+    this.#owners = owners;
     const team = new Team({ clock, send: (node, name, args) => this.streams.call(node, epoch, name, args) }, replicas.self, {
       epoch,
       owners,
@@ -225,6 +234,7 @@ export class Serving<Service extends Served> {
     const duty = this.#duty;
     this.#cancelForsaken();
     if (duty !== null) duty.beat = beat;
+    if (duty !== null && beat !== null) this.#changes.noteServing(this.#epoch, this.#owners);
     if (duty?.team.isCoordinator === false) this.#cancelForsaken = patient(clock).after(forsakenMs, () => duty.team.end());
     if (news !== null && Object.keys(news.shares).length > 0) this.shares = news.shares;
     // An engine that closes may still read its shards.

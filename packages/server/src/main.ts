@@ -7,7 +7,7 @@ import { availableParallelism } from "node:os";
 import { trustService } from "@cfs/api";
 import type { JoinOptions } from "@cfs/cluster";
 import { CfsError, jsonLogger, mustBeOutsideCfs, SteadyClock, stopStep, systemClock, systemRandom, waitAtMost } from "@cfs/core";
-import type { Clock, Logger, LogLevel } from "@cfs/core";
+import type { Logger, LogLevel } from "@cfs/core";
 import { BlockThreads, keepScrubbed, keepStateFiles, mustBePrivate, payloadPool, stateDirectories, Tickets } from "@cfs/drives";
 import type { DrivePresence, OpenDrives } from "@cfs/drives";
 import { shardCountMax } from "@cfs/namespace";
@@ -23,7 +23,7 @@ import { noteCluster } from "./cluster-note.ts";
 import { openCatalog, openDriveKeys } from "./encrypted-places.ts";
 import type { EncryptionOptions } from "./encrypted-places.ts";
 import { checkAddress } from "./http/check-address.ts";
-import { LoopWatch } from "./loop-watch.ts";
+import { LoopWatch } from "./insight/loop-watch.ts";
 import { mustBeMember, watchRemoval } from "./member-check.ts";
 import { MemoryTrim } from "./memory-trim.ts";
 import { Node } from "./node.ts";
@@ -134,7 +134,8 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   let trust: NodeTrust | null = null;
   const catalog = openCatalog(stack, { clock, logger }, drives, options);
   const machine = { catalog, io, keys, store, drives, clock, machineClock, driveClock, random, logger, choice, guard, trust: () => trust };
-  const parts = { ...machine, ...openDirectReads(stack, machine, { ...options, connectionsMax }) };
+  const loopWatch = stack.use(new LoopWatch({ clock: machineClock, logger, cpuMs: ownCpuMs }));
+  const parts = { ...machine, loopWatch, ...openDirectReads(stack, machine, { ...options, connectionsMax }) };
   const spareFiles = spareFilesOfThisProcess(drives.list.length);
   const node = await Node.open(parts, { ...options, shardCount, startedMs, connectionsMax, spareFiles }, (reason) => onFailed(reason));
   atStop("this node", () => node.close());
@@ -153,7 +154,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const tokens = trust === null ? serveAlone(rpc, options.home, logger) : await trust.serve(rpc);
   stack.defer(watchRemoval(node.memberView, (reason) => onFailed(reason)));
   failedEarly.signal.throwIfAborted();
-  watchThisProcess(stack, { clock, machineClock, logger });
+  watchThisProcess(stack, parts);
   times.done("servicesMs");
   const { clusterId, node: number, list } = drives;
   logger.info(node.isServing ? "serving" : "running", { ...rpc.address, node: number, drives: list.length, clusterId, ...times.fields });
@@ -273,11 +274,8 @@ export async function checkMachine(options: ServerOptions): Promise<number> {
   return connectionsMax;
 }
 
-function watchThisProcess(
-  stack: AsyncDisposableStack,
-  { clock, machineClock, logger }: { readonly clock: Clock; readonly machineClock: Clock; readonly logger: Logger },
-): void {
-  stack.use(new LoopWatch({ clock: machineClock, logger, cpuMs: ownCpuMs }));
+function watchThisProcess(stack: AsyncDisposableStack, { clock, logger, loopWatch }: NodeParts): void {
+  loopWatch.start();
   stack.use(new MemoryTrim({ clock, logger, residentBytes: process.memoryUsage.rss, trim: trimMemory }));
 }
 

@@ -27,6 +27,7 @@ import type { OwnFacts } from "./admin/own-health.ts";
 import { withVisibleWaits } from "./admin/waits.ts";
 import { NodeMetrics } from "./http/node-metrics.ts";
 import { NodeInsight } from "./insight/node-insight.ts";
+import type { LoopWatch } from "./loop-watch.ts";
 import type { MemberView } from "./member-check.ts";
 import { openService } from "./service.ts";
 import type { Service, ServiceOptions, ServiceParts } from "./service.ts";
@@ -53,6 +54,7 @@ export interface NodeParts {
   readonly choice: TransportChoice;
   readonly guard: WorkerGuard;
   readonly catalog: Catalog;
+  readonly loopWatch: LoopWatch;
   readonly tickets: Tickets;
   readonly blockThreads: BlockThreads;
   /** Null without certificates, and before they are opened. */
@@ -153,6 +155,7 @@ export class Node {
       clock,
       logger,
       onFailed,
+      onEpoch: (change) => this.#insight.onEpoch(change),
       hasFailed: () => this.fatal !== null,
       random: parts.random,
       clusterId: parts.drives.clusterId,
@@ -169,7 +172,7 @@ export class Node {
       card: () => this.#card,
       enter: (card) => enterBy(this.#callsParts, card, links),
       openMembers: (seeds, onMember) => this.#openMembers(seeds, onMember),
-      onDown: (node) => this.#serving.nodeDown(node),
+      onDown: (node, why) => this.#serving.nodeDown(node, why),
       onAddresses: (addresses) => this.#serving.setServers(addresses),
     });
   }

@@ -26,11 +26,13 @@ export interface NeighboursParts {
   readonly enter: (card: NodeCard) => Promise<void>;
   /** Begins to find out who is alive, by asking these nodes first. */
   readonly openMembers: (seeds: readonly string[], onMember: (nodeId: string, isAlive: boolean) => void) => Promise<Pick<Members, "close">>;
-  readonly onDown: (node: number) => void;
+  /** `why` continues "server 2 …". */
+  readonly onDown: (node: number, why: string) => void;
   /** The addresses of all nodes have changed. */
   readonly onAddresses: (addresses: readonly string[]) => void;
 }
 
+const whyBySource = { stream: "has lost its connection", membership: "does not answer probes" } as const;
 const lookMs = 500;
 const looksPerMark = 4;
 
@@ -67,20 +69,20 @@ export class Neighbours {
   }
 
   /** Something was learned about a node; `source` says by what. */
-  note(peer: PeerId, source: string, isUp: boolean): void {
+  note(peer: PeerId, source: keyof typeof whyBySource, isUp: boolean): void {
     const reasons = this.#down.get(peer) ?? new Set();
     const wasUp = reasons.size === 0;
     if (isUp) reasons.delete(source);
     else reasons.add(source);
     this.#down.set(peer, reasons);
     if (wasUp === (reasons.size === 0)) return;
-    this.#parts.logger.info(isUp ? "a node is up" : "a node is down", { node: peer });
+    this.#parts.logger.info(isUp ? "a node is up" : "a node is down", { node: peer, source });
     const { replicas } = this.#parts;
     replicas.driver.setPeerUp(peer, isUp);
     if (isUp) this.#downSinceMs.delete(peer);
     else {
       this.#downSinceMs.set(peer, this.#parts.clock.monotonicMs());
-      this.#parts.onDown(peer);
+      this.#parts.onDown(peer, whyBySource[source]);
     }
     if (isUp || peer !== replicas.leader) return;
     const costOf = (node: number): number => Number(replicas.inMaintenance.includes(node));

@@ -27,6 +27,7 @@ export interface OwnReportParts {
   readonly choice: TransportChoice;
   readonly relayed: () => readonly RelayReport[];
   readonly blockThreads: { readonly slowIo: string };
+  readonly loopWatch: { readonly overloadMs: number };
   readonly clock: Clock;
 }
 
@@ -57,6 +58,7 @@ export class OwnReport {
       connectionCount: this.#parts.choice.accepted.size,
       relayed: this.#parts.relayed(),
       slowIo: this.#parts.blockThreads.slowIo,
+      overloadMs: this.#parts.loopWatch.overloadMs,
       encryption: this.#parts.encryption.drives,
       ...this.#measured,
     };

@@ -39,6 +39,8 @@ export interface ClusterFacts extends Pick<NodeDetails, "protection" | "healing"
   /** Segments wait to be re-encoded, and the drives have no space for the copies. */
   readonly isShortOfSpace: boolean;
   readonly detours: readonly DetourFacts[];
+  /** Of the last minute; 0 for a server that keeps up. */
+  readonly overloads?: readonly { readonly node: number; readonly blockedMs: number }[];
 }
 
 /** A server that was drained may be off. */
@@ -94,6 +96,11 @@ export function clusterWarnings(facts: ClusterFacts): Reason[] {
   for (const subject of facts.lagging) {
     const text = `server ${subject} is behind with the journal and cannot take over`;
     found.push(reason("server-behind", text, { subject, advice: "if this lasts, see its log" }));
+  }
+  for (const { node: subject, blockedMs } of facts.overloads ?? []) {
+    const text = `server ${subject} is overloaded: it has answered nothing for ${formatDuration(blockedMs / 1000)} of the last minute`;
+    const advice = "give it more CPU time or memory, or move other programs off its machine";
+    if (blockedMs > 0) found.push(reason("server-overloaded", text, { subject, advice }));
   }
   if (protection.degradedBytes > 0) {
     const text = `${formatBytes(protection.degradedBytes)} of file data lack fragments`;

@@ -52,6 +52,11 @@ test("full drives point to the snapshots that hold space, and a failing schedule
   expect(judgeHealth({ ...well, scheduleWarnings: ["it fails"] })).toMatchObject({ level: "warning", warnings: ["it fails"] });
 });
 
+test("an overloaded server is a warning", () => {
+  const overloads = [0, 14_000].map((blockedMs, at) => ({ node: at + 1, blockedMs }));
+  expect(judgeHealth({ ...well, overloads })).toMatchObject({ level: "warning", reasons: [{ code: "server-overloaded", subject: "2" }] });
+});
+
 test("a server that is down is named, with what the next loss would mean", () => {
   const down = servers.map((one) => (one.number === 2 ? { ...one, isUp: false, graceLeftMs: 90_000 } : one));
   const { level, warnings } = judgeHealth({ ...well, servers: down, spareVoters: { nodes: 0, domains: 0 } });

@@ -183,6 +183,7 @@ export class NodeStatus {
       rawFreeBytes: report.rawFreeBytes,
       encryption: encryptionOf(this.#parts),
       slowIo: reports.nodes.map((node) => ({ node, text: reports.of(node)?.slowIo ?? "" })),
+      overloads: reports.nodes.map((node) => ({ node, blockedMs: reports.of(node)?.overloadMs ?? 0 })),
       silentMs: upkeep.driveSet.silentMs,
       fatal: this.#parts.fatal(),
     });

@@ -4,17 +4,20 @@
  */
 import { maintenanceService } from "@cfs/api";
 import type { AdminService, MaintenanceService, MountTrafficReply, Reason } from "@cfs/api";
-import { CfsError, LatencyFigures } from "@cfs/core";
+import type { EpochChange } from "@cfs/cluster";
+import { CfsError, LatencyFigures, Periodic } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import { NodeCalls } from "@cfs/drives";
 import type { BlockMeter, NodeCallsParts } from "@cfs/drives";
 import type { Engine, Replicas } from "@cfs/engine";
 import type { Handlers, UnaryMethod } from "@cfs/rpc";
 import { noMajority } from "../admin/own-health.ts";
+import type { LoopWatch } from "./loop-watch.ts";
 import type { Action } from "../trust/audited-calls.ts";
 import { actionEvent } from "./action-events.ts";
 import { Chronicle } from "./chronicle.ts";
-import type { ChronicleParts } from "./chronicle.ts";
+import type { ChronicleParts, Happening } from "./chronicle.ts";
+import { blockEvent, epochEvents, SlowCommits } from "./stall-events.ts";
 import { Traffic } from "./traffic.ts";
 import type { TrafficSums } from "./traffic.ts";
 
@@ -25,6 +28,7 @@ export interface NodeInsightParts extends NodeCallsParts, Pick<ChronicleParts, "
   readonly isOld: (node: number) => boolean;
   readonly lostMajority: () => string | null;
   readonly figures: Engine["figures"];
+  readonly loopWatch: Pick<LoopWatch, "onBlocked">;
   /** Null while this node does not serve. */
   readonly sessions: () => Engine["sessions"] | null;
   readonly clock: Clock;
@@ -34,6 +38,7 @@ export interface NodeInsightParts extends NodeCallsParts, Pick<ChronicleParts, "
 
 export type InsightMaintenance = Pick<Handlers<MaintenanceService>, "history" | "traffic" | "mountTraffic">;
 
+const commitsLookMs = 2_000;
 const keepersMax = 5;
 const callTimeoutMs = 5_000;
 
@@ -41,6 +46,7 @@ export class NodeInsight {
   readonly #parts: NodeInsightParts;
   readonly #calls: NodeCalls;
   readonly #traffic: Traffic;
+  readonly #commitLooks: Periodic;
   readonly chronicle: Chronicle;
   /** Mounts that read fragments of this node by themselves. */
   readonly #direct = { read: new LatencyFigures(), bytes: 0 };
@@ -67,6 +73,19 @@ export class NodeInsight {
       others: () => this.#nodes.filter((node) => node !== self).map((number) => ({ number, isUp: isUp(number) })),
       fetch: async (node, afterMs) => (await this.#call(node, maintenanceService.traffic, { afterMs })).steps,
     });
+    parts.loopWatch.onBlocked = (block) => this.#record(blockEvent(self, block));
+    const commits = new SlowCommits(self, parts.figures.commit);
+    const often = { intervalMs: commitsLookMs, failure: "looking for slow commits failed" };
+    this.#commitLooks = new Periodic(parts, often, () => this.#record(commits.look()));
+    this.#commitLooks.start();
+  }
+
+  #record(event: Happening | null): void {
+    if (event !== null) this.chronicle.record(event);
+  }
+
+  onEpoch(change: EpochChange): void {
+    for (const event of epochEvents(change)) this.chronicle.record(event);
   }
 
   /** An older release would write the unknown method to its audit log, as a rejection. */
@@ -146,6 +165,7 @@ export class NodeInsight {
 
   async close(): Promise<void> {
     this.#traffic.close();
-    await Promise.all([this.#calls.close(), this.chronicle.close()]);
+    this.#parts.loopWatch.onBlocked = () => undefined;
+    await Promise.all([this.#commitLooks.close(), this.#calls.close(), this.chronicle.close()]);
   }
 }

@@ -16,6 +16,7 @@ function bed(): { now: number; cpu: number; said: unknown[]; pass(): void; watch
   const said: unknown[] = [];
   const state = { now: 0, cpu: 0, said, pass: () => pending?.(), watch: null as unknown as LoopWatch };
   state.watch = new LoopWatch({ clock, logger: { warn: (message, fields) => said.push([message, fields]) }, cpuMs: () => state.cpu });
+  state.watch.start();
   return state;
 }
 
@@ -29,6 +30,21 @@ test("a loop that is in time says nothing, one that stood still says for how lon
   state.pass();
   expect(state.said).toEqual([["the event loop was blocked", { forMs: 9_000, cpuMs: 40 }]]);
   expect(state.watch.longestMs).toBe(9_000);
+});
+
+test("only blocks that come again and again are an overload, which ends a minute later", () => {
+  const state = bed();
+  const blockedMs: number[] = [];
+  state.watch.onBlocked = ({ forMs }) => blockedMs.push(forMs);
+  const overloads = [20_000, 2_000, 3_000].map((forMs) => {
+    state.now += 500 + forMs;
+    state.pass();
+    return state.watch.overloadMs;
+  });
+  expect(overloads).toEqual([0, 0, 25_000]);
+  expect(blockedMs).toEqual([20_000, 2_000, 3_000]);
+  state.now += 60_000;
+  expect(state.watch.overloadMs).toBe(0);
 });
 
 test("a closed watch is silent", async () => {
