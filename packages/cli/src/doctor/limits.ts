@@ -1,7 +1,6 @@
 /** Memory, and the limits that a server would inherit from this shell. The unit sets its own. */
 import { readFileSync } from "node:fs";
-import { totalmem } from "node:os";
-import { formatBytes } from "@cfs/core";
+import { formatBytes, usableMemoryBytes } from "@cfs/core";
 import { type Finding, fine, refusal, warning } from "./finding.ts";
 
 /** The largest heap of a server. */
@@ -9,7 +8,7 @@ const memoryBytesMin = 1 << 30;
 /** The buffers that a server registers with io_uring. */
 const lockedBytesMin = 64 << 20;
 
-export function memoryFinding(bytes: number = Math.min(totalmem(), process.constrainedMemory() || Infinity)): Finding {
+export function memoryFinding(bytes: number = usableMemoryBytes()): Finding {
   const found = `${formatBytes(bytes)} of memory`;
   if (bytes >= memoryBytesMin) return fine("limits.memory", found);
   return warning("limits.memory", `only ${found}`, "the kernel may kill a busy server or mount", "give it 1 GiB or more");

@@ -2,11 +2,11 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { on, once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { totalmem } from "node:os";
 import { basename } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import type { Address } from "@cfs/core";
+import { usableMemoryBytes } from "@cfs/core";
 import { type Config, contentPaths } from "../config.ts";
 import { refusal } from "../refusal.ts";
 import { type Answer, type Event, type Report, type Request, socketAddress } from "./messages.ts";
@@ -94,7 +94,11 @@ export async function askRunning(config: Config, request: Request, listener: Lis
 /** Resolves with the first answer. After that only a mount goes on. */
 export async function startWorker(config: Config, order: Omit<Order, "configPath">, listener: Listener): Promise<Started> {
   // The catalog is in memory, and grows with the pool.
-  const heap = [`--max-old-space-size=${Math.floor(totalmem() / 2 ** 20)}`, "--initial-old-space-size=256", "--max-semi-space-size=16"];
+  const heap = [
+    `--max-old-space-size=${Math.floor(usableMemoryBytes() / 2 ** 20)}`,
+    "--initial-old-space-size=256",
+    "--max-semi-space-size=16",
+  ];
   const main = fileURLToPath(new URL("./worker-main.ts", import.meta.url));
   const worker = spawn(process.execPath, [...process.execArgv, ...heap, main, JSON.stringify({ ...order, configPath: config.path })], {
     stdio: ["ignore", "ignore", order.logPath === null ? "inherit" : "ignore", "ipc"],
