@@ -1,7 +1,8 @@
 /** A mount outlives its worker: kills, defects and upgrades under programs. Needs root and FUSE. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { mkdir, open, readFile, rename, stat, statfs, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { basename, join } from "node:path";
+import { ownVersion } from "@cfs/core";
 import { Cluster, ClusterMount, freePort, programArguments } from "@cfs/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { isLong, whySkipped } from "../settings.ts";
@@ -47,6 +48,11 @@ async function programs(name: string, ...words: (string | number)[]): Promise<st
   return stdout === "" ? stderr + readFileSync(mount.logPath, "utf8").slice(-3_000) : stdout;
 }
 
+/** The lines of the server's log about suspended sessions. */
+function suspended(): string {
+  return (readFileSync(cluster.serverLog, "utf8").match(/^.*is suspended until it comes back.*$/gm) ?? []).join("\n");
+}
+
 async function metric(name: string): Promise<number> {
   return Number(new RegExp(`^${name} (\\d+)`, "m").exec(await (await fetch(`http://${http}/metrics`)).text())?.[1]);
 }
@@ -71,6 +77,30 @@ describe.skipIf(whySkipped("the supervisor of a mount") !== null)("a mount whose
 
   test("serves SQLite and random calls as a model does", async () => {
     expect(await programs("load", ...(isLong ? [25, Date.now() % 1e6] : [3, 1]))).toBe("right\n");
+  });
+
+  test("keeps its session through a slow restart, but not when its supervisor dies too", async () => {
+    const doomed = await cluster.mount({ name: "doomed" });
+    const slow = await cluster.mount({ name: "slow" });
+    const states = async (): Promise<object> => {
+      const { stdout } = await cluster.cfs(["admin", "client", "list", "--json", "--server", cluster.address]);
+      const { clients } = JSON.parse(stdout) as { clients: { mountpoint: string }[] };
+      return Object.fromEntries(clients.map((client) => [basename(client.mountpoint), client]));
+    };
+    expect(await states()).toMatchObject({ slow: { version: ownVersion() } });
+    const { workerPid } = slow;
+    process.kill(slow.pid, "SIGSTOP");
+    try {
+      // The worker dies first. With the same time for both, its session would be suspended first.
+      process.kill(workerPid, "SIGKILL");
+      process.kill(doomed.pid, "SIGKILL");
+      await expect.poll(() => suspended(), { timeout }).toContain(doomed.path);
+      expect(suspended()).not.toContain(slow.path);
+    } finally {
+      process.kill(slow.pid, "SIGCONT");
+      await cluster.run("umount", ["-l", doomed.path], timeout);
+    }
+    await slow.umount();
   });
 
   test("answers a request that ends each worker with EIO, and goes on", async () => {

@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
-import { CfsError, SteadyClock, systemClock, systemRandom } from "@cfs/core";
+import { CfsError, ownVersion, SteadyClock, systemClock, systemRandom } from "@cfs/core";
 import type { ClientId, Clock, IdRange, Logger } from "@cfs/core";
 import { serverText, TransportChoice } from "@cfs/rpc";
 import type { ClientSecurity, ServerAddress, TransportOptions } from "@cfs/rpc";
@@ -106,6 +106,7 @@ export async function connectVfs(
     {
       connect: ways.session,
       onServers: ways.learn,
+      programVersion: ownVersion(),
       clock,
       machineClock,
       logger,

@@ -5,6 +5,8 @@ export { OwnCertificate } from "./own-certificate.ts";
 export type { SessionTroubles } from "./session-troubles.ts";
 export { connectGateway, connectVfs } from "./connected-vfs.ts";
 export type { ConnectedVfs } from "./connected-vfs.ts";
+export { reportDeadSession } from "./dead-session.ts";
+export type { DeadSession } from "./dead-session.ts";
 export { DirectWrites } from "./direct/direct-writes.ts";
 export { troublesOf } from "./session-troubles.ts";
 export { clonePath, gatherPath, restoreSnapshot } from "./tree-copies.ts";

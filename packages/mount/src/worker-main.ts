@@ -1,16 +1,17 @@
 /**
  * Entry point of the worker process: takes its configuration by one message or from the
  * hand-over, and serves until the mount is gone. With `--check` it only says whether it could take over.
+ * With `--report-death` it only tells the servers that a mount has ended (death-notice.ts).
  *
  * SIGTERM and SIGINT unmount: what runs is finished, what was written is brought to the server, then the process ends. A server that is away
  * holds it up for some seconds: whatever else ends with the machine would be killed later, and the next mount brings what is left (kept-files.ts).
  */
 import { flushCompileCache } from "node:module";
-import { totalmem } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
-import { CfsError, jsonText, writeToStderr } from "@cfs/core";
+import { CfsError, jsonText, usableMemoryBytes, writeToStderr } from "@cfs/core";
 import { notifyThreadsMax } from "@cfs/fuse";
 import { fuseUnmount, guardExit, letHeapGrow } from "@cfs/native";
+import { reportDeath } from "./death-notice.ts";
 import { Supervision } from "./supervision.ts";
 import { checkTakeOver } from "./upgrade.ts";
 import { failureMessage, startWorker } from "./worker.ts";
@@ -49,7 +50,7 @@ async function unmount(): Promise<void> {
 async function serve(config: WorkerConfig): Promise<void> {
   try {
     // Caches have budgets, but programs decide how many files are open and locked.
-    letHeapGrow(totalmem() / 2);
+    letHeapGrow(usableMemoryBytes() / 2);
     mountpoint = config.mountpoint;
     supervision?.handOver.note("config", config);
     stopIfAsked();
@@ -83,14 +84,18 @@ function stopIfAsked(): void {
   stopCounts.obeyed = count;
 }
 
-async function main([flag, check = ""]: readonly string[]): Promise<void> {
+async function main([flag, argument = ""]: readonly string[]): Promise<void> {
   if (flag === "--check") {
-    const failure = await checkTakeOver(check).then(
+    const failure = await checkTakeOver(argument).then(
       () => "",
       (reason: unknown) => CfsError.from(reason).text,
     );
     process.stdout.write(failure, () => process.exit(failure === "" ? 0 : 1));
     return;
+  }
+  if (flag === "--report-death") {
+    await reportDeath(argument);
+    process.exit(0);
   }
   supervision = Supervision.find();
   // A worker that takes over may have no socket while it waits, and the timers of a Clock hold no process.

@@ -19,6 +19,7 @@ import { startAbortGuard } from "./abort-guard.ts";
 import { serveMountCalls } from "./calls/mount-methods.ts";
 import { startingStatus } from "./control-socket.ts";
 import type { MountStatus } from "./control-socket.ts";
+import { startDeathNotice } from "./death-notice.ts";
 import { atimeSettings, awaitedChanges } from "./mount-flags.ts";
 import type { MountFlag } from "./mount-flags.ts";
 import type { MountMetrics } from "./mount-metrics.ts";
@@ -98,6 +99,7 @@ export async function startWorker(
     },
   );
   const { vfs, remote } = connected;
+  const notice = supervision && startDeathNotice(supervision.pid, { ...config, clientId: remote.clientId }, logger);
   const shown = await shownVfs(connected, clock, config, supervision?.handOver);
   const device = takeOver?.device ?? new FuseDevice({ fd: workerFds.fuse, ownsFd: true });
   const kept = takeOver?.requests;
@@ -123,7 +125,7 @@ export async function startWorker(
   logger.info("mounted", { mountpoint: config.mountpoint, server: serverText(config.server) });
   const ended = session.ended.then(async () => {
     supervision?.wish("end");
-    guard?.close();
+    for (const watcher of [guard, notice]) watcher?.close();
     // The next mount needs the address, also while this one still sends its last changes.
     metrics?.close();
     logger.info("unmounted", { mountpoint: config.mountpoint });

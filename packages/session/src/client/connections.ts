@@ -25,7 +25,7 @@ export const leaseMs = 2_500;
 type Hello = Omit<ClientMessage & { readonly type: "hello" }, "epoch">;
 export type Welcome = ServerMessage & { readonly type: "welcome" };
 /** What the connections do not take themselves. */
-export type SessionMessage = Exclude<ServerMessage, { readonly type: "welcome" | "backlog" | "quotas" }>;
+export type SessionMessage = Exclude<ServerMessage, { readonly type: "welcome" | "backlog" | "quotas" | "askVersion" }>;
 
 export interface ConnectionEvents {
   onMessage(lane: Lane, message: SessionMessage, payload: Uint8Array): void;
@@ -121,7 +121,8 @@ export class Connections {
     if (signal.aborted) await connection.close();
     signal.throwIfAborted();
     this.#lanes.push(lane);
-    lane.frames.send({ head: encodeClientMessage({ ...this.#hello, epoch }), payload: [] });
+    const kind = { isSupervised: this.#parts.handOver !== undefined, tellsVersion: this.#parts.programVersion !== undefined };
+    lane.frames.send({ head: encodeClientMessage({ ...this.#hello, ...kind, epoch }), payload: [] });
     return [lane, await promise];
   }
 
@@ -131,6 +132,11 @@ export class Connections {
     if (message.type === "welcome") return welcomed(message);
     if (message.type === "backlog") return void (this.backlog = message);
     if (message.type === "quotas") return this.#events.onQuotas(message);
+    if (message.type === "askVersion")
+      return lane.frames.send({
+        head: encodeClientMessage({ type: "version", version: this.#parts.programVersion ?? "unknown" }),
+        payload: [],
+      });
     if (message.type === "pong") {
       // The server estimates this clock for pongs of its own, and begins anew on each connection.
       if (message.sentMs > this.#parts.machineClock.monotonicMs())

@@ -23,6 +23,8 @@ export interface SessionClientParts {
   readonly handOver?: HandOver | undefined;
   /** The session of the worker before, and the number of its last command. */
   readonly resumed?: { readonly clientId: ClientId; readonly lastSeq: number } | undefined;
+  /** The release of this program, which the coordinator shows to people. */
+  readonly programVersion?: string | undefined;
   /** Listens until a vfs does. */
   readonly listener?: RemoteListener;
   /**

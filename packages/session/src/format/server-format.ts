@@ -2,7 +2,7 @@
  * The messages that a server sends in a session. session-format.ts has those of the client.
  *
  *     | type u8 | … |   welcome, progress, rejected, reply, recall, pong, leased, leaving, servers, recallDelegation, resumed, flush, goOn, askLoad,
- *                       backlog, quotas
+ *                       backlog, quotas, askVersion
  *
  * A client of version 12 ignores the fields that version 13 has added at the end of a message.
  */
@@ -68,6 +68,8 @@ export type ServerMessage =
   | { readonly type: "goOn" }
   /** Somebody watches the load. The mount answers with `load`. */
   | { readonly type: "askLoad" }
+  /** Only for a client whose hello has offered it. The client answers with `version`. */
+  | { readonly type: "askVersion" }
   /** Only from the coordinator: before the welcome, and after each change. */
   | ({ readonly type: "quotas" } & QuotaNews)
   /** The mount has a rate limit, and should have at most so much under way. 0 sets no bound. */
@@ -127,6 +129,8 @@ export function encodeServerMessage(message: ServerMessage): Uint8Array {
       return writer.u8(13).take();
     case "askLoad":
       return writer.u8(30).take();
+    case "askVersion":
+      return writer.u8(80).take();
     case "backlog":
       return writer.u8(31).varint(message.bytes).varint(message.operations).take();
     case "quotas":
@@ -200,6 +204,8 @@ export function decodeServerMessage(head: Uint8Array): ServerMessage {
     case 30:
       reader.end();
       return { type: "askLoad" };
+    case 80:
+      return { type: "askVersion" };
     case 31:
       return { type: "backlog", bytes: reader.varint(), operations: reader.varint() };
     case 60:

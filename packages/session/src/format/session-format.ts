@@ -2,7 +2,7 @@
  * The messages of a client session: what stands in the head of each frame of the hot stream.
  *
  * Client to server:  | type u8 | … |   hello, command, request, goodbye, claim, release, closed, cancel, ping, settled, packed, lists,
- *                                      resume, conflict, redone, keep, flushed, load
+ *                                      resume, conflict, redone, keep, flushed, load, version, died
  * Server to client:  server-format.ts
  * Leases and locks have formats of their own (lease-format.ts); docs/internals/leases.md says what
  * they are for. A command's payload (the bytes of a write) and the bytes of a read travel as the
@@ -11,7 +11,7 @@
  * Invariant: a decoder takes only what it fully understands; anything else is CORRUPT and ends the
  * connection.
  */
-import { ByteReader, ByteWriter, CfsError, unreachable, withoutTrace } from "@cfs/core";
+import { ByteReader, ByteWriter, CfsError, readRelease, unreachable, withoutTrace } from "@cfs/core";
 import type { ClientId, GrantedLease, InodeNumber, Lease, LoadReport, ReleaseDetails } from "@cfs/core";
 import { decodeCommand, readList, writeCommand } from "@cfs/namespace";
 import type { Command } from "@cfs/namespace";
@@ -77,6 +77,10 @@ export type ClientMessage =
       readonly isAlone: boolean;
       /** Its users repeat what it loses, so a suspended session need not wait long for it. */
       readonly isRepeatable?: boolean | undefined;
+      /** A supervisor starts another worker for this session when this one ends. */
+      readonly isSupervised?: boolean | undefined;
+      /** It answers `askVersion`. An older server could not read a hello with more fields. */
+      readonly tellsVersion?: boolean | undefined;
       /** Of the map that has led the client here; 0 when it looks for the coordinator. */
       readonly epoch: number;
     }
@@ -127,6 +131,10 @@ export type ClientMessage =
   /** The answer to `flush`, behind all that the mount had. */
   | { readonly type: "flushed"; readonly id: number }
   | { readonly type: "load"; readonly report: LoadReport }
+  /** The answer to `askVersion`: its release of cfs. */
+  | { readonly type: "version"; readonly version: string }
+  /** Instead of a hello: the supervisor of this session has ended, so no worker will follow. */
+  | { readonly type: "died"; readonly clientId: ClientId }
   /** The answer to `leaving`: everything that this client had has been sent. */
   | { readonly type: "settled" };
 
@@ -137,11 +145,16 @@ export type ClientMessage =
 const shared = new ByteWriter(8192);
 
 /** They share a byte of the hello, so that an older server still gets as far as the version. */
-const aloneFlag = 1;
-const repeatableFlag = 2;
+const helloFlags = { isAlone: 1, isRepeatable: 2, isSupervised: 4, tellsVersion: 8 } as const;
+type KindOfClient = Pick<ClientMessage & { readonly type: "hello" }, keyof typeof helloFlags>;
 
-function kindOfClient(flags: number): { readonly isAlone: boolean; readonly isRepeatable?: true } {
-  return { isAlone: (flags & aloneFlag) !== 0, ...((flags & repeatableFlag) !== 0 && { isRepeatable: true }) };
+function flagsOf(kind: KindOfClient): number {
+  return Object.entries(helloFlags).reduce((flags, [name, flag]) => flags | (kind[name as keyof KindOfClient] === true ? flag : 0), 0);
+}
+
+function kindOfClient(flags: number): KindOfClient {
+  const set = Object.entries(helloFlags).filter(([, flag]) => (flags & flag) !== 0);
+  return { isAlone: false, ...Object.fromEntries(set.map(([name]) => [name, true])) };
 }
 
 export function encodeClientMessage(message: ClientMessage): Uint8Array {
@@ -156,7 +169,7 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
         .u8(message.isReturning ? 1 : 0)
         .utf8(message.host)
         .utf8(message.mountpoint)
-        .u8((message.isAlone ? aloneFlag : 0) | (message.isRepeatable === true ? repeatableFlag : 0))
+        .u8(flagsOf(message))
         .varint(message.epoch)
         .take();
     case "command":
@@ -195,6 +208,10 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
       return writer.u8(21).varint(message.id).take();
     case "load":
       return writeLoad(writer.u8(30), message.report).take();
+    case "version":
+      return writer.u8(80).latin1(message.version).take();
+    case "died":
+      return writer.u8(81).latin1(message.clientId).take();
     case "settled":
       return writer.u8(10).take();
     case "packed":
@@ -281,6 +298,10 @@ function readSharingMessage(reader: ByteReader, type: number): ClientMessage {
       return { type: "flushed", id: reader.varint() };
     case 30:
       return { type: "load", report: readLoad(reader) };
+    case 80:
+      return { type: "version", version: readRelease(reader) };
+    case 81:
+      return { type: "died", clientId: reader.latin1() as ClientId };
     case 11:
       return readPacked(reader);
     case 10:

@@ -1,9 +1,29 @@
 /** What a connection of a client needs from the sessions of its server. */
-import type { ClientId } from "@cfs/core";
+import type { ClientId, Clock, Logger } from "@cfs/core";
 import type { ServerMessage } from "../format/server-format.ts";
 import type { ClientMessage } from "../format/session-format.ts";
+import type { CommandQueueParts } from "./command-queue.ts";
+import type { MountSegments, OtherServers, QuotaPort, SessionFigures, Tenants, TrashPort, Watch } from "./ports.ts";
+import type { RequestHandler } from "./request-handler.ts";
+import type { Sharing } from "./sharing.ts";
+
+export interface SessionLinkParts extends CommandQueueParts {
+  readonly tenants?: Tenants;
+  readonly trash?: TrashPort;
+  readonly quotas?: QuotaPort;
+  readonly watch?: Watch;
+  readonly sharing: Sharing;
+  readonly others: OtherServers;
+  readonly mountSegments: MountSegments;
+  readonly handler: RequestHandler;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly figures: SessionFigures;
+}
 
 export type Hello = ClientMessage & { readonly type: "hello" };
+/** What a client says about itself. It has no place in the order of the session. */
+export type Notice = Extract<ClientMessage, { readonly type: "version" | "died" }>;
 export type Rejected = ServerMessage & { readonly type: "rejected" };
 
 export interface Admission {
@@ -22,6 +42,7 @@ export interface LinkOwner {
   onClosed(): void;
   onRejected(rejected: Rejected): void;
   onDropped(reason: string): void;
+  onNotice(notice: Notice): void;
   resume(clientId: ClientId): Promise<void>;
   onConflict(conflict: ClientMessage & { readonly type: "conflict" }): void;
 }

@@ -18,7 +18,7 @@ import type { SendReply } from "./replies.ts";
 import { RequestHandler } from "./request-handler.ts";
 import type { RequestLog } from "./request-handler.ts";
 import { squashedTo } from "./root-squash.ts";
-import { sessionsMax } from "./session-server.ts";
+import { sessionsMax } from "./active-session.ts";
 import { Sharing } from "./sharing.ts";
 
 export interface ReadableShard extends FileReader {

@@ -11,6 +11,8 @@ export interface SessionInfo {
   readonly clientId: ClientId;
   readonly host: string;
   readonly mountpoint: string;
+  /** The release of its program; empty while that is not known. */
+  readonly version: string;
   readonly peer: string;
   /** The id of its certificate; empty without one, or while it is away. */
   readonly certificate: string;

@@ -9,10 +9,10 @@ import { decodeServerMessage } from "../format/server-format.ts";
 import { encodeClientMessage, sessionVersion } from "../format/session-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
 import type { ClientMessage } from "../format/session-format.ts";
+import type { SessionLinkParts } from "./link-owner.ts";
 import { RequestHandler } from "./request-handler.ts";
 import type { RequestHandlerParts } from "./request-handler.ts";
 import { SessionLink } from "./session-link.ts";
-import type { SessionLinkParts } from "./session-link.ts";
 import { Sharing } from "./sharing.ts";
 
 const clientId = "a".repeat(32) as ClientId;
@@ -47,6 +47,7 @@ async function linked(onDropped = (reason: string): void => expect.unreachable(r
     onClosed: nothing,
     onRejected: nothing,
     onConflict: nothing,
+    onNotice: nothing,
     resume: () => Promise.resolve(),
     onDropped,
   });

@@ -6,7 +6,7 @@
  * applied, unless it says that it is ahead.
  */
 import { CfsError, errnoByCode, Periodic, tenantIdOf, tracing } from "@cfs/core";
-import type { ClientId, Clock, Logger } from "@cfs/core";
+import type { ClientId } from "@cfs/core";
 import { homeShardOf } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import type { Connection, ReceivedFrame } from "@cfs/rpc";
@@ -20,18 +20,14 @@ import { ListsAhead } from "../format/long-lists.ts";
 import { Allotments } from "./allotments.ts";
 import { mustBeOfClient, mustFitPayload, mustFitRules } from "./client-commands.ts";
 import { CommandQueue } from "./command-queue.ts";
-import type { CommandQueueParts } from "./command-queue.ts";
 import { Flushes } from "./flushes.ts";
 import { LinkLoad } from "./link-load.ts";
-import type { Hello, LinkOwner, Rejected } from "./link-owner.ts";
+import type { Hello, LinkOwner, Notice, Rejected, SessionLinkParts } from "./link-owner.ts";
 import { LinkRules } from "./link-rules.ts";
 import { LinkTraces } from "./link-traces.ts";
 import { Pongs } from "./pongs.ts";
-import type { MountSegments, OtherServers, QuotaPort, SessionFigures, Tenants, TrashPort, Watch } from "./ports.ts";
 import type { ReplyBody } from "./replies.ts";
-import type { RequestHandler } from "./request-handler.ts";
 import { logAt } from "./shard-logs.ts";
-import type { Sharing } from "./sharing.ts";
 import { welcomeOf } from "./welcome.ts";
 
 /** The connection is paused while more payload than this waits. */
@@ -40,20 +36,6 @@ const queuedBytesMax = 24 << 20;
 const repliesPerMessage = 4;
 
 const leaderErrnos: readonly number[] = [errnoByCode.AGAIN, errnoByCode.TIMED_OUT];
-
-export interface SessionLinkParts extends CommandQueueParts {
-  readonly tenants?: Tenants;
-  readonly trash?: TrashPort;
-  readonly quotas?: QuotaPort;
-  readonly watch?: Watch;
-  readonly sharing: Sharing;
-  readonly others: OtherServers;
-  readonly mountSegments: MountSegments;
-  readonly handler: RequestHandler;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly figures: SessionFigures;
-}
 
 export class SessionLink {
   readonly peer: string;
@@ -88,6 +70,8 @@ export class SessionLink {
   isEnded = false;
   /** The client is greeting other servers, or it has closed this connection to connect again. */
   isConnecting = true;
+  /** The connection has ended by silence, so the machine of the client may be gone. */
+  hasTimedOut = false;
   /** All commands up to this one are applied. */
   durableSeq = 0;
   #acknowledgedSeq = 0;
@@ -118,6 +102,7 @@ export class SessionLink {
     connection.onFrames = (frames) => this.#receive(frames);
     connection.onClosed = (reason) => {
       if (!this.isEnded) this.isConnecting = reason === null;
+      this.hasTimedOut = reason?.code === "TIMED_OUT";
       this.#end(false);
     };
   }
@@ -156,7 +141,8 @@ export class SessionLink {
   }
 
   #take(message: ClientMessage, payload: Uint8Array | null): void {
-    this.isConnecting = message.type === "hello";
+    // The version comes while the client still greets other servers.
+    if (message.type !== "version") this.isConnecting = message.type === "hello";
     if (message.type === "command") return this.#command(message.seq, message.command as ClientCommand, payload);
     if (payload) throw new CfsError("INVALID", `a ${message.type} has no payload`);
     if (message.type === "hello") {
@@ -164,10 +150,16 @@ export class SessionLink {
       this.#isGreeted = true;
       this.#hello(message).catch((reason: unknown) => this.drop(CfsError.from(reason)));
     } else if (message.type === "ping") this.#pongs.answer(message.sentMs, this.#heardMs);
+    else if (message.type === "version" || message.type === "died") this.#notice(message);
     else this.#inOrder(message.type === "claim" || message.type === "release" ? this.#lists.join(message) : message);
   }
 
-  #inOrder(message: Exclude<ClientMessage, { readonly type: "hello" | "command" | "ping" }>): void {
+  #notice(notice: Notice): void {
+    this.#owner.onNotice(notice);
+    if (notice.type === "died") this.#end(false);
+  }
+
+  #inOrder(message: Exclude<ClientMessage, Notice | { readonly type: "hello" | "command" | "ping" }>): void {
     const [queue, clientId] = this.#greeted();
     const { sharing } = this.#parts;
     const isHeldBack = this.#rules.holdsBack(message, queue);
@@ -299,6 +291,7 @@ export class SessionLink {
     // Before the welcome, which says that everything up to `seq` is settled.
     for (const rejected of rejections) this.#send(rejected);
     this.tellQuotas();
+    if (message.tellsVersion === true && this.#parts.others.isCoordinator) this.#send({ type: "askVersion" });
     this.#send(welcomeOf(this.#parts, message, { seq: isHeld ? message.durableSeq : seq, isSuspended }, this.#rules.tenant));
     if (isHeld) this.#durable(seq);
     if (servers.length > 1 && this.#parts.others.isCoordinator) this.tellServers(servers, coordinator);

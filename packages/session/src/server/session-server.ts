@@ -12,27 +12,20 @@ import type { ClientId, InodeNumber, Random } from "@cfs/core";
 import { rulesWithSuspension } from "@cfs/namespace";
 import type { Connection } from "@cfs/rpc";
 import { mustKnowVersion, sessionVersion, sessionVersionMin, sessionVersionWithSnapshots } from "../format/session-format.ts";
+import { impliedVersion, keptUntilMs, leaseMs, mustFit, patienceOf, returnMs } from "./active-session.ts";
+import type { ActiveSession } from "./active-session.ts";
 import { notBackYet, whileFlushed } from "./flushes.ts";
 import type { Flushable, NamedMount } from "./flushes.ts";
 import type { WatchedMount } from "./link-load.ts";
-import type { Admission, Hello, Rejected } from "./link-owner.ts";
+import type { Admission, Hello, Notice, Rejected, SessionLinkParts } from "./link-owner.ts";
 import type { FilePlanner, FileReader, FindPath, FindSnapshots, FindStep } from "./ports.ts";
 import { RequestHandler } from "./request-handler.ts";
 import type { ConflictReport, Eviction, SessionInfo } from "./session-info.ts";
 import { SessionLink } from "./session-link.ts";
-import type { SessionLinkParts } from "./session-link.ts";
 import { logAt, openSessionIn, rulesVersionOf } from "./shard-logs.ts";
 import { keepMsDefault, Suspensions } from "./suspensions.ts";
 import { UnlinkedFiles } from "./unlinked-files.ts";
 
-/**
- * A client that lost its connection keeps its leases for this long, and longer while there is no
- * other: until then nothing can have changed. One that is connected and says nothing keeps them
- * until somebody waits for what it has.
- */
-export const leaseMs = 3_000;
-/** The same for a client that connects again. One slow server holds it up on all the others. */
-const returnMs = 3 * leaseMs;
 /** How often silent clients are looked for while there are several. */
 const watchMs = 500;
 /** Clients have this long to send what they have before the server stops. */
@@ -41,8 +34,6 @@ const farewellMs = 5_000;
 const rejectionsMax = 4_096;
 /** Reasons that the log has already. */
 const reportedMax = 100;
-/** Each costs some MiB while it works. */
-export const sessionsMax = 1_024;
 
 export interface SessionServerParts extends Omit<SessionLinkParts, "handler" | "unlinked"> {
   readonly random: Random;
@@ -60,26 +51,6 @@ export interface SessionServerParts extends Omit<SessionLinkParts, "handler" | "
   /** For so long a suspended session waits for its mount. Default: 24 hours. */
   readonly sessionKeepMs?: number | undefined;
   readonly onConflict?: ((report: ConflictReport) => void) | undefined;
-}
-
-interface ActiveSession {
-  readonly clientId: ClientId;
-  readonly hello: Pick<Hello, "host" | "mountpoint" | "isAlone" | "isRepeatable" | "version">;
-  readonly tenantId: string;
-  /** From the fence until the next hello. The log says so for longer: until the client resumes. */
-  isSuspended: boolean;
-  readonly sinceMs: number;
-  /** Sent to the client, which has not yet said that it got them: sent again when it comes back. */
-  rejections: Rejected[];
-  link: SessionLink | null;
-  /** All commands up to this one were applied when its last connection ended. */
-  durableSeq: number;
-  /** Until when it keeps its leases without a connection. */
-  keptUntilMs: number;
-}
-
-function patienceOf({ isConnecting }: SessionLink): number {
-  return isConnecting ? returnMs : leaseMs;
 }
 
 export class SessionServer {
@@ -134,11 +105,12 @@ export class SessionServer {
   }
 
   get sessions(): readonly SessionInfo[] {
-    return [...this.#active.values()].map(({ clientId, hello, tenantId, sinceMs, link, isSuspended }) => ({
+    return [...this.#active.values()].map(({ clientId, hello, tenantId, sinceMs, link, isSuspended, version }) => ({
       clientId,
       tenantId,
       host: hello.host,
       mountpoint: hello.mountpoint,
+      version,
       peer: link?.peer ?? "",
       certificate: link?.certificate ?? "",
       isConnected: link !== null,
@@ -164,9 +136,10 @@ export class SessionServer {
   #flushable(): Flushable[] {
     const nowMs = this.#parts.clock.monotonicMs();
     const known = this.sessions.map((mount) => {
-      const { hello, link, keptUntilMs, isSuspended } = this.#active.get(mount.clientId) as ActiveSession;
+      const active = this.#active.get(mount.clientId) as ActiveSession;
+      const { hello, link, isSuspended } = active;
       const flushes = hello.version < sessionVersionWithSnapshots ? null : (link?.flushes ?? null);
-      return { mount, flushes, isComing: !isSuspended && (link?.isConnecting ?? nowMs < keptUntilMs) };
+      return { mount, flushes, isComing: !isSuspended && (link?.isConnecting ?? nowMs < keptUntilMs(active)) };
     });
     return [...known, ...[...this.#returning].map(([clientId, untilMs]) => notBackYet(clientId, nowMs < untilMs))];
   }
@@ -191,8 +164,19 @@ export class SessionServer {
       onDropped: (reason) => this.#reportDropped(link, reason),
       resume: (clientId) => this.suspensions.resume(clientId),
       onConflict: (conflict) => this.#reportConflict(link, conflict),
+      onNotice: (notice) => this.#takeNotice(link, notice),
     });
     this.#links.add(link);
+  }
+
+  /**
+   * The report of a death only ends the longer wait for a restart, so a wrong one breaks no lease.
+   */
+  #takeNotice(link: SessionLink, notice: Notice): void {
+    const active = notice.type === "died" ? (this.#active.get(notice.clientId) ?? null) : this.#activeOf(link);
+    if (active === null || active.tenantId !== link.tenantId) return;
+    if (notice.type === "died") active.hasSupervisor = false;
+    else active.version = notice.version;
   }
 
   #reportConflict(link: SessionLink, { path, result }: Pick<ConflictReport, "path" | "result">): void {
@@ -238,7 +222,7 @@ export class SessionServer {
     if (others.isCoordinator) {
       this.suspensions.mustNotNeedAllShards(hello);
       if (!this.has(clientId) && !this.#returning.has(clientId)) this.#suspendAbsent();
-      this.#mustFit(hello);
+      mustFit(hello, this.#present);
     } else if (!this.#returning.has(clientId) && !(await others.hasSession(clientId)))
       throw new CfsError("AGAIN", "the coordinator does not know this client");
     const before = this.#active.get(clientId);
@@ -262,8 +246,8 @@ export class SessionServer {
     const rejections = (before?.rejections ?? []).filter(({ seq }) => seq > hello.durableSeq);
     const sinceMs = before?.sinceMs ?? clock.monotonicMs();
     const seq = this.#lastSeq(hello, before?.durableSeq ?? 0);
-    const named = { clientId, hello, tenantId: link.tenantId };
-    this.#active.set(clientId, { ...named, isSuspended: false, sinceMs, rejections, link, durableSeq: seq, keptUntilMs: 0 });
+    const named = { clientId, hello, tenantId: link.tenantId, version: impliedVersion(hello), hasSupervisor: hello.isSupervised === true };
+    this.#active.set(clientId, { ...named, isSuspended: false, sinceMs, rejections, link, durableSeq: seq, lastLink: null });
     this.#watches.start();
     return { seq, rejections, isSuspended, servers: this.#servers, coordinator: this.#coordinator };
   }
@@ -291,33 +275,13 @@ export class SessionServer {
     return list.length > 1 ? Math.max(durableSeq, appliedSeq) : (list[0]?.state.session(clientId)?.seq ?? 0);
   }
 
-  /**
-   * A kernel with a write-back cache takes the size of files from nobody else, so such a mount has
-   * to be alone.
-   */
-  #mustFit(hello: Hello): void {
-    const others = this.#present.filter(({ clientId }) => clientId !== hello.clientId);
-    const alone = hello.isAlone ? others[0] : others.find((other) => other.hello.isAlone);
-    if (alone !== undefined) {
-      const { host, mountpoint } = alone.hello;
-      const who = mountpoint === "" ? host : `${host}:${mountpoint}`;
-      if (alone.link === null) throw new CfsError("AGAIN", `${who} lost its connection; it keeps its session for a few seconds`);
-      throw new CfsError(
-        "BUSY",
-        hello.isAlone
-          ? `${who} has mounted this file system, and only one mount at a time is possible; unmount it there first (after a lazy unmount: end the programs that still use it)`
-          : `${who} has mounted this file system for itself alone; unmount it there first`,
-      );
-    }
-    if (others.length >= sessionsMax) throw new CfsError("BUSY", `${sessionsMax} mounts use this server, and it serves no more`);
-  }
-
   #ended(link: SessionLink, isGoodbye: boolean): void {
     const active = this.#activeOf(link);
     if (active === null) return;
     active.link = null;
     active.durableSeq = Math.max(active.durableSeq, link.durableSeq);
-    if (!isGoodbye) active.keptUntilMs = this.#parts.clock.monotonicMs() + patienceOf(link);
+    const { isConnecting, hasTimedOut } = link;
+    if (!isGoodbye) active.lastLink = { isConnecting, hasTimedOut, endedMs: this.#parts.clock.monotonicMs() };
     else if (this.#parts.others.isCoordinator) this.#end(active.clientId, "its mount has gone");
   }
 
@@ -375,8 +339,10 @@ export class SessionServer {
     if (all.length + this.#returning.size < 2) return "done";
     // Who came back waits for these: nobody gets anything new before.
     if (all.length > 0) this.#suspendLate();
-    for (const { clientId, link, keptUntilMs } of all) {
-      const isSilent = link === null ? keptUntilMs <= nowMs : link.heardMs + patienceOf(link) <= nowMs && this.#isInTheWay(clientId);
+    for (const active of all) {
+      const { clientId, link } = active;
+      const isSilent =
+        link === null ? keptUntilMs(active) <= nowMs : link.heardMs + patienceOf(link) <= nowMs && this.#isInTheWay(clientId);
       if (isSilent) this.#suspend(clientId, `this client was silent for ${leaseMs / 1000} s or more`);
     }
   }
@@ -424,7 +390,7 @@ export class SessionServer {
     if (isNew) logger.warn("the session of a client is suspended until it comes back", { clientId, host, mountpoint, why });
     if (!this.#active.has(clientId)) {
       const hello = { host, mountpoint, isAlone: false, version: sessionVersion };
-      const away = { tenantId: "", rejections: [], link: null, durableSeq: 0, keptUntilMs: 0 };
+      const away = { tenantId: "", version: "", hasSupervisor: false, rejections: [], link: null, durableSeq: 0, lastLink: null };
       this.#active.set(clientId, { clientId, hello, isSuspended: true, sinceMs: clock.monotonicMs(), ...away });
     }
     sharing.suspend(clientId, takenLocks);
@@ -464,8 +430,8 @@ export class SessionServer {
   /** Another client wants a session: those whose clients stayed away for long enough make room. */
   #suspendAbsent(): void {
     const nowMs = this.#parts.clock.monotonicMs();
-    for (const { clientId, link, keptUntilMs } of this.#present)
-      if (link === null && nowMs >= keptUntilMs) this.#suspend(clientId, "its mount has gone");
+    for (const active of this.#present)
+      if (active.link === null && nowMs >= keptUntilMs(active)) this.#suspend(active.clientId, "its mount has gone");
     this.#suspendLate();
     if (this.#returning.size > 0) {
       throw new CfsError(
