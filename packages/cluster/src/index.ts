@@ -16,6 +16,7 @@ export { Members } from "./members.ts";
 export type { MembersParts } from "./members.ts";
 export { NodeBook } from "./node-book.ts";
 export type { NodeCard } from "./node-book.ts";
+export { directProbe } from "./peers/direct-probe.ts";
 export { JournalMarks } from "./peers/journal-marks.ts";
 export { Neighbours } from "./peers/neighbours.ts";
 export { PeerLinks } from "./peers/peer-links.ts";

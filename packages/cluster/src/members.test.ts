@@ -5,7 +5,7 @@ import { Members } from "./members.ts";
 
 test("membership starts although the name of another node does not resolve", async () => {
   const opening = Members.open(
-    { clock: systemClock(), random: systemRandom(), logger: silentLogger, onMember: () => undefined },
+    { clock: systemClock(), random: systemRandom(), logger: silentLogger, onMember: () => undefined, probe: async () => false },
     {
       clusterId: "c".repeat(32),
       nodeId: "1".repeat(32),

@@ -9,9 +9,11 @@ import type { Clock, Logger, Random } from "@cfs/core";
 import { nodeAead, nodeHash, noMetadata, SwimAgent } from "@cfs/membership";
 import { addressOf, addressText } from "@cfs/rpc";
 import type { Address } from "@cfs/rpc";
+import { CheckedDeaths } from "./checked-deaths.ts";
+import type { CheckedDeathsParts } from "./checked-deaths.ts";
 import { UdpNetwork } from "./peers/udp-network.ts";
 
-export interface MembersParts {
+export interface MembersParts extends Pick<CheckedDeathsParts, "probe"> {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -64,14 +66,16 @@ export class Members {
   readonly #agent: SwimAgent;
   readonly #network: UdpNetwork;
   readonly #rotations: Periodic;
+  readonly #deaths: CheckedDeaths;
 
-  private constructor(agent: SwimAgent, network: UdpNetwork, rotations: Periodic) {
+  private constructor(agent: SwimAgent, network: UdpNetwork, rotations: Periodic, deaths: CheckedDeaths) {
+    this.#deaths = deaths;
     this.#rotations = rotations;
     this.#agent = agent;
     this.#network = network;
   }
 
-  static async open({ clock, random, logger, onMember }: MembersParts, options: MembersOptions): Promise<Members> {
+  static async open({ clock, random, logger, onMember, probe }: MembersParts, options: MembersOptions): Promise<Members> {
     const { clusterId, nodeId, listen } = options;
     const address = await numeric(options.address);
     // The name of a lost host may be gone. That node finds the others when it is back.
@@ -81,9 +85,11 @@ export class Members {
       { clock, random, network, aead: nodeAead, hash: nodeHash, logger },
       { name: nodeId, address, clusterId, keys: gossipKeys(options), metadata: noMetadata, swim },
     );
+    const deaths = new CheckedDeaths({ clock, logger, onMember, probe });
     agent.onEvent((event) => {
-      if (event.type === "joined" || event.type === "refuted") onMember(event.member.name, true);
-      if (event.type === "failed" || event.type === "left") onMember(event.member.name, false);
+      if (event.type === "joined" || event.type === "refuted") deaths.note(event.member.name, true);
+      if (event.type === "failed" || event.type === "left") deaths.note(event.member.name, false);
+      if (event.type === "reaped") deaths.forget(event.member.name);
     });
     agent.start();
     agent.join(seeds, { timeoutMs: joinTimeoutMs }).catch((reason: unknown) => {
@@ -98,13 +104,13 @@ export class Members {
       followed = secrets;
     });
     rotations.start();
-    return new Members(agent, network, rotations);
+    return new Members(agent, network, rotations, deaths);
   }
 
   /** At once: the others notice that this node is gone, or hear it from its streams. */
   async close(): Promise<void> {
     this.#agent.close();
-    await this.#rotations.close();
+    await Promise.all([this.#rotations.close(), this.#deaths.close()]);
     await this.#network.close();
   }
 }

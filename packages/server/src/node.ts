@@ -6,9 +6,9 @@ import { adminService, maintenanceService } from "@cfs/api";
 import type { AdminService, Client } from "@cfs/api";
 import { withCheckedCallers } from "@cfs/catalog";
 import type { Catalog } from "@cfs/catalog";
-import { callsOfNode, enterBy, JournalMarks, lostMajority, Members, Neighbours, PeerLinks, Serving } from "@cfs/cluster";
+import { callsOfNode, directProbe, enterBy, JournalMarks, lostMajority, Members, Neighbours, PeerLinks, Serving } from "@cfs/cluster";
 import type { MembersParts, NodeCard, ReplicaOverview, ServingCallsParts } from "@cfs/cluster";
-import { CfsError, stopStep } from "@cfs/core";
+import { CfsError, ownVersion, stopStep } from "@cfs/core";
 import type { ClientId, Clock, Logger, Random, SteadyClock } from "@cfs/core";
 import type { BlockThreads, DrivePresence, OpenDrives, Tickets } from "@cfs/drives";
 import { BlockService, logFileBytes, measureDrives, OwnDrives, payloadPool } from "@cfs/drives";
@@ -27,7 +27,7 @@ import type { OwnFacts } from "./admin/own-health.ts";
 import { withVisibleWaits } from "./admin/waits.ts";
 import { NodeMetrics } from "./http/node-metrics.ts";
 import { NodeInsight } from "./insight/node-insight.ts";
-import type { LoopWatch } from "./loop-watch.ts";
+import type { LoopWatch } from "./insight/loop-watch.ts";
 import type { MemberView } from "./member-check.ts";
 import { openService } from "./service.ts";
 import type { Service, ServiceOptions, ServiceParts } from "./service.ts";
@@ -213,7 +213,7 @@ export class Node {
       { clock, pool, choice: parts.choice, security: () => parts.trust()?.security ?? null },
       { closeTimeoutMs: linkCloseTimeoutMs },
     );
-    const links = new PeerLinks({ transport, pool, marks, clock, logger }, () => ({
+    const links = new PeerLinks({ transport, pool, marks, clock, logger, release: ownVersion() }, () => ({
       clusterId,
       number: self,
       address: ownAddress(),
@@ -247,12 +247,13 @@ export class Node {
   }
 
   /** The other nodes as this one sees them. */
-  get #view(): Pick<ServiceParts, "addressOf" | "isUp" | "downMs" | "shares"> {
+  get #view(): Pick<ServiceParts, "addressOf" | "isUp" | "downMs" | "shares" | "releaseOf"> {
     return {
       addressOf: (node) => this.#addressOf(node),
       isUp: (node) => this.#neighbours.isUp(node),
       downMs: (node) => this.#neighbours.downMs(node),
       shares: () => this.#serving.shares,
+      releaseOf: (node) => this.#links.releaseOf(node),
     };
   }
 
@@ -404,7 +405,7 @@ export class Node {
   #openMembers(seeds: readonly string[], onMember: MembersParts["onMember"]): Promise<Members> {
     const { clusterId, nodeId } = this.#parts.drives;
     return Members.open(
-      { ...this.#parts, onMember },
+      { ...this.#parts, onMember, probe: directProbe({ ...this.#callsParts, replicas: this.#replicas, links: this.#links }) },
       { clusterId, nodeId, listen: this.#listen, address: this.#address, seeds, keys: () => this.#parts.trust()?.gossipKeys ?? null },
     );
   }

@@ -58,6 +58,7 @@ export interface ServiceParts {
   /** Null unless this node coordinates. */
   readonly keeper: ReplicaOverview | null;
   readonly shares: () => Beat["shares"];
+  readonly releaseOf: (node: number) => string;
   /** An admin call is under way. */
   readonly hasCalls: () => boolean;
   /** Null without certificates. */

@@ -169,6 +169,7 @@ export const node: Node = {
   drives: 6,
   isDraining: false,
   maintenanceUntilSec: 0,
+  version: "0.3.0",
   isSelf: true,
 };
 
@@ -182,6 +183,7 @@ const client: Client = {
   certificate: "",
   leases: 12,
   isSuspended: false,
+  version: "0.3.0",
   detours: [{ toNode: 3, relayNode: 2 }],
 };
 

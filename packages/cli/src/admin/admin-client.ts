@@ -91,6 +91,7 @@ import { Option } from "commander";
 import { defaultPort, flag, formatServers, parseServers, type ServerAddress } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { certificateHome, certificateHomes } from "./certificate-home.ts";
+import { withOldServers } from "./old-servers.ts";
 import { reachServer } from "./reach-server.ts";
 
 /**
@@ -464,20 +465,12 @@ export async function withAdmin<T>(
   const parts = { clock, security: certificate?.security ?? null };
   try {
     await using client = await reachServer(parts, { server, cluster: certificate?.cluster ?? server, mayAskAny, ...options });
-    return await work(new AdminClient(client, ui.signal));
+    const admin = new AdminClient(client, ui.signal);
+    return await work(admin).catch(async (reason: unknown) => Promise.reject(await withOldServers(reason, () => admin.nodeList())));
   } catch (reason) {
     if (isOfOtherCluster(reason)) throw noCertificateFits(certificateHomes("admin"), server);
-    throw certificate === null ? withUserHint(reason) : withReleaseHint(reason);
+    throw certificate === null ? withUserHint(reason) : reason;
   }
-}
-
-/** A server refuses a method that it does not know. If only a grant is missing, it says that. */
-function withReleaseHint(reason: unknown): unknown {
-  if (!(reason instanceof CfsError) || reason.code !== "NOT_PERMITTED" || reason.details["next"] !== undefined) return reason;
-  const method = /may not call (\S+)$/.exec(reason.text)?.[1];
-  if (method === undefined) return reason;
-  const details = { next: "it runs an earlier release; upgrade all servers first" };
-  return new CfsError("NOT_SUPPORTED", `the server does not know ${method}`, { cause: reason, details });
 }
 
 /** A server of a cluster gives a certificate only to the user who runs it. */

@@ -4,7 +4,7 @@
  */
 import { mayFailOf } from "@cfs/api";
 import type { Client, Drive, DriveState, Node, NodeRole, StatusReply } from "@cfs/api";
-import { formatBytes, formatCount, formatDuration, shownText } from "@cfs/core";
+import { formatBytes, formatCount, formatDuration, releasesOf, serverReleasesText, shownText } from "@cfs/core";
 import type { HealthLevel, NodeDetails } from "@cfs/server";
 import { clientName, clientState, printWaits } from "../mount/mount-waits.ts";
 import type { Style, Ui } from "../output/output.ts";
@@ -109,6 +109,11 @@ const wordByRole: Readonly<Record<NodeRole, string>> = {
   ROLE_LEARNS: "stores data",
 };
 
+/** The details of an older server lack the field. */
+function releaseCell(version = ""): string {
+  return version === "" ? "?" : shownText(version);
+}
+
 export function printNodes(nodes: readonly Node[], ui: Ui): void {
   const right = (title: string) => ({ title, align: "right" as const });
   const columns = [
@@ -119,11 +124,12 @@ export function printNodes(nodes: readonly Node[], ui: Ui): void {
     right("serves"),
     right("replicas"),
     right("drives"),
+    { title: "release" },
     { title: "labels" },
   ];
   ui.table(
     columns,
-    nodes.map(({ number, state, role, address, leads, replicas, shards, drives, labels, isDraining, maintenanceUntilSec }) => [
+    nodes.map(({ number, state, role, address, leads, replicas, shards, drives, labels, isDraining, maintenanceUntilSec, version }) => [
       String(number),
       `${state === "NODE_UP" ? ui.paint("green", "up") : ui.paint("red", "down")}${maintenanceUntilSec > 0 ? ", maintenance" : ""}`,
       isDraining && role === "ROLE_LEARNS" ? "drains" : `${wordByRole[role]}${isDraining ? ", drains" : ""}`,
@@ -131,9 +137,11 @@ export function printNodes(nodes: readonly Node[], ui: Ui): void {
       `${leads} shard${leads === 1 ? "" : "s"}`,
       `${replicas} of ${shards}`,
       String(drives),
+      releaseCell(version),
       shownText(labels.join(" ")),
     ]),
   );
+  if (releasesOf(nodes).length > 1) ui.print(`  ${ui.paint("yellow", "!")} releases are mixed: ${shownText(serverReleasesText(nodes))}`);
 }
 
 /** "2 drives, or 1 server, or 1 rack". */
@@ -284,13 +292,14 @@ export function printConnections(status: StatusReply, ui: Ui): void {
 /** The mounts that have a session with a server. */
 export function printClients(clients: readonly Client[], ui: Ui): void {
   ui.table(
-    [{ title: "mount" }, { title: "state" }, { title: "from" }, { title: "since" }, { title: "client" }],
+    [{ title: "mount" }, { title: "state" }, { title: "from" }, { title: "since" }, { title: "client" }, { title: "release" }],
     clients.map((client) => [
       clientName(client),
       clientState(client),
       client.peer,
       formatDuration(client.connectedMs / 1000),
       shortId(client.clientId),
+      releaseCell(client.version),
     ]),
   );
   // A server of an older release reports no detours.

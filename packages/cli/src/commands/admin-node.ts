@@ -6,6 +6,7 @@ import { CfsError } from "@cfs/core";
 import type { NodeDetails } from "@cfs/server";
 import type { Command } from "commander";
 import { type ServerFlags, serverOption, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
+import { nodesWithReleases } from "../admin/old-servers.ts";
 import { printNodes, spareText } from "../admin/server-status.ts";
 import { exitCodes } from "../exit.ts";
 import { flag, numberBetween, parseAddress, type ServerAddress } from "../input/parse.ts";
@@ -15,7 +16,7 @@ import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
 
 export async function runNodeList({ server }: ServerFlags, ui: Ui): Promise<void> {
-  const { nodes } = await withAdmin(server, ui, (admin) => admin.nodeList());
+  const nodes = nodesWithReleases(await withAdmin(server, ui, (admin) => admin.nodeList()));
   ui.result({ nodes }, () => printNodes(nodes, ui));
 }
 
@@ -76,7 +77,7 @@ export function aboutNode(texts: Parameters<typeof newCommand>[0]): Command {
 export function adminNodeCommand(ui: Ui, ended: Ended): Command {
   const list = newCommand({
     name: "list",
-    description: "list the servers of a cluster, with their state and role",
+    description: "list the servers of a cluster, with their state, role and release",
     examples: [
       ["cfs admin node list", "as the server of this machine knows them"],
       ["cfs admin node list --json | jq '.nodes[] | select(.role == \"ROLE_COORDINATES\").address'", "the coordinator"],

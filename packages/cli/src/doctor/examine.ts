@@ -17,7 +17,7 @@ import { isTaken, portFindings } from "./ports.ts";
 import { serverFindings } from "./servers.ts";
 import { surveyServers } from "./survey.ts";
 import { judgeServer, mountFindings } from "./units.ts";
-import { versionFindings } from "./versions.ts";
+import { mountVersionFindings, versionFindings } from "./versions.ts";
 
 export interface DoctorFlags extends Pick<ServerStartFlags, "data" | "listen" | "config" | "s3" | "s3Endpoint"> {
   readonly server?: ServerAddress;
@@ -27,12 +27,14 @@ async function clusterFindings(server: ServerAddress | null, signal: AbortSignal
   if (server === null) return versionFindings([]);
   const survey = await surveyServers(server, signal);
   const { answers, status } = survey;
-  const tier = status === null || status instanceof CfsError ? undefined : detailsOf(status).tier;
+  const details = status === null || status instanceof CfsError ? undefined : detailsOf(status);
+  const tier = details?.tier;
   return [
     ...offsetFindings(answers),
     ...serverFindings(survey),
     ...(tier === undefined ? [] : [tierFinding(tier)]),
     ...versionFindings(answers),
+    ...mountVersionFindings(details?.sessions ?? []),
   ];
 }
 

@@ -18,7 +18,7 @@ import { memoryFinding } from "./limits.ts";
 import { serverFindings } from "./servers.ts";
 import type { Answer } from "./survey.ts";
 import { judgeMounts, judgeServer } from "./units.ts";
-import { versionFindings } from "./versions.ts";
+import { mountVersionFindings, versionFindings } from "./versions.ts";
 
 /** Those that are not ok. Each of them has to say what it costs and what to do. */
 function troubles(findings: readonly Finding[]): string[] {
@@ -74,6 +74,11 @@ test("a server that only the other servers miss, one that is silent, and one of 
     "n3 does not answer: refused",
   ]);
   expect(versionFindings(answers, "2.0.0").map(({ found }) => found)).toEqual(["n2 runs cfs 0.1.0, and this machine has 2.0.0"]);
+});
+
+test("a mount of another release is named", () => {
+  const mounts = ["2.0.0", "1.0.0", ""].map((version, at) => ({ clientId: "a".repeat(32), host: `h${at}`, mountpoint: "/m", version }));
+  expect(mountVersionFindings(mounts, "2.0.0").map(({ found }) => found)).toEqual(["cfs 1.0.0 serves h1:/m, and this machine has 2.0.0"]);
 });
 
 test("only a certificate that is out of its time makes the clocks suspect", () => {

@@ -5,7 +5,7 @@
  */
 import { verdictOf } from "@cfs/api";
 import type { Reason, StatusReply, Verdict } from "@cfs/api";
-import { formatBytes, formatCount } from "@cfs/core";
+import { formatBytes, formatCount, releasesOf } from "@cfs/core";
 import { printDarkPaths } from "../admin/dark-paths.ts";
 import { detailsOf, driveWord, reductionRows, styleByLevel, uptimeText } from "../admin/server-status.ts";
 import type { Ui } from "../output/output.ts";
@@ -69,10 +69,12 @@ function rowsOf(status: StatusReply, { mayFail }: Verdict): (readonly [string, s
     ...(trash?.entryCount ? [`${formatBytes(trash.heldBytes)} by the trash`] : []),
   ];
   const servers = nodes.length === 0 ? "1 up" : tally(nodes.map(({ state }) => (state === "NODE_UP" ? "up" : "down")));
+  const releases = releasesOf([status, ...nodes]).join(" and ");
+  const ofMounts = releasesOf(sessions).join(" and ");
   return [
     ["cluster", status.clusterId],
     mayFail !== null && ["may fail now", mayFail.text],
-    ["servers", `${servers}; cfs ${status.version}, ${uptimeText(status)}`],
+    ["servers", `${servers}; cfs ${releases}, ${uptimeText(status)}`],
     [
       "drives",
       tally(status.drives.map(({ state }) => driveWord(state))) + (layout === null ? "" : `; new data is stored ${layout.k}+${layout.m}`),
@@ -81,7 +83,10 @@ function rowsOf(status: StatusReply, { mayFail }: Verdict): (readonly [string, s
     trend !== null && trend.state !== "unknown" && ["trend", trend.text],
     ...reductionRows(detailsOf(status)),
     held.length > 0 && ["held", held.join(", ")],
-    ["mounts", `${formatCount(status.connections)} connected${away > 0 ? `, ${formatCount(away)} away` : ""}${waiting}`],
+    [
+      "mounts",
+      `${formatCount(status.connections)} connected${away > 0 ? `, ${formatCount(away)} away` : ""}${ofMounts === "" ? "" : `; cfs ${ofMounts}`}${waiting}`,
+    ],
     tier !== undefined && ["S3 tier", lagText(tier)],
   ];
 }

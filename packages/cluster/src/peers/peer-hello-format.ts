@@ -3,8 +3,14 @@
  * batch each, as the format of peer batches says, or marks (journal-mark-format.ts).
  *
  * | version u8 | clusterId | number varint | address | rulesVersion varint |
+ *
+ * The receiver answers with one frame, which 0.1.0 and 0.2.0 ignore. Its reader skips further
+ * bytes.
+ *
+ * | release |
  */
-import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
+import { ByteReader, ByteWriter, CfsError, readRelease } from "@cfs/core";
+import { rulesWithSnapshots } from "@cfs/namespace";
 
 export interface PeerHello {
   readonly clusterId: string;
@@ -28,4 +34,18 @@ export function decodePeerHello(bytes: Uint8Array): PeerHello {
   const hello = { clusterId: reader.utf8(), number: reader.varint(), address: reader.utf8(), rulesVersion: reader.varint() };
   reader.end();
   return hello;
+}
+
+export function encodePeerWelcome(release: string): Uint8Array {
+  return new ByteWriter(32).latin1(release).take();
+}
+
+export function decodePeerWelcome(bytes: Uint8Array): string {
+  return readRelease(new ByteReader(bytes, "welcome of a node"));
+}
+
+/** The first two releases send no welcome, but differ in their rules. Null for a later one. */
+export function impliedRelease({ rulesVersion }: PeerHello): string | null {
+  if (rulesVersion > rulesWithSnapshots) return null;
+  return rulesVersion === rulesWithSnapshots ? "0.2.0" : "0.1.0";
 }

@@ -32,7 +32,7 @@ class Drives {
 async function node(
   transport: MemoryTransport,
   number: number,
-  { cluster = clusterId, advertised = number, drives = new Drives(), acceptsOldDrives = false } = {},
+  { cluster = clusterId, advertised = number, drives = new Drives(), acceptsOldDrives = false, rulesVersion = 1, release = "" } = {},
 ): Promise<Ends> {
   const address = { host: `n${number}`, port: 1 };
   const parts = { clock: systemClock(), random: systemRandom(), logger: silentLogger };
@@ -41,9 +41,9 @@ async function node(
     { ...parts, log: drives, store: drives.store, onFailed: (reason) => failures.push(reason) },
     { nodeId: `id${number}`, acceptsOldDrives },
   );
-  const links = new PeerLinks({ ...parts, transport, pool, marks }, () => ({
+  const links = new PeerLinks({ ...parts, transport, pool, marks, ...(release !== "" && { release }) }, () => ({
     clusterId: cluster,
-    rulesVersion: 1,
+    rulesVersion,
     number,
     address: `n${advertised}:1`,
   }));
@@ -152,4 +152,17 @@ test("a node on old drives hears nothing, is not heard, and stops until an opera
   await talk(await start(copy));
   const [, overtaken] = await start(second);
   await expect.poll(() => overtaken.failures.join(), patience).toContain("old copy");
+});
+
+test("a node knows the release of each other one, also of those that do not tell it", async () => {
+  const transport = new MemoryTransport();
+  const { links } = await node(transport, 1, { rulesVersion: 7, release: "0.3.0" });
+  await node(transport, 2, { rulesVersion: 7, release: "0.3.1" });
+  await node(transport, 3, { rulesVersion: 6 });
+  const oldest = await node(transport, 4, { rulesVersion: 4 });
+  for (const peer of [2, 3, 4]) links.connect(peer, `n${peer}:1`);
+  await expect.poll(() => [1, 2, 3, 4, 5].map((peer) => links.releaseOf(peer))).toEqual(["0.3.0", "0.3.1", "0.2.0", "0.1.0", ""]);
+  await oldest.links.close();
+  await expect.poll(() => links.rulesVersionOf(4)).toBe(0);
+  expect(links.releaseOf(4)).toBe("0.1.0");
 });

@@ -14,7 +14,7 @@ import type { Connection, Frame, PayloadPool, ReceivedFrame, Transport } from "@
 import { isMarkFrame } from "./journal-mark-format.ts";
 import type { JournalMarks } from "./journal-marks.ts";
 import { framesOf } from "./peer-frames.ts";
-import { decodePeerHello, encodePeerHello } from "./peer-hello-format.ts";
+import { decodePeerHello, decodePeerWelcome, encodePeerHello, encodePeerWelcome, impliedRelease } from "./peer-hello-format.ts";
 import type { PeerHello } from "./peer-hello-format.ts";
 
 export interface PeerLinksParts {
@@ -22,6 +22,8 @@ export interface PeerLinksParts {
   /** Takes back the memory of received payloads. */
   readonly pool: Pick<PayloadPool, "release">;
   readonly marks: JournalMarks;
+  /** Of this program. Without it, other nodes get no welcome. */
+  readonly release?: string;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -52,6 +54,8 @@ export class PeerLinks implements Peers {
    * The nodes at whose address another node has said hello, such as a host that has joined anew.
    */
   readonly #displaced: Set<PeerId> = new Set();
+  /** They outlast the streams: a forgotten server may be down too. */
+  readonly #releases: Map<PeerId, string> = new Map();
   #reportedIndex = 0;
   #isClosed = false;
   events: PeerEvents = { onBatch: () => undefined, onLink: () => undefined };
@@ -69,8 +73,29 @@ export class PeerLinks implements Peers {
     if (before !== undefined) this.#retire(before);
     const greeting = (): Uint8Array[] => [encodePeerHello(this.#self()), this.#parts.marks.frameFor(peer)];
     const onLink = (isUp: boolean): void => this.events.onLink(peer, isUp && !this.isDisplaced(peer));
-    this.#links.set(peer, new PeerLink(this.#parts, { address, greeting }, onLink));
+    const onWelcome = (bytes: Uint8Array): void => this.#welcomed(peer, bytes);
+    this.#links.set(peer, new PeerLink(this.#parts, { address, greeting, onWelcome }, onLink));
     this.#findDisplaced();
+  }
+
+  /** Only people need the release, so a wrong frame does not cost the stream. */
+  #welcomed(peer: PeerId, bytes: Uint8Array): void {
+    try {
+      if (!this.isDisplaced(peer)) this.#releases.set(peer, decodePeerWelcome(bytes));
+    } catch (reason) {
+      if (!(reason instanceof CfsError)) throw reason;
+      this.#parts.logger.warn("a node has sent an unreadable release", { node: peer, reason: reason.message });
+    }
+  }
+
+  /** The release of cfs that the node ran last; empty if this process has never met it. */
+  releaseOf(peer: PeerId): string {
+    return (peer === this.#self().number ? this.#parts.release : this.#releases.get(peer)) ?? "";
+  }
+
+  /** The stream to the node has not ended. The node may hang all the same. */
+  isOpen(peer: PeerId): boolean {
+    return this.#links.get(peer)?.isOpen === true && !this.isDisplaced(peer);
   }
 
   /** A node with a stream of its own is never displaced, so a wrong --advertise harms no other. */
@@ -169,10 +194,23 @@ export class PeerLinks implements Peers {
       throw new CfsError("INVALID", `node ${number} at ${address} belongs to cluster ${clusterId}, and this node to ${own}`);
     if (this.events.isRemoved?.(number) === true) return ignored;
     this.#incoming.set(connection, hello);
+    const implied = impliedRelease(hello);
+    if (implied !== null) this.#releases.set(number, implied);
+    this.#welcome(connection);
     this.connect(number, address);
     this.#links.get(number)?.retryNow();
     this.#findDisplaced();
     return number;
+  }
+
+  #welcome(connection: Connection): void {
+    const { release, logger } = this.#parts;
+    try {
+      if (release !== undefined) connection.send({ head: encodePeerWelcome(release), payload: [] });
+    } catch (reason) {
+      if (!(reason instanceof CfsError)) throw reason;
+      logger.debug("the stream of another node has ended before its welcome", { reason: reason.message });
+    }
   }
 
   #quietly(closing: Promise<void>): void {
@@ -193,6 +231,7 @@ class PeerLink {
   readonly address: string;
   readonly #parts: PeerLinksParts;
   readonly #greeting: () => Uint8Array[];
+  readonly #onWelcome: (bytes: Uint8Array) => void;
   readonly #onLink: (isUp: boolean) => void;
   readonly #stop: AbortController = new AbortController();
   readonly #running: Promise<void>;
@@ -203,12 +242,13 @@ class PeerLink {
 
   constructor(
     parts: PeerLinksParts,
-    { address, greeting }: { address: string; greeting: () => Uint8Array[] },
+    { address, greeting, onWelcome }: { address: string; greeting: () => Uint8Array[]; onWelcome: (bytes: Uint8Array) => void },
     onLink: (isUp: boolean) => void,
   ) {
     this.address = address;
     this.#parts = parts;
     this.#greeting = greeting;
+    this.#onWelcome = onWelcome;
     this.#onLink = onLink;
     this.#running = this.#run();
   }
@@ -265,7 +305,9 @@ class PeerLink {
     const closed = new Promise<void>((resolve) => {
       connection.onClosed = () => resolve();
     });
-    connection.onFrames = () => undefined;
+    connection.onFrames = (frames) => {
+      for (const { head } of frames) this.#onWelcome(head);
+    };
     for (const head of this.#greeting()) connection.send({ head, payload: [] });
     this.#connection = connection;
     this.#open = connection;

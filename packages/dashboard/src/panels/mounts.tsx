@@ -21,6 +21,7 @@ const mountColumns: readonly Column<Client>[] = [
   { title: "State", cell: stateOf, by: ({ isConnected }) => Number(!isConnected) },
   { title: "Since", kind: "number", cell: ({ connectedMs }) => duration(connectedMs), by: ({ connectedMs }) => connectedMs },
   { title: "Leases", kind: "number", isMinor: true, cell: ({ leases }) => formatCount(leases), by: ({ leases }) => leases },
+  { title: "Release", isMinor: true, cell: ({ version }) => shown(version) || "?", by: ({ version }) => version },
   { title: "From", isMinor: true, cell: ({ peer }) => shown(peer) },
   { title: "Client", isMinor: true, cell: ({ clientId }) => <code>{clientId.slice(0, 8)}</code> },
 ];

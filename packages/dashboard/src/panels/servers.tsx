@@ -78,7 +78,7 @@ function ServerCard({
         {isPlanned && <Badge tone="warning">maintenance</Badge>}
         <Badge tone={isUp ? "ok" : isPlanned ? "plain" : "critical"}>{isUp ? "up" : "down"}</Badge>
       </div>
-      <small>{shown([node.address, ...duties, ...node.labels].filter(Boolean).join(" · "))}</small>
+      <small>{shown([node.address, node.version && `cfs ${node.version}`, ...duties, ...node.labels].filter(Boolean).join(" · "))}</small>
       {drives.length === 0 ? (
         <p class="unknown">{counted(node.drives, "drive")}; their state is not known now.</p>
       ) : (
@@ -106,7 +106,9 @@ export function ServersPanel(): JSX.Element {
   const rackOf = ({ labels }: Node): string => labels.find((each) => each.startsWith(`${label}=`))?.replace("=", " ") ?? "";
   const isMany = nodes.length > fewServers;
   const found = nodes
-    .filter((node) => `server ${node.number} ${node.address} ${node.labels.join(" ")}`.toLowerCase().includes(search.toLowerCase()))
+    .filter((node) =>
+      `server ${node.number} ${node.address} ${node.version} ${node.labels.join(" ")}`.toLowerCase().includes(search.toLowerCase()),
+    )
     .toSorted((one, other) => rackOf(one).localeCompare(rackOf(other), "en", { numeric: true }))
     // Among many, those in trouble come first, with their racks.
     .toSorted((one, other) => (isMany ? Number(isWell(one, drivesOf(one))) - Number(isWell(other, drivesOf(other))) : 0));

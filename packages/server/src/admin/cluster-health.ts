@@ -4,7 +4,7 @@
  */
 import type { Reason } from "@cfs/api";
 import type { DrainDetails } from "@cfs/cluster";
-import { formatBytes, formatDuration } from "@cfs/core";
+import { formatBytes, formatDuration, releasesOf, serverReleasesText } from "@cfs/core";
 import type { RelayReport } from "@cfs/rpc";
 import type { NodeDetails } from "./details.ts";
 import { reason } from "./reasons.ts";
@@ -12,6 +12,8 @@ import { reason } from "./reasons.ts";
 export interface ServerFacts {
   readonly number: number;
   readonly address: string;
+  /** Its release; empty while that is not known. */
+  readonly version?: string;
   readonly isUp: boolean;
   /**
    * The time until its data is rebuilt on the others; null while it answers, and after that time.
@@ -29,6 +31,7 @@ export interface DetourFacts extends RelayReport {
 export interface ClusterFacts extends Pick<NodeDetails, "protection" | "healing" | "drains"> {
   /** All of the cluster. */
   readonly servers: readonly ServerFacts[];
+  readonly coordinator?: { readonly version: string; readonly uptimeMs: number };
   readonly voters: readonly number[];
   /** Servers that answer and can issue certificates; all of them where none are needed. */
   readonly issuerCount: number;
@@ -86,6 +89,20 @@ function lossWarnings({ servers, voters, spareVoters, protection }: ClusterFacts
   }
   if (domainLabel !== null && domainRiskBytes > nodeRiskBytes) found.push(atRisk(domainLabel, domainRiskBytes));
   return found;
+}
+
+const upgradeMsMax = 24 * 3_600_000;
+
+/**
+ * Only a note at first, because an upgrade waits for the level "ok" before each next server. The
+ * uptime of a coordinator with the newest release shows for how long the upgrade has lasted.
+ */
+export function releaseReasons({ servers, coordinator }: ClusterFacts): Reason[] {
+  const releases = releasesOf(servers);
+  if (releases.length < 2) return [];
+  const isOverdue = coordinator !== undefined && coordinator.version === releases.at(-1) && coordinator.uptimeMs > upgradeMsMax;
+  const text = `${isOverdue ? "an upgrade has been unfinished for over a day" : "releases are mixed"}: ${serverReleasesText(servers)}`;
+  return [reason(isOverdue ? "upgrade-unfinished" : "mixed-releases", text, { advice: "new features wait until all are upgraded" })];
 }
 
 export function clusterWarnings(facts: ClusterFacts): Reason[] {

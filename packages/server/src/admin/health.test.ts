@@ -52,6 +52,18 @@ test("full drives point to the snapshots that hold space, and a failing schedule
   expect(judgeHealth({ ...well, scheduleWarnings: ["it fails"] })).toMatchObject({ level: "warning", warnings: ["it fails"] });
 });
 
+test.each([
+  ["0.3.0", 1, "ok", "mixed-releases"],
+  ["0.3.0", 25, "warning", "upgrade-unfinished"],
+  ["0.2.0", 25, "ok", "mixed-releases"],
+])("mixed releases under a coordinator of %s that is up for %i h", (version, hours, level, code) => {
+  const mixed = servers.map((one) => ({ ...one, version: one.number === 3 ? "0.2.0" : "0.3.0" }));
+  expect(judgeHealth({ ...well, servers: mixed, coordinator: { version, uptimeMs: hours * 3_600_000 } })).toMatchObject({
+    level,
+    reasons: [{ code, text: expect.stringContaining("server 3 runs cfs 0.2.0") as string }],
+  });
+});
+
 test("an overloaded server is a warning", () => {
   const overloads = [0, 14_000].map((blockedMs, at) => ({ node: at + 1, blockedMs }));
   expect(judgeHealth({ ...well, overloads })).toMatchObject({ level: "warning", reasons: [{ code: "server-overloaded", subject: "2" }] });

@@ -9,7 +9,7 @@
 import type { Client, Drive, DriveEncryption, Reason } from "@cfs/api";
 import { formatBytes, mountName } from "@cfs/core";
 import { driveName } from "@cfs/drives";
-import { clusterNotes, clusterWarnings } from "./cluster-health.ts";
+import { clusterNotes, clusterWarnings, releaseReasons } from "./cluster-health.ts";
 import type { ClusterFacts } from "./cluster-health.ts";
 import { lineOf, reason, reasonOfLine } from "./reasons.ts";
 import type { ReasonCode } from "./reasons.ts";
@@ -250,5 +250,5 @@ export function healthOf(all: readonly Reason[]): Health {
 }
 
 export function judgeHealth(facts: HealthFacts): Health {
-  return healthOf([...criticalOf(facts), ...warningsOf(facts), ...notesOf(facts), ...(facts.siteReasons ?? [])]);
+  return healthOf([...criticalOf(facts), ...warningsOf(facts), ...releaseReasons(facts), ...notesOf(facts), ...(facts.siteReasons ?? [])]);
 }

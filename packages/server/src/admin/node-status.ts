@@ -35,6 +35,7 @@ export interface NodeStatusParts {
   readonly reports: NodeReports;
   readonly keeper: Pick<ReplicaOverview, "hasExposedPayloads" | "dark">;
   readonly shares: () => Beat["shares"];
+  readonly releaseOf: (node: number) => string;
   readonly upkeep: { readonly driveSet: DriveSet; readonly ownReport: OwnReport };
   readonly open: readonly Drive[];
   readonly io: Io;
@@ -190,12 +191,13 @@ export class NodeStatus {
   }
 
   get #servers(): ClusterFacts["servers"] {
-    const { engine, isUp } = this.#parts;
+    const { engine, isUp, releaseOf } = this.#parts;
     const present = engine.table.nodes.filter(({ state }) => state !== "removed");
     return present.map(({ number, address, maintenanceUntilSec: untilSec }) => {
       const maintenanceLeftSec = untilSec === undefined ? undefined : untilSec - this.#parts.clock.wallTime().sec;
       const { graceLeftMs = null, isGivenUp = false } = engine.table.others.list.find(({ node }) => node === number) ?? {};
-      return { number, address, isUp: isUp(number) && graceLeftMs === null && !isGivenUp, graceLeftMs, isGivenUp, maintenanceLeftSec };
+      const named = { number, address, version: releaseOf(number) };
+      return { ...named, isUp: isUp(number) && graceLeftMs === null && !isGivenUp, graceLeftMs, isGivenUp, maintenanceLeftSec };
     });
   }
 
@@ -204,6 +206,7 @@ export class NodeStatus {
     const { overview } = engine;
     return {
       servers: this.#servers,
+      coordinator: { version: this.#options.version, uptimeMs: this.uptimeMs },
       voters: replicas.voters,
       issuerCount: this.#parts.reports.issuers.length,
       lagging: nodes.lagging,

@@ -11,6 +11,8 @@ export interface OwnCallsParts {
   readonly replicas: Pick<Replicas, "driver" | "groups" | "leader" | "map" | "self">;
   readonly isUp: (node: number) => boolean;
   readonly shares: () => Beat["shares"];
+  /** Empty while it is not known. */
+  readonly releaseOf: (node: number) => string;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Stops the node; called after the answer was given. */
@@ -20,7 +22,7 @@ export interface OwnCallsParts {
 /** Time for the answer to reach its caller before the server goes. */
 const shutdownDelayMs = 50;
 
-export function nodesOf({ replicas, isUp, shares }: Pick<OwnCallsParts, "replicas" | "isUp" | "shares">): Node[] {
+export function nodesOf({ replicas, isUp, shares, releaseOf }: Pick<OwnCallsParts, "replicas" | "isUp" | "shares" | "releaseOf">): Node[] {
   const { map, groups, leader, driver } = replicas;
   const first = driver.status(firstGroup).configuration;
   // The first node has everything until the coordinator reports something else.
@@ -41,6 +43,7 @@ export function nodesOf({ replicas, isUp, shares }: Pick<OwnCallsParts, "replica
       isDraining: wanted === "draining",
       maintenanceUntilSec,
       isSelf: number === replicas.self,
+      version: releaseOf(number),
       role: roleOf(number),
       ...shareOf(number),
       shards: groups.length,

@@ -31,7 +31,7 @@ export type ReasonCode =
   | "drive-suspect" | "drive-full" | "space-low" | "data-degraded" | "data-at-risk" | "no-spare-server" | "no-redundancy"
   | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "tier" | "schedule"
   | "lock-overdue" | "cache-too-large" | "tenant-full" | "tenant-no-quota" | "partly-encrypted"
-  | "server-overloaded"
+  | "server-overloaded" | "mixed-releases" | "upgrade-unfinished"
   | "site-stopped" | "site-lag" | "site-conflicts" | "site-skew" | "site-paused" | "server-maintenance"
   | "healing" | "server-draining" | "server-drained" | "drive-draining" | "drive-slow" | "mount-detour" | "mount-silent"
   | "one-parity" | "reencoding" | "reencoding-waits" | "votes-in-one-domain" | "slow-io" | "latency-missed" | "quota-full" | "quota-soft";
@@ -99,6 +99,8 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "server-down": { level: "warning", page: down, command: nodes, story: sudden(serverEnd) },
   "server-behind": { level: "warning", page: down, command: nodes },
   "server-overloaded": { level: "warning", page: "servers.md#an-overloaded-server", command: "cfs top", story: sudden("server % is not overloaded any more") },
+  "upgrade-unfinished": { level: "warning", page: "upgrade.md#who-runs-which-release", command: nodes },
+  "mixed-releases": { level: "note", page: "upgrade.md#who-runs-which-release", command: nodes },
   "server-silent": { level: "warning", page: fails, command: "dmesg", story: lasting("the drives of server % do not hang any more") },
   "drive-lost": { level: "warning", page: fails, command: drives, story: sudden(driveEnd("works again", "DRIVE_SUSPECT")) },
   "drive-suspect": { level: "warning", page: fails, command: drives, story: sudden(driveEnd("is not suspect any more")) },

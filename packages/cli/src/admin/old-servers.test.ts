@@ -1,0 +1,28 @@
+import type { Node } from "@cfs/api";
+import { CfsError } from "@cfs/core";
+import { expect, test } from "vitest";
+import { withOldServers } from "./old-servers.ts";
+
+function listOf(version: string, ...versions: string[]): () => Promise<{ nodes: Node[]; version: string }> {
+  return async () => ({ version, nodes: versions.map((one, at) => ({ number: at + 1, isSelf: at === 0, version: one }) as Node) });
+}
+
+const refusal = new CfsError("NOT_SUPPORTED", "not all servers know snapshots");
+
+test("a refusal names the servers that are behind", async () => {
+  expect(await withOldServers(refusal, listOf("0.3.0", "0.3.0", "0.3.0", "0.1.0"), "0.3.0")).toMatchObject({
+    code: "NOT_SUPPORTED",
+    text: "not all servers know snapshots (server 3 runs cfs 0.1.0)",
+  });
+  const unknown = new CfsError("NOT_PERMITTED", "this certificate may not call /cfs.v1.Admin/New");
+  expect(await withOldServers(unknown, listOf("0.2.0", "", ""), "0.3.0")).toMatchObject({
+    text: "the server does not know /cfs.v1.Admin/New (server 1 runs cfs 0.2.0, and the release of server 2 is not known)",
+  });
+});
+
+test("other failures stay, and so does a refusal when no server is behind or none answers", async () => {
+  const other = new CfsError("NOT_FOUND", "no such snapshot");
+  expect(await withOldServers(other, listOf("0.2.0", "0.2.0"), "0.3.0")).toBe(other);
+  expect(await withOldServers(refusal, listOf("0.3.0", "0.3.0"), "0.3.0")).toBe(refusal);
+  expect(await withOldServers(refusal, () => Promise.reject(other), "0.3.0")).toBe(refusal);
+});

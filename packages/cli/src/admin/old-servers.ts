@@ -1,0 +1,39 @@
+/** Finds the servers that an upgrade has not reached, for the commands that these refuse. */
+import type { Node, NodeListReply } from "@cfs/api";
+import { CfsError, compareReleases, ownVersion, releasesOf, serverReleasesText } from "@cfs/core";
+
+/** The only release that does not report its version. */
+export const silentVersion = "0.1.0";
+
+/** An older server lists no releases, but its reply shows its own. */
+export function nodesWithReleases({ nodes, version }: Pick<NodeListReply, "nodes" | "version">): Node[] {
+  return nodes.map((node) => (node.isSelf && node.version === "" ? { ...node, version: version || silentVersion } : node));
+}
+
+/** A server refuses a method that it does not know. If only a grant is missing, it says that. */
+function withReleaseHint(reason: unknown): unknown {
+  if (!(reason instanceof CfsError) || reason.code !== "NOT_PERMITTED" || reason.details["next"] !== undefined) return reason;
+  const method = /may not call (\S+)$/.exec(reason.text)?.[1];
+  if (method === undefined) return reason;
+  const details = { next: "it runs an earlier release; upgrade all servers first" };
+  return new CfsError("NOT_SUPPORTED", `the server does not know ${method}`, { cause: reason, details });
+}
+
+/**
+ * Servers refuse what needs newer rules in many places, and not all of these can say why. So each
+ * NOT_SUPPORTED names the servers that are behind. Any other failure stays as it is.
+ */
+export async function withOldServers(
+  failure: unknown,
+  list: () => Promise<Pick<NodeListReply, "nodes" | "version">>,
+  own: string = ownVersion(),
+): Promise<unknown> {
+  const reason = withReleaseHint(failure);
+  if (!(reason instanceof CfsError) || reason.code !== "NOT_SUPPORTED") return reason;
+  const nodes = await list().then(nodesWithReleases, () => []);
+  const newest = releasesOf([...nodes, { version: own }]).at(-1) ?? own;
+  const behind = nodes.filter(({ version }) => version === "" || compareReleases(version, newest) < 0);
+  if (behind.length === 0) return reason;
+  const details = { next: "upgrade all servers first; see: cfs admin node list", ...reason.details };
+  return new CfsError(reason.code, `${reason.text} (${serverReleasesText(behind)})`, { cause: reason, details });
+}
