@@ -28,9 +28,17 @@ export function isDraftName(name: string): boolean {
   return name.startsWith(".cfs-") && draftPattern.test(name);
 }
 
+/**
+ * Uploads in parts keep their place in a bucket, because gateways of release 0.2.0 must find them.
+ * `directoryName` is the name of the directory that has the entry.
+ */
+export function isDraftIn(directoryName: string | undefined, name: string): boolean {
+  return isDraftName(name) || (name === "uploads" && directoryName === ".cfs-s3");
+}
+
 /** Whether the path leads to a draft, or through one. */
 export function isDraftPath(path: string): boolean {
-  return path.includes(".cfs-draft-") && path.split("/").some(isDraftName);
+  return path.includes(".cfs-") && path.split("/").some((name, at, names) => isDraftIn(names[at - 1], name));
 }
 
 /**

@@ -15,7 +15,7 @@ export { callOn, Channel } from "./channel.ts";
 export type { Message } from "./channel.ts";
 export { ChurnMap } from "./churn-map.ts";
 export { ByteReader, ByteWriter } from "./codec.ts";
-export { draftName, draftNameSource, isDraftName, isDraftPath, isOldDraftName } from "./drafts.ts";
+export { draftName, draftNameSource, isDraftIn, isDraftName, isDraftPath, isOldDraftName } from "./drafts.ts";
 export type { DraftKind } from "./drafts.ts";
 export { CfsError, errnoByCode } from "./errors.ts";
 export type { ErrorCode, ErrorDetails } from "./errors.ts";

@@ -139,15 +139,15 @@ export async function startWorker(
     control.close("");
     for (const part of [device, clock]) part.close();
   });
-  return workerOf(config, connected, session, ended);
+  return workerOf(connected, session, ended);
 }
 
-function workerOf(config: WorkerConfig, connected: ConnectedVfs, session: FuseSession, ended: Promise<void>): Worker {
+function workerOf(connected: ConnectedVfs, session: FuseSession, ended: Promise<void>): Worker {
   const { remote } = connected;
   const writeBack = (): Promise<void> => writeBackPages(connected, session);
   remote.onLeaving = writeBack;
-  // It also drops the pages. In the other modes the vfs has the bytes when write(2) returns.
-  if (config.cacheMode === "writeback") remote.onFlush = writeBack;
+  // In every mode the kernel holds what programs write through a map. This also drops the pages.
+  remote.onFlush = writeBack;
   return {
     ended,
     writeBack,

@@ -186,4 +186,4 @@ export { unallocatedBytes } from "./state/queries.ts";
 export { listInodeNumbers } from "./state/state-scans.ts";
 export { groupOfNew } from "./operations/make-node.ts";
 export { trashTimeUs } from "./trash/note-removal.ts";
-export { goesWithWork, isOwnWork, isParkingPlace, isStash, knowsDrafts, makesDraftOfFile, stashName } from "./drafts/draft-rules.ts";
+export { goesWithWork, isOwnWork, isStash, isVersionRecord, knowsDrafts, makesDraftOfFile, stashName } from "./drafts/draft-rules.ts";

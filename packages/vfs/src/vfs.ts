@@ -114,6 +114,8 @@ export interface ViewedRange {
   readonly ino: InodeNumber;
   readonly offsetBytes: number;
   readonly lengthBytes: number;
+  /** Of the whole file, if that is known. A quota does not count the holes of the range. */
+  readonly allocatedBytes?: number;
 }
 
 export interface OpenFile {

@@ -109,7 +109,8 @@ async function runRestore(text: string, flags: RestoreFlags, ui: Ui, ended: Ende
     ui.print(`restored ${entriesText(restoredCount)} to ${localPaths(mount)(target?.path ?? path)}`);
     if (olderCount > 0) ui.print(`left in the trash, deleted earlier: ${entriesText(olderCount)}; --since brings them too`);
     if (takenCount > 0) ui.print(`left in the trash, the name exists: ${entriesText(takenCount)}; restore one with --id and --to`);
-    if (refusedCount > 0) ui.print(`not restored, you may not write their directory or they have expired: ${entriesText(refusedCount)}`);
+    if (refusedCount > 0)
+      ui.print(`not restored, a quota is used up, you may not write their directory, or they have expired: ${entriesText(refusedCount)}`);
   });
   if (refusedCount > 0 || restoredCount === 0) ended.exitCode = 1;
 }

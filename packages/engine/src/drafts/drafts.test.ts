@@ -65,8 +65,17 @@ test("a default locks no work of cfs, and locks a draft when it has its real nam
   await keep.directories.setDefault({ root: rootInode, path: "/", keepSec: 3_600, afterSec: 1 });
   await paths.make([`${folder}/`, ".cfs-s3/", ".cfs-s3/uploads/", ".cfs-s3/versions/", ".cfs-sites/", ".cfs-restore-1/"]);
   await paths.make([`${folder}/d/`], { shard: 1 });
-  const work = [file, `${folder}/d/f`, ".cfs-site-a-b", ".cfs-s3/uploads/1", ".cfs-s3/locks", ".cfs-sites/cursor", ".cfs-restore-1/7"];
-  const real = [".cfs-s3/versions/v", ".cfs-draft-of-mine", "real"];
+  const work = [
+    file,
+    `${folder}/d/f`,
+    ".cfs-site-a-b",
+    ".cfs-s3/uploads/1",
+    ".cfs-s3/locks",
+    ".cfs-s3/versions/v.marker",
+    ".cfs-sites/cursor",
+    ".cfs-restore-1/7",
+  ];
+  const real = [".cfs-s3/versions/v.file", ".cfs-draft-of-mine", "real"];
   await paths.make([...work, ...real], { shard: 1 });
   await expect.poll(() => keep.retention.sums(), patiently).toMatchObject({ waitingCount: 0 });
   expect(await paths.locked([...work, ...real])).toEqual(real);
@@ -129,13 +138,14 @@ test("the feed, snapshots and their comparison show a draft only when it is fini
   await paths.rename(`top/${file}`, "top/finished");
   await paths.make([`top/${draftName("clone", "3")}`, `top/${folder}/g`, "top/new/", `top/new/${file}`]);
   await paths.remove([`top/${folder}/f`]);
+  await paths.make(["top/.cfs-s3/", "top/.cfs-s3/uploads/", "top/.cfs-s3/uploads/1"]);
   const batches = await Array.fromAsync(diffs.between(snapshot, null, new AbortController().signal));
   const changes = batches.flatMap((batch) => batch.changes.map((one) => `${one.change} ${one.path}`));
-  expect(changes.sort()).toEqual(["added /finished", "added /new"]);
+  expect(changes.sort()).toEqual(["added /.cfs-s3", "added /finished", "added /new"]);
 
   await feed.start();
   const { events } = await feed.watch({ caller: { ...caller, groups: [] }, path: "", since }, { waitMs: 0 });
-  const created = ["/top", "/top/real", "/top/finished", "/top/new"];
+  const created = ["/top", "/top/real", "/top/finished", "/top/new", "/top/.cfs-s3"];
   expect(events.map(({ kind, path, from }) => [kind, path, from])).toEqual(created.map((path) => ["created", path, ""]));
   expect(await bed.check()).toEqual([]);
 });

@@ -48,8 +48,8 @@ function stampOf({ ctimeSec, ctimeNsec, sizeBytes }: Inode): string {
 async function isUnfinished(places: WorkPlaces, { kind, nlink, home, uid }: Inode): Promise<boolean> {
   if (home === undefined || (kind === "file" && nlink > 1)) return false;
   if (kind === "file" && isOldDraftName(home.name)) return true;
-  const { workOwnerUid, isParked } = await places.of(home.parent, home.name, uid);
-  return workOwnerUid !== null || isParked;
+  const { workOwnerUid, mustStayUnlocked } = await places.of(home.parent, home.name, uid);
+  return workOwnerUid !== null || mustStayUnlocked;
 }
 
 export class DefaultLocks {

@@ -79,7 +79,7 @@ export class Retention {
     const { shards, clock } = this.#parts;
     const change = { ...step, target: ino, time: clock.wallTime() };
     const why = step.kind === "date" ? "its date can only grow" : "it is gone";
-    return shards.commit(shardOf(ino, shards.count), { type: "changeKeep", change }, `the lock of inode ${ino} stays: ${why}`);
+    return shards.commit(shardOf(ino, shards.count), { type: "changeKeep", change }, `the lock of the file stays: ${why}`);
   }
 
   /** A step of the worker. */

@@ -76,9 +76,9 @@ export class ServerLeases {
     if (!this.#isClosed) await waitAtMost(clock, leaseWaitMs, ended.promise);
     cancel();
     shards.team.mustLast();
-    const missing = inos.find((ino) => sharing.leases.held(holder, ino) !== "write");
-    if (missing !== undefined)
-      throw new CfsError("BUSY", `a mount does not give inode ${missing} back`, { details: { next: "see: cfs admin client list" } });
+    const ino = inos.find((one) => sharing.leases.held(holder, one) !== "write");
+    if (ino !== undefined)
+      throw new CfsError("BUSY", "a mount does not give its lease back", { details: { ino, next: "see: cfs admin client list" } });
     return inos.filter((ino) => sharing.heirOf(ino, holder) !== null);
   }
 

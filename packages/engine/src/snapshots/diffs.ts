@@ -1,5 +1,5 @@
 /** Compares a snapshot with another one or with the live tree, over the shards of all nodes. */
-import { CfsError, pause } from "@cfs/core";
+import { CfsError, isDraftPath, pause } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { historyPage, isModified, listChangedRecords, listChangedSpans, live, shardOf } from "@cfs/namespace";
 import type { ChangedPage, ChangedRecord, CutPair, History, Snapshot, SpanPage, VersionId } from "@cfs/namespace";
@@ -106,6 +106,8 @@ export class Diffs {
     });
     let [changes, bytes, toldCount]: [PathChange[], number, number] = [[], 0, 0];
     for await (const change of diff.changes()) {
+      // Views have the uploads of a bucket.
+      if (isDraftPath(change.path)) continue;
       changes.push(change);
       bytes += changeBytes + change.path.length + (change.oldPath?.length ?? 0);
       if (bytes < batchBytes && readCount < toldCount + batchReadCount) continue;

@@ -6,7 +6,7 @@
  * Invariant: nothing is replaced, and each step is whole. So the same command goes on after a stop.
  */
 import { CfsError, shownText } from "@cfs/core";
-import type { InodeNumber, Name } from "@cfs/core";
+import type { ErrorCode, InodeNumber, Name } from "@cfs/core";
 import type { ListedTrash } from "@cfs/session/client";
 import { idOf, pathOf, shownPath } from "./user-trash.ts";
 import type { Found, UserTrash } from "./user-trash.ts";
@@ -27,7 +27,7 @@ export interface TrashProgress {
 
 export interface Restored {
   restoredCount: number;
-  /** These stay in the trash: deleted earlier, their name is taken, or the user may not write. */
+  /** These stay in the trash: deleted earlier, their name is taken, or the link was refused. */
   olderCount: number;
   takenCount: number;
   refusedCount: number;
@@ -35,6 +35,16 @@ export interface Restored {
 
 /** Deletes belong together unless there was a longer pause between them. */
 const pauseSecMax = 5;
+
+/** These concern one entry, so the others go on. A smaller file may still fit a quota. */
+const refusals: ReadonlySet<ErrorCode> = new Set([
+  "ACCESS_DENIED",
+  "NOT_PERMITTED",
+  "STALE_HANDLE",
+  "QUOTA",
+  "CROSS_DEVICE",
+  "TOO_MANY_LINKS",
+]);
 
 const secondOf = ({ timeUs }: ListedTrash): number => Math.floor(timeUs / 1e6);
 
@@ -207,7 +217,7 @@ export class Restore {
     } catch (reason) {
       const { code } = CfsError.from(reason);
       if (code === "EXISTS") this.#result.takenCount++;
-      else if (code === "ACCESS_DENIED" || code === "NOT_PERMITTED" || code === "STALE_HANDLE") this.#result.refusedCount++;
+      else if (refusals.has(code)) this.#result.refusedCount++;
       else throw reason;
       return false;
     }

@@ -12,7 +12,7 @@ import type { ContentState } from "../state/state.ts";
 
 const renameExchange = 2;
 const stashPattern = /^\.cfs-restore-\d+$/;
-const stateOfRoot: readonly string[] = [".cfs-sites", gatewayFolders.nfsGateways];
+const stateOfRoot: readonly string[] = [".cfs-sites", ".cfs-conflicts", gatewayFolders.nfsGateways];
 /** Beside these lie the versions of objects, which are data of users. */
 const stateOfBucket: readonly string[] = ["uploads", "keys", "locks"];
 
@@ -29,11 +29,15 @@ export function makesDraftOfFile({ name, newName, flags }: Pick<Rename, "name" |
   return isToDraft !== isDraftName(name) && (isToDraft || (flags & renameExchange) !== 0);
 }
 
+function isBucketFolder({ home, uid }: Pick<Inode, "uid" | "home">): boolean {
+  return home?.name === ".cfs-s3" && uid === 0;
+}
+
 /** The entry is a draft, or state that a service of cfs keeps changing. So is all below it. */
 export function isOwnWork(directory: Pick<Inode, "ino" | "uid" | "home">, name: Name): boolean {
   if (isDraftName(name)) return true;
   if (directory.ino === rootInode) return stateOfRoot.includes(name);
-  return directory.home?.name === ".cfs-s3" && directory.uid === 0 && stateOfBucket.includes(name);
+  return isBucketFolder(directory) && stateOfBucket.includes(name);
 }
 
 /** A stash is no draft: a restore parks files of users in it, which must find their way back. */
@@ -45,10 +49,9 @@ export function isStash({ kind, uid, mode }: Inode, name: Name): boolean {
   return kind === "directory" && uid === 0 && (mode & 0o077) === 0 && stashPattern.test(name);
 }
 
-/** Files of users wait in this directory until cfs moves them on, which a lock would prevent. */
-export function isParkingPlace(directory: Inode): boolean {
-  const { home } = directory;
-  return home !== undefined && (isStash(directory, home.name) || (home.parent === rootInode && home.name === ".cfs-conflicts"));
+/** A record about the versions of an object: `name` lies below the entry `top` of the directory. */
+export function isVersionRecord(directory: Pick<Inode, "uid" | "home">, top: Name, name: Name): boolean {
+  return top === "versions" && isBucketFolder(directory) && /\.(?:marker|lock)$/.test(name);
 }
 
 /** A retention default may have passed over what had this name, and looks again when it goes. */

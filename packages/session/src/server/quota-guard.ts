@@ -81,7 +81,7 @@ export class QuotaGuard {
         ? [command.target, this.#bytesOfCopy(command)]
         : [command.ino, this.#unallocated(command.ino, command.offsetBytes, command.lengthBytes)];
     const full = bytes === 0 ? null : await this.#parts.quotas?.tooFullFor(this.#accounts(this.#known(ino)), bytes);
-    return full ? new CfsError("QUOTA", `the quota of ${accountName(full)} does not allow ${bytes} more bytes`) : null;
+    return full ? new CfsError("QUOTA", `the quota of ${this.#shown(full)} does not allow ${bytes} more bytes`) : null;
   }
 
   #known(ino: InodeNumber): Charged | undefined {
@@ -90,8 +90,15 @@ export class QuotaGuard {
 
   #judge(command: ClientCommand, bars: ReadonlySet<string>, inodeOf: (ino: InodeNumber) => Charged | undefined): CfsError | null {
     const [accounts, grown] = this.#growthOf(command, inodeOf) ?? [[], []];
-    const name = accounts.flatMap((account) => grown.map((measure) => barName(account, measure))).find((one) => bars.has(one));
-    return name === undefined ? null : new CfsError("QUOTA", `the quota for the ${name} is used up`);
+    const full = accounts.find((account) => grown.some((measure) => bars.has(barName(account, measure))));
+    return full === undefined ? null : new CfsError("QUOTA", `the quota of ${this.#shown(full)} is used up`);
+  }
+
+  /** A directory has the path that it had when its quota was set. */
+  #shown(account: Account): string {
+    if (account.kind !== "directory") return accountName(account);
+    const path = this.#parts.shards.list.find((log) => log !== null)?.state.trees.get(account.id as InodeNumber)?.path;
+    return path === undefined ? "a directory above it" : Buffer.from(path, "latin1").toString();
   }
 
   #trees(inode: Charged | undefined): Account[] {

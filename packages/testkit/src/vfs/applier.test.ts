@@ -1,5 +1,5 @@
 /** Clones and restores on a memory server: permissions, refusals, lost changes and odd shapes. */
-import { errnoByCode, rootInode } from "@cfs/core";
+import { draftName, errnoByCode, rootInode } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import { inodeFlag } from "@cfs/namespace";
 import { unfinishedMark } from "@cfs/vfs";
@@ -132,4 +132,23 @@ test("a restore of the whole file system leaves the folders of gateways as they 
   const present = await ofGateways();
   await bed.restore(cut, rootInode);
   expect([await ofGateways(), textsOf(await bed.describe("a"))]).toEqual([present, old]);
+});
+
+test("clones and restores leave drafts alone, and no file of a user becomes one", async () => {
+  const { bed, top } = await withFiles(1);
+  const { vfs } = bed.mounted;
+  const [finished, running, own] = [draftName("site", "1"), draftName("sync", "2"), draftName("restore", "3")];
+  for (const path of ["a/.cfs-s3", "a/.cfs-s3/uploads"]) await bed.directory(path);
+  for (const name of [finished, ".cfs-s3/uploads/aborted"]) await bed.file(`a/${name}`, large);
+  const cut = await bed.cut();
+  await expect(async () => vfs.rename(top, "0" as Name, top, running, 0, root)).rejects.toMatchObject({ code: "NOT_PERMITTED" });
+  await vfs.rename(top, finished, top, "finished" as Name, 0, root);
+  await vfs.unlink(...(await bed.place("a/.cfs-s3/uploads/aborted")), root);
+  await bed.directory("a/new");
+  for (const name of [running, own, `new/${running}`, ".cfs-s3/uploads/running"]) await bed.file(`a/${name}`, large);
+  expect((await bed.restore(cut, top)).problems).toEqual([]);
+  const drafts = [`/${running}`, "/.cfs-s3", "/.cfs-s3/uploads", "/.cfs-s3/uploads/running"];
+  expect([...(await bed.describe("a")).keys()]).toEqual(["", ...drafts, "/0"]);
+  await bed.clone(null, top, "b");
+  expect([...(await bed.describe("b")).keys()]).toEqual(["", "/.cfs-s3", "/0"]);
 });

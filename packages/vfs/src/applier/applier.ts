@@ -6,13 +6,15 @@
  * existing file only if that is the very inode of the source, and has no name outside the target.
  * A run may end at any point, and the next one reaches the same result.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, draftName, isDraftIn } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
+import { cloneBytesMax, isCached, isKeptTop } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { Clearing, isSpared, linkedFilesMax } from "./clearing.ts";
 import type { Tops } from "./clearing.ts";
 import { InodeCopies, isUntouched } from "./inode-copies.ts";
 import type { EntryName } from "./live-tree.ts";
+import { Stashes } from "./stashes.ts";
 import { mayCopy, mustCopy, NameCursor, pagesOf } from "./tree-source.ts";
 import type { ApplyOptions, Path, Walk } from "./walk.ts";
 
@@ -23,11 +25,17 @@ interface Linked {
   namesLeft: number;
 }
 
+interface Place extends EntryName {
+  /** A retention default may cover it. */
+  readonly mayGetLock: boolean;
+}
+
 export class Applier {
   readonly #walk: Walk;
   readonly #options: ApplyOptions;
   readonly #tops: Tops;
   readonly #copies: InodeCopies;
+  readonly #stashes: Stashes;
   readonly #clearing: Clearing;
   readonly #linked: Map<InodeNumber, Linked> = new Map();
 
@@ -36,7 +44,8 @@ export class Applier {
     this.#options = walk.options;
     this.#tops = tops;
     this.#copies = new InodeCopies(walk);
-    this.#clearing = new Clearing(walk, this.#copies, tops);
+    this.#stashes = new Stashes(walk, this.#copies, tops.from, tops.to);
+    this.#clearing = new Clearing(walk, this.#copies, this.#stashes, tops);
   }
 
   /** `mark`: an attribute of the target that goes when all else is durable. */
@@ -48,14 +57,23 @@ export class Applier {
     this.#walk.begin("comparing", this.#tops.isRestore ? totalCount : null);
     await this.#clearing.run();
     this.#walk.begin("copying", totalCount);
-    await this.#fillDirectory(from, await tree.existing(to), null);
-    await this.#clearing.dropStash(to, null);
+    await this.#fillDirectory(from, await tree.existing(to), null, await this.#isBelowDefault(to));
+    await this.#clearing.removeUnplaced();
     if (mark === null) return void (await this.#finishDirectory(from, to));
     await this.#walk.settle();
     await this.#copies.copyAttributes(from, to, mark);
+    // With the mark, the same command adds the rest when the quota allows it.
+    if (this.#walk.quotaRefusalCount > 0) return;
     // The mode may no longer allow it.
     await tree.setXattr(to, mark, null, { ...caller, groups: null });
     await this.#copies.copyFlags(from, to);
+  }
+
+  async #isBelowDefault(directory: InodeNumber): Promise<boolean> {
+    const { tree } = this.#options;
+    let at = await tree.existing(directory);
+    while (!isKeptTop(at) && at.ino !== tree.root && at.parent !== at.ino && at.parent !== 0) at = await tree.existing(at.parent);
+    return isKeptTop(at);
   }
 
   #isTarget({ ino }: Inode): boolean {
@@ -84,16 +102,20 @@ export class Applier {
     return count;
   }
 
-  async #fillDirectory(from: Inode, to: Inode, above: Path): Promise<void> {
+  async #fillDirectory(from: Inode, to: Inode, above: Path, isBelowDefault: boolean): Promise<void> {
     const { source, tree } = this.#options;
+    if (this.#tops.isRestore && isCached(to) && from.entryCount > 0) {
+      return this.#walk.report(above, new CfsError("BUSY", "it is a cache now, which would delete the files of the snapshot"));
+    }
+    const mayGetLock = isBelowDefault || isKeptTop(to);
     const names = new NameCursor(tree, to);
     await this.#walk.withBranches(async (branch) => {
       for await (const entries of pagesOf(source, from, true)) {
         for (const entry of entries) {
           const { name, inode } = entry;
           await this.#walk.step();
-          if (this.#isTarget(inode) || isSpared(this.#tops, { parent: to.ino, name })) continue;
-          const [path, at, there] = [{ above, name }, { parent: to.ino, name }, await names.find(entry)];
+          if (this.#isTarget(inode) || isDraftIn(above?.name, name) || isSpared(this.#tops, { parent: to.ino, name })) continue;
+          const [path, at, there] = [{ above, name }, { parent: to.ino, name, mayGetLock }, await names.find(entry)];
           if (inode.kind === "directory") await branch(() => this.#walk.entry(path, () => this.#directory(inode, at, there, path)));
           else await this.#walk.entry(path, () => this.#file(inode, at, there, path));
         }
@@ -105,10 +127,11 @@ export class Applier {
     await this.#copies.open(await this.#options.tree.existing(parent));
   }
 
-  async #directory(from: Inode, at: EntryName, there: Inode | null, path: Path): Promise<void> {
+  async #directory(from: Inode, at: Place, there: Inode | null, path: Path): Promise<void> {
     const { source, tree, caller } = this.#options;
     await mustCopy(source, from, caller);
-    const isKept = there?.kind === "directory" && (!this.#tops.isRestore || there.ino === from.ino);
+    // It can be another directory that could not go. A locked file in it must not stop the others.
+    const isKept = there?.kind === "directory";
     if (isKept && caller.uid !== 0 && there.uid !== caller.uid)
       throw new CfsError("NOT_PERMITTED", `its copy belongs to user ${there.uid}`);
     let to = isKept ? there : null;
@@ -117,8 +140,8 @@ export class Applier {
       to = (await this.#moveBack(from.ino, at)) ? await tree.existing(from.ino) : await this.#copies.make(from, at);
       this.#walk.result.madeCount++;
     }
-    await this.#fillDirectory(from, to, path);
-    await this.#clearing.dropStash(to.ino, path);
+    await this.#fillDirectory(from, to, path, at.mayGetLock);
+    this.#stashes.noteCopy(from.ino);
     const isChanged = await this.#finishDirectory(from, to.ino);
     if (isKept) this.#walk.result[isChanged ? "changedCount" : "unchangedCount"]++;
   }
@@ -133,16 +156,12 @@ export class Applier {
     return true;
   }
 
-  async #moveBack(ino: InodeNumber, at: EntryName): Promise<boolean> {
-    const { tree, caller } = this.#options;
-    const found = await this.#clearing.stashed(ino, at.parent);
-    if (found === null || !this.#clearing.isOnlyInside(found.inode)) return false;
-    await this.#copies.unsealed(found.inode, () => tree.rename(ino, found.at, at, caller));
-    return true;
+  #moveBack(ino: InodeNumber, at: EntryName): Promise<boolean> {
+    return this.#stashes.moveBack(ino, at, (inode) => this.#clearing.isOnlyInside(inode));
   }
 
   /** Anything but a directory. The names of one file take their turns. */
-  async #file(from: Inode, at: EntryName, there: Inode | null, path: Path): Promise<unknown> {
+  async #file(from: Inode, at: Place, there: Inode | null, path: Path): Promise<unknown> {
     await mustCopy(this.#options.source, from, this.#options.caller);
     let linked = this.#linked.get(from.ino);
     if (linked === undefined) {
@@ -160,31 +179,45 @@ export class Applier {
     return named;
   }
 
-  async #firstName(from: Inode, at: EntryName, there: Inode | null): Promise<InodeNumber> {
+  async #firstName(from: Inode, at: Place, there: Inode | null): Promise<InodeNumber> {
     const { result } = this.#walk;
     if (there !== null && (this.#tops.isRestore ? isUntouched(from, there) : await this.#copies.isCopyOf(from, there))) {
       result.unchangedCount++;
       return there.ino;
     }
     const isKept = this.#tops.isRestore && there?.ino === from.ino && this.#clearing.isOnlyInside(there);
-    const to = isKept ? there : await this.#replace(from, at, there);
-    await this.#copies.fill(from, to);
-    await this.#copies.copyFlags(from, to.ino);
+    const old = isKept ? there : await this.#bringBack(from, at, there);
+    if (old !== null) await this.#copies.fill(from, old);
+    const ino = old?.ino ?? (await this.#makeFile(from, at));
+    await this.#copies.copyFlags(from, ino);
+    this.#stashes.noteCopy(from.ino);
     result[isKept ? "changedCount" : "madeCount"]++;
+    return ino;
+  }
+
+  /** A draft costs one more command. So only a file that may stay incomplete for long gets one. */
+  async #makeFile(from: Inode, at: Place): Promise<InodeNumber> {
+    const needsDraft = at.mayGetLock || this.#options.tree.hasQuotas || from.sizeBytes > cloneBytesMax;
+    if (from.kind === "file" && needsDraft) {
+      const name = draftName(this.#tops.isRestore ? "restore" : "clone", `of-${from.ino}`);
+      return this.#copies.makeByDraft(from, at, { parent: at.parent, name });
+    }
+    const to = await this.#copies.make(from, at);
+    await this.#copies.fill(from, to);
     return to.ino;
   }
 
-  /** Gives the name to the inode of the source if the target has that, or else to a new one. */
-  async #replace(from: Inode, at: EntryName, there: Inode | null): Promise<Inode> {
+  /** Frees the name, and gives it to the inode of the source. Null if the target lacks that. */
+  async #bringBack(from: Inode, at: EntryName, there: Inode | null): Promise<Inode | null> {
     const { tree } = this.#options;
     await this.#free(at, there);
     if (await this.#moveBack(from.ino, at)) return tree.existing(from.ino);
     const elsewhere = this.#clearing.hasLinked(from.ino) ? await tree.inode(from.ino) : null;
     const isLinked = elsewhere !== null && this.#clearing.isOnlyInside(elsewhere) && (await this.#link(from.ino, at));
-    return isLinked ? tree.existing(from.ino) : this.#copies.make(from, at);
+    return isLinked ? tree.existing(from.ino) : null;
   }
 
-  async #furtherName(from: Inode, copy: InodeNumber, at: EntryName, there: Inode | null): Promise<InodeNumber> {
+  async #furtherName(from: Inode, copy: InodeNumber, at: Place, there: Inode | null): Promise<InodeNumber> {
     if (there?.ino !== copy) {
       await this.#free(at, there);
       if (!(await this.#moveBack(copy, at)) && !(await this.#link(copy, at))) return this.#firstName(from, at, null);

@@ -1,18 +1,20 @@
 /**
  * The first pass of the applier: it takes every name out of the target that the source does not
- * have in that place.
+ * have in that place. So all space is freed before the second pass needs any.
  *
- * In a restore, the source has the inode numbers of the target. What was only moved then waits in
- * the **stash**, a directory at the top of the target, under its inode number. So it keeps its
- * inode, and the memory needed does not grow with the moves. To a later run, a stash that a killed
- * run has left is an ordinary directory with moved entries. No rename crosses the border of a quota
- * or a tenant, so the top of each such tree in the target gets a stash of its own.
+ * In a restore, the source has the inode numbers of the target. What it has in another place waits
+ * in a stash. All else is removed under its own name.
+ * Invariant: a restore leaves alone what no snapshot shows: drafts, and the files of caches.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, isDraftIn } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
+import { isCached, isKeptTop, isRetained } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
+import { isUntouched } from "./inode-copies.ts";
 import type { InodeCopies } from "./inode-copies.ts";
 import type { EntryName } from "./live-tree.ts";
+import { MovedInodes } from "./moved-inodes.ts";
+import type { Stash, Stashes } from "./stashes.ts";
 import { mayCopy, NameCursor, pagesOf } from "./tree-source.ts";
 import type { ApplyOptions, Path, Walk } from "./walk.ts";
 
@@ -28,11 +30,6 @@ export interface Tops {
   readonly spared?: readonly Name[];
 }
 
-interface Stash {
-  readonly ino: InodeNumber;
-  readonly name: Name;
-}
-
 export function isSpared({ to, spared }: Tops, { parent, name }: EntryName): boolean {
   return parent === to && spared?.includes(name) === true;
 }
@@ -41,26 +38,31 @@ export class Clearing {
   readonly #walk: Walk;
   readonly #options: ApplyOptions;
   readonly #copies: InodeCopies;
+  readonly #stashes: Stashes;
   readonly #tops: Tops;
+  readonly #moved: MovedInodes;
   /** Of the files that have or had several names: how many were not found inside the target. */
   readonly #namesOutside: Map<InodeNumber, number> = new Map();
-  /** By the directory that they lie in. */
-  readonly #stashes: Map<InodeNumber, Promise<Stash>> = new Map();
+  /** Files with several names that are to be emptied, if all these names are inside. */
+  readonly #grown: Map<InodeNumber, Path> = new Map();
   #isStashing: boolean;
   /** Names of one file lie in different branches, and must not unseal it at the same time. */
   #linkedWork: Promise<unknown> = Promise.resolve();
 
-  constructor(walk: Walk, copies: InodeCopies, tops: Tops) {
+  constructor(walk: Walk, copies: InodeCopies, stashes: Stashes, tops: Tops) {
     this.#walk = walk;
     this.#options = walk.options;
     this.#copies = copies;
+    this.#stashes = stashes;
     this.#tops = tops;
+    this.#moved = new MovedInodes(walk, tops.from, tops.to);
     this.#isStashing = tops.isRestore;
   }
 
   async run(): Promise<void> {
     await this.#clear(await this.#options.tree.existing(this.#tops.to), this.#tops.from, null);
     this.#isStashing = false;
+    for (const [ino, path] of this.#grown) await this.#walk.entry(path, () => this.#empty(ino));
   }
 
   /** Whether a change of this inode would show only inside the target. */
@@ -73,32 +75,19 @@ export class Clearing {
     return this.#namesOutside.has(ino);
   }
 
-  /** Where the stash for the entries of this directory lies. */
-  async #stashPlaceOf(directory: InodeNumber): Promise<InodeNumber> {
+  /** After the second pass. What a problem has kept from its place is the only copy, and stays. */
+  async removeUnplaced(): Promise<void> {
     const { tree } = this.#options;
-    const border = await tree.borderOf(directory);
-    return border === 0 || border === (await tree.borderOf(this.#tops.to)) ? this.#tops.to : border;
-  }
-
-  /** Null also if it could not move from there into the directory. */
-  async stashed(ino: InodeNumber, directory: InodeNumber): Promise<{ readonly inode: Inode; readonly at: EntryName } | null> {
-    const stash = this.#stashes.size === 0 ? undefined : await this.#stashes.get(await this.#stashPlaceOf(directory));
-    if (stash === undefined) return null;
-    const at = { parent: stash.ino, name: `${ino}` as Name };
-    const inode = await this.#options.tree.child(at.parent, at.name);
-    return inode && { inode, at };
-  }
-
-  /** Removes the stash in this directory, if it has one, with all that the source did not need. */
-  async dropStash(parent: InodeNumber, above: Path): Promise<void> {
-    const made = this.#stashes.get(parent);
-    if (made === undefined) return;
-    const { ino, name } = await made;
-    const { tree, caller } = this.#options;
-    const stash = await tree.existing(ino);
-    await this.#clear(stash, null, { above, name });
-    await tree.unlink(stash, { parent, name }, caller);
-    this.#stashes.delete(parent);
+    const isComplete = this.#walk.result.problemCount === 0;
+    for (const { ino, at, path, isCopied } of await this.#stashes.dissolve()) {
+      await this.#walk.entry(path, async () => {
+        // It may have gone with a directory above it.
+        const inode = (await tree.inode(at.parent)) === null ? null : await tree.child(at.parent, at.name);
+        if (inode?.ino !== ino) return;
+        if (!isCopied && !isComplete) throw new CfsError("BUSY", "it stays here, because its place in the snapshot is not free");
+        await this.#copies.unnoticed(at.parent, () => this.#visit(inode, at, null, path));
+      });
+    }
   }
 
   /** `from`: the directory of the source whose entries may stay. */
@@ -106,72 +95,88 @@ export class Clearing {
     const { tree, source, caller } = this.#options;
     if (source.isLive && directory.ino === this.#tops.from.ino) throw new CfsError("INVALID", "the source lies inside the target");
     if (caller.uid !== 0 && directory.uid !== caller.uid) throw new CfsError("NOT_PERMITTED", `it belongs to user ${directory.uid}`);
+    if (this.#tops.isRestore && isCached(directory)) return;
+    if (this.#isStashing && from === null) await this.#stashes.forbidIn(directory.ino);
     const names = from !== null && (await mayCopy(source, from, caller)) ? new NameCursor(source, from) : null;
     await this.#walk.withBranches(async (branch) => {
       for await (const entries of pagesOf(tree, directory, false)) {
         for (const entry of entries) {
           const { name, inode } = entry;
+          const at = { parent: directory.ino, name };
           await this.#walk.step();
-          if (isSpared(this.#tops, { parent: directory.ino, name })) continue;
-          if (this.#isStashing && this.#stashes.has(directory.ino) && inode.ino === (await this.#stashes.get(directory.ino))?.ino) continue;
-          const [path, there] = [{ above, name }, (await names?.find(entry)) ?? null];
-          const visit = (): Promise<void> => this.#walk.entry(path, () => this.#visit(inode, { parent: directory.ino, name }, there, path));
+          if (isSpared(this.#tops, at) || (await this.#stashes.isStash(directory.ino, inode.ino))) continue;
+          const isDraft = isDraftIn(above?.name, name);
+          if (isDraft && from !== null && this.#tops.isRestore && !name.startsWith(".cfs-draft-restore-")) continue;
+          const [path, there] = [{ above, name }, isDraft ? null : ((await names?.find(entry)) ?? null)];
+          const visit = (): Promise<void> => this.#walk.entry(path, () => this.#visit(inode, at, there, path));
           await (inode.kind === "directory" ? branch(visit) : visit());
         }
       }
     });
   }
 
+  /** `there`: what the source has in this place. */
   async #visit(inode: Inode, at: EntryName, there: Inode | null, path: Path): Promise<void> {
     const { source } = this.#options;
-    const isInPlace = there !== null && (this.#tops.isRestore ? there.ino === inode.ino : there.kind === inode.kind);
-    const mayBeMoved = this.#isStashing && inode.ino !== this.#tops.from.ino;
-    const old = isInPlace ? there : mayBeMoved ? await source.inode(inode.ino) : null;
-    if (inode.kind === "directory") await this.#clear(inode, old, path);
-    else if (old !== null && this.#isStashing && Math.max(inode.nlink, old.nlink) > 1) this.#countName(inode);
-    if (isInPlace) return;
-    // A new directory that has got a stash is not empty, and goes with the stash around it.
-    const isKept = old !== null || (this.#isStashing && this.#stashes.has(inode.ino));
-    const takeOut = (): Promise<void> => this.#takeOut(inode.ino, at, isKept);
+    if (there !== null && (this.#tops.isRestore ? there.ino === inode.ino : there.kind === inode.kind)) {
+      return this.#prepare(inode, there, path);
+    }
+    const old = this.#isStashing && inode.ino !== this.#tops.from.ino ? await source.inode(inode.ino) : null;
+    const isMoved = old !== null && (await this.#moved.has(inode.ino));
+    if (!isMoved && there !== null && (await this.#standsFor(inode, there))) return this.#prepare(inode, there, path);
+    const stash = isMoved && !isRetained(inode) ? await this.#stashes.stashFor(at.parent) : null;
+    if (old !== null && stash !== null) await this.#prepare(inode, old, path);
+    else if (inode.kind === "directory") await this.#clear(inode, null, path);
+    else if (old !== null) this.#countName(inode, old);
+    const takeOut = (): Promise<void> => this.#takeOut(inode.ino, at, path, stash);
     if (inode.kind === "directory" || inode.nlink === 1) return takeOut();
     await (this.#linkedWork = this.#linkedWork.then(takeOut, takeOut));
+  }
+
+  /** A directory with the name of a deleted one stays, so it keeps its quota and other settings. */
+  async #standsFor(inode: Inode, there: Inode): Promise<boolean> {
+    if (inode.kind !== "directory" || there.kind !== "directory") return false;
+    return ((await this.#options.tree.inode(there.ino))?.nlink ?? 0) === 0;
+  }
+
+  /** The inode stays in the target, and the second pass makes it like `old`. */
+  async #prepare(inode: Inode, old: Inode, path: Path): Promise<void> {
+    const { tree } = this.#options;
+    if (inode.kind === "directory") return this.#clear(inode, old, path);
+    if (!this.#isStashing) return;
+    this.#countName(inode, old);
+    // Only a quota needs this, and until the second pass programs see an empty file.
+    if (!tree.hasQuotas || inode.kind !== "file" || isRetained(inode) || isUntouched(old, inode)) return;
+    const hasOwners = inode.uid === old.uid && inode.gid === old.gid;
+    if (hasOwners && (await tree.allocatedBytes(inode.ino)) <= old.allocatedBytes) return;
+    if (!this.hasLinked(inode.ino)) await this.#empty(inode.ino);
+    else this.#grown.set(inode.ino, path);
+  }
+
+  async #empty(ino: InodeNumber): Promise<void> {
+    const { tree, caller } = this.#options;
+    const inode = await tree.inode(ino);
+    if (inode === null || inode.nlink === 0 || !this.isOnlyInside(inode)) return;
+    await this.#copies.unsealed(inode, () => tree.setAttributes(ino, { sizeBytes: 0 }, caller));
   }
 
   /**
    * The first name of a file is counted before any is removed. One that is left out gets a copy.
    */
-  #countName({ ino, nlink }: Inode): void {
+  #countName({ ino, nlink }: Inode, old: Inode): void {
     const left = this.#namesOutside.get(ino);
-    if (left !== undefined || this.#namesOutside.size < linkedFilesMax) this.#namesOutside.set(ino, (left ?? nlink) - 1);
+    if (left === undefined && (Math.max(nlink, old.nlink) <= 1 || this.#namesOutside.size >= linkedFilesMax)) return;
+    this.#namesOutside.set(ino, (left ?? nlink) - 1);
   }
 
-  async #takeOut(ino: InodeNumber, at: EntryName, isKept: boolean): Promise<void> {
+  async #takeOut(ino: InodeNumber, at: EntryName, path: Path, stash: Stash | null): Promise<void> {
     const { tree, caller } = this.#options;
-    await this.#copies.open(await tree.existing(at.parent));
-    const stash = isKept && (await this.stashed(ino, at.parent)) === null ? await this.#stashFor(at.parent) : null;
     const inode = await tree.existing(ino);
-    await this.#copies.unsealed(inode, () =>
-      stash === null ? tree.unlink(inode, at, caller) : tree.rename(ino, at, { parent: stash.ino, name: `${ino}` as Name }, caller),
-    );
-    if (stash === null) this.#walk.result.removedCount++;
-  }
-
-  async #stashFor(directory: InodeNumber): Promise<Stash> {
-    const parent = await this.#stashPlaceOf(directory);
-    const stash = this.#stashes.get(parent) ?? this.#makeStash(parent);
-    this.#stashes.set(parent, stash);
-    return stash;
-  }
-
-  async #makeStash(parent: InodeNumber): Promise<Stash> {
-    const { tree, source, caller } = this.#options;
-    const from = parent === this.#tops.to ? this.#tops.from : await source.inode(parent);
-    await this.#copies.open(await tree.existing(parent));
-    for (let count = 1; ; count++) {
-      const name = `.cfs-restore-${count}` as Name;
-      if ((await tree.child(parent, name)) !== null || (from !== null && (await source.child(from.ino, name)) !== null)) continue;
-      const node = { kind: "directory", mode: 0o700, umask: 0, rdev: 0, target: null, beside: parent } as const;
-      return { ino: (await tree.make({ parent, name }, node, caller)).ino, name };
-    }
+    if (isKeptTop(inode)) throw new CfsError("BUSY", `it stays, because it ${isCached(inode) ? "is a cache" : "has a retention default"}`);
+    await this.#copies.open(await tree.existing(at.parent));
+    // One name is enough to keep a file.
+    if (stash !== null && !this.#stashes.has(ino)) return this.#copies.unsealed(inode, () => this.#stashes.park(ino, at, path, stash));
+    await this.#copies.unsealed(inode, () => tree.unlink(inode, at, caller));
+    this.#walk.result.removedCount++;
   }
 }

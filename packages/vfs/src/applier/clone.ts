@@ -4,9 +4,9 @@
  * Invariant: a clone destroys nothing of its user. Its target is new, empty, or has the mark of an
  * unfinished clone of the same source.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, draftName } from "@cfs/core";
 import type { Name } from "@cfs/core";
-import { nameHash } from "@cfs/namespace";
+import { isSealed, nameHash } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { Applier } from "./applier.ts";
 import { InodeCopies } from "./inode-copies.ts";
@@ -18,10 +18,14 @@ import type { ApplyOptions, ApplyResult, Walk } from "./walk.ts";
 
 export const unfinishedMark = "user.cfs.unfinished-clone";
 
+/** Smaller files may still fit. But all count for the same quota, and each refusal takes time. */
+const quotaRefusalsMax = 1_000;
+
 /** `target`: a path from the root. Resolves when the clone is durable. */
 export function clone(options: ApplyOptions, from: Inode, target: readonly Name[]): Promise<ApplyResult> {
   const { tree, source, caller } = options;
   return walking(options, from, async (walk) => {
+    walk.quotaRefusalsMax = quotaRefusalsMax;
     if (!(await mayCopy(source, from, caller))) throw new CfsError("ACCESS_DENIED", `user ${caller.uid} may not read the source`);
     const [above, name] = [target.slice(0, -1), target.at(-1)];
     if (name === undefined) throw new CfsError("EXISTS", "the target is the root of the file system");
@@ -67,9 +71,13 @@ async function cloneFile(walk: Walk, from: Inode, at: EntryName, path: string): 
   const { tree, caller } = walk.options;
   if ((await tree.child(at.parent, at.name)) !== null) throw new CfsError("EXISTS", `${path} exists`);
   const copies = new InodeCopies(walk);
-  const draft = { parent: at.parent, name: `.cfs-clone-${caller.uid}-${nameHash(at.name)}` as Name };
-  const left = await tree.child(draft.parent, draft.name);
-  if (left !== null) await tree.unlink(left, draft, caller);
+  const id = `${caller.uid}-${nameHash(at.name)}`;
+  const draft = { parent: at.parent, name: draftName("clone", id) };
+  // Release 0.2.0 has another name for it, and a retention default may have locked that one.
+  for (const name of [draft.name, `.cfs-clone-${id}` as Name]) {
+    const left = await tree.child(at.parent, name);
+    if (left !== null && !isSealed(left)) await tree.unlink(left, { parent: at.parent, name }, caller);
+  }
   const to = await makeTop(walk, from, draft, path);
   const isOurs = async (): Promise<boolean> => (await tree.child(draft.parent, draft.name))?.ino === to.ino;
   try {

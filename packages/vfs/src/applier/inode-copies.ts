@@ -33,6 +33,10 @@ function isAcl(name: string): boolean {
   return name === accessAclName || name === defaultAclName;
 }
 
+function mustBeUnlocked(inode: Inode): void {
+  if (isRetained(inode)) throw new CfsError("NOT_PERMITTED", "it stays as it is, because retention has locked it");
+}
+
 function hasSameMtime(one: Inode, other: Inode): boolean {
   return one.mtimeSec === other.mtimeSec && one.mtimeNsec === other.mtimeNsec;
 }
@@ -60,8 +64,10 @@ export class InodeCopies {
   }
 
   /** Takes away what would refuse a change of its content or its entries. */
-  async open({ ino, kind, flags, mode }: Inode): Promise<void> {
+  async open(inode: Inode): Promise<void> {
+    const { ino, kind, flags, mode } = inode;
     const { tree, caller } = this.#options;
+    mustBeUnlocked(inode);
     if ((flags & sealing) !== 0) await tree.setFlags(ino, flags & ~sealing, caller);
     const needed = kind === "directory" ? 0o700 : 0o600;
     if (caller.uid !== 0 && (mode & needed) !== needed) await tree.setAttributes(ino, { mode: mode | needed }, caller);
@@ -70,6 +76,7 @@ export class InodeCopies {
   /** Changes the names of an inode that may be immutable, and leaves its flags as they were. */
   async unsealed(inode: Inode, work: () => Promise<void>): Promise<void> {
     if (!isSealed(inode)) return work();
+    mustBeUnlocked(inode);
     const { tree, caller } = this.#options;
     await tree.setFlags(inode.ino, inode.flags & ~sealing, caller);
     try {
@@ -77,6 +84,33 @@ export class InodeCopies {
     } finally {
       if (((await tree.inode(inode.ino))?.nlink ?? 0) > 0) await tree.setFlags(inode.ino, inode.flags, caller);
     }
+  }
+
+  /** Changes the entries of a directory that is finished, and leaves its times and flags. */
+  async unnoticed(directory: InodeNumber, work: () => Promise<void>): Promise<void> {
+    const { tree, caller } = this.#options;
+    const before = await tree.existing(directory);
+    await this.unsealed(before, async () => {
+      try {
+        await work();
+      } finally {
+        await tree.setAttributes(directory, { mtime: { sec: before.mtimeSec, nsec: before.mtimeNsec } }, caller);
+      }
+    });
+  }
+
+  /** A file that gets its name when it is complete. A failure leaves nothing. */
+  async makeByDraft(from: Inode, at: EntryName, draft: EntryName): Promise<InodeNumber> {
+    const { tree, caller } = this.#options;
+    const to = await this.make(from, draft);
+    try {
+      await this.fill(from, to);
+      await tree.rename(to.ino, draft, at, caller);
+    } catch (reason) {
+      if ((await tree.child(draft.parent, draft.name))?.ino === to.ino) await tree.unlink(to, draft, caller);
+      throw reason;
+    }
+    return to.ino;
   }
 
   /** Content and attributes, but not the flags. */

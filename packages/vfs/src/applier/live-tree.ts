@@ -37,7 +37,7 @@ export interface LiveTreeParts {
   readonly leases: Pick<Leases, "tenureOf">;
   readonly references: References;
   readonly tree: Tree;
-  readonly quotas: Pick<QuotaGate, "borderOf">;
+  readonly quotas: Pick<QuotaGate, "borderOf" | "isOn">;
   readonly content: FileContent;
   readonly ranges: FileRanges;
   readonly errors: LatchedErrors;
@@ -78,6 +78,11 @@ export class LiveTree implements TreeSource {
   /** Where paths begin. */
   get root(): InodeNumber {
     return this.#parts.state.root;
+  }
+
+  /** Some quota exists in the file system. */
+  get hasQuotas(): boolean {
+    return this.#parts.quotas.isOn;
   }
 
   inode(ino: InodeNumber): Awaitable<Inode | null> {

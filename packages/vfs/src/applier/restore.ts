@@ -8,6 +8,9 @@ import { shownPath, wayTo } from "./tree-paths.ts";
 import { walking } from "./walk.ts";
 import type { ApplyOptions, ApplyResult } from "./walk.ts";
 
+/** A gateway or a site may be running, and its state must not go back in time under it. */
+const serviceFolders = [...Object.values(gatewayFolders), ".cfs-sites", ".cfs-conflicts"] as readonly string[] as readonly Name[];
+
 /**
  * The caller is root. Directories that are missing on the way are made as they were, but empty.
  * `keepPresent` is called with the target before anything in it changes. Resolves when all is
@@ -37,10 +40,8 @@ export function restore(
     }
     await walk.settle();
     await keepPresent(to, path);
-    // A gateway may be running, and a disk must not go back in time under its user.
     const spared: Name[] = [];
-    for (const name of to === rootInode ? (Object.values(gatewayFolders) as Name[]) : [])
-      if ((await tree.child(to, name)) !== null) spared.push(name);
+    for (const name of to === rootInode ? serviceFolders : []) if ((await tree.child(to, name)) !== null) spared.push(name);
     await new Applier(walk, { from, to, isRestore: true, spared }).run(null);
   });
 }

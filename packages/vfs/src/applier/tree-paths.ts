@@ -21,7 +21,7 @@ export function shownPath(names: readonly Name[]): string {
 
 export async function inodeIn(source: TreeSource, ino: InodeNumber): Promise<Inode> {
   const inode = await source.inode(ino);
-  if (inode === null) throw new CfsError("NOT_FOUND", `inode ${ino} of the source is gone`);
+  if (inode === null) throw new CfsError("NOT_FOUND", "the source is gone");
   return inode;
 }
 

@@ -38,7 +38,8 @@ export function viewSource(tree: LiveTree, views: SnapshotViews, cut: number): T
     xattr: (ino, name) => view.fetchXattr(ino, name),
     seekData: (ino, offsetBytes) => view.seek(ino, offsetBytes, seekData),
     async copy(file, offsetBytes, lengthBytes, target, caller) {
-      if (file.hasExtents) return tree.copyFromView({ cut, ino: file.ino, offsetBytes, lengthBytes }, target, caller);
+      const { ino, allocatedBytes } = file;
+      if (file.hasExtents) return tree.copyFromView({ cut, ino, offsetBytes, lengthBytes, allocatedBytes }, target, caller);
       const inline = file.inline ?? (await named(file.ino, true)).inline;
       if (inline === null) throw new CfsError("ACCESS_DENIED", "the server keeps its data from this machine");
       return tree.write(target, offsetBytes, inline.subarray(offsetBytes, offsetBytes + lengthBytes), caller);

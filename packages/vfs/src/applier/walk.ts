@@ -58,7 +58,7 @@ const pathNamesMax = 64;
 const branchesMax = 16;
 const stepsPerTurn = 64;
 const stepsPerBatch = 512;
-/** What permissions or another program can cause for one entry. Other errors end the run. */
+/** What permissions, limits or another program can cause for one entry. Other errors end the run. */
 const entryErrors: ReadonlySet<ErrorCode> = new Set([
   "ACCESS_DENIED",
   "NOT_PERMITTED",
@@ -70,6 +70,8 @@ const entryErrors: ReadonlySet<ErrorCode> = new Set([
   "STALE_HANDLE",
   "CROSS_DEVICE",
   "BUSY",
+  "QUOTA",
+  "TOO_MANY_LINKS",
 ]);
 
 export function textOfNames(names: readonly Name[]): string {
@@ -80,7 +82,7 @@ function textOf(path: Path): string {
   const names: Name[] = [];
   let at = path;
   for (; at !== null && names.length < pathNamesMax; at = at.above) names.unshift(at.name);
-  return `${at === null ? "" : ".../"}${textOfNames(names)}`;
+  return `${at === null ? "" : ".../"}${textOfNames(names)}` || ".";
 }
 
 export class Walk {
@@ -94,6 +96,9 @@ export class Walk {
     problems: [],
   };
   readonly options: ApplyOptions;
+  /** The run ends when quotas have refused more entries. */
+  quotaRefusalsMax: number = Infinity;
+  quotaRefusalCount: number = 0;
   readonly #whenDurable: () => Promise<void>;
   readonly #from: Inode;
   #progress: ApplyProgress = { phase: "counting", doneCount: 0, totalCount: null };
@@ -157,6 +162,7 @@ export class Walk {
     } catch (reason) {
       if (this.#failure !== null || !(reason instanceof CfsError) || !entryErrors.has(reason.code)) throw reason;
       if (reason.code === "STALE_HANDLE") await mustHaveSource(this.options.source, this.#from);
+      if (reason.code === "QUOTA" && ++this.quotaRefusalCount > this.quotaRefusalsMax) throw reason;
       this.report(path, reason);
     }
   }

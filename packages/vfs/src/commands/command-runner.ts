@@ -268,25 +268,25 @@ function ownBytesOf(command: ClientCommand): number {
   return command.type === "setXattr" ? (command.value?.length ?? 0) : 0;
 }
 
-/** For error messages: what was tried, on which object. */
+/** For error messages: what was tried. Only the caller knows the path, and adds it. */
 function describe(command: ClientCommand): string {
   switch (command.type) {
     case "makeNode":
-      return `making ${command.name ?? "a nameless file"} in directory ${command.parent}`;
+      return `making ${command.name ?? "a nameless file"}`;
     case "link":
-      return `linking inode ${command.ino} as ${command.name} in directory ${command.parent}`;
+      return `making the link ${command.name}`;
     case "unlink":
-      return `removing ${command.name} from directory ${command.parent}`;
+      return `removing ${command.name}`;
     case "rename":
-      return `renaming ${command.name} in directory ${command.parent} to ${command.newName} in directory ${command.newParent}`;
+      return `renaming ${command.name} to ${command.newName}`;
     case "copyRange":
-      return `copying ${command.lengthBytes} bytes from inode ${command.source} to inode ${command.target}`;
+      return `copying ${command.lengthBytes} bytes`;
     case "write":
     case "allocate":
-      return `${command.type} of ${command.lengthBytes} bytes at ${command.offsetBytes} of inode ${command.ino}`;
+      return `${command.type} of ${command.lengthBytes} bytes at ${command.offsetBytes}`;
     case "setXattr":
-      return `setting ${command.name} of inode ${command.ino}`;
+      return `setting the attribute ${command.name}`;
     default:
-      return `${command.type} of inode ${command.ino}`;
+      return command.type === "reap" ? "freeing a deleted file" : "changing its attributes";
   }
 }

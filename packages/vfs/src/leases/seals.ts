@@ -22,8 +22,8 @@ import type { FileHandle } from "../operations/handles.ts";
 import type { AttributeChange } from "../vfs.ts";
 
 function refuse(inode: Inode): never {
-  if (isRetained(inode)) throw quickError("NOT_PERMITTED", `inode ${inode.ino} is locked by retention`);
-  throw quickError("NOT_PERMITTED", `inode ${inode.ino} is ${isImmutable(inode) ? "immutable" : "append-only"} (lsattr, chattr)`);
+  if (isRetained(inode)) throw quickError("NOT_PERMITTED", "it is locked by retention");
+  throw quickError("NOT_PERMITTED", `it is ${isImmutable(inode) ? "immutable" : "append-only"} (lsattr, chattr)`);
 }
 
 export class Seals {

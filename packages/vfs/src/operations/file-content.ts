@@ -111,7 +111,7 @@ export class FileContent {
   /** The inode of an open file, inside a step. */
   inodeOf(ino: InodeNumber): Inode {
     const inode = this.#state.inode(ino);
-    if (inode === null) throw quickError("STALE_HANDLE", `inode ${ino} is gone`);
+    if (inode === null) throw quickError("STALE_HANDLE", "it has been removed");
     if (inode.kind === "directory") throw quickError("IS_DIRECTORY", `inode ${ino} is a directory`);
     if (inode.kind !== "file") throw quickError("INVALID", `inode ${ino} is a ${inode.kind}`);
     return inode;

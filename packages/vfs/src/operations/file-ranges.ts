@@ -177,7 +177,11 @@ export class FileRanges {
       if (toOffsetBytes + lengthBytes > fileSizeMax) throw quickError("FILE_TOO_LARGE", `copy of ${lengthBytes} bytes to ${toOffsetBytes}`);
       if (!this.#areTogether(from, target))
         throw quickError("CROSS_DEVICE", `inodes ${from.ino} and ${target.ino} are in different shards`);
-      const charge = this.#quotas.checkContent(target, lengthBytes, { offsetBytes: toOffsetBytes, lengthBytes, question });
+      const charge = this.#quotas.checkContent(target, Math.min(lengthBytes, from.allocatedBytes ?? Infinity), {
+        offsetBytes: toOffsetBytes,
+        lengthBytes,
+        question,
+      });
       this.#share({ cut: from.cut, source: from.ino }, from.offsetBytes, caller, target, toOffsetBytes, lengthBytes);
       charge?.();
       return lengthBytes;

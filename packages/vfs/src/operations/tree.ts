@@ -93,12 +93,12 @@ export class Tree {
   /** Any inode, inside a step. */
   inodeOf(ino: InodeNumber): Inode {
     const inode = this.#state.inode(ino);
-    if (inode === null) throw quickError("STALE_HANDLE", `inode ${ino} is gone`);
+    if (inode === null) throw quickError("STALE_HANDLE", "it has been removed");
     return inode;
   }
 
   mustHaveAccess(inode: Inode, caller: Caller, mask: number): void {
-    if (!mayAccess(this.#state, inode, caller, mask)) throw quickError("ACCESS_DENIED", `inode ${inode.ino}`);
+    if (!mayAccess(this.#state, inode, caller, mask)) throw quickError("ACCESS_DENIED", "its permissions do not allow that");
   }
 
   lookup(parent: InodeNumber, name: Name, caller: Caller, dark?: Remote["dark"]): Awaitable<Entry> {
@@ -142,12 +142,12 @@ export class Tree {
     const directory = this.inodeOf(parent);
     // An NFS export and open_by_handle_at(2) ask like that for an inode of any kind.
     if (name === ".") return directory;
-    if (directory.kind !== "directory") throw quickError("NOT_DIRECTORY", `inode ${parent} is a ${directory.kind}`);
+    if (directory.kind !== "directory") throw quickError("NOT_DIRECTORY", `${name} would lie in a ${directory.kind}`);
     if (name.length > nameBytesMax) throw quickError("NAME_TOO_LONG", `a name of ${name.length} bytes`);
     this.mustHaveAccess(directory, caller, mayExecute);
     if (name === "..") return this.inodeOf(directory.parent === 0 || parent === this.#state.root ? parent : directory.parent);
     const dirent = this.#state.dirent(parent, name);
-    if (dirent === null) throw quickError("NOT_FOUND", `${name} in directory ${parent}`);
+    if (dirent === null) throw quickError("NOT_FOUND", `${name} does not exist`);
     const inode = this.#state.inode(dirent.ino);
     if (inode !== null) return inode;
     // The server refused a command that we had taken for done: what we know of this directory is

@@ -78,7 +78,7 @@ export function sessionEvents(parts: SessionEventsParts): RemoteListener {
 function rejected({ forgetting, errors, logger, invalidate }: SessionEventsParts, { seq, errno, message, ino }: Rejection): void {
   const { state, durability } = forgetting;
   logger.error("the server rejected a change that the mount had already confirmed", { seq, errno, reason: message, ino });
-  const error = CfsError.fromErrno(errno, `${message} (inode ${ino})`, { details: { seq, ino } });
+  const error = CfsError.fromErrno(errno, message, { details: { seq, ino } });
   // A write has changed no names.
   if (!durability.addsContent(seq)) invalidate({ kind: "names" });
   if (ino === 0) {

@@ -127,7 +127,7 @@ export class QuotaGate {
   /** For a link or a rename. */
   mustShareBorder(ino: InodeNumber, directory: InodeNumber): void {
     if (ino !== directory && this.borderOf(ino) !== this.borderOf(directory))
-      throw quickError("CROSS_DEVICE", `a directory with a quota or another setting lies between inodes ${ino} and ${directory}`);
+      throw quickError("CROSS_DEVICE", "a directory with a quota or another setting lies between the two places");
   }
 
   /** For an inode that comes into the directory. */
@@ -179,13 +179,20 @@ export class QuotaGate {
       const full = await this.#credits.ask(accounts, need);
       if (!this.isOn || this.#credits.covering(accounts, need) !== null) return;
       if (shrink !== null) return shrink();
-      if (hasWaited && full !== null) throw quickError("QUOTA", `the quota of ${accountName(full)} is used up`);
+      if (hasWaited && full !== null) throw quickError("QUOTA", `the quota of ${await this.#nameOf(full)} is used up`);
       if (hasWaited && clock.monotonicMs() > endMs && this.#credits.wasShort(accounts))
         throw quickError("QUOTA", "other mounts are using up the rest of a quota");
       reap();
       await this.#whenDurable();
       if (hasWaited) await pause(clock, pauses.next());
     }
+  }
+
+  /** A server can keep the path of a directory secret. */
+  async #nameOf(account: Account): Promise<string> {
+    if (account.kind !== "directory") return accountName(account);
+    const path = await this.#parts.remote.fetchPath?.(account.id as InodeNumber).catch(() => null);
+    return path ?? "a directory above it";
   }
 
   /** Of the directories around the inode, and of these accounts. The innermost is the first. */
