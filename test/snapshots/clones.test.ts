@@ -4,7 +4,7 @@
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, existsSync, readdirSync, statSync } from "node:fs";
+import { chmodSync, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { Cluster, freePort, programArguments } from "@cfs/testkit";
@@ -75,6 +75,22 @@ describe.skipIf(whySkipped("clones") !== null)("clones and restores", () => {
     const { path: readOnly } = await cluster.mount({ name: "read-only", flags: ["--ro"] });
     expect((await cluster.cfs(["clone", join(readOnly, "data"), join(readOnly, "new")])).stderr).toContain("this mount is read-only");
 
+    const mapAndHold = `import mmap, os, sys
+fd = os.open(sys.argv[1], os.O_RDWR | os.O_CREAT); os.ftruncate(fd, 9000); view = mmap.mmap(fd, 9000)
+for line in sys.stdin: view[:] = line[:1].encode() * 9000; print(flush=True)`;
+    const holder = spawn("python3", ["-c", mapAndHold, at("home/mapped")], { stdio: ["pipe", "pipe", "inherit"], timeout: 120_000 });
+    for (const [letter, words, copy] of [
+      ["c", ["clone", at("home/mapped"), at("home/copy")], "home/copy"],
+      ["s", ["admin", "snapshot", "create", at("home"), "--name", "mapped"], "home/.snapshots/mapped/mapped"],
+    ] as const) {
+      holder.stdin.write(`${letter}\n`);
+      await once(holder.stdout, "data");
+      await cluster.cfsMust([...words]);
+      expect(readFileSync(at(copy), "latin1") === letter.repeat(9000), `${copy} has what was written through a map`).toBe(true);
+    }
+    holder.stdin.end();
+    await once(holder, "exit");
+
     await sh(mount.path, "rm -r data home");
     expect((await snapshot("delete", "s")).code).toBe(0);
     await mount.umount();
@@ -101,6 +117,13 @@ describe.skipIf(whySkipped("clones") !== null)("clones and restores", () => {
     expect((await snapshot("restore", undoSnapshot, "--yes")).stderr).toContain("to undo the restore");
     expect(await listing(at("data"))).toBe(present);
 
+    await cluster.cfsMust(["admin", "reduce", "set", at("data/a"), "--dedupe", "on"]);
+    await cluster.cfsMust(["admin", "quota", "set", "--path", at("data/closed"), "--inodes", "5"]);
+    await snapshot("create", "/data", "--name", "with-settings");
+    await sh(mount.path, "rm -r data");
+    const { stdout } = await snapshot("restore", "with-settings", "--yes");
+    expect(stdout).toContain("/data/closed has its quota again\n/data/a has its reduction again");
+
     await sh(mount.path, "rm -r data");
     const restore = ["admin", "snapshot", "restore", "s", "--yes", "--server", cluster.address];
     await stopAt(cluster, restore, at("data/many"), (pid) => process.kill(pid, "SIGKILL"));
@@ -114,6 +137,10 @@ describe.skipIf(whySkipped("clones") !== null)("clones and restores", () => {
     };
     expect(await stopAt(cluster, [...restore, "--to", "/waited"], at("waited/many"), restartServer)).toBe(0);
     expect(await listing(at("waited"))).toBe(wanted);
+
+    const killWorker = (): boolean => process.kill(mount.workerPid, "SIGKILL");
+    expect(await stopAt(cluster, ["clone", at("data"), at("resumed")], at("resumed"), killWorker)).toBe(0);
+    expect(await listing(at("resumed"))).toBe(wanted);
 
     await stopAt(cluster, ["clone", at("data"), at("copy")], at("copy/many"), () => mount.kill9());
     await mount.detach();

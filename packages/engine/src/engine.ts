@@ -252,8 +252,9 @@ export class Engine {
     this.trashPurger = new TrashPurger({ shards, views, capacity, hasTier: () => this.trash.hasTier(), clock, logger });
     this.trash = new Trash({ shards, views, purger: this.trashPurger });
     this.keep = new Keep({ shards, views, sharing: this.sharing, snapshots: this.snapshots, usage: () => this.overview.usage, clock });
-    this.trees = new Trees({ shards, views, leases: this.keep.leases });
-    this.quotas = new Quotas({ shards, trees: this.trees, views, sharing: this.sharing, sessions: () => this.sessions, clock, logger });
+    this.trees = new Trees({ shards, views, snapshots: this.snapshots, leases: this.keep.leases });
+    const { trees, snapshots, sharing } = this;
+    this.quotas = new Quotas({ shards, trees, views, snapshots, sharing, sessions: () => this.sessions, clock, logger });
     this.deduper = new Deduper({ engine: this, packer: packerOfBytes, clock, logger });
     this.reduction = new ReduceSettings(this);
     this.recompressor = new Recompressor({ engine: this, packer: packerOfBytes, clock, logger });

@@ -5,7 +5,7 @@
 import { connectVfs, troublesOf } from "@cfs/client";
 import type { ConnectedVfs } from "@cfs/client";
 import { CfsError, jsonLogger, SteadyClock, systemClock } from "@cfs/core";
-import type { Address, ErrorCode, Logger, LogLevel } from "@cfs/core";
+import type { Address, ErrorCode, InodeNumber, Logger, LogLevel } from "@cfs/core";
 import { FuseSession, setReadAhead } from "@cfs/fuse";
 import type { SessionOptions } from "@cfs/fuse";
 import { fileTime, FuseDevice } from "@cfs/native";
@@ -139,15 +139,15 @@ export async function startWorker(
     control.close("");
     for (const part of [device, clock]) part.close();
   });
-  return workerOf(connected, session, ended);
+  return workerOf(config, connected, session, ended);
 }
 
-function workerOf(connected: ConnectedVfs, session: FuseSession, ended: Promise<void>): Worker {
-  const { remote } = connected;
-  const writeBack = (): Promise<void> => writeBackPages(connected, session);
+function workerOf(config: WorkerConfig, connected: ConnectedVfs, session: FuseSession, ended: Promise<void>): Worker {
+  const { remote, vfs } = connected;
+  const writeBack = (): Promise<void> => writeBackPages(vfs.openForWriting, session);
   remote.onLeaving = writeBack;
-  // In every mode the kernel holds what programs write through a map. This also drops the pages.
-  remote.onFlush = writeBack;
+  // It also drops the pages. In the other modes the kernel holds only what comes through a map.
+  remote.onFlush = config.cacheMode === "writeback" ? writeBack : (): Promise<void> => writeBackPages(vfs.mayBeMapped, session);
   return {
     ended,
     writeBack,
@@ -166,8 +166,8 @@ async function serveMetrics(
   return http && (await import("./mount-metrics.ts")).serveMountMetrics(mountpoint, http, logger, () => supervision?.history ?? noHistory);
 }
 
-async function writeBackPages({ vfs }: ConnectedVfs, session: FuseSession): Promise<void> {
-  await Promise.all(vfs.openForWriting.map((ino) => session.invalidate({ kind: "pages", ino, offsetBytes: 0, lengthBytes: 0 })));
+async function writeBackPages(inos: readonly InodeNumber[], session: FuseSession): Promise<void> {
+  await Promise.all(inos.map((ino) => session.invalidate({ kind: "pages", ino, offsetBytes: 0, lengthBytes: 0 })));
 }
 
 /** A wrong directory ends the session in order, so that no other mount waits for it. */

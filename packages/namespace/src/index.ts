@@ -19,6 +19,7 @@ export {
   mustKnowRules,
   rulesVersionMax,
   rulesWithDarkShards,
+  rulesWithMovedTenants,
   rulesWithSuspension,
   rulesWithTenants,
   rulesWithTier,

@@ -42,6 +42,8 @@ export const rulesWithMaintenance: number = 6;
 
 /** The first version in which the trash keeps no draft, and a finished draft waits for its lock. */
 export const rulesWithDrafts: number = 7;
+/** The first version in which a tenant can get another directory. */
+export const rulesWithMovedTenants: number = 7;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

@@ -3,7 +3,7 @@ import type { TierSetRequest } from "@cfs/api";
 import { CfsError, formatBytes, inParallel, pause, rootInode } from "@cfs/core";
 import type { Name, SegmentId } from "@cfs/core";
 import { filesIn, heldFiles } from "@cfs/engine";
-import { rulesWithTier } from "@cfs/namespace";
+import { rulesWithSnapshots, rulesWithTier } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import type { TierOptions } from "./bucket/catalog.ts";
 import { rotatedKeys } from "./bucket/keyring.ts";
@@ -99,6 +99,9 @@ export class TierAdmin {
     const lead = this.#lead;
     lead.flushCount++;
     try {
+      // "Everything" includes what the mounts and their kernels still hold.
+      const { shards, snapshots } = this.#host.parts.engine;
+      if ((shards.map?.rulesVersion ?? 0) >= rulesWithSnapshots) await snapshots.flushMounts();
       const before = await lead.currentStatus();
       beginPhase(job, "upload", before.atRiskBytes);
       const synced = this.#uploadAll(lead).then(() => true);

@@ -111,6 +111,7 @@ export const accessByMethod: Readonly<Record<string, Access>> = {
   "/cfs.v1.Admin/SnapshotCreate": "admin",
   "/cfs.v1.Admin/SnapshotList": "admin",
   "/cfs.v1.Admin/SnapshotDelete": "admin",
+  "/cfs.v1.Admin/SnapshotRestoreSettings": "admin",
   "/cfs.v1.Admin/SnapshotDiff": "admin",
   "/cfs.v1.Admin/ScheduleSet": "admin",
   "/cfs.v1.Admin/ScheduleList": "admin",

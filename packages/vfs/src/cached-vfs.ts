@@ -353,6 +353,10 @@ export class CachedVfs implements GuardedVfs {
     return this.#entries.openForWriting;
   }
 
+  get mayBeMapped(): readonly InodeNumber[] {
+    return this.#open.mayBeMapped;
+  }
+
   isShared(ino: InodeNumber): boolean {
     // A change that has to wait for the lease finds what others did meanwhile.
     return this.#leases.wasGivenBack(ino) || !this.#leases.mayChange(ino);

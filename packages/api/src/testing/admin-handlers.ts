@@ -276,6 +276,7 @@ const snapshotHandlers = {
   snapshotCreate: async () => ({ snapshot, unflushed: [] }),
   snapshotList: async () => ({ snapshots: [], heldBytes: 0, isCurrent: true }),
   snapshotDelete: async () => ({ snapshot }),
+  snapshotRestoreSettings: async () => ({ settings: [{ path: "/data", kind: "quota", problem: "" }] }),
 };
 
 const noSite = (): never => {

@@ -1,7 +1,7 @@
 import { CfsError } from "@cfs/core";
 import type { ErrorCode } from "@cfs/core";
 import { expect, test } from "vitest";
-import { insist } from "./insist.ts";
+import { insist, insistOnRepeatable } from "./insist.ts";
 
 function failing(...codes: ErrorCode[]): () => Promise<string> {
   return async () => {
@@ -19,6 +19,11 @@ test("a call whose answer was lost finds its result, but an old result is an err
   await expect(insist(failing("EXISTS"), whenDone)).rejects.toMatchObject({ code: "EXISTS" });
   const notOurs = { ...whenDone, result: async () => undefined };
   await expect(insist(failing("TIMED_OUT", "EXISTS"), notOurs)).rejects.toMatchObject({ code: "EXISTS" });
+});
+
+test("a call that may run twice is repeated when its server has died", async () => {
+  expect(await insistOnRepeatable(failing("UNREACHABLE", "TIMED_OUT", "AGAIN"))).toBe("answered");
+  await expect(insistOnRepeatable(failing("NOT_FOUND"))).rejects.toMatchObject({ code: "NOT_FOUND" });
 });
 
 test("a call that cannot tell is not repeated after a lost answer, and none is repeated for ever", async () => {

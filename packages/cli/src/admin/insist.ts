@@ -24,3 +24,8 @@ export async function insist<Result>(call: () => Promise<Result>, whenDone?: Whe
     }
   }
 }
+
+/** For a call that may be carried out twice. */
+export function insistOnRepeatable<Result>(call: () => Promise<Result>): Promise<Result> {
+  return insist(call, { code: "AGAIN", result: () => Promise.resolve(undefined) });
+}

@@ -4,7 +4,8 @@
  * Invariant: nothing in the directory changes before a snapshot of its present state exists.
  */
 import { addAbortListener } from "node:events";
-import type { SnapshotInfo } from "@cfs/api";
+import { adminService } from "@cfs/api";
+import type { RestoredSetting, SnapshotCreateReply, SnapshotInfo } from "@cfs/api";
 import { connectGateway, restoreSnapshot } from "@cfs/client";
 import type { ApplyProgress, ApplyResult } from "@cfs/client";
 import { CfsError, formatBytes, formatCount, mountName, nameByTime, shellWord, shownText, silentLogger, snapshotName } from "@cfs/core";
@@ -13,7 +14,7 @@ import type { Command } from "commander";
 import { defaultServer, serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { certificateHome } from "../admin/certificate-home.ts";
-import { insist } from "../admin/insist.ts";
+import { insist, insistOnRepeatable } from "../admin/insist.ts";
 import { exitCodes } from "../exit.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
 import { confirm } from "../input/confirm.ts";
@@ -45,10 +46,33 @@ async function ask({ name, path, timeMs }: SnapshotInfo, ui: Ui): Promise<void> 
   await confirm("Restore it?", ui);
 }
 
+async function snapshotsOf(server: ServerAddress, ui: Ui): Promise<readonly SnapshotInfo[]> {
+  return (await insistOnRepeatable(() => withAdmin(server, ui, (admin) => admin.snapshotList(0)))).snapshots;
+}
+
+async function restoreSettings(server: ServerAddress, name: string, ui: Ui): Promise<readonly RestoredSetting[]> {
+  try {
+    const call = adminService.snapshotRestoreSettings;
+    return (await insistOnRepeatable(() => withAdmin(server, ui, (admin) => admin.call(call, { name })))).settings;
+  } catch (reason) {
+    if (CfsError.from(reason).code !== "NOT_SUPPORTED") {
+      ui.note("the files are restored, but directories can lack their settings; the same command completes that");
+      throw reason;
+    }
+    ui.note("a server runs an earlier release, so directories that were made again lack their quotas and other settings");
+    return [];
+  }
+}
+
 async function keepPresent(server: ServerAddress, path: string, inode: number, ui: Ui): Promise<string> {
-  const { snapshots } = await insist(() => withAdmin(server, ui, (admin) => admin.snapshotList(0)));
+  const snapshots = await snapshotsOf(server, ui);
   const name = nameByTime("before-restore-", Date.now(), snapshots);
-  const { snapshot, unflushed } = await insist(() => withAdmin(server, ui, (admin) => admin.snapshotCreate({ path, name })));
+  const madeUnheard = async (): Promise<SnapshotCreateReply | undefined> => {
+    const made = (await snapshotsOf(server, ui)).find((one) => one.name === name);
+    return made && { snapshot: made, unflushed: [] };
+  };
+  const create = (): Promise<SnapshotCreateReply> => withAdmin(server, ui, (admin) => admin.snapshotCreate({ path, name }));
+  const { snapshot, unflushed } = await insist(create, { code: "EXISTS", result: madeUnheard });
   if (snapshot.inode !== inode) throw new CfsError("AGAIN", `another program has just replaced ${path}; nothing was restored`);
   for (const mount of unflushed)
     ui.note(`the mount ${mountName(mount)} did not answer; the snapshot ${name} lacks the changes that it had not sent`);
@@ -130,22 +154,28 @@ async function fetchData(server: ServerAddress, path: string, ui: Ui): Promise<{
 
 async function runRestore(name: string, flags: RestoreFlags, ui: Ui, ended: Ended): Promise<void> {
   const { server, path: to } = flags.to === undefined ? { server: flags.server, path: null } : await clusterPath(flags.to, flags.server);
-  const { snapshots } = await insist(() => withAdmin(server, ui, (admin) => admin.snapshotList(0)));
+  const snapshots = await snapshotsOf(server, ui);
   const snapshot = snapshots.find((one) => one.name === name);
   if (snapshot === undefined)
     throw new CfsError("NOT_FOUND", `there is no snapshot ${name}`, { details: { next: "see: cfs admin snapshot list" } });
-  if (flags.fromS3 && (await withAdmin(server, ui, (admin) => admin.tierStatus())).tier === null)
+  if (flags.fromS3 && (await insistOnRepeatable(() => withAdmin(server, ui, (admin) => admin.tierStatus()))).tier === null)
     throw new UsageError("this file system has no S3 tier", "all its data is on the drives, so leave --from-s3 out");
   if (to === null && !flags.yes) await ask(snapshot, ui);
   const restored = await apply(server, snapshot, to, ui);
+  const settings = to === null ? await restoreSettings(server, name, ui) : [];
   const { fetchedBytes, findings } = flags.fromS3 ? await fetchData(server, restored.path, ui) : { fetchedBytes: 0, findings: [] };
   for (const finding of findings) ui.print(`${ui.paint("yellow", "!")} ${shownText(finding)}`);
   if (findings.length > 0) ended.exitCode = exitCodes.unhealthy;
   reportProblems(restored, ui, ended);
-  ui.result({ snapshot: name, ...restored, fetchedBytes, findings }, () => {
+  for (const { path, kind, problem } of settings.filter((one) => one.problem !== "")) {
+    ui.note(`cfs: ${path} lacks its ${kind}: ${problem}`);
+    ended.exitCode = exitCodes.failed;
+  }
+  ui.result({ snapshot: name, ...restored, settings, fetchedBytes, findings }, () => {
     const { path, madeCount, changedCount, removedCount, unchangedCount } = restored;
     const counts = `${formatCount(changedCount)} changed, ${formatCount(removedCount)} removed, ${formatCount(unchangedCount)} unchanged`;
     ui.print(`restored ${path} from the snapshot ${name}: ${entriesText(madeCount)} brought back, ${counts}`);
+    for (const one of settings) if (one.problem === "") ui.print(`${one.path} has its ${one.kind} again`);
     if (madeCount > 0 && removedCount > 0)
       ui.print("a file that was deleted and made again, also by a restore, counts as removed and brought back, whatever its content");
     if (flags.fromS3) ui.print(`fetched ${formatBytes(fetchedBytes)} from the bucket`);

@@ -5,7 +5,7 @@ import { Option } from "commander";
 import type { Command } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
-import { insist } from "../admin/insist.ts";
+import { insist, insistOnRepeatable } from "../admin/insist.ts";
 import { exitCodes } from "../exit.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
 import { countBetween, flag, orNone, parseDuration, UsageError } from "../input/parse.ts";
@@ -39,7 +39,7 @@ function printSchedules(schedules: readonly ScheduleInfo[], ui: Ui): void {
 }
 
 async function runList({ server }: ServerFlags, ui: Ui, ended: Ended): Promise<void> {
-  const schedules = await insist(() => withAdmin(server, ui, (admin) => admin.scheduleList()));
+  const schedules = await insistOnRepeatable(() => withAdmin(server, ui, (admin) => admin.scheduleList()));
   ui.result({ schedules }, () => printSchedules(schedules, ui));
   if (schedules.some(({ failure }) => failure !== "")) ended.exitCode = exitCodes.unhealthy;
 }
@@ -55,7 +55,9 @@ async function runSet(text: string, flags: ScheduleFlags, ui: Ui): Promise<void>
   if (everyMs === undefined || keepCount === undefined)
     throw new UsageError("a schedule needs --every and --keep, such as: --every 1h --keep 24");
   const { server, path } = await clusterPath(text, flags.server);
-  const schedule = await insist(() => withAdmin(server, ui, (admin) => admin.scheduleSet({ path, everyMs, keepCount, keepDailyCount })));
+  const schedule = await insistOnRepeatable(() =>
+    withAdmin(server, ui, (admin) => admin.scheduleSet({ path, everyMs, keepCount, keepDailyCount })),
+  );
   ui.result({ schedule }, () => printSchedules([schedule], ui));
 }
 

@@ -4,7 +4,7 @@ import { formatBytes, mountName, nameByTime, shownMoment, snapshotName } from "@
 import type { Command } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
-import { insist } from "../admin/insist.ts";
+import { insist, insistOnRepeatable } from "../admin/insist.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
 import { flag } from "../input/parse.ts";
 import type { ServerAddress } from "../input/parse.ts";
@@ -24,7 +24,7 @@ const countWaitMs = 2_000;
 
 /** Each attempt connects again, because the server that was asked may be the one that has gone. */
 async function snapshotsOf(server: ServerAddress, ui: Ui, waitMs = 0): Promise<SnapshotListReply> {
-  return insist(() => withAdmin(server, ui, (admin) => admin.snapshotList(waitMs)));
+  return insistOnRepeatable(() => withAdmin(server, ui, (admin) => admin.snapshotList(waitMs)));
 }
 
 async function runCreate(text: string, flags: CreateFlags, ui: Ui): Promise<void> {

@@ -12,6 +12,7 @@ import { barName } from "@cfs/session/server";
 import type { QuotaBars, QuotaPort, SessionServer, Sharing } from "@cfs/session/server";
 import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
+import type { Snapshots } from "../snapshots/snapshots.ts";
 import type { Views } from "../snapshots/views.ts";
 import type { Trees } from "../trees/trees.ts";
 import { QuotaCredits } from "./quota-credits.ts";
@@ -23,6 +24,7 @@ export interface QuotasParts {
   readonly shards: Shards;
   readonly trees: Trees;
   readonly views: Pick<Views, "inode">;
+  readonly snapshots: Pick<Snapshots, "canRestore">;
   readonly sharing: Pick<Sharing, "whenSettled">;
   readonly sessions: () => Pick<SessionServer, "has" | "tellQuotas">;
   readonly clock: Clock;
@@ -47,6 +49,8 @@ export class Quotas implements QuotaPort {
   /** A reading that began earlier must not overwrite a later one. */
   readonly #readings = new Serial();
   readonly #ledgers = new Map<string, QuotaLedger>();
+  /** Their directory is gone. They are kept out of sight, while a snapshot can bring it back. */
+  readonly #dormant = new WeakSet<QuotaLedger>();
   #loading: Promise<void> | null = null;
   #sweep: Iterator<QuotaLedger, undefined> = this.#ledgers.values();
   /** The next round looks at them. */
@@ -208,7 +212,17 @@ export class Quotas implements QuotaPort {
   /** All quotas, with the usage that the worker has last seen. */
   async list(): Promise<QuotaReport[]> {
     await this.#loaded();
-    return [...this.#ledgers.values()].map((ledger) => this.#reportOf(ledger));
+    return this.#shown.map((ledger) => this.#reportOf(ledger));
+  }
+
+  get #shown(): QuotaLedger[] {
+    return [...this.#ledgers.values()].filter((ledger) => !this.#dormant.has(ledger));
+  }
+
+  /** Also of deleted directories that a snapshot shows. */
+  async listOfDirectories(): Promise<Quota[]> {
+    await this.#loaded();
+    return [...this.#ledgers.values()].map(({ quota }) => quota).filter(({ kind }) => kind === "directory");
   }
 
   /** As the worker has last seen it. Null without a quota, and before its first round. */
@@ -220,7 +234,7 @@ export class Quotas implements QuotaPort {
   /** As the worker has last seen them. */
   get counts(): Record<QuotaReport["state"], number> {
     const [counts, { sec }] = [{ ok: 0, soft: 0, full: 0 }, this.#now];
-    for (const ledger of this.#ledgers.values()) counts[ledger.stateAt(sec)]++;
+    for (const ledger of this.#shown) counts[ledger.stateAt(sec)]++;
     return counts;
   }
 
@@ -296,9 +310,11 @@ export class Quotas implements QuotaPort {
 
   /** The trash keeps the inode, and so the quota of a directory that may come back. */
   async #removeIfGone(quota: Quota): Promise<void> {
-    const { views, shards, logger } = this.#parts;
+    const { views, shards, snapshots, logger } = this.#parts;
     const root = quota.id as InodeNumber;
     if ((await views.inode(live, root)) !== null) return;
+    const ledger = this.#ledgers.get(accountName(quota));
+    if (ledger !== undefined && (await snapshots.canRestore(root))) return void this.#dormant.add(ledger);
     const path = shards.first.state.trees.get(root)?.path ?? "";
     if (await this.remove(quota)) logger.info("a directory was deleted, and its quota with it", { path });
   }

@@ -5,9 +5,9 @@
  * a cut only when no snapshot names it. A cut that an epoch has left without a name is void, and
  * the next coordinator has it dropped.
  */
-import { CfsError, Serial } from "@cfs/core";
+import { CfsError, RecentMap, Serial } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
-import { listSnapshots, live, rulesWithSnapshots, snapshotsMax } from "@cfs/namespace";
+import { listSnapshots, live, rulesWithSnapshots, snapshotsMax, treesMax } from "@cfs/namespace";
 import type { Snapshot, SnapshotChange } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { NamedMount, SessionServer } from "@cfs/session/server";
@@ -57,6 +57,8 @@ export class Snapshots {
   /** Shards may keep a cut that no snapshot names. */
   #hasVoidCuts = true;
   onChange: (change: "made" | "deleted", snapshot: Snapshot) => void = () => undefined;
+  /** By deleted directory: the cut of a snapshot that shows it. */
+  readonly #shownBy = new RecentMap<InodeNumber, number>(treesMax);
 
   constructor(parts: SnapshotsParts) {
     const { shards } = parts;
@@ -112,6 +114,15 @@ export class Snapshots {
     const all = await this.list();
     if (all.length === 0) return [];
     return (await this.#parts.views.placeOf(directory, all)).inside.sort((one, other) => one.cut - other.cut);
+  }
+
+  /** Workers ask this again and again, so it remembers the snapshot that shows the directory. */
+  async canRestore(directory: InodeNumber): Promise<boolean> {
+    const known = this.#shownBy.get(directory);
+    if (known !== undefined && (await this.list()).some(({ cut }) => cut === known)) return true;
+    const newest = (await this.showing(directory)).at(-1);
+    if (newest !== undefined) this.#shownBy.set(directory, newest.cut);
+    return newest !== undefined;
   }
 
   /** Throws NOT_SUPPORTED while a server of an older release is in the cluster. */

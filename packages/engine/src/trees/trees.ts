@@ -11,6 +11,7 @@ import { live, rulesWithSnapshots, treeItemsMax, treesMax } from "@cfs/namespace
 import type { ReduceSetting, Tree, TreeChange, Amount, TreeUse } from "@cfs/namespace";
 import type { ServerLeases } from "../keep/server-leases.ts";
 import type { Shards } from "../shards/shards.ts";
+import type { Snapshots } from "../snapshots/snapshots.ts";
 import type { Views } from "../snapshots/views.ts";
 import { changeTreesIn, tableOf, TreeShards } from "./tree-shards.ts";
 import type { WalkPage } from "./tree-shards.ts";
@@ -18,6 +19,7 @@ import type { WalkPage } from "./tree-shards.ts";
 export interface TreesParts {
   readonly shards: Shards;
   readonly views: Pick<Views, "inode">;
+  readonly snapshots: Pick<Snapshots, "canRestore">;
   readonly leases: Pick<ServerLeases, "during">;
 }
 
@@ -244,6 +246,8 @@ export class Trees {
     if (next.done === true) return void (this.#visited = null);
     const { root } = next.value;
     if (table.get(root)?.uses.length !== 0 || (await this.#all.treeOf(root)) !== null) return;
+    // A restore gives the setting to the directory that it makes again.
+    if (table.get(root)?.reduce !== undefined && (await this.#parts.snapshots.canRestore(root))) return;
     if ((await this.#all.usage([root])).inodes === 0 && this.nestedIn(root).length === 1) await this.#change([], [root]);
   }
 

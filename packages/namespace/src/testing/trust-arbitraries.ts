@@ -87,6 +87,7 @@ export const trustChanges: Arbitrary<TrustChange> = fc.oneof(
   fc.record({ kind: fc.constant("enrolByTicket" as const), ticket: tickets, enrolment: enrolments }),
   fc.record({ kind: fc.constant("setRate" as const), entry: rates }),
   fc.record({ kind: fc.constant("addTenant" as const), tenant: tenants }),
+  fc.record({ kind: fc.constant("moveTenant" as const), id: hex(16), root: fc.nat().map((ino) => ino as InodeNumber), path: fc.string() }),
   fc.record({ kind: fc.constant("limitTenant" as const), id: hex(16), limits: fc.record(limits) }),
   fc.record({ kind: fc.constant("dropTenant" as const), id: hex(16) }),
 );

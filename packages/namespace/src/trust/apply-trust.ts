@@ -4,7 +4,7 @@
  */
 import { tenantIdOf } from "@cfs/core";
 import { done, fail } from "../outcome.ts";
-import { rulesWithKerberos, rulesWithSites, rulesWithTenants } from "../rules-version.ts";
+import { rulesWithKerberos, rulesWithMovedTenants, rulesWithSites, rulesWithTenants } from "../rules-version.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
 import { accessKeysMax } from "./access-key-records.ts";
 import type { AccessKeyRecord } from "./access-key-records.ts";
@@ -26,6 +26,7 @@ export function changeTrust(state: State, { change, nowSec }: ChangeTrust): Outc
   if (isNew && (content.superblock()?.rulesVersion ?? 1) < rulesWithTenants) return fail("NOT_SUPPORTED");
   if (change.kind === "setSite" && (content.superblock()?.rulesVersion ?? 1) < rulesWithSites) return fail("NOT_SUPPORTED");
   if (change.kind === "setPrincipal" && (content.superblock()?.rulesVersion ?? 1) < rulesWithKerberos) return fail("NOT_SUPPORTED");
+  if (change.kind === "moveTenant" && (content.superblock()?.rulesVersion ?? 1) < rulesWithMovedTenants) return fail("NOT_SUPPORTED");
   const book = content.trust();
   const outcome = judge(book, change, nowSec);
   if (outcome.errno !== 0) return outcome;
@@ -66,6 +67,9 @@ function judge(book: TrustBook, change: TrustChange, nowSec: number): Outcome {
       return book.accessKeys.has(change.id) ? done : fail("NOT_FOUND");
     case "addTenant":
       return judgeTenant(tenants, change.tenant);
+    case "moveTenant":
+      if ([...tenants.values()].some(({ root }) => root === change.root)) return fail("EXISTS");
+      return tenants.has(change.id) ? done : fail("NOT_FOUND");
     case "limitTenant":
     case "dropTenant":
       return tenants.has(change.id) ? done : fail("NOT_FOUND");
@@ -134,6 +138,8 @@ function carryOut(content: ContentState, change: TrustChange, nowSec: number): v
       return void book.accessKeys.delete(change.id);
     case "addTenant":
       return void tenants.set(change.tenant.id, change.tenant);
+    case "moveTenant":
+      return void tenants.set(change.id, { ...(tenants.get(change.id) as Tenant), root: change.root, path: change.path });
     case "limitTenant":
       return void tenants.set(change.id, { ...(tenants.get(change.id) as Tenant), ...change.limits });
     case "dropTenant":

@@ -33,4 +33,6 @@ export const tenantsMax: number = 1_000;
 export type TenantChange =
   | { readonly kind: "addTenant"; readonly tenant: Tenant }
   | { readonly kind: "limitTenant"; readonly id: string; readonly limits: TenantLimits }
+  /** Only with `rulesWithMovedTenants`. */
+  | { readonly kind: "moveTenant"; readonly id: string; readonly root: InodeNumber; readonly path: string }
   | { readonly kind: "dropTenant"; readonly id: string };

@@ -58,6 +58,7 @@ const kinds: readonly TrustChange["kind"][] = [
   "setPrincipal",
   "dropPrincipal",
   "enrolByTicket",
+  "moveTenant",
 ];
 
 function writeHex(writer: ByteWriter, text: string): ByteWriter {
@@ -328,6 +329,8 @@ export function writeChangeTrust(writer: ByteWriter, { nowSec, change }: ChangeT
       return writeRate(writer, change.entry);
     case "addTenant":
       return writeTenant(writer, change.tenant);
+    case "moveTenant":
+      return void writeHex(writer, change.id).varint(change.root).latin1(change.path);
     case "limitTenant":
       return writeLimits(writeHex(writer, change.id), change.limits);
   }
@@ -371,6 +374,8 @@ function readChange(reader: ByteReader): TrustChange {
       return { kind, entry: readRate(reader) };
     case "addTenant":
       return { kind, tenant: readTenant(reader) };
+    case "moveTenant":
+      return { kind, id: readHex(reader, idBytes), root: reader.varint() as InodeNumber, path: reader.latin1() };
     case "limitTenant":
       return { kind, id: readHex(reader, idBytes), limits: readLimits(reader) };
   }

@@ -29,6 +29,7 @@ import type { KeyCallsParts } from "./key-calls.ts";
 import { quotaCalls } from "./quota-calls.ts";
 import { rateCalls } from "./rate-calls.ts";
 import { reduceCalls } from "./reduce-calls.ts";
+import { restoreSettings } from "./restored-settings.ts";
 import { retentionCalls } from "./retention-calls.ts";
 import { snapshotCalls } from "./snapshot-calls.ts";
 import { tenantCalls } from "./tenant-calls.ts";
@@ -67,6 +68,7 @@ export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" |
     ...cacheCalls(engine),
     ...feedCalls(engine, parts.webhooks),
     ...snapshotCalls(engine, parts.tier),
+    snapshotRestoreSettings: ({ name }) => restoreSettings(parts, name),
     ...rateCalls(parts),
     status: async () => {
       const [report, waits] = await Promise.all([status.report(), parts.waits.report()]);

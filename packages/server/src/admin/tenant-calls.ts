@@ -5,7 +5,7 @@ import { CfsError, rootInode, Serial, shownText, tenantIdOf } from "@cfs/core";
 import type { Clock, Random } from "@cfs/core";
 import { shownName } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
-import { tenantsMax } from "@cfs/namespace";
+import { rulesWithMovedTenants, tenantsMax } from "@cfs/namespace";
 import type { Tenant, TenantChange, TrustBook } from "@cfs/namespace";
 import { checkedLimits, noLimits } from "./checked-limits.ts";
 
@@ -44,7 +44,7 @@ function mustFit({ tenants }: TrustBook, { name, root }: Tenant): void {
 
 /** `isWithin`: whether the directory of the first one is in that of the second. */
 function mustBeApart({ tenants }: TrustBook, tenant: Tenant, isWithin: (inner: Tenant, outer: Tenant) => boolean): void {
-  const other = [...tenants.values()].find((one) => isWithin(one, tenant) || isWithin(tenant, one));
+  const other = [...tenants.values()].find((one) => one.id !== tenant.id && (isWithin(one, tenant) || isWithin(tenant, one)));
   if (other !== undefined)
     throw new CfsError("INVALID", `tenant ${other.name} has ${shownName(other.path)}, and no tenant may reach the files of another`);
 }
@@ -57,6 +57,32 @@ async function makeTree({ trees, shards }: Engine, tenant: Tenant): Promise<void
   await trees.whenCounted(tenant.root);
   // The directory of a tenant may have been renamed.
   mustBeApart(state.trust(), tenant, (inner, outer) => state.trees.isWithin(inner.root, outer.root));
+}
+
+/** Its directory was deleted, and a restore has made this one in its place. */
+export async function moveTenant(
+  { engine, clock }: Pick<TenantCallsParts, "engine" | "clock">,
+  old: Tenant,
+  { root, path }: Pick<Tenant, "root" | "path">,
+): Promise<void> {
+  const { shards, trees, sessions } = engine;
+  const { state } = shards.first;
+  if ((state.superblock()?.rulesVersion ?? 1) < rulesWithMovedTenants)
+    throw new CfsError("NOT_SUPPORTED", "a server runs an earlier release; upgrade it, and restore again");
+  const other = [...state.trust().tenants.values()].find((one) => one.root === root);
+  if (other !== undefined) throw new CfsError("EXISTS", `tenant ${other.name} has the directory now`);
+  await makeTree(engine, { ...old, root, path }).catch(async (reason: unknown) => {
+    await trees.release(root, "tenant");
+    throw reason;
+  });
+  const change = { kind: "moveTenant", id: old.id, root, path } as const;
+  await shards.first.commit({ type: "changeTrust", nowSec: clock.wallTime().sec, change }, "the tenants were not changed");
+  // A session keeps the directory with which it began.
+  const own = sessions.sessions.filter(({ tenantId }) => tenantId === old.id);
+  await Promise.all(
+    own.map(({ clientId }) => sessions.evict(clientId, `the directory of tenant ${old.name} was restored; mount it again`)),
+  );
+  await trees.release(old.root, "tenant");
 }
 
 export function tenantCalls(parts: TenantCallsParts): Pick<ServingCalls, "tenantCreate" | "tenantSet" | "tenantList" | "tenantRemove"> {

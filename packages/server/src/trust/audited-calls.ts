@@ -113,6 +113,7 @@ export function auditedCalls(calls: Handlers<AdminService>, witnesses: Witnesses
     cacheRemove: unary("remove cache", calls.cacheRemove),
     snapshotCreate: unary("create snapshot", calls.snapshotCreate),
     snapshotDelete: unary("delete snapshot", calls.snapshotDelete),
+    snapshotRestoreSettings: unary("restore settings", calls.snapshotRestoreSettings),
     scheduleSet: unary("set schedule", calls.scheduleSet),
     scheduleRemove: unary("remove schedule", calls.scheduleRemove),
     indexReset: unary("reset index", calls.indexReset),

@@ -176,6 +176,7 @@ export class Clearing {
     await this.#copies.open(await tree.existing(at.parent));
     // One name is enough to keep a file.
     if (stash !== null && !this.#stashes.has(ino)) return this.#copies.unsealed(inode, () => this.#stashes.park(ino, at, path, stash));
+    if (inode.entryCount > 0) throw new CfsError("NOT_EMPTY", "it stays, because something in it has stayed");
     await this.#copies.unsealed(inode, () => tree.unlink(inode, at, caller));
     this.#walk.result.removedCount++;
   }

@@ -58,7 +58,7 @@ const pathNamesMax = 64;
 const branchesMax = 16;
 const stepsPerTurn = 64;
 const stepsPerBatch = 512;
-/** What permissions, limits or another program can cause for one entry. Other errors end the run. */
+/** What permissions, limits or other programs can cause for one entry. Others end the run. */
 const entryErrors: ReadonlySet<ErrorCode> = new Set([
   "ACCESS_DENIED",
   "NOT_PERMITTED",

@@ -38,6 +38,7 @@ import {
   openExclusive,
   openExecute,
   openNoAtime,
+  openReadWrite,
   openTruncate,
   openWriteOnly,
 } from "./handles.ts";
@@ -114,6 +115,12 @@ export class OpenFiles {
     );
     for (const { ino } of [...this.files.all(), ...this.directories.all()]) this.#references.addOpen(ino);
     for (const file of this.files.all()) if (canWrite(file)) this.#entries.addWriter({ ino: file.ino, sizeBytes: 0 }, !file.mustSeeWrites);
+  }
+
+  /** A map through which a program writes needs a handle that can read and write. */
+  get mayBeMapped(): readonly InodeNumber[] {
+    const files = [...this.files.all()].filter(({ flags }) => (flags & openAccessMask) === openReadWrite);
+    return [...new Set(files.map(({ ino }) => ino))];
   }
 
   open(ino: InodeNumber, flags: number, caller: Caller): Awaitable<OpenFile> {

@@ -19,6 +19,8 @@ export interface QuotaRemote {
   askCredit(wishes: readonly CreditWish[]): Promise<readonly (CreditAnswer | null)[]>;
   /** Leaves out the accounts without a quota. It passes the commands on their way. */
   fetchQuotas(accounts: readonly Account[]): Promise<readonly QuotaReport[]>;
+  /** For the message that names a directory whose quota is used up. */
+  fetchPath?(ino: InodeNumber): Promise<string | null>;
 }
 
 const noQuotas: QuotaRemote = {
