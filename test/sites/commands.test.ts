@@ -77,7 +77,7 @@ async function pair(one: Place, other: Place): Promise<void> {
   await expectFile(other, name, "first");
   await expect.poll(() => stat(`${other.mount}/projects/${name}`), patience).toMatchObject({ uid: 2000, gid: 100 });
   const events = await other.says("events");
-  expect([events.includes("add site"), events.includes("cfs-site-"), events.includes("snapshot")]).toEqual([true, false, false]);
+  expect([events.includes("begun to replicate"), events.includes("cfs-site-"), events.includes("snapshot")]).toEqual([true, false, false]);
 }
 
 async function visitDashboard(one: Place): Promise<void> {

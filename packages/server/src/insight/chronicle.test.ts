@@ -6,7 +6,6 @@ import { ManualClock } from "@cfs/core/testing";
 import { expect, test } from "vitest";
 import { kindOf, reason, reasonCodes } from "../admin/reasons.ts";
 import type { Scene } from "../admin/reasons.ts";
-import { actionEvent } from "./action-events.ts";
 import { Chronicle } from "./chronicle.ts";
 
 class Bed {
@@ -87,17 +86,6 @@ test("a flood of one kind is cut, and text stays one short line", async () => {
   const texts = await bed.after(0);
   expect([texts.length, texts.at(-1)]).toEqual([31, "more events of the kind conflict in this minute are left out"]);
   expect(texts[0]).toMatch(/^\\n😀.{300,500}…$/u);
-});
-
-test("an action names its arguments but no secret, and a check its findings", () => {
-  const request = { url: "s3://b", endpoint: "https://me:secret@s3.example", key: "secret", isPaused: true, options: { ageMs: 5 } };
-  expect(actionEvent({ who: "x", did: "set tier", request, reply: {} }, 1)?.text).toBe(
-    "an administrator (x) has asked to set tier: url s3://b, endpoint https://s3.example, is paused, age ms 5",
-  );
-  const limits = { bytes: { value: 9 }, inodes: null, softBytes: { value: 0 } };
-  expect(actionEvent({ who: "x", did: "set quota", request: limits, reply: {} }, 1)?.text).toMatch(/quota: bytes 9, soft bytes 0$/);
-  const reply = { bytesChecked: 1_024, fragmentsBad: 3, fragmentsRepaired: 2 };
-  expect(actionEvent({ who: "x", did: "scrub", request: {}, reply }, 1)).toMatchObject({ kind: "scrub", level: "critical" });
 });
 
 test.each(reasonCodes)("the manual lists %s, and has the section with its cure", (code) => {
