@@ -40,6 +40,16 @@ test.skipIf(whySkipped("cfs sync") !== null)(
     await sh("cd tree; echo new >new; mv new a/b; seq 3 >many/3; rm -r pipe empty");
     await expectRound({ copiedCount: 2, copiedBytes: 10, deletedCount: 2 });
 
+    // Only the deletion in z makes space for a/new, and a/huge never fits.
+    await sh(`mkdir -p full/{a,z} '${mount}/full/z'; head -c 6M /dev/urandom >'${mount}/full/z/old'; cp '${mount}/full/z/old' full/a/new
+      head -c 30M /dev/urandom >full/a/huge; for n in $(seq 9); do seq $n >full/a/$n; done; : >full/a/x.tmp; printf '*.tmp\\r\\n' >list`);
+    await promisify(execFile)(process.execPath, programArguments(["admin", "quota", "set", `${mount}/full`, "--bytes", "10M"]), options);
+    const refused = await sync("full", `${mount}/full`, "--delete", "--exclude-from", "list", "--bwlimit", "1G").catch(
+      (reason: unknown): unknown => JSON.parse((reason as { stdout: string }).stdout),
+    );
+    expect(refused).toMatchObject({ deletedCount: 1, problems: [{ path: "a/huge", code: "QUOTA" }] });
+    expect(await sh(`diff -r full '${mount}/full' || true`)).toBe("Only in full/a: huge\nOnly in full/a: x.tmp\n");
+
     for (const slip of [["host:dir"], ["back", "--exclude", `${site.base}/tree/a`]])
       await expect(sync("tree", ...slip)).rejects.toMatchObject({ code: 2 });
     await sh("echo bad >back/a/b/new; touch -r tree/a/b/new back/a/b/new");

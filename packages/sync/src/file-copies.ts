@@ -36,6 +36,7 @@ export class FileCopies {
   async copyWhole(pair: Pair, entries: readonly Entry[]): Promise<Entry[]> {
     const contents = (await pair.source.readWhole?.(entries)) ?? [];
     const files = entries.flatMap((entry, index): WholeFile[] => (contents[index] ? [{ entry, bytes: contents[index] }] : []));
+    await this.#run.options.pace?.(files.reduce((sum, { bytes }) => sum + bytes.length, 0));
     const areAdded = (await pair.target?.addWhole?.(files)) ?? [];
     const added = new Set(files.filter((_, index) => areAdded[index]).map(({ entry }) => entry));
     for (const entry of added) {
@@ -108,6 +109,7 @@ export class FileCopies {
 
   async *#watched(pieces: AsyncIterable<Piece>, onPiece: (endBytes: number, lengthBytes: number) => void): AsyncGenerator<Piece> {
     for await (const piece of pieces) {
+      await this.#run.options.pace?.(piece.bytes.length);
       this.#run.mustGoOn();
       onPiece(piece.offsetBytes + piece.bytes.length, piece.bytes.length);
       yield piece;

@@ -1,6 +1,7 @@
 /** Makes one tree equal to another: directories, mounts and buckets. */
+export { paceOf } from "./bandwidth.ts";
 export { bucketSide } from "./bucket/bucket-side.ts";
-export { parseExclusions } from "./exclusions.ts";
+export { parseExclusions, rulesOfList } from "./exclusions.ts";
 export type { Side } from "./folder.ts";
 export type { Shortcut } from "./local/local-folder.ts";
 export { LocalSide } from "./local/local-side.ts";

@@ -4,20 +4,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { decodeMetadata, encodeMetadata } from "./bucket/object-metadata.ts";
 import { parseExclusions } from "./exclusions.ts";
-import { byteStringOf } from "./folder.ts";
 import { blocksOf, withoutZeros } from "./pieces.ts";
-
-test.each([
-  ["*.tmp", "a/.b.tmp", "a.tmp2"],
-  ["/cache", "cache", "a/cache"],
-  ["./cache", "cache", "a/cache"],
-  ["a/*/c", "x/a/b/c", "a/b/b/c"],
-  ["**/old", "old", "bold"],
-  ["a (1)+?", "a (1)+ä", "a 1x"],
-  ["[!a-c]\\*", "d*", "b*"],
-])("%s matches %s, and not %s", (pattern, ...paths) => {
-  expect(paths.map((path) => parseExclusions([pattern])(byteStringOf(path), false))).toEqual([true, false]);
-});
 
 test("each pattern works or is refused", () => {
   fc.assert(

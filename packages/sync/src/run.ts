@@ -1,9 +1,11 @@
 /** One run of a sync: what it has done, its problems, and how much it does at once. */
 import { CfsError, isDefect } from "@cfs/core";
 import type { ErrorCode } from "@cfs/core";
+import type { Pace } from "./bandwidth.ts";
 import type { Exclusions } from "./exclusions.ts";
 import { textOf } from "./folder.ts";
 import { errorOf } from "./local/system-errors.ts";
+import { SpaceRefusals } from "./space-refusals.ts";
 
 export type Action = "copy" | "update" | "delete";
 
@@ -13,6 +15,8 @@ export interface SyncOptions {
   readonly checks: boolean;
   readonly isDryRun: boolean;
   readonly parallelCount: number;
+  /** Without it, there is no limit of bandwidth. */
+  readonly pace?: Pace | undefined;
   readonly signal: AbortSignal;
   readonly onChange: (action: Action, path: string) => void;
   /** The bytes of the source that are done, copied or not. */
@@ -36,8 +40,6 @@ export interface SyncResult {
 
 const problemsMax = 1000;
 const counters = { copy: "copiedCount", update: "updatedCount", delete: "deletedCount" } as const;
-/** All further entries would fail too. */
-const fatalCodes: ReadonlySet<ErrorCode> = new Set(["NO_SPACE", "QUOTA", "READ_ONLY", "UNREACHABLE"]);
 
 export type Fork = (path: string, work: () => Promise<unknown>) => Promise<void>;
 
@@ -53,12 +55,16 @@ export class Run {
     problemCount: 0,
     problems: [],
   };
+  /** Null in the last pass, where a lack of space is a problem like any other. */
+  refusals: SpaceRefusals | null = new SpaceRefusals();
+  parallelCount: number;
   #doneBytes = 0;
   #busyCount = 1;
   #failure: { readonly reason: unknown } | null = null;
 
   constructor(options: SyncOptions) {
     this.options = options;
+    this.parallelCount = options.parallelCount;
   }
 
   mustGoOn(): void {
@@ -78,8 +84,10 @@ export class Run {
   report(path: string, error: CfsError): void {
     const { code, text, details } = error;
     const shown = textOf(path || "./");
-    if (fatalCodes.has(code)) this.#failure ??= { reason: new CfsError(code, `${shown}: ${text}`, { details }) };
+    // All further entries would fail too. Any other refusal may concern only this one.
+    if (code === "UNREACHABLE") this.#failure ??= { reason: new CfsError(code, `${shown}: ${text}`, { details }) };
     this.mustGoOn();
+    if (this.refusals?.add(path, error) === true) return;
     if (this.result.problemCount++ < problemsMax) this.result.problems.push({ path: shown, code, message: text });
   }
 
@@ -103,7 +111,7 @@ export class Run {
     try {
       await work(async (path, inner) => {
         this.mustGoOn();
-        if (this.#busyCount >= this.options.parallelCount) return this.attempt(path, inner);
+        if (this.#busyCount >= this.parallelCount) return this.attempt(path, inner);
         this.#busyCount++;
         const ended = this.attempt(path, inner).catch((reason: unknown) => (this.#failure ??= { reason }));
         const one: Promise<unknown> = ended.then(() => [this.#busyCount--, running.delete(one)]);

@@ -7,6 +7,7 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -16,10 +17,12 @@ import {
 import { open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { CfsError } from "@cfs/core";
-import { beforeEach, expect, test } from "vitest";
+import { CfsError, draftName, isDraftName } from "@cfs/core";
+import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { paceOf } from "./bandwidth.ts";
 import { parseExclusions } from "./exclusions.ts";
 import { checkpointBytes } from "./local/drafts.ts";
+import { LocalFolder } from "./local/local-folder.ts";
 import { LocalSide } from "./local/local-side.ts";
 import type { SyncOptions } from "./run.ts";
 import { measure, sync } from "./sync.ts";
@@ -63,7 +66,7 @@ test("a dry run lists what the run then does, and --delete spares what is exclud
     expect(names("b")).toEqual(before);
     const changes: string[] = [];
     await run({ ...options, isDryRun, onChange: (action, path) => action !== "update" && changes.push(`${action} ${path}`) });
-    expect(changes).toEqual(["delete d", "copy d/", "copy d/new", "delete old/gone"]);
+    expect(changes).toEqual(["delete old/gone", "delete d", "copy d/", "copy d/new"]);
   }
   expect(names("b")).toEqual(["d", "d/new", "old", "old/kept.tmp"]);
 });
@@ -122,7 +125,8 @@ test("--check finds what size and time hide, and keeps both versions", async () 
   expect(text("b/f")).toBe("old");
 });
 
-test.each([false, true])("an interrupted file goes on, unless its source has changed: %s", async (changes) => {
+test.each(["nothing", "its source", "the release"])("an interrupted file goes on if it can, after a change of %s", async (what) => {
+  const changes = what === "its source";
   write({ "a/large": "", "b/large": "old" });
   await using file = await open(at("a/large"), "r+");
   for (const offset of [0, checkpointBytes]) await file.write(randomBytes(4 << 20), 0, 4 << 20, offset);
@@ -130,6 +134,9 @@ test.each([false, true])("an interrupted file goes on, unless its source has cha
   const onProgress = (doneBytes: number) => doneBytes > checkpointBytes && stop.abort(new CfsError("INTERRUPTED", "stopped"));
   await expect(run({ signal: stop.signal, onProgress })).rejects.toThrow(/stopped/);
   expect(text("b/large")).toBe("old");
+  const [draft = ""] = names("b");
+  expect(isDraftName(draft)).toBe(true);
+  if (what === "the release") renameSync(at(`b/${draft}`), at(`b/${draft.replace("-draft", "")}`));
   if (changes) await file.write("other", 0).then(() => file.utimes(5, 5));
   expect(await run({ checks: true })).toMatchObject({ copiedBytes: (changes ? 8 : 4) << 20, checkedCount: 1 });
   expect(names("b")).toEqual(["large"]);
@@ -140,4 +147,52 @@ test("a file that changes while it is read gets no torn copy", async () => {
   write({ "a/f": "x".repeat(3 << 20) });
   const { problems } = await run({ onProgress: () => writeFileSync(at("a/f"), "y", { flag: "r+" }) });
   expect([problems[0]?.code, existsSync(at("b/f"))]).toEqual(["AGAIN", false]);
+});
+
+test("drafts are not copied, and --delete leaves those of other services to them", async () => {
+  const [clone, site, own] = [draftName("clone", "1"), draftName("site", "2"), draftName("sync", "3")];
+  write({ "a/f": "", [`a/${clone}/inner`]: "", [`a/${own}`]: "", [`a/.cfs-sync-${"0".repeat(24)}`]: "" });
+  write({ [`b/${site}`]: "", [`b/${own}`]: "", [`b/.cfs-sync-${"1".repeat(24)}`]: "", [`b/gone/${site}`]: "" });
+  expect(await run({ deletes: true, isExcluded: parseExclusions([".*"]) })).toMatchObject({
+    copiedCount: 1,
+    deletedCount: 1,
+    problems: [],
+  });
+  expect(names("b")).toEqual([site, "f"]);
+});
+
+test("a rule with + keeps directories although a later one excludes all", async () => {
+  write({ "a/d/f.c": "", "a/d/f.o": "" });
+  await run({ isExcluded: parseExclusions(["+ */", "+ *.c", "*"]) });
+  expect(names("b")).toEqual(["d", "d/f.c"]);
+});
+
+test("all files share one limit of bandwidth", async () => {
+  write({ "a/one": "x".repeat(3_000), "a/d/two": "x".repeat(2_000) });
+  const delays: number[] = [];
+  await run({ pace: paceOf(1_000, { nowMs: () => 0, sleep: async (delayMs) => void delays.push(delayMs) }) });
+  expect([delays.length, delays.at(-1)]).toEqual([2, 5_000]);
+});
+
+/** The target takes `quotaBytes`, and the file `locked` cannot be replaced. */
+function limitTarget(quotaBytes: number): void {
+  const { put } = Object.getOwnPropertyDescriptors(LocalFolder.prototype);
+  const usedBytes = () =>
+    names("b").reduce((sum, path) => sum + (statSync(at(`b/${path}`)).isFile() ? statSync(at(`b/${path}`)).size : 0), 0);
+  const spy = vi.spyOn(LocalFolder.prototype, "put").mockImplementation(async function (this: LocalFolder, from, ...rest) {
+    if (from.name === "locked") throw new CfsError("NOT_PERMITTED", "it is locked");
+    if (usedBytes() + from.sizeBytes > quotaBytes) throw new CfsError("QUOTA", "the quota is full");
+    await put.value?.call(this, from, ...rest);
+  });
+  onTestFinished(() => spy.mockRestore());
+}
+
+test("refused files do not stop the others, and what --delete frees elsewhere is used", async () => {
+  write({ "a/a/huge": "x".repeat(50), "a/a/locked": "", "a/a/new": "12345678", "a/z/kept": "1", "b/z/kept": "1", "b/z/old": "12345678" });
+  limitTarget(10);
+  const { problems, ...counts } = await run({ deletes: true, parallelCount: 1 });
+  expect(problems.map(({ path, code }) => `${path} ${code}`)).toEqual(["a/locked NOT_PERMITTED", "a/huge QUOTA"]);
+  expect(counts).toMatchObject({ problemCount: 2, copiedCount: 2, deletedCount: 1 });
+  expect(names("b")).toEqual(["a", "a/new", "z", "z/kept"]);
+  expect(statSync(at("b/a")).mtimeMs).toBeCloseTo(statSync(at("a/a")).mtimeMs);
 });

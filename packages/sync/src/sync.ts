@@ -9,10 +9,11 @@ import { FileCopies } from "./file-copies.ts";
 import type { Pair } from "./file-copies.ts";
 import { isDirectory, isFile } from "./folder.ts";
 import type { Entry, Folder, Side } from "./folder.ts";
-import { isDraft } from "./local/drafts.ts";
+import { isAnyDraft, isOldDraft, isOwnDraft } from "./local/drafts.ts";
 import { errorOf } from "./local/system-errors.ts";
 import { Run } from "./run.ts";
 import type { Fork, SyncOptions, SyncResult } from "./run.ts";
+import { SpaceRefusals } from "./space-refusals.ts";
 
 /** What cfs keeps at the top of a file system. It can be the only copy of somebody's data. */
 const ownFolders: readonly string[] = [".cfs-sites", ".cfs-conflicts", "lost+found", ...Object.values(gatewayFolders)];
@@ -26,6 +27,10 @@ async function selfOf(folder: Folder): Promise<Entry> {
   return entry;
 }
 
+async function isEmpty(folder: Folder): Promise<boolean> {
+  return (await folder.names()).every(isAnyDraft);
+}
+
 /** Only the kernel knows who may set which extended attribute, so such files go through it. */
 function isPlain(entry: Entry): boolean {
   return isFile(entry) && entry.linkId === "" && entry.xattrs.size === 0 && entry.sizeBytes <= wholeBytesMax;
@@ -34,29 +39,54 @@ function isPlain(entry: Entry): boolean {
 class TreeWalk {
   readonly #run: Run;
   readonly #files: FileCopies;
+  /** A further pass looks only at what the one before it has left. */
+  #retried: SpaceRefusals | null = null;
 
   constructor(run: Run) {
     this.#run = run;
     this.#files = new FileCopies(run);
   }
 
+  /** Gives the refused entries another turn: at once after deletions, and at last one by one. */
+  async retry(pair: Pair, top: Entry, flush: () => Promise<void>): Promise<void> {
+    const run = this.#run;
+    const { unchangedCount } = run.result;
+    for (const isLast of run.result.deletedCount > 0 ? [false, true] : [true]) {
+      if (run.refusals === null || run.refusals.isEmpty) break;
+      this.#retried = run.refusals;
+      run.refusals = isLast ? null : new SpaceRefusals();
+      // Otherwise a file that cannot fit takes the space from one that can.
+      if (isLast) run.parallelCount = 1;
+      await flush();
+      await run.attempt("", () => this.fill(pair, top, false));
+    }
+    run.result.unchangedCount = unchangedCount;
+  }
+
   async fill(pair: Pair, from: Entry, isNew: boolean): Promise<void> {
     const { source, target } = pair;
     const { options, result } = this.#run;
     if (isNew) this.#run.did("copy", source.path);
-    const names = await source.names();
+    const names = (await source.names()).filter((name) => !isAnyDraft(name));
     const present = new Set(isNew ? [] : await target?.names());
+    const isFirstVisit = isNew || this.#retried === null;
+    if (target !== null && options.deletes && isFirstVisit) {
+      const kept = new Set(names);
+      const isExtra = (name: string): boolean => !kept.has(name) && !isAnyDraft(name) && !ownFolders.includes(target.path + name);
+      // Freeing comes before growing.
+      await this.#remove(target, [...present].filter(isExtra));
+    }
+    const due = names.filter((name) => this.#retried?.concerns(source.path + name) ?? true);
     await this.#run.forking(async (fork) => {
-      for (const page of slicesOf(names, pageNames)) await this.#page(pair, page, present, fork);
+      for (const page of slicesOf(due, pageNames)) await this.#page(pair, page, present, fork);
     });
     if (target === null) return;
-    for (const name of names) present.delete(name);
-    const extra = [...present].filter((name) => !ownFolders.includes(target.path + name));
-    await this.#remove(target, options.deletes ? extra : extra.filter(isDraft));
+    // No file has gone on with these. The drafts of other services are theirs to finish.
+    await this.#remove(target, [...present].filter(isOwnDraft));
     const [self, there] = [{ ...from, name: "." }, await selfOf(target)];
     const isSame = target.difference(self, there) === "none";
     if (!isSame && !options.isDryRun) await target.setAttributes(self, there);
-    if (isNew) return;
+    if (isNew || !isFirstVisit) return;
     if (isSame) result.unchangedCount++;
     else this.#run.did("update", source.path);
   }
@@ -91,11 +121,14 @@ class TreeWalk {
   }
 
   async #included(folder: Folder, all: readonly string[]): Promise<Entry[]> {
-    const { isExcluded } = this.#run.options;
-    const names = all.filter((name) => !isExcluded(folder.path + name, false));
+    const isExcluded = (name: string, isOfDirectory: boolean): boolean =>
+      !isAnyDraft(name) && this.#run.options.isExcluded(folder.path + name, isOfDirectory);
+    const names = all.filter((name) => !isExcluded(name, false) || !isExcluded(name, true));
     return (await folder.describe(names)).filter((entry, index): entry is Entry => {
-      if (!(entry instanceof CfsError)) return entry !== null && !(isDirectory(entry) && isExcluded(folder.path + entry.name, true));
-      this.#run.report(`${folder.path}${names[index]}`, entry);
+      if (!(entry instanceof CfsError)) return entry !== null && !isExcluded(entry.name, isDirectory(entry));
+      // What cannot be looked at is no problem if it is excluded as a file.
+      const name = names[index] ?? "";
+      if (!isExcluded(name, false)) this.#run.report(folder.path + name, entry);
       return false;
     });
   }
@@ -125,8 +158,14 @@ class TreeWalk {
         await using inner = await folder.enter(there.name);
         if (!(await this.#remove(inner, await inner.names()))) return;
       }
-      if (!this.#run.options.isDryRun) await folder.remove(there);
-      if (!isDraft(there.name)) this.#run.did("delete", `${folder.path}${there.name}${isDirectory(there) ? "/" : ""}`);
+      try {
+        if (!this.#run.options.isDryRun) await folder.remove(there);
+      } catch (reason) {
+        // Release 0.2.0 let a retention default lock its drafts, and nothing ends a lock early.
+        if (isOldDraft(there.name) && errorOf(reason).code === "NOT_PERMITTED") return;
+        throw reason;
+      }
+      if (!isAnyDraft(there.name)) this.#run.did("delete", `${folder.path}${there.name}${isDirectory(there) ? "/" : ""}`);
       removedCount++;
     };
     await this.#run.forking(async (fork) => {
@@ -155,14 +194,17 @@ export async function sync(from: Side, to: Side, options: SyncOptions): Promise<
   await mustBeApart(from, to);
   const run = new Run(options);
   try {
-    if (options.deletes && existing !== null && (await source.names()).length === 0 && (await existing.names()).length > 0) {
+    if (options.deletes && existing !== null && (await isEmpty(source)) && !(await isEmpty(existing))) {
       throw new CfsError("INVALID", `the source ${from.location} is empty, so --delete would delete all of ${to.location}`, {
         details: { next: "check that the source is mounted; to empty the target, delete its files yourself" },
       });
     }
     const top = await selfOf(source);
     await using made = existing === null && !options.isDryRun ? await to.create(top) : null;
-    await run.attempt("", () => new TreeWalk(run).fill({ source, target: existing ?? made }, top, existing === null));
+    const walk = new TreeWalk(run);
+    const pair = { source, target: existing ?? made };
+    await run.attempt("", () => walk.fill(pair, top, existing === null));
+    await walk.retry(pair, top, () => to.flush());
     if (!options.isDryRun) await to.flush();
   } catch (reason) {
     options.signal.throwIfAborted();
@@ -177,7 +219,10 @@ export async function measure(side: Side, { isExcluded, signal }: Pick<SyncOptio
   const add = async (opening: Promise<Folder | null>): Promise<void> => {
     await using folder = await opening;
     if (folder === null) return;
-    for (const page of slicesOf(await folder.names(), pageNames)) {
+    for (const page of slicesOf(
+      (await folder.names()).filter((name) => !isAnyDraft(name)),
+      pageNames,
+    )) {
       for (const entry of await folder.describe(page)) {
         if (signal.aborted) return;
         if (entry === null || entry instanceof CfsError || isExcluded(folder.path + entry.name, isDirectory(entry))) continue;

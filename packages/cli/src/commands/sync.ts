@@ -2,13 +2,15 @@
 import { setMaxListeners } from "node:events";
 import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { formatBytes, formatCount, formatDuration } from "@cfs/core";
+import { formatBytes, formatCount, formatDuration, readConfigText } from "@cfs/core";
 import { callMount, encodeNewFiles } from "@cfs/mount";
 import type { Shortcut, Side, SyncOptions, SyncResult } from "@cfs/sync";
 import type { Command } from "commander";
 import { exitCodes } from "../exit.ts";
 import { pathInMount } from "../input/cluster-path.ts";
-import { countBetween, flag, parsePath, repeatedFlag, UsageError } from "../input/parse.ts";
+import { countBetween, flag, orNoLimit, parsePath, parseRate, UsageError, within } from "../input/parse.ts";
+import { stdinText } from "../input/token-input.ts";
+import { fromNodeError } from "../node-error.ts";
 import { entriesText, reportProblems } from "../output/copy-report.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
@@ -16,12 +18,16 @@ import type { Ended } from "../program.ts";
 import { parseEndpoint } from "../tier/tier-key.ts";
 import { newCommand } from "./command.ts";
 
+type Filter = { readonly rule: string } | { readonly file: string };
+
 interface SyncFlags {
   readonly check?: true;
   readonly dryRun?: true;
   readonly delete?: true;
   readonly verbose?: true;
-  readonly exclude?: readonly string[];
+  /** `--exclude` and `--exclude-from` in the order of the command line. */
+  readonly filters: readonly Filter[];
+  readonly bwlimit?: number;
   readonly parallel?: number;
   readonly s3Endpoint?: string;
 }
@@ -49,20 +55,50 @@ async function shortcutTo(target: string, signal: AbortSignal): Promise<Shortcut
   const place = await pathInMount(target).catch(() => null);
   if (place === null || place.mount.options.split(",").includes("ro")) return null;
   const top = Buffer.from(place.path).toString("latin1");
-  setMaxListeners(0, signal);
   return ({ path, inode }, files) => {
     const request = { method: "addFiles", args: { inode }, body: encodeNewFiles(`${top}/${path}`, files) };
     return callMount<boolean[]>(place.mount, request, { signal }).catch(() => []);
   };
 }
 
+/** rsync counts a bare number in KiB, and all other commands of cfs count it in bytes. */
+function parseBandwidth(text: string): number {
+  if (/^[\d.,]+$/.test(text.trim()))
+    throw new UsageError(`"${text}" has two readings; write ${text}K as rsync reads it, or ${text}B for bytes`);
+  return within(parseRate, "1K")(text);
+}
+
+async function listText(file: string, ui: Ui): Promise<string> {
+  try {
+    return file === "-" ? await stdinText("list of patterns", ui.signal) : readConfigText(parsePath(file), "a list of patterns");
+  } catch (reason) {
+    throw fromNodeError(reason, `the list of patterns ${file}`);
+  }
+}
+
+async function rulesOf(filters: readonly Filter[], tops: readonly string[], ui: Ui): Promise<string[]> {
+  const { rulesOfList } = await import("@cfs/sync");
+  const lists: string[][] = [];
+  for (const filter of filters) lists.push("rule" in filter ? [filter.rule] : rulesOfList(await listText(filter.file, ui)));
+  const rules = lists.flat();
+  const whole = rules.find((rule) => tops.some((top) => rule.replace(/^[-+] /, "").startsWith(`${top}/`)));
+  if (whole === undefined) return rules;
+  throw new UsageError(
+    `a pattern begins at the top of the source, and ${whole} is a whole path`,
+    "write /NAME; if you mean this path below the top, put its first letter in brackets, as in /[s]rv",
+  );
+}
+
 async function syncWithProgress(source: string, target: string, flags: SyncFlags, ui: Ui): Promise<SyncResult> {
-  const { bucketSide, LocalSide, measure, parseExclusions, sync } = await import("@cfs/sync");
-  const isExcluded = parseExclusions(flags.exclude ?? []);
+  const { bucketSide, LocalSide, measure, paceOf, parseExclusions, sync } = await import("@cfs/sync");
+  const isExcluded = parseExclusions(await rulesOf(flags.filters, [source, target], ui));
   const bucket = (url: string): Promise<Side> => bucketSide({ url, endpoint: flags.s3Endpoint });
   using from = isBucket(source) ? await bucket(source) : new LocalSide(source);
   using to = isBucket(target) ? await bucket(target) : new LocalSide(target, await shortcutTo(target, ui.signal));
   using bar = new Progress(ui, { label: "sync", unit: "bytes", total: null });
+  const sleep = (delayMs: number): Promise<void> => delay(delayMs, undefined, { signal: ui.signal });
+  // Each file that is under way may wait for its turn.
+  setMaxListeners(0, ui.signal);
   let totalBytes: number | null = null;
   const options: SyncOptions = {
     isExcluded,
@@ -70,6 +106,7 @@ async function syncWithProgress(source: string, target: string, flags: SyncFlags
     checks: flags.check ?? false,
     isDryRun: flags.dryRun ?? false,
     parallelCount: flags.parallel ?? parallelDefault,
+    pace: flags.bwlimit ? paceOf(flags.bwlimit, { nowMs: ui.nowMs, sleep }) : undefined,
     signal: ui.signal,
     onProgress: (doneBytes) => bar.update(doneBytes, totalBytes),
     onChange(action, path) {
@@ -93,12 +130,6 @@ async function syncWithProgress(source: string, target: string, flags: SyncFlags
 
 async function runSync(source: string, target: string, flags: SyncFlags, ui: Ui, ended: Ended): Promise<void> {
   if (flags.s3Endpoint !== undefined && !isBucket(source) && !isBucket(target)) throw new UsageError("--s3-endpoint needs an s3:// URL");
-  const whole = flags.exclude?.find((pattern) => [source, target].some((top) => pattern.startsWith(`${top}/`)));
-  if (whole !== undefined)
-    throw new UsageError(
-      `a pattern begins at the top of the source, and ${whole} is a whole path`,
-      "write /NAME; if you mean this path below the top, write ./ before it",
-    );
   // Each call on a file holds a thread while it waits for a drive or a server.
   process.env["UV_THREADPOOL_SIZE"] ??= `${Math.max(4, flags.parallel ?? parallelDefault)}`;
   const beginMs = ui.nowMs();
@@ -122,6 +153,7 @@ async function runSync(source: string, target: string, flags: SyncFlags, ui: Ui,
 }
 
 export function syncCommand(ui: Ui, ended: Ended): Command {
+  const filters: Filter[] = [];
   return newCommand({
     name: "sync",
     description: "copy a tree into cfs, out of it, or to and from a bucket; a second run copies only the changes",
@@ -136,9 +168,15 @@ export function syncCommand(ui: Ui, ended: Ended): Command {
     .option("--check", "also read each file on both sides, and report those that differ")
     .option("-n, --dry-run", "list the changes, and make none")
     .option("--delete", "delete what the source lacks, unless it is excluded")
-    .option("--exclude <pattern>", "leave out what matches, as in rsync; repeat it", repeatedFlag(String))
-    .option("--verbose", "list each change")
+    .option("--exclude <pattern>", "leave out what matches, as in rsync; repeat it")
+    .option("--exclude-from <file>", "the same with the patterns of a file, one in each line; - reads stdin")
+    .on("option:exclude", (rule: string) => filters.push({ rule }))
+    .on("option:exclude-from", (file: string) => filters.push({ file }))
+    .option("--bwlimit <rate>", "bytes per second for all files together, such as 50M, or none", flag(orNoLimit(parseBandwidth)))
+    .option("-v, --verbose", "list each change")
     .option("--parallel <count>", `files and directories at once: 1 to 64 (default: ${parallelDefault})`, flag(countBetween(1, 64)))
     .option("--s3-endpoint <url>", "another store than AWS, such as https://s3.example.org", flag(parseEndpoint))
-    .action((source: string, target: string, flags: SyncFlags) => runSync(source, target, flags, ui, ended));
+    .action((source: string, target: string, flags: Omit<SyncFlags, "filters">) =>
+      runSync(source, target, { ...flags, filters }, ui, ended),
+    );
 }

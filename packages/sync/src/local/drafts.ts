@@ -9,20 +9,34 @@ import { hash } from "node:crypto";
 import { constants } from "node:fs";
 import { open, unlink } from "node:fs/promises";
 import type { FileHandle } from "node:fs/promises";
-import { CfsError } from "@cfs/core";
+import { CfsError, draftName, isDraftName } from "@cfs/core";
 import { tryLock } from "@cfs/native/files";
 import type { Content, Entry } from "../folder.ts";
 import { withoutZeros } from "../pieces.ts";
+import { errorOf } from "./system-errors.ts";
 
 export const checkpointBytes: number = 64 << 20;
 const isLockedByOther = -11;
+/** The target will refuse the file again, and its draft would take the space of the others. */
+const refusals: ReadonlySet<string> = new Set(["QUOTA", "NO_SPACE", "NOT_PERMITTED", "ACCESS_DENIED", "FILE_TOO_LARGE"]);
 
-export function draftName({ name, version }: Entry): string {
-  return `.cfs-sync-${hash("sha256", `${name}/${version}`).slice(0, 24)}`;
+/** `old` is the name that release 0.2.0 gave it. */
+export function draftNamesOf({ name, version }: Entry): { readonly draft: string; readonly old: string } {
+  const id = hash("sha256", `${name}/${version}`).slice(0, 24);
+  return { draft: draftName("sync", id), old: `.cfs-sync-${id}` };
 }
 
-export function isDraft(name: string): boolean {
+export function isOldDraft(name: string): boolean {
   return /^\.cfs-sync-[\da-f]{24}$/.test(name);
+}
+
+export function isOwnDraft(name: string): boolean {
+  return isOldDraft(name) || (isDraftName(name) && name.startsWith(draftName("sync", "0").slice(0, -1)));
+}
+
+/** Also those of clones, restores, sites and the S3 gateway. */
+export function isAnyDraft(name: string): boolean {
+  return isOldDraft(name) || isDraftName(name);
 }
 
 function checkpointBefore(offsetBytes: number): number {
@@ -88,7 +102,7 @@ export async function writeDraft(
     if (mustSync) await file.datasync();
     await publish();
   } catch (reason) {
-    if (durableBytes === 0) await Promise.allSettled([unlink(path)]);
+    if (durableBytes === 0 || refusals.has(errorOf(reason).code)) await Promise.allSettled([unlink(path)]);
     throw reason;
   }
 }

@@ -14,7 +14,7 @@ import { isDirectory, isFile, looksSame, typeOf } from "../folder.ts";
 import type { Content, Difference, Entry, Folder, Piece, WholeFile } from "../folder.ts";
 import { changedMeanwhile, pieceBytes } from "../pieces.ts";
 import { describeAll, giveAttributes, hasAttributesOf, ownUid, versionOf, wantedOf } from "./attributes.ts";
-import { draftName, writeDraft } from "./drafts.ts";
+import { draftNamesOf, isOldDraft, writeDraft } from "./drafts.ts";
 import { errorOf, mustSucceed } from "./system-errors.ts";
 
 /** Hands new files to the process of a cfs mount. False for each file that it has not made. */
@@ -37,6 +37,8 @@ export class LocalFolder implements Folder {
   readonly #top: LocalTop;
   readonly #handle: FileHandle;
   readonly #at: string;
+  /** The drafts of release 0.2.0 that the listing has shown. */
+  #oldDrafts: ReadonlySet<string> = new Set();
   #opened: Promise<void> | undefined;
 
   constructor(top: LocalTop, handle: FileHandle, path: string) {
@@ -52,8 +54,10 @@ export class LocalFolder implements Folder {
     return this.#handle.close();
   }
 
-  names(): Promise<string[]> {
-    return readdir(this.#at, "latin1");
+  async names(): Promise<string[]> {
+    const names = await readdir(this.#at, "latin1");
+    this.#oldDrafts = new Set(names.filter(isOldDraft));
+    return names;
   }
 
   describe(names: readonly string[]): Promise<(Entry | CfsError | null)[]> {
@@ -106,7 +110,18 @@ export class LocalFolder implements Folder {
 
   async put(from: Entry, content: Content, isReplacing: boolean): Promise<void> {
     await this.#allowChanges();
-    const draft = draftName(from);
+    const { draft, old } = draftNamesOf(from);
+    try {
+      // No rename makes a draft of a file, so an old one is finished under its old name.
+      if (this.#oldDrafts.has(old)) return await this.#putBy(old, from, content, isReplacing);
+    } catch (reason) {
+      // A retention default of that release may have locked it.
+      if (errorOf(reason).code !== "NOT_PERMITTED") throw reason;
+    }
+    return this.#putBy(draft, from, content, isReplacing);
+  }
+
+  async #putBy(draft: string, from: Entry, content: Content, isReplacing: boolean): Promise<void> {
     const publish = async (): Promise<void> => {
       const [made] = await this.describe([draft]);
       if (!made || made instanceof CfsError) throw made ?? new CfsError("NOT_FOUND", "another program has deleted its copy");
@@ -114,7 +129,7 @@ export class LocalFolder implements Folder {
         await giveAttributes(this.#at, from, made);
       } finally {
         // The bytes are worth more than an attribute that the target refuses.
-        await rename(this.#pathOf(draft), this.#pathOf(from.name));
+        await this.#finish(draft, from.name);
       }
     };
     if (isFile(from)) return writeDraft(this.#pathOf(draft), from, content, isReplacing || this.#top.isRemote, publish);
@@ -127,11 +142,11 @@ export class LocalFolder implements Folder {
 
   async link(path: string, from: Entry): Promise<void> {
     await this.#allowChanges();
-    const [batch, draft] = [new FileBatch(), draftName(from)];
+    const [batch, draft] = [new FileBatch(), draftNamesOf(from).draft];
     batch.remove(this.#at, draft);
     const made = batch.link(`/proc/self/fd/${this.#top.handle.fd}`, path, this.path + draft);
     mustSucceed((await batch.run())[made], "make the hard link");
-    await rename(this.#pathOf(draft), this.#pathOf(from.name));
+    await this.#finish(draft, from.name);
   }
 
   setAttributes(from: Entry, there: Entry): Promise<void> {
@@ -154,6 +169,15 @@ export class LocalFolder implements Folder {
       { path: this.path, inode: ino },
       files.map(({ entry, bytes }) => ({ entry: wantedOf(entry, newGid), bytes })),
     );
+  }
+
+  async #finish(draft: string, name: string): Promise<void> {
+    try {
+      await rename(this.#pathOf(draft), this.#pathOf(name));
+    } catch (reason) {
+      await Promise.allSettled([unlink(this.#pathOf(draft))]);
+      throw errorOf(reason, "give its copy the name");
+    }
   }
 
   #pathOf(name: string): Buffer {
