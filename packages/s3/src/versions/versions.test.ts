@@ -1,12 +1,14 @@
 import type { HeadObjectRequest } from "@aws-sdk/client-s3";
 import { CfsError, errnoByCode, type InodeNumber, type Name } from "@cfs/core";
 import { inodeFlag } from "@cfs/namespace";
+import { MemoryServer } from "@cfs/testkit";
 import { retainUntil } from "@cfs/vfs";
 import { expect, test, vi } from "vitest";
 import { firstEntries } from "../store/directories.ts";
 import { privateDirectory } from "../store/hidden.ts";
 import { superuser } from "../store/walk.ts";
 import { Bucket, FeatureBed, outcome } from "../testing/feature-bed.ts";
+import { TestGateway } from "../testing/test-gateway.ts";
 import { withKey } from "./bucket-locks.ts";
 
 test("puts and deletes keep versions, and deleting the latest brings back the one before", async () => {
@@ -234,4 +236,24 @@ test("a version gets its key back although a mount has left empty directories th
   await bed.gateway.vfs.makeNode((await bed.bucket()).ino, "k" as Name, privateDirectory, superuser);
   await bed.s3.deleteObject({ Bucket, Key: "k", VersionId });
   expect(await bed.get("k")).toBe("old");
+});
+
+test("on full drives, objects, markers, versions and uploads can be deleted", async () => {
+  const memory = new MemoryServer({ capacityBytes: 1 << 20 });
+  await using bed = new FeatureBed(await TestGateway.start({ memory }));
+  const { s3 } = bed;
+  const Key = "d/k";
+  await s3.createBucket({ Bucket, ObjectLockEnabledForBucket: true });
+  await s3.putObject({ Bucket, Key, Body: "held", ObjectLockLegalHoldStatus: "ON" });
+  const newer = await bed.put(Key, "newer");
+  const { UploadId } = await s3.createMultipartUpload({ Bucket, Key });
+  await s3.uploadPart({ Bucket, Key, UploadId, PartNumber: 1, Body: "part" });
+  Object.assign(memory.options, { capacityBytes: 0 });
+  // The answer to this change brings the new free space.
+  await bed.setVersioning("Enabled");
+  expect(await outcome(bed.put(Key, "more"))).toBe("InsufficientCapacity");
+  const { VersionId: marker } = await s3.deleteObject({ Bucket, Key });
+  for (const VersionId of [marker, newer]) await s3.deleteObject({ Bucket, Key, VersionId });
+  await s3.abortMultipartUpload({ Bucket, Key, UploadId });
+  expect([await bed.get(Key), await bed.versions()]).toEqual(["held", ["d/k=held*"]]);
 });
