@@ -78,6 +78,12 @@ tests:
       - { series: 'cfs_degraded_bytes{cluster="fine-and-whole"}', values: 0x70 }
       - { series: 'cfs_repair_problems_fragments{cluster="CfsRepairFailed"}', values: 3x70 }
       - { series: 'cfs_repair_problems_fragments{cluster="fine-CfsRepairFailed"}', values: 0x69 3 }
+      - { series: 'cfs_scrub_age_seconds{cluster="CfsScrubOverdue"}', values: 2000000x70 }
+      - { series: 'cfs_scrub_period_seconds{cluster="CfsScrubOverdue"}', values: 1209600x70 }
+      - { series: 'cfs_scrub_age_seconds{cluster="fine-CfsScrubOverdue"}', values: 1500000x70 }
+      - { series: 'cfs_scrub_period_seconds{cluster="fine-CfsScrubOverdue"}', values: 1209600x70 }
+      - { series: 'cfs_scrub_age_seconds{cluster="fine-off-CfsScrubOverdue"}', values: 2000000x70 }
+      - { series: 'cfs_scrub_period_seconds{cluster="fine-off-CfsScrubOverdue"}', values: 0x70 }
       - { series: 'cfs_state_contradictions{cluster="CfsStateDamaged"}', values: 1x70 }
       - { series: 'cfs_state_contradictions{cluster="fine-CfsStateDamaged"}', values: 0x70 }
       - { series: 'cfs_available_bytes{cluster="CfsSpaceFull"}', values: 0x70 }
@@ -129,6 +135,7 @@ tests:
           - { labels: '{alertname="CfsDataUnreadable",cluster="CfsDataUnreadable"}', value: 1 }
           - { labels: '{alertname="CfsRebuildStuck",cluster="CfsRebuildStuck"}', value: 1 }
           - { labels: '{alertname="CfsRepairFailed",cluster="CfsRepairFailed"}', value: 1 }
+          - { labels: '{alertname="CfsScrubOverdue",cluster="CfsScrubOverdue"}', value: 1 }
           - { labels: '{alertname="CfsStateDamaged",cluster="CfsStateDamaged"}', value: 1 }
           - { labels: '{alertname="CfsSpaceFull",cluster="CfsSpaceFull"}', value: 1 }
           - { labels: '{alertname="CfsSpaceLow",cluster="CfsSpaceLow"}', value: 1 }

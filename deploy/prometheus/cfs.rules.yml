@@ -95,6 +95,18 @@ groups:
         annotations:
           summary: "{{ $value }} fragments could not be repaired."
           runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#data-cannot-be-read
+      # Without a period, somebody should run cfs admin scrub once a month.
+      - alert: CfsScrubOverdue
+        expr: >-
+          max by (cluster) (
+            cfs_scrub_age_seconds > 1.5 * (cfs_scrub_period_seconds > 0) + 60
+            or (cfs_scrub_age_seconds > 45 * 86400 and cfs_scrub_period_seconds == 0)
+          )
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Some data of {{ $labels.cluster }} was not checked for {{ $value | humanizeDuration }}."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#the-scrub-is-behind
       - alert: CfsStateDamaged
         expr: sum by (cluster) (cfs_state_contradictions) > 0
         labels: { severity: critical }

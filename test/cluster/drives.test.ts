@@ -60,11 +60,13 @@ test.skipIf(reason !== null)("any server checks, replaces, adds and removes the 
     await flipBit(two, 10, segments);
     await flipBit(three, 20_000, segments);
     expect((await operator.cfs("fsck")).stdout).toMatch(/n2d1\) of server 2: .*holds parts of \/docs\/large/);
+    expect(await operator.must("admin status")).toMatch(/^ *scrub +every 14d; some data has waited .* for its first check$/m);
     const found = await operator.must("admin scrub");
     expect(found).toMatch(/n3d1\) of server 3: .*; repaired; holds parts of \/docs\/large/);
     expect(found).toContain("2 wrong or missing, 2 repaired");
     const scrubbed = await operator.settled();
     expect([scrubbed.repair.repaired, ...scrubbed.drives.map(({ checksumErrors }) => checksumErrors)]).toEqual([2, 0, 0, 1, 0, 1, 0]);
+    expect(await operator.must("admin status")).toMatch(/^ *scrub +every 14d; the oldest check is .* old$/m);
 
     await flipDrive(twoMore, (name) => name.endsWith(".cfs") && name.startsWith("segments"), 200, seededRandom(1));
     await operator.must("admin scrub");
@@ -84,5 +86,19 @@ test.skipIf(reason !== null)("any server checks, replaces, adds and removes the 
     await operator.node(1).end("SIGKILL");
     await operator.until(/server 1 .* is down/);
     await operator.compare();
+
+    // From here on nobody reads the file, and nobody asks for a scrub.
+    for (const node of cluster.nodes) {
+      node.flags = ["--scrub-every", "5s", ...node.flags];
+      if (node.number !== 1) await node.end("SIGKILL");
+      await cluster.restart(node);
+    }
+    await operator.settled();
+    await flipBit(two, 20_000, await lastingSegments(operator, "/docs/large"));
+    const events = (): Promise<string> => operator.must("admin events");
+    await expect
+      .poll(events, { interval: 2_000, timeout: 90_000 })
+      .toMatch(/automatic scrub has found (\d+) damaged fragments; \1 are repaired/);
+    expect(await operator.metrics(await cluster.serving())).toMatch(/^cfs_scrub_period_seconds 5$/m);
   });
 });

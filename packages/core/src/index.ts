@@ -73,6 +73,15 @@ export {
   splitAddress,
 } from "./typed-addresses.ts";
 export type { Address, AddressParts, ServerAddress } from "./typed-addresses.ts";
+export {
+  isFromTheFuture,
+  isScrubOverdue,
+  parseScrubPeriod,
+  scrubDueMs,
+  scrubPeriodMsDefault,
+  scrubPeriodText,
+  scrubRate,
+} from "./scrub-plan.ts";
 export { mustNotAbandon, readConfigText, readSmallFile, typedPath } from "./typed-paths.ts";
 export { parseDuration, parsePeriod } from "./typed-durations.ts";
 export { parseMoment, parseMomentOrAge } from "./typed-moments.ts";

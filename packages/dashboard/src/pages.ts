@@ -11,6 +11,7 @@ import { QuotasPanel } from "./panels/quotas.tsx";
 import { ReducePanel } from "./panels/reduce.tsx";
 import { RatesPanel } from "./panels/rates.tsx";
 import { SchedulesPanel, TrashPanel } from "./panels/schedules.tsx";
+import { ScrubPanel } from "./panels/scrub.tsx";
 import { ServersPanel } from "./panels/servers.tsx";
 import { SiteConflictsPanel, SitesPanel } from "./panels/sites.tsx";
 import { SnapshotsPanel } from "./panels/snapshots.tsx";
@@ -50,7 +51,7 @@ export const pages: readonly Page[] = [
       RecentEventsPanel,
     ],
   },
-  { path: "servers", title: "Servers", icon: "servers", panels: [MovesPanel, ServersPanel, WorkersPanel, EncryptionPanel] },
+  { path: "servers", title: "Servers", icon: "servers", panels: [MovesPanel, ServersPanel, ScrubPanel, WorkersPanel, EncryptionPanel] },
   { path: "space", title: "Space", icon: "space", panels: [TrendPanel, SpacePartsPanel, ReducePanel, QuotasPanel, TierPanel, CachesPanel] },
   { path: "usage", title: "Usage", icon: "usage", panels: [PathPanel, TreeMapPanel, UsersPanel, AgesPanel, SqlPanel] },
   {

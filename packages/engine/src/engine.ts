@@ -19,6 +19,9 @@ import { SessionServer, Sharing } from "@cfs/session/server";
 import type { ConflictReport } from "@cfs/session/server";
 import { NativePacker } from "@cfs/storage";
 import type { DrivePresence, FragmentDrive, Io, SegmentPacker, SegmentStore } from "@cfs/storage";
+import { ScrubLedger } from "./check/scrub-ledger.ts";
+import { Scrubber, scrubLookMs, scrubResumeMs } from "./check/scrubber.ts";
+import type { ScrubberParts } from "./check/scrubber.ts";
 import { Deduper } from "./dedupe/deduper.ts";
 import { ReduceSettings } from "./dedupe/reduce-settings.ts";
 import { DriveTable } from "./drive-table.ts";
@@ -80,7 +83,7 @@ import { SegmentWriter } from "./write/segment-writer.ts";
 import type { SegmentWriterParts } from "./write/segment-writer.ts";
 import { UnnamedSegments } from "./write/unnamed-segments.ts";
 
-export interface EngineParts {
+export interface EngineParts extends Pick<ScrubberParts, "onScrubDamage"> {
   readonly io: Io;
   readonly log: NodeLog;
   readonly replicas: Replicas;
@@ -129,6 +132,8 @@ export interface EngineOptions {
   readonly sessionKeepMs?: number | undefined;
   /** What a rebuild may write in a second, for each node that takes data. Default: 200 MiB. */
   readonly rebuildBytesPerSecond?: number | undefined;
+  /** All data is verified once in this time. 0: never by itself. Default: 14 days. */
+  readonly scrubPeriodMs?: number | undefined;
   /** For tests, whose files are small and whose time is short. */
   readonly defragmenter?: DefragmenterOptions | undefined;
 }
@@ -166,6 +171,8 @@ export class Engine {
   readonly reclaimer: Reclaimer;
   readonly repairer: Repairer;
   readonly healer: Healer;
+  readonly scrubLedger: ScrubLedger;
+  readonly scrubber: Scrubber;
   readonly #rate: RateLimit;
   readonly rates: Rates;
   readonly sessions: SessionServer;
@@ -199,7 +206,7 @@ export class Engine {
   private constructor(
     parts: EngineParts,
     built: { reserved: ReservedSpace; table: DriveTable; capacity: Capacity },
-    { clusterId, sessionKeepMs, defragmenter, rebuildBytesPerSecond = rebuildBytesPerSecondDefault }: EngineOptions,
+    { clusterId, sessionKeepMs, scrubPeriodMs, defragmenter, rebuildBytesPerSecond = rebuildBytesPerSecondDefault }: EngineOptions,
   ) {
     const { io, shards, clock, logger } = parts;
     const { log, figures } = parts.log;
@@ -218,7 +225,7 @@ export class Engine {
     this.capacity = capacity;
     this.figures = figures;
     this.workers = new Workers({ guard: parts.guard ?? new WorkerGuard(), clock, logger }, shards.team);
-    const own = (this.#own = addEngineWorkers(this.workers, this));
+    const own = (this.#own = addEngineWorkers(this.workers, this, scrubLookMs(scrubPeriodMs)));
     const { pool } = io;
     const store = segments;
     const packerOfBytes = parts.packer ?? new NativePacker(pool, clusterId);
@@ -242,6 +249,8 @@ export class Engine {
     this.repairer = new Repairer({ ...moving, worker: own.repairer, rebuild: (...what) => this.#rebuild(...what) });
     const startRepairs = (): void => own.repairer.start(0);
     this.healer = new Healer({ shards, store, unnamed, repairer: this.repairer, startRepairs, compactor: this.compactor, clock, logger });
+    this.scrubLedger = new ScrubLedger({ shards, clock, logger });
+    this.scrubber = new Scrubber({ ...parts, engine: this }, scrubPeriodMs);
     this.inspection = new Inspection(shards);
     this.paths = new PathSearch(shards);
     const views = (this.views = new Views(shards));
@@ -391,7 +400,8 @@ export class Engine {
     await this.#expectClients(clientIds);
     this.others.onPresence = (drive, before) => this.#drivePresence(drive, before);
     this.table.onOwnDrive = (drive) => this.#drivePresence(drive, "lost");
-    const { repairer: _startedByHealer, defragmenter: _startedByWrites, packer, sweeper, ...later } = this.#own;
+    const { repairer: _startedByHealer, defragmenter: _startedByWrites, packer, sweeper, scrubber, ...later } = this.#own;
+    scrubber.start(Math.min(scrubResumeMs, scrubber.intervalMs));
     for (const worker of [packer, sweeper]) worker.start(this.shards.team.others.length > 0 ? reconnectMs : 0);
     for (const worker of Object.values(later)) worker.start();
     if (!this.shards.team.isCoordinator) return;

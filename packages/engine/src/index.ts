@@ -10,6 +10,7 @@ export { fsck } from "./check/fsck.ts";
 export { findPaths, shownName } from "./check/paths.ts";
 export { reportWhile } from "./check/running-report.ts";
 export { scrub } from "./check/scrub.ts";
+export type { ScrubFigures } from "./check/scrubber.ts";
 export { DriveTable } from "./drive-table.ts";
 export { failureDomains } from "./failure-domains.ts";
 export { FileLayouts } from "./layout/file-layouts.ts";

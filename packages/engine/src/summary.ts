@@ -1,6 +1,7 @@
 /** What the engine of one node reports to the coordinator about its shards. Plain data. */
 import type { Progress } from "@cfs/core";
 import type { KeepSums, TrashSums, Usage } from "@cfs/namespace";
+import type { ScrubFigures } from "./check/scrubber.ts";
 import type { Engine } from "./engine.ts";
 import type { CensusResult } from "./repair/census.ts";
 import type { RepairProblem } from "./repair/repairer.ts";
@@ -13,6 +14,7 @@ export type SummaryParts = Pick<
   | "segments"
   | "healer"
   | "repairer"
+  | "scrubber"
   | "compactor"
   | "reclaimer"
   | "packer"
@@ -67,6 +69,8 @@ export interface Summary {
   readonly trash?: TrashSums & { readonly earlyBytes: number };
   /** An older release has no retention. */
   readonly retention?: KeepSums & { readonly overdueSec: number };
+  /** An older release does not scrub by itself. */
+  readonly scrub?: ScrubFigures;
   readonly contradictions: readonly string[];
   /** An older release does not report them. */
   readonly stoppedWorkers?: readonly { readonly node: number; readonly name: string }[];
@@ -96,6 +100,7 @@ export function summaryOf(parts: SummaryParts): Summary {
     trash: { ...sumOfTrash(shards.list.map(trashSumsOf)), earlyBytes: parts.trashPurger.earlyBytes },
     retention: { ...parts.keep.retention.ownSums, overdueSec: parts.keep.defaults.overdueSec },
     problems: repairer.progress.problems.slice(0, problemsMax),
+    scrub: parts.scrubber.figures,
     contradictions: shards.list.flatMap(({ state }) => [...state.damage]),
     stoppedWorkers: [...parts.workers.guard.stopped.keys()].map((name) => ({ node: shards.team.self, name })),
     heldBytes: parts.heldSpace.totalBytes,

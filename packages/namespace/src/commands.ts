@@ -7,6 +7,7 @@
  * has). Encodings are in command-format.ts. Times are those of the client that made the command.
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
+import type { SetScrub } from "./content/scrub-progress.ts";
 import type { ChangeDedupe } from "./dedupe/dedupe-records.ts";
 import type { ChangeFeed } from "./feed/feed-records.ts";
 import type { ChangeKeep } from "./keep/keep-records.ts";
@@ -370,6 +371,7 @@ export type Command =
   | Publish
   | Relocate
   | DropSegment
+  | SetScrub
   | DropContent
   | IntendTruncate
   | SetDrive

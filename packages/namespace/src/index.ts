@@ -2,6 +2,7 @@
 export { MemoryKv, scanLimitMax } from "./kv/memory-kv.ts";
 export type { KvEntry, KvKey, KvRange, KvReader, KvSnapshot, KvWrite, OrderedKv, SnapshotKv } from "./kv/ordered-kv.ts";
 export { accessAclName, aclWithIds, defaultAclName } from "./access/acl.ts";
+export type { ShardScrub } from "./content/scrub-progress.ts";
 export { applyCommand } from "./apply.ts";
 export { listAllDirents, parentOf } from "./names/all-dirents.ts";
 export { SortedNames, sortKeyOf } from "./names/sorted-names.ts";
@@ -20,6 +21,7 @@ export {
   rulesVersionMax,
   rulesWithDarkShards,
   rulesWithMovedTenants,
+  rulesWithScrub,
   rulesWithSuspension,
   rulesWithTenants,
   rulesWithTier,

@@ -19,6 +19,9 @@ export const rulesWithBitmaps: number = 4;
 /** The first version in which the session of a silent mount is suspended, and does not end. */
 export const rulesWithSuspension: number = 5;
 
+/** The first version in which a shard keeps the progress of its scrub. */
+export const rulesWithScrub: number = 7;
+
 /** The first version with snapshots, and with the homes of inodes. */
 export const rulesWithSnapshots: number = 6;
 /** The first version in which all nodes take the context of a trace. */

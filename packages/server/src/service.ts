@@ -23,6 +23,7 @@ import { NodeStatus } from "./admin/node-status.ts";
 import { Waits } from "./admin/waits.ts";
 import { Webhooks } from "./feed/webhooks.ts";
 import { Metrics } from "./http/metrics.ts";
+import { scrubDamageEvent } from "./insight/action-events.ts";
 import { openEpochInsight } from "./insight/epoch-insight.ts";
 import type { NodeInsight } from "./insight/node-insight.ts";
 import { PairBook } from "./sites/pair-book.ts";
@@ -67,7 +68,8 @@ export interface ServiceParts {
   readonly fatal: () => string | null;
 }
 
-export interface ServiceOptions extends Pick<EngineOptions, "nodeGraceMs" | "sessionKeepMs" | "rebuildBytesPerSecond">, ShardsOptions {
+export interface ServiceOptions
+  extends Pick<EngineOptions, "nodeGraceMs" | "sessionKeepMs" | "rebuildBytesPerSecond" | "scrubPeriodMs">, ShardsOptions {
   /** When the process began, on `clock`. */
   readonly startedMs: number;
   /** Of the user who runs the server. */
@@ -100,7 +102,7 @@ export async function openService(
   const locks = auditedLocks(parts, () => engine);
   atStop("the audit of locks", () => locks.close());
   const engine: Engine = await Engine.open(
-    { ...parts, drives: open, rebuildAt, onConflict: (conflict) => noteConflict(parts, conflict), onLock: locks.note.bind(locks) },
+    { ...parts, ...listenersOf(parts), drives: open, rebuildAt, onLock: locks.note.bind(locks) },
     { ...options, clusterId, ...ownerOfRoot(options.home) },
   );
   atStop("the engine", () => engine.close());
@@ -167,6 +169,13 @@ function auditedLocks({ trust, clock, logger }: ServiceParts, engine: () => Engi
     return found && shownName(found.path);
   };
   return new AuditedLocks({ audit: () => trust()?.audit ?? null, sessions: () => engine().sessions.sessions, pathOf, clock, logger });
+}
+
+function listenersOf(parts: ServiceParts): Pick<EngineParts, "onConflict" | "onScrubDamage"> {
+  return {
+    onConflict: (conflict) => noteConflict(parts, conflict),
+    onScrubDamage: (found) => parts.insight.chronicle.record(scrubDamageEvent(found.damagedCount, found.repairedCount)),
+  };
 }
 
 function noteConflict({ trust, insight }: ServiceParts, { clientId: subject, certificate, host, path, result }: ConflictReport): void {

@@ -4,7 +4,7 @@
  */
 import { mayFailOf } from "@cfs/api";
 import type { Client, Drive, DriveState, Node, NodeRole, StatusReply } from "@cfs/api";
-import { formatBytes, formatCount, formatDuration, releasesOf, serverReleasesText, shownText } from "@cfs/core";
+import { formatBytes, formatCount, formatDuration, releasesOf, scrubPeriodText, serverReleasesText, shownText } from "@cfs/core";
 import type { HealthLevel, NodeDetails } from "@cfs/server";
 import { clientName, clientState, printWaits } from "../mount/mount-waits.ts";
 import type { Style, Ui } from "../output/output.ts";
@@ -205,6 +205,15 @@ export function reductionRows({ reduction }: NodeDetails): [string, string][] {
   return [["reduction", `${formatBytes(logicalBytes)} of file data take ${formatBytes(storedBytes)} before parity, ${ratio} to 1`]];
 }
 
+export function scrubRows({ scrub }: NodeDetails): [string, string][] {
+  if (scrub === undefined) return [];
+  const { ageMs, periodMs, isScrubbed, isRunning } = scrub;
+  const age = formatDuration(ageMs / 1000);
+  const checked = isScrubbed ? `the oldest check is ${age} old` : `some data has waited ${age} for its first check`;
+  const plan = periodMs === 0 ? "off" : `every ${scrubPeriodText(periodMs)}${isRunning ? ", runs now" : ""}`;
+  return [["scrub", `${plan}; ${ageMs === 0 && isScrubbed ? "no data waits for a check" : checked}`]];
+}
+
 function snapshotRows({ snapshots }: NodeDetails): string[][] {
   if (snapshots === undefined || snapshots.count + snapshots.scheduleCount === 0) return [];
   const { count, heldBytes, scheduleCount } = snapshots;
@@ -222,6 +231,7 @@ function rows(status: StatusReply, details: NodeDetails): string[][] {
     ["redundancy", layout === null ? "none: no healthy drive" : `new data is stored ${layout.k}+${layout.m}`],
     ...trashRows(details),
     ...reductionRows(details),
+    ...scrubRows(details),
     ...(details.nodes.length === 0 ? [] : [["may fail now", spareText(details)]]),
     ["not packed yet", `${formatBytes(packing.waitingBytes)} in ${formatCount(packing.waitingWrites)} writes; ${formatCount(packing.segmentsPacked)} segments packed since the start`],
     ["journal", `${formatCount(journal.files)} files on ${journal.copies} drives, entry ${formatCount(journal.appliedIndex)}, ${formatBytes(journal.pendingBytes)} under way`],

@@ -39,6 +39,7 @@ import {
   type ServerAddress,
   UsageError,
 } from "../input/parse.ts";
+import { scrubOption } from "../input/scrub-option.ts";
 import {
   parseDriveThreads,
   parseEvictAfter,
@@ -97,6 +98,7 @@ export interface ServerStartFlags extends BucketFlags, DriveKeyFlags, ServerInde
   readonly rebuildAfter?: number;
   readonly evictAfter?: number;
   readonly rebuildRate?: number;
+  readonly scrubEvery?: number;
   readonly driveThreads?: number;
   readonly config?: string;
   readonly create?: boolean;
@@ -162,6 +164,7 @@ export async function serverOptions(flags: ServerStartFlags, kind: "init" | "joi
     sessionKeepMs: flags.evictAfter ?? file.evictAfter,
     nodeGraceMs: flags.rebuildAfter ?? file.rebuildAfter,
     rebuildBytesPerSecond: flags.rebuildRate ?? file.rebuildRate,
+    scrubPeriodMs: flags.scrubEvery ?? file.scrubEvery,
     driveThreads: flags.driveThreads ?? file.driveThreads,
     transport: flags.transport ?? file.transport,
     isNetworkPrivate: flags.privateNetwork ?? file.privateNetwork,
@@ -298,6 +301,7 @@ export function withServerFlags(command: Command, drives: "<dir>" | "<dir...>" =
       "how long a mount may be away before its unsent changes are lost (default: 24h)",
       flag(parseEvictAfter),
     )
+    .addOption(scrubOption())
     .option(
       "--rebuild-rate <rate>",
       "bytes per second that a rebuild may write for each server, or none (default: 200M)",

@@ -1,5 +1,5 @@
 /** The file of `cfs server start --config FILE`. Its keys are the long flags. */
-import { type AddressParts, type LogLevel, parseAdvertised, parseLabel, parseSwitch, splitAddress } from "@cfs/core";
+import { type AddressParts, type LogLevel, parseAdvertised, parseLabel, parseScrubPeriod, parseSwitch, splitAddress } from "@cfs/core";
 import type { TransportMode } from "@cfs/rpc";
 import { parseTraceEndpoint, parseTraceLimit } from "@cfs/traces";
 import type { z } from "zod";
@@ -34,6 +34,7 @@ export interface ServerFile extends ServerIndexFlags, DriveKeyFlags {
   readonly evictAfter?: number | undefined;
   readonly driveThreads?: number | undefined;
   readonly rebuildRate?: number | undefined;
+  readonly scrubEvery?: number | undefined;
   readonly transport?: TransportMode | undefined;
   readonly privateNetwork?: boolean | undefined;
   readonly traceEndpoint?: string | undefined;
@@ -58,6 +59,7 @@ const schema: z.ZodType<ServerFile> = keys({
   evictAfter: parsed(parseEvictAfter),
   driveThreads: parsed(parseDriveThreads),
   rebuildRate: parsed(parseRebuildRate),
+  scrubEvery: parsed(parseScrubPeriod),
   index: parsed(parseSwitch),
   indexDir: parsed(parsePath),
   indexMemory: parsed(parseIndexMemory),

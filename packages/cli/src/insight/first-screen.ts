@@ -7,7 +7,7 @@ import { verdictOf } from "@cfs/api";
 import type { Reason, StatusReply, Verdict } from "@cfs/api";
 import { formatBytes, formatCount, releasesOf } from "@cfs/core";
 import { printDarkPaths } from "../admin/dark-paths.ts";
-import { detailsOf, driveWord, reductionRows, styleByLevel, uptimeText } from "../admin/server-status.ts";
+import { detailsOf, driveWord, reductionRows, scrubRows, styleByLevel, uptimeText } from "../admin/server-status.ts";
 import type { Ui } from "../output/output.ts";
 import { lagText } from "../tier/tier-status.ts";
 
@@ -82,6 +82,7 @@ function rowsOf(status: StatusReply, { mayFail }: Verdict): (readonly [string, s
     ["space", `${formatBytes(usedBytes)} used (${share} %), ${formatBytes(availableBytes)} free; ${counted(inodes, "inode")}`],
     trend !== null && trend.state !== "unknown" && ["trend", trend.text],
     ...reductionRows(detailsOf(status)),
+    ...scrubRows(detailsOf(status)),
     held.length > 0 && ["held", held.join(", ")],
     [
       "mounts",

@@ -8,7 +8,7 @@
 import { realpathSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import type { StatusReply } from "@cfs/api";
-import { CfsError, type ErrorCode, errnoByCode, shellWord } from "@cfs/core";
+import { CfsError, type ErrorCode, errnoByCode, scrubPeriodText, shellWord } from "@cfs/core";
 import type { ServerOptions } from "@cfs/server";
 import {
   belongToCluster,
@@ -38,7 +38,8 @@ import { mustRun, runProgram } from "./run-program.ts";
 import { giveDrives, ownProgram, type ServiceUser, serviceUser } from "./service-user.ts";
 import { drivesDropIn, dropInPath, enableAndStart, hasSystemd, installUnit, isEnabled, serverUnit } from "./systemd.ts";
 
-export interface ServerSetupFlags extends DriveKeyFlags, Pick<ServerStartFlags, "data" | "advertise" | "label" | "http" | "shards"> {
+export interface ServerSetupFlags
+  extends DriveKeyFlags, Pick<ServerStartFlags, "data" | "advertise" | "label" | "http" | "shards" | "scrubEvery"> {
   readonly listen?: Address;
   readonly force?: true;
 }
@@ -49,7 +50,8 @@ export type Entry = { readonly kind: "init" } | { readonly kind: "join"; readonl
 const serveWaitMs = 120_000;
 const lookEveryMs = 500;
 
-function settingsOf({ data, listen, advertise, label, http, shards, driveKeyFile, driveKeyCommand }: ServerSetupFlags): Settings {
+function settingsOf(flags: ServerSetupFlags): Settings {
+  const { data, listen, advertise, label, http, shards, scrubEvery, driveKeyFile, driveKeyCommand } = flags;
   return {
     data,
     listen: listen && formatAddress(listen),
@@ -57,6 +59,7 @@ function settingsOf({ data, listen, advertise, label, http, shards, driveKeyFile
     labels: label,
     http: http && formatAddress(http),
     shards: shards?.toString(),
+    scrubEvery: scrubEvery === undefined ? undefined : scrubPeriodText(scrubEvery),
     driveKeyFile,
     driveKeyCommand,
   };

@@ -8,10 +8,12 @@
  *
  * Each report has a cursor, from which the scrub goes on in another epoch. It never passes a
  * fragment that could not be read, nor damage that it does not list.
+ *
+ * A scrub of all drives counts as a pass of the automatic one (scrubber.ts), unless a node was away.
  */
 import type { ScrubProgress, ScrubRequest } from "@cfs/api";
-import { CfsError, pause } from "@cfs/core";
-import type { Clock, Logger, SegmentId } from "@cfs/core";
+import { pause } from "@cfs/core";
+import type { CfsError, Clock, Logger, SegmentId } from "@cfs/core";
 import { nameOfMember } from "@cfs/drives";
 import type { NamedMember } from "@cfs/drives";
 import type { Segment } from "@cfs/namespace";
@@ -21,9 +23,10 @@ import type { Engine } from "../engine.ts";
 import { AbsentDrives } from "./absent-drives.ts";
 import { filesIn, furtherFiles, heldFiles } from "./damaged-files.ts";
 import { reportWhile } from "./running-report.ts";
+import { verifyFragment } from "./verify-fragment.ts";
 
 export interface ScrubParts {
-  readonly engine: Pick<Engine, "allShards" | "inspection" | "overview" | "segments" | "snapshots" | "views">;
+  readonly engine: Pick<Engine, "allShards" | "inspection" | "overview" | "scrubLedger" | "segments" | "snapshots" | "views">;
   readonly drives: { readonly members: readonly NamedMember[]; noteDamage(damage: Damage): void };
   readonly clock: Clock;
   readonly logger: Logger;
@@ -55,6 +58,9 @@ class ScrubRun {
   readonly #absent = new AbsentDrives();
   #findings: string[] = [];
   #startedMs = 0;
+  /** On the wall clock, in the first epoch. A cursor of an older release lacks it. */
+  readonly #beganMs: number | undefined;
+  #wasNodeAway = false;
   #cursor: ScrubRequest["cursor"];
   bytesChecked = 0;
   bytesTotal = 0;
@@ -67,6 +73,7 @@ class ScrubRun {
     this.#request = request;
     this.#drive = drive;
     this.#cursor = request.cursor;
+    this.#beganMs = request.cursor ? (request.cursor.beganMs ?? undefined) : parts.engine.scrubLedger.nowMs;
     const { bytesChecked = 0, fragmentsChecked = 0, damaged = [] } = request.cursor ?? {};
     [this.bytesChecked, this.fragmentsChecked, this.fragmentsBad] = [bytesChecked, fragmentsChecked, damaged.length];
     this.#damaged.push(...(damaged as readonly Damaged[]));
@@ -117,6 +124,7 @@ class ScrubRun {
     }
     await Promise.all(working);
     await this.#repair(signal);
+    if (this.#drive === null && !this.#wasNodeAway && this.#beganMs !== undefined) await engine.scrubLedger.allScrubbed(this.#beganMs);
     logger.info("the scrub has finished", {
       fragments: this.fragmentsChecked,
       bytes: this.bytesChecked,
@@ -127,8 +135,9 @@ class ScrubRun {
 
   #advanceCursor(segment: SegmentId): void {
     const { bytesChecked, fragmentsChecked, fragmentsBad } = this;
+    const began = this.#beganMs === undefined ? {} : { beganMs: this.#beganMs };
     if (fragmentsBad === this.#damaged.length && fragmentsBad <= cursorDamagedMax)
-      this.#cursor = { segment, bytesChecked, fragmentsChecked, damaged: [...this.#damaged] };
+      this.#cursor = { segment, bytesChecked, fragmentsChecked, damaged: [...this.#damaged], ...began };
   }
 
   async #total(): Promise<number> {
@@ -155,13 +164,14 @@ class ScrubRun {
   }
 
   async #check(segment: Segment, fragment: number): Promise<void> {
-    const reason = await this.#verify(segment, fragment);
+    const reason = await verifyFragment(this.#parts.engine, segment, fragment);
     this.fragmentsChecked++;
     this.bytesChecked += segment.fragmentBytes + fragmentBlockBytes;
     if (reason === null) return;
     this.fragmentsBad++;
     const drive = segment.places[fragment]?.drive ?? -1;
     const isAway = reason.code === "UNREACHABLE";
+    this.#wasNodeAway ||= isAway;
     if (!isAway) await this.#parts.engine.allShards.repair(segment.id, fragment);
     if (isAway || reason.code === "NO_DEVICE") return this.#absent.add({ segment: segment.id, fragment, drive, isAway });
     this.#parts.drives.noteDamage({ segment, fragment, reason });
@@ -171,27 +181,6 @@ class ScrubRun {
 
   #nameOf(drive: number): string {
     return nameOfMember(this.#parts.drives.members, drive);
-  }
-
-  /**
-   * Why the fragment is wrong; null when it is right, or is not there any more to be right or
-   * wrong.
-   */
-  async #verify(segment: Segment, fragment: number): Promise<CfsError | null> {
-    const { segments, allShards } = this.#parts.engine;
-    let at = segment;
-    for (let attempt = 0; ; attempt++) {
-      try {
-        await segments.checkFragment(at, fragment);
-        return null;
-      } catch (reason) {
-        const now = await allShards.segment(at.id);
-        if (now === null || now.liveBytes === 0 || fragment >= now.places.length) return null;
-        const isMoved = JSON.stringify(now.places[fragment]) !== JSON.stringify(at.places[fragment]);
-        if (!isMoved || attempt > 2) return CfsError.from(reason);
-        at = now;
-      }
-    }
   }
 
   /**
@@ -224,7 +213,7 @@ class ScrubRun {
 
   async #stillWrong(id: SegmentId, fragment: number): Promise<CfsError | null> {
     const segment = await this.#parts.engine.allShards.segment(id);
-    return segment === null || fragment >= segment.places.length ? null : this.#verify(segment, fragment);
+    return segment === null || fragment >= segment.places.length ? null : verifyFragment(this.#parts.engine, segment, fragment);
   }
 
   /**

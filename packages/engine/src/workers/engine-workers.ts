@@ -14,6 +14,7 @@ export type EngineWorkers = HistoryWorkers &
       | "savings"
       | "quotas"
       | "trees"
+      | "scrubber"
       | "repairer"
       | "healer"
       | "sweeper"
@@ -119,12 +120,24 @@ function addTreeWorkers(add: Add, engine: Engine): Pick<EngineWorkers, "deduper"
   };
 }
 
+function addScrubber(add: Add, engine: Engine, intervalMs: number): Worker {
+  return add("scrubber", {
+    task: "reads and verifies all data once in a period",
+    needsAllShards: false,
+    intervalMs,
+    step: () => engine.scrubber.step(),
+    progress: () => ({ doneBytes: engine.scrubber.checkedBytes, remainingBytes: engine.scrubber.remainingBytes }),
+    close: async () => engine.scrubber.close(),
+  });
+}
+
 /** Reads the parts of `engine` only later, because some of them are built with their worker. */
-export function addEngineWorkers(workers: Workers, engine: Engine): EngineWorkers {
+export function addEngineWorkers(workers: Workers, engine: Engine, scrubLookMs: number): EngineWorkers {
   const add: Add = (name, plan) => workers.add({ name, ...plan });
   return {
     ...addHistoryWorkers(add, engine),
     ...addTreeWorkers(add, engine),
+    scrubber: addScrubber(add, engine, scrubLookMs),
     repairer: add("repairer", {
       task: "rebuilds and moves fragments",
       needsAllShards: false,

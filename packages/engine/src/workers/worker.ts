@@ -60,6 +60,10 @@ export class Worker {
     this.#steps = new Periodic(parts, this.#pace, () => this.#step());
   }
 
+  get intervalMs(): number {
+    return this.#plan.intervalMs;
+  }
+
   get isStopped(): boolean {
     return this.#parts.guard.stopped.has(this.name);
   }

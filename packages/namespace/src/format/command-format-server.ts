@@ -5,6 +5,7 @@
  */
 import type { ByteReader, ByteWriter } from "@cfs/core";
 import type { ClientCommand, Command, Format, Publish, Relocate, WriteSegment } from "../commands.ts";
+import { readSetScrub, writeSetScrub } from "../content/scrub-progress.ts";
 import { readChangeDedupe, writeChangeDedupe } from "../dedupe/dedupe-format.ts";
 import { readChangeFeed, writeChangeFeed } from "../feed/feed-format.ts";
 import { readChangeKeep, writeChangeKeep } from "../keep/keep-format.ts";
@@ -62,6 +63,7 @@ const typeNumbers = {
   changeFeed: 66,
   changeTrees: 70,
   changeQuotas: 71,
+  setScrub: 80,
   changeDedupe: 86,
   changeKeep: 90,
 } as const;
@@ -154,6 +156,8 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
       return writeRelocate(writer, command);
     case "dropSegment":
       return void writer.varint(command.segment);
+    case "setScrub":
+      return writeSetScrub(writer, command);
     case "dropContent":
       return void writer.varint(command.ino).varint(command.regionsMax);
     case "intendTruncate":
@@ -231,6 +235,8 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       return readRelocate(reader);
     case typeNumbers.dropSegment:
       return { type: "dropSegment", segment: readSegmentId(reader) };
+    case typeNumbers.setScrub:
+      return readSetScrub(reader);
     case typeNumbers.dropContent:
       return { type: "dropContent", ino: readInodeNumber(reader), regionsMax: reader.varint() };
     case typeNumbers.intendTruncate: {

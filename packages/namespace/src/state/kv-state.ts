@@ -12,6 +12,7 @@
 import { assert } from "@cfs/core";
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import { RegionLists } from "../content/region-lists.ts";
+import type { ShardScrub } from "../content/scrub-progress.ts";
 import { DedupeState } from "../dedupe/dedupe-state.ts";
 import { FeedState } from "../feed/feed-state.ts";
 import { corrupt, encodeDirent, encodeInode } from "../format/record-format.ts";
@@ -323,6 +324,14 @@ export class KvState implements State, ContentState {
 
   setCandidate(id: SegmentId, isCandidate: boolean): void {
     this.#records.candidates.set(id, isCandidate ? true : null);
+  }
+
+  scrub(): ShardScrub | null {
+    return this.#records.scrubs.get(keys.scrubKey);
+  }
+
+  setScrub(scrub: ShardScrub | null): void {
+    this.#records.scrubs.set(keys.scrubKey, scrub);
   }
 
   logRun(run: number): LogRunUse | null {

@@ -1,5 +1,7 @@
 /** The caches of a `KvState`: for each kind of record its key, its format and its capacity. */
 import type { ClientId, InodeNumber, SegmentId } from "@cfs/core";
+import { scrubCodec } from "../content/scrub-progress.ts";
+import type { ShardScrub } from "../content/scrub-progress.ts";
 import * as content from "../format/content-format.ts";
 import * as keys from "../format/keys.ts";
 import { decodeInode, decodeOrphan, encodeInode, encodeOrphan } from "../format/record-format.ts";
@@ -55,6 +57,7 @@ export type RecordCaches = {
   readonly sessions: RecordCache<ClientId, Session>;
   readonly superblocks: RecordCache<KvKey, Superblock>;
   readonly usages: RecordCache<KvKey, Usage>;
+  readonly scrubs: RecordCache<KvKey, ShardScrub>;
   readonly books: RecordCache<KvKey, TransactionBook>;
   readonly trust: RecordCache<KvKey, TrustBook>;
   readonly audit: RecordCache<KvKey, Uint8Array>;
@@ -94,6 +97,7 @@ export function recordCaches(kv: OrderedKv, max: KvStateOptions): RecordCaches {
     sessions: new RecordCache(kv, { keyOf: keys.sessionKey, encode: system.encodeSession, decode: system.decodeSession }, max.others),
     superblocks: new RecordCache(kv, { keyOf: sameKey, encode: system.encodeSuperblock, decode: system.decodeSuperblock }, loneCapacity),
     usages: new RecordCache(kv, { keyOf: sameKey, encode: system.encodeUsage, decode: system.decodeUsage }, loneCapacity),
+    scrubs: new RecordCache(kv, { keyOf: sameKey, ...scrubCodec }, loneCapacity),
     books: new RecordCache(kv, { keyOf: sameKey, encode: encodeBook, decode: decodeBook }, loneCapacity),
     trust: new RecordCache(kv, { keyOf: sameKey, encode: encodeTrustBook, decode: decodeTrustBook }, loneCapacity),
     audit: new RecordCache(kv, { keyOf: sameKey, ...bytesKind }, max.xattrs),

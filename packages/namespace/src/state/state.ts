@@ -6,6 +6,7 @@
  * Invariant: applyCommand reads everything that it may need before its first change, so NotCached never leaves half a change.
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
+import type { ShardScrub } from "../content/scrub-progress.ts";
 import type { DedupeState } from "../dedupe/dedupe-state.ts";
 import type { FeedState } from "../feed/feed-state.ts";
 import type { KeepState } from "../keep/keep-state.ts";
@@ -120,6 +121,7 @@ export interface ContentState {
   setSegment(id: SegmentId, segment: Segment | null): void;
   /** Lists or unlists a segment as dead or thin, for the compactor. */
   setCandidate(id: SegmentId, isCandidate: boolean): void;
+  setScrub(scrub: ShardScrub | null): void;
   logRun(run: number): LogRunUse | null;
   setLogRun(run: number, use: LogRunUse | null): void;
 

@@ -369,6 +369,10 @@ export const commands: Arbitrary<Command> = fc.oneof(
     swaps: fc.array(fc.record({ ino: inodeNumbers, offsetBytes: safe, lengthBytes: safe, from: sources, to: sources }), { maxLength: 4 }),
   }),
   fc.record({ type: fc.constant("relocate" as const), segment: segmentIds, fragment: fc.nat(255), from: places, to: places }),
+  fc.record({
+    type: fc.constant("setScrub" as const),
+    scrub: fc.option(fc.record({ checkedMs: safe, isScrubbed: fc.boolean(), passed: segmentIds, beganMs: safe })),
+  }),
   fc.record({ type: fc.constant("dropSegment" as const), segment: segmentIds }),
   fc.record({ type: fc.constant("dropContent" as const), ino: inodeNumbers, regionsMax: safe }),
   fc.record({

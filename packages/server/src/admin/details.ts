@@ -9,7 +9,7 @@ import type { Client, Node, ReduceSavings, TierStatus } from "@cfs/api";
 import type { ConnectionDetails, DrainDetails, MoveDetails } from "@cfs/cluster";
 import type { Progress } from "@cfs/core";
 import type { SpaceReport } from "@cfs/drives";
-import type { DarkPaths } from "@cfs/engine";
+import type { DarkPaths, ScrubFigures } from "@cfs/engine";
 import type { HealthLevel } from "./health.ts";
 
 /** Which losses the stored data survives now. The sizes are explained in census.ts. */
@@ -64,6 +64,8 @@ export interface NodeDetails {
     readonly heldBytes: number;
     readonly earlyBytes: number;
   };
+  /** Of the server with the oldest unchecked data. An older release does not report it. */
+  readonly scrub?: ScrubFigures;
   /** Data that is being rebuilt, moved or re-encoded; null when there is none. */
   readonly healing: Progress | null;
   readonly drains: readonly DrainDetails[];

@@ -7,8 +7,9 @@
  * knowing; they do not make a node unhealthy.
  */
 import type { Client, Drive, DriveEncryption, Reason } from "@cfs/api";
-import { formatBytes, mountName } from "@cfs/core";
+import { formatBytes, formatDuration, mountName } from "@cfs/core";
 import { driveName } from "@cfs/drives";
+import type { ScrubFigures } from "@cfs/engine";
 import { clusterNotes, clusterWarnings, releaseReasons } from "./cluster-health.ts";
 import type { ClusterFacts } from "./cluster-health.ts";
 import { lineOf, reason, reasonOfLine } from "./reasons.ts";
@@ -46,6 +47,8 @@ export interface HealthFacts extends ClusterFacts {
   readonly siteReasons?: readonly Reason[];
   readonly tierWarnings?: readonly string[];
   readonly stoppedWorkers?: readonly { readonly node: number; readonly name: string }[];
+  /** Of each server that serves. */
+  readonly scrubs?: readonly Pick<ScrubFigures, "ageMs" | "isOverdue">[];
   readonly repairQueued: number;
   /** Segments that were written to fewer drives and wait to be re-encoded. */
   readonly reencodeWaiting: number;
@@ -167,6 +170,13 @@ export function workerReasons(stopped: NonNullable<HealthFacts["stoppedWorkers"]
   });
 }
 
+function scrubReasons({ scrubs = [] }: HealthFacts): Reason[] {
+  const ages = scrubs.filter(({ isOverdue }) => isOverdue).map(({ ageMs }) => ageMs);
+  if (ages.length === 0) return [];
+  const text = `the scrub is behind: some data was not checked for ${formatDuration(Math.max(...ages) / 1000)}`;
+  return [reason("scrub-overdue", text, { advice: "it waits while a server is away; to check all data now: cfs admin scrub" })];
+}
+
 function warningsOf(facts: HealthFacts): Reason[] {
   const found = [...driveReasons(facts.drives), ...workerReasons(facts.stoppedWorkers ?? []), ...clusterWarnings(facts)];
   for (const { node: subject, silentMs, stateCopies, stateCopiesWanted } of facts.reports) {
@@ -183,6 +193,7 @@ function warningsOf(facts: HealthFacts): Reason[] {
       reason("no-redundancy", "one drive holds all data, without redundancy", { advice: "add a second one: cfs admin drive add DIR" }),
     );
   if (facts.repairQueued > 0) found.push(reason("repair-waits", `${facts.repairQueued} fragments wait for repair`));
+  found.push(...scrubReasons(facts));
   if (facts.unplacedFragments > 0) {
     const text = `${facts.unplacedFragments} fragments are lost or have to move, and no drive can take them`;
     found.push(reason("no-place", text, { advice: `replace what is lost, or ${addDrive}` }));

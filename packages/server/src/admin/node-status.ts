@@ -9,7 +9,7 @@ import type { Clock, Logger } from "@cfs/core";
 import { waitAtMost } from "@cfs/core";
 import { explainSpace } from "@cfs/drives";
 import type { DriveSet, MeasuredSpace, OwnReport, SpaceReport } from "@cfs/drives";
-import type { Engine, Replicas } from "@cfs/engine";
+import type { Engine, Replicas, ScrubFigures } from "@cfs/engine";
 import type { KeepSums } from "@cfs/namespace";
 import type { JsonObject } from "@cfs/rpc";
 import type { Drive, Io } from "@cfs/storage";
@@ -163,6 +163,7 @@ export class NodeStatus {
       siteReasons: this.#parts.sites.reasons,
       tierWarnings: this.tier?.warnings ?? [],
       stoppedWorkers: summaries.flatMap(({ stoppedWorkers = [] }) => stoppedWorkers),
+      scrubs: summaries.flatMap(({ scrub }) => scrub ?? []),
       repairQueued: counts.repairQueued,
       reencodeWaiting: counts.reencodeWaiting,
       unplacedFragments: engine.overview.census.unplacedFragments,
@@ -241,6 +242,17 @@ export class NodeStatus {
     };
   }
 
+  get #scrub(): ScrubFigures {
+    const { overview, scrubber } = this.#parts.engine;
+    const all = overview.summaries.flatMap(({ scrub }) => scrub ?? []);
+    return {
+      ...all.reduce((oldest, one) => (one.ageMs > oldest.ageMs ? one : oldest), scrubber.figures),
+      isScrubbed: all.every(({ isScrubbed }) => isScrubbed),
+      isOverdue: all.some(({ isOverdue }) => isOverdue),
+      isRunning: all.some(({ isRunning }) => isRunning),
+    };
+  }
+
   get retention(): KeepSums & { readonly overdueSec: number } {
     const all = this.#parts.engine.overview.summaries.flatMap(({ retention }) => retention ?? []);
     const sum = (name: keyof KeepSums): number => all.reduce((total, one) => total + one[name], 0);
@@ -313,6 +325,7 @@ export class NodeStatus {
       nodes: this.nodes,
       protection: this.protection,
       healing: engine.overview.progress,
+      scrub: this.#scrub,
       trash: this.trash,
       ...(engine.savings.latest !== null && { reduction: engine.savings.latest }),
       drains: nodes.drains,

@@ -29,6 +29,7 @@ export type ReasonCode =
   | "no-majority" | "shards-dark" | "server-stopped" | "drives-silent" | "data-unreadable" | "no-drive" | "space-full" | "reserve-used"
   | "repair-failed" | "state-damaged" | "no-coordinator" | "server-down" | "server-behind" | "server-silent" | "drive-lost"
   | "drive-suspect" | "drive-full" | "space-low" | "data-degraded" | "data-at-risk" | "no-spare-server" | "no-redundancy"
+  | "scrub-overdue"
   | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "tier" | "schedule"
   | "lock-overdue" | "cache-too-large" | "tenant-full" | "tenant-no-quota" | "partly-encrypted"
   | "server-overloaded" | "mixed-releases" | "upgrade-unfinished"
@@ -112,6 +113,7 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "no-redundancy": { level: "warning", page: redundancy, command: add },
   "not-checked": { level: "warning", page: mayFail, command: "cfs admin status" },
   "repair-waits": { level: "warning", page: check, command: "cfs admin workers" },
+  "scrub-overdue": { level: "warning", page: "drives.md#the-automatic-scrub", command: scrub, story: lasting("the scrub is not behind any more") },
   "no-place": { level: "warning", page: fails, command: add, story: lasting("all fragments have a place again") },
   "state-copies": { level: "warning", page: fails, command: drives },
   "no-issuer": { level: "warning", page: "security.md#back-up-the-authority", command: nodes, story: lasting("a server can issue certificates again") },

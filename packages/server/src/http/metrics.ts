@@ -42,6 +42,7 @@ export class Metrics {
     this.#addJournal();
     this.#addSegments();
     this.#addRepair();
+    this.#addScrub();
     this.#addOldNames();
     this.#addWorkers();
     addReduceMetrics(this.#set, engine);
@@ -197,6 +198,22 @@ export class Metrics {
     this.#set.gauge("cfs_raw_size_bytes", "Size of the file systems below the drives", () => capacity.report.rawTotalBytes);
     this.#set.gauge("cfs_raw_free_bytes", "Free space of the file systems below the drives", () => capacity.report.rawFreeBytes);
     this.#set.gauge("cfs_reserve_bytes", "Free space for deletes, compaction and repair only", () => capacity.report.reserveBytes);
+  }
+
+  #addScrub(): void {
+    const { scrubber } = this.#engine;
+    this.#set.gauge("cfs_scrub_age_seconds", "Age of the oldest data that was not checked", () => scrubber.figures.ageMs / 1000);
+    this.#set.gauge(
+      "cfs_scrub_period_seconds",
+      "The period of the automatic scrub; 0 if it is off",
+      () => scrubber.figures.periodMs / 1000,
+    );
+    this.#set.counter("cfs_scrub_read_bytes_total", "Bytes that the automatic scrub has verified", () => scrubber.checkedBytes);
+    this.#set.counter(
+      "cfs_scrub_damaged_fragments_total",
+      "Wrong fragments that the automatic scrub has found",
+      () => scrubber.damagedCount,
+    );
   }
 
   #addRepair(): void {

@@ -1,4 +1,4 @@
-/** What the history says about a call of an administrator. Pure. */
+/** What the history says about a call of an administrator, and about scrubs. Pure. */
 import type { FsckProgress, ScrubProgress } from "@cfs/api";
 import { formatBytes, formatCount } from "@cfs/core";
 import type { Action } from "../trust/audited-calls.ts";
@@ -24,6 +24,11 @@ function findingsOf(did: string, reply: unknown): Pick<Happening, "level" | "tex
 
 function levelOf(badCount: number, repairedCount: number): Happening["level"] {
   return badCount === 0 ? "note" : repairedCount < badCount ? "critical" : "warning";
+}
+
+export function scrubDamageEvent(badCount: number, repairedCount: number): Happening {
+  const text = `the automatic scrub has found ${badCount} damaged fragments; ${repairedCount} are repaired`;
+  return { kind: "scrub", level: levelOf(badCount, repairedCount), text };
 }
 
 export function actionEvent({ who, did, request, reply }: Action, self: number): Happening | null {

@@ -1,0 +1,37 @@
+/** The automatic scrub: how old the oldest check of the data is, and whether that is too old. */
+import type { StatusReply } from "@cfs/api";
+import type { JSX } from "preact";
+import { detailsOf, useStatus } from "../api.ts";
+import { Meter } from "../parts/meter.tsx";
+import { Loaded, Panel } from "../parts/panel.tsx";
+import { duration } from "../text.ts";
+
+function Scrub({ status }: { readonly status: StatusReply }): JSX.Element {
+  const { scrub } = detailsOf(status);
+  if (scrub === undefined) return <p class="unknown">The coordinator runs a release that does not scrub by itself.</p>;
+  const { ageMs, periodMs, isScrubbed, isOverdue, isRunning } = scrub;
+  const plan = periodMs === 0 ? "The automatic scrub is off." : `The servers verify all data once in ${duration(periodMs)}.`;
+  return (
+    <div class="move">
+      <div class="head">
+        <strong>Age of the oldest unchecked data</strong>
+        <span>{duration(ageMs)}</span>
+      </div>
+      {periodMs > 0 && <Meter part={Math.min(ageMs, periodMs)} whole={periodMs} tone={isOverdue ? "warning" : "ok"} />}
+      <small>
+        {plan}
+        {isRunning && " A scrub runs now."}
+        {!isScrubbed && " Some data waits for its first check."}
+        {isOverdue && " The scrub is behind. Next: cfs admin scrub"}
+      </small>
+    </div>
+  );
+}
+
+export function ScrubPanel(): JSX.Element {
+  return (
+    <Panel title="Scrub">
+      <Loaded answer={useStatus()}>{(status) => <Scrub status={status} />}</Loaded>
+    </Panel>
+  );
+}
