@@ -169,6 +169,7 @@ export class Reclaimer {
       if (!segment) continue;
       if (segment.liveBytes > 0) {
         this.#deadSince.delete(id);
+        this.#halfFreed.delete(id);
         if (segment.places.length > 0) thin.push(segment);
         continue;
       }
@@ -186,7 +187,8 @@ export class Reclaimer {
     const { id } = segment;
     if (this.#parts.isHeld?.(segment) === true) return;
     const isAway = segment.places.some(({ drive }) => store.isAway(drive));
-    if ((isAway && this.#halfFreed.has(id)) || !(await proof.isUnneeded(segment))) return;
+    // A proof stays true, and the table that gave it is gone with the first fragments.
+    if (this.#halfFreed.has(id) ? isAway : !(await proof.isUnneeded(segment))) return;
     const now = shard.state.segment(id);
     if (now === null || now.liveBytes > 0) return;
     await store.freeAll(now);

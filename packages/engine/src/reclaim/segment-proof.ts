@@ -6,6 +6,8 @@
  * from: extents never move within a file. So its table and the regions named there prove it, at a
  * few reads for each segment. One that copy_file_range has shared (Segment.isShared), or whose
  * table cannot be read, waits for a walk over the extents of all files (reference-walk.ts).
+ * A missing table is no damage: a kill between the free of the fragments and the drop of the record
+ * leaves such a segment. It is read only once, because each attempt would ask all its drives.
  * A proof stays true: new extents come from old ones, and a copy of an extent that was not counted
  * counts both (accounting.ts, share).
  */
@@ -27,14 +29,20 @@ export interface SegmentProofParts {
   readonly logger: Logger;
 }
 
+/** Longer than the wait for any walk. */
+const withoutTableMs = 86_400_000;
+
 export class SegmentProof {
   readonly #parts: SegmentProofParts;
   /** Those that are needed although nothing counts them: fsck may mend them meanwhile. */
   readonly #resting: RestingSegments;
+  /** Their table could not be read, so they wait for a walk. */
+  readonly #withoutTable: RestingSegments;
 
   constructor(parts: SegmentProofParts) {
     this.#parts = parts;
     this.#resting = new RestingSegments(parts.clock);
+    this.#withoutTable = new RestingSegments(parts.clock);
     parts.walk.onNeeded = (id) => this.#needed(id);
   }
 
@@ -47,7 +55,7 @@ export class SegmentProof {
     const { id } = segment;
     const { state } = shards.ofSegment(id);
     if (this.#resting.has(id)) return false;
-    const table = segment.isShared || segment.places.length === 0 ? null : await this.#table(segment);
+    const table = segment.isShared || segment.places.length === 0 || this.#withoutTable.has(id) ? null : await this.#table(segment);
     if (table === null ? walk.takeUnneeded(id) : !isAtOrigins(state, id, table)) return true;
     if (table === null) walk.suspect(id);
     else this.#needed(id);
@@ -67,7 +75,14 @@ export class SegmentProof {
       return await readSegmentTable(this.#parts.store, segment);
     } catch (reason) {
       const { message } = CfsError.from(reason);
-      this.#parts.logger.info("the table of a segment without references could not be read", { segment: segment.id, reason: message });
+      this.#withoutTable.add(segment.id, withoutTableMs);
+      this.#parts.logger.debug(
+        "an unused segment has no table, as after an interrupted delete; a walk over all files confirms its delete",
+        {
+          segment: segment.id,
+          reason: message,
+        },
+      );
       return null;
     }
   }

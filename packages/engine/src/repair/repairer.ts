@@ -158,7 +158,8 @@ export class Repairer {
     for await (const segment of shards.segments()) {
       if (this.#isClosed || !store.isWritable(drive)) break;
       const fragment = segment.places.findIndex((place) => place.drive === drive);
-      if (fragment < 0) continue;
+      // An unused segment may be freed in part.
+      if (fragment < 0 || segment.liveBytes === 0) continue;
       looked++;
       const isRight = await store.checkHeader(segment, fragment).then(
         () => true,
