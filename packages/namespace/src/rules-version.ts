@@ -21,6 +21,8 @@ export const rulesWithSuspension: number = 5;
 
 /** The first version in which a shard keeps the progress of its scrub. */
 export const rulesWithScrub: number = 7;
+/** The first version in which link counts are cross-checked. */
+export const rulesWithLinkWitness: number = 7;
 
 /** The first version with snapshots, and with the homes of inodes. */
 export const rulesWithSnapshots: number = 6;

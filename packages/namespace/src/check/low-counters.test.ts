@@ -2,6 +2,7 @@
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
 import { expect, test } from "vitest";
+import type { Inode } from "../state/records.ts";
 import { Shell } from "../testing/shell.ts";
 import { root } from "../testing/world.ts";
 import { checkState } from "./check.ts";
@@ -80,4 +81,53 @@ test("removing what was never counted leaves no record that cannot be read", asy
   expect(damage.size).toBeGreaterThan(6);
   const messages = (await checkState([world.kv])).map(({ message }) => message);
   expect(messages.filter((message) => !/counts|links|entries|inodes|says|sum/.test(message))).toEqual([]);
+});
+
+/** The file p gets the name q, and then damage changes its record. */
+function twoNames(damage: Partial<Inode>): Tree & { readonly unlink: (name: string) => void } {
+  const sample = tree();
+  const { world } = sample.shell;
+  const change = { parent: rootInode, caller: root, time: world.time() };
+  world.must({ type: "link", ino: sample.packed, name: "q" as Name, ...change });
+  world.restart();
+  world.server.changeInode(Object.assign(world.inode(sample.packed), damage));
+  world.restart();
+  const unlink = (name: string): void => {
+    world.must({ type: "unlink", name: name as Name, directory: false, ...change });
+    world.must({ type: "reap", ino: sample.packed });
+  };
+  return { ...sample, unlink };
+}
+
+test.each([
+  ["the first name", "p", "q", { nlink: 1 }],
+  ["the second name", "q", "p", { nlink: 1 }],
+  ["a name that nothing counts", "p", "q", { nlink: 0 }],
+  ["the second name of a file of an earlier release", "q", "p", { nlink: 1, nameCount: undefined }],
+])("with too low a link count, the unlink of %s keeps the file for the other one", async (_what, first, second, damage) => {
+  const { shell, packed, unlink } = twoNames(damage);
+  const { world } = shell;
+  unlink(first);
+  expect([world.inode(packed).nlink, world.server.segment(segment)?.liveBytes]).toEqual([1, 60]);
+  expect([...world.server.damage].join()).toMatch(/number of links of inode \d+ was too small/);
+  world.restart();
+  expect(await checkState([world.kv])).toEqual([]);
+  unlink(second);
+  expect([world.server.inode(packed), world.server.damage.size]).toEqual([null, 0]);
+});
+
+test("a reap and a rename over a name keep a file whose link count is too low", () => {
+  const reaped = twoNames({ nlink: 0 });
+  reaped.shell.world.must({ type: "reap", ino: reaped.packed });
+  expect(reaped.shell.world.inode(reaped.packed).nlink).toBe(2);
+  const { shell, packed } = twoNames({ nlink: 1 });
+  expect(shell.rename("x", "p")).toBe(0);
+  expect(shell.world.inode(packed).nlink).toBe(1);
+});
+
+test("the count that fsck has corrected is not raised again", () => {
+  const { shell, packed, unlink } = twoNames({ nlink: 3, nameCount: 3 });
+  shell.world.must({ type: "mend", items: [{ kind: "inode", ino: packed, nlinkDelta: -1, entryDelta: 0, allocatedDelta: 0, parent: 0 }] });
+  for (const name of ["p", "q"]) unlink(name);
+  expect([shell.world.server.inode(packed), shell.world.server.damage.size]).toEqual([null, 0]);
 });

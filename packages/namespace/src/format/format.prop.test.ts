@@ -284,8 +284,11 @@ test("the layouts on disk stay as they are", () => {
   expect(Buffer.from(region).toString("hex")).toMatchInlineSnapshot(`"010301020080200500ac0201070809610102"`);
 });
 
-test("a stored inode keeps who is charged for it", () => {
-  const charges = fc.record({ tree: arbitrary.inodeNumbers, isOwnerCharged: fc.constant(true as const) }, { requiredKeys: [] });
+test("a stored inode keeps who is charged for it, and the second count of its names", () => {
+  const charges = fc.record(
+    { tree: arbitrary.inodeNumbers, isOwnerCharged: fc.constant(true as const), nameCount: fc.integer({ min: 2 }) },
+    { requiredKeys: [] },
+  );
   const property = fc.property(ofSnapshots.storedInodes, charges, (inode, charged) => {
     expect(record.decodeInode(record.encodeInode({ ...inode, ...charged }))).toEqual({ ...inode, ...charged });
   });

@@ -12,6 +12,7 @@
  * times the inode flags.
  * The store adds | born v | home's directory v, or 0 | its name | if the inode has either. Mounts never get them.
  * An inode that is charged has these three, and then | counts for its owners 1 | tree v, or 0 |.
+ * An inode with a second count of its names has these five, and then | nameCount v |.
  * Dirent: | kind 1 | ino v |. Orphan: | owner's client id |. The kinds' numbers are positions in `fileKinds`.
  * Invariant: a decoder gives a record whose every field is in range, or throws CORRUPT.
  */
@@ -99,14 +100,15 @@ export function writeInode(writer: ByteWriter, inode: Inode, withInline: boolean
 /** For the store, which keeps inline data under a key of its own. */
 export function encodeInode(inode: Inode): Uint8Array {
   writeInode(shared, inode, false);
-  const { born = 0, home, tree } = inode;
-  const isCharged = tree !== undefined || inode.isOwnerCharged === true;
-  if (born > 0 || home !== undefined || isCharged)
+  const { born = 0, home, tree, nameCount } = inode;
+  const hasCharges = tree !== undefined || inode.isOwnerCharged === true || nameCount !== undefined;
+  if (born > 0 || home !== undefined || hasCharges)
     shared
       .varint(born)
       .varint(home?.parent ?? 0)
       .latin1(home?.name ?? "");
-  if (isCharged) shared.u8(inode.isOwnerCharged === true ? 1 : 0).varint(tree ?? 0);
+  if (hasCharges) shared.u8(inode.isOwnerCharged === true ? 1 : 0).varint(tree ?? 0);
+  if (nameCount !== undefined) shared.varint(nameCount);
   return shared.take();
 }
 
@@ -190,6 +192,7 @@ export function decodeInode(bytes: Uint8Array): Inode {
     if (forOwners > 1) corrupt("an inode has an unknown field");
     if (forOwners === 1) inode.isOwnerCharged = true;
     if (tree !== 0) inode.tree = tree;
+    if (reader.remaining > 0) inode.nameCount = reader.varint();
   }
   reader.end();
   return inode;

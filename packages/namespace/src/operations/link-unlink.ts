@@ -11,6 +11,7 @@ import { noteName } from "../feed/note-events.ts";
 import { borderError, isKeptTop } from "../keep/cache-marks.ts";
 import { noteArrival } from "../keep/retention.ts";
 import { setHome } from "../names/homes.ts";
+import { confirmLinks, witnessLinks } from "../names/link-witness.ts";
 import { nameError } from "../names/names.ts";
 import { done, fail } from "../outcome.ts";
 import { loseEntry, loseSubdirectory } from "../state/counters.ts";
@@ -41,6 +42,7 @@ export function link(state: State, command: Link): Outcome {
   if ((isDirectory && (command.restores === undefined || inode.nlink > 0)) || isSealed(inode)) return fail("NOT_PERMITTED");
   if ((isDirectory ? parent : inode).nlink >= linkCountMax) return fail("TOO_MANY_LINKS");
 
+  confirmLinks(state, inode, null);
   noteName(state, inode.nlink === 0 ? "created" : "linked", command, inode);
   state.setDirent(parent.ino, command.name, { ino: inode.ino, kind: inode.kind });
   state.changeInode(parent);
@@ -51,6 +53,7 @@ export function link(state: State, command: Link): Outcome {
   if (inode.home === undefined) setHome(state, inode, parent.ino, command.name);
   noteArrival(state, inode, parent);
   inode.nlink += 1;
+  witnessLinks(state, inode);
   if (isDirectory) revive(inode, parent);
   followName(state, inode, parent);
   const trash = state.contentOf(inode.ino)?.trash;

@@ -13,6 +13,7 @@ import { lastRegions } from "../content/file-ranges.ts";
 import { mendDedupe } from "../dedupe/mend-dedupe.ts";
 import type { DedupeMend } from "../dedupe/mend-dedupe.ts";
 import { setHome } from "../names/homes.ts";
+import { witnessLinks } from "../names/link-witness.ts";
 import { isOwnInode } from "../names/placement.ts";
 import { done, fail } from "../outcome.ts";
 import type { Account, Amount } from "../quotas/quota-records.ts";
@@ -143,6 +144,7 @@ function mendInode(state: State, content: ContentState, item: Item<"inode">): vo
   if (nlink < 0 || (nlink === 0 && item.nlinkDelta !== 0) || entryCount < 0 || allocatedBytes < 0) return;
   state.changeInode(inode);
   inode.nlink = nlink;
+  if (item.nlinkDelta !== 0) witnessLinks(state, inode);
   inode.entryCount = entryCount;
   inode.allocatedBytes = allocatedBytes;
   mendUsage(content, "allocatedBytes", item.allocatedDelta);
@@ -247,5 +249,6 @@ function reconnect(state: State, ino: InodeNumber): void {
     inode.parent = rootInode;
     top.nlink += 1;
   } else inode.nlink = 1;
+  witnessLinks(state, inode);
   followName(state, inode, top);
 }

@@ -10,6 +10,7 @@ import { Accounts } from "../content/accounting.ts";
 import { dropRegions, lastRegions } from "../content/file-ranges.ts";
 import { isCached } from "../keep/cache-marks.ts";
 import { leaveHome, setHome } from "../names/homes.ts";
+import { confirmLinks, witnessLinks } from "../names/link-witness.ts";
 import { done } from "../outcome.ts";
 import { lessen, sums } from "../state/counters.ts";
 import type { Inode } from "../state/records.ts";
@@ -52,6 +53,7 @@ function staysInTrash(state: State, { ino, allocatedBytes }: Inode): boolean {
 export function dropLink(state: State, inode: Inode, removal: Removal, context: ApplyContext): void {
   const { name, time } = removal;
   const parent = removal.directory.ino;
+  confirmLinks(state, inode, { parent, name });
   const content = state.contentOf(inode.ino);
   if (content !== null && content.trash.keepMsOf.size > 0 && !isCached(inode)) noteRemoval(state, content, inode, removal);
   // An inode of an earlier release may not be adopted yet, and its version should know its home.
@@ -64,6 +66,7 @@ export function dropLink(state: State, inode: Inode, removal: Removal, context: 
   state.changeInode(inode);
   leaveHome(inode, parent, name);
   inode.nlink = nlink;
+  witnessLinks(state, inode);
   inode.ctimeSec = time.sec;
   inode.ctimeNsec = time.nsec;
   if (nlink === 0) state.setOrphan(inode.ino, context.clientId);
@@ -72,6 +75,7 @@ export function dropLink(state: State, inode: Inode, removal: Removal, context: 
 /** No error for an inode that is gone or has links again: the sender could not know. */
 export function reap(state: State, command: Reap): Outcome {
   const inode = state.inode(command.ino);
+  if (inode !== null) confirmLinks(state, inode, null);
   if (inode === null || inode.nlink > 0) return done;
   state.setOrphan(inode.ino, null);
   if (!staysInTrash(state, inode)) destroyInode(state, inode);

@@ -70,6 +70,8 @@ export interface Inode {
   born?: number;
   /** Only on a server (names/homes.ts). */
   home?: { readonly parent: InodeNumber; readonly name: Name } | undefined;
+  /** Only on a server: a second count of the names, if there are several (names/link-witness.ts). */
+  nameCount?: number | undefined;
   /** Only on a server: the top directory of the innermost tree (trees/tree-records.ts). */
   tree?: InodeNumber | undefined;
   /** Only on a server: it counts for its user and its group (quotas/quota-state.ts). */

@@ -158,7 +158,16 @@ export class World {
 /** `known`: the client's record, which may be without inline bytes. */
 function comparable(inode: Inode | null, known: Inode | null): unknown {
   if (inode === null) return null;
-  const { allocatedBytes: _allocated, isAllocatedStale: _stale, born: _born, home: _home, inline, target, ...rest } = inode;
+  const {
+    allocatedBytes: _allocated,
+    isAllocatedStale: _stale,
+    born: _born,
+    home: _home,
+    nameCount: _names,
+    inline,
+    target,
+    ...rest
+  } = inode;
   const hex = (bytes: Uint8Array | null): string | null => (bytes === null ? null : Buffer.from(bytes).toString("hex"));
   const hasInline = known !== null && known.inline !== null;
   return { ...rest, target: hex(target), inline: hasInline ? hex(inline) : null };
