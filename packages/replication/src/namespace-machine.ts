@@ -15,6 +15,7 @@ import type { ChangedKeys } from "./changed-keys.ts";
 import { decodeEntry } from "./entry-format.ts";
 import type { GroupId } from "./group-log.ts";
 import { PayloadTerms } from "./payload-terms.ts";
+import { PayloadWitness } from "./payload-witness.ts";
 import { RecentTerms } from "./recent-terms.ts";
 import { clearSpace, floorWrite, generationAfter, readFloor, readStateHead, stateHeadWrite, stateSpace } from "./shard-store.ts";
 import type { StateHead } from "./shard-store.ts";
@@ -55,6 +56,8 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   #appliedIndex: number;
   #storedIndex: number;
   #payloadTerms: PayloadTerms;
+  /** Of the present state; null until the log asks. */
+  #witness: PayloadWitness | null = null;
   #cancelStore: (() => void) | null = null;
   /**
    * While snapshots are being opened nothing goes to the store, so that they show the state at
@@ -245,6 +248,8 @@ export class NamespaceMachine implements StateMachine<Outcome> {
 
   async #activate(head: StateHead, space: KeySpace, index: number): Promise<void> {
     const old = this.#space;
+    const oldWitness = this.#witness;
+    this.#witness = null;
     this.#cancelStore?.();
     this.#cancelStore = null;
     this.#head = head;
@@ -257,7 +262,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
       throw new CfsError("CORRUPT", `a snapshot of shard ${this.#group} for entry ${index} is of entry ${this.#appliedIndex}`);
     this.#parts.kv.write([stateHeadWrite(this.#group, head)]);
     this.wake();
-    await this.#parts.kv.flush({ sync: true });
+    await Promise.all([oldWitness?.close(), this.#parts.kv.flush({ sync: true })]);
     await clearSpace(old);
   }
 
@@ -267,7 +272,10 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   }
 
   isPayloadInUse(index: number): boolean {
-    return this.state.logRun(runOf(index)) !== null || this.watcher?.needsPayload(index) === true;
+    const { state } = this;
+    if (state.logRun(runOf(index)) !== null || this.watcher?.needsPayload(index) === true) return true;
+    this.#witness ??= new PayloadWitness({ state, appliedIndex: () => this.#appliedIndex, logger: this.#parts.logger });
+    return this.#witness.mayBeUsed(runOf(index));
   }
 
   /** The state goes to the store; the store is closed by its owner. */
@@ -278,7 +286,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     this.#isClosed = true;
     this.wake();
     this.#cancelStore?.();
-    await this.#space.flush({ sync: true });
+    await Promise.all([this.#witness?.close(), this.#space.flush({ sync: true })]);
   }
 }
 

@@ -4,6 +4,7 @@
  */
 import { silentLogger, systemClock } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
+import { entriesPerRun } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import { expect, test, vi } from "vitest";
 import { EngineBed } from "../testing/engine-bed.ts";
@@ -148,4 +149,39 @@ test("too few living extents of a run of log entries: it stays as long as bytes 
   expect([...state.damage]).toEqual(["the extent count of log run 0 was too small"]);
   await bed.punch(inos[1] as InodeNumber, 0, 9_000);
   expect(state.content.logRun(0)).toBeNull();
+});
+
+/** A file whose bytes are only in the log. Returns the index of their entry. */
+async function logged(bed: EngineBed): Promise<number> {
+  const shard = bed.engine.shards.first;
+  const [ino, payload] = [await bed.create(), Buffer.alloc(9_000, 7)];
+  bed.files.set(ino, payload);
+  const write = { type: "write", ino, offsetBytes: 0, lengthBytes: 9_000, source: { kind: "payload" } } as const;
+  const command = { ...write, setTimes: true, killSetId: false, spill: false, ...change };
+  await shard.propose({ command, clientId: null, seq: 0, seqCount: 0, payload });
+  return shard.appliedIndex;
+}
+
+test("a run of log entries that has lost its counters keeps its payloads, until the packer has them", async () => {
+  await using bed = await EngineBed.start();
+  const { state, machine } = bed.engine.shards.first;
+  const index = await logged(bed);
+  state.content.setLogRun(0, null);
+  expect(machine.isPayloadInUse(index)).toBe(true);
+  // The walk frees the runs that no file uses, so damage does not fill the drives.
+  await vi.waitFor(() => expect(machine.isPayloadInUse(index + entriesPerRun)).toBe(false), soon);
+  expect([machine.isPayloadInUse(index), [...state.damage].join()]).toEqual([true, expect.stringContaining("log runs add up to less")]);
+  await bed.engine.packer.requeue();
+  bed.engine.packer.hurry();
+  await vi.waitFor(() => expect(machine.isPayloadInUse(index)).toBe(false), soon);
+  expect(await bed.check()).toEqual([]);
+});
+
+test("sound counters free the other runs, and raise no alarm", async () => {
+  await using bed = await EngineBed.start();
+  const { state, machine } = bed.engine.shards.first;
+  const index = await logged(bed);
+  await vi.waitFor(() => expect(machine.isPayloadInUse(index + entriesPerRun)).toBe(false), soon);
+  await logged(bed);
+  expect([machine.isPayloadInUse(index), machine.isPayloadInUse(index + entriesPerRun), state.damage.size]).toEqual([true, false, 0]);
 });

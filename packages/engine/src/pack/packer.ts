@@ -104,7 +104,9 @@ export class Packer {
   }
 
   async #requeueOf(state: KvState): Promise<void> {
-    if ((await listLogRuns(state, -1, 10_000)).every(({ liveExtents }) => liveExtents === 0)) return;
+    // Both counters must say that nothing is there, because either may be damaged.
+    const isCounted = state.usage().journalLiveBytes > 0;
+    if (!isCounted && (await listLogRuns(state, -1, 10_000)).every(({ liveExtents }) => liveExtents === 0)) return;
     let after: ListedRegion | null = null;
     for (let isEnd = false; !isEnd && !this.#isClosed;) {
       const page: readonly ListedRegion[] = await listRegions(state, after, 1_000);
