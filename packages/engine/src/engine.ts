@@ -208,26 +208,24 @@ export class Engine {
     built: { reserved: ReservedSpace; table: DriveTable; capacity: Capacity },
     { clusterId, sessionKeepMs, scrubPeriodMs, defragmenter, rebuildBytesPerSecond = rebuildBytesPerSecondDefault }: EngineOptions,
   ) {
-    const { io, shards, clock, logger } = parts;
+    const { shards, clock, logger } = parts;
+    const { pool } = parts.io;
     const { log, figures } = parts.log;
     const { reserved, table, capacity } = built;
-    const { segments, others } = table;
-    const rate = new RateLimit(clock, () => (rebuildBytesPerSecond * segments.nodeCount) / this.overview.healerCount);
-    this.#rate = rate;
+    const { segments: store, others } = table;
+    const rate = (this.#rate = new RateLimit(clock, () => (rebuildBytesPerSecond * store.nodeCount) / this.overview.healerCount));
     this.sharing = parts.sharing ?? new Sharing();
-    const rates = (this.rates = new Rates({ shards, sharing: this.sharing, pool: payloadPool(io.pool), clock, logger }));
+    const rates = (this.rates = new Rates({ shards, sharing: this.sharing, pool: payloadPool(pool), clock, logger }));
     this.table = table;
     this.#parts = parts;
     this.log = log;
     this.shards = shards;
-    this.segments = segments;
+    this.segments = store;
     this.others = others;
     this.capacity = capacity;
     this.figures = figures;
     this.workers = new Workers({ guard: parts.guard ?? new WorkerGuard(), clock, logger }, shards.team);
     const own = (this.#own = addEngineWorkers(this.workers, this, scrubLookMs(scrubPeriodMs)));
-    const { pool } = io;
-    const store = segments;
     const packerOfBytes = parts.packer ?? new NativePacker(pool, clusterId);
     this.packQueue = new PackQueue(shards.count);
     this.reads = new ReadPath({ shards, store, packer: packerOfBytes, pool, onLocated: (...found) => this.defragmenter.located(...found) });

@@ -9,7 +9,8 @@
  * Each report has a cursor, from which the scrub goes on in another epoch. It never passes a
  * fragment that could not be read, nor damage that it does not list.
  *
- * A scrub of all drives counts as a pass of the automatic one (scrubber.ts), unless a node was away.
+ * A scrub of all drives counts as a pass of the automatic one (scrubber.ts), unless a node was
+ * away.
  */
 import type { ScrubProgress, ScrubRequest } from "@cfs/api";
 import { pause } from "@cfs/core";

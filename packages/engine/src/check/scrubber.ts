@@ -4,7 +4,8 @@
  * (docs/adr/0069-automatic-scrub.md).
  *
  * Invariants: the recorded progress passes a segment only after its repairs have ended, and never
- * while a node with one of its fragments is away. While nothing is due, it reads and writes nothing.
+ * while a node with one of its fragments is away. While nothing is due, it reads and writes
+ * nothing.
  */
 import { isScrubOverdue, scrubDueMs, scrubPeriodMsDefault, scrubRate } from "@cfs/core";
 import type { Clock, Logger, SegmentId } from "@cfs/core";
@@ -182,7 +183,8 @@ export class Scrubber {
     this.remainingBytes = Math.max(0, this.remainingBytes - bytes);
     // A drive that is lost has its own warning, and the healer rebuilds what it had.
     await this.#repair(results.flatMap(({ reason, ...one }) => (reason === null || reason.code === "NO_DEVICE" ? [] : { ...one, reason })));
-    // Segments that only the bucket has cost a little too, so that their records are not read at once.
+    // Segments that only the bucket has cost a little too, so that their records are not read at
+    // once.
     await this.#rest(shard, bytes + segments.length * seekBytes + all.length * fragmentBlockBytes, tookMs);
     return !this.#limit.isClosed;
   }

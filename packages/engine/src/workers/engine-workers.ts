@@ -27,6 +27,7 @@ export type EngineWorkers = HistoryWorkers &
     >
   >;
 
+type TreeWorkers = Pick<EngineWorkers, "deduper" | "recompressor" | "savings" | "quotas" | "trees">;
 type Add = (name: string, plan: Omit<WorkerPlan, "name">) => Worker;
 
 /** Those that decide how long files and their history stay. */
@@ -83,7 +84,7 @@ function addHistoryWorkers(add: Add, engine: Engine): HistoryWorkers {
   };
 }
 
-function addTreeWorkers(add: Add, engine: Engine): Pick<EngineWorkers, "deduper" | "recompressor" | "savings" | "quotas" | "trees"> {
+function addTreeWorkers(add: Add, engine: Engine): TreeWorkers {
   return {
     deduper: add("deduper", {
       task: "stores equal chunks only once",
@@ -131,13 +132,8 @@ function addScrubber(add: Add, engine: Engine, intervalMs: number): Worker {
   });
 }
 
-/** Reads the parts of `engine` only later, because some of them are built with their worker. */
-export function addEngineWorkers(workers: Workers, engine: Engine, scrubLookMs: number): EngineWorkers {
-  const add: Add = (name, plan) => workers.add({ name, ...plan });
+function addSegmentWorkers(add: Add, engine: Engine): Omit<EngineWorkers, keyof (HistoryWorkers & TreeWorkers) | "scrubber"> {
   return {
-    ...addHistoryWorkers(add, engine),
-    ...addTreeWorkers(add, engine),
-    scrubber: addScrubber(add, engine, scrubLookMs),
     repairer: add("repairer", {
       task: "rebuilds and moves fragments",
       needsAllShards: false,
@@ -201,5 +197,16 @@ export function addEngineWorkers(workers: Workers, engine: Engine, scrubLookMs: 
       progress: () => ({ doneBytes: engine.packer.bytesPacked, remainingBytes: engine.packQueue.bytes }),
       close: () => engine.packer.close(),
     }),
+  };
+}
+
+/** Reads the parts of `engine` only later, because some of them are built with their worker. */
+export function addEngineWorkers(workers: Workers, engine: Engine, scrubLookMs: number): EngineWorkers {
+  const add: Add = (name, plan) => workers.add({ name, ...plan });
+  return {
+    ...addHistoryWorkers(add, engine),
+    ...addTreeWorkers(add, engine),
+    scrubber: addScrubber(add, engine, scrubLookMs),
+    ...addSegmentWorkers(add, engine),
   };
 }

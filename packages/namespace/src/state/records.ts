@@ -70,7 +70,7 @@ export interface Inode {
   born?: number;
   /** Only on a server (names/homes.ts). */
   home?: { readonly parent: InodeNumber; readonly name: Name } | undefined;
-  /** Only on a server: a second count of the names, if there are several (names/link-witness.ts). */
+  /** Only on a server: a second count of two or more names (names/link-witness.ts). */
   nameCount?: number | undefined;
   /** Only on a server: the top directory of the innermost tree (trees/tree-records.ts). */
   tree?: InodeNumber | undefined;

@@ -82,8 +82,8 @@ export class SegmentStore extends StoreDrives {
       source,
       pace: () => (this.hasSeveralNodes ? pace : null),
       onUnreadable: (segment, fragment, reason) => {
-        // An interrupted delete leaves an unused segment without some fragments, which is no damage.
-        // A node that rebuilds a fragment does not know the chunks and their use.
+        // An interrupted delete leaves an unused segment without some fragments, which is no
+        // damage. A node that rebuilds a fragment does not know the chunks and their use.
         if (segment.liveBytes === 0 && segment.chunks.length > 0) return;
         this.counts.degradedReads++;
         if (reason.code === "CORRUPT") this.counts.checksumErrors++;
