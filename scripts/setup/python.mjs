@@ -17,5 +17,7 @@ export function installMoto() {
 }
 
 export function installS3Clients() {
-  return install("s3-clients", "S3 clients", ["awscli==1.46.2", "boto3==1.45.8", "botocore==1.45.8", "pyarrow==27.0.0"]);
+  // The client of Mountpoint has no build for later Pythons, where its test is skipped.
+  const mountpoint = "s3torchconnectorclient==1.5.0; python_version < '3.15'";
+  return install("s3-clients", "S3 clients", ["awscli==1.46.2", "boto3==1.45.8", "botocore==1.45.8", "pyarrow==27.0.0", mountpoint]);
 }

@@ -69,6 +69,7 @@ const needs = [
   { apt: "rclone", for: "test", found: () => onPath("rclone") },
   { apt: "restic", for: "test", found: () => onPath("restic") },
   { apt: "s3cmd", for: "test", found: () => onPath("s3cmd") },
+  { apt: "docker-registry", for: "test", isService: true, found: () => onPath("docker-registry") },
   { apt: "e2fsprogs", for: "test", found: () => onPath("e2fsck") },
   { apt: "xfsprogs", for: "test", found: () => onPath("mkfs.xfs") },
   { apt: "fio", for: "test", found: () => onPath("fio") },

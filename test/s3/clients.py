@@ -1,4 +1,4 @@
-"""Round trips of boto3 and pyarrow. The arguments are the client, and the buckets on a mount."""
+"""Round trips of clients in Python. The arguments are the client, and the buckets on a mount."""
 import io
 import os
 import sys
@@ -15,6 +15,7 @@ def with_boto3(buckets):
     s3.put_bucket_versioning(Bucket="boto", VersioningConfiguration={"Status": "Enabled"})
     key = {"Bucket": "boto", "Key": "a b/ü+%"}
     first = s3.put_object(**key, Body=b"first")["VersionId"]
+    assert s3.head_object(**key)["ServerSideEncryption"] == "AES256"
     large = os.urandom(9 << 20)
     s3.upload_fileobj(io.BytesIO(large), **key)
     assert (buckets / "boto" / key["Key"]).read_bytes() == large
@@ -47,4 +48,19 @@ def with_pyarrow(buckets):
     assert parquet.read_table("arrow/mount.parquet", filesystem=s3) == table
 
 
-{"boto3": with_boto3, "pyarrow": with_pyarrow}[sys.argv[1]](Path(sys.argv[2]))
+def with_mountpoint(buckets):
+    from s3torchconnectorclient._mountpoint_s3_client import MountpointS3Client
+
+    s3 = MountpointS3Client(region="us-east-1", endpoint=os.environ["AWS_ENDPOINT_URL"])
+    contents = {"a/empty": b"", "a/ü +": b"small", "large": os.urandom(9 << 20)}
+    for key, content in contents.items():
+        upload = s3.put_object("mountpoint", key)
+        upload.write(content)
+        upload.close()
+        assert (buckets / "mountpoint" / key).read_bytes() == content
+        assert b"".join(s3.get_object("mountpoint", key)) == content
+    pages = s3.list_objects("mountpoint", max_keys=2)
+    assert [entry.key for page in pages for entry in page.object_info] == list(contents)
+
+
+{"boto3": with_boto3, "pyarrow": with_pyarrow, "mountpoint": with_mountpoint}[sys.argv[1]](Path(sys.argv[2]))

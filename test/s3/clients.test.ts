@@ -1,8 +1,8 @@
 /**
- * Needs root and FUSE. Real clients in their default settings on one gateway. What each one stores
- * is compared with the mount, and so is what it reads.
+ * Needs root and FUSE. Real clients in their default settings on one gateway, whose server has
+ * an encrypted drive. What each one stores is compared with the mount, and so is what it reads.
  */
-import { randomBytes } from "node:crypto";
+import { hash, randomBytes } from "node:crypto";
 import { createReadStream, existsSync } from "node:fs";
 import { chown, mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -25,11 +25,14 @@ let [host, source, buckets] = ["", "", ""];
 
 async function setUp(): Promise<void> {
   site = new S3Site();
-  await site.cluster();
+  const driveKey = join(site.base, "drive.key");
+  await writeFile(driveKey, randomBytes(32).toString("hex"), { mode: 0o600 });
+  await site.cluster(["--drive-key-file", driveKey]);
   const [key, gateway, mount] = await Promise.all([site.key("--user 1000"), site.s3(), site.mount()]);
   [credentials, host, source, buckets] = [key, `127.0.0.1:${gateway.port}`, site.directory("source"), join(mount, "buckets")];
   // No client may find another account, or another way out.
-  for (const name of Object.keys(site.env)) if (/^(AWS_|RCLONE_|RESTIC_|S3CMD_|XDG_C)|_proxy$/i.test(name)) site.env[name] = undefined;
+  for (const name of Object.keys(site.env))
+    if (/^(AWS_|RCLONE_|REGISTRY_|RESTIC_|S3CMD_|XDG_C)|_proxy$/i.test(name)) site.env[name] = undefined;
   Object.assign(site.env, {
     AWS_ACCESS_KEY_ID: key.accessKeyId,
     AWS_SECRET_ACCESS_KEY: key.secretAccessKey,
@@ -84,6 +87,34 @@ describe.skipIf(why !== null)("a gateway serves", () => {
     expect(await site.run(python, join(import.meta.dirname, "clients.py"), client, buckets)).toMatchObject({ code: 0 });
   });
 
+  test("the client of Mountpoint", async ({ skip }) => {
+    skip((await site.run(python, "-c", "import s3torchconnectorclient")).code !== 0, "the set-up has not installed it for this Python");
+    await makeBucket("mountpoint");
+    expect(await site.run(python, join(import.meta.dirname, "clients.py"), "mountpoint", buckets)).toMatchObject({ code: 0 });
+  });
+
+  test("a container registry", async () => {
+    await makeBucket("registry");
+    const port = await freePort();
+    const key = { accesskey: credentials.accessKeyId, secretkey: credentials.secretAccessKey };
+    const s3 = { region: "us-east-1", regionendpoint: `http://${host}`, bucket: "registry", ...key };
+    const config = join(site.base, "registry.yaml");
+    await writeFile(config, JSON.stringify({ version: "0.1", storage: { s3 }, http: { addr: `127.0.0.1:${port}` } }));
+    // A service counts as started at its first output.
+    const registry = await site.service(["sh", "-c", 'exec docker-registry serve "$0" 2>&1', config], port);
+    onTestFinished(async () => void (await registry.stop()));
+    await expect.poll(() => registry.output).toContain("listening on");
+    const blobs = `http://127.0.0.1:${port}/v2/image/blobs`;
+    for (const body of [Buffer.alloc(0), randomBytes(11 << 20)]) {
+      const digest = `sha256:${hash("sha256", body)}`;
+      const begun = await fetch(`${blobs}/uploads/`, { method: "POST" });
+      const sent = await fetch(begun.headers.get("location") ?? "", { method: "PATCH", body });
+      const finished = await fetch(`${sent.headers.get("location") ?? ""}&digest=${digest}`, { method: "PUT" });
+      expect([finished.status, await finished.text()]).toEqual([201, ""]);
+      expect(body.equals(await (await fetch(`${blobs}/${digest}`)).bytes())).toBe(true);
+    }
+  });
+
   test("the JavaScript SDK and its presigner", async () => {
     const s3 = new S3({ endpoint: `http://${host}`, region: "eu-west-1", credentials });
     onTestFinished(() => s3.destroy());
@@ -103,6 +134,9 @@ describe.skipIf(why !== null)("a gateway serves", () => {
     const rclone = (...words: string[]): Promise<string> => site.must("rclone", ...flags, ...words);
     await rclone("sync", source, ":s3:rclone");
     await rclone("check", source, ":s3:rclone");
+    // For version 2, rclone takes the key only from its own settings.
+    const key = [`--s3-access-key-id=${credentials.accessKeyId}`, `--s3-secret-access-key=${credentials.secretAccessKey}`];
+    await rclone("copy", "--ignore-times", "--s3-v2-auth", ...key, "--s3-server-side-encryption=AES256", source, ":s3:rclone");
     await expectRoundTrip("rclone", (directory) => rclone("sync", ":s3:rclone", directory));
     await rclone("purge", ":s3:rclone");
     expect(existsSync(join(buckets, "rclone"))).toBe(false);

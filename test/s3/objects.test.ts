@@ -71,6 +71,7 @@ test("writers lose no update, readers get whole objects, and a killed upload lea
   const [one, other] = [new Client(first, key), new Client(second, key)];
   await site.admin("quota set --user 1000 --bytes 100M");
   await one.put("/box");
+  expect(await one.put("/box/on-plain-drives", "x", { "x-amz-server-side-encryption": "AES256" })).toBe("InvalidRequest");
   await expectNoLostUpdate(one, other);
   await expectWholeRead(one, other);
 
