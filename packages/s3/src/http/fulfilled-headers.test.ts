@@ -14,7 +14,7 @@ const codeOf = async (request: RawRequest): Promise<string | null> => (await bed
 const allUsers = 'uri="http://acs.amazonaws.com/groups/global/AllUsers"';
 
 test("each listing may ask for the status of restores", async () => {
-  for (const query of [{}, { "list-type": "2" }, { versions: "" }]) {
+  for (const query of [{ "fetch-owner": "true" }, { "list-type": "2" }, { versions: "" }]) {
     const list = (value: string): RawRequest => ({ path: "/box", query, headers: { "x-amz-optional-object-attributes": value } });
     expect((await bed.gateway.send(list("RestoreStatus"))).text).toContain("<Key>source</Key>");
     expect(await codeOf(list("Other"))).toBe("NotImplemented");
@@ -27,6 +27,7 @@ test.for([
   ["x-amz-security-token", "", "token", "InvalidToken"],
   ["x-amz-website-redirect-location", "", "/other", "NotImplemented"],
   ["x-amz-object-lock-mode", "", "COMPLIANCE", "InvalidRequest"],
+  ["x-amz-object-lock-legal-hold", "OFF", "ON", "InvalidRequest"],
   ["x-amz-server-side-encryption-bucket-key-enabled", "false", "true", "NotImplemented"],
   ["x-amz-metadata-directive", "REPLACE", "COPY", "NotImplemented"],
   ["x-amz-checksum-type", "FULL_OBJECT", "COMPOSITE", "NotImplemented"],
@@ -50,6 +51,18 @@ test("accepted headers have their effect, and an empty source is no upload", asy
   const copy = (owner: string): Promise<string> =>
     outcome(bed.s3.copyObject({ Bucket, Key: "copy", CopySource: "box/k", ExpectedSourceBucketOwner: owner }));
   expect([await copy("1000"), await copy("0")]).toEqual(["ok", "AccessDenied"]);
+});
+
+test("a part may repeat the headers that began its upload", async () => {
+  const headers = {
+    "x-amz-acl": "private",
+    "x-amz-storage-class": "STANDARD",
+    "x-amz-checksum-algorithm": "SHA1",
+    "x-amz-checksum-type": "COMPOSITE",
+  };
+  const { text } = await bed.gateway.send({ method: "POST", path: "/box/parts", query: { uploads: "" }, headers });
+  const query = { uploadId: /<UploadId>(\w+)/.exec(text)?.[1] ?? "", partNumber: "1" };
+  expect(await codeOf({ method: "PUT", path: "/box/parts", query, headers, body: "x" })).toBeNull();
 });
 
 test("a bucket can be made with tags, and can turn off what it does not have", async () => {

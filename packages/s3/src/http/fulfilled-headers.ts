@@ -15,7 +15,7 @@ const listings: readonly OperationName[] = ["ListObjects", "ListObjectsV2", "Lis
 /** Some clients repeat the headers of CreateMultipartUpload in these. */
 export const laterSteps: readonly OperationName[] = ["UploadPart", "UploadPartCopy", "CompleteMultipartUpload"];
 
-const fulfilledByName: ReadonlyMap<string, Fulfilled> = new Map([
+const fulfilledHeaders: readonly (readonly [name: string, Fulfilled])[] = [
   // No object is archived, so none has such a status.
   ["x-amz-optional-object-attributes", { value: /^RestoreStatus$/, operations: listings }],
   ["x-amz-storage-class", { value: /^STANDARD$/, operations: null }],
@@ -37,12 +37,14 @@ const fulfilledByName: ReadonlyMap<string, Fulfilled> = new Map([
   // The server reads it with the claims about the body.
   ["x-amz-checksum-algorithm", { value: /./, operations: ["PutObject", "UploadPart"] }],
   // A body in one piece always has a checksum of the whole.
-  ["x-amz-checksum-type", { value: /^FULL_OBJECT$/i, operations: ["PutObject", "UploadPart"] }],
+  ["x-amz-checksum-type", { value: /^FULL_OBJECT$/i, operations: ["PutObject"] }],
+  // The start of an upload has chosen the type, and a part is the same in both.
+  ["x-amz-checksum-type", { value: /^(FULL_OBJECT|COMPOSITE)$/i, operations: ["UploadPart"] }],
   // These answers have the checksums in any case.
   ["x-amz-checksum-mode", { value: /^ENABLED$/i, operations: ["PutObject", "CopyObject", "GetObjectAttributes", ...laterSteps] }],
-]);
+];
 
 export function isFulfilled(operation: OperationName, name: string, value: string): boolean {
-  const fulfilled = fulfilledByName.get(name);
-  return fulfilled !== undefined && fulfilled.value.test(value) && (fulfilled.operations?.includes(operation) ?? true);
+  const fits = (fulfilled: Fulfilled): boolean => fulfilled.value.test(value) && (fulfilled.operations?.includes(operation) ?? true);
+  return fulfilledHeaders.some(([known, fulfilled]) => known === name && fits(fulfilled));
 }

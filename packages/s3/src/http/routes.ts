@@ -104,7 +104,7 @@ export const routes: Readonly<Record<OperationName, Route>> = {
   DeleteBucketOwnershipControls: route("DELETE", "bucket", "ownershipControls", "PutBucketOwnershipControls"),
   GetBucketNotificationConfiguration: route("GET", "bucket", "notification", "GetBucketNotification"),
   PutBucketNotificationConfiguration: route("PUT", "bucket", "notification", "PutBucketNotification"),
-  ListObjects: route("GET", "bucket", null, "ListBucket", [...listing, "max-keys", "marker"]),
+  ListObjects: route("GET", "bucket", null, "ListBucket", [...listing, "max-keys", "marker", "fetch-owner"]),
   ListObjectsV2: route("GET", "bucket", "list-type", "ListBucket", [
     ...listing,
     "max-keys",

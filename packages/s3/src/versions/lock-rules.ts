@@ -66,7 +66,8 @@ export function lacksLockSetting(): S3Error {
 /** The lock of a new version. It throws for headers that are not valid in this bucket. */
 export function lockOfNew(headers: ReadonlyMap<string, string>, setting: BucketLock | null, nowMs: number): ObjectLock {
   const [mode, until, hold] = lockHeaders.map((name) => headers.get(name));
-  if (setting === null && (mode ?? until ?? hold) !== undefined) throw lacksLockSetting();
+  const asksForLock = (mode ?? until) !== undefined || (hold ?? "OFF") !== "OFF";
+  if (setting === null && asksForLock) throw lacksLockSetting();
   const isHeld = hold === undefined ? null : holdOf(hold, "InvalidArgument");
   if (mode !== undefined && until !== undefined)
     return { retention: { mode: modeOf(mode, "InvalidArgument"), untilMs: untilMsOf(until, nowMs) }, isHeld };
