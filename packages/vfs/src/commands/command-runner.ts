@@ -44,6 +44,8 @@ export interface ChangeTerms {
   readonly time: Moment;
   /** Runs in the step of the change, with leases to write. If false, that fails with AGAIN. */
   readonly holds: (state: Pick<PartialState, "inode" | "dirent">) => boolean;
+  /** A link or a rename may cross the border of a quota. The caller has seen that it fits. */
+  readonly crossesBorders?: boolean;
 }
 
 export class CommandRunner {
@@ -63,6 +65,8 @@ export class CommandRunner {
   #running: { readonly command: ClientCommand; readonly basis: GrowingBasis } | null = null;
   #terms: ChangeTerms | null = null;
   #time: Moment | null = null;
+  /** As the terms of the step that runs say. */
+  crossesBorders = false;
   /** Called after every change with the inodes that lost their last name. */
   onOrphans: (orphans: readonly InodeNumber[]) => void = () => {};
 
@@ -106,13 +110,15 @@ export class CommandRunner {
     }
   }
 
-  #stepUnder<T>({ time, holds }: ChangeTerms, step: () => T): T {
+  #stepUnder<T>({ time, holds, crossesBorders = false }: ChangeTerms, step: () => T): T {
     if (!this.changing(() => holds(this.#state))) throw quickError("AGAIN", "another program has changed it meanwhile");
     this.#time = time;
+    this.crossesBorders = crossesBorders;
     try {
       return step();
     } finally {
       this.#time = null;
+      this.crossesBorders = false;
     }
   }
 

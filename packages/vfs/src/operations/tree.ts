@@ -23,7 +23,7 @@ import {
   nameError,
   NotCached,
 } from "@cfs/namespace";
-import type { Inode, MakeNode, TrashId } from "@cfs/namespace";
+import type { Inode, Link, MakeNode, Rename, TrashId } from "@cfs/namespace";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Attempts } from "../commands/attempts.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
@@ -247,8 +247,18 @@ export class Tree {
 
   /** Inside a change. */
   addName(ino: InodeNumber, parent: InodeNumber, name: Name, caller: Caller): void {
+    const command = { type: "link", ino, parent, name, caller } as const;
+    if (this.#commands.crossesBorders) return this.#cross(ino, { ...command, time: this.#commands.now() });
     this.#quotas.mustShareBorder(ino, parent);
-    this.#commands.apply({ type: "link", ino, parent, name, caller, time: this.#commands.now() });
+    this.#commands.apply({ ...command, time: this.#commands.now() });
+  }
+
+  /** The servers count the inode, and all below it, for its new place. */
+  #cross(ino: InodeNumber | undefined, command: Link | Rename): void {
+    // The inode may change its tenant. Only a lease on the slot ends the leases of all tenants.
+    if (ino !== undefined && this.#quotas.hasTrees) this.#state.mustHoldSlotOf(ino);
+    this.#commands.apply(command);
+    this.#quotas.moved();
   }
 
   /** Gives an inode of the trash a name. No kernel has asked, so it counts no lookup. */
@@ -291,6 +301,8 @@ export class Tree {
     const common = { type: "rename", parent, name, newParent, newName, flags, caller } as const;
     return this.#commands.change(() => {
       if (makesDraftOfFile(common)) throw quickError("NOT_PERMITTED", "only unfinished work of cfs can have the name of a draft");
+      if (this.#commands.crossesBorders)
+        return this.#cross(this.#state.dirent(parent, name)?.ino, { ...common, whiteout: 0, time: this.#commands.now() });
       this.#quotas.mustShareBorder(parent, newParent);
       if ((flags & renameWhiteout) === 0) return this.#commands.apply({ ...common, whiteout: 0, time: this.#commands.now() });
       const charge = this.#checkNew(parent, caller);
