@@ -26,6 +26,7 @@ export {
   rulesWithTenants,
   rulesWithTier,
   rulesWithTraces,
+  rulesWithTrashShrink,
 } from "./rules-version.ts";
 export {
   appliedKey,
@@ -160,6 +161,7 @@ export { keepSettingsCodec } from "./keep/keep-format.ts";
 export { dateSecMax, isNoLock, keepItemsMax, keepRootsMax, noLock } from "./keep/keep-records.ts";
 export type { CacheDirectory, Due, KeepChange, KeepRoot, KeepSettings, KeepSums, LockTarget } from "./keep/keep-records.ts";
 export type { RetentionDefault, RetentionLock, TopUse, WaitingFile, WaitingStep } from "./keep/keep-records.ts";
+export { isOpenElsewhere, openElsewhereName, openElsewhereValue } from "./keep/retention.ts";
 export { isLockByClient, isOwnXattr, isRetained, legalHoldName, lockOf, retainUntilName, xattrLocks } from "./keep/retention.ts";
 export { parseTrashEntryKey, trashEntryKey } from "./format/keys.ts";
 export { readTrashId, writeTrashId } from "./trash/trash-format.ts";

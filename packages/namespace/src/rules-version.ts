@@ -38,6 +38,8 @@ export const rulesWithKerberos: number = 6;
 export const rulesWithDarkShards: number = 6;
 /** The first version with other sites. */
 export const rulesWithSites: number = 6;
+/** The first version in which the trash makes space for a file of another site. */
+export const rulesWithTrashShrink: number = 7;
 /** The first version with tenants. An older node would issue certificates without their tenant. */
 export const rulesWithTenants: number = 6;
 /** The first version in which the lease of each coordinator is shorter than an election timeout. */

@@ -7,7 +7,7 @@
  */
 import { isOldDraftName, rootInode, slotOfKey } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
-import { isCached, keepItemsMax, knowsDrafts, live, lockOf, shardOf } from "@cfs/namespace";
+import { isCached, isOpenElsewhere, keepItemsMax, knowsDrafts, live, lockOf, shardOf } from "@cfs/namespace";
 import type { Due, Inode, KvState, RetentionDefault, WaitingFile, WaitingStep } from "@cfs/namespace";
 import { WorkPlaces } from "../drafts/work-places.ts";
 import type { Shards } from "../shards/shards.ts";
@@ -188,7 +188,7 @@ export class DefaultLocks {
     const [next, nowSec] = [this.#waitOf(inode, waiting, rule), this.#parts.clock.wallTime().sec];
     if (next !== null) return next;
     const lateSec = nowSec - sinceSec - rule.afterSec;
-    if (isOpen) {
+    if (isOpen || isOpenElsewhere(state, inode)) {
       if (ino === this.#overdue.ino || lateSec >= this.overdueSec) this.#overdue = { ino, sinceSec: nowSec - lateSec, seenSec: nowSec };
       return { stamp, sinceSec, dueSec: nowSec + Math.min(retrySec, rule.afterSec) };
     }

@@ -52,6 +52,7 @@ export class TrashPurger {
   readonly #idle = new Map<Shard, { readonly appliedIndex: number; readonly untilMs: number }>();
   readonly #turns = new Serial();
   #freeing = { bytes: 0, untilMs: 0 };
+  #shrinkAtMs = 0;
   #isClosed = false;
   /** Purged before their time, because space was short. */
   earlyBytes = 0;
@@ -62,6 +63,20 @@ export class TrashPurger {
 
   round(): Promise<void> {
     return this.#turns.run(() => this.#round());
+  }
+
+  /** Purges this share of the bytes of each shard, unless an early purge may still free some. */
+  shrink(share: number): Promise<void> {
+    return this.#turns.run(async () => {
+      const { shards, clock, logger } = this.#parts;
+      if (clock.monotonicMs() < this.#shrinkAtMs) return;
+      let bytes = 0;
+      for (const shard of shards.list) bytes += await this.#purgeOldest(shard, share * shard.state.trash.sums.heldBytes);
+      if (bytes === 0) return;
+      this.#shrinkAtMs = clock.monotonicMs() + 4 * freeingMs;
+      this.earlyBytes += bytes;
+      logger.warn("a file of another site needs space, so the oldest files of the trash were purged before their time", { bytes });
+    });
   }
 
   async #round(): Promise<void> {

@@ -33,6 +33,7 @@ interface TrashCalls {
   trashSettle(settings: TrashSettings): Promise<void>;
   trashSums(): TrashSums;
   trashJudge(): Promise<void>;
+  trashShrink(share: number): Promise<void>;
   trashHasTier(): boolean;
 }
 
@@ -92,12 +93,18 @@ export function sumOfTrash(all: readonly TrashSums[]): TrashSums {
   return { entryCount: sum("entryCount"), heldBytes: sum("heldBytes") };
 }
 
+/** That of this node. */
+export interface OwnPurger {
+  /** Gives the new entries their time. */
+  round(): Promise<void>;
+  shrink(share: number): Promise<void>;
+}
+
 export class TrashShards {
   readonly #shards: Shards;
   readonly #callsOf: (node: number) => Called<TrashCalls>;
 
-  /** `judge` gives the new entries of this node their time. */
-  constructor(shards: Shards, judge: () => Promise<void>) {
+  constructor(shards: Shards, purger: OwnPurger) {
     this.#shards = shards;
     this.#callsOf = shards.team.offer<TrashCalls>({
       trashOfShard: (shard, after, limit) => scan(shards.at(shard), 0, after, limit),
@@ -112,7 +119,8 @@ export class TrashShards {
         const behind = shards.list.filter(({ state }) => state.trash.settings.number < settings.number);
         await Promise.all(behind.map((shard) => changeTrashIn(shard, { kind: "settings", settings })));
       },
-      trashJudge: judge,
+      trashJudge: () => purger.round(),
+      trashShrink: (share) => purger.shrink(share),
       trashHasTier: () => shards.first.state.tierSettings() !== null,
       trashSums: () => sumOfTrash(shards.list.map(trashSumsOf)),
     });
@@ -128,6 +136,10 @@ export class TrashShards {
 
   #everywhere<Result>(call: (calls: Called<TrashCalls>) => Promise<Result>): Promise<Result[]> {
     return Promise.all(this.#shards.team.nodes.map((node) => call(this.#callsOf(node))));
+  }
+
+  async shrink(share: number): Promise<void> {
+    await this.#everywhere((calls) => calls.trashShrink(share));
   }
 
   ofShard(shard: number, after: TrashId | null, limit: number): Promise<Scanned> {

@@ -6,7 +6,7 @@
  */
 import { CfsError, mayActAs, rootInode, Serial } from "@cfs/core";
 import type { IdRange, InodeNumber, Name } from "@cfs/core";
-import { isEntryOf, live, nameBytesMax, trashRootsMax } from "@cfs/namespace";
+import { isEntryOf, live, nameBytesMax, rulesWithTrashShrink, trashRootsMax } from "@cfs/namespace";
 import type { TrashId, TrashRoot, TrashSettings, TrashSums } from "@cfs/namespace";
 import type { ListedTrash, TrashPage, TrashPort, TrashQuery } from "@cfs/session/server";
 import type { Shards } from "../shards/shards.ts";
@@ -20,7 +20,7 @@ import type { Scanned } from "./trash-shards.ts";
 export interface TrashParts {
   readonly views: Views;
   readonly shards: Shards;
-  readonly purger: Pick<TrashPurger, "round">;
+  readonly purger: Pick<TrashPurger, "round" | "shrink">;
 }
 
 /** With the longest paths, a page stays below 1 MiB. */
@@ -44,7 +44,7 @@ export class Trash implements TrashPort {
   constructor({ shards, views, purger }: TrashParts) {
     this.#shards = shards;
     this.#views = views;
-    this.#all = new TrashShards(shards, () => purger.round());
+    this.#all = new TrashShards(shards, purger);
   }
 
   get #settings(): TrashSettings {
@@ -65,6 +65,17 @@ export class Trash implements TrashPort {
 
   hasTier(): Promise<boolean> {
     return this.#all.hasTier();
+  }
+
+  /**
+   * For a writer that has seen that its file does not fit, and so never fills the drives. Nothing
+   * goes unless that can make it fit.
+   */
+  async shrink(bytes: number): Promise<void> {
+    const { heldBytes } = await this.sums();
+    // Nodes of older releases do not know the call.
+    const isKnown = (this.#shards.first.state.superblock()?.rulesVersion ?? 1) >= rulesWithTrashShrink;
+    if (isKnown && bytes > 0 && heldBytes >= bytes && !(await this.hasTier())) await this.#all.shrink(bytes / heldBytes);
   }
 
   /** Afterwards the entries so far do not depend on the settings any more. */

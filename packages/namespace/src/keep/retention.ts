@@ -5,7 +5,7 @@
  * lock like any other part of the inode, and all rules for names that the flag has apply.
  * Invariant: no command of a client weakens a lock, and none of them is compared with a time.
  */
-import type { ErrorCode } from "@cfs/core";
+import type { ErrorCode, InodeNumber } from "@cfs/core";
 import type { Moment, SetXattr } from "../commands.ts";
 import { noteChange } from "../feed/note-events.ts";
 import { done, fail } from "../outcome.ts";
@@ -24,6 +24,19 @@ export const retainUntilName = "system.cfs.retain-until";
 export const legalHoldName = "system.cfs.legal-hold";
 /** A flag of `setXattr` that no kernel passes on. So no copy of attributes locks a file. */
 export const xattrLocks = 4;
+
+/** Root marks the copy of a file that is open on another site. A default then takes it for open. */
+export const openElsewhereName = "trusted.cfs.open-elsewhere";
+
+/** It names its inode, so a copy of the mark does not count. */
+export function openElsewhereValue(ino: InodeNumber): Uint8Array {
+  return Buffer.from(String(ino));
+}
+
+export function isOpenElsewhere(state: Pick<State, "xattr">, { ino, xattrNames }: Inode): boolean {
+  const value = xattrNames.includes(openElsewhereName) ? state.xattr(ino, openElsewhereName) : null;
+  return value !== null && Buffer.compare(value, openElsewhereValue(ino)) === 0;
+}
 
 /** cfs keeps these attributes itself. Programs can read them, but no list or copy has them. */
 export function isOwnXattr(name: string): boolean {
