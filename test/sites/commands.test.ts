@@ -131,6 +131,17 @@ async function quota(one: Place, other: Place): Promise<void> {
   await expect.poll(() => one.says("site verify"), patience).toMatch(/^0 .*the sites are equal/);
 }
 
+async function rotate(one: Place, other: Place): Promise<void> {
+  const since = (): Promise<number[]> =>
+    Promise.all([one, other].map(async (place) => (await place.must<SiteStatusReply>("site status")).sites[0]?.keySinceMs ?? 0));
+  const before = await since();
+  expect(await other.says("site rotate")).toBe("0 both sites of /projects have new keys\n");
+  expect((await since()).map((ms, index) => ms > (before[index] as number))).toEqual([true, true]);
+  process.kill((await one.must<SiteStatusReply>("site status")).pid, "SIGKILL");
+  await one.write("behind", "new keys");
+  await expectFile(other, "behind", "new keys");
+}
+
 async function part(one: Place, other: Place): Promise<void> {
   await one.must("site remove");
   await expect.poll(() => other.says("site status"), patience).toMatch(/^3 [^]*the other site has removed the pair/);
@@ -146,7 +157,7 @@ test.skipIf(whySkipped("two sites") !== null)("a pair from its token to its end"
     withNodes({ nodes: 1 }, async (second) => {
       const placeOf = async (cluster: NodeCluster): Promise<Place> => new Place(cluster, (await cluster.mount()).path);
       const [one, other] = await Promise.all([placeOf(first), placeOf(second)]);
-      for (const step of [pair, conflict, quota, part]) await step(one, other, http);
+      for (const step of [pair, conflict, quota, rotate, part]) await step(one, other, http);
       expect(await readFile(`${other.mount}/projects/${name}`, "utf8")).toBe("earlier");
     }),
   );

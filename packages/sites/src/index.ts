@@ -6,6 +6,7 @@ export type {
   ReplicaSettings,
   ReplicaStatus,
   Role,
+  SiteCluster,
   SiteConflict,
   SiteReplica,
   SiteSnapshots,

@@ -24,6 +24,18 @@ export interface Pair {
   readonly peerFingerprint: string;
   readonly peerClusterId: string;
   readonly peerPath: string;
+  /**
+   * The other site uses this certificate next, or has begun to. Release 0.2.0 stored none of these.
+   */
+  readonly peerNextFingerprint?: string;
+  /** It replaces `own` when the other site accepts it. */
+  readonly nextOwn?: KeyedCertificate | null;
+  /** Counts the rotations. A site that is behind the other one replaces its key too. */
+  readonly keyNumber?: number;
+  /** Since when `own` is in use. */
+  readonly keySinceMs?: number;
+  /** An administrator has asked for it. */
+  readonly wantsNewKey?: boolean;
   /** Of an inviter without a conduit. An empty host stands for that of the server. */
   readonly listen: string;
   /** Where the inviter is reached. */
@@ -44,6 +56,10 @@ export interface Pair {
 /** It is in the names of snapshots and folders. */
 export function shownId({ id }: Pick<Pair, "id">): string {
   return id.slice(0, 8);
+}
+
+export function isChangingKeys({ nextOwn = null, peerNextFingerprint = "", wantsNewKey = false }: Pair): boolean {
+  return wantsNewKey || nextOwn !== null || peerNextFingerprint !== "";
 }
 
 /** For roles that do not fit. A copy beside "both" is the last step of the way back, half done. */

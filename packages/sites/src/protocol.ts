@@ -4,14 +4,14 @@ import type { Address, InodeNumber, LogFields, Logger } from "@cfs/core";
 import type { History } from "@cfs/namespace";
 import type { Credentials } from "@cfs/rpc";
 import type { Pair } from "./pair.ts";
-import type { SiteConflict, SiteSnapshots, Verification } from "./replica/ports.ts";
+import type { SiteCluster, SiteConflict, SiteSnapshots, Verification } from "./replica/ports.ts";
 
-export { addressesMax, roles, shownId } from "./pair.ts";
+export { addressesMax, isChangingKeys, roles, shownId } from "./pair.ts";
 export type { Pair } from "./pair.ts";
 export type { SiteConflict } from "./replica/ports.ts";
 
 /** An upgrade replaces the program of the replicator under a server that runs. */
-export const protocolVersion = 1;
+export const protocolVersion = 2;
 export const replicatorProgram: URL = new URL("./program/main.ts", import.meta.url);
 export const conflictsListedMax = 1_000;
 
@@ -27,9 +27,12 @@ export interface Orders {
   readonly pairs: readonly Pair[];
 }
 
-export type Report = Omit<SiteInfo, "id" | "path" | "role" | "peerClusterId" | "peerPath" | "address" | "users" | "groups" | "warnings">;
+export type Report = Omit<
+  SiteInfo,
+  "id" | "path" | "role" | "peerClusterId" | "peerPath" | "address" | "users" | "groups" | "warnings" | "keySinceMs" | "isChangingKeys"
+>;
 
-export interface HostCalls extends History {
+export interface HostCalls extends History, Pick<SiteCluster, "hasRetentionDefault" | "openAmong" | "shrinkTrash"> {
   orders(): Promise<Orders>;
   connected(session: string): Promise<void>;
   /** By the id of the pair. */
@@ -39,6 +42,7 @@ export interface HostCalls extends History {
   change(id: string, change: Partial<Pair>): Promise<void>;
   /** `isNew` false: they were there when the replicator started. */
   conflicts(id: string, conflicts: readonly SiteConflict[], isNew: boolean): Promise<void>;
+  successor(id: string): Promise<InodeNumber | null>;
   snapshotCreate(id: string, name: string): Promise<number>;
   snapshotList: SiteSnapshots["list"];
   snapshotRemove: SiteSnapshots["remove"];

@@ -76,6 +76,7 @@ export const accessByMethod: Readonly<Record<string, Access>> = {
   "/cfs.v1.Admin/SiteAdd": "admin",
   "/cfs.v1.Admin/SiteSet": "admin",
   "/cfs.v1.Admin/SitePromote": "admin",
+  "/cfs.v1.Admin/SiteRotate": "admin",
   "/cfs.v1.Admin/SiteRemove": "admin",
   "/cfs.v1.Admin/SiteVerify": "admin",
   "/cfs.v1.Admin/SiteResolve": "admin",

@@ -287,6 +287,7 @@ const siteHandlers = {
   siteAdd: noSite,
   siteSet: noSite,
   sitePromote: noSite,
+  siteRotate: noSite,
   siteRemove: noSite,
   siteVerify: noSite,
   siteResolve: noSite,

@@ -178,6 +178,20 @@ function verifyCommand(ui: Ui, ended: Ended): Command {
   );
 }
 
+function rotateCommand(ui: Ui, ended: Ended): Command {
+  const examples = [["cfs admin site rotate", "on either site; exit code 3 if it has to wait for the other one"]] as const;
+  return pathCommand({ name: "rotate", description: "replace the keys of both sites now", examples }, "one", async (place) => {
+    const reply = await ask(place, ui, adminService.siteRotate, { path: place.path });
+    if (reply.sites.some(({ isChangingKeys }) => isChangingKeys)) ended.exitCode = exitCodes.unhealthy;
+    ui.result(reply, () => {
+      for (const { path, isChangingKeys } of reply.sites) {
+        ui.print(isChangingKeys ? `the keys of ${path} have not changed yet` : `both sites of ${path} have new keys`);
+        if (isChangingKeys) ui.note("they change by themselves when the other site is connected, and runs release 0.3.0 or later");
+      }
+    });
+  });
+}
+
 function conflictsCommand(ui: Ui): Command {
   const example = ["cfs admin site conflicts resolve 3fa29c01b7e4 --keep mine", "both sites get the version of this one"] as const;
   const examples = [["cfs admin site conflicts", "with the places of the losing versions"], example] as const;
@@ -253,7 +267,7 @@ export function adminSiteCommand(ui: Ui, ended: Ended): Command {
       ["cfs admin site add /projects --token TOKEN", "on the other one"],
     ],
   });
-  for (const make of [tokenCommand, addCommand, statusCommand, conflictsCommand, verifyCommand, setCommand])
+  for (const make of [tokenCommand, addCommand, statusCommand, conflictsCommand, verifyCommand, setCommand, rotateCommand])
     site.addCommand(make(ui, ended));
   for (const { name, call, kind, description, meaning, lines } of changes) {
     const run: Run = async (place) => {

@@ -17,6 +17,10 @@ function factsOf(site: SiteInfo): [name: string, text: string][] {
     ["conflicts", formatCount(site.conflictCount)],
     ["snapshot", site.snapshot || "none yet"],
     ["link", `${address}, round trip ${site.roundTripMs} ms${limit > 0 ? `, at most ${formatBytes(limit)}/s` : ""}`],
+    [
+      "key",
+      `${site.keySinceMs === 0 ? "since the pairing" : `since ${shownMoment(site.keySinceMs)}`}${site.isChangingKeys ? "; a new one waits for the other site" : ""}`,
+    ],
     ["traffic", `${formatBytes(site.sentBytes)} sent, ${formatBytes(site.receivedBytes)} received`],
   ];
 }

@@ -180,6 +180,7 @@ const ofSites = {
       ...linkParts(request),
     ]),
   "promote site": ({ path }: RequestOf<"sitePromote">) => `let ${shared(path)} take writes on this site`,
+  "rotate site keys": ({ path }: RequestOf<"siteRotate">) => `asked for new keys for ${shared(path)}`,
   "remove site": ({ path }: RequestOf<"siteRemove">) => `ended the replication of ${shared(path)}`,
   "pause site": ({ path }: RequestOf<"sitePause">) => `paused the replication of ${shared(path)}`,
   "resume site": ({ path }: RequestOf<"siteResume">) => `resumed the replication of ${shared(path)}`,

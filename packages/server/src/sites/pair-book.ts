@@ -1,9 +1,9 @@
 /** The stored pairs of a cluster and their directories, on the coordinator of one epoch. */
 import { CfsError, rootInode, Serial, shownText } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
-import { shownName, ViewTree } from "@cfs/engine";
+import { shownName, successorOf, ViewTree } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
-import { live, sitesMax } from "@cfs/namespace";
+import { isCached, live, sitesMax } from "@cfs/namespace";
 import { shownId } from "@cfs/sites/protocol";
 import type { Pair } from "@cfs/sites/protocol";
 import { nameOf } from "../admin/snapshot-calls.ts";
@@ -72,6 +72,31 @@ export class PairBook {
     }
   }
 
+  async mustNotBeCache(directory: InodeNumber, path: string): Promise<void> {
+    const inode = await this.engine.views.inode(live, directory);
+    if (inode === null || !isCached(inode)) return;
+    throw new CfsError("INVALID", `${shownName(path)} cannot be shared, because the files of a cache are in no snapshot`, {
+      details: { next: "name a directory outside the cache" },
+    });
+  }
+
+  /**
+   * The directory at the path of a shared one that was deleted. Throws if another pair is in the
+   * way.
+   */
+  async successor(id: string): Promise<InodeNumber | null> {
+    const pair = this.withId(id);
+    if (pair === undefined) return null;
+    // A snapshot has the bytes of the path, and the pair has only how it is shown.
+    const last = (await this.engine.snapshots.list()).findLast(({ root }) => root === pair.root);
+    const path = last !== undefined && shownName(last.path) === pair.path ? last.path : Buffer.from(pair.path).toString("latin1");
+    const root = await successorOf(this.engine.views, { root: pair.root, path });
+    if (root === null) return null;
+    await this.mustHaveRoomFor(path, pair);
+    await this.mustNotBeCache(root, path);
+    return root;
+  }
+
   #store(id: string, text: string): Promise<unknown> {
     const command = { type: "changeTrust", nowSec: this.#clock.wallTime().sec, change: { kind: "setSite", id, text } } as const;
     return this.engine.shards.first.commit(command, "the sites were not changed");
@@ -100,7 +125,9 @@ export class PairBook {
     const { snapshot } = await this.engine.snapshots.create({ name: nameOf(name), isScheduled: false }, async (cut) => {
       const path = await this.#pathOf(pair.root, cut);
       if (path !== null) return { root: pair.root, path };
-      throw new CfsError("NOT_FOUND", `${pair.path} has been deleted`, { details: { next: "end the pair: cfs admin site remove" } });
+      throw new CfsError("NOT_FOUND", `${pair.path} has been deleted`, {
+        details: { next: "restore it from a snapshot, or end the pair: cfs admin site remove" },
+      });
     });
     if (shownName(snapshot.path) !== pair.path) await this.change(id, { path: shownName(snapshot.path) });
     return snapshot.cut;

@@ -5,11 +5,11 @@
 import { basename, dirname } from "node:path";
 import type { SiteAddRequest, SiteIdPair, SiteSetRequest, SiteStatusReply, SiteTokenRequest, SiteVerifyReply } from "@cfs/api";
 import type { ServingCalls } from "@cfs/cluster";
-import { CfsError, oneOf, parseAddress, Serial, shownText, UsageError, waitAtMost } from "@cfs/core";
+import { CfsError, oneOf, parseAddress, pause, Serial, shownText, UsageError, waitAtMost } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { shownName } from "@cfs/engine";
 import { live } from "@cfs/namespace";
-import { conflictsListedMax, roles, shownId } from "@cfs/sites/protocol";
+import { conflictsListedMax, isChangingKeys, roles, shownId } from "@cfs/sites/protocol";
 import type { Pair } from "@cfs/sites/protocol";
 import type { PairBook } from "./pair-book.ts";
 import type { SiteHost } from "./site-host.ts";
@@ -53,6 +53,7 @@ function mustBeOneToOne(pairs: readonly SiteIdPair[], what: string): void {
 async function token({ sites, pairs }: SiteCallsParts, request: SiteTokenRequest): ReturnType<SiteCalls["siteToken"]> {
   mustBeSound(request);
   const { root, path } = await pairs.engine.snapshots.directoryNow(request.path);
+  await pairs.mustNotBeCache(root, path);
   return sites.use(async (calls) => {
     const unused = pairs.all.find((pair) => pair.root === root && pair.invitation !== null);
     await pairs.mustHaveRoomFor(path, unused);
@@ -76,6 +77,7 @@ async function add({ sites, pairs }: SiteCallsParts, request: SiteAddRequest): P
   const newName = found === null ? Buffer.from(basename(request.path)).toString("latin1") : null;
   const path = newName === null ? place.path : `${place.path.replace(/\/$/, "")}/${newName}`;
   await pairs.mustHaveRoomFor(path);
+  await pairs.mustNotBeCache(place.root, path);
   if (found !== null && !request.isMerged && (await views.list(live, found.root, 0, 1)).entries.length > 0) {
     const next = "name an empty or a new directory, or add --merge: files that differ become conflicts then";
     throw new CfsError("NOT_EMPTY", `${shownName(path)} is not empty; nothing was changed`, { details: { next } });
@@ -117,6 +119,13 @@ async function* verify({ sites, clock }: SiteCallsParts, { id, path }: Pair): As
   } finally {
     if (!work.isOver) await sites.use((calls) => calls.stopVerify(id));
   }
+}
+
+/** It waits a while for the end. Without the other site, the rotation stays due. */
+async function rotate({ pairs, clock }: SiteCallsParts, { id, nextOwn = null }: Pair): Promise<void> {
+  if (nextOwn === null) await pairs.change(id, { wantsNewKey: true });
+  const untilMs = clock.monotonicMs() + changeWaitMs;
+  while (pairs.all.some((pair) => pair.id === id && isChangingKeys(pair)) && clock.monotonicMs() < untilMs) await pause(clock, progressMs);
 }
 
 function conflictCalls({ sites, pairs }: SiteCallsParts): Pick<SiteCalls, "siteConflictList" | "siteResolve"> {
@@ -168,6 +177,11 @@ export function siteCalls(parts: SiteCallsParts): SiteCalls {
     sitePause: async ({ path }) => change(pairs.at(path), { isPaused: true }),
     siteResume: async ({ path }) => change(pairs.at(path), { isPaused: false }),
     sitePromote: async ({ path }) => change([mustBePaired(pairs.onlyAt(path))], { role: "both" }),
+    siteRotate: async ({ path }) => {
+      const pair = mustBePaired(pairs.onlyAt(path));
+      await rotate(parts, pair);
+      return status([pair], statusWaitMs);
+    },
     siteVerify: ({ path }) => verify(parts, mustBePaired(pairs.onlyAt(path))),
     siteRemove: async ({ path }) => {
       const pair = pairs.onlyAt(path);

@@ -164,7 +164,7 @@ export class SiteHost {
   }
 
   #callsOn(book: PairBook, own: { readonly listen: Address; readonly address: string }): HostCalls {
-    const { snapshots, diffs } = book.engine;
+    const { snapshots, diffs, keep, trash } = book.engine;
     return {
       ...diffs.history,
       orders: async () => ({ ...this.#cluster(own.address), listen: own.listen, pairs: book.all }),
@@ -177,6 +177,10 @@ export class SiteHost {
         if (change.peerClusterId !== undefined) await this.#noteJoin(book.withId(id)?.path ?? "", change.peerClusterId);
       },
       conflicts: async (id, conflicts, isNew) => this.#noteConflicts(book, id, conflicts, isNew),
+      hasRetentionDefault: async () => keep.directories.settings.defaults.length > 0,
+      openAmong: (inos) => keep.leases.during(inos, async (open) => [...open]),
+      shrinkTrash: (bytes) => trash.shrink(bytes),
+      successor: (id) => book.successor(id),
       snapshotCreate: (id, name) => book.snapshot(id, name),
       snapshotList: () => snapshots.list(),
       snapshotRemove: (name) => snapshots.remove(nameOf(name)),

@@ -3,7 +3,7 @@ import type { Reason, SiteConflictInfo, SiteInfo } from "@cfs/api";
 import { formatCount, formatDuration, shownText } from "@cfs/core";
 import { shownName } from "@cfs/engine";
 import type { MetricSet } from "@cfs/metrics";
-import { shownId } from "@cfs/sites/protocol";
+import { isChangingKeys, shownId } from "@cfs/sites/protocol";
 import type { Pair, Report, SiteConflict } from "@cfs/sites/protocol";
 import { lineOf, reason } from "../admin/reasons.ts";
 
@@ -13,7 +13,7 @@ const noFigures = { lagSeconds: 0, lagBytes: 0, skewMs: 0, roundTripMs: 0, confl
 const noTraffic = { bytesPerSec: 0, sentBytes: 0, receivedBytes: 0, currentBytesPerSec: 0 };
 export const firstReport: Report = { state: "starting", problem: "", snapshot: "", ...noFigures, ...noTraffic };
 
-type Facts = Omit<SiteInfo, "warnings">;
+type Facts = Omit<SiteInfo, "warnings" | "keySinceMs" | "isChangingKeys">;
 
 const isBroken = ({ state }: Facts): boolean => state === "disconnected" || state === "stuck" || state === "left";
 /** The two ways of a greeting need not take the same time. */
@@ -45,6 +45,8 @@ export function siteInfo(pair: Pair, report: Report): SiteInfo {
   const facts = { id: shownId(pair), path, role, peerClusterId, address, users, groups, ...report, ...texts };
   return {
     ...facts,
+    keySinceMs: pair.keySinceMs ?? 0,
+    isChangingKeys: isChangingKeys(pair),
     warnings: siteReasons(facts)
       .filter(({ level }) => level !== "note")
       .map(lineOf),

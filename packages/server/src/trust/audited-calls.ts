@@ -92,6 +92,7 @@ export function auditedCalls(calls: Handlers<AdminService>, witnesses: Witnesses
     siteAdd: unary("add site", calls.siteAdd),
     siteSet: unary("set site", calls.siteSet),
     sitePromote: unary("promote site", calls.sitePromote),
+    siteRotate: unary("rotate site keys", calls.siteRotate),
     siteRemove: unary("remove site", calls.siteRemove),
     siteResolve: unary("resolve conflict", calls.siteResolve),
     sitePause: unary("pause site", calls.sitePause),

@@ -6,9 +6,10 @@ import type { AddressInfo } from "node:net";
 import { CfsError, rootInode, silentLogger, systemClock, systemRandom } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { createAuthority } from "@cfs/trust";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { Conduit } from "../conduit/conduit.ts";
 import type { Pair } from "../pair.ts";
+import { nextKeyStep } from "../program/key-rotation.ts";
 import { cardOf, invite, join, redeem } from "../program/pairing.ts";
 import type { Orders } from "../protocol.ts";
 import { messageBytesMax } from "./frame-format.ts";
@@ -112,6 +113,26 @@ test("a site with another certificate gets no answer", async () => {
   const lane = new Lane({ ...parts, traffic: new Traffic(parts.clock), answer: async (_, bytes) => bytes }, socket);
   await expect(lane.call("call", Buffer.from("list"))).rejects.toThrow("UNREACHABLE");
   expect([one.answerCount, one.link.isUp]).toEqual([0, false]);
+});
+
+test("the link goes on with new keys, and an old key opens nothing any more", async () => {
+  using one = await invited();
+  using other = new End({ ...(await joined(one.token)), wantsNewKey: true });
+  const [oldOne, oldOther] = [one.pair, other.pair];
+  for (let turn = 0; turn < 8; turn++) {
+    for (const end of [one, other]) {
+      expect(await end.echoes(Buffer.from("x"))).toBe(true);
+      await end.link.greet();
+      end.pair = { ...end.pair, ...(await nextKeyStep(parts, end.pair, end.link.peer?.keys)) };
+    }
+  }
+  expect([one.pair.own.key === oldOne.own.key, other.pair.own.key === oldOther.own.key]).toEqual([false, false]);
+  using close = vi.spyOn(Lane.prototype, "close");
+  one.link.retireLanes();
+  expect(close).toHaveBeenCalledWith("the other site has a new key");
+  await expect.poll(() => one.echoes(Buffer.from("y")).catch(() => false)).toBe(true);
+  using thief = new End({ ...other.pair, own: oldOther.own });
+  await expect.poll(() => thief.link.problem).toContain("does not know the certificate");
 });
 
 test("both ends learn the skew and the lower limit", async () => {

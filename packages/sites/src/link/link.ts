@@ -12,7 +12,7 @@ import { Lane, laneCallsMax } from "./lane.ts";
 import type { Topic } from "./lane.ts";
 import { decodeJson, encodeJson, helloSchema } from "./messages.ts";
 import type { Card, Hello } from "./messages.ts";
-import { listenAt, reach } from "./route.ts";
+import { isPeer, listenAt, reach } from "./route.ts";
 import type { Route } from "./route.ts";
 import { owned, secure } from "./sockets.ts";
 import type { Secured, SocketParts } from "./sockets.ts";
@@ -40,6 +40,8 @@ const laneCount = 8;
 const helloEveryMs = 2_000;
 const strangerMs = 15_000;
 const samplesMax = 5;
+/** Both sites may close so many at once, and the link stays up. */
+const retiredAtOnce = 2;
 
 /** The first meeting, at which the inviter learns the certificate of this site. */
 export async function introduce(clock: Clock, route: Route, card: Card, secret: string): Promise<Card> {
@@ -67,6 +69,7 @@ export class Link implements Disposable {
   readonly #run: string;
   readonly #beganMs: number;
   readonly #lanes = new Set<Lane>();
+  readonly #fingerprints = new WeakMap<Lane, string>();
   readonly #turns = new Fifo<() => void>();
   #up: PromiseWithResolvers<void> = Promise.withResolvers();
   #samples: readonly ClockSample[] = [];
@@ -116,6 +119,14 @@ export class Link implements Disposable {
     for (const lane of this.#lanes) if (lane.callCount > 0) lane.close("this site has stopped its calls");
   }
 
+  /** Closes some lanes that a former key of the other site has opened. They connect again. */
+  retireLanes(): void {
+    const route = this.#parts.route();
+    const retired = [...this.#lanes].filter((lane) => !isPeer(route, this.#fingerprints.get(lane) ?? ""));
+    retired.sort((one, other) => one.callCount - other.callCount);
+    for (const lane of retired.slice(0, retiredAtOnce)) lane.close("the other site has a new key");
+  }
+
   /** Exchanges the cards now. */
   async greet(lane: Lane = this.#idlest()): Promise<void> {
     const { clock } = this.#parts;
@@ -148,9 +159,9 @@ export class Link implements Disposable {
   }
 
   async #listen(): Promise<void> {
-    const [{ listen, own }, { signal }] = [this.#parts.route(), this.#stop];
+    const [{ listen }, { signal }] = [this.#parts.route(), this.#stop];
     const server = await listenAt(parseAddress(listen), (socket) => {
-      secure(this.#sockets, owned(this.#sockets, socket), own, true).then(
+      secure(this.#sockets, owned(this.#sockets, socket), this.#parts.route().own, true).then(
         (secured) => this.#open(secured),
         (reason: unknown) => this.#parts.logger.debug("a connection was no site", { reason: CfsError.from(reason).text }),
       );
@@ -184,7 +195,8 @@ export class Link implements Disposable {
       return this.#hello();
     };
     const lane: Lane = new Lane({ clock, traffic: this.traffic, answer }, socket);
-    lane.isAdmitted = fingerprint === route().peerFingerprint;
+    lane.isAdmitted = isPeer(route(), fingerprint);
+    this.#fingerprints.set(lane, fingerprint);
     clock.after(strangerMs, () => this.#lanes.has(lane) || lane.close("the other end has not said who it is"));
     return lane;
   }

@@ -4,6 +4,17 @@ import { z } from "zod";
 import { addressesMax, roles } from "../pair.ts";
 import type { Role } from "../replica/ports.ts";
 
+export const keyNumberMax: number = 2 ** 40;
+
+/** The fingerprints of a rotation (program/key-rotation.ts). `next` and `accepted` may be empty. */
+export interface KeyCard {
+  readonly number: number;
+  readonly present: string;
+  readonly next: string;
+  /** The next one of the other site. */
+  readonly accepted: string;
+}
+
 /** What a site says about itself. */
 export interface Card {
   readonly clusterId: string;
@@ -15,6 +26,8 @@ export interface Card {
   readonly bytesPerSec: number;
   /** Where it listens, on each server that may coordinate. */
   readonly addresses: readonly string[];
+  /** Release 0.2.0 sends none. */
+  readonly keys?: KeyCard | undefined;
 }
 
 /** The first message of each lane, and its answer. Sites repeat it while they are connected. */
@@ -36,6 +49,9 @@ function isAddress(text: string): boolean {
 
 export const addressSchema: z.ZodType<string> = z.string().refine(isAddress);
 
+const fingerprint = z.hex().length(64);
+const fingerprintOrNone = fingerprint.or(z.literal(""));
+
 export const helloSchema: z.ZodType<Hello> = z.object({
   clusterId: z.hex().length(32),
   path: z.string().max(4096),
@@ -44,6 +60,9 @@ export const helloSchema: z.ZodType<Hello> = z.object({
   isLeaving: z.boolean(),
   bytesPerSec: z.int().min(0),
   addresses: z.array(addressSchema).max(addressesMax),
+  keys: z
+    .object({ number: z.int().min(0).max(keyNumberMax), present: fingerprint, next: fingerprintOrNone, accepted: fingerprintOrNone })
+    .optional(),
   run: z.string().max(64),
   timeMs: z.int().min(0).max(8e15),
   secret: z.hex().max(64),

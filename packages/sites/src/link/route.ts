@@ -11,13 +11,17 @@ import type { Pair } from "../pair.ts";
 import { dial, meet, secure } from "./sockets.ts";
 import type { Secured, SocketParts } from "./sockets.ts";
 
-export type Route = Pick<Pair, "id" | "isInviter" | "own" | "peerFingerprint" | "listen" | "addresses" | "conduit">;
+export type Route = Pick<Pair, "id" | "isInviter" | "own" | "peerFingerprint" | "peerNextFingerprint" | "listen" | "addresses" | "conduit">;
 
 export interface Reached extends Secured {
   readonly address: string;
 }
 
 const connectionsMax = 128;
+
+export function isPeer({ peerFingerprint, peerNextFingerprint }: Route, fingerprint: string): boolean {
+  return fingerprint === peerFingerprint || fingerprint === peerNextFingerprint;
+}
 
 export async function listenAt(address: Address, onSocket: (socket: Socket) => void): Promise<Server> {
   const server = Object.assign(createServer({ noDelay: true }, onSocket), { maxConnections: connectionsMax });
@@ -33,7 +37,7 @@ async function reachAt(parts: SocketParts, route: Route, address: string, lane: 
   const plain = await (conduit === "" ? dial(parts, address) : meet(parts, conduit, { place, isInviter }));
   const secured = await secure(parts, plain, route.own, isInviter);
   // The inviter judges the other end by its greeting.
-  if (isInviter || secured.fingerprint === route.peerFingerprint) return { ...secured, address };
+  if (isInviter || isPeer(route, secured.fingerprint)) return { ...secured, address };
   secured.socket.destroy();
   const next = "a newer token replaces an older one; see on the other site: cfs admin site status";
   throw new CfsError("KEY_REJECTED", `the site at ${address} is not the one that the token names`, { details: { next } });

@@ -10,6 +10,7 @@ import { formatSiteToken, parseSiteToken } from "../link/site-token.ts";
 import { addressesMax, counterpart } from "../pair.ts";
 import type { Pair } from "../pair.ts";
 import type { Orders } from "../protocol.ts";
+import { keyCardOf } from "./key-rotation.ts";
 
 export interface PairingParts {
   readonly clock: Clock;
@@ -42,6 +43,7 @@ export function cardOf(pair: Pair, orders: Orders): Card {
     bytesPerSec,
     isLeaving: false,
     addresses: addressesOf(pair, orders),
+    keys: keyCardOf(pair),
   };
 }
 
@@ -59,6 +61,7 @@ async function newPair(
     root,
     path,
     own,
+    keySinceMs: Math.floor(wallMs(clock)),
     ...peer,
     ...route,
     role: "both",

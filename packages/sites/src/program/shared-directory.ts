@@ -16,6 +16,7 @@ import { conflictsListedMax } from "../protocol.ts";
 import type { HostCalls, Orders, Report } from "../protocol.ts";
 import type { ReplicaPorts, ReplicaStatus, SiteReplica, Verification } from "../replica/ports.ts";
 import { Replica } from "../replica/replica.ts";
+import { nextKeyStep } from "./key-rotation.ts";
 import { cardOf, listenAddress, redeem } from "./pairing.ts";
 
 export interface SharedParts {
@@ -36,7 +37,11 @@ const linkWaitMs = 5_000;
 const rateWindowMs = 5_000;
 
 function problemText({ code, text, details }: CfsError, where: string): string {
-  const cures: Partial<Record<string, string>> = { NO_SPACE: "free some space or add a drive", QUOTA: "raise the quota or delete files" };
+  const cures: Partial<Record<string, string>> = {
+    NO_SPACE: "free some space or add a drive",
+    QUOTA: "raise the quota or delete files",
+    NOT_PERMITTED: "other files go on, and this change arrives when the lock or the flag ends",
+  };
   const next = details["next"] ?? cures[code];
   return `${where}: ${code}: ${text}${next === undefined ? "" : `; ${next}`}`;
 }
@@ -95,6 +100,13 @@ export class SharedDirectory {
       views: connected.remote,
       history: host,
       snapshots: { create: (name) => host.snapshotCreate(id, name), list: host.snapshotList, remove: host.snapshotRemove },
+      cluster: {
+        hasRetentionDefault: host.hasRetentionDefault,
+        openAmong: host.openAmong,
+        shrinkTrash: host.shrinkTrash,
+        successor: () => host.successor(id),
+        share: (next) => host.change(id, { root: next }),
+      },
       ask: async (request) => {
         this.#mustRun();
         return this.#link.call(request).finally(() => connected.remote.checkLeases());
@@ -172,6 +184,19 @@ export class SharedDirectory {
       };
     }
     if (pair.isPaused !== before.isPaused || pair.role !== before.role || pair.bytesPerSec !== before.bytesPerSec) await this.#tell();
+    await this.#rotateKeys();
+  }
+
+  /** Only `follow` changes the keys, so each step begins with what the last one has stored. */
+  async #rotateKeys(): Promise<void> {
+    const [{ host, logger }, link] = [this.#parts, this.#link];
+    const change = await nextKeyStep(this.#parts, this.#pair, link.isUp ? link.peer?.keys : undefined);
+    link.retireLanes();
+    if (Object.keys(change).length === 0) return;
+    await host.change(this.#pair.id, change);
+    this.#pair = { ...this.#pair, ...change };
+    if (change.own !== undefined) logger.info("this site has a new key for its link", { path: this.#pair.path });
+    await this.#tell();
   }
 
   /** If the other site does not hear it now, the next greeting tells it. */

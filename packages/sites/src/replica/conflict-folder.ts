@@ -5,23 +5,27 @@
  *
  * Invariant: an entry gets its name only when it is complete and durable.
  */
+import { draftName } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { Inode } from "@cfs/namespace";
 import { pagesOf } from "@cfs/vfs";
 import type { LiveTree } from "@cfs/vfs";
 import { nullOn } from "./contents.ts";
 import { Edit } from "./edit.ts";
+import { acrossBorders } from "./free-space.ts";
 import { isConflictId } from "./item-format.ts";
 import type { Node, Place } from "./item-format.ts";
 import { xattrsOf } from "./nodes.ts";
 import type { ReplicaPorts, ReplicaSettings, SiteConflict } from "./ports.ts";
 import { decode, encode, malformed } from "./shape-format.ts";
 import { conflictsFolder } from "./shared-tree.ts";
+import type { Scrap } from "./site-drafts.ts";
 import { noteShape } from "./state-format.ts";
 import type { ConflictNote } from "./state-format.ts";
 
 const noteName = "trusted.cfs.conflict";
-const draftName = "draft" as Name;
+/** That of this release, and that of release 0.2.0. */
+const draftNames = [draftName("site", "version"), "draft" as Name] as const;
 
 export interface Version {
   readonly node: Node;
@@ -48,20 +52,22 @@ export function withNote(node: Node, note: ConflictNote | null): Node {
 
 /** Durable when it returns. */
 export async function putVersion(
-  { vfs: { liveTree }, clock }: ReplicaPorts,
+  ports: ReplicaPorts,
   { node, fill, beside }: Version,
   draft: Place,
   to: Place,
   victim: Edit | null,
 ): Promise<void> {
-  const [sync, time] = [liveTree.watchDurability(), clock.wallTime()];
+  const { liveTree } = ports.vfs;
+  const [sync, time] = [liveTree.watchDurability(), ports.clock.wallTime()];
   await Edit.discard(liveTree, draft, time);
   try {
     const edit = await Edit.make(liveTree, draft, node, time, beside);
     await fill?.(edit);
     await edit.finish(node);
     await sync();
-    await edit.rename(draft, to, victim);
+    const move = { inode: edit.inode, from: draft.parent, to: to.parent, victim: victim?.inode };
+    await acrossBorders(ports, move, (crosses) => edit.rename(draft, to, victim, crosses));
     await sync();
   } finally {
     await Edit.discard(liveTree, draft, time);
@@ -75,8 +81,10 @@ export class ConflictFolder {
   readonly #ports: ReplicaPorts;
   readonly #settings: ReplicaSettings;
   readonly #tree: LiveTree;
+  readonly #scrap: Scrap;
 
-  constructor(ports: ReplicaPorts, settings: ReplicaSettings, ino: InodeNumber) {
+  constructor(ports: ReplicaPorts, settings: ReplicaSettings, ino: InodeNumber, scrap: Scrap) {
+    this.#scrap = scrap;
     this.ino = ino;
     this.#ports = ports;
     this.#settings = settings;
@@ -92,7 +100,13 @@ export class ConflictFolder {
   }
 
   async recount(): Promise<void> {
-    this.count = (await this.#tree.existing(this.ino)).entryCount - Number(await this.has(draftName));
+    const drafts = await Promise.all(draftNames.map((name) => this.has(name)));
+    this.count = (await this.#tree.existing(this.ino)).entryCount - drafts.filter(Boolean).length;
+  }
+
+  /** What a kill has left. No `add` may be under way. */
+  async discardDrafts(): Promise<void> {
+    for (const name of draftNames) await this.#scrap.discard(this.#at(name)).catch(nullOn("NOT_PERMITTED"));
   }
 
   #shown(id: string, note: Uint8Array, sizeBytes: number): SiteConflict {
@@ -106,7 +120,7 @@ export class ConflictFolder {
     if (await this.has(id)) return;
     const { node } = version;
     const conflict = this.#shown(id, xattrsOf(node).get(noteName) ?? malformed("a conflict without a note"), node.sizeBytes);
-    await putVersion(this.#ports, version, this.#at(draftName), this.#at(id), null);
+    await putVersion(this.#ports, version, this.#at(draftNames[0]), this.#at(id), null);
     await this.recount();
     this.#ports.onConflict(conflict);
   }
@@ -126,7 +140,7 @@ export class ConflictFolder {
   }
 
   async remove(id: string): Promise<void> {
-    await Edit.discard(this.#tree, this.#at(id), this.#ports.clock.wallTime());
+    await this.#scrap.discard(this.#at(id));
     await this.recount();
   }
 

@@ -6,7 +6,7 @@
  * Invariant: a former winner stays until the other site cannot choose it any more.
  */
 import { hash } from "node:crypto";
-import { CfsError } from "@cfs/core";
+import { CfsError, draftName } from "@cfs/core";
 import type { InodeNumber, Name, Serial } from "@cfs/core";
 import { live } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
@@ -14,18 +14,21 @@ import { pagesOf } from "@cfs/vfs";
 import type { LiveTree } from "@cfs/vfs";
 import { putVersion, withNote } from "./conflict-folder.ts";
 import type { ConflictFolder, Listed } from "./conflict-folder.ts";
-import { partsOf } from "./contents.ts";
+import { nullOn, partsOf } from "./contents.ts";
 import { Edit } from "./edit.ts";
+import { acrossBorders } from "./free-space.ts";
 import type { Node, Place } from "./item-format.ts";
 import { contentTagOf, msOf, nodeOf } from "./nodes.ts";
 import type { ReplicaPorts, ReplicaSettings } from "./ports.ts";
 import { SharedTree } from "./shared-tree.ts";
+import type { Scrap } from "./site-drafts.ts";
 import type { ConflictNote } from "./state-format.ts";
 
 export interface DecisionsParts {
   readonly ports: ReplicaPorts;
   readonly settings: ReplicaSettings;
   readonly conflicts: ConflictFolder;
+  readonly scrap: Scrap;
   /** Orders the decisions of both sites. It outlives this object, as a command may. */
   readonly turns: Serial;
 }
@@ -48,8 +51,17 @@ export class Decisions {
     this.#now = new SharedTree(parts.ports, parts.settings.root, live);
   }
 
-  #at(id: string, what: "upheld" | "overturned" | "draft"): Place {
+  #at(id: string, what: "upheld" | "overturned"): Place {
     return { parent: this.ino, name: `${id}.${what}` as Name };
+  }
+
+  /** It lies here and not beside its target, so the next start finds what a kill has left. */
+  get #draft(): Place {
+    return { parent: this.ino, name: draftName("site", "decision") };
+  }
+
+  discardDraft(): Promise<void> {
+    return this.#parts.turns.run(() => this.#parts.scrap.discard(this.#draft));
   }
 
   #edit(inode: Inode): Edit {
@@ -69,12 +81,20 @@ export class Decisions {
       const listed = await conflicts.find(id);
       if (listed === null)
         throw new CfsError("NOT_FOUND", "there is no conflict with this id", { details: { next: "see: cfs admin site conflicts" } });
+      await this.#discardFormerDraft(listed);
       const hasMineWon = listed.note.hasFirstWon === settings.isFirst;
       await (hasMineWon === (keep === "mine") ? this.#uphold(listed) : this.#overturn(listed));
       await sync();
       await conflicts.remove(id);
       await sync();
     });
+  }
+
+  /** Release 0.2.0 wrote the loser beside its target, and a kill left it there. */
+  async #discardFormerDraft({ id, note }: Listed): Promise<void> {
+    const directory = await this.#now.at(namesOf(note.path).slice(0, -1));
+    if (directory?.kind !== "directory") return;
+    await this.#parts.scrap.discard({ parent: directory.ino, name: `.cfs-site-${id}` as Name }).catch(nullOn("NOT_PERMITTED"));
   }
 
   /** The other site does not list the conflict any more. */
@@ -87,13 +107,12 @@ export class Decisions {
 
   /** Behind a merge: the other site has heard of the decisions in our base, and told its own. */
   sweep({ source }: SharedTree): Promise<void> {
-    const { conflicts, ports, turns } = this.#parts;
+    const { conflicts, scrap, turns } = this.#parts;
     return turns.run(async () => {
       for await (const entries of pagesOf(this.#tree, await this.#tree.existing(this.ino), false)) {
         for (const { name, inode } of entries) {
           const [before, open] = await Promise.all([source.child(this.ino, name), source.child(conflicts.ino, conflictIdOf(name))]);
-          if (before?.ino === inode.ino && open === null)
-            await Edit.discard(this.#tree, { parent: this.ino, name }, ports.clock.wallTime());
+          if (before?.ino === inode.ino && open === null) await scrap.discard({ parent: this.ino, name }).catch(nullOn("NOT_PERMITTED"));
         }
       }
     });
@@ -107,7 +126,7 @@ export class Decisions {
     // A decision that has failed leaves the conflict open, and mostly the winner in its place.
     const open = await conflicts.find(id);
     const present = open && (await this.#now.at(namesOf(open.note.path)));
-    if (present !== null && contentTagOf(present) === open?.note.winnerTag) return this.#edit(former).unlink(at);
+    if (present !== null && contentTagOf(present) === open?.note.winnerTag) return this.#parts.scrap.remove(at, former);
     await conflicts.adopt(hash("sha256", `${id} ${former.ino}`).slice(0, 12), former, at);
   }
 
@@ -115,7 +134,7 @@ export class Decisions {
   async #uphold({ id, place, loser }: Listed): Promise<void> {
     const [edit, to] = [this.#edit(loser), this.#at(id, "upheld")];
     await this.#reopen(id);
-    await Edit.discard(this.#tree, to, edit.time);
+    await this.#parts.scrap.discard(to);
     await edit.rename(place, to);
     if (loser.kind === "file") await edit.set({ sizeBytes: 0 });
   }
@@ -127,8 +146,8 @@ export class Decisions {
     const node = withNote(await nodeOf(this.#tree, former), { ...note, hasFirstWon: !note.hasFirstWon, timeMs: msOf(time), ...change });
     const fill = (copy: Edit): Promise<void> => copy.clone(this.#now, former);
     const version = note.kind === "attributes" ? { node: { ...node, sizeBytes: 0 } } : { node, beside: former.ino, fill };
-    await Edit.discard(this.#tree, to, time);
-    await putVersion(ports, version, this.#at(id, "draft"), to, null);
+    await this.#parts.scrap.discard(to);
+    await putVersion(ports, version, this.#draft, to, null);
   }
 
   async #overturn(listed: Listed): Promise<void> {
@@ -150,11 +169,12 @@ export class Decisions {
     const to = await placeAt(now, otherPath);
     if (edit === null || (await now.child(to)) !== null) return cannot("it is gone, or its other name is taken");
     await this.#hold(listed, listed.loser, { path: otherPath, otherPath: path });
-    await edit.rename(at, to);
+    const move = { inode: edit.inode, from: at.parent, to: to.parent };
+    await acrossBorders(this.#parts.ports, move, (crosses) => edit.rename(at, to, null, crosses));
   }
 
   async #replace(listed: Listed, node: Node, at: Place, edit: Edit | null): Promise<void> {
-    const [{ id, loser, note }, now] = [listed, this.#now];
+    const [{ loser, note }, now] = [listed, this.#now];
     if (edit !== null) {
       const { inode } = edit;
       if (inode.kind === "directory") return cannot("a directory has its name");
@@ -167,7 +187,7 @@ export class Decisions {
       if (note.kind === "content" && inode.kind === "file" && inode.nlink > 1) return overwrite(now, edit, loser, node);
     }
     const version = { node, beside: loser.ino, fill: (copy: Edit) => copy.clone(now, loser) };
-    await putVersion(this.#parts.ports, version, { ...at, name: `.cfs-site-${id}` as Name }, at, edit);
+    await putVersion(this.#parts.ports, version, this.#draft, at, edit);
   }
 }
 

@@ -5,7 +5,7 @@
  * or a name that the change uses. Check and change are one step under the lease to write.
  */
 import type { InodeNumber } from "@cfs/core";
-import { cloneBytesMax } from "@cfs/namespace";
+import { cloneBytesMax, isCached } from "@cfs/namespace";
 import type { FileSpan, Inode } from "@cfs/namespace";
 import type { AttributeChange, Caller, ChangeTerms, LiveTree, Time } from "@cfs/vfs";
 import { partsOf } from "./contents.ts";
@@ -45,10 +45,12 @@ export class Edit {
   static async make(tree: LiveTree, at: Place, { kind, rdev, target }: Node, time: Time, beside?: InodeNumber): Promise<Edit> {
     const node = { kind, rdev, target: target && new Uint8Array(target), mode: kind === "directory" ? 0o700 : 0o600, umask: 0 };
     const make = (): Promise<Inode> => tree.make(at, beside === undefined ? node : { ...node, beside }, superuser);
-    return new Edit(tree, await tree.under({ time, holds: names(at, undefined) }, make), time);
+    // No snapshot would show the inode in a cache, so it would count as removed.
+    const holds: Holds = (state) => names(at, undefined)(state) && !isCached(state.inode(at.parent) as Inode);
+    return new Edit(tree, await tree.under({ time, holds }, make), time);
   }
 
-  /** Removes a file of our own making, if it is there. */
+  /** Removes a draft, if it is there. */
   static async discard(tree: LiveTree, at: Place, time: Time): Promise<void> {
     const inode = await tree.child(at.parent, at.name);
     if (inode !== null) await new Edit(tree, inode, inode.nlink > 1 ? ctimeOf(inode) : time).unlink(at);
@@ -60,10 +62,14 @@ export class Edit {
     return now !== null && now.nlink > 0 && (now.kind === "directory" || isSameTime(ctimeOf(now), this.#ctime));
   }
 
-  async #change(change: (tree: LiveTree, ino: InodeNumber) => unknown, ...conditions: readonly Holds[]): Promise<void> {
+  async #change(
+    change: (tree: LiveTree, ino: InodeNumber) => unknown,
+    conditions: readonly Holds[] = [],
+    crossesBorders = false,
+  ): Promise<void> {
     const { time } = this;
     const holds: Holds = (state) => conditions.every((condition) => condition(state)) && this.#isUntouched(state);
-    await this.#tree.under({ time, holds }, () => change(this.#tree, this.inode.ino));
+    await this.#tree.under({ time, holds, crossesBorders }, () => change(this.#tree, this.inode.ino));
     this.#ctime = time;
   }
 
@@ -109,20 +115,20 @@ export class Edit {
     await this.set({ ...withMode(mode), atime, mtime });
   }
 
-  link(at: Place): Promise<void> {
-    return this.#change((tree, ino) => tree.link(ino, at, superuser), names(at, undefined));
+  link(at: Place, crossesBorders = false): Promise<void> {
+    return this.#change((tree, ino) => tree.link(ino, at, superuser), [names(at, undefined)], crossesBorders);
   }
 
   unlink(at: Place): Promise<void> {
-    return this.#change((tree) => tree.unlink(this.inode, at, superuser), names(at, this.inode.ino));
+    return this.#change((tree) => tree.unlink(this.inode, at, superuser), [names(at, this.inode.ino)]);
   }
 
   /** `victim` has the new name now. */
-  async rename(from: Place, to: Place, victim: Edit | null = null): Promise<void> {
+  async rename(from: Place, to: Place, victim: Edit | null = null, crossesBorders = false): Promise<void> {
     // A rename would give our time to a file that lives on.
-    if (victim !== null && victim.inode.nlink > 1) return victim.unlink(to).then(() => this.rename(from, to));
+    if (victim !== null && victim.inode.nlink > 1) return victim.unlink(to).then(() => this.rename(from, to, null, crossesBorders));
     const conditions = [names(from, this.inode.ino), names(to, victim?.inode.ino)];
     if (victim !== null) conditions.push((state) => victim.#isUntouched(state));
-    await this.#change((tree, ino) => tree.replace(ino, from, to, superuser), ...conditions);
+    await this.#change((tree, ino) => tree.replace(ino, from, to, superuser), conditions, crossesBorders);
   }
 }

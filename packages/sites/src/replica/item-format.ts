@@ -67,7 +67,7 @@ export type Item =
   | ({ readonly type: "drop" } & Place)
   /** `ino` is the copy of the receiver's inode `yours`. */
   | { readonly type: "pair"; readonly ino: InodeNumber; readonly yours: InodeNumber }
-  /** A put of the last round has not arrived. The numbers are those of that put. */
+  /** A put or a loser of the last round has not arrived. The numbers are those of that item. */
   | ({ readonly type: "missed"; readonly ino: InodeNumber; readonly wasRemoved: boolean } & Place)
   | Loser
   /** `isUpheld`: an administrator of the sender has chosen the winner. */
@@ -84,8 +84,9 @@ export function isConflictId(text: string): boolean {
 
 export const nameShape: Shape<Name> = checked(latin1 as Shape<Name>, (text) => nameError(text) === null, "a wrong name");
 export const offsetShape: Shape<number> = upTo(fileSizeMax);
+export const inoShape: Shape<InodeNumber> = checked(count as Shape<InodeNumber>, (number) => number >= rootInode, "a wrong inode number");
 
-const ino = checked(count as Shape<InodeNumber>, (number) => number >= rootInode, "a wrong inode number");
+const ino = inoShape;
 const conflictId = checked(nameShape, isConflictId, "a wrong id of a conflict");
 const id = upTo(0xffff_ffff);
 const moment = record<Moment>({ sec: signed, nsec: upTo(999_999_999) });

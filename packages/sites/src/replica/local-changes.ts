@@ -16,7 +16,7 @@ export async function localChanges({ ports, store, conflicts }: Site, base: Shar
   const isInside = async (ino: InodeNumber): Promise<boolean> => (await base.directory(ino)) !== null;
   const counts = async (record: ChangedRecord): Promise<boolean> => {
     if (record.kind === "inode") return (await store.isPaired(record.ino)) && (await base.placeOf(await base.inode(record.ino))) !== null;
-    return record.parent === conflicts.ino ? isConflictId(record.name) : !base.isReserved(record) && isInside(record.parent);
+    return record.parent === conflicts.ino ? isConflictId(record.name) : !base.isHidden(record) && isInside(record.parent);
   };
   const found: ChangedRecord[] = [];
   let [from, readCount]: [HistoryPosition | null, number] = [null, 0];
@@ -28,6 +28,29 @@ export async function localChanges({ ports, store, conflicts }: Site, base: Shar
     from = page.next;
   } while (from !== null && readCount < versionsMax);
   return from === null && found.length === 0 ? null : found;
+}
+
+/** Whether the older snapshot has data of shared files that the newer one lacks. */
+export async function holdsData({ ports, store }: Site, older: SharedTree, newer: SharedTree): Promise<boolean> {
+  const hasLost = async (ino: InodeNumber): Promise<boolean> => {
+    const before = (await store.isPaired(ino)) ? await older.inode(ino) : null;
+    if (before === null || !before.hasExtents) return false;
+    const inode = await newer.inode(ino);
+    if (inode === null || inode.sizeBytes < before.sizeBytes) return true;
+    const { spans } = await newer.contents.since(older.contents, before, inode);
+    return spans.some(({ offsetBytes }) => offsetBytes < before.sizeBytes);
+  };
+  let from: HistoryPosition | null = null;
+  do {
+    const page: HistoryPage = await ports.history.changes({ older: older.cut, newer: newer.cut }, from);
+    for (const record of page.records) {
+      // An inode that is gone has no record of its own.
+      const ino = record.kind === "inode" ? record.ino : record.older?.ino;
+      if (ino !== undefined && (await hasLost(ino).catch(nullOn("STALE_HANDLE"))) === true) return true;
+    }
+    from = page.next;
+  } while (from !== null);
+  return false;
 }
 
 /** At least so many bytes wait. This does read live inodes, so it is for rare calls. */

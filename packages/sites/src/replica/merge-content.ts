@@ -1,5 +1,5 @@
 /** Brings their content and attributes into a file that both sites have. The inode stays. */
-import { assert, CfsError } from "@cfs/core";
+import { assert } from "@cfs/core";
 import { isSealed } from "@cfs/namespace";
 import type { FileSpan, Inode } from "@cfs/namespace";
 import { Edit } from "./edit.ts";
@@ -7,6 +7,7 @@ import { endOf } from "./item-format.ts";
 import type { Place, Put } from "./item-format.ts";
 import type { Claim, Merge } from "./merge.ts";
 import { ctimeOf, hasSameAttributes, isSameTime, mtimeOf, nodeOf } from "./nodes.ts";
+import { sealedRefusal } from "./refusals.ts";
 import { fact } from "./store.ts";
 import type { TheirFile } from "./their-file.ts";
 
@@ -40,7 +41,9 @@ export async function mergeContent(merge: Merge, update: Update): Promise<void> 
   }
   const node = await merge.mergedAttributes(before, inode, put.node, place);
   if (verdict === "equal") {
-    await edit.finish(node, merge.done);
+    // A locked file cannot get the mark, and needs nothing else.
+    if (isSealed(inode) && hasSameAttributes(node, await nodeOf(merge.tree, inode))) await merge.store.vouchFor(inode);
+    else await edit.finish(node, merge.done);
     return merge.store.learn(inode.ino, fact.taken);
   }
   const wanted = claim.isChanged ? { ...node, mtime: mtimeOf(inode) } : node;
@@ -50,7 +53,7 @@ export async function mergeContent(merge: Merge, update: Update): Promise<void> 
 async function takeContent(merge: Merge, { put, theirs, before, claim, place }: Update): Promise<void> {
   const { edit } = claim;
   const { inode } = edit;
-  if (isSealed(inode)) throw new CfsError("NOT_PERMITTED", "it is immutable, append-only or locked on this site");
+  if (isSealed(inode)) throw sealedRefusal();
   const isLost = claim.isChanged || claim.isForeign;
   const isWhole = put.content === "whole" || isLost || before === null || (await merge.store.knows(inode.ino, fact.missed));
   const spans = isWhole ? await theirs.wholeSpans() : put.spans;
@@ -89,14 +92,14 @@ function holesBetween(data: readonly FileSpan[], sizeBytes: number): FileSpan[] 
     .filter(({ lengthBytes }) => lengthBytes > 0);
 }
 
-/** After a failure, half a version must neither stay nor travel back. False if it has to stay. */
-export async function undoContent(merge: Merge, inode: Inode): Promise<boolean> {
+/**
+ * After a failure, half a version must not stay. If it has to, its mark keeps it out of the round.
+ */
+export async function undoContent(merge: Merge, inode: Inode): Promise<void> {
   const before = (await merge.base?.inode(inode.ino)) ?? null;
-  if (merge.hasMade(inode) || !(await isHalfWritten(merge, before, inode))) return true;
-  if (before === null) return false;
+  if (before === null || merge.hasMade(inode) || !(await isHalfWritten(merge, before, inode))) return;
   const edit = new Edit(merge.tree, inode, merge.busy);
   await restoreBase(merge, before, edit);
   edit.time = ctimeOf(before);
   await edit.set({ mtime: mtimeOf(before) });
-  return true;
 }

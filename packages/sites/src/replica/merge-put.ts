@@ -4,18 +4,22 @@
  *
  * Invariant: it may stop at any point and run again, also behind later items of its round.
  */
-import { rootInode } from "@cfs/core";
+import { CfsError, rootInode } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
+import { isCached, isImmutable, isSealed } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { Edit } from "./edit.ts";
-import { topPlace } from "./item-format.ts";
+import { acrossBorders, enteredQuotas, freedBy, mustFitQuotas } from "./free-space.ts";
+import { dataBytesOf, topPlace } from "./item-format.ts";
 import type { Place, Put } from "./item-format.ts";
 import { mergeContent } from "./merge-content.ts";
 import { renameLoser } from "./merge-drop.ts";
 import type { Merge } from "./merge.ts";
 import { hasSameAttributes, isSameKind, nodeOf } from "./nodes.ts";
+import { cacheRefusal, Refusal, sealedRefusal } from "./refusals.ts";
 import { malformed } from "./shape-format.ts";
 import { isSamePlace } from "./shared-tree.ts";
+import { isUnfinished } from "./site-drafts.ts";
 import type { Outcome } from "./state-format.ts";
 import { fact } from "./store.ts";
 import type { TheirFile } from "./their-file.ts";
@@ -39,6 +43,11 @@ export class PutMerge {
 
   async run(): Promise<Outcome> {
     const [{ store, base, now, site }, put] = [this.#merge, this.#put];
+    // Our snapshot would hide it, so our next round would remove it there.
+    if (isUnfinished(put.name) || this.#merge.ignored.get(put.parent)) {
+      if (put.node.kind === "directory") this.#merge.ignored.set(put.ino, true);
+      return "same";
+    }
     const to = put.ino === rootInode ? topPlace : await store.placeFor(put);
     if (to !== null && now.isReserved(to)) malformed("a reserved name");
     const ours = await store.oursFor(put.ino);
@@ -61,8 +70,11 @@ export class PutMerge {
     return mine.inode.kind === "directory" ? this.#directory(before, mine, to) : this.#file(before, mine, to);
   }
 
+  /** False if the directory is gone. Throws if it takes no new name. */
   async #isOpen(to: Place | null): Promise<boolean> {
-    return to !== null && (await this.#merge.now.directory(to.parent)) !== null;
+    const directory = to && (await this.#merge.now.directory(to.parent));
+    if (directory !== null && isCached(directory)) throw cacheRefusal();
+    return directory !== null;
   }
 
   #found(inode: Inode | null, place: Place | null): Found | null {
@@ -80,7 +92,7 @@ export class PutMerge {
     const { now } = this.#merge;
     const inode = await now.inode(ino);
     if (inode === null || to === topPlace) return this.#found(inode, to);
-    for (const hint of [to, before?.place, before && this.#merge.asideOf(before.place, ino), this.#merge.linked.get(ino)])
+    for (const hint of [to, before?.place, ...(before ? this.#merge.asidesOf(before.place, ino) : []), this.#merge.linked.get(ino)])
       if (hint && (await now.child(hint))?.ino === ino) return this.#found(inode, hint);
     return this.#found(inode, await now.placeOf(inode));
   }
@@ -101,15 +113,41 @@ export class PutMerge {
       return "taken";
     }
     if (twin !== null && (await this.#losesTo(twin, to))) return "declined";
-    const draft = merge.draftOf(to.parent, put.ino);
-    const edit = await this.#theirs.draft(draft, put.spans);
+    if (twin !== null) await merge.mustBeRemovable(twin, to);
+    const { draft, edit } = await this.#draft(to, twin);
     await edit.finish(put.node, merge.done);
     const room = await this.#makeRoom(to);
     if (room === null) return edit.unlink(draft).then(() => "declined");
-    await edit.rename(draft, to, room.victim);
+    await this.#rename(edit, draft, to, room.victim);
     await store.pair(put.ino, edit.inode.ino);
     if (!put.isOnlyName) merge.linked.set(edit.inode.ino, to);
     return "taken";
+  }
+
+  /** Beside its target as a rule, because it then lies in the right shard. */
+  async #draft(to: Place, twin: Inode | null): Promise<{ readonly draft: Place; readonly edit: Edit }> {
+    const [merge, put] = [this.#merge, this.#put];
+    const { ports } = merge.site;
+    const directory = await merge.tree.existing(to.parent);
+    const [near, far] = [merge.draftOf(to.parent, put.ino), merge.draftOf(merge.store.folder, put.ino)];
+    if (isImmutable(directory)) throw new Refusal("NOT_PERMITTED", "its directory is immutable on this site");
+    try {
+      // No draft could leave a directory that is append-only.
+      if (!isSealed(directory)) return { draft: near, edit: await this.#theirs.draft(near, put.spans) };
+    } catch (reason) {
+      // A file may fit a quota only in place of the one that it replaces.
+      const mayFit = CfsError.from(reason).code === "QUOTA" && twin !== null && !put.displaces;
+      if (!mayFit || (await enteredQuotas(ports, far.parent, to.parent)).length === 0) throw reason;
+      await Edit.discard(merge.tree, near, merge.busy);
+    }
+    const need = { bytes: dataBytesOf(put.spans), inodes: 1 };
+    mustFitQuotas(ports, await enteredQuotas(ports, far.parent, to.parent), need, freedBy(twin ?? undefined));
+    return { draft: far, edit: await this.#theirs.draft(far, put.spans) };
+  }
+
+  #rename(edit: Edit, from: Place, to: Place, victim: Edit | null): Promise<void> {
+    const move = { inode: edit.inode, from: from.parent, to: to.parent, victim: victim?.inode };
+    return acrossBorders(this.#merge.site.ports, move, (crosses) => edit.rename(from, to, victim, crosses));
   }
 
   /** Both sites have made the same thing under one name. */
@@ -150,10 +188,12 @@ export class PutMerge {
     if (isSamePlace(mine.place, to) || (before === null ? isCopy && put.isOnlyName : isSamePlace(before.place, to))) return "taken";
     if (to === null || !(await this.#isOpen(to))) return "orphaned";
     if (put.isOnlyName && before?.inode.nlink === 1 && mine.inode.nlink === 1) return this.#move(claim.edit, before, mine, to);
+    if (isSealed(mine.inode)) throw sealedRefusal();
     const room = await this.#makeRoom(to);
     if (room === null) return "declined";
     await room.victim?.unlink(to);
-    await claim.edit.link(to);
+    const move = { inode: mine.inode, from: mine.inode.ino, to: to.parent };
+    await acrossBorders(merge.site.ports, move, (crosses) => claim.edit.link(to, crosses));
     return "taken";
   }
 
@@ -161,16 +201,17 @@ export class PutMerge {
     const merge = this.#merge;
     // They still have it where it was before our move, which goes out again.
     if (await merge.store.knows(inode.ino, fact.missed)) return "declined";
-    const isAtRest = before !== null && [before.place, merge.asideOf(before.place, inode.ino)].some((one) => isSamePlace(one, place));
+    const isAtRest = before !== null && [before.place, ...merge.asidesOf(before.place, inode.ino)].some((one) => isSamePlace(one, place));
     if (!isAtRest && merge.isMineLater(inode, this.#put.node)) {
       await merge.record({ kind: "moved", winner: "mine", place, otherPlace: to });
       return "declined";
     }
+    await merge.mustBeRemovable(inode, place);
     const room = await this.#makeRoom(to);
     if (room === null) return "declined";
     if (!isAtRest) await merge.record({ kind: "moved", winner: "theirs", place: to, otherPlace: place });
     if (inode.kind === "directory") await room.victim?.unlink(to);
-    await edit.rename(place, to, inode.kind === "directory" ? null : room.victim);
+    await this.#rename(edit, place, to, inode.kind === "directory" ? null : room.victim);
     return "taken";
   }
 
@@ -197,15 +238,17 @@ export class PutMerge {
     const rival = await merge.tree.child(at.parent, at.name);
     if (rival === null) return { victim: null };
     if (await this.#losesTo(rival, at)) return null;
+    await merge.mustBeRemovable(rival, at);
+    if (await merge.isLeftOver(rival)) return merge.store.scrap.remove(at, rival).then(() => ({ victim: null }));
     const before = await this.#seenAs(rival, at);
+    const [aside] = merge.asidesOf(at, rival.ino);
     if (rival.kind === "directory") {
-      await (before === null ? renameLoser(merge, rival, at, at) : merge.editOf(rival).rename(at, merge.asideOf(at, rival.ino)));
+      await (before === null ? renameLoser(merge, rival, at, at) : merge.editOf(rival).rename(at, aside));
       return { victim: null };
     }
     const { edit, isChanged, isForeign } = await merge.claim(rival, before);
-    if (before !== null && this.#put.displaces) return edit.rename(at, merge.asideOf(at, rival.ino)).then(() => ({ victim: null }));
-    const isLost =
-      before === null ? !(await merge.isLeftOver(rival)) : isChanged || isForeign || (await merge.isLastLinkOfTheirs(before, rival));
+    if (before !== null && this.#put.displaces) return edit.rename(at, aside).then(() => ({ victim: null }));
+    const isLost = before === null || isChanged || isForeign || (await merge.isLastLinkOfTheirs(before, rival));
     if (isLost) await merge.keepMine("name", at, rival, this.#put.node);
     return { victim: edit };
   }

@@ -6,9 +6,9 @@
  * inode itself tells, also after a crash, whether a program has changed it.
  */
 import { hash } from "node:crypto";
-import { RecentMap } from "@cfs/core";
+import { draftName, RecentMap } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { isSealed, live, nameCookie } from "@cfs/namespace";
+import { isKeptTop, isSealed, live, nameCookie } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { markedTime, markOf } from "@cfs/vfs";
 import type { LiveTree, Time } from "@cfs/vfs";
@@ -20,6 +20,7 @@ import type { Node, Place } from "./item-format.ts";
 import { changedMsOf, contentTagOf, ctimeOf, isSameTime, mergeAttributes, msOf, nodeOf } from "./nodes.ts";
 import type { Ask } from "./peer.ts";
 import type { SiteConflict } from "./ports.ts";
+import { Refusal, Refusals, sealedRefusal } from "./refusals.ts";
 import { SharedTree } from "./shared-tree.ts";
 import { baseOf } from "./site.ts";
 import type { Site } from "./site.ts";
@@ -58,6 +59,11 @@ export class Merge {
   readonly done: Time;
   /** The first names of new files that will get more. */
   readonly linked: RecentMap<InodeNumber, Place> = new RecentMap(65_536);
+  /** Their directories that are drafts, or lie in one. Only release 0.2.0 sends such. */
+  readonly ignored: RecentMap<InodeNumber, true> = new RecentMap(65_536);
+  /** Our inodes whose put was refused. The drop of an old name is then no removal. */
+  readonly refused: RecentMap<InodeNumber, true> = new RecentMap(65_536);
+  readonly refusals: Refusals;
 
   constructor(site: Site, ask: Ask) {
     const { ports, settings, store, counts } = site;
@@ -66,6 +72,7 @@ export class Merge {
     this.tree = ports.vfs.liveTree;
     this.base = baseOf(site);
     this.now = new SharedTree(ports, settings.root, live);
+    this.refusals = new Refusals(this.now, store.cursor.donePages === 0 ? null : store.cursor.problem);
     this.ask = ask;
     this.downloads = new Downloads(ask, (count) => {
       counts.receivedBytes += count;
@@ -79,14 +86,39 @@ export class Merge {
     return this.base === null ? null : this.base.child(place);
   }
 
-  /** Where a file is written before it gets its name. */
-  draftOf(parent: InodeNumber, theirs: InodeNumber): Place {
-    return { parent, name: `.cfs-site-${this.store.cursor.stampMs.toString(36)}-${theirs.toString(36)}` as Name };
+  #idOf(ino: InodeNumber): string {
+    return `${this.store.cursor.stampMs.toString(36)}-${ino.toString(36)}`;
   }
 
-  /** Where an inode waits that must give up its name before it gets the next one. */
-  asideOf({ parent, name }: Place, ino: InodeNumber): Place {
-    return { parent, name: `${this.draftOf(parent, ino).name}-${nameCookie(name).toString(36)}` as Name };
+  /** Where a file is written before it gets its name. */
+  draftOf(parent: InodeNumber, theirs: InodeNumber): Place {
+    return { parent, name: draftName("site", this.#idOf(theirs)) };
+  }
+
+  /** The same, if release 0.2.0 has begun this round. */
+  formerDraftOf(parent: InodeNumber, theirs: InodeNumber): Place {
+    return { parent, name: `.cfs-site-${this.#idOf(theirs)}` as Name };
+  }
+
+  /**
+   * Where an inode waits that must give up its name before it gets the next one. It is a file of a
+   * user, so its name tells what it was. Release 0.2.0 has used the second place.
+   */
+  asidesOf({ parent, name }: Place, ino: InodeNumber): readonly [Place, Place] {
+    const id = `${this.#idOf(ino)}-${nameCookie(name).toString(36)}`;
+    const suffix = `.replaced-${id}`;
+    return [
+      { parent, name: `${name.slice(0, 255 - suffix.length)}${suffix}` as Name },
+      { parent, name: `.cfs-site-${id}` as Name },
+    ];
+  }
+
+  /** Else each try would list a conflict, or fetch a file, before the file system refuses. */
+  async mustBeRemovable(inode: Inode, at: Place): Promise<void> {
+    if (isSealed(inode)) throw sealedRefusal();
+    if (isSealed(await this.tree.existing(at.parent)))
+      throw new Refusal("NOT_PERMITTED", "its directory is immutable or append-only on this site");
+    if (isKeptTop(inode)) throw new Refusal("BUSY", "it is a cache or has a retention default on this site, so it stays in its place");
   }
 
   hasMade({ birthSec, birthNsec }: Inode): boolean {
@@ -134,9 +166,14 @@ export class Merge {
     const isChanged =
       (await this.store.knows(inode.ino, fact.missed | fact.kept | fact.taken)) ||
       (!isUntouched && (await this.differsFromBase(before, inode)));
-    const isForeign = this.site.settings.role === "copy" && !isUntouched;
+    const isForeign = this.site.settings.role === "copy" && (isChanged ? !isUntouched : !(await this.#isFromSource(before)));
     if (!isChanged && !isForeign) edit.time = this.done;
     return { edit, isChanged, isForeign };
+  }
+
+  /** In a new era, a file without a partner may be all that is left of what the source has lost. */
+  async #isFromSource(before: Inode | null): Promise<boolean> {
+    return before !== null && (await this.store.isPaired(before.ino)) && this.store.isTheirs(before);
   }
 
   /** They have written to it under a name that was removed here, so they count on its content. */

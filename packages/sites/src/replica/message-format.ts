@@ -1,13 +1,13 @@
 /**
  * The requests between sites, and their replies.
  *
- * Invariant: no request names an inode. It names an item of the round on offer, or a path below
- * the shared directory. So a site can read nothing else.
+ * Invariant: a request names an item of the round on offer, a path below the shared directory, or
+ * an inode that the sender finds there. So a site can read nothing else.
  */
 import { CfsError } from "@cfs/core";
-import type { Name } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
 import type { FileSpan } from "@cfs/namespace";
-import { nameShape, nodeShape, offsetShape, pageItemsMax, spansShape } from "./item-format.ts";
+import { inoShape, nameShape, nodeShape, offsetShape, pageItemsMax, spansShape } from "./item-format.ts";
 import type { Node } from "./item-format.ts";
 import type { Role } from "./ports.ts";
 import { bytes, checked, choice, count, flag, latin1, listOf, orNull, record, signed, union, upTo, utf8 } from "./shape-format.ts";
@@ -64,7 +64,8 @@ export type Question =
   | { readonly type: "read"; readonly pieces: readonly Piece[] }
   | { readonly type: "spans"; readonly file: FileRef }
   | { readonly type: "digest"; readonly file: FileRef; readonly offsetBytes: number }
-  | { readonly type: "list"; readonly names: readonly Name[]; readonly after: number };
+  | { readonly type: "list"; readonly names: readonly Name[]; readonly after: number }
+  | { readonly type: "uses"; readonly inos: readonly InodeNumber[] };
 
 export interface Request extends RoundId {
   readonly question: Question;
@@ -83,6 +84,13 @@ export interface Listed {
   readonly hash: string | null;
 }
 
+/** Of a live file of the sender. */
+export interface FileUse {
+  readonly isOpen: boolean;
+  /** Its `contentTagOf`. */
+  readonly tag: string;
+}
+
 export type Result<Value> = { readonly type: "value"; readonly value: Value } | ({ readonly type: "failure" } & Failure);
 
 export interface Replies {
@@ -93,6 +101,8 @@ export interface Replies {
   readonly spans: readonly FileSpan[];
   readonly digest: Digest;
   readonly list: { readonly entries: readonly Listed[]; readonly next: number | null };
+  /** Null for a file that is gone, or not inside. */
+  readonly uses: readonly (FileUse | null)[];
 }
 
 /** Of all pieces of a request. */
@@ -133,6 +143,7 @@ export const requestShape: Shape<Request> = record<Request>({
     spans: { file },
     digest: { file, offsetBytes: offsetShape },
     list: { names, after: count },
+    uses: { inos: listOf(inoShape, pageItemsMax) },
   }),
 });
 
@@ -164,4 +175,5 @@ export const replyShapes: { readonly [Type in keyof Replies]: Shape<Result<Repli
       next: orNull(count),
     }),
   ),
+  uses: resultOf(listOf(orNull(record<FileUse>({ isOpen: flag, tag: latin1 })), pageItemsMax)),
 };

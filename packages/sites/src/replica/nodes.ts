@@ -1,5 +1,5 @@
 /** Reads, compares and merges the attributes of inodes. */
-import { isOwnXattr } from "@cfs/namespace";
+import { isOwnXattr, openElsewhereName } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { markOf } from "@cfs/vfs";
 import type { Time, TreeSource } from "@cfs/vfs";
@@ -47,7 +47,7 @@ export async function nodeOf(source: Pick<TreeSource, "xattr">, inode: Inode): P
   const xattrs: Xattr[] = [];
   let bytes = 0;
   for (const name of inode.xattrNames) {
-    const value = isOwnXattr(name) ? null : await source.xattr(ino, name);
+    const value = isOwnXattr(name) || name === openElsewhereName ? null : await source.xattr(ino, name);
     if ((bytes += value?.length ?? 0) > xattrBytesMax) break;
     if (value !== null) xattrs.push({ name, value });
   }

@@ -30,15 +30,29 @@ export interface SiteSnapshots {
   remove(name: string): Promise<unknown>;
 }
 
+/** What only the coordinator knows, or can do. */
+export interface SiteCluster {
+  hasRetentionDefault(): Promise<boolean>;
+  /** Those that a program has open. */
+  openAmong(inos: readonly InodeNumber[]): Promise<readonly InodeNumber[]>;
+  /** The trash gives up so many bytes before their time, if it has them. */
+  shrinkTrash(bytes: number): Promise<void>;
+  /** The directory at the path of the shared one, if that was deleted. */
+  successor(): Promise<InodeNumber | null>;
+  /** The pair has this directory from now on. */
+  share(root: InodeNumber): Promise<void>;
+}
+
 /** Of a request and of a reply. */
 export const messageBytesMax: number = 8 << 20;
 
 export interface ReplicaPorts {
   /** A client of the whole file system that may act as root. */
-  readonly vfs: Pick<CachedVfs, "liveTree" | "statistics">;
+  readonly vfs: Pick<CachedVfs, "liveTree" | "statistics" | "quotas">;
   readonly views: Pick<SnapshotRemote, "viewAt">;
   readonly history: History;
   readonly snapshots: SiteSnapshots;
+  readonly cluster: SiteCluster;
   /** Calls `answer` of the other site, many at once. It must fail when the link is down. */
   readonly ask: (request: Uint8Array) => Promise<Uint8Array>;
   /** Lets the process do other work, and checks the leases afterwards. */
@@ -112,6 +126,6 @@ export interface SiteReplica {
   resolve(id: string, keep: "mine" | "theirs"): Promise<void>;
   /** Reads all of both sites. Rounds wait meanwhile. */
   verify(signal: AbortSignal, onProgress?: (soFar: Verification) => void): Promise<Verification>;
-  /** After `run` has ended: deletes its snapshots and its state. Files and losing versions stay. */
+  /** After `run` has ended: deletes its snapshots, drafts and state. Losing versions stay. */
   forget(): Promise<void>;
 }

@@ -3,91 +3,21 @@ import { rootInode } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import { accessAclName, inodeFlag } from "@cfs/namespace";
 import { aclBytes, aclText } from "@cfs/namespace/testing";
-import { Simulation, SitePair } from "@cfs/testkit/sim";
-import type { PathShell, SimSite } from "@cfs/testkit/sim";
+import { script, SiteBed as Bed } from "@cfs/testkit/sim";
+import type { SimSite, SiteWork as Work } from "@cfs/testkit/sim";
 import { expect, test, vi } from "vitest";
 import { superuser } from "./edit.ts";
 import { pageShape } from "./item-format.ts";
 import { replyShapes } from "./message-format.ts";
 import { Peer } from "./peer.ts";
-import type { SiteReplica, Verification } from "./ports.ts";
+import type { SiteReplica } from "./ports.ts";
 import { decode, encode } from "./shape-format.ts";
 
 vi.setConfig({ testTimeout: 120_000 });
 
-type Work = (shell: PathShell) => Promise<unknown>;
 const mebibyte = 1 << 20;
 const { signal } = new AbortController();
 const replicaOf = (site: SimSite): SiteReplica => site.replica as SiteReplica;
-
-/** Commands such as "write f text", in the shared directory. */
-function script(...lines: string[]): Work {
-  return async (shell) => {
-    for (const [verb, path, word = ""] of lines.map(
-      (line) => line.split(" ") as ["write" | "append" | "rename" | "link" | "chmod", string, string?],
-    )) {
-      if (verb === "chmod") await shell.change(`p/${path}`, { mode: Number.parseInt(word, 8) });
-      else await shell[verb](`p/${path}`, verb === "rename" || verb === "link" ? `p/${word}` : word);
-    }
-  };
-}
-
-class Bed extends SitePair {
-  static async booted(): Promise<Bed> {
-    const bed = new Bed(new Simulation({ seed: 1 }));
-    await bed.boot();
-    return bed;
-  }
-
-  static async with(...lines: string[]): Promise<Bed> {
-    const bed = await Bed.booted();
-    bed.connect();
-    await bed.change(bed.a, script(...lines));
-    return bed;
-  }
-
-  async change(site: SimSite, work: Work): Promise<void> {
-    await this.on(site, work);
-    await this.settle();
-    await this.mustBeEqual();
-  }
-
-  /** The second site writes later. */
-  async apart(first: SimSite, early: string[], late: string[]): Promise<void> {
-    this.isCut = true;
-    await this.on(first, script(...early));
-    await this.pass(0.5);
-    await this.change(first === this.a ? this.b : this.a, script(...late));
-  }
-
-  files(site: SimSite = this.b): Promise<Record<string, string>> {
-    return this.on(site, (shell) => shell.tree("p"));
-  }
-
-  async listed(site: SimSite): Promise<string[]> {
-    const lines: string[] = [];
-    for (const { kind, path, winner, keptPath } of await this.conflicts(site))
-      lines.push(`${kind} ${path} ${winner} ${keptPath === null ? "" : (await this.read(site, keptPath.slice(1)))[0]?.text}`.trim());
-    return lines.sort();
-  }
-
-  async decide(site: SimSite, keep: "mine" | "theirs"): Promise<void> {
-    for (const { id } of await this.conflicts(site)) await this.finish(replicaOf(site).resolve(id, keep));
-  }
-
-  verify(): Promise<Verification> {
-    return this.finish(replicaOf(this.b).verify(signal));
-  }
-
-  fill(path: string, offsetBytes: number, lengthBytes: number): Work {
-    const bytes = Buffer.alloc(lengthBytes, `${this.sim.nowUs},`);
-    return async (shell) => {
-      const handle = await shell.open(`p/${path}`);
-      await shell.vfs.write(handle, offsetBytes, bytes, { killSetId: false, fromPageCache: false });
-      await shell.vfs.release(handle);
-    };
-  }
-}
 
 test("renames and links move no data, a small change only its bytes, and holes stay holes", async () => {
   const bed = await Bed.with("mkdir d", "write log one", "write log.1 zero");

@@ -9,11 +9,13 @@ import { counterpart, roleAdvice } from "../pair.ts";
 import { ConflictFolder } from "./conflict-folder.ts";
 import { nullOn } from "./contents.ts";
 import { Decisions } from "./decisions.ts";
+import { isNearlyFull } from "./free-space.ts";
 import { idMapOf } from "./id-map.ts";
-import { localChanges, weighChanges } from "./local-changes.ts";
+import { holdsData, localChanges, weighChanges } from "./local-changes.ts";
 import { failureOf, replyShapes, requestShape } from "./message-format.ts";
 import type { Failure, Hello, Offer, Request, Result } from "./message-format.ts";
 import { msOf } from "./nodes.ts";
+import { OpenFiles } from "./open-files.ts";
 import { mustGoOn, Peer } from "./peer.ts";
 import { messageBytesMax } from "./ports.ts";
 import type { ReplicaPorts, ReplicaSettings, ReplicaStatus, SiteConflict, SiteReplica, Verification } from "./ports.ts";
@@ -22,22 +24,26 @@ import { RoundMerge } from "./round-merge.ts";
 import { standardRules } from "./rules.ts";
 import type { ReplicaRules } from "./rules.ts";
 import { decode, encode, malformed } from "./shape-format.ts";
-import { conflictsFolder } from "./shared-tree.ts";
+import { conflictsFolder, SharedTree } from "./shared-tree.ts";
 import { baseOf } from "./site.ts";
 import type { Site } from "./site.ts";
 import { Source } from "./source.ts";
 import { ownFolder, pageCountOf, Store } from "./store.ts";
+import { Successor } from "./successor.ts";
 import { Verifier } from "./verify.ts";
 
 /** The longest wait before another try, in intervals. */
 const patience = 10;
+/** Between two questions about open files, in intervals. Each one takes leases from programs. */
+const releaseEvery = 5;
 
 function errorOf(failure: Failure | null = null): CfsError | null {
   return failure && CfsError.fromErrno(failure.errno, failure.text);
 }
 
 export class Replica implements SiteReplica {
-  readonly #parts: Omit<Site, "store" | "conflicts" | "decisions">;
+  #parts: Omit<Site, "store" | "conflicts" | "decisions" | "openFiles">;
+  readonly #successor = new Successor();
   readonly #peer: Peer;
   readonly #steps = new Serial();
   readonly #resolutions = new Serial();
@@ -56,6 +62,9 @@ export class Replica implements SiteReplica {
   #isScanning = false;
   #hasNews = true;
   #roundAtMs = 0;
+  #releaseAtMs = 0;
+  /** Its drafts from before a kill or an error are gone. */
+  #tidied: Site | null = null;
   #wake: PromiseWithResolvers<void> = Promise.withResolvers();
 
   constructor(ports: ReplicaPorts, settings: ReplicaSettings, rules: ReplicaRules = standardRules) {
@@ -73,13 +82,14 @@ export class Replica implements SiteReplica {
     const { ports, settings, rules } = this.#parts;
     const open = async (): Promise<Site> => {
       const store = await Store.open(ports.vfs.liveTree, settings, rules);
-      const conflicts = new ConflictFolder(ports, settings, await ownFolder(ports.vfs.liveTree, conflictsFolder, settings.id));
+      const { scrap } = store;
+      const conflicts = new ConflictFolder(ports, settings, await ownFolder(ports.vfs.liveTree, conflictsFolder, settings.id), scrap);
       const decided = await ownFolder(ports.vfs.liveTree, conflictsFolder, `${settings.id}.decided`);
-      const decisions = new Decisions({ ports, settings, conflicts, turns: this.#resolutions }, decided);
+      const decisions = new Decisions({ ports, settings, conflicts, scrap, turns: this.#resolutions }, decided);
       await conflicts.recount();
       await store.sync();
       this.#snapshot = (await ports.snapshots.list()).find(({ cut }) => cut === store.cursor.complete)?.name ?? null;
-      return (this.#site = { ...this.#parts, store, conflicts, decisions });
+      return (this.#site = { ...this.#parts, store, conflicts, decisions, openFiles: new OpenFiles(ports, store) });
     };
     return (this.#opening ??= open().catch((reason: unknown) => {
       this.#opening = null;
@@ -123,6 +133,8 @@ export class Replica implements SiteReplica {
     await this.#parts.ports.turn();
     const site = await this.#open();
     const { cursor } = site.store;
+    if (this.#tidied !== site) await discardFolderDrafts(site);
+    this.#tidied = site;
     if (!(await this.#keepSnapshots(site))) return this.#beginEra(site, cursor.era + 1, "the snapshot of the last round is gone");
     await site.conflicts.recount();
     await this.#look(site);
@@ -134,6 +146,10 @@ export class Replica implements SiteReplica {
     if (Math.abs(lead) > (cursor.phase === "offering" ? 1 : 0))
       return this.#beginEra(site, cursor.era + 1, "one site was set back in time");
     if (cursor.phase === "merging") return this.#merge(site, null, signal);
+    if (this.#nowMs >= this.#releaseAtMs && cursor.round > 1) {
+      await site.openFiles.release(this.#peer.asker(cursor, signal, false));
+      this.#releaseAtMs = this.#nowMs + releaseEvery * site.settings.intervalMs;
+    }
     if (this.#nowMs < this.#roundAtMs) return false;
     if (cursor.phase === "offering") return lead === 1 && this.#merge(site, heard.offer ?? malformed("a round without an offer"), signal);
     return (cursor.owesAnswer || heard.wantsTurn || this.#waiting !== null) && this.#offer(site, signal);
@@ -158,9 +174,22 @@ export class Replica implements SiteReplica {
     return new Map(own.map(({ cut, name }) => [cut, name]));
   }
 
-  async #beginEra({ store, ports, settings }: Site, era: number, why: string): Promise<true> {
+  async #beginEra(site: Site, era: number, why: string): Promise<true> {
+    const { store, ports, settings } = site;
     ports.logger.warn("the sites compare all their files again", { site: settings.id, why });
+    // The cursor does not tell of a merge if the state was lost.
+    await sweepDrafts(site);
     await store.beginEra(era);
+    this.#opening = null;
+    return true;
+  }
+
+  /** The new era comes first, so no merge ever takes the files of the old directory for removed. */
+  async #followPath(site: Site): Promise<true> {
+    const root = await this.#successor.find(site);
+    await this.#beginEra(site, site.store.cursor.era + 1, "the shared directory is a new one");
+    await site.ports.cluster.share(root);
+    this.#parts = { ...this.#parts, settings: { ...site.settings, root } };
     this.#opening = null;
     return true;
   }
@@ -198,14 +227,16 @@ export class Replica implements SiteReplica {
 
   async #offer(site: Site, signal: AbortSignal): Promise<true> {
     const { store, ports, settings } = site;
-    const { era, problem, complete } = store.cursor;
+    const { era, problem } = store.cursor;
     const [round, beganMs] = [store.cursor.round + 1, this.#nowMs];
-    await mustHaveRoot(site);
+    if (!(await hasRoot(site))) return this.#followPath(site);
     this.#isScanning = true;
     try {
       const base = await ports.snapshots.create(`site-${settings.id}-${era}.${round}`);
-      const offer = await new RoundBuilder(site, base, signal).build();
-      await store.save({ round, phase: "offering", offer, base, complete: problem === null && round > 1 ? base : complete });
+      const builder = new RoundBuilder(site, base, signal);
+      const offer = await builder.build();
+      const isComplete = round > 1 && (problem === null || !builder.hasMissed);
+      await store.save({ round, phase: "offering", offer, base, complete: isComplete ? base : await formerComplete(site, base) });
     } finally {
       this.#isScanning = false;
     }
@@ -219,7 +250,7 @@ export class Replica implements SiteReplica {
   /** Without an offer, it goes on with the round of the cursor. */
   async #merge(site: Site, offer: Offer | null, signal: AbortSignal): Promise<true> {
     const { store, ports } = site;
-    await mustHaveRoot(site);
+    if (!(await hasRoot(site))) return this.#followPath(site);
     if (offer !== null) {
       const [round, stampMs] = [store.cursor.round + 1, Math.max(store.cursor.stampMs + 1, msOf(ports.clock.wallTime()))];
       await store.save({ round, phase: "merging", offer, stampMs, donePages: 0, doneBytes: 0, owesAnswer: store.cursor.base === 0 });
@@ -238,7 +269,8 @@ export class Replica implements SiteReplica {
       role: settings.role,
       isFirst: settings.isFirst,
       offer: phase === "offering" ? offer : null,
-      wantsTurn: this.#waiting !== null,
+      // Only another round can show that a refusal has ended.
+      wantsTurn: this.#waiting !== null || cursor.problem !== null,
       isWorking: phase === "merging" || (phase === "holding" && cursor.owesAnswer),
       lagBytes: (phase === "merging" ? Math.max(0, offer.dataBytes - counts.doneBytes) : 0) + (this.#waiting?.bytes ?? 0),
       timeMs: msOf(ports.clock.wallTime()),
@@ -341,14 +373,47 @@ export class Replica implements SiteReplica {
 
   async forget(): Promise<void> {
     await this.#removeSnapshotsBut([]);
+    this.#opening = null;
+    // A state that cannot be opened must not keep a pair from ending.
+    const site = await this.#open().catch(nullOn("CORRUPT", "NOT_SUPPORTED", "QUOTA"));
+    if (site !== null) {
+      await discardFolderDrafts(site);
+      await site.openFiles.release(null);
+      if (site.store.cursor.phase === "merging") await sweepDrafts(site);
+    }
     await Store.remove(this.#parts.ports.vfs.liveTree, this.#parts.settings.id);
     this.#opening = null;
   }
 }
 
-async function mustHaveRoot({ ports, settings }: Site): Promise<void> {
-  if (((await ports.vfs.liveTree.inode(settings.root))?.nlink ?? 0) === 0)
-    throw new CfsError("NOT_FOUND", "the shared directory has been removed", { details: { next: "see: cfs admin site remove" } });
+async function hasRoot({ ports, settings }: Site): Promise<boolean> {
+  return ((await ports.vfs.liveTree.inode(settings.root))?.nlink ?? 0) > 0;
+}
+
+async function discardFolderDrafts({ conflicts, decisions }: Site): Promise<void> {
+  await conflicts.discardDrafts();
+  await decisions.discardDraft();
+}
+
+/** It walks through the whole shared tree. */
+async function sweepDrafts({ ports, settings, store }: Site): Promise<void> {
+  const root = await ports.vfs.liveTree.inode(settings.root);
+  if (root !== null && root.nlink > 0) await store.scrap.sweep(root, ports.turn);
+}
+
+/**
+ * The last complete snapshot stays while rounds are incomplete. But a full site gives it up if that
+ * frees space, because else no round could ever be complete again.
+ */
+async function formerComplete(site: Site, base: number): Promise<number> {
+  const { ports, settings, store } = site;
+  const { complete, problem } = store.cursor;
+  const isShort = errorOf(problem)?.code === "NO_SPACE" || (problem !== null && (await isNearlyFull(ports)));
+  if (complete === 0 || !isShort) return complete;
+  const [older, newer] = [new SharedTree(ports, settings.root, complete), new SharedTree(ports, settings.root, base)];
+  if ((await holdsData(site, older, newer).catch(nullOn("STALE_HANDLE"))) === false) return complete;
+  ports.logger.warn("space is short, so the snapshot of the last complete round is deleted", { site: settings.id });
+  return 0;
 }
 
 function notReady(): never {

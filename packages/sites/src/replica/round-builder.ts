@@ -34,6 +34,8 @@ interface Section {
 interface PutOptions {
   /** The other site may lack it, whatever our last snapshot says. */
   readonly isForced?: boolean;
+  /** Of a directory: the other site has its entries, or has missed each one by itself. */
+  readonly isShallow?: boolean;
   /** What the other site has under this name. */
   readonly former?: InodeNumber | null;
 }
@@ -48,6 +50,8 @@ export function slotOf({ putPages }: Offer, page: number): number {
 }
 
 export class RoundBuilder {
+  /** After `build`: a put of their last round has not arrived. */
+  hasMissed = false;
   readonly #site: Site;
   readonly #signal: AbortSignal;
   readonly #older: SharedTree | null;
@@ -69,10 +73,11 @@ export class RoundBuilder {
   async build(): Promise<Offer> {
     const { store, settings, conflicts, decisions } = this.#site;
     await store.sent.clear();
-    for await (const page of store.receipts())
-      for (const { item, outcome } of page) if (item.type === "put") await this.#acknowledge(item, outcome);
+    for await (const page of store.receipts()) for (const { item, outcome } of page) await this.#acknowledge(item, outcome);
     for await (const page of store.receipts()) {
-      const open = page.filter(({ outcome }) => outcome === "taken" || outcome === "declined");
+      const open = page.filter(
+        ({ item, outcome }) => outcome === "taken" || outcome === "declined" || (outcome === "failed" && item.type === "drop"),
+      );
       await this.#newer.prefetch(await Promise.all(open.map(async ({ item }) => ("parent" in item ? store.placeFor(item) : null))));
       for (const { item, outcome } of open) await this.#recheck(item, outcome);
       for (const { item, outcome } of page)
@@ -88,11 +93,16 @@ export class RoundBuilder {
     return { putPages: this.#puts.pageCount, dropPages: this.#drops.pageCount, dataBytes: Math.min(this.#dataBytes, 2 ** 51) };
   }
 
-  async #acknowledge({ parent, name, ino, content }: Put, outcome: Outcome): Promise<void> {
+  async #acknowledge(item: Item, outcome: Outcome): Promise<void> {
+    if (item.type === "loser" && outcome === "failed")
+      await this.#add({ type: "missed", parent: rootInode, name: item.name, ino: item.ino, wasRemoved: false });
+    if (item.type !== "put") return;
+    const { parent, name, ino, content } = item;
     const ours = content === "whole" && outcome !== "same" ? await this.#site.store.oursFor(ino) : null;
     if (ours !== null && ino !== rootInode) await this.#add({ type: "pair", ino: ours, yours: ino });
-    if (outcome === "orphaned" || outcome === "failed")
-      await this.#add({ type: "missed", parent, name, ino, wasRemoved: outcome === "orphaned" });
+    if (outcome !== "orphaned" && outcome !== "failed") return;
+    this.hasMissed = true;
+    await this.#add({ type: "missed", parent, name, ino, wasRemoved: outcome === "orphaned" });
   }
 
   /** A program may have undone what the merge did, and then our two snapshots are alike. */
@@ -101,10 +111,13 @@ export class RoundBuilder {
     const newer = this.#newer;
     if (item.type === "loser" && (await newer.source.child(conflicts.ino, item.name)) === null) await this.#conflict(item.name);
     if (item.type === "missed") {
+      if (isConflictId(item.name) && (await newer.source.child(conflicts.ino, item.name))?.ino === item.ino)
+        return this.#conflict(item.name);
       const own = (ino: InodeNumber): InodeNumber => (ino === rootInode ? settings.root : ino);
       const inode = await newer.inode(own(item.ino));
       await this.#put(await newer.placeOf(inode, { parent: own(item.parent), name: item.name }), inode, {
         isForced: item.ino !== rootInode,
+        isShallow: !item.wasRemoved && (await store.isPaired(own(item.ino))),
       });
     }
     if (item.type !== "put" && item.type !== "drop") return;
@@ -152,11 +165,26 @@ export class RoundBuilder {
     const inode = await this.#newer.inode(record.ino);
     const place = await this.#newer.placeOf(inode);
     const former = place === topPlace ? null : ((await this.#older?.child(place))?.ino ?? null);
-    return () => this.#put(place, inode, { former });
+    const isVouched = place !== null && inode !== null && (await this.#keepsTheirContent(inode));
+    return async () => {
+      if (isVouched) await store.vouchFor(inode);
+      await this.#put(place, inode, { former });
+    };
+  }
+
+  /**
+   * On a one-way copy: a lock or a flag has ended the mark of a file, and nobody has written to it.
+   */
+  async #keepsTheirContent(inode: Inode): Promise<boolean> {
+    const [{ store, settings }, older] = [this.#site, this.#older];
+    if (settings.role !== "copy" || older === null || inode.kind === "directory" || (await store.isTheirs(inode))) return false;
+    const before = await older.inode(inode.ino);
+    if (before === null || !(await store.isTheirs(before))) return false;
+    return (await this.#newer.contents.since(older.contents, before, inode).catch(nullOn("STALE_HANDLE")))?.content === "same";
   }
 
   async #name(place: Place, options: PutOptions): Promise<void> {
-    if (this.#newer.isReserved(place) || (await this.#newer.directory(place.parent)) === null) return;
+    if (this.#newer.isHidden(place) || (await this.#newer.directory(place.parent)) === null) return;
     const inode = await this.#newer.child(place);
     if (inode !== null) return this.#put(place, inode, options);
     await this.#tellDirectory(place.parent);
@@ -188,14 +216,16 @@ export class RoundBuilder {
 
   async #put(place: Place | null, inode: Inode | null, options: PutOptions = {}): Promise<void> {
     if (place === null || inode === null) return;
-    const { isForced = false } = options;
+    const { isForced = false, isShallow = false } = options;
+    // The merge could not undo half a version. The other site sends the file again.
+    if (inode.kind === "file" && isSameTime(ctimeOf(inode), markedTime(this.#site.store.cursor.stampMs, "busy"))) return;
     const isCopy = isSameTime({ sec: inode.birthSec, nsec: inode.birthNsec }, markedTime(this.#site.store.cursor.stampMs, "busy"));
     if (!isForced && isCopy && inode.nlink === 1 && this.#isFromPeer(inode) && (await this.#site.store.isPaired(inode.ino))) return;
-    if (!this.#isNews(`${inode.ino}/${place.parent}/${place.name}`, isForced)) return;
+    if (!this.#isNews(`${inode.ino}/${place.parent}/${place.name}`, isForced && !(isShallow && inode.kind === "directory"))) return;
     if (place !== topPlace) await this.#tellDirectory(place.parent);
     if (inode.kind !== "directory") return this.#add(this.#describe(place, inode, options));
     if (this.#isNews(inode.ino, isForced)) await this.#add(this.#describe(place, inode, options));
-    if (!isForced && (await this.#older?.directory(inode.ino))) return;
+    if ((!isForced || isShallow) && (await this.#older?.directory(inode.ino))) return;
     for await (const entries of this.#newer.pages(inode))
       for (const entry of entries) await this.#put({ parent: inode.ino, name: entry.name }, entry.inode, { isForced });
   }

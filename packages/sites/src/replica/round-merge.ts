@@ -2,9 +2,9 @@
  * Applies a round of the other site, one item after the other. Pages, bytes and records are fetched
  * ahead. After a crash it goes on from the cursor.
  */
-import { CfsError, inParallel, RecentMap, rootInode, shownText } from "@cfs/core";
+import { inParallel, RecentMap, rootInode } from "@cfs/core";
 import type { ErrorCode, InodeNumber } from "@cfs/core";
-import { live } from "@cfs/namespace";
+import { isCached, isImmutable, isSealed } from "@cfs/namespace";
 import { markOf } from "@cfs/vfs";
 import { nullOn, smallBytesMax } from "./contents.ts";
 import { Edit } from "./edit.ts";
@@ -14,13 +14,13 @@ import { undoContent } from "./merge-content.ts";
 import { mergeDrop, sweepAside } from "./merge-drop.ts";
 import { PutMerge } from "./merge-put.ts";
 import { Merge } from "./merge.ts";
-import { failureOf } from "./message-format.ts";
-import type { Failure, ItemRef } from "./message-format.ts";
+import type { ItemRef } from "./message-format.ts";
 import { isSameTime, msOf, mtimeOf } from "./nodes.ts";
 import { mustGoOn } from "./peer.ts";
 import type { Ask } from "./peer.ts";
+import { refusalCodes, refusalOf } from "./refusals.ts";
 import { decode, encode } from "./shape-format.ts";
-import { SharedTree } from "./shared-tree.ts";
+import { conflictsFolder } from "./shared-tree.ts";
 import type { Site } from "./site.ts";
 import { receiptShape } from "./state-format.ts";
 import type { Outcome } from "./state-format.ts";
@@ -30,6 +30,8 @@ import { TheirFile } from "./their-file.ts";
 interface Page {
   readonly bytes: Uint8Array;
   readonly items: readonly Item[];
+  /** Their files that a retention default must not lock yet. */
+  readonly unsettled: ReadonlySet<InodeNumber>;
 }
 
 const pagesAhead = 6;
@@ -38,18 +40,6 @@ const itemsPerTurn = 64;
 const triesMax = 8;
 /** A program has come between a look and a change. */
 const races: readonly ErrorCode[] = ["AGAIN", "STALE_HANDLE", "NOT_EMPTY"];
-/** They concern one file, so the round goes on without it. */
-const refusals: readonly ErrorCode[] = [
-  "QUOTA",
-  "NO_SPACE",
-  "NOT_PERMITTED",
-  "CROSS_DEVICE",
-  "TOO_MANY_LINKS",
-  "BUSY",
-  "NO_DATA",
-  "INVALID",
-  "AGAIN",
-];
 
 async function againOnRace<Result>(work: () => Promise<Result>): Promise<Result> {
   for (let tries = 1; tries < triesMax; tries++) {
@@ -59,39 +49,34 @@ async function againOnRace<Result>(work: () => Promise<Result>): Promise<Result>
   return work();
 }
 
-function shownPath(bytes: string): string {
-  return shownText(Buffer.from(bytes.slice(-1_000), "latin1").toString());
-}
-
 export class RoundMerge {
   readonly #merge: Merge;
   readonly #signal: AbortSignal;
   readonly #isResumed: boolean;
   readonly #wanted = new RecentMap<InodeNumber, true>(16_384);
-  #problem: Failure | null;
 
   constructor(site: Site, ask: Ask, signal: AbortSignal, isResumed: boolean) {
     this.#merge = new Merge(site, ask);
     this.#signal = signal;
     this.#isResumed = isResumed;
-    this.#problem = site.store.cursor.donePages === 0 ? null : site.store.cursor.problem;
   }
 
   async run(): Promise<void> {
-    const { store, ports, counts, decisions } = this.#merge.site;
+    const { site, refusals } = this.#merge;
+    const { store, ports, counts, decisions } = site;
     const pageCount = pageCountOf(store.cursor.offer);
     const coming: Promise<Page>[] = [];
     let { donePages, doneBytes, owesAnswer } = store.cursor;
     let savedMs = ports.clock.monotonicMs();
     const save = async (): Promise<void> => {
-      await store.save({ donePages, doneBytes, owesAnswer, problem: donePages === 0 ? store.cursor.problem : this.#problem });
+      await store.save({ donePages, doneBytes, owesAnswer, problem: donePages === 0 ? store.cursor.problem : refusals.problem });
       savedMs = ports.clock.monotonicMs();
     };
     if (donePages === 0) await store.received.clear();
     for (counts.doneBytes = doneBytes; donePages < pageCount; donePages++, doneBytes = counts.doneBytes) {
       while (coming.length < Math.min(pagesAhead, pageCount - donePages))
         coming.push(this.#fetch(donePages + coming.length, coming.at(-1)));
-      const { bytes, items } = await (coming.shift() as Promise<Page>);
+      const { bytes, items, unsettled } = await (coming.shift() as Promise<Page>);
       const outcomes: Outcome[] = [];
       for (const [index, item] of items.entries()) {
         mustGoOn(this.#signal);
@@ -99,6 +84,7 @@ export class RoundMerge {
         if (ports.clock.monotonicMs() > savedMs + checkpointMs) await save();
         const afterBytes = counts.doneBytes + ("spans" in item ? dataBytesOf(item.spans) : 0);
         const outcome = await this.#apply(item, { type: "item", page: donePages, index });
+        if (item.type === "put" && unsettled.has(item.ino)) await this.#markOpen(item);
         outcomes.push(outcome);
         owesAnswer ||= outcome !== "same";
         counts.doneBytes = Math.min(afterBytes, store.cursor.offer.dataBytes);
@@ -111,7 +97,7 @@ export class RoundMerge {
       await this.#tidy();
     }
     if (this.#merge.base !== null) await decisions.sweep(this.#merge.base);
-    await store.save({ phase: "holding", owesAnswer, problem: this.#problem });
+    await store.save({ phase: "holding", owesAnswer, problem: refusals.problem });
   }
 
   #fetch(page: number, previous: Promise<Page> | undefined): Promise<Page> {
@@ -127,7 +113,8 @@ export class RoundMerge {
           return [{ file: { type: "item", page, index } as const, spans: item.spans }];
         }),
       );
-      return { bytes, items };
+      const unsettled = site.settings.role === "source" ? new Set<InodeNumber>() : await site.openFiles.unsettledIn(items, ask);
+      return { bytes, items, unsettled };
     });
     // An error of an earlier page ends the round first.
     fetched.catch(() => undefined);
@@ -148,8 +135,14 @@ export class RoundMerge {
     if (item.spans.length === 0) return false;
     const inode = await now.inode(ours);
     if (inode !== null && (this.#merge.hasMade(inode) || (await store.knows(inode.ino, fact.taken)))) return false;
+    // Each round brings a refused file again, so it must cost no bytes.
+    const directory = await now.directory(place?.parent ?? null);
+    if (inode === null ? directory !== null && (isCached(directory) || isImmutable(directory)) : isSealed(inode)) return false;
     if (item.content === "spans" || item.node.sizeBytes <= smallBytesMax) return true;
-    if (this.#isResumed && place !== null && (await now.child(this.#merge.draftOf(place.parent, item.ino))) !== null) return false;
+    if (this.#isResumed && directory !== null) {
+      const { parent, name } = this.#merge.draftOf(directory.ino, item.ino);
+      if ((await this.#merge.tree.child(parent, name)) !== null) return false;
+    }
     const alike = inode ?? (await now.child(place));
     return alike?.sizeBytes !== item.node.sizeBytes || !isSameTime(mtimeOf(alike), item.node.mtime);
   }
@@ -161,9 +154,12 @@ export class RoundMerge {
       case "put":
         return this.#put(item, new TheirFile(merge, file, item));
       case "drop":
-        return againOnRace(() => mergeDrop(merge, item)).catch(async (reason: unknown) => {
-          throw await this.#about(item, CfsError.from(reason));
-        });
+        return (
+          (await this.#unlessRefused(
+            () => store.placeFor(item),
+            () => mergeDrop(merge, item),
+          )) ?? "failed"
+        );
       case "pair":
         await store.pair(item.ino, item.yours);
         return "same";
@@ -173,7 +169,11 @@ export class RoundMerge {
       case "loser":
         return this.#loser(item, new TheirFile(merge, file, item));
       case "resolved":
-        if (settings.role !== "source") await decisions.follow(item.name, item.isUpheld);
+        if (settings.role !== "source")
+          await this.#unlessRefused(
+            async () => this.#keptPath(item.name),
+            () => decisions.follow(item.name, item.isUpheld),
+          );
         return "same";
     }
   }
@@ -182,55 +182,76 @@ export class RoundMerge {
   async #loser({ name }: Loser, theirs: TheirFile): Promise<Outcome> {
     const { base, site } = this.#merge;
     if (site.settings.role === "source" || (await base?.source.child(site.conflicts.ino, name))) return "same";
-    return (await site.conflicts.add(name, theirs.version).catch(nullOn(...refusals))) === null ? "failed" : "taken";
+    const kept = await this.#unlessRefused(
+      async () => this.#keptPath(name),
+      () => site.conflicts.add(name, theirs.version),
+    );
+    return kept === null ? "failed" : "taken";
   }
 
-  async #about(theirs: Place, error: CfsError): Promise<CfsError> {
-    const path = await this.#merge.now.pathOf(await this.#merge.store.placeFor(theirs));
-    return new CfsError(error.code, `${shownPath(path)}: ${error.code === "QUOTA" ? await this.#withPath(error.text) : error.text}`);
+  #keptPath(id: string): string {
+    return `/${conflictsFolder}/${this.#merge.site.settings.id}/${id}`;
   }
 
-  /** A mount knows the directory of a quota only by its number. */
-  async #withPath(text: string): Promise<string> {
-    const found = /(?<=^the quota of )directory (\d+)/.exec(text);
-    if (found === null) return text;
-    const all = new SharedTree(this.#merge.site.ports, rootInode, live);
-    const path = await all.pathOf(await all.placeOf(await all.inode(Number(found[1]) as InodeNumber)));
-    return text.replace(found[0], () => shownPath(path));
+  /** Null after a refusal, which the status then names. */
+  async #unlessRefused<Result>(where: () => Promise<Place | string | null>, work: () => Promise<Result>): Promise<Result | null> {
+    try {
+      return await againOnRace(work);
+    } catch (reason) {
+      const refusal = refusalOf(reason);
+      await this.#merge.refusals.note(await where(), refusal);
+      return null;
+    }
   }
 
   async #put(put: Put, theirs: TheirFile): Promise<Outcome> {
     const merge = this.#merge;
-    let [outcome, tries, failure]: [Outcome, number, CfsError | null] = ["failed", 0, null];
-    try {
-      outcome = await againOnRace(() => (tries++, new PutMerge(merge, put, theirs).run()));
-    } catch (reason) {
-      if (!(reason instanceof CfsError) || !refusals.includes(reason.code)) throw reason;
-      failure = reason;
-      if (reason.code !== "AGAIN") this.#problem ??= failureOf(await this.#about(put, reason));
-    }
-    if (outcome === "same" || (outcome === "taken" && tries === 1 && !this.#isResumed) || merge.site.settings.role === "source")
-      return outcome;
-    await againOnRace(() => this.#cleanUp(put, outcome, failure));
+    const where = (): Promise<Place | null> => (put.ino === rootInode ? Promise.resolve(null) : merge.store.placeFor(put));
+    if (this.#isResumed) await this.#discardDrafts(put, (parent) => merge.formerDraftOf(parent, put.ino));
+    let tries = 0;
+    const merged = await this.#unlessRefused(where, () => {
+      tries++;
+      return new PutMerge(merge, put, theirs).run();
+    });
+    const outcome = merged ?? "failed";
+    const isClean = outcome === "same" || (outcome === "taken" && tries === 1 && !this.#isResumed);
+    if (!isClean && merge.site.settings.role !== "source") await this.#unlessRefused(where, () => this.#cleanUp(put, outcome));
     return outcome;
   }
 
-  async #cleanUp(put: Put, outcome: Outcome, failure: CfsError | null): Promise<void> {
+  /** One that release 0.2.0 has locked stays, and no round speaks of it. */
+  async #discardDrafts(put: Put, draftIn: (parent: InodeNumber) => Place): Promise<void> {
+    const { store, now } = this.#merge;
+    if (put.node.kind === "directory") return;
+    const directory = await now.directory(await store.oursFor(put.parent));
+    for (const parent of directory === null ? [store.folder] : [store.folder, directory.ino])
+      await againOnRace(() => store.scrap.discard(draftIn(parent))).catch(nullOn(...races, "NOT_PERMITTED"));
+  }
+
+  async #cleanUp(put: Put, outcome: Outcome): Promise<void> {
     const merge = this.#merge;
-    const { store, now, tree, busy } = merge;
+    const { store, now } = merge;
     const [place, inode] = [await store.placeFor(put), await now.inode(await store.oursFor(put.ino))];
+    if (inode !== null && outcome === "failed") merge.refused.set(inode.ino, true);
     if (put.node.kind === "directory") {
       // The drop of its old name follows, and must not empty it.
       if (inode !== null && outcome !== "taken") await store.learn(inode.ino, fact.kept);
       return;
     }
-    await Edit.discard(tree, merge.draftOf(store.folder, put.ino), busy);
-    if (place !== null && (await now.directory(place.parent)) !== null) {
-      await Edit.discard(tree, merge.draftOf(place.parent, put.ino), busy);
-      const named = await now.child(place);
-      if (named !== null && (await merge.isLeftOver(named))) await new Edit(tree, named, busy).unlink(place);
-    }
-    if (failure !== null && inode !== null && !(await undoContent(merge, inode))) throw await this.#about(put, failure);
+    await this.#discardDrafts(put, (parent) => merge.draftOf(parent, put.ino));
+    const named = await now.child(place);
+    if (place !== null && named !== null && (await merge.isLeftOver(named))) await store.scrap.remove(place, named);
+    if (outcome === "failed" && inode !== null) await undoContent(merge, inode);
+  }
+
+  async #markOpen(put: Put): Promise<void> {
+    const { store, now, site } = this.#merge;
+    const mark = async (): Promise<void> => {
+      const inode = await now.inode(await store.oursFor(put.ino));
+      const place = await store.placeFor(put);
+      if (inode?.kind === "file" && (await now.child(place))?.ino === inode.ino) await site.openFiles.mark(inode);
+    };
+    await againOnRace(mark).catch(nullOn(...refusalCodes));
   }
 
   /** Each change of a name sets the mtime of its directory, so those come last. */
@@ -245,12 +266,19 @@ export class RoundMerge {
         const before = await merge.baseChild(place);
         return place === null || before === null || before.ino === (await store.oursFor(item.ino)) ? [] : [{ place, before }];
       });
-      for (const { place, before } of (await Promise.all(taken)).flat()) await againOnRace(() => sweepAside(merge, place, before));
+      for (const { place, before } of (await Promise.all(taken)).flat())
+        await this.#unlessRefused(
+          async () => place,
+          () => sweepAside(merge, place, before),
+        );
     }
     for await (const page of store.receipts()) {
       await site.ports.turn();
-      for (const { item } of page)
-        if (item.type === "put" && item.node.kind === "directory") await this.#setTime(item).catch(nullOn(...races, "NOT_PERMITTED"));
+      for (const { item } of page) {
+        if (item.type !== "put" || item.node.kind !== "directory") continue;
+        const where = (): Promise<Place | null> => (item.ino === rootInode ? Promise.resolve(null) : store.placeFor(item));
+        await this.#unlessRefused(where, () => this.#setTime(item).catch(nullOn(...races)));
+      }
     }
   }
 

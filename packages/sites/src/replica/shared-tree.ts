@@ -9,6 +9,7 @@ import { Contents, nullOn } from "./contents.ts";
 import { topPlace } from "./item-format.ts";
 import type { Place } from "./item-format.ts";
 import type { ReplicaPorts } from "./ports.ts";
+import { isUnfinished } from "./site-drafts.ts";
 
 export const stateFolder = ".cfs-sites" as Name;
 export const conflictsFolder = ".cfs-conflicts" as Name;
@@ -47,6 +48,11 @@ export class SharedTree {
     return parent === this.root && (name === stateFolder || name === conflictsFolder);
   }
 
+  /** No round speaks of such a name, or of anything below it. */
+  isHidden(place: Place): boolean {
+    return this.isReserved(place) || isUnfinished(place.name);
+  }
+
   #kept<Key>(map: RecentMap<Key, Promise<Inode | null>>, key: Key, read: () => Promise<Inode | null>): Promise<Inode | null> {
     return this.cut === live ? read() : (map.get(key) ?? map.set(key, read()));
   }
@@ -64,15 +70,22 @@ export class SharedTree {
       const inode = await this.inode(ino);
       if (inode === null || ino === this.root) return inode;
       if (inode.parent === 0 || ino === rootInode) return null;
+      if (this.cut !== live && (await this.#isDraft(ino))) return null;
       if (inode.parent !== this.root) return (await this.directory(inode.parent, depth + 1)) && inode;
       this.#reserved ??= Promise.all([stateFolder, conflictsFolder].map(async (name) => this.source.child(this.root, name)));
       return (await this.#reserved).some((one) => one?.ino === ino) ? null : inode;
     });
   }
 
+  /** A snapshot hides the name of a draft, and still answers for its number. */
+  async #isDraft(directory: InodeNumber): Promise<boolean> {
+    const [home = null] = await this.#ports.history.homes(this.cut, [directory]);
+    return home !== null && isUnfinished(home.name);
+  }
+
   /** Null also if the place is not inside. */
   async child(place: Place | null): Promise<Inode | null> {
-    if (place === null || this.isReserved(place) || ((await this.directory(place.parent))?.entryCount ?? 0) === 0) return null;
+    if (place === null || this.isHidden(place) || ((await this.directory(place.parent))?.entryCount ?? 0) === 0) return null;
     return this.#named(place);
   }
 
@@ -112,8 +125,14 @@ export class SharedTree {
   }
 
   async *pages(directory: Inode): AsyncGenerator<readonly TreeEntry[], void> {
-    for await (const entries of pagesOf(this.source, directory, false))
-      yield entries.filter(({ name }) => !this.isReserved({ parent: directory.ino, name }));
+    const isInside = this.cut !== live && (await this.directory(directory.ino)) !== null;
+    for await (const page of pagesOf(this.source, directory, false)) {
+      const entries = page.filter(({ name }) => !this.isHidden({ parent: directory.ino, name }));
+      // So a walk need not ask for the name of each directory.
+      for (const { inode } of entries)
+        if (isInside && inode.kind === "directory") await this.#kept(this.#directories, inode.ino, async () => inode);
+      yield entries;
+    }
   }
 
   /** One of its names inside, or null. Only an inode whose home is of no use costs a walk. */

@@ -2,6 +2,7 @@
 import type { ConflictFolder } from "./conflict-folder.ts";
 import type { Decisions } from "./decisions.ts";
 import type { IdMap } from "./id-map.ts";
+import type { OpenFiles } from "./open-files.ts";
 import type { ReplicaPorts, ReplicaSettings } from "./ports.ts";
 import type { ReplicaRules } from "./rules.ts";
 import { SharedTree } from "./shared-tree.ts";
@@ -23,6 +24,7 @@ export interface Site {
   readonly store: Store;
   readonly conflicts: ConflictFolder;
   readonly decisions: Decisions;
+  readonly openFiles: OpenFiles;
   readonly counts: Counts;
 }
 

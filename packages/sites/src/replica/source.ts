@@ -9,6 +9,7 @@ import type { Place } from "./item-format.ts";
 import { failureOf } from "./message-format.ts";
 import type { FileRef, Listed, Piece, Question, Replies, Result, RoundId } from "./message-format.ts";
 import { nodeOf } from "./nodes.ts";
+import { usesOf } from "./open-files.ts";
 import { slotOf } from "./round-builder.ts";
 import { decode } from "./shape-format.ts";
 import type { SharedTree } from "./shared-tree.ts";
@@ -47,6 +48,8 @@ export class Source {
         return this.base.contents.digest(await this.#inode(id, question.file), question.offsetBytes);
       case "list":
         return this.#list(question.names, question.after);
+      case "uses":
+        return usesOf(this.site.ports, this.base, question.inos);
     }
   }
 
@@ -112,7 +115,7 @@ export class Source {
     for (const { name, inode, cookie } of page.entries) {
       if (weight > listWeightMax && cookie !== last) return { entries, next: last };
       last = cookie;
-      if (base.isReserved({ parent: directory.ino, name })) continue;
+      if (base.isHidden({ parent: directory.ino, name })) continue;
       const node = this.site.ids.outward(await nodeOf(base.source, inode));
       const isSmall = node.kind === "file" && node.sizeBytes <= smallBytesMax;
       entries.push({ name, node, hash: isSmall ? (await base.contents.digest(inode, 0)).hash : null });

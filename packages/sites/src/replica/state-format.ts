@@ -41,7 +41,7 @@ export const cursorShape: Shape<Cursor> = record<Cursor>({
 
 /**
  * "same": the base had it. "declined": this site keeps its own. "orphaned": what it builds on was
- * removed here. "failed": it met an error. The other site sends the last two again.
+ * removed here. "failed": this site has refused it. The other site sends the last two again.
  */
 const outcomes = ["same", "taken", "declined", "orphaned", "failed"] as const;
 export type Outcome = (typeof outcomes)[number];

@@ -6,7 +6,9 @@
  */
 import { CfsError, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { pagesOf } from "@cfs/vfs";
+import { isSealed } from "@cfs/namespace";
+import type { Inode } from "@cfs/namespace";
+import { markOf, pagesOf } from "@cfs/vfs";
 import type { LiveTree } from "@cfs/vfs";
 import { nullOn } from "./contents.ts";
 import { superuser } from "./edit.ts";
@@ -17,6 +19,7 @@ import type { ReplicaSettings } from "./ports.ts";
 import type { ReplicaRules } from "./rules.ts";
 import { decode, encode } from "./shape-format.ts";
 import { stateFolder } from "./shared-tree.ts";
+import { isScrap, Scrap } from "./site-drafts.ts";
 import { InodeTable, Spool } from "./state-files.ts";
 import { cursorShape, receiptShape } from "./state-format.ts";
 import type { Cursor, Outcome } from "./state-format.ts";
@@ -59,6 +62,7 @@ export function pageCountOf({ putPages, dropPages }: Offer): number {
 
 export class Store {
   readonly folder: InodeNumber;
+  readonly scrap: Scrap;
   readonly sent: Spool;
   readonly received: Spool;
   /** Fails if the servers have refused any change since the store was opened. */
@@ -71,6 +75,7 @@ export class Store {
   readonly #ours: InodeTable;
   readonly #theirs: InodeTable;
   readonly #facts: InodeTable;
+  readonly #vouchers: InodeTable;
 
   private constructor(tree: LiveTree, settings: ReplicaSettings, rules: ReplicaRules, folder: InodeNumber, files: Files) {
     this.#tree = tree;
@@ -82,28 +87,33 @@ export class Store {
     this.#ours = new InodeTable(tree, files["ours-by-theirs"]);
     this.#theirs = new InodeTable(tree, files["theirs-by-ours"]);
     this.#facts = new InodeTable(tree, files.facts);
+    this.#vouchers = new InodeTable(tree, files.facts, true);
+    this.scrap = new Scrap(tree, folder);
     this.sent = new Spool(tree, files.sent);
     this.received = new Spool(tree, files.received);
   }
 
   static async open(tree: LiveTree, settings: ReplicaSettings, rules: ReplicaRules): Promise<Store> {
     await tree.watchDurability()();
-    const parent = await ownFolder(tree, stateFolder, settings.id);
+    let parent = await ownFolder(tree, stateFolder, settings.id);
     const stored = await tree.xattr(parent, cursorName);
     const cursor = stored && decode(cursorShape, stored);
-    if ((cursor?.round ?? 0) === 0) await removeFiles(tree, parent);
+    const isLocked = await giveUpIfLocked(tree, parent, settings.id);
+    if (isLocked) parent = await ownFolder(tree, stateFolder, settings.id);
+    await removeFiles(tree, parent, (name) => (cursor?.round ?? 0) === 0 || isScrap(name));
     const files: Record<string, InodeNumber> = {};
     for (const name of fileNames) files[name] = await ownNode(tree, { parent, name: name as Name }, "file");
     const store = new Store(tree, settings, rules, parent, files as Files);
     store.cursor = cursor ?? store.cursor;
+    if (isLocked) await store.beginEra(store.cursor.era + 1);
     return store;
   }
 
   static async remove(tree: LiveTree, id: string): Promise<void> {
     const sync = tree.watchDurability();
     const folder = await tree.existing(await ownFolder(tree, stateFolder, id));
-    await removeFiles(tree, folder.ino);
-    await tree.unlink(folder, { parent: folder.parent as InodeNumber, name: id as Name }, superuser);
+    await removeFiles(tree, folder.ino, () => true);
+    await tree.unlink(folder, { parent: folder.parent as InodeNumber, name: id as Name }, superuser).catch(nullOn("NOT_EMPTY"));
     await sync();
   }
 
@@ -122,7 +132,7 @@ export class Store {
     const cursor = { ...this.cursor, ...change };
     const makeDurable = async (): Promise<void> => {
       await this.sync();
-      for (const table of [this.#ours, this.#theirs, this.#facts]) await table.flush();
+      for (const table of [this.#ours, this.#theirs, this.#facts, this.#vouchers]) await table.flush(this.sync);
       await this.sync();
     };
     return this.#rules.checkpoint(makeDurable, async () => {
@@ -144,10 +154,26 @@ export class Store {
     return parent === null ? null : { parent, name: theirs.name };
   }
 
-  async isPaired(ours: InodeNumber): Promise<boolean> {
-    if (ours === this.#settings.root) return true;
+  async theirsFor(ours: InodeNumber): Promise<InodeNumber | null> {
+    if (ours === this.#settings.root) return rootInode;
     const theirs = (await this.#theirs.get(ours)) as InodeNumber;
-    return theirs !== 0 && (await this.#ours.get(theirs)) === ours;
+    return theirs !== 0 && (await this.#ours.get(theirs)) === ours ? theirs : null;
+  }
+
+  async isPaired(ours: InodeNumber): Promise<boolean> {
+    return (await this.theirsFor(ours)) !== null;
+  }
+
+  /**
+   * Whether this version of a file has the content that the other site has sent. Its ctime tells
+   * that, until a lock or a flag ends the mark. Then a voucher does, which names the new ctime.
+   */
+  async isTheirs(inode: Inode): Promise<boolean> {
+    return markOf(inode.ctimeNsec) === "done" || (await this.#vouchers.get(inode.ino)) === voucherOf(inode);
+  }
+
+  vouchFor(inode: Inode): Promise<void> {
+    return this.#vouchers.set(inode.ino, voucherOf(inode));
   }
 
   async pair(theirs: InodeNumber, ours: InodeNumber): Promise<void> {
@@ -178,7 +204,24 @@ export class Store {
   }
 }
 
-async function removeFiles(tree: LiveTree, parent: InodeNumber): Promise<void> {
+/** It has 52 bits, and is never 0. */
+function voucherOf({ ctimeSec, ctimeNsec }: Inode): number {
+  return (Math.abs(ctimeSec) % 2 ** 22) * 2 ** 30 + ctimeNsec + 1;
+}
+
+/**
+ * A retention default of release 0.2.0 may have locked the state. Its folder can still be renamed.
+ */
+async function giveUpIfLocked(tree: LiveTree, ino: InodeNumber, id: string): Promise<boolean> {
+  const files = await Promise.all(fileNames.map(async (name) => tree.child(ino, name as Name)));
+  if (!files.some((file) => file !== null && isSealed(file))) return false;
+  const parent = (await tree.existing(ino)).parent as InodeNumber;
+  await tree.rename(ino, { parent, name: id as Name }, { parent, name: `${id}.locked-${ino}` as Name }, superuser);
+  return true;
+}
+
+/** A draft that release 0.2.0 has locked stays. */
+async function removeFiles(tree: LiveTree, parent: InodeNumber, mustGo: (name: Name) => boolean): Promise<void> {
   for await (const entries of pagesOf(tree, await tree.existing(parent), false))
-    for (const { name, inode } of entries) await tree.unlink(inode, { parent, name }, superuser);
+    for (const { name, inode } of entries) if (mustGo(name) && !isSealed(inode)) await tree.unlink(inode, { parent, name }, superuser);
 }

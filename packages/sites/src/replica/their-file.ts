@@ -1,11 +1,12 @@
 /** The content of one item of their round: compares with it, and writes it to local files. */
-import { CfsError, formatBytes } from "@cfs/core";
+import { CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import type { FileSpan, Inode } from "@cfs/namespace";
 import type { Version } from "./conflict-folder.ts";
 import { smallBytesMax } from "./contents.ts";
 import { Edit } from "./edit.ts";
 import type { Chunk } from "./edit.ts";
+import { mustFit } from "./free-space.ts";
 import { dataBytesOf, endOf } from "./item-format.ts";
 import type { Loser, Place, Put } from "./item-format.ts";
 import type { Merge } from "./merge.ts";
@@ -32,7 +33,7 @@ export class TheirFile {
   }
 
   async wholeSpans(): Promise<readonly FileSpan[]> {
-    return (this.#wholeSpans ??= await this.#merge.ask<"spans">({ type: "spans", file: this.#file }));
+    return (this.#wholeSpans ??= await this.#merge.ask<"spans">({ type: "spans", file: this.#file }).catch(unreadable));
   }
 
   async #chunks(spans: readonly FileSpan[]): Promise<readonly Chunk[]> {
@@ -48,7 +49,9 @@ export class TheirFile {
     if (node.kind !== "file" || inode.kind !== "file") return isSameKind(node, inode);
     if (node.sizeBytes !== inode.sizeBytes) return false;
     if (node.sizeBytes > smallBytesMax || this.#wholeSpans !== this.#item.spans)
-      return contents.matches(inode, (offsetBytes) => this.#merge.ask<"digest">({ type: "digest", file: this.#file, offsetBytes }));
+      return contents.matches(inode, (offsetBytes) =>
+        this.#merge.ask<"digest">({ type: "digest", file: this.#file, offsetBytes }).catch(unreadable),
+      );
     const all = new Uint8Array(node.sizeBytes);
     for (const { offsetBytes, bytes } of await this.#chunks(this.#item.spans)) all.set(bytes, offsetBytes);
     return all.length === 0 || isSameBytes(all, await contents.read(inode.ino, 0, all.length));
@@ -80,7 +83,7 @@ export class TheirFile {
     const progress = old !== null && (await this.#merge.isLeftOver(old)) ? await tree.xattr(old.ino, name) : null;
     const edit = old === null || progress === null ? await make() : new Edit(tree, old, busy);
     const rest = progress === null ? spans : spansFrom(spans, Number(Buffer.from(progress).toString()));
-    if (progress === null) await this.#mustFit(at.parent, dataBytesOf(spans));
+    if (progress === null) await mustFit(site.ports, at.parent, dataBytesOf(spans), beside === undefined ? this.#item.node : null);
     site.counts.doneBytes += dataBytesOf(spans) - dataBytesOf(rest);
     let notedMs = site.ports.clock.monotonicMs();
     for await (const chunk of downloads.take(this.#file, rest)) {
@@ -92,19 +95,6 @@ export class TheirFile {
       notedMs = site.ports.clock.monotonicMs();
     }
     return edit;
-  }
-
-  /** Else each try would take the last free bytes from local programs. */
-  async #mustFit(directory: InodeNumber, bytes: number): Promise<void> {
-    const { vfs } = this.#merge.site.ports;
-    for (const [ino, code, who] of [
-      [undefined, "NO_SPACE", "the site"],
-      [directory, "QUOTA", "the quota of its directory"],
-    ] as const) {
-      const { blocksAvailable, blockSizeBytes } = await vfs.statistics(ino);
-      const freeBytes = blocksAvailable * blockSizeBytes;
-      if (bytes > freeBytes) throw new CfsError(code, `it needs ${formatBytes(bytes)}, and ${who} has ${formatBytes(freeBytes)} free`);
-    }
   }
 
   /** Fetches all first. The result writes them without the link, so no outage tears a file. */
@@ -124,6 +114,12 @@ export class TheirFile {
       await draft.unlink(at);
     };
   }
+}
+
+/** Damage of one file there is no failure of the round. */
+function unreadable(reason: unknown): never {
+  const { code, text } = CfsError.from(reason);
+  throw code === "CORRUPT" || code === "IO" ? new CfsError("NO_DATA", text) : reason;
 }
 
 function spansFrom(spans: readonly FileSpan[], beginBytes: number): FileSpan[] {

@@ -8,6 +8,7 @@ import type { Ask } from "./peer.ts";
 import type { Verification } from "./ports.ts";
 import { malformed } from "./shape-format.ts";
 import type { SharedTree } from "./shared-tree.ts";
+import { isUnfinished } from "./site-drafts.ts";
 import type { Site } from "./site.ts";
 
 type Difference = Verification["differences"][number];
@@ -53,7 +54,7 @@ export class Verifier {
     for (let after: number | null = 0; after !== null;) {
       const { entries, next }: Replies["list"] = await ask<"list">({ type: "list", names, after });
       if (next !== null && next <= after) malformed("a listing that does not advance");
-      const theirs = new Map(entries.map((entry) => [entry.name, entry]));
+      const theirs = new Map(entries.filter(({ name }) => !isUnfinished(name)).map((entry) => [entry.name, entry]));
       const pairs: [Listed, Inode][] = [];
       for (; own !== undefined; own = (await pages.next()).value) {
         for (const { name, inode, cookie } of own) {

@@ -22,3 +22,5 @@ export { promiseOf, SafetyViolation } from "./violation.ts";
 export type { PathShell } from "./mount/path-shell.ts";
 export type { SimSite } from "./sites/sim-site.ts";
 export { SitePair } from "./sites/site-pair.ts";
+export { script, SiteBed } from "./sites/site-bed.ts";
+export type { SiteWork } from "./sites/site-bed.ts";

@@ -1,6 +1,7 @@
 /** One simulated cluster, with a mount for programs and a process that runs the real replica. */
 import { assert, CfsError, rootInode, silentLogger } from "@cfs/core";
 import type { Logger, Name } from "@cfs/core";
+import { successorOf } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
 import type { PeerIdentity } from "@cfs/rpc";
 import { Replica } from "@cfs/sites";
@@ -129,10 +130,10 @@ export class SimSite {
   }
 
   #replicate({ vfs, session }: Mounted): void {
-    const [{ sim, rules, ask }, { process }, { root }] = [this.#parts, this.host, this.settings];
+    const [{ sim, rules, ask }, { process }] = [this.#parts, this.host];
     const call = <Result>(work: (engine: Engine) => Promise<Result>): Promise<Result> => this.#call(this.host, work);
     const logger: Logger = { ...silentLogger, warn: (message, fields) => sim.note(process.id, message, JSON.stringify(fields)) };
-    const top = { root, path: root === rootInode ? "/" : "/p" };
+    const top = () => ({ root: this.settings.root, path: this.settings.root === rootInode ? "/" : "/p" });
     const ports: ReplicaPorts = {
       vfs,
       views: session,
@@ -143,9 +144,18 @@ export class SimSite {
       },
       snapshots: {
         create: (name) =>
-          call(async ({ snapshots }) => (await snapshots.create({ name: name as Name, isScheduled: false }, async () => top)).snapshot.cut),
+          call(
+            async ({ snapshots }) => (await snapshots.create({ name: name as Name, isScheduled: false }, async () => top())).snapshot.cut,
+          ),
         list: () => call(({ snapshots }) => snapshots.list()),
         remove: (name) => call(({ snapshots }) => snapshots.remove(name as Name)),
+      },
+      cluster: {
+        hasRetentionDefault: () => call(async ({ keep }) => keep.directories.settings.defaults.length > 0),
+        openAmong: (inos) => call(({ keep }) => keep.leases.during(inos, async (open) => [...open])),
+        shrinkTrash: (bytes) => call(({ trash }) => trash.shrink(bytes)),
+        successor: () => call(({ views }) => successorOf(views, top())),
+        share: async (root) => void (this.settings = { ...this.settings, root }),
       },
       ask: (request) => ask(this, request),
       turn: () => new Promise<void>((resolve) => process.after(100, resolve)).then(() => session.checkLeases()),

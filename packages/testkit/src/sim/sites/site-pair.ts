@@ -39,7 +39,8 @@ async function readTree(tree: LiveTree, top: InodeNumber): Promise<Seen[]> {
     if (!firstPaths.has(ino)) firstPaths.set(ino, path);
     const text = await textOf(tree, inode);
     let line = `${path}=${firstPaths.get(ino)} ${kind} ${mode.toString(8)} ${uid}:${gid} ${rdev} ${mtimeSec}.${mtimeNsec}`;
-    for (const name of inode.xattrNames) line += ` ${name}=${Buffer.from((await tree.xattr(ino, name)) ?? []).toString("hex")}`;
+    for (const name of inode.xattrNames.filter((one) => !/^(system|trusted)\.cfs\./.test(one)))
+      line += ` ${name}=${Buffer.from((await tree.xattr(ino, name)) ?? []).toString("hex")}`;
     seen.push({ path, text, line: kind === "directory" ? line : `${line} ${inode.sizeBytes} ${hash("md5", text).slice(0, 8)}` });
     for await (const entries of pagesOf(tree, inode, false))
       for (const entry of entries) if (!/^\.cfs-(sites|conflicts)$/.test(entry.name)) await visit(entry.inode, `${path}/${entry.name}`);
@@ -165,12 +166,12 @@ export class SitePair {
     return this.finish((site.replica as Replica).conflicts(10_000));
   }
 
-  /** On the shared directory. 0 is no limit. */
-  async setQuota(site: SimSite, bytes: number, inodes: number): Promise<void> {
-    const account = { kind: "directory", id: site.settings.root } as const;
+  /** 0 is no limit. */
+  async setQuota(site: SimSite, bytes: number, inodes: number, path = "p"): Promise<void> {
+    const account = { kind: "directory", id: (await this.on(site, (shell) => shell.stat(path))).ino } as const;
     const none = { soft: 0, overSinceSec: 0 };
     const quota = { ...account, bytes: { ...none, hard: bytes }, inodes: { ...none, hard: inodes }, graceSec: 0 };
-    await this.finish(site.engine.quotas.set(account, "/p", () => quota));
+    await this.finish(site.engine.quotas.set(account, `/${path}`, () => quota));
   }
 
   async mustBeEqual(): Promise<void> {
@@ -179,8 +180,7 @@ export class SitePair {
     const [onlyA, onlyB] = [[...a].filter((line) => !b.has(line)), [...b].filter((line) => !a.has(line))];
     if (onlyA.length + onlyB.length > 0)
       throw new SafetyViolation("quiet sites are equal", `only a has [${onlyA.join()}], only b has [${onlyB.join()}]`);
-    // That of a decision has only the id of its conflict, and may stay behind a kill.
-    const draft = [...a].find((line) => /\/\.cfs-site-\w+-/.test(line));
+    const draft = [...a].find((line) => /\/\.cfs-(draft-)?site-|\.replaced-/.test(line));
     if (draft !== undefined) throw new SafetyViolation("no draft stays", draft);
   }
 }

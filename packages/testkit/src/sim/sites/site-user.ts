@@ -55,6 +55,7 @@ const refusals: readonly ErrorCode[] = [
   "NOT_PERMITTED",
   "NOT_SUPPORTED",
   "QUOTA",
+  "NO_SPACE",
   "CROSS_DEVICE",
 ];
 
@@ -81,6 +82,7 @@ export class SiteUser {
   readonly destroyed: Set<string> = new Set();
   stepCount = 0;
   isStopped = false;
+  isResting = false;
   readonly #sim: Simulation;
   readonly #site: SimSite;
   readonly #random: SimRandom;
@@ -103,8 +105,9 @@ export class SiteUser {
 
   async work(thinkMeanUs: number): Promise<void> {
     for (; !this.isStopped; this.stepCount++) {
-      if (this.#random.chance(0.6))
+      if (this.isResting || this.#random.chance(0.6))
         await new Promise<void>((resolve) => this.#site.user.process.after(this.#random.exponential(thinkMeanUs), resolve));
+      if (this.isResting) continue;
       await (this.#random.chance(this.#decisionRate) ? this.#decide() : this.#step()).catch((reason: unknown) => {
         if (!(reason instanceof CfsError && refusals.includes(reason.code))) throw reason;
       });

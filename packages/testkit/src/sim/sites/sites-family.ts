@@ -1,16 +1,20 @@
 /**
- * Two clusters that replicate, with cuts of the link, wrong clocks, quotas, and kills of replicas
- * and servers.
+ * Two clusters that replicate, with cuts of the link, wrong clocks, quotas, full drives, sealed
+ * files, and kills of replicas and servers.
  *
  * Promises: quiet sites are equal, and list the same conflicts. No version goes in silence. A site
  * whose programs write nothing sends no bytes of files, and causes no conflict. The later write
  * wins, and at equal times the first site.
  */
+import { CfsError } from "@cfs/core";
+import type { Name } from "@cfs/core";
+import { inodeFlag } from "@cfs/namespace";
 import { standardRules } from "@cfs/sites";
 import type { ReplicaRules } from "@cfs/sites";
 import type { Simulation } from "../engine/simulation.ts";
 import { simulationOf } from "../family.ts";
 import type { Family, RunOptions, RunOutcome } from "../family.ts";
+import { superuser } from "../mount/mount-user.ts";
 import { SafetyViolation } from "../violation.ts";
 import type { SimSite } from "./sim-site.ts";
 import { SitePair } from "./site-pair.ts";
@@ -23,8 +27,26 @@ const plantedBugs: Readonly<Record<string, Partial<ReplicaRules>>> = {
   cursorBeforeSync: { checkpoint: (makeDurable, saveCursor) => saveCursor().then(makeDurable) },
 };
 
-const troubles = ["cut", "cut", "kill", "killInMerge", "killInMerge", "killBehindMerge", "skew", "server", "quota"] as const;
+const troubles = [
+  "cut",
+  "cut",
+  "kill",
+  "killInMerge",
+  "killInMerge",
+  "killBehindMerge",
+  "skew",
+  "server",
+  "quota",
+  "full",
+  "seal",
+] as const;
+/** A file whose change was refused may travel back. */
+const refusing: readonly string[] = ["quota", "full", "seal"];
 const troubleUs = 4e6;
+
+function unlessGone(reason: unknown): void {
+  if (CfsError.from(reason).code !== "STALE_HANDLE") throw reason;
+}
 
 class SitesRun {
   faultCount = 0;
@@ -40,7 +62,10 @@ class SitesRun {
     this.#pair = new SitePair(sim, random.pick([1, 1, 1, 3]), rules);
     this.#pair.delayUs = random.pick([1_000, 50_000]);
     this.#mode = random.pick(["both write", "both write", "both write", "one writes", "one way"] as const);
-    this.#troubles = ["cut", ...troubles.filter((trouble) => random.chance(0.6) && (trouble !== "quota" || this.#mode !== "one writes"))];
+    this.#troubles = [
+      "cut",
+      ...troubles.filter((trouble) => random.chance(0.6) && (!refusing.includes(trouble) || this.#mode !== "one writes")),
+    ];
     const decisionRate = this.#mode === "both write" ? random.pick([0, 0.1, 0.3]) : 0;
     this.users = this.#pair.sites
       .slice(0, this.#mode === "one writes" ? 1 : 2)
@@ -86,7 +111,9 @@ class SitesRun {
       await pair.setQuota(site, sim.random.between(1, 200), sim.random.between(1, 12));
       await pair.pass(1.5);
       await pair.setQuota(site, 2 ** 40, 0);
-    } else if (trouble === "server") {
+    } else if (trouble === "full") await this.#fill(site);
+    else if (trouble === "seal") await this.#seal(site);
+    else if (trouble === "server") {
       const server = sim.random.pick(site.servers.list);
       server.crash(sim.random.pick(["kill", "power"] as const));
       if (sim.random.chance(0.5)) site.restart();
@@ -94,6 +121,36 @@ class SitesRun {
       server.start();
       await pair.until(() => site.servers.list.every(({ service }) => service !== null), "the server");
     } else site.restart();
+  }
+
+  /**
+   * Programs rest meanwhile, because the servers could reject a write that a mount has confirmed.
+   */
+  async #fill(site: SimSite): Promise<void> {
+    const pair = this.#pair;
+    const user = this.users[pair.sites.indexOf(site)] as SiteUser;
+    user.isResting = true;
+    await pair.pass(0.2);
+    await pair.on(site, async () => undefined);
+    for (const server of site.servers.list) server.freeBytes = 0;
+    await pair.pass(3);
+    for (const server of site.servers.list) server.freeBytes = 2 ** 40;
+    await pair.pass(1.5);
+    user.isResting = false;
+  }
+
+  /** An inode is immutable or append-only for a while. */
+  async #seal(site: SimSite): Promise<void> {
+    const pair = this.#pair;
+    const { random } = pair.sim;
+    const name = `n${random.below(2)}` as Name;
+    const inode = await pair.on(site, async () => site.mounted.vfs.liveTree.child(site.settings.root, name));
+    if (inode === null || inode.kind === "symlink") return;
+    const setFlags = (flags: number): Promise<unknown> =>
+      pair.on(site, () => site.mounted.vfs.liveTree.setFlags(inode.ino, flags, superuser).catch(unlessGone));
+    await setFlags(random.pick([inodeFlag.immutable, inodeFlag.appendOnly]));
+    await pair.pass(random.pick([0.5, 3]));
+    await setFlags(0);
   }
 
   /** Two opposite decisions give up nothing. */
@@ -154,7 +211,7 @@ class SitesRun {
 
 export const sitesFamily: Family = {
   name: "sites",
-  about: "two clusters that replicate: cuts of the link, wrong clocks, quotas, kills of replicas and servers",
+  about: "two clusters that replicate: cuts of the link, wrong clocks, quotas, full drives, sealed files, kills of replicas and servers",
   planted: Object.keys(plantedBugs),
   async run(seed: number, options: RunOptions): Promise<RunOutcome> {
     const sim = simulationOf(seed, options);
