@@ -95,8 +95,14 @@ export class CacheFiles {
   /** Returns those that it has removed. */
   async remove(files: readonly CacheFile[]): Promise<CacheFile[]> {
     const removed: CacheFile[] = [];
-    for (const [parent, some] of Map.groupBy(files, (file) => file.parent))
-      removed.push(...(await this.#callsOf(this.#nodeOf(parent)).removeCached(parent, some)));
+    for (const [parent, some] of Map.groupBy(files, (file) => file.parent)) {
+      try {
+        removed.push(...(await this.#callsOf(this.#nodeOf(parent)).removeCached(parent, some)));
+      } catch (reason) {
+        // A mount keeps a lease there. The files of other directories can go meanwhile.
+        if (CfsError.from(reason).code !== "BUSY") throw reason;
+      }
+    }
     return removed;
   }
 
@@ -132,6 +138,6 @@ export class CacheFiles {
   #unlink({ parent, name }: CacheName): Promise<void> {
     const { shards, clock } = this.#parts;
     const command = { type: "unlink", parent, name, directory: false, caller: root, time: clock.wallTime() } as const;
-    return shards.commit(shardOf(parent, shards.count), command, `a file of the cache directory ${parent} stays`);
+    return shards.commit(shardOf(parent, shards.count), command, "a file of a cache stays");
   }
 }

@@ -1,5 +1,5 @@
 /** A real engine with two shards removes the files of a cache. */
-import { inodeNumber, rootInode } from "@cfs/core";
+import { CfsError, inodeNumber, rootInode } from "@cfs/core";
 import type { ClientId, InodeNumber, Name } from "@cfs/core";
 import { live, shardOf } from "@cfs/namespace";
 import { expect, test, vi } from "vitest";
@@ -59,4 +59,21 @@ test("a file that is used after it was chosen stays", async () => {
   cacheFiles.used(inos[2]);
   await cacheFiles.storeUses();
   expect([chosen.length, await cacheFiles.remove(chosen), await left()]).toEqual([1, [], ["d", "moved", "new", "open", "used"]]);
+});
+
+test("a directory that a mount keeps, or a cache that cannot be read, stops no other", { timeout: 120_000 }, async () => {
+  await using bed = await EngineBed.start({ shardCount: 2 });
+  const { keep, views } = bed.engine;
+  const broken = await bed.makeDirectory("broken");
+  await keep.directories.setCache({ root: broken, path: "/broken", ttlSec: 1, sizeBytes: 0 });
+  const { root, left } = await withFiles(bed);
+  const [list, during] = [views.list.bind(views), keep.leases.during.bind(keep.leases)];
+  vi.spyOn(views, "list").mockImplementation((cut, parent, ...rest) =>
+    parent === broken ? Promise.reject(new CfsError("UNREACHABLE", "its shard is dark")) : list(cut, parent, ...rest),
+  );
+  vi.spyOn(keep.leases, "during").mockImplementation((inos, work) =>
+    inos[0] === root && inos.length > 1 ? Promise.reject(new CfsError("BUSY", "a mount keeps it")) : during(inos, work),
+  );
+  await keep.directories.setCache({ root, path: "/kv", ttlSec: 1, sizeBytes: 0 });
+  await expect.poll(left, patiently).toEqual(["d", "moved"]);
 });

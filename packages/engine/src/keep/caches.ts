@@ -4,7 +4,7 @@
  *
  * Invariants: walks take a tenth of the time at most. The list of candidates is bounded.
  */
-import { formatBytes } from "@cfs/core";
+import { formatBytes, isDefect } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { keepItemsMax, live } from "@cfs/namespace";
 import type { CacheDirectory, Usage } from "@cfs/namespace";
@@ -105,11 +105,12 @@ export class Caches {
     return progress;
   }
 
-  /** A step of the worker. */
+  /** A step of the worker. A cache that fails does not stop the others. */
   async round(): Promise<void> {
     const { directories, usage, clock } = this.#parts;
     const { caches, number } = directories.settings;
     for (const root of this.#progress.keys()) if (!caches.some((cache) => cache.root === root)) this.#progress.delete(root);
+    const failures: unknown[] = [];
     for (const cache of caches) {
       // Each cache must go by its newest setting.
       if (this.#isClosed || directories.settings.number !== number) return;
@@ -117,8 +118,12 @@ export class Caches {
       const { inodes, allocatedBytes } = usage();
       const stamp = `${number} ${inodes} ${allocatedBytes}`;
       if (clock.monotonicMs() < progress.restsUntilMs || (progress.calm?.stamp === stamp && this.#nowMs < progress.calm.untilMs)) continue;
-      await this.#pass(cache, progress, stamp);
+      await this.#pass(cache, progress, stamp).catch((reason: unknown) => {
+        if (isDefect(reason)) throw reason;
+        failures.push(reason);
+      });
     }
+    if (failures.length > 0) throw failures[0];
   }
 
   async #pass(cache: CacheDirectory, progress: Progress, stamp: string): Promise<void> {
