@@ -18,7 +18,7 @@ import { insist, insistOnRepeatable } from "../admin/insist.ts";
 import { exitCodes } from "../exit.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
 import { confirm } from "../input/confirm.ts";
-import { flag, formatAddress, UsageError } from "../input/parse.ts";
+import { flag, formatServers, UsageError } from "../input/parse.ts";
 import type { ServerAddress } from "../input/parse.ts";
 import { CopyBars, entriesText, reportProblems } from "../output/copy-report.ts";
 import type { Ui } from "../output/output.ts";
@@ -76,7 +76,7 @@ async function keepPresent(server: ServerAddress, path: string, inode: number, u
   if (snapshot.inode !== inode) throw new CfsError("AGAIN", `another program has just replaced ${path}; nothing was restored`);
   for (const mount of unflushed)
     ui.note(`the mount ${mountName(mount)} did not answer; the snapshot ${name} lacks the changes that it had not sent`);
-  const where = formatAddress(server) === formatAddress(defaultServer) ? "" : ` --server ${shellWord(formatAddress(server))}`;
+  const where = formatServers(server) === formatServers(defaultServer) ? "" : ` --server ${shellWord(formatServers(server))}`;
   ui.note(`the snapshot ${name} keeps ${path} as it is now; to undo the restore: cfs admin snapshot restore ${name}${where}`);
   return name;
 }
