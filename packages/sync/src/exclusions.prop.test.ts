@@ -94,4 +94,5 @@ test("a list may have comments, CRLF and a byte order mark", () => {
   writeFileSync(join(base, "plain"), text);
   writeFileSync(join(base, "marked"), `\uFEFF${text}`, "utf16le");
   expect(ofCfs(rulesOfList(readConfigText(join(base, "marked"))))).toEqual(ofRsync([`--exclude-from=${join(base, "plain")}`]));
+  expect(() => rulesOfList("*.tmp \n")).toThrow("ends with a blank");
 });

@@ -8,9 +8,12 @@ export type Exclusions = (path: string, isDirectory: boolean) => boolean;
 
 const rulesMax = 10_000;
 
-/** The rules of a file. A blank at the end of a line belongs to its pattern. */
+/** The rules of a file. rsync takes a blank at the end of a line for a part of the pattern. */
 export function rulesOfList(text: string): string[] {
-  return text.split(/[\r\n]/).filter((line) => !/^(?:$|[#;])/.test(line));
+  const rules = text.split(/[\r\n]/).filter((line) => !/^(?:$|[#;])/.test(line));
+  const unclear = rules.find((rule) => /\S[ \t]+$/.test(rule));
+  if (unclear === undefined) return rules;
+  throw new UsageError(`the pattern "${unclear}" ends with a blank`, "remove it from the list; for a name that has one, write [ ]");
 }
 
 /**
