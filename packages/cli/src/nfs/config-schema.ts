@@ -112,7 +112,7 @@ const share = keys({
     .optional()
     .describe("A directory of a cluster that is both stores (default /), or else a tree (default: the name)."),
   "read-only": yesOrNo.default(false),
-  squash: choice(squashModes).default("root").describe("Which users of clients act as the anonymous user."),
+  squash: choice(squashModes).prefault("root").describe("Which users of clients act as the anonymous user."),
   "anonymous-uid": id.describe("Default: the owner of the top directory, or 65534 if that is root."),
   "anonymous-gid": id.describe("Default: the group of the top directory, or 65534 if it belongs to root."),
   allow: listOf(parsed(parseNetwork))
