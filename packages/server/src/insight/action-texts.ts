@@ -143,6 +143,8 @@ const ofDirectories = {
       keepDailyCount > 0 && `keep ${formatCount(keepDailyCount)} daily ones`,
     ]),
   "remove schedule": ({ path }: RequestOf<"scheduleRemove">) => `removed the snapshot schedule of ${path}`,
+  "restore settings": ({ name }: RequestOf<"snapshotRestoreSettings">) =>
+    `given the directories of the snapshot ${name} their settings again`,
   "set feed": ({ keepMs, eventsMax, turnOff }: RequestOf<"feedSet">) =>
     turnOff
       ? "turned the feed off"
