@@ -14,6 +14,7 @@ import { FileData } from "./files/file-data.ts";
 import { isLiveraidContent } from "./jobs/liveraid.ts";
 import { configuredDrives, loadStore } from "./load-store.ts";
 import { Commits } from "./parity/commits.ts";
+import { WriteThrough } from "./parity/write-through.ts";
 import { bytePath } from "./paths.ts";
 import { refusal } from "./refusal.ts";
 import type { Store } from "./store.ts";
@@ -21,6 +22,7 @@ import type { Store } from "./store.ts";
 export interface Pool extends Store {
   readonly commits: Commits;
   readonly files: FileData;
+  readonly writeThrough: WriteThrough;
   /** An import has changed this inode. */
   onImported: (ino: InodeNumber) => void;
 }
@@ -121,7 +123,13 @@ export async function openPool(config: Config, clock: Clock, logger: Logger, isF
     await allocateReserves(store);
     const commits = new Commits(store, isForced);
     await commits.commit();
-    return { ...store, commits, files: new FileData(store, commits), onImported: () => undefined };
+    return {
+      ...store,
+      commits,
+      files: new FileData(store, commits),
+      writeThrough: new WriteThrough(store, commits),
+      onImported: () => undefined,
+    };
   } catch (reason) {
     for (const drive of store.drives.all) drive.unlock();
     throw reason;
@@ -136,6 +144,7 @@ export async function closePool(pool: Pool): Promise<void> {
     const batch = new FileBatch();
     for (const { labelPath, isOnline } of pool.drives.data) if (isOnline) batch.syncFileSystem(labelPath);
     await batch.run();
+    await pool.commits.exclusive(() => pool.writeThrough.forgetRested(0));
     pool.catalog.header.isInUse = false;
     await pool.commits.commit();
     await stamp(pool);

@@ -17,6 +17,8 @@ export interface DirtyBlock {
   sameBytes: number;
   /** It also has those from this offset on. */
   changedEndBytes: number;
+  /** The drive may have changed bytes up to here before the commit (parity/write-through.ts). */
+  shownEndBytes: number;
 }
 
 export class Body {
@@ -59,6 +61,11 @@ export class Body {
 
   get path(): string {
     return `${this.directory}/${this.id}`;
+  }
+
+  /** The file on the drive is ahead of the last commit, and may be longer. */
+  get isShownEarly(): boolean {
+    return this.dirty?.values().some(({ shownEndBytes }) => shownEndBytes > 0) === true;
   }
 
   inMemory(block: number): DirtyBlock | undefined {

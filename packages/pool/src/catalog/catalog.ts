@@ -23,6 +23,8 @@ export interface DriveRecord {
   /** The names on the drive may differ from the tree. */
   mustCheckNames: boolean;
   isDraining: boolean;
+  /** The bodies whose files may have bytes that no commit has taken (parity/write-through.ts). */
+  writtenThrough?: number[];
   /** An import has begun here, and has not finished. */
   isImporting?: boolean;
   /** The first thing that the last import could not adopt, and why. */

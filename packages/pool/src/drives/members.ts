@@ -4,6 +4,7 @@ import { FileBatch } from "@cfs/native/files";
 import { columnsMax, levelOfName } from "../config.ts";
 import { type Configured, mustNotBeSwapped, randomId } from "../load-store.ts";
 import { rollBack } from "../parity/intent-log.ts";
+import { trimWrittenThrough } from "../parity/write-through.ts";
 import { refusal } from "../refusal.ts";
 import type { Store } from "../store.ts";
 import { directoryOf, Drive } from "./drive.ts";
@@ -34,6 +35,7 @@ export function mustBeUsable({ catalog, drives }: Store, drive: Configured, isKn
 export async function attach(store: Store, drive: Drive): Promise<void> {
   drive.lock();
   if (drive.record.role === "data") await rollBack(store, drive);
+  await trimWrittenThrough(store, drive);
   drive.problem = null;
   drive.record.leftSeq = null;
   await store.space.measure([drive]);

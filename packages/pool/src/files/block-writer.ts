@@ -69,7 +69,13 @@ export class BlockWriter {
     let dirty = body.dirty?.get(block);
     if (dirty === undefined) {
       const lengthBytes = this.#reader.lengthOf(body, block);
-      dirty = { bytes: buffers.take(Math.max(end, lengthBytes)), lengthBytes, sameBytes: lengthBytes, changedEndBytes: 0 };
+      dirty = {
+        bytes: buffers.take(Math.max(end, lengthBytes)),
+        lengthBytes,
+        sameBytes: lengthBytes,
+        changedEndBytes: 0,
+        shownEndBytes: 0,
+      };
       if (lengthBytes > 0 && (begin > 0 || end < lengthBytes)) {
         const old = body.frozen?.get(block)?.bytes ?? loaded?.get(block);
         assert(old !== undefined, "a block that changes in part was loaded");

@@ -28,6 +28,7 @@ import {
   setAttributesOf,
   withSetIdJudged,
 } from "@cfs/vfs/rules";
+import type { Body } from "../catalog/body.ts";
 import type { Item } from "../catalog/tree.ts";
 import type { Pool } from "../pool.ts";
 import { localLocks } from "./local-locks.ts";
@@ -129,9 +130,10 @@ export class PoolVfs extends TreeCalls implements Vfs {
     if (file.node !== nodeOf(item))
       return Promise.resolve(written).then(() => {
         this.onInvalidate?.({ kind: "inode", ino: nodeOf(item) });
-        return this.#whenVisible(item, length);
+        return this.#whenWritten(item, atBytes, length, options);
       });
-    return written instanceof Promise ? written.then(() => this.#whenVisible(item, length)) : this.#whenVisible(item, length);
+    if (written instanceof Promise) return written.then(() => this.#whenWritten(item, atBytes, length, options));
+    return this.#whenWritten(item, atBytes, length, options);
   }
 
   async allocate(handle: number, mode: number, offsetBytes: number, lengthBytes: number, caller: Caller): Promise<void> {
@@ -169,7 +171,7 @@ export class PoolVfs extends TreeCalls implements Vfs {
         throw reason;
       }
     }
-    return this.#whenVisible(item, done);
+    return this.#whenWritten(item, targetOffsetBytes, done, {});
   }
 
   seek(handle: number, offsetBytes: number, whence: number): number {
@@ -279,6 +281,16 @@ export class PoolVfs extends TreeCalls implements Vfs {
     if (unprivileged !== null) inode.mode = modeWithoutSetId(inode, unprivileged);
     this.tree.changed.add(item);
     this.pool.commits.changed(0);
+  }
+
+  /** As `#whenVisible`, for a write. Returns its length. */
+  #whenWritten(item: Item, atBytes: number, length: number, { appends }: Pick<WriteOptions, "appends">): Awaitable<number> {
+    if (!this.passthrough.isActive(item)) return length;
+    const { sizeBytes } = item.inode;
+    // An append that had to wait has landed wherever the end was then.
+    const [beginBytes, endBytes] =
+      appends === true ? [Math.max(0, Math.min(atBytes, sizeBytes - length)), sizeBytes] : [atBytes, atBytes + length];
+    return this.pool.writeThrough.show(item.body as Body, beginBytes, endBytes).then(() => length);
   }
 
   /** Readers with passthrough see only the drive. */

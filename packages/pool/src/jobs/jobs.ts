@@ -107,6 +107,7 @@ export class Jobs {
     await commits.exclusive(async () => {
       await drives.checkLabels();
       await space.measure();
+      this.#pool.writeThrough.forgetRested();
     });
     if (commits.failure !== null) return;
     if (content.hasChanges) commits.changed(0);

@@ -52,6 +52,7 @@ class Scrub {
     for (const body of check.suspects) {
       await commits.exclusive(async () => {
         const status = await statusOf(drive, body.path);
+        if (body.isShownEarly) return;
         if (body.isNew || catalog.tree.find(body.ino)?.inode.kind !== "file" || Number(status?.size) === body.storedBytes) return;
         this.#misfits.set(body, status === null ? "its data is missing on the drive" : "it has a wrong size on the drive");
         catalog.setDamaged(body, true);

@@ -77,6 +77,10 @@ export class DataWriter {
       for (const [block, dirty] of body.frozen ?? []) {
         const old = overwritten(this.#store, body, block);
         if (dirty.sameBytes < writtenEnd(dirty)) endBytes = Math.max(endBytes, block * blockBytes + writtenEnd(dirty));
+        // A truncate or a hole can have removed bytes that were written through.
+        if (dirty.shownEndBytes > 0) endBytes = Math.max(endBytes, block * blockBytes + dirty.shownEndBytes);
+        if (dirty.shownEndBytes > dirty.lengthBytes)
+          batch.punch(path, block * blockBytes + dirty.lengthBytes, dirty.shownEndBytes - dirty.lengthBytes);
         if (old === undefined) continue;
         this.#write(batch, path, block, dirty);
         if (dirty.lengthBytes < old.lengthBytes)
