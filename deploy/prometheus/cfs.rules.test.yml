@@ -248,6 +248,10 @@ tests:
       - { series: 'cfs_pool_writable{cluster="fine-CfsPoolReadOnly"}', values: 1x70 }
       - { series: 'cfs_pool_damaged_files{cluster="CfsPoolDamaged"}', values: 1x70 }
       - { series: 'cfs_pool_damaged_files{cluster="fine-CfsPoolDamaged"}', values: 0x70 }
+      - { series: 'cfs_pool_scrub_age_seconds{cluster="CfsPoolScrubOverdue"}', values: 4000000x70 }
+      - { series: 'cfs_pool_scrub_period_seconds{cluster="CfsPoolScrubOverdue"}', values: 0x70 }
+      - { series: 'cfs_pool_scrub_age_seconds{cluster="fine-CfsPoolScrubOverdue"}', values: 1500000x70 }
+      - { series: 'cfs_pool_scrub_period_seconds{cluster="fine-CfsPoolScrubOverdue"}', values: 1209600x70 }
     promql_expr_test:
       - expr: group by (alertname, cluster) (ALERTS{alertstate="firing"})
         eval_time: 70m
@@ -261,3 +265,4 @@ tests:
           - { labels: '{alertname="CfsPoolDriveMissing",cluster="CfsPoolDriveMissing"}', value: 1 }
           - { labels: '{alertname="CfsPoolReadOnly",cluster="CfsPoolReadOnly"}', value: 1 }
           - { labels: '{alertname="CfsPoolDamaged",cluster="CfsPoolDamaged"}', value: 1 }
+          - { labels: '{alertname="CfsPoolScrubOverdue",cluster="CfsPoolScrubOverdue"}', value: 1 }

@@ -375,6 +375,15 @@ groups:
         annotations:
           summary: "The pool {{ $labels.instance }} accepts no changes."
           runbook_url: file:///usr/share/doc/cfs/operating/pool.md#when-something-fails
+      - alert: CfsPoolScrubOverdue
+        expr: >-
+          cfs_pool_scrub_age_seconds > 1.5 * (cfs_pool_scrub_period_seconds > 0) + 60
+          or (cfs_pool_scrub_age_seconds > 45 * 86400 and cfs_pool_scrub_period_seconds == 0)
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Some data of the pool {{ $labels.instance }} was not checked for {{ $value | humanizeDuration }}."
+          runbook_url: file:///usr/share/doc/cfs/operating/pool.md#the-automatic-scrub
       - alert: CfsPoolDamaged
         expr: cfs_pool_damaged_files > 0
         labels: { severity: warning }

@@ -5,7 +5,19 @@
  */
 import { existsSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { CfsError, countBetween, oneOf, parseDuration, parseSize, parseSwitch, readConfigText, typedPath, within } from "@cfs/core";
+import {
+  CfsError,
+  countBetween,
+  oneOf,
+  parseDuration,
+  parseSize,
+  parseScrubPeriod,
+  parseSwitch,
+  readConfigText,
+  scrubPeriodMsDefault,
+  typedPath,
+  within,
+} from "@cfs/core";
 import { isInside, realPath } from "./paths.ts";
 import { refusal } from "./refusal.ts";
 
@@ -28,6 +40,8 @@ export interface Config {
   /** The pause between attempts to restore what a full or failing drive has missed. */
   retrySeconds: number;
   hasPassthrough: boolean;
+  /** A mounted pool verifies all data once in this time. 0: never by itself. */
+  scrubPeriodMs: number;
 }
 
 function invalid(message: string): never {
@@ -95,6 +109,7 @@ function readLine(config: Config, line: string): void {
   else if (word === "parity_threads") config.parityThreads = countBetween(1, 64)(rest);
   else if (word === "bitmap_interval") config.retrySeconds = secondsOf(rest);
   else if (word === "passthrough") config.hasPassthrough = parseSwitch(rest);
+  else if (word === "scrub_every") config.scrubPeriodMs = parseScrubPeriod(rest);
   else if (word !== "") invalid(`"${word}" is not a directive`);
 }
 
@@ -128,7 +143,15 @@ export function checkApart(config: Config, mountpoint: string): void {
 
 export function parseConfig(path: string, text: string): Config {
   const defaults = { blockBytes: 256 << 10, placement: "mostfree", parityThreads: 4, retrySeconds: 300, hasPassthrough: true } as const;
-  const config: Config = { path, data: new Map(), parity: [], content: [], mountpoint: null, ...defaults };
+  const config: Config = {
+    path,
+    data: new Map(),
+    parity: [],
+    content: [],
+    mountpoint: null,
+    scrubPeriodMs: scrubPeriodMsDefault,
+    ...defaults,
+  };
   let place = path;
   try {
     for (const [index, line] of text.split("\n").entries()) {

@@ -17,6 +17,7 @@ import { Commits } from "./parity/commits.ts";
 import { WriteThrough } from "./parity/write-through.ts";
 import { bytePath } from "./paths.ts";
 import { refusal } from "./refusal.ts";
+import { scrubRecordOf } from "./scrub-age.ts";
 import type { Store } from "./store.ts";
 
 export interface Pool extends Store {
@@ -55,6 +56,7 @@ async function recover(store: Store): Promise<void> {
   for (const { path, problem } of content.files)
     if (problem !== null && catalog.seq > 0) logger.warn("a content file is not current", { path, reason: problem });
   catalog.header.isInUse = true;
+  catalog.header.scrub = scrubRecordOf(store);
   // A copy that is missing now may hold the interrupted commit. It must never win after the
   // rollback.
   await content.begin()(catalog.seq + 2);

@@ -1,6 +1,6 @@
 /** The health of a pool: what is missing, what is at risk, and what to do about it. */
 import { readdir } from "node:fs/promises";
-import { formatCount, type Name } from "@cfs/core";
+import { formatCount, formatDuration, type Name } from "@cfs/core";
 import type { Body } from "./catalog/body.ts";
 import type { Drive } from "./drives/drive.ts";
 import { reservedPaths } from "./jobs/check-names.ts";
@@ -8,6 +8,7 @@ import type { JobProgress } from "./jobs/job.ts";
 import type { Commits } from "./parity/commits.ts";
 import { readIntents } from "./parity/intent-log.ts";
 import { shownPath } from "./paths.ts";
+import { type ScrubAge, scrubAgeOf } from "./scrub-age.ts";
 import type { Store } from "./store.ts";
 
 const namesMax = 20;
@@ -38,6 +39,8 @@ export interface PoolStatus {
   readonly content: readonly { readonly path: string; readonly problem: string | null }[];
   readonly job: JobProgress | null;
   readonly scrubbedAt: string | null;
+  /** A process of an older release does not report it. */
+  readonly scrub?: ScrubAge;
   /** Each of these makes the pool unhealthy. */
   readonly problems: readonly string[];
   readonly notes: readonly string[];
@@ -110,6 +113,8 @@ async function notesOf(store: Store): Promise<string[]> {
   for (const { record } of drives.online)
     if (!record.hasOwnDisk)
       notes.push(`${record.name} is on the system disk. If you forgot to mount its disk: cfs pool replace ${record.name} DIR`);
+  const { isOverdue, ageMs } = scrubAgeOf(store);
+  if (isOverdue) notes.push(`some data was not checked for ${formatDuration(ageMs / 1000)}. To check all of it now: cfs pool scrub`);
   const largestBytes = Math.max(...drives.data.map(({ totalBytes }) => totalBytes));
   const small = drives.parity.filter(({ isOnline, totalBytes }) => isOnline && totalBytes < largestBytes * 0.9);
   if (small.length > 0) notes.push(`no data drive can hold more than fits on ${names(small)}; use the largest drives for parity`);
@@ -184,6 +189,7 @@ export async function poolStatus(store: Store, running: Running | null): Promise
     })),
     job: running?.job ?? null,
     scrubbedAt: scrubbedSec === null ? null : new Date(scrubbedSec * 1000).toISOString(),
+    scrub: scrubAgeOf(store),
     problems,
     notes: await notesOf(store),
   };

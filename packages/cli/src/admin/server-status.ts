@@ -4,10 +4,11 @@
  */
 import { mayFailOf } from "@cfs/api";
 import type { Client, Drive, DriveState, Node, NodeRole, StatusReply } from "@cfs/api";
-import { formatBytes, formatCount, formatDuration, releasesOf, scrubPeriodText, serverReleasesText, shownText } from "@cfs/core";
+import { formatBytes, formatCount, formatDuration, releasesOf, serverReleasesText, shownText } from "@cfs/core";
 import type { HealthLevel, NodeDetails } from "@cfs/server";
 import { clientName, clientState, printWaits } from "../mount/mount-waits.ts";
 import type { Style, Ui } from "../output/output.ts";
+import { scrubText } from "../output/scrub-text.ts";
 import { lagText } from "../tier/tier-status.ts";
 import { printDarkPaths } from "./dark-paths.ts";
 
@@ -206,12 +207,7 @@ export function reductionRows({ reduction }: NodeDetails): [string, string][] {
 }
 
 export function scrubRows({ scrub }: NodeDetails): [string, string][] {
-  if (scrub === undefined) return [];
-  const { ageMs, periodMs, isScrubbed, isRunning } = scrub;
-  const age = formatDuration(ageMs / 1000);
-  const checked = isScrubbed ? `the oldest check is ${age} old` : `some data has waited ${age} for its first check`;
-  const plan = periodMs === 0 ? "off" : `every ${scrubPeriodText(periodMs)}${isRunning ? ", runs now" : ""}`;
-  return [["scrub", `${plan}; ${ageMs === 0 && isScrubbed ? "no data waits for a check" : checked}`]];
+  return scrub === undefined ? [] : [["scrub", scrubText(scrub)]];
 }
 
 function snapshotRows({ snapshots }: NodeDetails): string[][] {

@@ -4,6 +4,7 @@
 import type { Command } from "commander";
 import { httpOption } from "../input/http-option.ts";
 import { flag, parsePath } from "../input/parse.ts";
+import { scrubOption } from "../input/scrub-option.ts";
 import type { Ui } from "../output/output.ts";
 import type { PoolActions, PoolFlags } from "../pool/pool-actions.ts";
 import type { Ended } from "../program.ts";
@@ -23,7 +24,8 @@ function defineUse(define: Define): void {
     (actions) => actions.create(),
   )
     .requiredOption("--data <directory...>", "1 to 250 disks for files")
-    .requiredOption("--parity <directory...>", "1 to 6 disks for parity; use the largest ones");
+    .requiredOption("--parity <directory...>", "1 to 6 disks for parity; use the largest ones")
+    .addOption(scrubOption());
   define(
     "mount",
     "mount a pool",
@@ -40,6 +42,7 @@ function defineUse(define: Define): void {
     .option("--log <file>", "the log file (default: /var/log/cfs-pool.log, or beside a configuration outside of /etc)", flag(parsePath))
     .option("--allow-other", "let other users in, as owners, modes and ACLs allow (default for root)")
     .addOption(httpOption())
+    .addOption(scrubOption("that of the configuration, or 14d"))
     .option("--force", "accept changes although too many drives are missing; this gives up their files");
   define(
     "umount",

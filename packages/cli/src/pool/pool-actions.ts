@@ -46,6 +46,7 @@ export interface PoolFlags extends HttpFlags {
   readonly repair?: true;
   readonly drive?: string;
   readonly spread?: true;
+  readonly scrubEvery?: number;
 }
 
 function statusIn(answer: Answer): PoolStatus {
@@ -76,7 +77,8 @@ export class PoolActions {
   async create(): Promise<void> {
     const [ui, { config = defaultPath, data = [], parity = [] }] = [this.#ui, this.#flags];
     if ([...data, ...parity].includes("")) throw new UsageError("the path of a drive is empty", "see: cfs pool create --help");
-    const status = statusIn(await createPool(config, data.map(parsePath), parity.map(parsePath), ui));
+    const pool = { data: data.map(parsePath), parity: parity.map(parsePath), scrubPeriodMs: this.#flags.scrubEvery };
+    const status = statusIn(await createPool(config, pool, ui));
     ui.result({ ...status, pid: null }, () => {
       ui.print(`wrote ${shownText(config)}: the pool is ${healthLine(status, ui)}`);
       printRemarks(status, ui);
@@ -89,7 +91,7 @@ export class PoolActions {
     const config = readConfig(this.#flags.config ?? defaultPath);
     const logPath = log === undefined ? (foreground ? null : defaultLogPath(config)) : resolve(log);
     const how = { mountpoint: mountpoint || null, allowOther, isForced: force, logPath, http: this.#flags.http };
-    const { answer, worker } = await mountPool(config, how, ui);
+    const { answer, worker } = await mountPool(config, { ...how, scrubPeriodMs: this.#flags.scrubEvery }, ui);
     ui.signal.throwIfAborted();
     const status = statusIn(answer);
     ui.result(status, () => {

@@ -3,6 +3,7 @@ import { formatBytes, formatCount, shownText } from "@cfs/core";
 import type { PoolStatus } from "@cfs/pool";
 import type { Ui } from "../output/output.ts";
 import { renderProgress } from "../output/progress.ts";
+import { scrubText } from "../output/scrub-text.ts";
 
 const styleByHealth = { ok: "green", degraded: "yellow", failed: "red" } as const;
 
@@ -27,6 +28,7 @@ export function printPoolStatus(status: PoolStatus, ui: Ui): void {
     ui.print(`parity lag  ${lag.seconds.toFixed(1)} s, ${formatBytes(lag.bytes)} (at most ${lag.secondsMax.toFixed(1)} s since the mount)`);
   ui.print(`content     ${content.filter(({ problem }) => problem === null).length} of ${content.length} copies are current`);
   ui.print(`last scrub  ${scrubbedAt?.replace(/T(.{5}).*/, " $1 UTC") ?? "never"}`);
+  if (status.scrub !== undefined) ui.print(`scrub       ${scrubText(status.scrub)}`);
   if (job !== null)
     ui.print(
       `running     ${renderProgress({ label: job.label, unit: "bytes", total: job.totalBytes || null }, job.doneBytes, job.bytesPerSecond || null)}`,

@@ -37,6 +37,15 @@ export interface DriveRecord {
   formerRoot: string | null;
 }
 
+/** Its times are milliseconds since 1970. */
+export interface ScrubRecord {
+  /** All data was written or verified since then, if `isScrubbed`. Else the count began then. */
+  readonly checkedMs: number;
+  readonly isScrubbed: boolean;
+  /** The pass of the automatic scrub that is under way has verified the stripes before `stripe`. */
+  readonly pass?: { readonly beganMs: number; readonly stripe: number };
+}
+
 export interface Header {
   readonly blockBytes: number;
   /** True from a start until a clean stop. */
@@ -44,6 +53,8 @@ export interface Header {
   drives: DriveRecord[];
   /** Seconds since 1970. */
   scrubbedSec: number | null;
+  /** Absent until this release has opened the pool. */
+  scrub?: ScrubRecord;
 }
 
 export class Catalog {

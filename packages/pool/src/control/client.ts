@@ -22,6 +22,8 @@ export interface Order {
   readonly logPath: string | null;
   readonly isForced?: boolean;
   readonly isReset?: boolean;
+  /** It overrides that of the configuration. */
+  readonly scrubPeriodMs?: number | undefined;
 }
 
 export interface Listener {

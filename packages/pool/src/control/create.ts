@@ -1,6 +1,7 @@
 /** Writes the configuration of a new pool, and labels its drives. */
 import { existsSync, mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
+import { scrubPeriodText } from "@cfs/core";
 import { driveLine, levelOfName, parityName, parseConfig } from "../config.ts";
 import { realPath } from "../paths.ts";
 import { refusal } from "../refusal.ts";
@@ -19,7 +20,14 @@ export function drivePath(name: string, given: string): string {
   return `${path}/cfs.parity`;
 }
 
-export async function createPool(file: string, data: readonly string[], parity: readonly string[], listener: Listener): Promise<Answer> {
+export interface NewPool {
+  readonly data: readonly string[];
+  readonly parity: readonly string[];
+  /** Without it, the configuration has no such line. */
+  readonly scrubPeriodMs?: number | undefined;
+}
+
+export async function createPool(file: string, { data, parity, scrubPeriodMs }: NewPool, listener: Listener): Promise<Answer> {
   const path = realPath(resolve(file));
   if (existsSync(path)) throw refusal("EXISTS", `${path} exists already`, "mount that pool, or name another file: -c FILE");
   const line = (name: string, given: string): string => driveLine(name, drivePath(name, given));
@@ -29,6 +37,7 @@ export async function createPool(file: string, data: readonly string[], parity: 
     ...parity.map((given, level) => line(parityName(level), given)),
     "# Each parity file has one more copy beside it.",
     `content ${realPath(resolve(data[0] as string))}/cfs.content`,
+    ...(scrubPeriodMs === undefined ? [] : [`scrub_every ${scrubPeriodText(scrubPeriodMs)}`]),
     "placement mostfree\n",
   ].join("\n");
   const config = parseConfig(path, text);

@@ -22,6 +22,8 @@ export interface PoolMountOptions {
   readonly logPath: string | null;
   /** Where the pool serves its metrics. */
   readonly http?: Address | undefined;
+  /** Default: that of the configuration. */
+  readonly scrubPeriodMs?: number | undefined;
 }
 
 /** The source of each is its configuration file. */
@@ -57,14 +59,18 @@ export async function mountPool(config: Config, options: PoolMountOptions, liste
       "see: cfs pool status",
     );
   const mountpoint = realPath(resolve(given));
-  const { allowOther, isForced, logPath } = options;
+  const { allowOther, isForced, logPath, scrubPeriodMs } = options;
   const needed = [fileURLToPath(import.meta.url), process.execPath, ...(logPath === null ? [] : [realPath(logPath)])];
   checkApart({ ...config, content: [...config.content, ...needed] }, mountpoint);
   if (mountAt(mountpoint) !== null)
     throw refusal("BUSY", `something is mounted at ${mountpoint}`, "unmount it, or choose another directory");
   if (statSync(mountpoint, { throwIfNoEntry: false })?.isDirectory() !== true)
     throw refusal("NOT_FOUND", `there is no directory ${mountpoint}`, `make it first: mkdir -p ${shellWord(mountpoint)}`);
-  return startWorker(config, { request: { command: "mount", mountpoint, allowOther, http: options.http }, isForced, logPath }, listener);
+  return startWorker(
+    config,
+    { request: { command: "mount", mountpoint, allowOther, http: options.http }, isForced, logPath, scrubPeriodMs },
+    listener,
+  );
 }
 
 /** Returns when the drives have everything and are free. */

@@ -6,6 +6,7 @@ import type { Address } from "@cfs/core";
 import { FrontEndMetrics } from "@cfs/metrics";
 import type { Drive } from "../drives/drive.ts";
 import type { Pool } from "../pool.ts";
+import { scrubAgeOf } from "../scrub-age.ts";
 
 export async function servePoolMetrics(pool: Pool, mountpoint: string, address: Address): Promise<FrontEndMetrics> {
   const { catalog, commits, drives, logger } = pool;
@@ -21,5 +22,7 @@ export async function servePoolMetrics(pool: Pool, mountpoint: string, address: 
   set.gauge("cfs_pool_lag_bytes", "Changes that only the memory has", () => commits.lag.bytes);
   set.gauge("cfs_pool_lag_seconds", "The age of the oldest such change", () => commits.lag.ms / 1000);
   set.gauge("cfs_pool_scrub_timestamp_seconds", "When the last scrub ended", () => catalog.header.scrubbedSec);
+  set.gauge("cfs_pool_scrub_age_seconds", "Age of the oldest data that was not checked", () => scrubAgeOf(pool).ageMs / 1000);
+  set.gauge("cfs_pool_scrub_period_seconds", "The period of the automatic scrub; 0 if it is off", () => pool.config.scrubPeriodMs / 1000);
   return metrics;
 }

@@ -89,6 +89,7 @@ async function serve(service: Service, request: Extract<Order["request"], { comm
 async function run(order: Order, logger: Logger): Promise<Answer> {
   const { request } = order;
   const config = readConfig(order.configPath);
+  config.scrubPeriodMs = order.scrubPeriodMs ?? config.scrubPeriodMs;
   if (request.command === "status") return whenUnlocked(() => inspect(config));
   if (order.isReset === true) await resetPool(config, clock, logger, order.isForced === true);
   const service = new Service(await whenUnlocked(() => openPool(config, clock, logger, order.isForced === true)));

@@ -1,4 +1,4 @@
-/** Runs one job at a time, watches the drives, and starts repairs that need no decision. */
+/** Runs one job at a time, watches the drives, and starts the repairs and scrubs that are due. */
 import { CfsError, Periodic } from "@cfs/core";
 import { checkApart } from "../config.ts";
 import type { Pool } from "../pool.ts";
@@ -7,6 +7,7 @@ import { drain } from "./drain.ts";
 import { importFiles } from "./import.ts";
 import { Job, type JobProgress, type JobResult } from "./job.ts";
 import { reportLeftBehind } from "./leave.ts";
+import { PacedScrub } from "./paced-scrub.ts";
 import { add, connect, heal } from "./rebuild.ts";
 import { scrub } from "./scrub.ts";
 
@@ -46,12 +47,15 @@ async function work(pool: Pool, request: JobRequest, job: Job): Promise<void> {
 export class Jobs {
   readonly #pool: Pool;
   readonly #watch: Periodic;
+  readonly #paced: PacedScrub;
   #running: Running | null = null;
   #healedMs = 0;
+  #scrubRestsUntilMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
 
   constructor(pool: Pool) {
     this.#pool = pool;
+    this.#paced = new PacedScrub(pool);
     this.#watch = new Periodic(pool, { intervalMs: 1000, failure: "the drives cannot be checked" }, () => this.#check());
   }
 
@@ -89,6 +93,7 @@ export class Jobs {
     await this.#watch.close();
     this.#running?.job.stop("the pool stops");
     await this.#running?.ended;
+    this.#paced.save();
   }
 
   #start(job: Job, own: number, run: () => Promise<void>): Promise<void> {
@@ -112,7 +117,8 @@ export class Jobs {
     if (commits.failure !== null) return;
     if (content.hasChanges) commits.changed(0);
     const isDue = commits.needsHealing || clock.monotonicMs() - this.#healedMs > config.retrySeconds * 1000;
-    if (!isDue || this.#running !== null) return;
+    if (this.#running !== null) return;
+    if (!isDue) return this.#scrubIfDue();
     content.retry();
     commits.needsHealing = false;
     const job = new Job("repair", logger);
@@ -122,5 +128,15 @@ export class Jobs {
       if (job.result.problems > 0) commits.needsHealing = false;
     };
     this.#start(job, rank.healing, () => heal(this.#pool, job)).then(ended, ended);
+  }
+
+  #scrubIfDue(): void {
+    const { clock, config, logger } = this.#pool;
+    if (clock.monotonicMs() < this.#scrubRestsUntilMs || !this.#paced.isDue()) return;
+    const job = new Job("automatic scrub", logger);
+    // The log has the reason of a failure.
+    this.#start(job, rank.healing, () => this.#paced.slice(job)).catch((reason: unknown) => {
+      if (CfsError.from(reason).code !== "INTERRUPTED") this.#scrubRestsUntilMs = clock.monotonicMs() + config.retrySeconds * 1000;
+    });
   }
 }

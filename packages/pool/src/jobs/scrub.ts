@@ -3,7 +3,11 @@
  *
  * Each block of data and of parity has its own checksum, so a scrub knows which side is wrong. What
  * looks wrong is checked again between two commits before it counts.
+ *
+ * The automatic scrub (paced-scrub.ts) repairs blocks too. Nobody has asked for that, so it spares
+ * each file whose time or size shows that a program has changed it on its drive.
  */
+import type { BigIntStats } from "node:fs";
 import { CfsError, inParallel } from "@cfs/core";
 import { FileBatch } from "@cfs/native/files";
 import type { Body } from "../catalog/body.ts";
@@ -15,7 +19,8 @@ import { syncBodies } from "../parity/data-writer.ts";
 import { weighted } from "../parity/parity-writer.ts";
 import { shownPath } from "../paths.ts";
 import type { Pool } from "../pool.ts";
-import { NameCheck, statusOf } from "./check-names.ts";
+import { wallMs } from "../scrub-age.ts";
+import { hasOtherTime, NameCheck, statusOf } from "./check-names.ts";
 import type { Job } from "./job.ts";
 import { connect, heal } from "./rebuild.ts";
 import { unrecoverable } from "./restore.ts";
@@ -25,10 +30,23 @@ const alwaysKeptBytes = 64 << 20;
 
 const blocks = (count: number): string => (count === 1 ? "1 block is" : `${count} blocks are`);
 
-class Scrub {
+/** Whether the file on the drive has the time and the size that the pool has given it. */
+export function isUntouched({ catalog }: Pool, body: Body, status: BigIntStats): boolean {
+  return Number(status.size) === body.storedBytes && !hasOtherTime(status, catalog.tree.item(body.ino));
+}
+
+/** "unasked": it repairs, and sees only some of the stripes. */
+type Mode = "check" | "repair" | "unasked";
+
+export class Scrub {
   readonly #pool: Pool;
   readonly #job: Job;
   readonly #mayRepair: boolean;
+  readonly #isUnasked: boolean;
+  /**
+   * Files that were damaged before. Their damage may lie in stripes that this scrub does not see.
+   */
+  readonly #stillDamaged = new Set<Body>();
   readonly #files = new Map<Body, { count: number; failure: string | null }>();
   readonly #parity = new Map<Drive, number[]>();
   readonly #misfits = new Map<Body, string>();
@@ -38,10 +56,15 @@ class Scrub {
   readonly #spared = new Set<Body>();
   readonly #copies = new Map<Body, string>();
 
-  constructor(pool: Pool, job: Job, mayRepair: boolean) {
+  constructor(pool: Pool, job: Job, mode: Mode) {
     this.#pool = pool;
     this.#job = job;
-    this.#mayRepair = mayRepair;
+    this.#mayRepair = mode !== "check";
+    this.#isUnasked = mode === "unasked";
+  }
+
+  get hasFindings(): boolean {
+    return this.#files.size + this.#parity.size + this.#misfits.size > 0;
   }
 
   async checkFiles(drive: Drive): Promise<void> {
@@ -106,9 +129,12 @@ class Scrub {
     });
   }
 
-  /** `suspected`: the bodies that counted as damaged before the scrub. */
-  async finish(suspected: readonly Body[]): Promise<void> {
+  /**
+   * `suspected`: the bodies that counted as damaged before. Returns those that it has not repaired.
+   */
+  async finish(suspected: readonly Body[]): Promise<Body[]> {
     const { catalog, drives, commits } = this.#pool;
+    const unrepaired = [...this.#misfits.keys()];
     for (const body of suspected) if (drives.have(body) && !this.#misfits.has(body)) catalog.setDamaged(body, false);
     for (const [body, problem] of this.#misfits)
       this.#job.report(
@@ -128,7 +154,8 @@ class Scrub {
         isRepaired,
       );
       if (body.ino === 0) continue;
-      catalog.setDamaged(body, !isRepaired);
+      catalog.setDamaged(body, !isRepaired || this.#stillDamaged.has(body));
+      if (!isRepaired) unrepaired.push(body);
       if (isRepaired) catalog.tree.changed.add(catalog.tree.item(body.ino));
     }
     await commits.commit();
@@ -136,9 +163,10 @@ class Scrub {
       const indexes = this.#parity.get(drive) ?? [];
       let isRepaired = this.#mayRepair && drive.isOnline;
       for (const index of indexes) isRepaired &&= (await commits.exclusive(() => this.#verify(index))).levels.length === 0;
-      if (drive.isOnline) drive.record.isDamaged = indexes.length > 0 && !isRepaired;
+      if (drive.isOnline) drive.record.isDamaged = (indexes.length > 0 && !isRepaired) || (this.#isUnasked && drive.record.isDamaged);
       if (indexes.length > 0) this.#job.report(drive.path, drive.record.name, `${blocks(indexes.length)} damaged`, isRepaired);
     }
+    return unrepaired;
   }
 
   /** Returns the pieces and the parity drives that are wrong. */
@@ -175,9 +203,27 @@ class Scrub {
     };
   }
 
+  /** Before the first repair of a file that nobody has asked for. */
+  async #judgeFile(body: Body): Promise<void> {
+    const { catalog, drives, commits } = this.#pool;
+    if (catalog.damaged.has(body)) this.#stillDamaged.add(body);
+    const status = await statusOf(drives.of(body), body.path);
+    if (body.ino === 0) return;
+    if (status === null) {
+      this.#misfits.set(body, "its data is missing on the drive, and the pool restores it");
+      catalog.setDamaged(body, true);
+      catalog.setAbsent(body, true);
+      commits.needsHealing = true;
+    } else if (!isUntouched(this.#pool, body, status)) {
+      this.#spared.add(body);
+      this.#copies.set(body, "; a program may have changed it on the drive; to undo that: cfs pool scrub --repair");
+    }
+  }
+
   async #repair(index: number, piece: Piece): Promise<void> {
     const { catalog, recovery, drives } = this.#pool;
     const body = catalog.stripes.bodyOf(piece);
+    if (this.#isUnasked && body.ino !== 0 && !this.#files.has(body) && !this.#misfits.has(body)) await this.#judgeFile(body);
     if (body.ino === 0 || this.#misfits.has(body)) return;
     recovery.report(body);
     const found = this.#files.get(body) ?? { count: 0, failure: null };
@@ -194,8 +240,9 @@ class Scrub {
 }
 
 export async function scrub(pool: Pool, mayRepair: boolean, job: Job): Promise<void> {
-  const { catalog, commits, drives, content, clock } = pool;
-  const work = new Scrub(pool, job, mayRepair);
+  const { catalog, commits, drives, clock } = pool;
+  const beganMs = wallMs(clock);
+  const work = new Scrub(pool, job, mayRepair ? "repair" : "check");
   const suspected = [...catalog.damaged];
   await commits.commit();
   for (const drive of drives.all.filter(({ isOnline }) => !isOnline)) {
@@ -219,8 +266,18 @@ export async function scrub(pool: Pool, mayRepair: boolean, job: Job): Promise<v
   ];
   await inParallel(catalog.stripes.records.indexes(0, catalog.stripes.records.end), 4, (index) => work.checkStripe(index));
   await work.finish(suspected);
+  await endPass(pool, job, beganMs);
+}
+
+/**
+ * All stripes were read since `beganMs`. This verifies the content files, and records the scrub.
+ */
+export async function endPass({ catalog, commits, drives, content, clock }: Pool, job: Job, beganMs: number): Promise<void> {
   const copies = await commits.exclusive(async () => (await content.verify()).map((file) => ({ file, problem: file.problem as string })));
-  if (drives.offlineCount === 0) catalog.header.scrubbedSec = clock.wallTime().sec;
+  if (drives.offlineCount === 0) {
+    catalog.header.scrubbedSec = clock.wallTime().sec;
+    catalog.header.scrub = { checkedMs: beganMs, isScrubbed: true };
+  }
   await commits.commit();
   for (const { file, problem } of copies) job.report(file.path, null, problem, file.problem === null);
 }

@@ -52,6 +52,8 @@ export class Commits {
   lagMsMax = 0;
   /** Set when a drive that is online has missed something. The healer resets it. */
   needsHealing = true;
+  /** Of programs, since the start. */
+  requestCount = 0;
 
   constructor(store: Store, isForced: boolean) {
     this.#store = store;
@@ -122,6 +124,7 @@ export class Commits {
 
   /** `count` requests of programs were waiting at the same time. */
   sawRequests(count: number): void {
+    this.requestCount += count;
     if (count >= busyRequestsMin) this.#busyUntilMs = this.#store.clock.monotonicMs() + busyMs;
   }
 

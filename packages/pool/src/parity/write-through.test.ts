@@ -1,4 +1,4 @@
-/** Writes to a file that the kernel reads from its drive: what they cost, and what a crash leaves. */
+/** Writes to a file that the kernel reads from its drive: their cost, and what a crash leaves. */
 import { randomBytes } from "node:crypto";
 import { constants, cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

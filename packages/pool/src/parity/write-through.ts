@@ -4,8 +4,8 @@
  * once, without a sync, and the next commit takes them as usual. Other writes wait for a commit.
  *
  * Invariant: the catalog lists a body as written through before its first such byte, and until a
- * commit has the last one. So a start after a crash knows which files to trim (`trimWrittenThrough`).
- * No parity depends on the bytes that it removes.
+ * commit has the last one. So a start after a crash knows which files to trim
+ * (`trimWrittenThrough`). No parity depends on the bytes that it removes.
  */
 import { FileBatch } from "@cfs/native/files";
 import type { Body, DirtyBlock } from "../catalog/body.ts";
