@@ -256,7 +256,7 @@ export class Engine {
     this.snapshotFolders = new SnapshotFolders({ views, snapshots: this.snapshots });
     this.versionSweeper = new VersionSweeper(shards);
     this.heldSpace = new HeldSpace({ shards, views, snapshots: this.snapshots, clock });
-    this.trashPurger = new TrashPurger({ shards, views, capacity, hasTier: () => this.trash.hasTier(), clock, logger });
+    this.trashPurger = new TrashPurger({ shards, views, capacity, trash: () => this.trash, clock, logger });
     this.trash = new Trash({ shards, views, purger: this.trashPurger });
     this.keep = new Keep({ shards, views, sharing: this.sharing, snapshots: this.snapshots, usage: () => this.overview.usage, clock });
     this.trees = new Trees({ shards, views, snapshots: this.snapshots, leases: this.keep.leases });

@@ -124,6 +124,22 @@ test("the trash keeps what a draft replaces and the files of others, but no work
   expect(await bed.check()).toEqual([]);
 });
 
+test("the trash keeps no work whose directories are removed before it has looked", async () => {
+  await using bed = await EngineBed.start({ shardCount: 2 });
+  const [paths, { trash, trashPurger, shards }] = [new Paths(bed), bed.engine];
+  await trash.change(() => [{ root: rootInode, path: "/", keepMs: 3_600_000 }]);
+  await paths.make([".cfs-s3/"]);
+  await paths.make([".cfs-s3/uploads/", ".cfs-s3/uploads/1"], { shard: 1 });
+  const paused = vi.spyOn(trashPurger, "round").mockResolvedValue();
+  await paths.remove([".cfs-s3/uploads/1", ".cfs-s3/uploads/", ".cfs-s3/"]);
+  const { entries } = await trash.answer({ action: "list", path: "", parent: 0, caller, after: null });
+  expect(entries.map(({ path }) => path)).toEqual(["/.cfs-s3"]);
+  paused.mockRestore();
+  await trash.whenJudged();
+  const kept = await Promise.all(shards.list.map(({ state }) => state.trash.list(0, null, 10)));
+  expect(kept.flat().map(({ name }) => name)).toEqual([".cfs-s3"]);
+});
+
 test("the feed, snapshots and their comparison show a draft only when it is finished", async () => {
   await using bed = await EngineBed.start({ shardCount: 2 });
   const [paths, { feed, snapshots, views, diffs }] = [new Paths(bed), bed.engine];

@@ -14,15 +14,21 @@ export interface WorkPlace {
   readonly mustStayUnlocked: boolean;
 }
 
+/** The name under which the trash has a removed directory. */
+export type LastNameOf = (directory: InodeNumber) => Promise<Name | null>;
+
 /** Damage can close a circle of directories. */
 const depthMax = 100_000;
 
 export class WorkPlaces {
   readonly #views: Pick<Views, "inode">;
+  readonly #lastNameOf: LastNameOf | undefined;
   readonly #directories = new Map<InodeNumber, Inode | null>();
 
-  constructor(views: Pick<Views, "inode">) {
+  /** Without `lastNameOf`, a search ends at a removed directory. */
+  constructor(views: Pick<Views, "inode">, lastNameOf?: LastNameOf) {
     this.#views = views;
+    this.#lastNameOf = lastNameOf;
   }
 
   /** Of an inode of this owner that has, or had, the name in the directory. */
@@ -34,7 +40,7 @@ export class WorkPlaces {
       if (directory === null) break;
       if (isOwnWork(directory, at.name)) return { workOwnerUid: at.ownerUid, mustStayUnlocked };
       mustStayUnlocked ||= isVersionRecord(directory, at.name, name);
-      // Only the root, removed directories and those of release 0.1.0 lack a home.
+      // The root and the directories of release 0.1.0 lack a home, and so may removed ones.
       if (directory.home === undefined) break;
       mustStayUnlocked ||= isStash(directory, directory.home.name);
       at = { ...directory.home, ownerUid: directory.uid };
@@ -43,7 +49,15 @@ export class WorkPlaces {
   }
 
   async #directory(ino: InodeNumber): Promise<Inode | null> {
-    if (!this.#directories.has(ino)) this.#directories.set(ino, await this.#views.inode(live, ino));
+    if (!this.#directories.has(ino)) this.#directories.set(ino, await this.#read(ino));
     return this.#directories.get(ino) ?? null;
+  }
+
+  /** `rm -r` removes the directories above an entry before the trash has judged that entry. */
+  async #read(ino: InodeNumber): Promise<Inode | null> {
+    const inode = await this.#views.inode(live, ino);
+    if (inode === null || inode.nlink > 0 || inode.parent === 0) return inode;
+    const name = (await this.#lastNameOf?.(ino)) ?? null;
+    return name === null ? inode : { ...inode, home: { parent: inode.parent, name } };
   }
 }

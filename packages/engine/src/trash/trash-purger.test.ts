@@ -30,7 +30,7 @@ async function fillTrash(bed: EngineBed): Promise<InodeNumber[]> {
 async function leftAfterRound(bed: EngineBed, files: readonly InodeNumber[], availableBytes: number): Promise<boolean[]> {
   const { shards, views, trash } = bed.engine;
   const report = computeCapacity([{ drive: 0, node: 1, device: 0, totalBytes: 1024 * mebi, freeBytes: 170 * mebi, preparedBytes: 0 }]);
-  const parts = { shards, views, hasTier: () => trash.hasTier(), clock: systemClock(), logger: silentLogger };
+  const parts = { shards, views, trash: () => trash, clock: systemClock(), logger: silentLogger };
   await new TrashPurger({ ...parts, capacity: { availableBytes, report } }).round();
   return files.map((ino) => shards.first.state.inode(ino) !== null);
 }

@@ -12,6 +12,7 @@ import { goesWithWork, isStash, live, trashItemsMax } from "@cfs/namespace";
 import type { Expiry, TrashId } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { WorkPlaces } from "../drafts/work-places.ts";
+import type { LastNameOf } from "../drafts/work-places.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Views } from "../snapshots/views.ts";
 import { changeTrashIn } from "./trash-shards.ts";
@@ -20,7 +21,8 @@ export interface TrashPurgerParts {
   readonly shards: Pick<Shards, "list">;
   readonly views: Pick<Views, "inode">;
   readonly capacity: Pick<Capacity, "availableBytes" | "report">;
-  readonly hasTier: () => Promise<boolean>;
+  /** It is built later. */
+  readonly trash: () => { hasTier(): Promise<boolean>; lastNameOf: LastNameOf };
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -97,7 +99,7 @@ export class TrashPurger {
     const byKeepMs = new Map<number, TrashId[]>();
     const known = new Map<InodeNumber, number>();
     const due = (await state.trash.listByExpiry(null, trashItemsMax)).filter(({ expiresMs }) => expiresMs <= nowMs);
-    const places = new WorkPlaces(this.#parts.views);
+    const places = new WorkPlaces(this.#parts.views, (ino) => this.#parts.trash().lastNameOf(ino));
     for (const { id, expiresMs } of due) {
       const isOver = expiresMs > 0 || (await isWork(shard, places, id));
       const keepMs = isOver ? 0 : (state.trash.entry(id)?.keepMs ?? 0) || (await this.#keepMsIn(shard, id.parent, known));
@@ -143,7 +145,7 @@ export class TrashPurger {
     const heldBytes = shards.reduce((sum, { state }) => sum + state.trash.sums.heldBytes, 0);
     const lackingBytes = heldBytes === 0 ? 0 : this.#lackingBytes();
     // A tier makes room by eviction, and a purge of evicted files would free nothing.
-    if (lackingBytes <= 0 || (await this.#parts.hasTier())) return;
+    if (lackingBytes <= 0 || (await this.#parts.trash().hasTier())) return;
     let bytes = 0;
     for (const shard of shards) bytes += await this.#purgeOldest(shard, (lackingBytes * shard.state.trash.sums.heldBytes) / heldBytes);
     if (bytes === 0) return;

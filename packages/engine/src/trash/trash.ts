@@ -4,7 +4,7 @@
  *
  * Invariant: a reply has no name of an entry that its caller may not restore, not even as a cursor.
  */
-import { CfsError, mayActAs, rootInode, Serial } from "@cfs/core";
+import { CfsError, isDraftPath, mayActAs, rootInode, Serial } from "@cfs/core";
 import type { IdRange, InodeNumber, Name } from "@cfs/core";
 import { isEntryOf, live, nameBytesMax, rulesWithTrashShrink, trashRootsMax } from "@cfs/namespace";
 import type { TrashId, TrashRoot, TrashSettings, TrashSums } from "@cfs/namespace";
@@ -61,6 +61,11 @@ export class Trash implements TrashPort {
 
   async sums(): Promise<TrashSums> {
     return this.#wasEverSet ? await this.#all.sums() : { entryCount: 0, heldBytes: 0 };
+  }
+
+  /** Null unless the trash has the directory. */
+  async lastNameOf(directory: InodeNumber): Promise<Name | null> {
+    return (await this.#all.directory(directory, { uid: 0, gid: 0, groups: [] }))?.lastName ?? null;
   }
 
   hasTier(): Promise<boolean> {
@@ -200,6 +205,8 @@ async function placed(entries: readonly ListedTrash[], paths: TrashPaths, prefix
   for (const entry of entries) {
     const place = await paths.of(entry.parent);
     const path = place === null ? "" : `${place.path}/${entry.name}`;
+    // The worker is about to purge it.
+    if (entry.expiresMs === 0 && isDraftPath(path)) continue;
     if (prefix === "" || path === prefix || path.startsWith(`${prefix}/`))
       found.push({ ...entry, path, isParentLive: place?.isLive === true });
   }
