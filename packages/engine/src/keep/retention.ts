@@ -77,7 +77,11 @@ export class Retention {
   /** For a file of this node, on which the caller has a lease. */
   commit(ino: InodeNumber, step: LockStep): Promise<void> {
     const { shards, clock } = this.#parts;
-    const change = { ...step, target: ino, time: clock.wallTime() };
+    const { sec, nsec } = clock.wallTime();
+    // Below the millisecond, a replica marks the files that have the bytes of the other site. A
+    // lock changes no byte, so those digits stay.
+    const markNsec = (shards.ofInode(ino).state.inode(ino)?.ctimeNsec ?? 0) % 1e6;
+    const change = { ...step, target: ino, time: { sec, nsec: nsec - (nsec % 1e6) + markNsec } };
     const why = step.kind === "date" ? "its date can only grow" : "it is gone";
     return shards.commit(shardOf(ino, shards.count), { type: "changeKeep", change }, `the lock of the file stays: ${why}`);
   }

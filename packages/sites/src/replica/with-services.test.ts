@@ -149,6 +149,15 @@ test.each(ways)("%s: locks and flags hold back their own changes, which arrive w
   expect(Object.keys(wanted)).not.toContain("p/moved");
 });
 
+test("a lock that begins and ends between two rounds is no change of a copy", async () => {
+  const bed = await paired("one way", "write f 1");
+  bed.isCut = true;
+  for (const isHeld of [true, false]) await hold(bed, "p/f", isHeld);
+  await bed.change(bed.a, script("write other 2"));
+  await bed.change(bed.a, script("write f 3"));
+  expect(await bed.listed(bed.b)).toEqual([]);
+});
+
 test("a copy removes all but its locked file, and that one when the lock ends", async () => {
   const bed = await paired("one way", "mkdir d", "write d/1 1", "write d/locked 2", "write d/3 3");
   await hold(bed, "p/d/locked", true);
