@@ -781,6 +781,9 @@ importers:
       '@cfs/native':
         specifier: workspace:*
         version: link:../../native
+      '@cfs/nfs':
+        specifier: workspace:*
+        version: link:../nfs
       '@cfs/object-store':
         specifier: workspace:*
         version: link:../object-store
@@ -790,6 +793,9 @@ importers:
       '@cfs/rpc':
         specifier: workspace:*
         version: link:../rpc
+      '@cfs/s3':
+        specifier: workspace:*
+        version: link:../s3
       '@cfs/session':
         specifier: workspace:*
         version: link:../session

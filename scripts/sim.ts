@@ -33,6 +33,7 @@ const ciSeeds: Readonly<Record<string, number>> = {
   sites: 4,
   full: 2,
   tier: 3,
+  services: 10,
 };
 /** These seeds found the rare planted bugs last time. `--planted` prints the present ones. */
 const firstSeeds: Readonly<Record<string, number>> = {
@@ -52,6 +53,7 @@ const firstSeeds: Readonly<Record<string, number>> = {
   "raft openTheGateForAnotherEntry": 66,
   "raft twoChangesAtOnce": 18,
   "raft voteForALongerLogOfAnOlderTerm": 12,
+  "services trashKeepsDrafts": 11,
   "sites cursorBeforeSync": 10,
   "sites echo": 10,
   "sites tieByArrival": 3,

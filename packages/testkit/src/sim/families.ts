@@ -5,6 +5,7 @@ import { darkFamily } from "./dark/dark-family.ts";
 import type { Family } from "./family.ts";
 import { clusterFamily, feedFamily, mountFamily, shardedFamily, snapshotsFamily, trashFamily } from "./mount/mount-family.ts";
 import { raftFamily } from "./raft/raft-family.ts";
+import { servicesFamily } from "./services/services-family.ts";
 import { shardFamily } from "./shard/shard-family.ts";
 import { sitesFamily } from "./sites/sites-family.ts";
 import { fullFamily } from "./space/full-family.ts";
@@ -27,6 +28,7 @@ export const families: readonly Family[] = [
   sitesFamily,
   fullFamily,
   tierFamily,
+  servicesFamily,
 ];
 
 export function familyOf(name: string): Family {

@@ -18,6 +18,7 @@ export type { SeenLock } from "./mount/lock-watch.ts";
 export { judgeMounts } from "./mount/mount-history.ts";
 export { mountModel } from "./mount/mount-model.ts";
 export type { Input as MountInput, Output as MountOutput } from "./mount/mount-model.ts";
+export { pairName, pairTable, services } from "./services/service-list.ts";
 export { promiseOf, SafetyViolation } from "./violation.ts";
 export type { PathShell } from "./mount/path-shell.ts";
 export type { SimSite } from "./sites/sim-site.ts";

@@ -89,7 +89,9 @@ export class ServerGroup {
           throw new SafetyViolation("live data stays", `fragment ${fragment} of segment ${segment.id}: ${String(reason)}`);
         });
       }
-      if (segment.liveBytes > 0 && segment.places.every(({ container }) => container !== 0)) await checkParity(engine.segments, segment);
+      // A segment that only the S3 tier has is without places.
+      const isWhole = segment.places.length > 0 && segment.places.every(({ container }) => container !== 0);
+      if (segment.liveBytes > 0 && isWhole) await checkParity(engine.segments, segment);
     }
   }
 }
