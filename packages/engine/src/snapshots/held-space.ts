@@ -149,9 +149,9 @@ export class HeldSpace {
       for (const key of keys) {
         const measured = measure(state, key);
         for (const one of measured) {
-          const cuts = state.versions.cutsOf(one);
-          if (cuts.length === 0) continue;
-          if (await trimmer.isShown(state, one)) add(count, chunks, one, cuts);
+          if (state.versions.cutsOf(one).length === 0) continue;
+          const readers = await trimmer.readersOf(state, one);
+          if (readers.length > 0) add(count, chunks, one, readers);
           else unshown.push(one);
         }
         if (measured.length > keysPerPage) await pause(this.#parts.clock, 0);

@@ -132,6 +132,20 @@ test("a snapshot of one directory holds no data of others, except through hard l
   expect(await bed.check()).toEqual([]);
 });
 
+test("snapshots of other directories take no part in what the deletion of one frees", async () => {
+  await using bed = await EngineBed.start();
+  const [mine, other] = [await bed.makeDirectory("mine"), await bed.makeDirectory("other")];
+  const ino = await bed.create(0, mine);
+  await bed.write({ ino, offsetBytes: 0, lengthBytes: mebi });
+  await snapshot(bed, "earlier", other);
+  const { cut } = await snapshot(bed, "a", mine);
+  await snapshot(bed, "later", other);
+  await remove(bed, ino);
+  expect(await bed.engine.heldSpace.everywhere(10_000)).toMatchObject({ totalBytes: mebi, ownBytes: [[cut, mebi]] });
+  await bed.engine.snapshots.remove("a" as Name);
+  await vi.waitFor(async () => expect(await segmentIds(bed)).toEqual([]), soon);
+});
+
 test("a cut without a name is dropped, and its number is not used again", async () => {
   await using bed = await EngineBed.start({ shardCount: 2 });
   const { shards, views, inspection, sessions } = bed.engine;

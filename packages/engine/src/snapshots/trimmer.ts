@@ -12,6 +12,8 @@ import type { KvState, Snapshot, VersionId } from "@cfs/namespace";
 import type { Views } from "./views.ts";
 
 const directoriesMax = 256;
+/** Each pass asks each of these cuts about each file, which a mere figure is not worth for more. */
+const cutsComparedMax = 64;
 
 /** For one pass: it remembers what it has found out. */
 export class Trimmer {
@@ -29,15 +31,24 @@ export class Trimmer {
     this.#byCut = new Map(snapshots.map((snapshot) => [snapshot.cut, snapshot]));
   }
 
-  async isShown(state: KvState, id: VersionId): Promise<boolean> {
+  /**
+   * The cuts that may show a version: none, the only one, or several.
+   * "Several" is safe, and only keeps the version out of the figure of a single snapshot.
+   */
+  async readersOf(state: KvState, id: VersionId): Promise<number[]> {
     const ino = ownerOfKey(id.key);
     if (this.#file.ino !== ino) this.#file = { ino, isShownAt: new Map() };
     const { isShownAt } = this.#file;
-    for (const cut of state.versions.cutsOf(id).reverse()) {
+    const cuts = state.versions.cutsOf(id).reverse();
+    const readers: number[] = [];
+    for (const cut of cuts) {
       if (!isShownAt.has(cut)) isShownAt.set(cut, await this.#isShownAt(state, ino, cut));
-      if (isShownAt.get(cut) === true) return true;
+      if (isShownAt.get(cut) !== true) continue;
+      if (cuts.length > cutsComparedMax) return cuts;
+      readers.push(cut);
+      if (readers.length > 1) break;
     }
-    return false;
+    return readers;
   }
 
   async #isShownAt(state: KvState, ino: InodeNumber, cut: number): Promise<boolean> {
