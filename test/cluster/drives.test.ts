@@ -98,7 +98,7 @@ test.skipIf(reason !== null)("any server checks, replaces, adds and removes the 
     const events = (): Promise<string> => operator.must("admin events");
     await expect
       .poll(events, { interval: 2_000, timeout: 90_000 })
-      .toMatch(/automatic scrub has found (\d+) damaged fragments; \1 are repaired/);
+      .toMatch(/automatic scrub has found damaged fragments, and has repaired (\d+) of \1\b/);
     expect(await operator.metrics(await cluster.serving())).toMatch(/^cfs_scrub_period_seconds 5$/m);
   });
 });

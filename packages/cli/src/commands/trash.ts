@@ -104,13 +104,13 @@ async function runRestore(text: string, flags: RestoreFlags, ui: Ui, ended: Ende
   const sinceSec = flags.since === undefined ? null : Math.floor(flags.since / 1000);
   const args = { path, to: target?.path, id: flags.id, sinceSec };
   const result = await withProgress<Restored>(mount, { method: "trashRestore", args }, "restoring", ui);
-  const { restoredCount, olderCount, takenCount, refusedCount } = result;
+  const { restoredCount, olderCount, takenCount, refusedCount, firstRefusal } = result;
   ui.result(result, () => {
     ui.print(`restored ${entriesText(restoredCount)} to ${localPaths(mount)(target?.path ?? path)}`);
     if (olderCount > 0) ui.print(`left in the trash, deleted earlier: ${entriesText(olderCount)}; --since brings them too`);
     if (takenCount > 0) ui.print(`left in the trash, the name exists: ${entriesText(takenCount)}; restore one with --id and --to`);
-    if (refusedCount > 0)
-      ui.print(`not restored, a quota is used up, you may not write their directory, or they have expired: ${entriesText(refusedCount)}`);
+    const why = firstRefusal === undefined ? "they may have expired" : `the first is ${shownText(firstRefusal)}`;
+    if (refusedCount > 0) ui.print(`not restored: ${entriesText(refusedCount)}; ${why}`);
   });
   if (refusedCount > 0 || restoredCount === 0) ended.exitCode = 1;
 }

@@ -31,6 +31,8 @@ export interface Restored {
   olderCount: number;
   takenCount: number;
   refusedCount: number;
+  /** The name of the first entry that was refused, and why. */
+  firstRefusal?: string;
 }
 
 /** Deletes belong together unless there was a longer pause between them. */
@@ -215,10 +217,12 @@ export class Restore {
       await this.#trash.link(entry, entry.parent, entry.name);
       return true;
     } catch (reason) {
-      const { code } = CfsError.from(reason);
+      const { code, text } = CfsError.from(reason);
       if (code === "EXISTS") this.#result.takenCount++;
-      else if (refusals.has(code)) this.#result.refusedCount++;
-      else throw reason;
+      else if (refusals.has(code)) {
+        this.#result.refusedCount++;
+        this.#result.firstRefusal ??= `${shownPath([entry.name]).slice(1)}: ${text}`;
+      } else throw reason;
       return false;
     }
   }

@@ -27,7 +27,7 @@ function levelOf(badCount: number, repairedCount: number): Happening["level"] {
 }
 
 export function scrubDamageEvent(badCount: number, repairedCount: number): Happening {
-  const text = `the automatic scrub has found ${badCount} damaged fragments; ${repairedCount} are repaired`;
+  const text = `the automatic scrub has found damaged fragments, and has repaired ${formatCount(repairedCount)} of ${formatCount(badCount)}`;
   return { kind: "scrub", level: levelOf(badCount, repairedCount), text };
 }
 
