@@ -51,6 +51,7 @@ async function linked(onDropped = (reason: string): void => expect.unreachable(r
     resume: () => Promise.resolve(),
     onDropped,
   });
+  link.listen();
   const say = (message: ClientMessage, payload = new Uint8Array(0)): void =>
     connection.onFrames([{ head: encodeClientMessage(message), payload }]);
   const mount = { host: "", mountpoint: "", isAlone: false, isReturning: false };

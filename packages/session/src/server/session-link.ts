@@ -99,8 +99,12 @@ export class SessionLink {
     this.#whilePaused = new Periodic(parts, { intervalMs: 200, failure: "sending a pong failed" }, () =>
       this.#isPaused && !this.isEnded ? this.#pongs.heard(this.heardMs) : "done",
     );
-    connection.onFrames = (frames) => this.#receive(frames);
-    connection.onClosed = (reason) => {
+  }
+
+  /** Frames that wait are handled inside this call, so the owner must know the link by then. */
+  listen(): void {
+    this.#connection.onFrames = (frames) => this.#receive(frames);
+    this.#connection.onClosed = (reason) => {
       if (!this.isEnded) this.isConnecting = reason === null;
       this.hasTimedOut = reason?.code === "TIMED_OUT";
       this.#end(false);

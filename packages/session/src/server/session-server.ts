@@ -167,6 +167,7 @@ export class SessionServer {
       onNotice: (notice) => this.#takeNotice(link, notice),
     });
     this.#links.add(link);
+    link.listen();
   }
 
   /**
