@@ -3,7 +3,8 @@ import { inodeNumber, jsonLogger } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import { encodeClientMessage, sessionVersion } from "@cfs/session";
 import { MemoryTransport } from "@cfs/rpc";
-import { expect, test } from "vitest";
+import type { Connection } from "@cfs/rpc";
+import { expect, test, vi } from "vitest";
 import { EngineBed } from "./testing/engine-bed.ts";
 
 const address = { host: "server", port: 1 };
@@ -37,6 +38,21 @@ test("a mount that tries again and again, while another one has its place, is in
   for (let count = 0; count < 3; count++) await (await mount("b")).closed;
   expect(lines).toEqual([expect.stringContaining("host:a has mounted this file system")]);
   await listener.close();
+});
+
+test("a report of a dead mount that waits in a new connection is taken", async () => {
+  await using bed = await EngineBed.start({ driveCount: 1 });
+  const died = { head: encodeClientMessage({ type: "died", clientId: "a".repeat(32) as ClientId }), payload: new Uint8Array(0) };
+  const close = vi.fn<() => Promise<void>>(() => Promise.resolve());
+  const send = vi.fn<Connection["send"]>();
+  const connection = Object.defineProperty({ identity: null, peer: "mount", close, send, flush: vi.fn<() => void>() }, "onFrames", {
+    set(handler: Connection["onFrames"]) {
+      handler([died]);
+    },
+  });
+  bed.engine.sessions.accept(connection as unknown as Connection);
+  await expect.poll(() => close).toHaveBeenCalled();
+  expect(send).not.toHaveBeenCalled();
 });
 
 test("a mount has more locks and open files than one frame holds", async () => {
