@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { withTrace } from "@cfs/core";
 import { encodePushedName } from "@cfs/session";
 import { openPlain, RingIo } from "@cfs/storage";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { BlockBed } from "../testing/block-bed.ts";
 import type { BlockBedKind, TestMount } from "../testing/block-bed.ts";
 import { Tickets } from "./tickets.ts";
@@ -126,12 +126,18 @@ describe.each<BlockBedKind>(["memory", "no io_uring", ...threadCounts])("block s
     const [{ ticket }, closing, revoked] = [await bed.store(content), await bed.mount(), await bed.mount()];
     expect([await outcome(closing, ticket), await outcome(revoked, ticket)]).toEqual(["right", "right"]);
     closing.connection.pause();
-    const reads = Array.from({ length: 12 }, () => outcome(closing, ticket, 0, content.length));
+    const { mock: sent } = vi.spyOn(bed.accepted[0] ?? expect.unreachable(), "send");
+    // Threads end their reads in any order, so the first four replies can be of any requests.
+    const replies: string[] = [];
+    for (let count = 0; count < 12; count++) outcome(closing, ticket, 0, content.length).then((one) => replies.push(one), expect.fail);
     // The window of 8 MiB ends inside the fourth reply.
     await expect.poll(() => bed.meteredBytes, patiently).toBeGreaterThan(3 * content.length);
+    // The event loop begins that one later, when it has read its bytes.
+    await expect.poll(() => kind !== "no io_uring" || sent.calls.length >= 4, patiently).toBe(true);
     const closed = bed.accepted[0]?.close();
     closing.connection.resume();
-    expect([await reads[3], await closing.closed, await closed]).toEqual(["right", null, undefined]);
+    expect([await closing.closed, await closed]).toEqual([null, undefined]);
+    await expect.poll(() => replies.slice(0, 4)).toEqual(["right", "right", "right", "right"]);
     bed.revoke();
     expect(await Promise.race([outcome(revoked, ticket), revoked.closed])).toMatchObject({ code: "UNREACHABLE" });
   });
