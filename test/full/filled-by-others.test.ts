@@ -2,6 +2,7 @@
  * Other programs fill the drives to the last byte while the server is down, killed or stopped: it starts, serves reads and deletes, and says what is
  * wrong; when there is room again, all goes on. Needs root and /dev/fuse.
  */
+import { randomBytes } from "node:crypto";
 import { mkdir, open, readdir, readFile, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { type Cluster, withCluster } from "@cfs/testkit";
@@ -98,7 +99,8 @@ test.skipIf(reason !== null)("a server with one drive waits for space, and stops
           () => undefined, // The server may have noticed that the drive is full.
         );
         await using directory = await open(mount.path);
-        await directory.utimes(new Date(), new Date());
+        // More than a page. Smaller changes can fit into the last one of a file of the state for long.
+        await cluster.run("setfattr", ["-n", "user.step", "-v", `0s${randomBytes(6_000).toString("base64")}`, mount.path]);
         await directory.sync();
         return await count("no space for the state");
       };
