@@ -35,6 +35,7 @@ import { volumeCommand } from "./commands/volume.ts";
 import { warmupCommand } from "./commands/warmup.ts";
 import { watchCommand } from "./commands/watch.ts";
 import { describeFailure, exitCodes, type ExitCode, type Failure } from "./exit.ts";
+import { logLevelFlag } from "./input/log-level-option.ts";
 import { flag, UsageError } from "./input/parse.ts";
 import { Ui, type UiParts } from "./output/output.ts";
 import { addSiblingVerbs, withSafeHint } from "./verbs.ts";
@@ -127,7 +128,8 @@ function settle(command: Command, ui: Ui, path: string): void {
       getErrHasColors: () => false,
     });
   // The parser that commander makes for choices knows only the exact words.
-  for (const option of command.options) if (option.argChoices) option.argParser(flag(oneOf(option.argChoices, "a choice")));
+  for (const option of command.options)
+    if (option.argChoices && option.long !== logLevelFlag) option.argParser(flag(oneOf(option.argChoices, "a choice")));
   addSiblingVerbs(command);
   showOtherNames(command);
   for (const child of command.commands) settle(child, ui, `${path} ${child.name()}`);

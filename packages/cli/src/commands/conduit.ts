@@ -1,12 +1,12 @@
 /** `cfs conduit`: a relay between two sites of which neither accepts connections. */
 import { once } from "node:events";
 import { BlockList, isIP } from "node:net";
-import { jsonLogger, logLevels, splitAddress, systemClock } from "@cfs/core";
+import { jsonLogger, splitAddress, systemClock } from "@cfs/core";
 import type { LogLevel } from "@cfs/core";
 import type { Command } from "commander";
+import { logLevelOption } from "../input/log-level-option.ts";
 import { countBetween, flag, formatAddress, listenAt, orNoLimit, parseAddress, repeatedFlag } from "../input/parse.ts";
 import type { Address } from "../input/parse.ts";
-import { parseLogLevel } from "../input/server-values.ts";
 import { parseNetwork } from "../nfs/values.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
@@ -66,6 +66,6 @@ export function conduitCommand(ui: Ui): Command {
     .option("--allow <network>", "take connections only from there; can be repeated", repeatedFlag(parseSubnets))
     .option("--connections <count>", "at most so many; each site needs 8 for a directory", count, 1000)
     .option("--connections-per-address <count>", "at most so many from one address", count, 256)
-    .option("--log-level <level>", `how much to log: ${logLevels.join(", ")}`, flag(parseLogLevel), "info")
+    .addOption(logLevelOption())
     .action((flags: ConduitFlags) => runConduit(flags, ui));
 }

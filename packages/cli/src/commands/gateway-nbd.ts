@@ -1,7 +1,7 @@
 /** `cfs gateway nbd`: serves volumes to kernels and virtual machines, until it is stopped. */
 import { once } from "node:events";
 import { resolve } from "node:path";
-import { jsonLogger, type LogLevel, logLevels } from "@cfs/core";
+import { jsonLogger, type LogLevel } from "@cfs/core";
 import { startTraces } from "@cfs/traces";
 import type { TraceOptions } from "@cfs/traces";
 import { isLoopback } from "@cfs/trust";
@@ -10,8 +10,8 @@ import { type Command, Option } from "commander";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { type DriveKeyFlags, driveKeyOf, withDriveKeyFlags } from "../input/drive-key-flags.ts";
 import { type HttpFlags, httpOption } from "../input/http-option.ts";
+import { logLevelOption } from "../input/log-level-option.ts";
 import { flag, parsePath, parseSize, repeatedFlag, UsageError } from "../input/parse.ts";
-import { parseLogLevel } from "../input/server-values.ts";
 import { withTraceFlags } from "../input/trace-flags.ts";
 import type { Ui } from "../output/output.ts";
 import { apiPort, chosenStore, endpointParser, nbdPort, storeFlags, withStack, withStoreOptions } from "../volumes/volume-store.ts";
@@ -116,6 +116,6 @@ export function nbdGatewayCommand(ui: Ui): Command {
     .option("--hive <directory>", "also serve the subjects of Hive, with a socket there for each volume", flag(parsePath))
     .option("--hive-node <name>", "the name of this machine in a Hive of several nodes", flag(parseHiveNode))
     .addOption(httpOption())
-    .option("--log-level <level>", `how much to log: ${logLevels.join(", ")}`, flag(parseLogLevel), "info")
+    .addOption(logLevelOption())
     .action(async () => runNbdGateway(command, ui));
 }

@@ -1,11 +1,10 @@
 /** `cfs gateway nfs`: serves a directory, a cfs server, or the shares of a file over NFS. */
-import { logLevels } from "@cfs/core";
 import { type Command, Option } from "commander";
 import { serverOption } from "../admin/admin-client.ts";
 import { chosenServer, tokenOption } from "../input/chosen-server.ts";
 import { httpOption } from "../input/http-option.ts";
+import { logLevelOption } from "../input/log-level-option.ts";
 import { flag, parsePath, repeatedFlag, UsageError } from "../input/parse.ts";
-import { parseLogLevel } from "../input/server-values.ts";
 import { withTraceFlags } from "../input/trace-flags.ts";
 import type * as Actions from "../nfs/actions.ts";
 import {
@@ -84,7 +83,7 @@ export function nfsCommand(ui: Ui): Command {
         .conflicts(["config", "token", "path"]),
     )
     .option("--state <directory>", "what the gateway keeps over a restart (default: ~/.local/state/cfs/nfs)", flag(parsePath))
-    .option("--log-level <level>", `how much to log: ${logLevels.join(", ")}`, flag(parseLogLevel), "info");
+    .addOption(logLevelOption());
   addPeersFlags(command);
   for (const child of subcommands(() => command.opts<Actions.NfsFlags>(), ui)) command.addCommand(child);
   return withTraceFlags(withKerberosFlags(command)).action(async (given: string | undefined, flags: Actions.NfsFlags) => {

@@ -1,12 +1,11 @@
 /** `cfs gateway s3`: serves the directories below one root as buckets of the S3 API. */
-import { logLevels } from "@cfs/core";
 import type { Command } from "commander";
 import { serverOption } from "../admin/admin-client.ts";
 import { chosenServer, tokenOption } from "../input/chosen-server.ts";
 import { httpOption } from "../input/http-option.ts";
+import { logLevelOption } from "../input/log-level-option.ts";
 import { flag, parsePath, repeatedFlag, UsageError } from "../input/parse.ts";
 import type { Address } from "../input/parse.ts";
-import { parseLogLevel } from "../input/server-values.ts";
 import { parseListen, parseSharePath, parseStopTimeout } from "../nfs/values.ts";
 import type { Ui } from "../output/output.ts";
 import type { S3Flags } from "../s3/serve.ts";
@@ -49,7 +48,7 @@ export function s3GatewayCommand(ui: Ui): Command {
     .option("--webhooks <file>", "the targets to which buckets may send notifications (JSON)", flag(parsePath))
     .addOption(httpOption())
     .option("--stop-timeout <duration>", "how long a stop waits for requests and servers (default: 30s)", flag(parseStopTimeout))
-    .option("--log-level <level>", `how much to log: ${logLevels.join(", ")}`, flag(parseLogLevel), "info");
+    .addOption(logLevelOption());
   return command.action(async ({ listen = defaultListen, ...flags }: Omit<S3Flags, "listen"> & { readonly listen?: Address }) => {
     if ((flags.tlsCert === undefined) !== (flags.tlsKey === undefined)) throw new UsageError("HTTPS needs both --tls-cert and --tls-key");
     const { serve } = await import("../s3/serve.ts");

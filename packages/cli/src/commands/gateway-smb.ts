@@ -1,11 +1,10 @@
 /** `cfs gateway smb`: serves a directory of a cfs server with the Samba of this machine. */
-import { logLevels } from "@cfs/core";
 import { type Command, Option } from "commander";
 import { serverOption } from "../admin/admin-client.ts";
 import { chosenServer, tokenOption } from "../input/chosen-server.ts";
 import { httpOption } from "../input/http-option.ts";
+import { logLevelOption } from "../input/log-level-option.ts";
 import { flag, parsePath, repeatedFlag, UsageError } from "../input/parse.ts";
-import { parseLogLevel } from "../input/server-values.ts";
 import { parseListen, parseNetwork, parseStopTimeout } from "../nfs/values.ts";
 import type { Ui } from "../output/output.ts";
 import type * as Actions from "../smb/actions.ts";
@@ -46,7 +45,7 @@ export function smbGatewayCommand(ui: Ui): Command {
     .addOption(httpOption())
     .option("--state <directory>", "where the passwords are", flag(parsePath), "/var/lib/cfs-smb")
     .option("--stop-timeout <duration>", "how long a stop waits for the servers (default: 30s)", flag(parseStopTimeout))
-    .option("--log-level <level>", `how much to log: ${logLevels.join(", ")}`, flag(parseLogLevel), "info");
+    .addOption(logLevelOption());
   const flags = (): Actions.SmbFlags => command.opts<Actions.SmbFlags>();
   for (const child of [userCommand(flags, ui), ...clientCommands(flags, ui)]) command.addCommand(child);
   return command.action(async (directory: string | undefined) => {

@@ -1,7 +1,7 @@
 /** `cfs mount`: makes the file system of a server appear at a directory. Returns when the first stat works; `--foreground` stays. */
 import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { listCfsMounts, logLevels, type LogLevel, shownText } from "@cfs/core";
+import { listCfsMounts, type LogLevel, shownText } from "@cfs/core";
 import { type CacheMode, cacheModes, mountCfs, type Mounted, type MountFlag, type MountOptions, upgradeMount } from "@cfs/mount";
 import { serverText } from "@cfs/rpc";
 import type { TraceOptions } from "@cfs/traces";
@@ -12,8 +12,8 @@ import { exitCodes } from "../exit.ts";
 import { chosenServer, tokenOption } from "../input/chosen-server.ts";
 import { type HttpFlags, httpOption } from "../input/http-option.ts";
 import { type KerberosFlags, useTicket, withKerberosFlags } from "../input/kerberos-flags.ts";
+import { logLevelOption } from "../input/log-level-option.ts";
 import { flag, parseOwnerId, parsePath, type ServerAddress } from "../input/parse.ts";
-import { parseLogLevel } from "../input/server-values.ts";
 import { withTraceFlags } from "../input/trace-flags.ts";
 import { type TransportFlags, withTransportFlags } from "../input/transport-flags.ts";
 import { parseFlagList } from "../mount/mount-flag-words.ts";
@@ -155,7 +155,7 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
     .option("--uid <number>", "show and store all files as owned by this user", flag(parseOwnerId))
     .option("--gid <number>", "show and store all files as owned by this group", flag(parseOwnerId))
     .option("--log <file>", "the log file (default: none, or this terminal with --foreground)", flag(parsePath))
-    .option("--log-level <level>", `how much to log: ${logLevels.join(", ")}`, flag(parseLogLevel), "info")
+    .addOption(logLevelOption())
     .addOption(httpOption().env("CFS_MOUNT_HTTP"))
     .option("--no-supervisor", "start no new worker after a kill or a defect; the mount then fails")
     .option("--foreground", "stay in the foreground; Ctrl-C unmounts");
