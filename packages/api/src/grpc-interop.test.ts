@@ -3,7 +3,7 @@
  * stream. It knows only the .proto files, and between machines it needs a certificate.
  */
 import { CfsError } from "@cfs/core";
-import { RpcServer, serveUnary } from "@cfs/rpc";
+import { RpcServer } from "@cfs/rpc";
 import type { Connection } from "@cfs/rpc";
 import { machineClock, SecureParts } from "@cfs/rpc/testing";
 import { nodeHostName } from "@cfs/trust";
@@ -11,8 +11,8 @@ import { credentials, makeGenericClientConstructor, Metadata, status as grpcCode
 import type { ClientDuplexStream, ClientReadableStream, ServiceDefinition, ServiceError } from "@grpc/grpc-js";
 import type protobuf from "protobufjs";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { adminService } from "./services.ts";
-import { adminHandlers, drive, status } from "./testing/admin-handlers.ts";
+import { accessByMethod } from "./calls/service-calls.ts";
+import { adminRoutes, drive, status } from "./testing/admin-handlers.ts";
 import type { Observed } from "./testing/admin-handlers.ts";
 import { stockRoot } from "./testing/stock-root.ts";
 
@@ -86,7 +86,7 @@ async function start(): Promise<void> {
     { ...parts, security: cluster?.server ?? null },
     { host: "127.0.0.1", port: 0 },
     {
-      routes: serveUnary(parts, adminService, adminHandlers(observed)),
+      routes: adminRoutes(parts, observed),
       onConnection(connection) {
         connection.onFrames = (frames) => {
           for (const { head, payload } of frames) connection.send({ head: Buffer.from(head), payload: [payload] });
@@ -124,6 +124,7 @@ function packed(head: string, payload: Uint8Array): Buffer {
 describe.each(["on this machine", "between machines"])("%s", (where) => {
   beforeEach(async () => {
     cluster = where === "on this machine" ? null : await SecureParts.create();
+    if (cluster !== null) cluster.access = accessByMethod;
     await start();
   });
   afterEach(stop);

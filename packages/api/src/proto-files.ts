@@ -6,28 +6,8 @@ import { fileURLToPath } from "node:url";
 import protobuf from "protobufjs";
 
 const folder = new URL("../proto/", import.meta.url);
-const protoFiles: readonly string[] = [
-  "session.proto",
-  "admin.proto",
-  "dashboard.proto",
-  "catalog.proto",
-  "snapshots.proto",
-  "file-info.proto",
-  "tenant.proto",
-  "trash.proto",
-  "keep.proto",
-  "keys.proto",
-  "encryption.proto",
-  "feed.proto",
-  "sites.proto",
-  "tier.proto",
-  "quota.proto",
-  "reduce.proto",
-  "rates.proto",
-  "insight.proto",
-  "trust.proto",
-  "maintenance.proto",
-];
+/** These have the services, and import the others. */
+const protoFiles: readonly string[] = ["session.proto", "admin.proto", "dashboard.proto", "trust.proto", "maintenance.proto"];
 
 export const structName = ".google.protobuf.Struct";
 

@@ -4,14 +4,14 @@ import { connect as connectHttp2 } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { connect as connectTls, createServer as createTlsServer } from "node:tls";
 import { CfsError } from "@cfs/core";
-import { callUnary, NetworkTransport, RpcServer, serveUnary } from "@cfs/rpc";
+import { callUnary, NetworkTransport, RpcServer } from "@cfs/rpc";
 import type { ClientSecurity, Connection } from "@cfs/rpc";
 import { machineClock, SecureParts } from "@cfs/rpc/testing";
-import { accessOf } from "@cfs/trust";
 import protobuf from "protobufjs";
 import { afterEach, beforeAll, beforeEach, expect, test } from "vitest";
+import { accessByMethod } from "./calls/service-calls.ts";
 import { adminService } from "./services.ts";
-import { adminHandlers } from "./testing/admin-handlers.ts";
+import { adminRoutes } from "./testing/admin-handlers.ts";
 import { stockRoot } from "./testing/stock-root.ts";
 
 const parts = { clock: machineClock };
@@ -23,6 +23,7 @@ let accepted: PromiseWithResolvers<Connection>;
 
 beforeAll(async () => {
   [cluster, stranger] = await Promise.all([SecureParts.create(), SecureParts.create()]);
+  cluster.access = accessByMethod;
 });
 
 beforeEach(async () => {
@@ -32,7 +33,7 @@ beforeEach(async () => {
     { ...parts, security: cluster.server },
     { host: "127.0.0.1", port: 0 },
     {
-      routes: serveUnary(parts, adminService, adminHandlers({ aborts: [], requests: [] })),
+      routes: adminRoutes(parts, { aborts: [], requests: [] }),
       onConnection(connection) {
         connection.onFrames = (frames) => {
           for (const { head, payload } of frames) connection.send({ head: Buffer.from(head), payload: [payload] });
@@ -174,6 +175,5 @@ test("every method of every service has a rule of who may call it", () => {
   const services = (root.lookup("cfs.v1") as protobuf.Namespace).nestedArray.filter((one) => one instanceof protobuf.Service);
   const methods = services.flatMap((service) => service.methodsArray.map(({ name }) => `/cfs.v1.${service.name}/${name}`));
   expect(methods.length).toBeGreaterThan(15);
-  expect(methods.filter((path) => accessOf(path) === null)).toEqual([]);
-  expect(accessOf("/cfs.v1.Admin/Unknown")).toBeNull();
+  expect(methods.filter((path) => accessByMethod.get(path) === undefined)).toEqual([]);
 });

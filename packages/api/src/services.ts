@@ -20,6 +20,7 @@ function tableOf<Service>(name: string): Service {
 }
 
 export const adminService: AdminService = tableOf("Admin");
+export const adminCallNames: readonly (keyof AdminService)[] = Object.keys(adminService) as (keyof AdminService)[];
 export const dashboardService: DashboardService = tableOf("Dashboard");
 export const maintenanceService: MaintenanceService = tableOf("Maintenance");
 export const trustService: TrustService = tableOf("Trust");

@@ -5,12 +5,12 @@
 import { connect as connectSocket } from "node:net";
 import { CfsError, errnoByCode } from "@cfs/core";
 import type { ErrorCode } from "@cfs/core";
-import { callServerStream, callUnary, RpcServer, serveUnary, UnaryClient } from "@cfs/rpc";
+import { callServerStream, callUnary, RpcServer, UnaryClient } from "@cfs/rpc";
 import type { Connection } from "@cfs/rpc";
 import { errorOfTrailers, machineClock, trailersOf } from "@cfs/rpc/testing";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { adminService } from "./services.ts";
-import { adminHandlers, drive, status } from "./testing/admin-handlers.ts";
+import { adminRoutes, drive, status } from "./testing/admin-handlers.ts";
 import type { Observed } from "./testing/admin-handlers.ts";
 
 const parts = { clock: machineClock };
@@ -21,7 +21,7 @@ let client: UnaryClient;
 
 beforeEach(async () => {
   observed = { aborts: [], requests: [] };
-  const routes = serveUnary(parts, adminService, adminHandlers(observed));
+  const routes = adminRoutes(parts, observed);
   server = await RpcServer.listen(
     parts,
     { host: "127.0.0.1", port: 0 },

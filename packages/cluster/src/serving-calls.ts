@@ -2,7 +2,7 @@
  * Admin calls that only the coordinator can answer: they go there from any node, so people may
  * ask any.
  */
-import { adminService } from "@cfs/api";
+import { adminCallNames, adminCalls, adminService, nodeCalls } from "@cfs/api";
 import type { AdminService } from "@cfs/api";
 import { CfsError } from "@cfs/core";
 import type { Clock } from "@cfs/core";
@@ -15,7 +15,7 @@ import type { NodeCard } from "./node-book.ts";
 import type { PeerLinks } from "./peers/peer-links.ts";
 
 /** What each node answers for itself. */
-export type OwnCalls = Pick<Handlers<AdminService>, "events" | "figures" | "nodeList" | "shutdown">;
+export type OwnCalls = Pick<Handlers<AdminService>, keyof typeof nodeCalls>;
 /** What the coordinator answers for all. */
 export type ServingCalls = Omit<Handlers<AdminService>, keyof OwnCalls>;
 
@@ -42,21 +42,6 @@ const enterTimeoutMs = 10_000;
 /** After the loss of a node another one serves within this. */
 const patienceMs = 3_000;
 const lookMs = 100;
-/** These calls begin again when the end of an epoch interrupts them. */
-const repeatable: ReadonlySet<string> = new Set([
-  "fsck",
-  "rebalance",
-  "nodeJoin",
-  "nodeDrain",
-  "maintenanceStart",
-  "maintenanceStop",
-  "encryptionRotate",
-  "encryptionConvert",
-]);
-/** So do these, because they change nothing and give one answer. */
-const reading = /^(status|health|space|top|fileInfo|feedRead|keyFetch|index(Users|Usage|Ages)|\w+(List|Show|Status))$/;
-/** Dashboards and gateways repeat these all the time, so they must not hold up a new epoch. */
-const watching: ReadonlySet<string> = new Set(["status", "health", "space", "top", "keyFetch", "siteStatus", "siteConflictList"]);
 const attemptsMax = 3;
 
 type AnyCall = (request: unknown, context: CallContext) => Promise<unknown> | AsyncIterable<unknown>;
@@ -146,36 +131,34 @@ export async function enterBy(parts: ServingCallsParts, card: NodeCard, links: P
 
 /** Handlers for all methods: those of this node, and others wherever they can be answered. */
 export function callsOfNode(parts: ServingCallsParts, own: OwnCalls): Handlers<AdminService> {
-  const ownByName = own as Readonly<Record<string, unknown>>;
-  const routed = Object.entries(adminService).map(
-    ([name, method]: [string, UnaryMethod<unknown, unknown> | ServerStreamMethod<unknown, unknown>]) => {
-      if (ownByName[name] !== undefined) return [name, ownByName[name]];
-      const answers = async function* (request: unknown, context: CallContext): AsyncGenerator<unknown, void, void> {
-        for (let attempt = 1; ; attempt++) {
-          const target = await targetOf(parts, context);
-          if ("client" in target) return yield* passOn(target.client, method, request, context);
-          const change = watching.has(name) ? 0 : 1;
-          parts.onBusy(change);
-          try {
-            const answer = (target.own as unknown as Readonly<Record<string, AnyCall>>)[name]?.(request, context);
-            if (method.kind === "unary") yield await (answer as Promise<unknown>);
-            else yield* answer as AsyncIterable<unknown>;
-            return;
-          } catch (reason) {
-            const mayRepeat = repeatable.has(name) || reading.test(name);
-            if (!isPassing(reason) || parts.serving() === target.own || !mayRepeat || attempt === attemptsMax) throw reason;
-          } finally {
-            parts.onBusy(-change);
-          }
+  const routed = adminCallNames.map((name) => {
+    if (name in nodeCalls) return [name, own[name as keyof OwnCalls]];
+    const method: UnaryMethod<unknown, unknown> | ServerStreamMethod<unknown, unknown> = adminService[name];
+    const { isPolled = false, isRepeatable = false } = adminCalls[name];
+    const answers = async function* (request: unknown, context: CallContext): AsyncGenerator<unknown, void, void> {
+      for (let attempt = 1; ; attempt++) {
+        const target = await targetOf(parts, context);
+        if ("client" in target) return yield* passOn(target.client, method, request, context);
+        const change = isPolled ? 0 : 1;
+        parts.onBusy(change);
+        try {
+          const answer = (target.own as unknown as Readonly<Record<string, AnyCall>>)[name]?.(request, context);
+          if (method.kind === "unary") yield await (answer as Promise<unknown>);
+          else yield* answer as AsyncIterable<unknown>;
+          return;
+        } catch (reason) {
+          if (!isPassing(reason) || parts.serving() === target.own || !isRepeatable || attempt === attemptsMax) throw reason;
+        } finally {
+          parts.onBusy(-change);
         }
-      };
-      const unary = async (request: unknown, context: CallContext): Promise<unknown> => {
-        for await (const reply of answers(request, context)) return reply;
-        throw new CfsError("UNREACHABLE", `${name} ended without a reply`);
-      };
-      return [name, method.kind === "unary" ? unary : answers];
-    },
-  );
+      }
+    };
+    const unary = async (request: unknown, context: CallContext): Promise<unknown> => {
+      for await (const reply of answers(request, context)) return reply;
+      throw new CfsError("UNREACHABLE", `${name} ended without a reply`);
+    };
+    return [name, method.kind === "unary" ? unary : answers];
+  });
   const calls = Object.fromEntries(routed) as Handlers<AdminService>;
   return { ...calls, scrub: lastingScrub(parts.clock, calls.scrub) };
 }

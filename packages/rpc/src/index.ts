@@ -31,7 +31,7 @@ export type { PeerIdentity } from "@cfs/trust";
 export { MemoryTransport } from "./memory-transport.ts";
 export { localConnectName } from "./local-socket.ts";
 export { pidSpace } from "./pid-space.ts";
-export type { CallContext, Handlers, MessageCodec, ServerStreamMethod, UnaryMethod } from "./service.ts";
+export type { CallContext, Handlers, MessageCodec, Method, ServerStreamMethod, UnaryMethod } from "./service.ts";
 export type { JsonObject, WireStruct } from "./struct-json.ts";
 export { callServerStream, callUnary, UnaryClient } from "./unary-client.ts";
 export { serveUnary } from "./unary-server.ts";

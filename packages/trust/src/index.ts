@@ -1,5 +1,5 @@
 /** @cfs/trust: who belongs to a cluster, how it proves that, and what it may do. */
-export { accessByMethod, accessOf, mayCall } from "./access.ts";
+export { accessByStream, mayCall } from "./access.ts";
 export type { Access } from "./access.ts";
 export { accessKeyPattern, newAccessKey, openAccessKey, sealingKeyOf } from "./access-key-seal.ts";
 export { auditLine, auditStart, firstDifference, verifyAudit } from "./audit-chain.ts";

@@ -77,7 +77,7 @@ export function adminCacheCommand(ui: Ui): Command {
     .addOption(serverOption())
     .action(async (text: string, flags: ServerFlags) => {
       const { server, path } = await clusterPath(text, flags.server);
-      const reply = await insist(() => withAdmin(server, ui, (admin) => admin.cacheRemove(path)));
+      const reply = await insist(() => withAdmin(server, ui, (admin) => admin.cacheRemove({ path })));
       ui.result(reply, () => ui.print(`${path} is an ordinary directory now`));
     });
   return newCommand({

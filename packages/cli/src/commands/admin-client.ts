@@ -13,7 +13,7 @@ import { newCommand } from "./command.ts";
 
 export async function runClientList({ server }: ServerFlags, ui: Ui): Promise<void> {
   const [{ clients, waits }, certificates] = await withAdmin(server, ui, (admin) =>
-    Promise.all([admin.clientList(), unlessAlone(admin.enrolmentList())]),
+    Promise.all([admin.clientList(), unlessAlone(admin.enrolmentList().then((reply) => reply.enrolments))]),
   );
   const tenants = await tenantsBehind(certificates, { server }, ui);
   ui.result({ clients, waits, certificates }, () => {
@@ -35,7 +35,7 @@ async function unlessAlone(list: Promise<readonly EnrolmentRecord[]>): Promise<r
 }
 
 export async function runClientRevoke(named: string, { server }: ServerFlags, ui: Ui): Promise<void> {
-  const certificate = await withAdmin(server, ui, (admin) => admin.enrolmentRevoke(named));
+  const { enrolment: certificate } = await withAdmin(server, ui, (admin) => admin.enrolmentRevoke({ id: named }));
   ui.result({ certificate }, () => {
     ui.print(
       `${shownText(certificate?.name ?? "")} (${certificate?.id.slice(0, 8) ?? ""}) has no access any more; its connections end now`,
@@ -44,7 +44,7 @@ export async function runClientRevoke(named: string, { server }: ServerFlags, ui
 }
 
 export async function runClientEvict(named: string, { server }: ServerFlags, ui: Ui): Promise<void> {
-  const { client } = await withAdmin(server, ui, (admin) => admin.clientEvict(named));
+  const { client } = await withAdmin(server, ui, (admin) => admin.clientEvict({ client: named }));
   ui.result({ client }, () => {
     ui.print(
       `${shownText(`${client?.host ?? ""}:${client?.mountpoint ?? ""}`)} was evicted: its locks are free, and it loses what was not synced`,

@@ -27,7 +27,7 @@ export function adminDashboardCommand(ui: Ui): Command {
   })
     .addOption(serverOption())
     .action(async ({ server }: ServerFlags) => {
-      const link = await withAdmin(server, ui, (admin) => admin.dashboardLink(), { mayAskAny: true });
+      const link = await withAdmin(server, ui, (admin) => admin.dashboard.link({ visitor: null }), { mayAskAny: true });
       ui.result(link, () => {
         ui.printLines([shownText(link.url)]);
         for (const line of hints(link)) ui.note(shownText(line));

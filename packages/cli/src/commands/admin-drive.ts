@@ -48,7 +48,7 @@ interface RemoveFlags extends WaitFlags {
 }
 
 export async function runDriveAdd(path: string, { server, node = 0 }: AddFlags, ui: Ui): Promise<void> {
-  const drive = driveIn(await withAdmin(server, ui, (admin) => admin.driveAdd(node, resolve(path))), "drive add");
+  const drive = driveIn(await withAdmin(server, ui, (admin) => admin.driveAdd({ node, path: resolve(path) })), "drive add");
   ui.result({ drive }, () => {
     ui.print(`drive ${shortId(drive.driveId)} (${drive.path}) is ${driveWord(drive.state)}; new data goes there from now on`);
   });
@@ -56,7 +56,7 @@ export async function runDriveAdd(path: string, { server, node = 0 }: AddFlags, 
 
 export async function runDriveRemove(name: string, flags: RemoveFlags, ui: Ui): Promise<boolean> {
   return withAdmin(flags.server, ui, async (admin) => {
-    const drive = driveIn(await admin.driveRemove(name, flags.force ?? false), "drive remove");
+    const drive = driveIn(await admin.driveRemove({ driveId: name, force: flags.force ?? false }), "drive remove");
     const isMoved = flags.wait ? await follow(flags, { label: `moving off ${shortId(drive.driveId)}`, driveId: drive.driveId }, ui) : true;
     ui.result({ drive, isDone: flags.wait && isMoved }, () => {
       if (!flags.wait) ui.print(`drive ${shortId(drive.driveId)} (${drive.path}) gives its data to the others; see: cfs admin status`);
@@ -71,7 +71,7 @@ export async function runDriveReplace(name: string, newPath: string, flags: Wait
   return withAdmin(flags.server, ui, async (admin) => {
     const before = await admin.status();
     const movesBefore = new Set(detailsOf(before).repair.moves.map(({ driveId }) => driveId));
-    const drive = driveIn(await admin.driveReplace(name, resolve(newPath)), "drive replace");
+    const drive = driveIn(await admin.driveReplace({ oldDriveId: name, newPath: resolve(newPath) }), "drive replace");
     const { moves } = detailsOf(await admin.status()).repair;
     // None where the drive itself came back, or where everything was moved in the meantime.
     const begun = moves.find(({ driveId, kind }) => kind === "replace" && !movesBefore.has(driveId));

@@ -1,5 +1,4 @@
 /** `cfs admin encryption`: which drives are encrypted, their conversion, and new master keys. */
-import { adminService } from "@cfs/api";
 import type { DriveEncryption, EncryptionConvertProgress, EncryptionStatusReply } from "@cfs/api";
 import { formatBytes } from "@cfs/core";
 import type { Command } from "commander";
@@ -49,7 +48,7 @@ function printProblems(problems: readonly string[], ui: Ui): void {
 
 /** True when it has reached all drives. */
 async function runRotate({ server }: ServerFlags, ui: Ui): Promise<boolean> {
-  const reply = await insist(() => withAdmin(server, ui, (admin) => admin.call(adminService.encryptionRotate, {})));
+  const reply = await insist(() => withAdmin(server, ui, (admin) => admin.encryptionRotate()));
   const { drives, problems, rotatedCount } = reply;
   ui.result(reply, () => {
     printDrives(drives, ui);
@@ -68,8 +67,7 @@ async function runConvert({ server, rate = 0 }: ConvertFlags, ui: Ui): Promise<b
   await insist(() =>
     withAdmin(server, ui, async (admin) => {
       using progress = new Progress(ui, { label: "encrypting", unit: "bytes", total: null });
-      for await (last of admin.stream(adminService.encryptionConvert, { bytesPerSecond: rate }))
-        progress.update(last.doneBytes, last.totalBytes);
+      for await (last of admin.encryptionConvert({ bytesPerSecond: rate })) progress.update(last.doneBytes, last.totalBytes);
     }),
   );
   const { doneBytes, problems } = last;
@@ -90,7 +88,7 @@ export function adminEncryptionCommand(ui: Ui, ended: Ended): Command {
   })
     .addOption(serverOption())
     .action(async ({ server }: ServerFlags) => {
-      const reply = await insist(() => withAdmin(server, ui, (admin) => admin.call(adminService.encryptionStatus, {})));
+      const reply = await insist(() => withAdmin(server, ui, (admin) => admin.encryptionStatus()));
       ui.result(reply, () => printStatus(reply, ui));
     });
   const rotate = newCommand({

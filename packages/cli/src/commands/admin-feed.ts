@@ -122,7 +122,7 @@ export function adminWebhookCommand(ui: Ui): Command {
       ask(
         flags,
         ui,
-        (admin) => admin.webhookRemove(name),
+        (admin) => admin.webhookRemove({ name }),
         () => ui.print(`removed the webhook ${name}`),
       ),
     );

@@ -69,7 +69,7 @@ export function adminFiguresCommand(ui: Ui): Command {
     .addOption(serverOption())
     .option("--since <when>", "a duration such as 5m, or a moment in UTC", flag(parseSince))
     .action(async ({ server, since = Date.now() - sinceMsDefault }: ServerFlags & { readonly since?: number }) => {
-      const figures = await withAdmin(server, ui, (admin) => admin.figures(since));
+      const figures = await withAdmin(server, ui, (admin) => admin.figures({ sinceMs: since }));
       ui.result(figures, () => printFigures(figures, ui));
     });
 }

@@ -46,7 +46,7 @@ export function adminIndexCommand(ui: Ui, ended: Ended): Command {
     examples: [["cfs admin index rebuild", "shows the progress; the build goes on after Ctrl-C"]],
   }).action(({ server }: ServerFlags) =>
     withAdmin(server, ui, async (admin) => {
-      await admin.indexReset(true);
+      await admin.indexReset({ rebuild: true });
       printState((await askIndex(ui, () => admin.indexStatus())).index, ui);
     }),
   );
@@ -54,7 +54,9 @@ export function adminIndexCommand(ui: Ui, ended: Ended): Command {
     name: "stop",
     description: "end the indexer and delete its files, until the next question",
     examples: [["cfs admin index stop", "to keep it off, start the servers with --no-index"]],
-  }).action(async ({ server }: ServerFlags) => printState((await withAdmin(server, ui, (admin) => admin.indexReset(false))).index, ui));
+  }).action(async ({ server }: ServerFlags) =>
+    printState((await withAdmin(server, ui, (admin) => admin.indexReset({ rebuild: false }))).index, ui),
+  );
   const command = newCommand({
     name: "index",
     description: "look after the index behind query, find, stale, top-users, top-dirs and du",

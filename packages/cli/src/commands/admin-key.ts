@@ -28,7 +28,7 @@ async function runCreate(flags: CreateFlags, ui: Ui): Promise<void> {
   if (tenant === "") throw new UsageError("--tenant needs a name", "see: cfs admin tenant list");
   const uid = await ownerId("user", user, ui.signal);
   const [gid = await primaryGroup(user, ui.signal), ...groups] = await Promise.all(group.map((one) => ownerId("group", one, ui.signal)));
-  const request = { name, uid, gid, groups, tenant: tenant ?? "", isReadOnly: flags.readOnly === true };
+  const request = { name, uid, gid, groups, tenant: tenant ?? "", isReadOnly: flags.readOnly === true, accessKey: "", key: "" };
   const { key, secretKey } = await insist(() => withAdmin(flags.server, ui, (admin) => admin.keyCreate(request)));
   ui.result({ ...key, secretKey }, () => {
     if (flags.env === true) return ui.print(`export AWS_ACCESS_KEY_ID=${key.accessKey} AWS_SECRET_ACCESS_KEY=${secretKey}`);
@@ -72,7 +72,7 @@ export function adminKeyCommand(ui: Ui): Command {
   const list = newCommand({ name: "list", description: "list the access keys", examples: [["cfs admin key list", "without secrets"]] })
     .addOption(serverOption())
     .action(async ({ server }: ServerFlags) => {
-      const keys = await insist(() => withAdmin(server, ui, (admin) => admin.keyList()));
+      const { keys } = await insist(() => withAdmin(server, ui, (admin) => admin.keyList()));
       ui.result({ keys }, () => printKeys(keys, ui));
     });
   const revoke = newCommand({
@@ -83,7 +83,7 @@ export function adminKeyCommand(ui: Ui): Command {
     .argument("<access-key>", "as in `cfs admin key list`", (text) => text.trim().toUpperCase())
     .addOption(serverOption())
     .action(async (accessKey: string, { server }: ServerFlags) => {
-      const key = await insist(() => withAdmin(server, ui, (admin) => admin.keyRevoke(accessKey)));
+      const { key } = await insist(() => withAdmin(server, ui, (admin) => admin.keyRevoke({ accessKey })));
       ui.result(key, () => ui.print(`all gateways refuse ${key.accessKey} within 5 seconds`));
     });
   return newCommand({ name: "key", description: "manage the access keys of S3 gateways", examples: [example] })

@@ -1,6 +1,5 @@
 /** `cfs admin maintenance start|stop|list`: a server may be off for a while, without a rebuild. */
 import { setTimeout as delay } from "node:timers/promises";
-import { adminService } from "@cfs/api";
 import type { MaintenanceReply } from "@cfs/api";
 import { CfsError, formatDuration, shownText } from "@cfs/core";
 import { type Command, Option } from "commander";
@@ -34,7 +33,7 @@ async function awaitHandOver(admin: AdminClient, number: number, first: Maintena
   while (!isDone() && ui.nowMs() < untilMs) {
     await delay(pollMs, undefined, { signal: ui.signal });
     try {
-      reply = await admin.call(adminService.maintenanceList, {});
+      reply = await admin.maintenanceList();
     } catch (reason) {
       if (!(reason instanceof CfsError) || !passingErrors.has(reason.code) || ui.nowMs() >= untilMs) throw reason;
     }
@@ -46,7 +45,7 @@ async function awaitHandOver(admin: AdminClient, number: number, first: Maintena
 async function runStart(number: number, flags: StartFlags, ui: Ui): Promise<boolean> {
   const request = { number, durationSec: Math.ceil(flags.for / 1000), force: flags.force ?? false };
   const start = async (admin: AdminClient): Promise<MaintenanceReply> =>
-    awaitHandOver(admin, number, await admin.call(adminService.maintenanceStart, request), ui);
+    awaitHandOver(admin, number, await admin.maintenanceStart(request), ui);
   const { servers, risk } = await withAdmin(flags.server, ui, start, anyServer);
   const own = servers.find((one) => one.number === number);
   if (own === undefined)
@@ -61,7 +60,7 @@ async function runStart(number: number, flags: StartFlags, ui: Ui): Promise<bool
 }
 
 async function runStop(number: number, { server }: ServerFlags, ui: Ui): Promise<void> {
-  const stop = (admin: AdminClient) => admin.call(adminService.maintenanceStop, { number }).then(() => admin.nodeList());
+  const stop = (admin: AdminClient) => admin.maintenanceStop({ number }).then(() => admin.nodeList());
   const { nodes } = await withAdmin(server, ui, stop, anyServer);
   const isUp = nodes.some((node) => node.number === number && node.state === "NODE_UP");
   const next = isUp ? "and takes its share of the work" : "but it is down; start it, or the others rebuild its data";
@@ -69,7 +68,7 @@ async function runStop(number: number, { server }: ServerFlags, ui: Ui): Promise
 }
 
 async function runList({ server }: ServerFlags, ui: Ui): Promise<void> {
-  const { servers, risk } = await withAdmin(server, ui, (admin) => admin.call(adminService.maintenanceList, {}), anyServer);
+  const { servers, risk } = await withAdmin(server, ui, (admin) => admin.maintenanceList(), anyServer);
   ui.result({ servers, risk }, () => {
     if (servers.length === 0) return ui.print("no server is in maintenance");
     ui.table(

@@ -22,7 +22,7 @@ export async function runNodeList({ server }: ServerFlags, ui: Ui): Promise<void
 
 /** True only when the server can be switched off. */
 export async function runNodeDrain(number: number, { server, wait }: WaitFlags, ui: Ui): Promise<boolean> {
-  await withAdmin(server, ui, (admin) => admin.nodeDrain(number, false));
+  await withAdmin(server, ui, (admin) => admin.nodeDrain({ number, undo: false }));
   const isSafeBy = ({ drains }: NodeDetails): boolean => {
     const drain = drains.find(({ node }) => node === number);
     if (drain === undefined) throw new CfsError("INVALID", `somebody has ended the drain of server ${number}; see: cfs admin node list`);
@@ -38,7 +38,7 @@ export async function runNodeDrain(number: number, { server, wait }: WaitFlags, 
 }
 
 export async function runNodeUndrain(number: number, { server }: ServerFlags, ui: Ui): Promise<void> {
-  await withAdmin(server, ui, (admin) => admin.nodeDrain(number, true));
+  await withAdmin(server, ui, (admin) => admin.nodeDrain({ number, undo: true }));
   ui.result({ node: number }, () => ui.print(`server ${number} takes data again; to give it its full share: cfs admin rebalance`));
 }
 
@@ -53,7 +53,7 @@ export async function runNodeRemove(number: number, { server, wait, force }: Rem
   const isAsked = nodes.some((node) => node.number === number && node.isSelf);
   const [first = server, ...others] = nodes.filter((node) => node.number !== number).map(({ address }) => parseAddress(address));
   const by: ServerAddress = isAsked ? { ...first, others } : server;
-  await withAdmin(by, ui, (admin) => admin.nodeRemove(number, force ?? false));
+  await withAdmin(by, ui, (admin) => admin.nodeRemove({ number, force: force ?? false }));
   const isDone = ({ protection, repair }: NodeDetails): boolean =>
     protection.isCurrent && repair.moves.every(({ node }) => node !== number);
   const end = wait ? await followWork(by, { label: `rebuilding the data of server ${number}`, isDone }, ui) : null;

@@ -21,10 +21,9 @@ interface AllowFlags extends ServerFlags {
 async function runDeny(pattern: string, { server }: ServerFlags, ui: Ui): Promise<void> {
   const rule: PrincipalSetRequest = { pattern, grants: [], isDenied: true };
   const lostCount = await withAdmin(server, ui, async (admin) => {
-    const machineCount = async (): Promise<number> =>
-      (await admin.call(trustService.principalList, {})).rules.reduce((sum, { machines }) => sum + machines, 0);
+    const machineCount = async (): Promise<number> => (await admin.principalList()).rules.reduce((sum, { machines }) => sum + machines, 0);
     const before = await machineCount();
-    await admin.call(trustService.principalSet, rule);
+    await admin.principalSet(rule);
     return before - (await machineCount());
   });
   const who = lostCount <= 0 ? "no machine has" : lostCount === 1 ? "1 machine has" : `${formatCount(lostCount)} machines have`;
@@ -35,19 +34,19 @@ async function runDeny(pattern: string, { server }: ServerFlags, ui: Ui): Promis
 async function runAllow(pattern: string, { server, grant = [], tenant }: AllowFlags, ui: Ui): Promise<void> {
   const grants = tenant === undefined ? grant : [...grant, tenantGrant((await tenantNamed(tenant, { server }, ui)).id)];
   const rule: PrincipalSetRequest = { pattern, grants, isDenied: false };
-  await withAdmin(server, ui, (admin) => admin.call(trustService.principalSet, rule));
+  await withAdmin(server, ui, (admin) => admin.principalSet(rule));
   ui.result(rule, () => ui.print(`${shownText(pattern)} may mount: cfs mount --kerberos --server HOST DIR`));
   if (hasSmallRealm(pattern)) ui.note(smallRealmNote);
   if (grant.length === 0) ui.note("its machines can act as any user but root; to limit that, add --grant ids:FIRST-LAST");
 }
 
 async function runRemove(pattern: string, { server }: ServerFlags, ui: Ui): Promise<void> {
-  await withAdmin(server, ui, (admin) => admin.call(trustService.principalRemove, { pattern }));
+  await withAdmin(server, ui, (admin) => admin.principalRemove({ pattern }));
   ui.result({ pattern }, () => ui.print(`the rule ${shownText(pattern)} is gone; the other rules decide about its principals now`));
 }
 
 async function runList({ server }: ServerFlags, ui: Ui): Promise<void> {
-  const { rules } = await withAdmin(server, ui, (admin) => admin.call(trustService.principalList, {}));
+  const { rules } = await withAdmin(server, ui, (admin) => admin.principalList());
   const tenants = await tenantsBehind(rules, { server }, ui);
   ui.result({ rules }, () => {
     if (rules.length === 0) return ui.print("no principal may mount; allow one: cfs admin principal allow NAME@REALM");

@@ -86,7 +86,7 @@ async function runSet(flags: SetFlags, ui: Ui): Promise<void> {
 async function runRemove(flags: TargetFlags, ui: Ui): Promise<void> {
   const { server, target } = await aimOf(flags, ui);
   if (target === null) throw new UsageError(oneTarget);
-  const reply = await insist(() => withAdmin(server, ui, (admin) => admin.quotaRemove(target)));
+  const reply = await insist(() => withAdmin(server, ui, (admin) => admin.quotaRemove({ target })));
   ui.result(reply, () => ui.print(`${reply.quota ? quotaName(reply.quota) : "it"} has no quota any more`));
 }
 

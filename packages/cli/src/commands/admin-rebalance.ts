@@ -10,10 +10,10 @@ import { newCommand } from "./command.ts";
 
 /** False when some data could not be moved. */
 export async function runRebalance({ server, wait }: WaitFlags, ui: Ui): Promise<boolean> {
-  const bytes = await withAdmin(server, ui, (admin) => admin.rebalance());
+  const { remainingBytes: bytes } = await withAdmin(server, ui, (admin) => admin.rebalance());
   // A server that has taken over meanwhile knows nothing of the request, so it is repeated.
   const isEven = async ({ healing }: { readonly healing: unknown }, admin: AdminClient): Promise<boolean> =>
-    healing === null && (await admin.rebalance()) === 0;
+    healing === null && (await admin.rebalance()).remainingBytes === 0;
   const isDone = bytes === 0 || (wait && (await followWork(server, { label: "rebalancing", isDone: isEven }, ui)).isDone);
   ui.result({ bytes, isDone }, () => {
     if (isDone) ui.print(`the data is spread evenly; ${formatBytes(bytes)} had to move`);

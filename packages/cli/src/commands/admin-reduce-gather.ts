@@ -1,6 +1,5 @@
 /** `cfs admin reduce gather`: moves stray files, in this process and with a session of its own. */
 import { setTimeout } from "node:timers/promises";
-import { adminService } from "@cfs/api";
 import { connectGateway, gatherPath } from "@cfs/client";
 import { CfsError, formatBytes, formatCount, shellWord } from "@cfs/core";
 import type { Command } from "commander";
@@ -27,22 +26,22 @@ const warning = 'the servers cannot see which files NFS clients have open; such 
 
 /** Waits until each inode knows its setting. */
 async function prepare(admin: AdminClient, path: string, ui: Ui): Promise<{ spared: Map<string, string>; totalBytes: number | null }> {
-  const status = admin.stream(adminService.reduceStatus, { path });
+  const status = admin.reduceStatus({ path });
   const top = (await status.next()).value?.directory;
   await status.return();
-  let { directories } = await admin.call(adminService.reduceList, {});
+  let { directories } = await admin.reduceList();
   const isBelow = (one: string): boolean => top?.path === "/" || one.startsWith(`${top?.path}/`);
   if (top?.dedupe !== "on" && !directories.some((one) => one.dedupe === "on" && isBelow(one.path)))
     throw new UsageError(`dedupe is off in ${path}`, `first run: cfs admin reduce set ${shellWord(path)} --dedupe on`);
   for (let count = 0; directories.some(({ isCounting }) => isCounting); count++) {
     if (count === 0) ui.note("waiting until the servers have counted the files");
     await setTimeout(pollMs, undefined, { signal: ui.signal });
-    ({ directories } = await admin.call(adminService.reduceList, {}));
+    ({ directories } = await admin.reduceList());
   }
   const spared = new Map<string, string>();
-  for (const one of (await admin.call(adminService.retentionList, {})).defaults)
+  for (const one of (await admin.retentionList()).defaults)
     spared.set(one.path, "the default retention of its directory would lock a copy");
-  for (const one of (await admin.call(adminService.siteStatus, { path: "" })).sites)
+  for (const one of (await admin.siteStatus({ path: "" })).sites)
     spared.set(one.path, "another site shares it, and would take a copy for a change");
   return { spared, totalBytes: directories.find((one) => one.path === top?.path)?.strayBytes ?? null };
 }

@@ -1,6 +1,5 @@
 /** `cfs admin reduce`: dedupe and compression, and what they save. */
 import { setTimeout } from "node:timers/promises";
-import { adminService } from "@cfs/api";
 import type { ReduceDirectory, ReduceListReply, ReduceSavings, ReduceSetRequest, ReduceStatusProgress } from "@cfs/api";
 import { CfsError, formatBytes, formatCount, formatDuration, oneOf, parseSwitch, shellWord } from "@cfs/core";
 import type { Command } from "commander";
@@ -76,10 +75,10 @@ async function runSet(text: string, { dedupe, compress, after, ...flags }: SetFl
   if ((dedupe ?? compress ?? after) === undefined) throw new UsageError("there is nothing to set", "give --dedupe, --compress or --after");
   const { server, path } = await clusterPath(text, flags.server);
   const request = { path, ...(dedupe && { dedupe }), ...(compress && { compress }), ...(after !== undefined && { afterSec: after }) };
-  let directory = await insist(() => withAdmin(server, ui, (admin) => admin.call(adminService.reduceSet, request)));
+  let directory = await insist(() => withAdmin(server, ui, (admin) => admin.reduceSet(request)));
   for (let count = 0; dedupe === "on" && directory.isCounting && count < countPollsMax; count++) {
     await setTimeout(pollMs, undefined, { signal: ui.signal });
-    const { directories } = await insist(() => withAdmin(server, ui, (admin) => admin.call(adminService.reduceList, {})));
+    const { directories } = await insist(() => withAdmin(server, ui, (admin) => admin.reduceList()));
     for (const one of directories) if (one.path === directory.path) directory = one;
   }
   ui.result(directory, () => {
@@ -97,7 +96,7 @@ async function runSet(text: string, { dedupe, compress, after, ...flags }: SetFl
 async function listed(admin: AdminClient, mustSettle: boolean, ui: Ui): Promise<ReduceListReply> {
   using bar = new Progress(ui, { label: "reducing", unit: "bytes", total: null });
   for (let firstBytes: number | undefined; ; await setTimeout(pollMs, undefined, { signal: ui.signal })) {
-    const list = await admin.call(adminService.reduceList, {});
+    const list = await admin.reduceList();
     if (list.isSettled || !mustSettle) return list;
     const doneBytes = Math.max(0, list.doneBytes - (firstBytes ??= list.doneBytes));
     bar.update(doneBytes, list.waitingBytes === 0 ? null : doneBytes + list.waitingBytes);
@@ -107,7 +106,7 @@ async function listed(admin: AdminClient, mustSettle: boolean, ui: Ui): Promise<
 async function counted(admin: AdminClient, path: string, ui: Ui): Promise<ReduceStatusProgress> {
   using bar = new Progress(ui, { label: "counting", unit: "bytes", total: null });
   let last: ReduceStatusProgress | undefined;
-  for await (last of admin.stream(adminService.reduceStatus, { path })) bar.update(last.savings.logicalBytes);
+  for await (last of admin.reduceStatus({ path })) bar.update(last.savings.logicalBytes);
   if (last === undefined) throw new CfsError("UNREACHABLE", "the server has ended the count without a result");
   return last;
 }
@@ -116,7 +115,7 @@ async function runStatus(text: string | undefined, flags: StatusFlags, ui: Ui): 
   const { server, path } = text === undefined ? { server: flags.server, path: "/" } : await clusterPath(text, flags.server);
   const [list, { directory, savings }] = await withAdmin(server, ui, async (admin) => {
     // Before its first message, a count checks the path and has the mounts send their changes.
-    const first = admin.stream(adminService.reduceStatus, { path });
+    const first = admin.reduceStatus({ path });
     await first.next();
     await first.return();
     return [await listed(admin, flags.wait === true, ui), await counted(admin, path, ui)] as const;

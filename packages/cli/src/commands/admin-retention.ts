@@ -86,7 +86,7 @@ function targetCommands(ui: Ui): Command[] {
       async (text: string | undefined, flags: TargetFlags) => {
         if (name === "show" && (text ?? flags.snapshot) === undefined) return runList(flags, ui);
         const { server, ...target } = await targetOf(text, flags);
-        return printInfo(await insist(() => withAdmin(server, ui, (admin) => admin.retentionOf(call, target))), ui);
+        return printInfo(await insist(() => withAdmin(server, ui, (admin) => admin[call](target))), ui);
       },
     ),
   );
@@ -122,7 +122,7 @@ export function adminRetentionCommand(ui: Ui): Command {
     .addOption(serverOption())
     .action(async (text: string, flags: ServerFlags) => {
       const { server, path } = await clusterPath(text, flags.server);
-      printInfo(await insist(() => withAdmin(server, ui, (admin) => admin.retentionRemove(path))), ui);
+      printInfo(await insist(() => withAdmin(server, ui, (admin) => admin.retentionRemove({ path }))), ui);
     });
   const list = newCommand({
     name: "list",

@@ -1,11 +1,9 @@
 /** `cfs admin site`: directories that this cluster and another one replicate. */
-import { adminService } from "@cfs/api";
 import type { SiteIdPair, SiteInfo, SiteVerifyReply } from "@cfs/api";
 import { CfsError, shellWord } from "@cfs/core";
-import type { UnaryMethod } from "@cfs/rpc";
 import { type Command, Option } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
-import type { ServerFlags } from "../admin/admin-client.ts";
+import type { AdminClient, ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { exitCodes } from "../exit.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
@@ -36,16 +34,10 @@ interface SiteFlags extends ServerFlags {
 
 type Run = (place: ClusterPath, flags: SiteFlags) => Promise<void>;
 
-const timeoutMs = 180_000;
 const pathHelps = { needed: clusterPathHelp, one: "the shared directory, if there are several", all: "a shared directory (default: all)" };
 
-function ask<Request, Reply>(
-  { server }: ServerFlags,
-  ui: Ui,
-  method: UnaryMethod<Request, Reply>,
-  request: NoInfer<Request>,
-): Promise<Reply> {
-  return insist(() => withAdmin(server, ui, (admin) => admin.call(method, request, timeoutMs)));
+function ask<Reply>({ server }: ServerFlags, ui: Ui, call: (admin: AdminClient) => Promise<Reply>): Promise<Reply> {
+  return insist(() => withAdmin(server, ui, call));
 }
 
 function pathCommand(text: CommandText, kind: keyof typeof pathHelps, run: Run): Command {
@@ -74,7 +66,9 @@ function tokenCommand(ui: Ui): Command {
     ["cfs admin site token /projects --conduit relay.example.org", "neither site accepts connections"],
   ] as const;
   const run: Run = async (place, { listen = "", address: addresses = [], conduit = "", oneWay }) => {
-    const reply = await ask(place, ui, adminService.siteToken, { path: place.path, listen, addresses, conduit, isOneWay: oneWay === true });
+    const reply = await ask(place, ui, (admin) =>
+      admin.siteToken({ path: place.path, listen, addresses, conduit, isOneWay: oneWay === true }),
+    );
     ui.result(reply, () => {
       ui.print(reply.token);
       ui.note(`it works once, within an hour; the other site has to reach ${reply.addresses.join(", ")}`);
@@ -101,12 +95,13 @@ function addCommand(ui: Ui): Command {
       users: mapUser.flat(),
       groups: mapGroup.flat(),
     };
-    const reply = await ask(place, ui, adminService.siteAdd, {
+    const request = {
       path: place.path,
       key: await tokenText(token, ui.signal),
       addresses,
       ...how,
-    });
+    };
+    const reply = await ask(place, ui, (admin) => admin.siteAdd(request));
     ui.result(reply, () => {
       for (const { path, role, peerPath, peerClusterId } of reply.sites)
         ui.print(`${path} ${role === "copy" ? "is a copy of" : "replicates with"} ${peerPath} of the cluster ${peerClusterId.slice(0, 8)}`);
@@ -131,14 +126,15 @@ function setCommand(ui: Ui): Command {
   const run: Run = async (place, { bandwidth: bytesPerSec, role = "", address: addresses = [], conduit = "", listen = "" }) => {
     if (bytesPerSec === undefined && [role, conduit, listen, ...addresses].join("") === "")
       throw new UsageError("name what to change", "see: cfs admin site set --help");
-    const reply = await ask(place, ui, adminService.siteSet, {
+    const request = {
       path: place.path,
       ...(bytesPerSec !== undefined && { bytesPerSec }),
       role,
       addresses,
       conduit,
       listen,
-    });
+    };
+    const reply = await ask(place, ui, (admin) => admin.siteSet(request));
     ui.result(reply, () => printSites(reply.sites, ui));
   };
   return pathCommand({ name: "set", description: "change the limit, the role or the addresses", examples }, "one", run)
@@ -152,7 +148,7 @@ function setCommand(ui: Ui): Command {
 function statusCommand(ui: Ui, ended: Ended): Command {
   const examples = [["cfs admin site status", "exit code 3 if a failure holds up the replication"]] as const;
   return pathCommand({ name: "status", description: "show the link, the lag and the conflicts", examples }, "all", async (place) => {
-    const reply = await ask(place, ui, adminService.siteStatus, { path: place.path });
+    const reply = await ask(place, ui, (admin) => admin.siteStatus({ path: place.path }));
     if (reply.sites.some(({ state }) => ["disconnected", "stuck", "left"].includes(state))) ended.exitCode = exitCodes.unhealthy;
     ui.result(reply, () => printSites(reply.sites, ui));
   });
@@ -166,7 +162,7 @@ function verifyCommand(ui: Ui, ended: Ended): Command {
     async ({ server, path }) => {
       const reply = await withAdmin(server, ui, async (admin): Promise<SiteVerifyReply> => {
         using progress = new Progress(ui, { label: "verify", unit: "bytes", total: null });
-        for await (const soFar of admin.stream(adminService.siteVerify, { path })) {
+        for await (const soFar of admin.siteVerify({ path })) {
           if (soFar.isDone) return soFar;
           progress.update(soFar.bytes);
         }
@@ -181,7 +177,7 @@ function verifyCommand(ui: Ui, ended: Ended): Command {
 function rotateCommand(ui: Ui, ended: Ended): Command {
   const examples = [["cfs admin site rotate", "on either site; exit code 3 if it has to wait for the other one"]] as const;
   return pathCommand({ name: "rotate", description: "replace the keys of both sites now", examples }, "one", async (place) => {
-    const reply = await ask(place, ui, adminService.siteRotate, { path: place.path });
+    const reply = await ask(place, ui, (admin) => admin.siteRotate({ path: place.path }));
     if (reply.sites.some(({ isChangingKeys }) => isChangingKeys)) ended.exitCode = exitCodes.unhealthy;
     ui.result(reply, () => {
       for (const { path, isChangingKeys } of reply.sites) {
@@ -196,7 +192,7 @@ function conflictsCommand(ui: Ui): Command {
   const example = ["cfs admin site conflicts resolve 3fa29c01b7e4 --keep mine", "both sites get the version of this one"] as const;
   const examples = [["cfs admin site conflicts", "with the places of the losing versions"], example] as const;
   const list = pathCommand({ name: "conflicts", description: "list what both sites have changed", examples }, "all", async (place) => {
-    const reply = await ask(place, ui, adminService.siteConflictList, { path: place.path });
+    const reply = await ask(place, ui, (admin) => admin.siteConflictList({ path: place.path }));
     ui.result(reply, () => printConflicts(reply, ui));
   });
   const resolve = newCommand({ name: "resolve", description: "keep one version, and delete the other", examples: [example] })
@@ -205,7 +201,7 @@ function conflictsCommand(ui: Ui): Command {
     .addOption(serverOption())
     .action(async (id: string, { keep }: { readonly keep: string }) => {
       // The command above has the flag too, and takes it wherever it stands.
-      await ask(list.opts<ServerFlags>(), ui, adminService.siteResolve, { id: id.trim().toLowerCase(), keep });
+      await ask(list.opts<ServerFlags>(), ui, (admin) => admin.siteResolve({ id: id.trim().toLowerCase(), keep }));
       ui.result({ id, keep }, () => ui.print(`the version of ${keep === "mine" ? "this" : "the other"} site stays, on both sites`));
     });
   return list.addCommand(resolve);
@@ -271,7 +267,7 @@ export function adminSiteCommand(ui: Ui, ended: Ended): Command {
     site.addCommand(make(ui, ended));
   for (const { name, call, kind, description, meaning, lines } of changes) {
     const run: Run = async (place) => {
-      const reply = await ask(place, ui, adminService[call], { path: place.path });
+      const reply = await ask(place, ui, (admin) => admin[call]({ path: place.path }));
       ui.result(reply, () => ui.printLines(reply.sites.flatMap(lines)));
     };
     site.addCommand(pathCommand({ name, description, examples: [[`cfs admin site ${name}`, meaning]] }, kind, run));

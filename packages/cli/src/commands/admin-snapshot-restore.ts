@@ -4,7 +4,6 @@
  * Invariant: nothing in the directory changes before a snapshot of its present state exists.
  */
 import { addAbortListener } from "node:events";
-import { adminService } from "@cfs/api";
 import type { RestoredSetting, SnapshotCreateReply, SnapshotInfo } from "@cfs/api";
 import { connectGateway, restoreSnapshot } from "@cfs/client";
 import type { ApplyProgress, ApplyResult } from "@cfs/client";
@@ -47,13 +46,12 @@ async function ask({ name, path, timeMs }: SnapshotInfo, ui: Ui): Promise<void> 
 }
 
 async function snapshotsOf(server: ServerAddress, ui: Ui): Promise<readonly SnapshotInfo[]> {
-  return (await insistOnRepeatable(() => withAdmin(server, ui, (admin) => admin.snapshotList(0)))).snapshots;
+  return (await insistOnRepeatable(() => withAdmin(server, ui, (admin) => admin.snapshotList({ waitMs: 0 })))).snapshots;
 }
 
 async function restoreSettings(server: ServerAddress, name: string, ui: Ui): Promise<readonly RestoredSetting[]> {
   try {
-    const call = adminService.snapshotRestoreSettings;
-    return (await insistOnRepeatable(() => withAdmin(server, ui, (admin) => admin.call(call, { name })))).settings;
+    return (await insistOnRepeatable(() => withAdmin(server, ui, (admin) => admin.snapshotRestoreSettings({ name })))).settings;
   } catch (reason) {
     if (CfsError.from(reason).code !== "NOT_SUPPORTED") {
       ui.note("the files are restored, but directories can lack their settings; the same command completes that");
@@ -140,7 +138,7 @@ async function fetchData(server: ServerAddress, path: string, ui: Ui): Promise<{
   const fetched = { fetchedBytes: 0, findings: [] as string[] };
   await withAdmin(server, ui, async (admin) => {
     using bars = new PhaseBars(ui);
-    for await (const step of admin.warmup(path)) {
+    for await (const step of admin.warmup({ path })) {
       bars.update(step);
       fetched.fetchedBytes = step.doneBytes;
       fetched.findings.push(...step.findings);

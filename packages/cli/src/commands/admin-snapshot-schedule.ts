@@ -39,14 +39,14 @@ function printSchedules(schedules: readonly ScheduleInfo[], ui: Ui): void {
 }
 
 async function runList({ server }: ServerFlags, ui: Ui, ended: Ended): Promise<void> {
-  const schedules = await insistOnRepeatable(() => withAdmin(server, ui, (admin) => admin.scheduleList()));
+  const { schedules } = await insistOnRepeatable(() => withAdmin(server, ui, (admin) => admin.scheduleList()));
   ui.result({ schedules }, () => printSchedules(schedules, ui));
   if (schedules.some(({ failure }) => failure !== "")) ended.exitCode = exitCodes.unhealthy;
 }
 
 async function runRemove(text: string, flags: ServerFlags, ui: Ui): Promise<void> {
   const { server, path } = await clusterPath(text, flags.server);
-  const schedule = await insist(() => withAdmin(server, ui, (admin) => admin.scheduleRemove(path)));
+  const { schedule } = await insist(() => withAdmin(server, ui, (admin) => admin.scheduleRemove({ path })));
   ui.result({ schedule }, () => ui.print(`removed the schedule of ${schedule.path}; its snapshots stay until you delete them`));
 }
 
@@ -55,7 +55,7 @@ async function runSet(text: string, flags: ScheduleFlags, ui: Ui): Promise<void>
   if (everyMs === undefined || keepCount === undefined)
     throw new UsageError("a schedule needs --every and --keep, such as: --every 1h --keep 24");
   const { server, path } = await clusterPath(text, flags.server);
-  const schedule = await insistOnRepeatable(() =>
+  const { schedule } = await insistOnRepeatable(() =>
     withAdmin(server, ui, (admin) => admin.scheduleSet({ path, everyMs, keepCount, keepDailyCount })),
   );
   ui.result({ schedule }, () => printSchedules([schedule], ui));

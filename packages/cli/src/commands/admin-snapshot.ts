@@ -24,7 +24,7 @@ const countWaitMs = 2_000;
 
 /** Each attempt connects again, because the server that was asked may be the one that has gone. */
 async function snapshotsOf(server: ServerAddress, ui: Ui, waitMs = 0): Promise<SnapshotListReply> {
-  return insistOnRepeatable(() => withAdmin(server, ui, (admin) => admin.snapshotList(waitMs)));
+  return insistOnRepeatable(() => withAdmin(server, ui, (admin) => admin.snapshotList({ waitMs })));
 }
 
 async function runCreate(text: string, flags: CreateFlags, ui: Ui): Promise<void> {
@@ -73,7 +73,7 @@ async function runList({ server }: ServerFlags, ui: Ui): Promise<void> {
 
 async function runDelete(name: string, { server }: ServerFlags, ui: Ui): Promise<void> {
   const known = (await snapshotsOf(server, ui)).snapshots.find((one) => one.name === name);
-  const remove = (): Promise<SnapshotInfo> => withAdmin(server, ui, (admin) => admin.snapshotDelete(name));
+  const remove = (): Promise<SnapshotInfo> => withAdmin(server, ui, async (admin) => (await admin.snapshotDelete({ name })).snapshot);
   const snapshot = await insist(remove, { code: "NOT_FOUND", result: async () => known });
   ui.result({ snapshot }, () => ui.print(`deleted the snapshot ${name} of ${snapshot.path}; its space comes back in the background`));
 }

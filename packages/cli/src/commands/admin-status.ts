@@ -30,7 +30,7 @@ async function ask(admin: AdminClient): Promise<StatusReply | Unserved> {
   } catch (failure) {
     if (!(failure instanceof CfsError) || failure.code !== "UNREACHABLE") throw failure;
     // A server of an older release has no more to say.
-    const verdict = await admin.verdict().catch(() => Promise.reject(failure));
+    const { verdict } = await admin.health().catch(() => Promise.reject(failure));
     return verdict.isServing ? admin.status() : { failure, verdict };
   }
 }

@@ -22,7 +22,7 @@ function limitsOf({ rate, ops, weight, latency }: LimitFlags, old: TenantLimits 
 }
 
 export async function tenantNamed(name: string, { server }: ServerFlags, ui: Ui): Promise<Tenant> {
-  const found = (await insist(() => withAdmin(server, ui, (admin) => admin.tenantList()))).find((tenant) => tenant.name === name);
+  const found = (await insist(() => withAdmin(server, ui, (admin) => admin.tenantList()))).tenants.find((tenant) => tenant.name === name);
   if (found !== undefined) return found;
   throw new CfsError("NOT_FOUND", `there is no tenant called ${shownText(name)}`, { details: { next: "see: cfs admin tenant list" } });
 }
@@ -34,7 +34,7 @@ export async function tenantsBehind(
   ui: Ui,
 ): Promise<readonly Tenant[]> {
   if (holders.every(({ grants }) => tenantIdOf(grants) === "")) return [];
-  return withAdmin(server, ui, (admin) => admin.tenantList()).catch(() => {
+  return withAdmin(server, ui, async (admin) => (await admin.tenantList()).tenants).catch(() => {
     ui.signal.throwIfAborted();
     return [];
   });
@@ -90,7 +90,7 @@ export function adminTenantCommand(ui: Ui): Command {
   const list = newCommand({ name: "list", description: "list the tenants", examples: [["cfs admin tenant list", "with their limits"]] })
     .addOption(serverOption())
     .action(async ({ server }: ServerFlags) => {
-      const tenants = await insist(() => withAdmin(server, ui, (admin) => admin.tenantList()));
+      const { tenants } = await insist(() => withAdmin(server, ui, (admin) => admin.tenantList()));
       ui.result({ tenants }, () => printTenants(tenants, ui));
     });
   const remove = newCommand({
@@ -101,7 +101,7 @@ export function adminTenantCommand(ui: Ui): Command {
     .argument("<name>", "as in `cfs admin tenant list`")
     .addOption(serverOption())
     .action(async (name: string, { server }: ServerFlags) => {
-      const reply = await insist(() => withAdmin(server, ui, (admin) => admin.tenantRemove(name)));
+      const reply = await insist(() => withAdmin(server, ui, (admin) => admin.tenantRemove({ name })));
       ui.result(reply, () => ui.print(`the machines of tenant ${name} have no access any more; its files stay`));
     });
   return newCommand({ name: "tenant", description: "confine teams to their directories", examples: [example] })

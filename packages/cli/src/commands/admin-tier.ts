@@ -206,6 +206,6 @@ export function adminDrillCommand(ui: Ui, ended: Ended): Command {
   )
     .option("--sample <count>", "how many files to compare", flag(countBetween(0, 100_000)), 100)
     .action(({ server, sample }: ServerFlags & { readonly sample: number }) =>
-      runTierWork(server, { steps: (admin) => admin.drill(sample), summary }, ui, ended),
+      runTierWork(server, { steps: (admin) => admin.drill({ sampleCount: sample }), summary }, ui, ended),
     );
 }

@@ -48,7 +48,7 @@ export async function runTokenCreate({ server, client, node, ttl, grant = [], te
 }
 
 export async function runTokenList({ server }: ServerFlags, ui: Ui): Promise<void> {
-  const tokens = await withAdmin(server, ui, (admin) => admin.tokenList());
+  const { tokens } = await withAdmin(server, ui, (admin) => admin.tokenList());
   const tenants = await tenantsBehind(tokens, { server }, ui);
   ui.result({ tokens }, () => {
     if (tokens.length === 0) ui.print("there are no tokens; make one: cfs admin token create --client");
@@ -57,7 +57,7 @@ export async function runTokenList({ server }: ServerFlags, ui: Ui): Promise<voi
 }
 
 export async function runTokenRevoke(id: string, { server }: ServerFlags, ui: Ui): Promise<void> {
-  const token: Token | null = await withAdmin(server, ui, (admin) => admin.tokenRevoke(id));
+  const { record: token } = await withAdmin(server, ui, (admin) => admin.tokenRevoke({ id }));
   ui.result({ token }, () => ui.print(`token ${token?.id ?? id} lets nobody in any more`));
 }
 

@@ -44,7 +44,7 @@ function printWorkers(workers: readonly WorkerReport[], ui: Ui): void {
 /** False while a worker is stopped. */
 async function runWorkers({ server, start }: WorkersFlags, ui: Ui): Promise<boolean> {
   if (start !== undefined) {
-    const nodes = await withAdmin(server, ui, (admin) => admin.workerStart(start));
+    const { nodes } = await withAdmin(server, ui, (admin) => admin.workerStart({ name: start }));
     const where = `on server${nodes.length === 1 ? "" : "s"} ${nodes.join(", ")}`;
     ui.result({ worker: start, nodes }, () =>
       ui.print(`${shownText(start)} ${nodes.length === 0 ? "was not stopped" : `is no longer stopped ${where}`}`),

@@ -48,7 +48,7 @@ const stopTimeoutMs = 60_000;
 
 export async function runShutdown({ server, grace, wait }: ShutdownFlags, ui: Ui): Promise<void> {
   if (server.others.length > 0) throw new UsageError("name one server to stop, not several");
-  const reply = await withAdmin(server, ui, (admin) => admin.shutdown(grace));
+  const reply = await withAdmin(server, ui, (admin) => admin.shutdown({ graceMs: grace }));
   if (wait) await untilServerEnded(server, reply, grace + stopTimeoutMs, ui.signal);
   ui.result({ server: formatAddress(server), isStopped: wait }, () => {
     ui.print(`${formatAddress(server)} ${wait ? "has stopped" : "is stopping"}`);

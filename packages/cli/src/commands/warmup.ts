@@ -20,7 +20,7 @@ async function runWarmup(named: string, ui: Ui, ended: Ended): Promise<void> {
   // The servers must know the names that this mount has just made.
   await using root = await open(mount.mountpoint);
   await root.sync();
-  const steps: TierWork["steps"] = (admin) => admin.warmup(path);
+  const steps: TierWork["steps"] = (admin) => admin.warmup({ path });
   const summary = ({ doneBytes, fileCount }: TierProgress): string =>
     `fetched ${formatBytes(doneBytes)} for ${formatCount(fileCount)} file${fileCount === 1 ? "" : "s"}`;
   await runTierWork(server, { steps, summary }, ui, ended);

@@ -1,8 +1,8 @@
 /** A cluster's authority with both ends of its connections, for tests of this package. */
 import { randomFillSync, X509Certificate } from "node:crypto";
 import { CfsError } from "@cfs/core";
-import { judgeCertificate, mayCall } from "@cfs/trust";
-import type { PeerIdentity, Role } from "@cfs/trust";
+import { accessByStream, judgeCertificate, mayCall } from "@cfs/trust";
+import type { Access, PeerIdentity, Role } from "@cfs/trust";
 import { TestAuthority } from "@cfs/trust/testing";
 import { clusterSecurity } from "../client-security.ts";
 import type { ClientSecurity, Credentials, KnownPeer, ServerSecurity } from "../security.ts";
@@ -16,6 +16,8 @@ export class SecureParts {
   readonly revoked: Set<string> = new Set();
   /** Handshakes that came to nothing. */
   readonly failures: string[] = [];
+  /** A test that serves more than the streams gives the rules of its methods. */
+  access: ReadonlyMap<string, Access> = accessByStream;
 
   private constructor(authority: TestAuthority, node: Credentials) {
     this.authority = authority;
@@ -58,8 +60,12 @@ export class SecureParts {
     const standing = (): CfsError | null =>
       identity !== null && this.revoked.has(identity.id) ? new CfsError("KEY_REVOKED", "the certificate was revoked") : null;
     const refusal = (path: string): CfsError | null => {
-      if (mayCall(null, path)) return null;
-      return problem ?? standing() ?? (mayCall(identity, path) ? null : new CfsError("NOT_PERMITTED", `not for a ${identity?.role}`));
+      if (mayCall(null, this.access.get(path))) return null;
+      return (
+        problem ??
+        standing() ??
+        (mayCall(identity, this.access.get(path)) ? null : new CfsError("NOT_PERMITTED", `not for a ${identity?.role}`))
+      );
     };
     return { identity, refusal, farewell: standing };
   }

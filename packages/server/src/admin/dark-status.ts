@@ -1,4 +1,5 @@
 /** What people see and may do while some shards lack a majority (docs/internals/dark-shards.md). */
+import { adminCallNames, adminCalls } from "@cfs/api";
 import type { Reason } from "@cfs/api";
 import type { ReplicaOverview, ServingCalls } from "@cfs/cluster";
 import { CfsError } from "@cfs/core";
@@ -68,15 +69,9 @@ export class DarkStatus {
   }
 }
 
-/** These need only the first shard, or change nothing and fail where they meet a dark one. */
-const partial =
-  /^(status|health|space|top|fileInfo|driveAdd|nodeJoin|maintenanceStop|trustChange|sitePause|index(Query|Users|Usage|Ages)|(client|key|rate|worker)\w*|\w+(List|Show|Status))$/;
-
-/**
- * All other calls are refused before they change anything. A removal could give up a last voter.
- */
+/** Most calls are refused before they change anything. A removal could give up a last voter. */
 export function refusedWhileDark(team: Team, calls: ServingCalls): ServingCalls {
   if (team.isWhole) return calls;
-  const refused = Object.keys(calls).filter((name) => !partial.test(name));
+  const refused = adminCallNames.filter((name) => name in calls && adminCalls[name].worksWhileDark !== true);
   return { ...calls, ...Object.fromEntries(refused.map((name) => [name, () => team.mustBeWhole()])) };
 }

@@ -2,38 +2,6 @@
  * What the dashboard's page and its server say to each other, as JSON in POST requests below
  * /dashboard/api/. The page of a server comes from that server, so this may change in any release.
  */
-import type { AdminService } from "@cfs/api";
-
-/** The admin calls that a browser may make. None of them may change files or settings. */
-export const readMethods: readonly (keyof AdminService)[] = [
-  "status",
-  "nodeList",
-  "clientList",
-  "workerList",
-  "snapshotList",
-  "scheduleList",
-  "trashShow",
-  "tenantList",
-  "keyList",
-  "siteStatus",
-  "siteConflictList",
-  "retentionList",
-  "encryptionStatus",
-  "cacheList",
-  "quotaList",
-  "reduceList",
-  "tierStatus",
-  "health",
-  "rateList",
-  "events",
-  "figures",
-  "space",
-  "top",
-  "indexUsers",
-  "indexUsage",
-  "indexAges",
-  "indexQuery",
-];
 
 /** It needs no sign-in, because the command that gives a link must name this server. */
 export interface AddressReply {

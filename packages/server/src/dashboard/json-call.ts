@@ -3,13 +3,14 @@
  * same limits and defaults as there.
  */
 import type { IncomingMessage } from "node:http";
-import { adminService } from "@cfs/api";
+import { adminCallNames, adminCalls, adminService } from "@cfs/api";
 import type { AdminService } from "@cfs/api";
 import { CfsError } from "@cfs/core";
 import type { CallContext, Handlers, UnaryMethod } from "@cfs/rpc";
 import { mayCall } from "@cfs/trust";
-import { readMethods } from "./contract.ts";
 
+/** The admin calls that a browser may make. */
+export const readMethods: readonly (keyof AdminService)[] = adminCallNames.filter((name) => adminCalls[name].isInDashboard);
 export const requestBytesMax: number = 256 << 10;
 /** Of all messages of a stream together. */
 const replyBytesMax = 8 << 20;
@@ -37,7 +38,8 @@ export async function jsonCall(calls: Handlers<AdminService>, asked: string, jso
   const name = readMethods.find((known) => known === asked);
   if (name === undefined) throw new CfsError("NOT_FOUND", "the dashboard has no such call; it only reads");
   const { path, request, reply } = adminService[name] as Omit<UnaryMethod<unknown, unknown>, "kind">;
-  if (context.identity !== null && !mayCall(context.identity, path)) throw new CfsError("NOT_PERMITTED", `you may not call ${path}`);
+  if (context.identity !== null && !mayCall(context.identity, adminCalls[name]))
+    throw new CfsError("NOT_PERMITTED", `you may not call ${path}`);
   const result = (calls[name] as AnyHandler)(request.decode(request.encode(json)), context);
   if (!(Symbol.asyncIterator in result)) return reply.decode(reply.encode(await result));
   const messages: unknown[] = [];

@@ -1,6 +1,6 @@
 /** Sends each audited call through its wrapper, and reads its event. */
 import { Readable } from "node:stream";
-import { type AdminService, adminService } from "@cfs/api";
+import { adminCalls, type AdminService, adminService, type Audited } from "@cfs/api";
 import type { CallContext, Handlers } from "@cfs/rpc";
 import { expect, test } from "vitest";
 import { type Action, auditedCalls } from "../trust/audited-calls.ts";
@@ -62,6 +62,6 @@ test.each<[Name, object, string]>([
 
 test("a check names its findings", () => {
   const reply = { bytesChecked: 1_024, fragmentsBad: 3_000, fragmentsRepaired: 2 };
-  const event = actionEvent({ who: "x", did: "scrub", request: {}, reply }, 1);
+  const event = actionEvent({ who: "x", call: adminCalls.scrub as Audited, request: {}, reply }, 1);
   expect(event).toMatchObject({ kind: "scrub", level: "critical", text: expect.stringContaining("3,000 damaged") as string });
 });

@@ -5,10 +5,11 @@
  * Invariant: what the cluster has revoked has no access from the moment at which this node knows.
  */
 import { X509Certificate } from "node:crypto";
+import { accessByMethod } from "@cfs/api";
 import { CfsError, tenantIdOf } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { Credentials, KnownPeer, ServerSecurity } from "@cfs/rpc";
-import { accessOf, expired, judgeCertificate, mayCall } from "@cfs/trust";
+import { expired, judgeCertificate, mayCall } from "@cfs/trust";
 import type { AuditFact, JudgedPeer } from "@cfs/trust";
 import type { AuditLog } from "./audit-log.ts";
 import { peerName } from "./cluster-trust.ts";
@@ -82,7 +83,8 @@ export class PeerCheck implements ServerSecurity {
   }
 
   #refusal(judged: JudgedPeer | CfsError | null, path: string): CfsError | null {
-    if (mayCall(null, path)) return null;
+    const access = accessByMethod.get(path);
+    if (mayCall(null, access)) return null;
     if (judged instanceof CfsError) return judged;
     if (judged === null)
       return new CfsError(
@@ -92,13 +94,13 @@ export class PeerCheck implements ServerSecurity {
     const { identity, untilSec } = judged;
     const standing = this.#parts.trust.standing(identity);
     if (standing !== null) return standing;
-    if (this.#parts.clock.wallTime().sec >= untilSec && accessOf(path) !== "renewal") return expired(untilSec);
-    if (mayCall(identity, path)) return null;
+    if (this.#parts.clock.wallTime().sec >= untilSec && access?.role !== "renewal") return expired(untilSec);
+    if (mayCall(identity, access)) return null;
     if (tenantIdOf(identity.grants) !== "") {
       const next = "ask an administrator of the cluster; docs/operating/tenants.md says what a tenant can use";
       return new CfsError("NOT_PERMITTED", `${peerName(identity)} belongs to a tenant, and may not call ${path}`, { details: { next } });
     }
-    const details = accessOf(path) === "admin" ? { next: "run it as the user of a server, or get a token with --grant admin" } : {};
+    const details = access?.role === "admin" ? { next: "run it as the user of a server, or get a token with --grant admin" } : {};
     return new CfsError("NOT_PERMITTED", `${peerName(identity)} may not call ${path}`, { details });
   }
 

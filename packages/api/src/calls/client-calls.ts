@@ -1,0 +1,65 @@
+/** The definitions of the admin calls about mounts, tenants, their limits and access keys. */
+import { formatCount } from "@cfs/core";
+import type { TenantLimits } from "../generated/messages.ts";
+import { quickMs, reading } from "./definition.ts";
+import type { CallsAbout } from "./definition.ts";
+import { rate, setting, time, withParts } from "./sentence.ts";
+import type { Part } from "./sentence.ts";
+
+function limitParts(limits: { readonly [Field in keyof TenantLimits]?: number | undefined } | null | undefined): Part[] {
+  return [
+    setting("rate", limits?.bytesPerSec, rate),
+    setting("operations", limits?.opsPerSec, (count) => `${formatCount(count)}/s`),
+    setting("weight", limits?.weight, formatCount, "as usual"),
+    setting("latency target", limits?.latencyMs, time),
+  ];
+}
+
+export const clientCalls: CallsAbout<"client" | "rate" | "tenant" | "key"> = {
+  clientList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
+  clientEvict: { role: "admin", worksWhileDark: true, timeoutMs: quickMs, audit: "evict client", event: null },
+  rateSet: {
+    role: "admin",
+    worksWhileDark: true,
+    audit: "set rate",
+    event: (request) => withParts(`set the limits of ${request.client || "background work"}`, limitParts(request)),
+  },
+  rateList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
+  tenantCreate: {
+    role: "admin",
+    audit: "create tenant",
+    event: ({ name, path, limits }) => withParts(`given ${path} to the new tenant ${name}`, limitParts(limits)),
+  },
+  tenantSet: {
+    role: "admin",
+    timeoutMs: quickMs,
+    audit: "set tenant",
+    event: ({ name, limits }) => withParts(`set the limits of the tenant ${name}`, limitParts(limits)),
+  },
+  tenantList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
+  tenantRemove: { role: "admin", audit: "remove tenant", event: ({ name }) => `removed the tenant ${name}` },
+  keyCreate: {
+    role: "admin",
+    worksWhileDark: true,
+    timeoutMs: quickMs,
+    audit: "create access key",
+    event: ({ name, uid, gid, groups, tenant, isReadOnly }, { key }) =>
+      withParts(`created the access key ${key.accessKey}`, [
+        name && `name ${name}`,
+        `user ${uid}`,
+        `groups ${[gid, ...groups].join(" ")}`,
+        tenant && `tenant ${tenant}`,
+        isReadOnly && "read only",
+      ]),
+  },
+  keyList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
+  keyRevoke: {
+    role: "admin",
+    worksWhileDark: true,
+    timeoutMs: quickMs,
+    audit: "revoke access key",
+    event: ({ accessKey }) => `revoked the access key ${accessKey}`,
+  },
+  // The gateway of a tenant gets only the access keys of that tenant.
+  keyFetch: { role: "root", isOpenToTenants: true, ...reading, isPolled: true },
+};

@@ -1,0 +1,73 @@
+/**
+ * What cfs states about a call, beyond its messages. The check of access, the way to the handler,
+ * the audit log, the history, the dashboard and the client of the commands all read it from here.
+ *
+ * Invariant: a method of a .proto file does not compile without a definition that names its role.
+ */
+import type { Method } from "@cfs/rpc";
+import type { Access } from "@cfs/trust";
+import type { AdminService } from "../generated/messages.ts";
+
+/** For calls that answer within two seconds. The rest is for a machine that is busy. */
+export const quickMs = 15_000;
+/** For calls that wait for drives, for mounts or for all shards. */
+export const slowMs = 120_000;
+
+export interface Call<Request = never> extends Access {
+  /** How long a command waits for the reply. Default: `slowMs`. A stream has no limit. */
+  readonly timeoutMs?: number | ((request: Request) => number);
+}
+
+/** How the coordinator runs a call. Each is false by default. */
+interface Conduct {
+  /** It begins again when the end of an epoch interrupts it. */
+  readonly isRepeatable?: true;
+  /** Dashboards and gateways repeat it all the time, so it must not hold up a new epoch. */
+  readonly isPolled?: true;
+  /** It needs only the first shard, or changes nothing and fails where it meets a dark one. */
+  readonly worksWhileDark?: true;
+}
+
+/** The result of a check. Its text follows "the scrub of an administrator has". */
+export interface Findings {
+  readonly badCount: number;
+  readonly repairedCount: number;
+  readonly text: string;
+}
+
+export interface Audited<Request = never, Reply = never> {
+  /** Its name in the audit log. The log shows the request, except fields named `key`. */
+  readonly audit: string;
+  /**
+   * What the history says after "an administrator has". It names fields one by one, so that no
+   * secret gets into it. `self` is the server that was asked.
+   * Null: the deed also happens without an administrator, and has an event of its own.
+   */
+  readonly event: ((request: Request, reply: Reply, self: number) => string | Findings) | null;
+  /** Nothing may delay its answer, so its only line and its event come before it runs. */
+  readonly endsServer?: true;
+  readonly isInDashboard?: never;
+}
+
+interface Unaudited {
+  readonly audit: null;
+  /** A browser may make this call. It must not change files or settings. */
+  readonly isInDashboard?: true;
+}
+
+export type AdminCall<Request = never, Reply = never> = Call<Request> & Conduct & (Audited<Request, Reply> | Unaudited);
+
+/** The event of a stream gets its last message, if it has one. */
+export type AdminCalls = {
+  readonly [Name in keyof AdminService]: AdminService[Name] extends Method<infer Kind, infer Request, infer Reply>
+    ? AdminCall<Request, Kind extends "unary" ? Reply : Reply | undefined>
+    : never;
+};
+
+/** The admin calls whose names start with one of these words. */
+export type CallsAbout<Word extends string> = Pick<AdminCalls, Extract<keyof AdminCalls, `${Word}${string}`>>;
+
+export type Calls<Service> = Readonly<Record<keyof Service, Call>>;
+
+/** A call that changes nothing. */
+export const reading = { audit: null, isRepeatable: true, worksWhileDark: true } as const;

@@ -1,0 +1,91 @@
+/** The definitions of the admin calls about the settings of directories, and about snapshots. */
+import { formatBytes, formatCount, formatDuration, shownMoment } from "@cfs/core";
+import type { QuotaTarget, RetentionHoldRequest, RetentionInfo, RetentionSetRequest } from "../generated/messages.ts";
+import { quickMs, reading } from "./definition.ts";
+import type { CallsAbout } from "./definition.ts";
+import { setting, time, withParts } from "./sentence.ts";
+
+const locked = ({ path, snapshot }: RetentionHoldRequest): string => (snapshot === "" ? path : `the snapshot ${snapshot}`);
+
+function quotaName(target: QuotaTarget | null | undefined): string {
+  return target?.kind === "directory" ? target.path : `${target?.kind} ${target?.id}`;
+}
+
+function retentionText(request: RetentionSetRequest, { kind }: RetentionInfo): string {
+  const { keepMs, untilMs, afterMs, includesExisting } = request;
+  const period = untilMs === 0 ? `for ${time(keepMs)}` : `until ${shownMoment(untilMs)}`;
+  if (kind !== "directory") return `locked ${locked(request)} ${period}`;
+  const wait = afterMs === 0 ? "" : `, ${time(afterMs)} after their last change`;
+  return `set ${request.path} to lock ${includesExisting ? "all its" : "new"} files ${period}${wait}`;
+}
+
+export const directoryCalls: CallsAbout<"trash" | "quota" | "retention" | "reduce" | "cache" | "snapshot" | "schedule"> = {
+  trashSet: {
+    role: "admin",
+    audit: "set trash",
+    event: ({ path, keepMs }) =>
+      keepMs === 0 ? `turned the trash of ${path} off` : `set the trash of ${path} to keep files for ${time(keepMs)}`,
+  },
+  trashShow: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
+  quotaSet: {
+    role: "admin",
+    audit: "set quota",
+    event: ({ target, bytes, inodes, softBytes, softInodes, graceSec }) =>
+      withParts(`set the quota of ${quotaName(target)}`, [
+        setting("size", bytes?.value, formatBytes),
+        setting("inodes", inodes?.value, formatCount),
+        setting("soft size", softBytes?.value, formatBytes),
+        setting("soft inodes", softInodes?.value, formatCount),
+        setting("grace", graceSec?.value, formatDuration),
+      ]),
+  },
+  quotaList: { role: "admin", ...reading, isInDashboard: true },
+  quotaRemove: { role: "admin", audit: "remove quota", event: ({ target }) => `removed the quota of ${quotaName(target)}` },
+  retentionSet: { role: "admin", audit: "set retention", event: retentionText },
+  retentionHold: { role: "admin", audit: "set legal hold", event: (request) => `put a legal hold on ${locked(request)}` },
+  retentionRelease: { role: "admin", audit: "release legal hold", event: (request) => `released the legal hold of ${locked(request)}` },
+  retentionRemove: { role: "admin", audit: "remove retention default", event: ({ path }) => `removed the retention default of ${path}` },
+  retentionShow: { role: "admin", ...reading },
+  retentionList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
+  reduceSet: {
+    role: "admin",
+    audit: "set reduction",
+    event: ({ path, dedupe, compress, afterSec }) =>
+      withParts(`set the reduction of ${path}`, [
+        dedupe && `dedupe ${dedupe}`,
+        compress && `compress ${compress}`,
+        setting("after", afterSec, formatDuration, "0 s"),
+      ]),
+  },
+  reduceList: { role: "admin", ...reading, isInDashboard: true },
+  reduceStatus: { role: "admin", ...reading },
+  cacheSet: {
+    role: "admin",
+    audit: "set cache",
+    event: ({ path, ttlMs, sizeBytes }) =>
+      withParts(`set the cache ${path}`, [setting("ttl", ttlMs, time), setting("size", sizeBytes, formatBytes)]),
+  },
+  cacheRemove: { role: "admin", audit: "remove cache", event: ({ path }) => `made the cache ${path} an ordinary directory` },
+  cacheList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
+  snapshotCreate: { role: "admin", audit: "create snapshot", event: null },
+  snapshotList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: ({ waitMs }) => quickMs + waitMs },
+  snapshotDelete: { role: "admin", audit: "delete snapshot", event: null },
+  snapshotRestoreSettings: {
+    role: "admin",
+    audit: "restore settings",
+    event: ({ name }) => `given the directories of the snapshot ${name} their settings again`,
+  },
+  snapshotDiff: { role: "admin", audit: null },
+  scheduleSet: {
+    role: "admin",
+    audit: "set schedule",
+    event: ({ path, everyMs, keepCount, keepDailyCount }) =>
+      withParts(`set the snapshot schedule of ${path}`, [
+        `every ${time(everyMs)}`,
+        `keep ${formatCount(keepCount)}`,
+        keepDailyCount > 0 && `keep ${formatCount(keepDailyCount)} daily ones`,
+      ]),
+  },
+  scheduleList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
+  scheduleRemove: { role: "admin", audit: "remove schedule", event: ({ path }) => `removed the snapshot schedule of ${path}` },
+};

@@ -1,0 +1,47 @@
+/** Every method against every kind of caller. A call whose role is not `admin` is named here. */
+import { tenantGrant } from "@cfs/core";
+import { mayCall } from "@cfs/trust";
+import type { PeerIdentity } from "@cfs/trust";
+import { expect, test } from "vitest";
+import { adminCallNames } from "../services.ts";
+import { adminCalls } from "./admin-calls.ts";
+import { accessByMethod } from "./service-calls.ts";
+
+const id = "1b".repeat(16);
+const all = [...accessByMethod.keys()].map((path) => path.replace("/cfs.v1.", ""));
+const allBut = (names: readonly string[]): string[] => all.filter((name) => !names.includes(name));
+const client = (...grants: PeerIdentity["grants"]): PeerIdentity => ({ role: "client", id, grants });
+const tenant = tenantGrant("a".repeat(32));
+
+const ofAnyone = ["Trust/Enrol", "Trust/EnrolByTicket"];
+const ofTenants = [...ofAnyone, "Session/Stream", "Blocks/Stream", "Relay/Stream", "Trust/Renew", "Trust/Keyring"];
+const ofClients = [
+  ...ofTenants,
+  "Admin/Status",
+  "Admin/Health",
+  "Admin/DriveList",
+  "Admin/NodeList",
+  "Admin/TierStatus",
+  "Admin/IndexUsage",
+];
+const ofNodes = all.filter((name) => /^(Raft|Drives|Shards|Maintenance)\/|^Admin\/(NodeJoin|TrustChange)$/.test(name));
+
+test.each<[string, PeerIdentity | null, string[]]>([
+  ["a machine without a certificate", null, ofAnyone],
+  ["a client", client(), ofClients],
+  ["a client with root", client("root"), [...ofClients, "Admin/KeyFetch"]],
+  ["an administrator", client("admin"), allBut([...ofNodes, "Admin/KeyFetch"])],
+  ["a tenant", client(tenant), ofTenants],
+  ["a tenant with all grants", client("admin", "root", tenant), [...ofTenants, "Admin/KeyFetch"]],
+  ["a node", { role: "node", id, grants: [] }, allBut(["Relay/Stream"])],
+])("%s may call these methods only", (_who, identity, expected) => {
+  const open = [...all, "Admin/Unknown"].filter((name) => mayCall(identity, accessByMethod.get(`/cfs.v1.${name}`)));
+  expect(open.toSorted()).toEqual(expected.toSorted());
+});
+
+test("each call that is named after a change is audited, under a name of its own", () => {
+  const changes = adminCallNames.filter((name) => /(Set|Add|Create|Remove|Delete|Revoke|Rotate|Start|Stop|Hold|Release)$/.test(name));
+  expect(changes.filter((name) => adminCalls[name].audit === null)).toEqual([]);
+  const deeds = adminCallNames.flatMap((name) => adminCalls[name].audit ?? []);
+  expect([...new Set(deeds)]).toEqual(deeds);
+});
