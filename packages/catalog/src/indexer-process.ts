@@ -2,15 +2,14 @@
  * One run of the indexer, as its server sees it.
  *
  * DuckDB counts only its large buffers against its own limit. So the server also watches the
- * memory of the whole process, and ends it when it has too much, or hangs.
+ * memory of the whole process, and ends it when it has too much.
  */
-import { fork } from "node:child_process";
-import type { ChildProcess } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { getPriority, setPriority } from "node:os";
-import { fileURLToPath } from "node:url";
-import { CfsError, Channel, formatBytes } from "@cfs/core";
-import type { Clock, Logger, Message } from "@cfs/core";
+import { CfsError, formatBytes } from "@cfs/core";
+import type { Clock, Logger } from "@cfs/core";
+import { Child } from "@cfs/core/child";
+import type { ChildEnd } from "@cfs/core/child";
 import { damagedMark } from "./protocol.ts";
 import type { IndexerCalls, IndexerSettings } from "./protocol.ts";
 
@@ -26,15 +25,10 @@ export interface IndexerEnd {
   readonly isDamaged: boolean;
 }
 
-const program = new URL("./indexer/main.ts", import.meta.url);
-const nodeFlags = ["--conditions=cfs-source", "--disable-warning=ExperimentalWarning", "--disable-sigusr1", "--max-semi-space-size=8"];
-/** The server's environment can have the keys of a bucket. */
-const passedVariables = /^(?:PATH|NODE_COMPILE_CACHE|MALLOC_\w+)$/;
 /** On busy cores it gets a tenth of what the server gets, which is enough to follow. */
 const niceness = 10;
-const [busyLookMs, idleLookMs] = [20, 500];
-const silenceMsMax = 120_000;
-const lastWordsMax = 2_000;
+const busyLookMs = 20;
+const idleLookMs = 500;
 
 function residentBytesOf(pid: number): number {
   try {
@@ -45,50 +39,51 @@ function residentBytesOf(pid: number): number {
   }
 }
 
+function errorOf({ lastWords, why, hasHung }: ChildEnd): CfsError {
+  if (hasHung) return new CfsError("IO", "the indexer has hung for 2 minutes", { details: { next: "try again" } });
+  const next = "try again; see: cfs admin index status";
+  // A command repeats its question after AGAIN, and that may be what the indexer has ended for.
+  return new CfsError(lastWords === "" ? "AGAIN" : "IO", `the indexer has ended: ${why}`, { details: { next } });
+}
+
 export class IndexerProcess {
   readonly ended: Promise<IndexerEnd>;
   memoryBytes = 0;
   readonly #parts: IndexerParts;
   readonly #settings: IndexerSettings;
-  readonly #child: ChildProcess;
-  readonly #channel: Channel<IndexerCalls>;
+  readonly #child: Child<IndexerCalls>;
   #reason: CfsError | null = null;
-  #heardMs: number;
   #cancelLook = (): void => undefined;
 
   constructor(parts: IndexerParts, settings: IndexerSettings) {
-    const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => passedVariables.test(name)));
-    const child = fork(fileURLToPath(program), [JSON.stringify(settings)], {
-      execArgv: [...nodeFlags, `--max-old-space-size=${Math.floor(settings.memoryBytes / 2 ** 22)}`],
-      // Each statement that runs has a thread of the pool.
-      env: { ...env, UV_THREADPOOL_SIZE: "16" },
-      cwd: "/",
-      serialization: "advanced",
-      stdio: ["ignore", "ignore", "pipe", "ipc"],
-    });
     this.#parts = parts;
     this.#settings = settings;
-    this.#child = child;
-    // A message that cannot be sent is followed by the end of the process.
-    this.#channel = new Channel((message) => void (child.connected && child.send(message, () => undefined)), parts.answer);
-    this.#heardMs = parts.clock.monotonicMs();
-    child.on("message", (message) => {
-      this.#heardMs = parts.clock.monotonicMs();
-      this.#channel.receive(message as Message);
+    this.#child = new Child(parts, {
+      url: new URL("./indexer/main.ts", import.meta.url),
+      argument: JSON.stringify(settings),
+      heapFlags: ["--max-semi-space-size=8", `--max-old-space-size=${Math.floor(settings.memoryBytes / 2 ** 22)}`],
+      passedVariables: /^MALLOC_\w+$/,
+      // Each statement that runs has a thread of the pool.
+      env: { UV_THREADPOOL_SIZE: "16" },
+      errorOf: (end) => this.#reason ?? errorOf(end),
     });
-    this.ended = this.#untilEnd();
-    if (child.pid !== undefined) this.#yieldToServer(child.pid);
+    this.ended = this.#child.ended.then((end) => {
+      this.#reason ??= errorOf(end);
+      this.#cancelLook();
+      return { reason: this.#reason, isDamaged: end.lastWords.includes(damagedMark) };
+    });
+    if (this.pid !== 0) this.#yieldToServer(this.pid);
     this.#look();
   }
 
   get pid(): number {
-    return this.#child.pid ?? 0;
+    return this.#child.pid;
   }
 
   get calls(): IndexerCalls {
     this.#cancelLook();
     this.#cancelLook = this.#parts.clock.after(busyLookMs, () => this.#look());
-    return this.#channel.calls;
+    return this.#child.calls;
   }
 
   #yieldToServer(pid: number): void {
@@ -107,32 +102,14 @@ export class IndexerProcess {
     if (this.memoryBytes > limitBytes) {
       const next = "ask for less at once, or start the server with a larger --index-memory";
       this.kill(new CfsError("NO_MEMORY", `the indexer needed more than its ${formatBytes(limitBytes)} of memory`, { details: { next } }));
-    } else if (this.#parts.clock.monotonicMs() - this.#heardMs > silenceMsMax) {
-      this.kill(new CfsError("IO", "the indexer has hung for 2 minutes", { details: { next: "try again" } }));
     } else if (this.#reason === null) {
-      this.#cancelLook = this.#parts.clock.after(this.#channel.isWaiting ? busyLookMs : idleLookMs, () => this.#look());
+      this.#cancelLook = this.#parts.clock.after(this.#child.isBusy ? busyLookMs : idleLookMs, () => this.#look());
     }
-  }
-
-  async #untilEnd(): Promise<IndexerEnd> {
-    const child = this.#child;
-    let lastWords = "";
-    child.stderr?.setEncoding("utf8").on("data", (text: string) => (lastWords = (lastWords + text).slice(0, lastWordsMax)));
-    const how = await new Promise<string>((resolve) => {
-      child.on("error", ({ message }) => resolve(message));
-      child.once("close", (code, signal) => resolve(signal ?? `exit code ${code}`));
-    });
-    const text = `the indexer has ended: ${lastWords.trim() || how}`;
-    // A command repeats its question after AGAIN, and that may be what the indexer has ended for.
-    this.#reason ??= new CfsError(lastWords === "" ? "AGAIN" : "IO", text, { details: { next: "try again; see: cfs admin index status" } });
-    this.#cancelLook();
-    this.#channel.end(this.#reason);
-    return { reason: this.#reason, isDamaged: lastWords.includes(damagedMark) };
   }
 
   /** This is its usual end too: its files are always whole. Calls fail with the reason. */
   kill(reason: CfsError): void {
     this.#reason ??= reason;
-    if (this.#child.pid !== undefined) this.#child.kill("SIGKILL");
+    this.#child.kill(reason.text);
   }
 }

@@ -9,10 +9,12 @@ export type Message =
   | { readonly id: number; readonly result: unknown }
   | { readonly id: number; readonly code: ErrorCode; readonly text: string; readonly details: ErrorDetails };
 
+/** Carries out a call by its name. */
+export type Answer = (name: string, args: readonly unknown[]) => Promise<unknown>;
 type Call = (...args: readonly unknown[]) => Promise<unknown>;
 
 /** An object whose methods all go to one function. */
-function callsTo<Calls extends object>(call: (name: string, args: readonly unknown[]) => Promise<unknown>): Calls {
+function callsTo<Calls extends object>(call: Answer): Calls {
   const methodOf = (name: string): Call => {
     return (...args) => call(name, args);
   };
@@ -22,12 +24,12 @@ function callsTo<Calls extends object>(call: (name: string, args: readonly unkno
 export class Channel<Theirs extends object> {
   readonly calls: Theirs = callsTo((name, args) => this.#call(name, args));
   readonly #send: (message: Message) => void;
-  readonly #own: (name: string, args: readonly unknown[]) => Promise<unknown>;
+  readonly #own: Answer;
   readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>();
   #lastId = 0;
   #ended: CfsError | null = null;
 
-  constructor(send: (message: Message) => void, own: (name: string, args: readonly unknown[]) => Promise<unknown>) {
+  constructor(send: (message: Message) => void, own: Answer) {
     this.#send = send;
     this.#own = own;
   }

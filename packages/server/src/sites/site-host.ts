@@ -8,15 +8,17 @@
 import type { Reason, SiteInfo } from "@cfs/api";
 import { BackOff, callOn, CfsError, pause, Serial, waitAtMost } from "@cfs/core";
 import type { Address, ClientId, Clock, Logger } from "@cfs/core";
+import { Child } from "@cfs/core/child";
+import type { ChildProgram } from "@cfs/core/child";
 import { isPassing } from "@cfs/engine";
 import type { Replicas } from "@cfs/engine";
 import { addressOf } from "@cfs/rpc";
+import { protocolVersion, replicatorProgram } from "@cfs/sites/protocol";
 import type { HostCalls, Orders, ReplicatorCalls, Report, SiteConflict } from "@cfs/sites/protocol";
 import { nameOf } from "../admin/snapshot-calls.ts";
 import { Notices } from "../feed/notices.ts";
 import type { NodeTrust } from "../trust/node-trust.ts";
 import type { PairBook } from "./pair-book.ts";
-import { ReplicatorProcess } from "./replicator-process.ts";
 import { conflictInfo, firstReport, siteInfo, siteReasons } from "./site-info.ts";
 
 export interface SiteHostParts {
@@ -37,6 +39,16 @@ const goodRunMs = 60_000;
 const conflictEventMs = 10_000;
 const closeWaitMs = 1_000;
 
+const replicator: ChildProgram = {
+  url: replicatorProgram,
+  argument: String(protocolVersion),
+  // With a small heap, each few MiB of buffers would cost a full collection.
+  heapFlags: ["--initial-old-space-size=128", "--max-old-space-size=4096"],
+  passedVariables: /^GLIBC_TUNABLES$/,
+  errorOf: ({ why }) =>
+    new CfsError("IO", `the replicator has ended: ${why.split("\n")[0]}`, { details: { next: "see: cfs admin site status" } }),
+};
+
 export class SiteHost {
   readonly notices: Notices = new Notices();
   readonly #parts: SiteHostParts;
@@ -44,7 +56,7 @@ export class SiteHost {
   readonly #turns = new Serial();
   #own: { readonly listen: Address; readonly address: string } | null = null;
   #book: PairBook | null = null;
-  #process: ReplicatorProcess | null = null;
+  #process: Child<ReplicatorCalls> | null = null;
   #session = "";
   #reports: ReadonlyMap<string, Report> = new Map();
   #failure = "";
@@ -115,15 +127,15 @@ export class SiteHost {
     if (!this.#isWanted) return;
     const { clock, logger } = this.#parts;
     const startedMs = clock.monotonicMs();
-    const started: ReplicatorProcess = new ReplicatorProcess(clock, (name, args) => this.#answer(started, name, args));
+    const started: Child<ReplicatorCalls> = new Child({ clock, answer: (name, args) => this.#answer(started, name, args) }, replicator);
     this.#process = started;
     logger.info("the replicator has started", { pid: started.pid });
-    started.ended.then((words) => {
+    started.ended.then(({ why }) => {
       if (this.#process !== started) return;
       this.#process = null;
       if (clock.monotonicMs() - startedMs >= goodRunMs) this.#pauses.reset();
       if (this.#book === null) this.#reports = new Map();
-      else this.#failed(words);
+      else this.#failed(why);
     }, CfsError.from);
   }
 
@@ -148,7 +160,7 @@ export class SiteHost {
   }
 
   /** A long round outlasts epochs, because each call is repeated in the next one. */
-  async #answer(asker: ReplicatorProcess, name: string, args: readonly unknown[]): Promise<unknown> {
+  async #answer(asker: Child<ReplicatorCalls>, name: string, args: readonly unknown[]): Promise<unknown> {
     const { clock, replicas } = this.#parts;
     for (const untilMs = clock.monotonicMs() + epochWaitMs; this.#process === asker; await pause(clock, epochLookMs)) {
       const [book, own, isLate] = [this.#book, this.#own, clock.monotonicMs() > untilMs];

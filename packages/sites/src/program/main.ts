@@ -3,35 +3,25 @@
  *
  * Invariant: it ends with its server, and at its first defect. A kill is its usual end.
  */
-import { writeSync } from "node:fs";
-import { callOn, CfsError, Channel, defects, pause, SteadyClock, systemClock, systemRandom } from "@cfs/core";
-import type { Logger, Message } from "@cfs/core";
+import { callOn, CfsError, defects, pause, SteadyClock, systemClock, systemRandom } from "@cfs/core";
+import type { Logger } from "@cfs/core";
+import { beginChild, callsOfParent, endWith } from "@cfs/core/child";
 import { protocolVersion } from "../protocol.ts";
 import type { HostCalls } from "../protocol.ts";
 import { Replicator } from "./replicator.ts";
 
 const followEveryMs = 1_000;
 
-function endAtOnce(): void {
-  process.kill(process.pid, "SIGKILL");
-}
-
 function fail(reason: unknown): void {
-  writeSync(2, `${reason instanceof CfsError ? reason.text : reason instanceof Error ? reason.stack : String(reason)}\n`);
-  endAtOnce();
+  endWith(reason instanceof CfsError ? reason.text : String(reason instanceof Error ? reason.stack : reason));
 }
 
 async function main(): Promise<void> {
-  const isSameRelease = process.argv[2] === String(protocolVersion);
-  process.title = "cfs-replicator";
-  process.once("disconnect", endAtOnce).on("uncaughtException", fail);
+  beginChild("cfs-replicator", process.argv[2] === String(protocolVersion));
+  process.on("uncaughtException", fail);
   defects.onDefect = fail;
-  if (!process.connected) return endAtOnce();
-  if (!isSameRelease) return fail("cfs was upgraded; restart this server");
-  const send = (message: Message): void => void process.send?.(message, undefined, undefined, (error) => error !== null && endAtOnce());
-  const channel = new Channel<HostCalls>(send, async (name, args) => callOn(await opening, name, args));
-  process.on("message", (message) => channel.receive(message as Message));
-  const [host, machineClock] = [channel.calls, systemClock()];
+  const host = callsOfParent<HostCalls>(async (name, args) => callOn(await opening, name, args));
+  const machineClock = systemClock();
   const logAt = (level: keyof Logger): Logger["info"] => {
     return (message, fields) => void host.log(level, message, fields).catch(fail);
   };
