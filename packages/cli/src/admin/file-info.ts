@@ -1,6 +1,7 @@
 /** The answer of `cfs info` for people: the verdict first, then the places that explain it. */
 import type { FileInfoReply, Losses } from "@cfs/api";
 import { formatBytes, formatCount, mountName } from "@cfs/core";
+import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 
 const counted = (count: number, word: string): string => `${formatCount(count)} ${word}${count === 1 ? "" : "s"}`;
@@ -71,22 +72,13 @@ function factsOf(info: FileInfoReply, ui: Ui): (readonly [title: string, lines: 
 export function printFileInfo(info: FileInfoReply, hasSegments: boolean, ui: Ui): void {
   ui.print(ui.paint("bold", info.path));
   const facts = factsOf(info, ui).flatMap(([title, lines]) => lines.map((line, at) => [at === 0 ? title : "", line]));
-  ui.table([{ title: "" }, { title: "" }], facts);
-  const [left, right] = [(title: string) => ({ title }), (title: string) => ({ title, align: "right" as const })];
+  ui.table(["", ""], facts);
   const shortId = (driveId: string): string => driveId.slice(0, 8) || "removed";
   if (info.drives.length > 0) {
     const hasDomains = info.domainLabel !== "";
     ui.print();
     ui.table(
-      [
-        left("DRIVE"),
-        right("SERVER"),
-        ...(hasDomains ? [left("DOMAIN")] : []),
-        left("STATE"),
-        right("FRAGMENTS"),
-        right("BYTES"),
-        left("PATH"),
-      ],
+      ["DRIVE", right("SERVER"), ...(hasDomains ? ["DOMAIN"] : []), "STATE", right("FRAGMENTS"), right("BYTES"), "PATH"],
       info.drives.map(({ driveId, node, domain, isReadable, fragments, bytes, path }) => {
         const state = isReadable ? "ok" : ui.paint("red", "missing");
         return [shortId(driveId), String(node), ...(hasDomains ? [domain] : []), state, formatCount(fragments), formatBytes(bytes), path];
@@ -96,7 +88,7 @@ export function printFileInfo(info: FileInfoReply, hasSegments: boolean, ui: Ui)
   if (!hasSegments || info.segments.length === 0) return;
   ui.print();
   ui.table(
-    [right("OFFSET"), right("BYTES"), left("SEGMENT"), left("DATA FRAGMENTS | PARITY")],
+    [right("OFFSET"), right("BYTES"), "SEGMENT", "DATA FRAGMENTS | PARITY"],
     info.segments.map(({ id, offsetBytes, lengthBytes, dataFragments, drives, isInBucket }) => {
       const names = drives.map((at) => (at < 0 ? "none" : shortId(info.drives[at]?.driveId ?? "")));
       const places = [...(names.length === 0 ? [] : names.toSpliced(dataFragments, 0, "|")), ...(isInBucket ? ["(bucket)"] : [])];

@@ -7,6 +7,7 @@ import type { Client, Drive, DriveState, Node, NodeRole, StatusReply } from "@cf
 import { formatBytes, formatCount, formatDuration, releasesOf, serverReleasesText, shownText } from "@cfs/core";
 import type { HealthLevel, NodeDetails } from "@cfs/server";
 import { clientName, clientState, printWaits } from "../mount/mount-waits.ts";
+import { right } from "../output/output.ts";
 import type { Style, Ui } from "../output/output.ts";
 import { scrubText } from "../output/scrub-text.ts";
 import { lagText } from "../tier/tier-status.ts";
@@ -73,19 +74,18 @@ export function driveWord(state: DriveState): string {
 }
 
 export function printDrives(drives: readonly Drive[], ui: Ui): void {
-  const right = (title: string) => ({ title, align: "right" as const });
   const columns = [
     right("node"),
-    { title: "drive" },
-    { title: "state" },
+    "drive",
+    "state",
     right("data"),
     // Of the file system under the drive, whoever uses it; what cfs uses of it is in the table of
     // space.
     right("fs used"),
     right("fs size"),
     right("errors"),
-    { title: "path" },
-    { title: "" },
+    "path",
+    "",
   ];
   ui.table(
     columns,
@@ -116,18 +116,7 @@ function releaseCell(version = ""): string {
 }
 
 export function printNodes(nodes: readonly Node[], ui: Ui): void {
-  const right = (title: string) => ({ title, align: "right" as const });
-  const columns = [
-    right("node"),
-    { title: "state" },
-    { title: "role" },
-    { title: "address" },
-    right("serves"),
-    right("replicas"),
-    right("drives"),
-    { title: "release" },
-    { title: "labels" },
-  ];
+  const columns = [right("node"), "state", "role", "address", right("serves"), right("replicas"), right("drives"), "release", "labels"];
   ui.table(
     columns,
     nodes.map(({ number, state, role, address, leads, replicas, shards, drives, labels, isDraining, maintenanceUntilSec, version }) => [
@@ -182,7 +171,7 @@ function printSpace(details: NodeDetails, ui: Ui): void {
   const { space } = details;
   const row = (name: string, bytes: number, meaning: string): string[] => [name, formatBytes(bytes), formatCount(bytes), meaning];
   ui.table(
-    [{ title: "space" }, { title: "", align: "right" }, { title: "bytes", align: "right" }, { title: "" }],
+    ["space", right(""), right("bytes"), ""],
     [
       row("live", space.liveBytes, "stored data that files use"),
       row("pending delete", space.deadBytes, "stored data that no file uses any more"),
@@ -246,10 +235,7 @@ export function printStatus(address: string, status: StatusReply, ui: Ui): void 
   printWarnings(status, ui);
   for (const note of details.health.notes) ui.print(`  ${note}`);
   ui.print();
-  ui.table(
-    [{ title: "" }, { title: "" }],
-    [...rows(status, details), ...(details.tier ? [["S3 tier", `${details.tier.url}: ${lagText(details.tier)}`]] : [])],
-  );
+  ui.table(["", ""], [...rows(status, details), ...(details.tier ? [["S3 tier", `${details.tier.url}: ${lagText(details.tier)}`]] : [])]);
   ui.print();
   if (details.nodes.length > 1) {
     printNodes(details.nodes, ui);
@@ -272,7 +258,7 @@ function printTransports({ connections }: NodeDetails, ui: Ui): void {
   const groups = [...Map.groupBy(connections.list, ({ transport, why }) => `${transport} ${why}`).values()];
   ui.print();
   ui.table(
-    [{ title: "transport" }, { title: "connections", align: "right" }, { title: "by fabric", align: "right" }, { title: "why" }],
+    ["transport", right("connections"), right("by fabric"), "why"],
     groups.map((group) => [
       shownText(group[0]?.transport ?? ""),
       `${formatCount(group.length)} of ${formatCount(connections.count)}`,
@@ -285,7 +271,7 @@ function printTransports({ connections }: NodeDetails, ui: Ui): void {
 export function printConnections(status: StatusReply, ui: Ui): void {
   const { count = 0, list = [] } = detailsOf(status).connections ?? {};
   ui.table(
-    ["to node", "from", "stream", "transport", "by fabric", "why"].map((title) => ({ title })),
+    ["to node", "from", "stream", "transport", "by fabric", "why"],
     list
       .toSorted((one, other) => other.fabricBytes - one.fabricBytes)
       .map(({ node, peer, service, transport, fabricBytes, why }) =>
@@ -298,7 +284,7 @@ export function printConnections(status: StatusReply, ui: Ui): void {
 /** The mounts that have a session with a server. */
 export function printClients(clients: readonly Client[], ui: Ui): void {
   ui.table(
-    [{ title: "mount" }, { title: "state" }, { title: "from" }, { title: "since" }, { title: "client" }, { title: "release" }],
+    ["mount", "state", "from", "since", "client", "release"],
     clients.map((client) => [
       clientName(client),
       clientState(client),

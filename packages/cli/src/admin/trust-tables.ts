@@ -23,7 +23,7 @@ export function grantsText(grants: readonly string[], tenants: readonly Tenant[]
 
 export function printTokens(tokens: readonly Token[], tenants: readonly Tenant[], nowSec: number, ui: Ui): void {
   ui.table(
-    [{ title: "token" }, { title: "for" }, { title: "grants" }, { title: "until" }, { title: "state" }],
+    ["token", "for", "grants", "until", "state"],
     tokens.map(({ id, role, grants, until, usedBy }) => [
       id,
       wordByRole[role],
@@ -36,7 +36,7 @@ export function printTokens(tokens: readonly Token[], tenants: readonly Tenant[]
 
 export function printEnrolments(enrolments: readonly EnrolmentRecord[], tenants: readonly Tenant[], ui: Ui): void {
   ui.table(
-    [{ title: "certificate" }, { title: "for" }, { title: "grants" }, { title: "since" }, { title: "machine" }, { title: "" }],
+    ["certificate", "for", "grants", "since", "machine", ""],
     enrolments.map(({ id, role, grants, since, name, principal, revoked }) => [
       id.slice(0, 8),
       wordByRole[role],

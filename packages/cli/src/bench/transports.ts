@@ -7,6 +7,7 @@ import { once } from "node:events";
 import { CfsError, formatBytes, formatThroughput } from "@cfs/core";
 import { type Connection, type Credentials, NetworkTransport, TransportChoice, type TransportOptions } from "@cfs/rpc";
 import { createAuthority } from "@cfs/trust";
+import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 import { benchParts, cpuSeconds, fragmentBytes, Fragments, fragmentsInFlight, type PeerOrder, type PeerReply } from "./transport-parts.ts";
 
@@ -123,7 +124,7 @@ export async function runTransportBench(seconds: number, ui: Ui): Promise<void> 
     figures.push({ transport, ...outcome });
   }
   show("");
-  const numbers = ["write", "CPU s/GiB", "read", "CPU s/GiB"].map((title) => ({ title, align: "right" as const }));
+  const numbers = ["write", "CPU s/GiB", "read", "CPU s/GiB"].map(right);
   const rows = figures.map((figure) => [figure.transport, ...cells(figure)]);
-  ui.result({ fragmentBytes, figures }, () => ui.table([{ title: "transport" }, ...numbers, { title: "" }], rows));
+  ui.result({ fragmentBytes, figures }, () => ui.table(["transport", ...numbers, ""], rows));
 }

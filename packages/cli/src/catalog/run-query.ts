@@ -7,6 +7,7 @@ import { CfsError, formatBytes, formatCount, jsonText, shownText } from "@cfs/co
 import { type Command, Option } from "commander";
 import { withAdmin } from "../admin/admin-client.ts";
 import { countBetween, flag, orNoLimit, parseDuration, parsePath, UsageError, within } from "../input/parse.ts";
+import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 import { runProgram } from "../setup/run-program.ts";
 import { askIndex, noteAge, withIndexFlags } from "./ask-index.ts";
@@ -95,9 +96,7 @@ async function printTable({ columns }: Head, pieces: Pieces, { byteColumns = [],
     ui,
   );
   ui.table(
-    columns.map(({ name, type }, at) =>
-      at === userAt ? { title: "user" } : { title: name, align: numberTypes.test(type) ? "right" : "left" },
-    ),
+    columns.map(({ name, type }, at) => (at === userAt ? "user" : numberTypes.test(type) ? right(name) : name)),
     rows.map((row) => row.map((cell, at) => (at === userAt ? (names.get(cell) ?? cell) : cell))),
   );
 }

@@ -2,7 +2,7 @@
 import { shownText } from "@cfs/core";
 import { firstDifference, verifyAudit } from "@cfs/trust";
 import type { Command } from "commander";
-import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { exitCodes } from "../exit.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
@@ -33,7 +33,7 @@ export async function runAudit({ server }: ServerFlags, ui: Ui): Promise<boolean
   const lines = new Set([...trusted, ...[...copies.values()].flatMap((text) => text.split("\n").slice(0, -1))]);
   const records = [...lines].map((line) => JSON.parse(line) as Line).toSorted((one, other) => one.time.localeCompare(other.time));
   ui.result({ lines: records, brokenLine }, () => {
-    const columns = ["time", "node", "who", "did", "object", "result"].map((title) => ({ title }));
+    const columns = ["time", "node", "who", "did", "object", "result"];
     ui.table(
       columns,
       records.map(({ time, node, who, did, object, result }) => [time, node.slice(0, 8), who, did, object, result].map(shownText)),
@@ -49,9 +49,7 @@ export function adminAuditCommand(ui: Ui, ended: Ended): Command {
     name: "audit",
     description: "show who changed the cluster and who was rejected, and verify that nobody has edited this log",
     examples: [["cfs admin audit", "the exit code is 3 if the log was changed"]],
-  })
-    .addOption(serverOption())
-    .action(async (flags: ServerFlags) => {
-      if (!(await runAudit(flags, ui))) ended.exitCode = exitCodes.unhealthy;
-    });
+  }).action(async (flags: ServerFlags) => {
+    if (!(await runAudit(flags, ui))) ended.exitCode = exitCodes.unhealthy;
+  });
 }

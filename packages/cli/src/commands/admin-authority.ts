@@ -2,7 +2,7 @@
 import type { AuthorityListReply, AuthorityRotateRequest } from "@cfs/api";
 import { readConfigText, shownText } from "@cfs/core";
 import type { Command } from "commander";
-import { followAuthorities, type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { followAuthorities, type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { flag, parsePath, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
@@ -16,7 +16,7 @@ interface StepFlags extends ServerFlags {
 function printState({ authorities, behind }: AuthorityListReply, ui: Ui): void {
   const dateOf = (sec: number): string => new Date(sec * 1000).toISOString().slice(0, 16).replace("T", " ");
   ui.table(
-    ["authority", "role", "valid from", "until"].map((title) => ({ title })),
+    ["authority", "role", "valid from", "until"],
     authorities.map(({ fingerprint, since, until }, at) => [
       fingerprint.slice(0, 16),
       at === 0 ? "issues" : "trusted",
@@ -42,9 +42,9 @@ async function run(step: AuthorityRotateRequest["step"] | null, { server, force,
 
 export function adminAuthorityCommand(ui: Ui): Command {
   const verb = (name: string, step: Parameters<typeof run>[0], description: string, example: string): Command =>
-    newCommand({ name, description, examples: [[`cfs admin authority ${name}`, example]] })
-      .addOption(serverOption())
-      .action(async (flags: StepFlags) => run(step, flags, ui));
+    newCommand({ name, description, examples: [[`cfs admin authority ${name}`, example]] }).action(async (flags: StepFlags) =>
+      run(step, flags, ui),
+    );
   const force = ["--force", "do not wait for clients that are behind; they will need a new token"] as const;
   return newCommand({
     name: "authority",

@@ -2,7 +2,7 @@
 import type { EnrolmentRecord } from "@cfs/api";
 import { CfsError, shownText } from "@cfs/core";
 import type { Command } from "commander";
-import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { printClients } from "../admin/server-status.ts";
 import { printEnrolments } from "../admin/trust-tables.ts";
 import { formatAddress, parseHexId } from "../input/parse.ts";
@@ -60,9 +60,7 @@ function listCommand(ui: Ui): Command {
       ["cfs admin client list", "who has mounted the file system, from where, and since when"],
       ["cfs admin client list --json", "the same for scripts; `waits` has the leases and locks that mounts wait for"],
     ],
-  })
-    .addOption(serverOption())
-    .action(async (flags: ServerFlags) => runClientList(flags, ui));
+  }).action(async (flags: ServerFlags) => runClientList(flags, ui));
 }
 
 function evictCommand(ui: Ui): Command {
@@ -75,7 +73,6 @@ function evictCommand(ui: Ui): Command {
     ],
   })
     .argument("<client>", "the id of the client or its beginning, a mount point, or HOST:MOUNTPOINT", parseHexId)
-    .addOption(serverOption())
     .action(async (client: string, flags: ServerFlags) => runClientEvict(client, flags, ui));
 }
 
@@ -93,7 +90,6 @@ function revokeCommand(ui: Ui): Command {
       "the id of a certificate or its beginning, the name of a machine, or a mount, as in `cfs admin client list`",
       parseHexId,
     )
-    .addOption(serverOption())
     .action(async (client: string, flags: ServerFlags) => runClientRevoke(client, flags, ui));
 }
 

@@ -2,7 +2,7 @@
 import type { DashboardLinkReply } from "@cfs/api";
 import { formatCount, shellWord, shownText } from "@cfs/core";
 import type { Command } from "commander";
-import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
@@ -24,13 +24,11 @@ export function adminDashboardCommand(ui: Ui): Command {
       ["cfs admin dashboard", "the server needs --http; if it is down, another one of its cluster answers"],
       ["cfs admin dashboard --server n2:9400", "the dashboard of that server"],
     ],
-  })
-    .addOption(serverOption())
-    .action(async ({ server }: ServerFlags) => {
-      const link = await withAdmin(server, ui, (admin) => admin.dashboard.link({ visitor: null }), { mayAskAny: true });
-      ui.result(link, () => {
-        ui.printLines([shownText(link.url)]);
-        for (const line of hints(link)) ui.note(shownText(line));
-      });
+  }).action(async ({ server }: ServerFlags) => {
+    const link = await withAdmin(server, ui, (admin) => admin.dashboard.link({ visitor: null }), { mayAskAny: true });
+    ui.result(link, () => {
+      ui.printLines([shownText(link.url)]);
+      for (const line of hints(link)) ui.note(shownText(line));
     });
+  });
 }

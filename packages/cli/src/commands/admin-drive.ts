@@ -6,7 +6,7 @@ import { resolve } from "node:path";
 import type { Drive } from "@cfs/api";
 import { CfsError, formatCount, shownText } from "@cfs/core";
 import type { Command } from "commander";
-import { type ServerFlags, serverOption, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
+import { type ServerFlags, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
 import { detailsOf, driveWord, printDrives, shortId } from "../admin/server-status.ts";
 import { exitCodes } from "../exit.ts";
 import { flag, numberBetween, parseHexId, parsePath } from "../input/parse.ts";
@@ -114,11 +114,9 @@ function listCommand(ui: Ui, ended: Ended): Command {
     name: "list",
     description: "show the drives, their state and their errors",
     examples: [["cfs admin drive list", "the exit code is 3 if a drive is not ok"]],
-  })
-    .addOption(serverOption())
-    .action(async (flags: ServerFlags) => {
-      if (!(await runDriveList(flags, ui))) ended.exitCode = exitCodes.unhealthy;
-    });
+  }).action(async (flags: ServerFlags) => {
+    if (!(await runDriveList(flags, ui))) ended.exitCode = exitCodes.unhealthy;
+  });
 }
 
 function addCommand(ui: Ui): Command {
@@ -131,7 +129,6 @@ function addCommand(ui: Ui): Command {
     ],
   })
     .argument("<dir>", "an empty directory on the server's machine", flag(parsePath))
-    .addOption(serverOption())
     .option("--node <number>", "the server that has the directory; a cluster of several needs it", flag(numberBetween(1, 1_000_000)))
     .action(async (dir: string, flags: AddFlags) => runDriveAdd(dir, flags, ui));
 }
@@ -146,7 +143,6 @@ function removeCommand(ui: Ui, ended: Ended): Command {
     ],
   })
     .argument("<drive>", driveArgument, parseHexId)
-    .addOption(serverOption())
     .option("--force", "forget the drive without moving its data, and accept less redundancy")
     .option("--no-wait", "return at once; the server continues")
     .action(async (drive: string, flags: RemoveFlags) => {
@@ -162,7 +158,6 @@ function replaceCommand(ui: Ui, ended: Ended): Command {
   })
     .argument("<drive>", driveArgument, parseHexId)
     .argument("<dir>", "an empty directory on the server's machine", flag(parsePath))
-    .addOption(serverOption())
     .option("--no-wait", "return at once; the server continues")
     .action(async (drive: string, dir: string, flags: WaitFlags) => {
       if (!(await runDriveReplace(drive, dir, flags, ui))) ended.exitCode = exitCodes.unhealthy;

@@ -2,7 +2,7 @@
 import type { DriveEncryption, EncryptionConvertProgress, EncryptionStatusReply } from "@cfs/api";
 import { formatBytes } from "@cfs/core";
 import type { Command } from "commander";
-import { serverOption, withAdmin } from "../admin/admin-client.ts";
+import { withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { exitCodes } from "../exit.ts";
@@ -18,7 +18,7 @@ interface ConvertFlags extends ServerFlags {
 
 function printDrives(drives: readonly DriveEncryption[], ui: Ui): void {
   ui.table(
-    ["drive", "server", "state", "plain", "key id", "path"].map((title) => ({ title })),
+    ["drive", "server", "state", "plain", "key id", "path"],
     drives.map(({ driveId, node, state, plainBytes, keyIds, path }) => [
       driveId.slice(0, 8),
       String(node),
@@ -85,21 +85,17 @@ export function adminEncryptionCommand(ui: Ui, ended: Ended): Command {
     name: "status",
     description: "show which drives are encrypted, and the ids of their master keys",
     examples: [["cfs admin encryption status --json", "for scripts: isEncrypted is true when all drives are"]],
-  })
-    .addOption(serverOption())
-    .action(async ({ server }: ServerFlags) => {
-      const reply = await insist(() => withAdmin(server, ui, (admin) => admin.encryptionStatus()));
-      ui.result(reply, () => printStatus(reply, ui));
-    });
+  }).action(async ({ server }: ServerFlags) => {
+    const reply = await insist(() => withAdmin(server, ui, (admin) => admin.encryptionStatus()));
+    ui.result(reply, () => printStatus(reply, ui));
+  });
   const rotate = newCommand({
     name: "rotate",
     description: "let each server read its keys again, and make the last one the master key of its drives",
     examples: [["cfs admin encryption rotate", "after this on each server: openssl rand -hex 32 >> KEYFILE"]],
-  })
-    .addOption(serverOption())
-    .action(async (flags: ServerFlags) => {
-      if (!(await runRotate(flags, ui))) ended.exitCode = exitCodes.unhealthy;
-    });
+  }).action(async (flags: ServerFlags) => {
+    if (!(await runRotate(flags, ui))) ended.exitCode = exitCodes.unhealthy;
+  });
   const convert = newCommand({
     name: "convert",
     description: "encrypt the file data from before the key, drive by drive, while programs work",
@@ -109,7 +105,6 @@ export function adminEncryptionCommand(ui: Ui, ended: Ended): Command {
     ],
   })
     .option("--rate <rate>", "bytes per second for each server (default: no limit)", flag(orNoLimit(parseRate)))
-    .addOption(serverOption())
     .action(async (flags: ConvertFlags) => {
       if (!(await runConvert(flags, ui))) ended.exitCode = exitCodes.unhealthy;
     });

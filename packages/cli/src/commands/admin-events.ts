@@ -2,7 +2,7 @@
 import type { ClusterEvent } from "@cfs/api";
 import { formatCount, jsonText, shownMoment } from "@cfs/core";
 import type { Command } from "commander";
-import { type AdminClient, type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { type AdminClient, type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { countBetween, flag, parseSince } from "../input/parse.ts";
 import { keepAsking } from "../insight/keep-asking.ts";
 import type { Ui } from "../output/output.ts";
@@ -63,7 +63,6 @@ export function adminEventsCommand(ui: Ui): Command {
       ["cfs admin events --follow --json", "one JSON object in each line, until Ctrl-C"],
     ],
   })
-    .addOption(serverOption())
     .option("--since <when>", "a duration such as 2h, or a moment in UTC such as 2026-03-01T14:30", flag(parseSince))
     .option("-n, --count <count>", "only the newest so many", flag(countBetween(1, countMax)))
     .option("-f, --follow", "go on, and print each new event")

@@ -2,7 +2,7 @@
 import type { FeedReply, FeedSetRequest } from "@cfs/api";
 import { countBetween, formatCount, formatDuration, shownMoment } from "@cfs/core";
 import type { Command } from "commander";
-import { serverOption, withAdmin } from "../admin/admin-client.ts";
+import { withAdmin } from "../admin/admin-client.ts";
 import type { AdminClient, ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
@@ -25,10 +25,7 @@ function printWebhooks({ webhooks }: FeedReply, ui: Ui): void {
     const state = error === "" ? ui.paint("green", "ok") : ui.paint("red", `${formatDuration(waitingMs / 1000)} behind: ${error}`);
     return [name, path, url, state];
   });
-  ui.table(
-    ["name", "path", "url", "state"].map((title) => ({ title })),
-    rows,
-  );
+  ui.table(["name", "path", "url", "state"], rows);
 }
 
 async function ask(flags: ServerFlags, ui: Ui, call: (admin: AdminClient) => Promise<FeedReply>, print = printFeed): Promise<void> {
@@ -47,9 +44,7 @@ export function adminFeedCommand(ui: Ui): Command {
     name: "show",
     description: "show whether the feed is on, and how far it reaches back",
     examples: [["cfs admin feed show", "for the events, see cfs watch"]],
-  })
-    .addOption(serverOption())
-    .action((flags: ServerFlags) => ask(flags, ui, (admin) => admin.feedShow()));
+  }).action((flags: ServerFlags) => ask(flags, ui, (admin) => admin.feedShow()));
   const set = newCommand({
     name: "set",
     description: "set how many events the feed keeps",
@@ -61,15 +56,12 @@ export function adminFeedCommand(ui: Ui): Command {
       "at most so many, of about 40 bytes each (at first: 10000000)",
       flag(orNoLimit(countBetween(1_000, 1e10), 1e10)),
     )
-    .addOption(serverOption())
     .action((flags: ServerFlags) => runSet(flags, ui));
   const off = newCommand({
     name: "off",
     description: "drop all events, and write none until the next reader comes",
     examples: [["cfs admin feed off", "readers get a gap"]],
-  })
-    .addOption(serverOption())
-    .action((flags: ServerFlags) => ask(flags, ui, (admin) => admin.feedSet({ ...unchanged, turnOff: true })));
+  }).action((flags: ServerFlags) => ask(flags, ui, (admin) => admin.feedSet({ ...unchanged, turnOff: true })));
   return newCommand({
     name: "feed",
     description: "the feed of changes behind cfs watch, webhooks and the index",
@@ -102,22 +94,18 @@ export function adminWebhookCommand(ui: Ui): Command {
     .argument("<name>", "letters, digits, and . _ -")
     .argument("<url>", "http or https; it gets POST requests with JSON")
     .option("--path <path>", clusterPathHelp, "/")
-    .addOption(serverOption())
     .action((name: string, url: string, flags: ServerFlags & { readonly path: string }) => runAdd(name, url, flags, ui));
   const list = newCommand({
     name: "list",
     description: "show the webhooks, and why one fails",
     examples: [["cfs admin webhook list", "also how far each one is behind"]],
-  })
-    .addOption(serverOption())
-    .action((flags: ServerFlags) => ask(flags, ui, (admin) => admin.feedShow(), printWebhooks));
+  }).action((flags: ServerFlags) => ask(flags, ui, (admin) => admin.feedShow(), printWebhooks));
   const remove = newCommand({
     name: "remove",
     description: "stop sending to a webhook",
     examples: [["cfs admin webhook remove uploads", "events that wait are not sent"]],
   })
     .argument("<name>", "as in cfs admin webhook list")
-    .addOption(serverOption())
     .action((name: string, flags: ServerFlags) =>
       ask(
         flags,

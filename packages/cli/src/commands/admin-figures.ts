@@ -2,19 +2,19 @@
 import type { FiguresReply, SpaceReply } from "@cfs/api";
 import { formatBytes, formatCount, formatLatency, shownMoment } from "@cfs/core";
 import type { Command } from "commander";
-import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { flag, parseSince } from "../input/parse.ts";
+import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
-const right = (title: string) => ({ title, align: "right" as const });
 const sinceMsDefault = 30_000;
 
 function printSpace({ totalBytes, parts, bucketBytes, bucketOnlyBytes, samples, trend }: SpaceReply, ui: Ui): void {
   const share = (bytes: number): string => `${((100 * bytes) / Math.max(1, totalBytes)).toFixed(1)} %`;
   const inBucket = `in the S3 tier; ${formatBytes(bucketOnlyBytes)} of file data are only there`;
   ui.table(
-    [{ title: "part" }, right("size"), right("share"), { title: "" }],
+    ["part", right("size"), right("share"), ""],
     [
       ...parts.map(({ name, bytes, meaning }) => [name, formatBytes(bytes), share(bytes), meaning]),
       ["total", formatBytes(totalBytes), "", "the file systems below the drives"],
@@ -34,18 +34,16 @@ export function adminSpaceCommand(ui: Ui): Command {
       ["cfs admin space", "files, snapshots, trash, parity and the rest"],
       ["cfs admin space --json | jq .samples", "the used space of up to a year"],
     ],
-  })
-    .addOption(serverOption())
-    .action(async ({ server }: ServerFlags) => {
-      const space = await withAdmin(server, ui, (admin) => admin.space());
-      ui.result(space, () => printSpace(space, ui));
-    });
+  }).action(async ({ server }: ServerFlags) => {
+    const space = await withAdmin(server, ui, (admin) => admin.space());
+    ui.result(space, () => printSpace(space, ui));
+  });
 }
 
 function printFigures({ steps, silentNodes }: FiguresReply, ui: Ui): void {
   const latencies = (...all: readonly number[]): string[] => all.map((ms) => (ms === 0 ? "-" : formatLatency(ms * 1000)));
   ui.table(
-    [{ title: "time" }, ...["ops/s", "read/s", "written/s", "read", "p99", "commit", "p99"].map(right)],
+    ["time", ...["ops/s", "read/s", "written/s", "read", "p99", "commit", "p99"].map(right)],
     steps.map(({ timeMs, operations, readBytes, writtenBytes, readMeanMs, readP99Ms, commitMeanMs, commitP99Ms }) => [
       shownMoment(timeMs).slice(11),
       formatCount(operations),
@@ -66,7 +64,6 @@ export function adminFiguresCommand(ui: Ui): Command {
       ["cfs admin figures --since 15m --json", "all that the servers keep"],
     ],
   })
-    .addOption(serverOption())
     .option("--since <when>", "a duration such as 5m, or a moment in UTC", flag(parseSince))
     .action(async ({ server, since = Date.now() - sinceMsDefault }: ServerFlags & { readonly since?: number }) => {
       const figures = await withAdmin(server, ui, (admin) => admin.figures({ sinceMs: since }));

@@ -2,7 +2,7 @@
 import type { IndexState } from "@cfs/api";
 import { formatBytes, formatCount, formatDuration } from "@cfs/core";
 import type { Command } from "commander";
-import { serverOption, withAdmin } from "../admin/admin-client.ts";
+import { withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { askIndex } from "../catalog/ask-index.ts";
 import { exitCodes } from "../exit.ts";
@@ -27,7 +27,7 @@ function printState(index: IndexState, ui: Ui): void {
     ["failures", failures === 0 ? "" : formatCount(failures)],
   ];
   const known = rows.filter(([, text]) => text !== "");
-  ui.result({ index }, () => ui.table([{ title: "" }, { title: "" }], known));
+  ui.result({ index }, () => ui.table(["", ""], known));
 }
 
 export function adminIndexCommand(ui: Ui, ended: Ended): Command {
@@ -62,6 +62,6 @@ export function adminIndexCommand(ui: Ui, ended: Ended): Command {
     description: "look after the index behind query, find, stale, top-users, top-dirs and du",
     examples: [["cfs admin index status", "its age, its memory and its files"]],
   });
-  for (const one of [status, rebuild, stop]) command.addCommand(one.addOption(serverOption()));
+  for (const one of [status, rebuild, stop]) command.addCommand(one);
   return command;
 }

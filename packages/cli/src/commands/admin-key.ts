@@ -2,7 +2,7 @@
 import type { AccessKey } from "@cfs/api";
 import { shownText } from "@cfs/core";
 import type { Command } from "commander";
-import { serverOption, withAdmin } from "../admin/admin-client.ts";
+import { withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { repeatedFlag, UsageError } from "../input/parse.ts";
@@ -49,7 +49,7 @@ function printKeys(keys: readonly AccessKey[], ui: Ui): void {
     new Date(createdSec * 1000).toISOString().slice(0, 10),
     shownText(name),
   ]);
-  const columns = ["access key", "user", "groups", "tenant", "access", "created", "name"].map((title) => ({ title }));
+  const columns = ["access key", "user", "groups", "tenant", "access", "created", "name"];
   ui.table(columns, rows);
 }
 
@@ -67,21 +67,21 @@ export function adminKeyCommand(ui: Ui): Command {
     .option("--read-only", "the key changes nothing")
     .option("--name <text>", "what the key is for")
     .option("--env", "print a line for a shell, which sets the variables that S3 clients read")
-    .addOption(serverOption())
     .action((flags: CreateFlags) => runCreate(flags, ui));
-  const list = newCommand({ name: "list", description: "list the access keys", examples: [["cfs admin key list", "without secrets"]] })
-    .addOption(serverOption())
-    .action(async ({ server }: ServerFlags) => {
-      const { keys } = await insist(() => withAdmin(server, ui, (admin) => admin.keyList()));
-      ui.result({ keys }, () => printKeys(keys, ui));
-    });
+  const list = newCommand({
+    name: "list",
+    description: "list the access keys",
+    examples: [["cfs admin key list", "without secrets"]],
+  }).action(async ({ server }: ServerFlags) => {
+    const { keys } = await insist(() => withAdmin(server, ui, (admin) => admin.keyList()));
+    ui.result({ keys }, () => printKeys(keys, ui));
+  });
   const revoke = newCommand({
     name: "revoke",
     description: "end an access key",
     examples: [["cfs admin key revoke CFSN4QZ7RW2KD5XH3TBM", "all gateways refuse it within 5 seconds"]],
   })
     .argument("<access-key>", "as in `cfs admin key list`", (text) => text.trim().toUpperCase())
-    .addOption(serverOption())
     .action(async (accessKey: string, { server }: ServerFlags) => {
       const { key } = await insist(() => withAdmin(server, ui, (admin) => admin.keyRevoke({ accessKey })));
       ui.result(key, () => ui.print(`all gateways refuse ${key.accessKey} within 5 seconds`));

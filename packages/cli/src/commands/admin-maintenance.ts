@@ -3,11 +3,12 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { MaintenanceReply } from "@cfs/api";
 import { CfsError, formatDuration, shownText } from "@cfs/core";
 import { type Command, Option } from "commander";
-import { type AdminClient, type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { type AdminClient, type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { exitCodes } from "../exit.ts";
 import { flag } from "../input/parse.ts";
 import { parseGrace } from "../input/server-values.ts";
 import { passingErrors } from "../output/follow-work.ts";
+import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { aboutNode } from "./admin-node.ts";
@@ -72,13 +73,7 @@ async function runList({ server }: ServerFlags, ui: Ui): Promise<void> {
   ui.result({ servers, risk }, () => {
     if (servers.length === 0) return ui.print("no server is in maintenance");
     ui.table(
-      [
-        { title: "node", align: "right" },
-        { title: "state" },
-        { title: "address" },
-        { title: "shards", align: "right" },
-        { title: "ends in" },
-      ],
+      [right("node"), "state", "address", right("shards"), "ends in"],
       servers.map((one) => [
         String(one.number),
         one.isUp ? "up" : "down",
@@ -114,9 +109,7 @@ export function adminMaintenanceCommand(ui: Ui, ended: Ended): Command {
     name: "list",
     description: "list the servers in maintenance",
     examples: [["cfs admin maintenance list", "with the time that each has left"]],
-  })
-    .addOption(serverOption())
-    .action(async (flags: ServerFlags) => runList(flags, ui));
+  }).action(async (flags: ServerFlags) => runList(flags, ui));
   return newCommand({
     name: "maintenance",
     description: "prepare a server for a restart or a repair",

@@ -5,7 +5,7 @@
 import { CfsError } from "@cfs/core";
 import type { NodeDetails } from "@cfs/server";
 import type { Command } from "commander";
-import { type ServerFlags, serverOption, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
+import { type ServerFlags, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
 import { nodesWithReleases } from "../admin/old-servers.ts";
 import { printNodes, spareText } from "../admin/server-status.ts";
 import { exitCodes } from "../exit.ts";
@@ -69,9 +69,7 @@ export async function runNodeRemove(number: number, { server, wait, force }: Rem
 }
 
 export function aboutNode(texts: Parameters<typeof newCommand>[0]): Command {
-  return newCommand(texts)
-    .argument("<number>", "as in `cfs admin node list`", flag(numberBetween(1, 1_000_000)))
-    .addOption(serverOption());
+  return newCommand(texts).argument("<number>", "as in `cfs admin node list`", flag(numberBetween(1, 1_000_000)));
 }
 
 export function adminNodeCommand(ui: Ui, ended: Ended): Command {
@@ -82,9 +80,7 @@ export function adminNodeCommand(ui: Ui, ended: Ended): Command {
       ["cfs admin node list", "as the server of this machine knows them"],
       ["cfs admin node list --json | jq '.nodes[] | select(.role == \"ROLE_COORDINATES\").address'", "the coordinator"],
     ],
-  })
-    .addOption(serverOption())
-    .action(async (flags: ServerFlags) => runNodeList(flags, ui));
+  }).action(async (flags: ServerFlags) => runNodeList(flags, ui));
   const drain = aboutNode({
     name: "drain",
     description: "move all data and votes off a server; the exit code is 0 only when you can switch it off",

@@ -1,12 +1,13 @@
 /** `cfs admin principal allow|deny|remove|list`: who may mount with a ticket of Kerberos. */
-import { type PrincipalSetRequest, trustService } from "@cfs/api";
+import type { PrincipalSetRequest } from "@cfs/api";
 import { formatCount, shownText, tenantGrant } from "@cfs/core";
 import type { Grant } from "@cfs/trust";
 import type { Command } from "commander";
-import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { grantsText } from "../admin/trust-tables.ts";
 import { flag } from "../input/parse.ts";
 import { hasSmallRealm, parsePrincipals, smallRealmNote } from "../input/principal.ts";
+import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 import { tenantNamed, tenantsBehind } from "./admin-tenant.ts";
 import { grantOption } from "./admin-token.ts";
@@ -51,7 +52,7 @@ async function runList({ server }: ServerFlags, ui: Ui): Promise<void> {
   ui.result({ rules }, () => {
     if (rules.length === 0) return ui.print("no principal may mount; allow one: cfs admin principal allow NAME@REALM");
     ui.table(
-      [{ title: "principal" }, { title: "access" }, { title: "grants" }, { title: "machines", align: "right" }],
+      ["principal", "access", "grants", right("machines")],
       rules.map((rule) => [
         shownText(rule.pattern),
         rule.isDenied ? "denied" : "allowed",
@@ -63,9 +64,7 @@ async function runList({ server }: ServerFlags, ui: Ui): Promise<void> {
 }
 
 function ruleCommand(texts: Parameters<typeof newCommand>[0]): Command {
-  return newCommand(texts)
-    .argument("<principal>", "NAME@REALM; * stands for any text without a slash", flag(parsePrincipals))
-    .addOption(serverOption());
+  return newCommand(texts).argument("<principal>", "NAME@REALM; * stands for any text without a slash", flag(parsePrincipals));
 }
 
 export function adminPrincipalCommand(ui: Ui): Command {
@@ -101,5 +100,5 @@ export function adminPrincipalCommand(ui: Ui): Command {
     .addCommand(allow.action((pattern: string, flags: AllowFlags) => runAllow(pattern, flags, ui)))
     .addCommand(deny.action((pattern: string, flags: ServerFlags) => runDeny(pattern, flags, ui)))
     .addCommand(remove.action((pattern: string, flags: ServerFlags) => runRemove(pattern, flags, ui)))
-    .addCommand(list.addOption(serverOption()).action((flags: ServerFlags) => runList(flags, ui)));
+    .addCommand(list.action((flags: ServerFlags) => runList(flags, ui)));
 }

@@ -2,7 +2,7 @@
 import type { Rate, RateListReply } from "@cfs/api";
 import { formatBytes, formatCount } from "@cfs/core";
 import type { Command } from "commander";
-import { serverOption, withAdmin } from "../admin/admin-client.ts";
+import { withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { parseHexId, UsageError } from "../input/parse.ts";
@@ -31,7 +31,7 @@ function rowOf(rate: Rate): string[] {
 }
 
 function show(reply: RateListReply, without: string, ui: Ui): void {
-  const columns = ["kind", "name", "bytes/s", "ops/s", "weight", "target", "state"].map((title) => ({ title }));
+  const columns = ["kind", "name", "bytes/s", "ops/s", "weight", "target", "state"];
   ui.result(reply, () => (reply.rates.length === 0 ? ui.print(without) : ui.table(columns, reply.rates.map(rowOf))));
 }
 
@@ -67,15 +67,9 @@ export function adminRateCommand(ui: Ui): Command {
     name: "list",
     description: "list the limits of tenants and machines, and their use",
     examples: [["cfs admin rate list", "the use of the last five seconds"]],
-  })
-    .addOption(serverOption())
-    .action(async ({ server }: ServerFlags) => {
-      show(
-        await insist(() => withAdmin(server, ui, (admin) => admin.rateList())),
-        "nobody has a limit; see: cfs admin rate set --help",
-        ui,
-      );
-    });
+  }).action(async ({ server }: ServerFlags) => {
+    show(await insist(() => withAdmin(server, ui, (admin) => admin.rateList())), "nobody has a limit; see: cfs admin rate set --help", ui);
+  });
   const remove = newCommand({
     name: "remove",
     description: "remove all limits of a machine, or the weight of background work",
@@ -83,7 +77,6 @@ export function adminRateCommand(ui: Ui): Command {
   })
     .argument("[machine]", "as in `cfs admin rate list`", parseHexId, "")
     .option("--background", "for rebuilds, moves and compaction")
-    .addOption(serverOption())
     .action((client: string, flags: SetFlags) =>
       runSet(client, { ...flags, weight: 0, ...(client !== "" && { rate: 0, ops: 0, latency: 0 }) }, ui),
     );

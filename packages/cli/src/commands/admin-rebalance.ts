@@ -1,7 +1,7 @@
 /** `cfs admin rebalance`: spreads the data over all drives, in proportion to their sizes. */
 import { formatBytes } from "@cfs/core";
 import type { Command } from "commander";
-import { type AdminClient, serverOption, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
+import { type AdminClient, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
 import { exitCodes } from "../exit.ts";
 import { followWork } from "../output/follow-work.ts";
 import type { Ui } from "../output/output.ts";
@@ -28,7 +28,6 @@ export function adminRebalanceCommand(ui: Ui, ended: Ended): Command {
     description: "spread the data over all drives, in proportion to their sizes",
     examples: [["cfs admin rebalance", "after you have added drives or servers; shows the progress and waits"]],
   })
-    .addOption(serverOption())
     .option("--no-wait", "return at once; the server continues")
     .action(async (flags: WaitFlags) => {
       if (!(await runRebalance(flags, ui))) ended.exitCode = exitCodes.unhealthy;

@@ -5,7 +5,7 @@
 import type { ScrubProgress } from "@cfs/api";
 import { formatBytes, formatCount, shownText } from "@cfs/core";
 import type { Command } from "commander";
-import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { exitCodes } from "../exit.ts";
 import { flag, orNoLimit, parseHexId, parseRate } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
@@ -61,7 +61,6 @@ export function adminScrubCommand(ui: Ui, ended: Ended): Command {
       ["cfs admin scrub --drive 3f2a91bc", "only the data on one drive"],
     ],
   })
-    .addOption(serverOption())
     .option("--drive <drive>", "only this drive: the first digits of its id, or its directory", parseHexId)
     .option("--rate <rate>", "the maximum speed in bytes per second (default: no limit)", flag(orNoLimit(parseRate)))
     .action(async (flags: ScrubFlags) => {

@@ -5,7 +5,7 @@
 import type { StatusReply, Verdict } from "@cfs/api";
 import { CfsError } from "@cfs/core";
 import { type Command, Option } from "commander";
-import { type AdminClient, defaultServer, type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { type AdminClient, defaultServer, type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { detailsOf, printConnections, printStatus } from "../admin/server-status.ts";
 import { describeFailure, exitCodes } from "../exit.ts";
 import type { ExitCode } from "../exit.ts";
@@ -67,7 +67,6 @@ export function adminStatusCommand(ui: Ui, ended: Ended): Command {
       ["cfs admin status --connections", "which connections use RDMA, and why the others do not"],
     ],
   })
-    .addOption(serverOption())
     .addOption(new Option("-l, --long", "show every figure").conflicts("connections"))
     .option("--connections", "list each connection with its transport instead")
     .action(async (flags: StatusFlags) => {

@@ -2,7 +2,7 @@
 import type { Tenant, TenantLimits } from "@cfs/api";
 import { CfsError, formatBytes, formatCount, shownText, tenantIdOf } from "@cfs/core";
 import type { Command } from "commander";
-import { serverOption, withAdmin } from "../admin/admin-client.ts";
+import { withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
@@ -69,7 +69,7 @@ function printTenants(tenants: readonly Tenant[], ui: Ui): void {
     shown(limits?.latencyMs, (ms) => `${ms} ms`),
     path,
   ]);
-  const columns = ["tenant", "machines", "rate", "ops/s", "weight", "latency", "directory"].map((title) => ({ title }));
+  const columns = ["tenant", "machines", "rate", "ops/s", "weight", "latency", "directory"];
   ui.table(columns, rows);
 }
 
@@ -87,19 +87,20 @@ export function adminTenantCommand(ui: Ui): Command {
   withLimitFlags(set)
     .argument("<name>", "as in `cfs admin tenant list`")
     .action((name: string, flags: LimitFlags) => runSet(name, flags, ui));
-  const list = newCommand({ name: "list", description: "list the tenants", examples: [["cfs admin tenant list", "with their limits"]] })
-    .addOption(serverOption())
-    .action(async ({ server }: ServerFlags) => {
-      const { tenants } = await insist(() => withAdmin(server, ui, (admin) => admin.tenantList()));
-      ui.result({ tenants }, () => printTenants(tenants, ui));
-    });
+  const list = newCommand({
+    name: "list",
+    description: "list the tenants",
+    examples: [["cfs admin tenant list", "with their limits"]],
+  }).action(async ({ server }: ServerFlags) => {
+    const { tenants } = await insist(() => withAdmin(server, ui, (admin) => admin.tenantList()));
+    ui.result({ tenants }, () => printTenants(tenants, ui));
+  });
   const remove = newCommand({
     name: "remove",
     description: "end the tokens, certificates and mounts of a tenant",
     examples: [["cfs admin tenant remove a", "its files stay"]],
   })
     .argument("<name>", "as in `cfs admin tenant list`")
-    .addOption(serverOption())
     .action(async (name: string, { server }: ServerFlags) => {
       const reply = await insist(() => withAdmin(server, ui, (admin) => admin.tenantRemove({ name })));
       ui.result(reply, () => ui.print(`the machines of tenant ${name} have no access any more; its files stay`));

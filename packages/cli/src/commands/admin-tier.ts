@@ -4,7 +4,7 @@ import type { TierProgress, TierReply, TierSetRequest } from "@cfs/api";
 import { formatCount } from "@cfs/core";
 import { Option } from "commander";
 import type { Command } from "commander";
-import { serverOption, withAdmin } from "../admin/admin-client.ts";
+import { withAdmin } from "../admin/admin-client.ts";
 import type { AdminClient, ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { exitCodes } from "../exit.ts";
@@ -41,7 +41,7 @@ interface SetFlags extends ServerFlags, BucketFlags {
 }
 
 function tierCommand(name: string, description: string, ...examples: CommandText["examples"]): Command {
-  return newCommand({ name, description, examples }).addOption(serverOption());
+  return newCommand({ name, description, examples });
 }
 
 function setTier(admin: AdminClient, request: TierSetRequest): Promise<TierReply> {

@@ -1,9 +1,8 @@
 /** `cfs admin token create|list|revoke`: the texts that let a machine into a cluster, once. */
-import type { Token } from "@cfs/api";
 import { formatDuration, tenantGrant } from "@cfs/core";
 import { type Grant, grantNames, isGrant, lifetimes } from "@cfs/trust";
 import { type Command, Option } from "commander";
-import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { printTokens } from "../admin/trust-tables.ts";
 import { flag, parseDuration, parseHexId, repeatedFlag, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
@@ -74,7 +73,6 @@ function createCommand(ui: Ui): Command {
       ["cfs admin token create --node", "for a server that joins"],
     ],
   })
-    .addOption(serverOption())
     .option("--client", "for a machine that mounts the file system")
     .option("--tenant <name>", "the machine reaches only the directory of this tenant")
     .option("--node", "for a server that joins the cluster")
@@ -88,9 +86,7 @@ function listCommand(ui: Ui): Command {
     name: "list",
     description: "list the tokens of the cluster, and whether they were used",
     examples: [["cfs admin token list", "the texts themselves are shown only once, when they are made"]],
-  })
-    .addOption(serverOption())
-    .action(async (flags: ServerFlags) => runTokenList(flags, ui));
+  }).action(async (flags: ServerFlags) => runTokenList(flags, ui));
 }
 
 function revokeCommand(ui: Ui): Command {
@@ -100,7 +96,6 @@ function revokeCommand(ui: Ui): Command {
     examples: [["cfs admin token revoke 5d01c2aa", "a token by the beginning of its id"]],
   })
     .argument("<token>", "its id or the beginning of it, as in `cfs admin token list`", parseHexId)
-    .addOption(serverOption())
     .action(async (id: string, flags: ServerFlags) => runTokenRevoke(id, flags, ui));
 }
 

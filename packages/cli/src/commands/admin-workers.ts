@@ -2,8 +2,9 @@
 import type { WorkerReport } from "@cfs/api";
 import { formatBytes, formatDuration, formatThroughput, shownText } from "@cfs/core";
 import type { Command } from "commander";
-import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { exitCodes } from "../exit.ts";
+import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
@@ -23,7 +24,7 @@ function progressText({ progress }: WorkerReport): string {
 function printWorkers(workers: readonly WorkerReport[], ui: Ui): void {
   const stateOf = ({ state }: WorkerReport): string => state.slice("WORKER_".length).toLowerCase();
   ui.table(
-    [{ title: "server", align: "right" }, { title: "worker" }, { title: "state" }, { title: "task" }, { title: "progress" }],
+    [right("server"), "worker", "state", "task", "progress"],
     workers.map((worker) => [String(worker.node), shownText(worker.name), stateOf(worker), shownText(worker.task), progressText(worker)]),
   );
   for (const { node, name, state, failures, lastError, lastErrorMs } of workers) {
@@ -71,7 +72,6 @@ export function adminWorkersCommand(ui: Ui, ended: Ended): Command {
       ["cfs admin workers --start reclaimer", "starts a stopped worker again"],
     ],
   })
-    .addOption(serverOption())
     .option("--start <worker>", "start this worker wherever a defect has stopped it")
     .action(async (flags: WorkersFlags) => {
       if (!(await runWorkers(flags, ui))) ended.exitCode = exitCodes.unhealthy;

@@ -64,14 +64,20 @@ function adminShutdownCommand(ui: Ui): Command {
       ["cfs admin shutdown --grace 5s --no-wait", "stops the server in five seconds and returns at once"],
     ],
   })
-    .addOption(serverOption())
     .option("--grace <duration>", "the time that mounts have to finish", flag(parseDuration), 0)
     .option("--no-wait", "return at once, before the server has ended")
     .action(async (flags: ShutdownFlags) => runShutdown(flags, ui));
 }
 
+/** Each command below `admin` asks a server. One that has the flag passes it on to its own. */
+function addServerOption(command: Command): void {
+  if (command.options.some(({ long }) => long === "--server")) return;
+  if (command.commands.length === 0) command.addOption(serverOption());
+  for (const child of command.commands) addServerOption(child);
+}
+
 export function adminCommand(ui: Ui, ended: Ended): Command {
-  return newCommand({
+  const admin = newCommand({
     name: "admin",
     description: "manage a server: status, drives, scrub, mounts, who may connect",
     examples: [
@@ -118,4 +124,6 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminAuthorityCommand(ui))
     .addCommand(adminAuditCommand(ui, ended))
     .addCommand(adminShutdownCommand(ui));
+  addServerOption(admin);
+  return admin;
 }

@@ -5,6 +5,7 @@ import { type Command, Option } from "commander";
 import { type BenchOptions, type Figure, blockBytes, transferBytes } from "../bench/plan.ts";
 import { runBenchSteps } from "../bench/run.ts";
 import { countBetween, flag, parseDuration, parsePath, parseSize, UsageError, within } from "../input/parse.ts";
+import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
@@ -42,11 +43,7 @@ export async function runBench(options: BenchOptions, ui: Ui): Promise<void> {
   });
   const seconds = (performance.now() - beganMs) / 1000;
   ui.result({ options, tookSeconds: seconds, figures }, () => {
-    const columns = [
-      { title: "step" },
-      ...["threads", "result", "p50", "p99", "max"].map((title) => ({ title, align: "right" as const })),
-      { title: "" },
-    ];
+    const columns = ["step", ...["threads", "result", "p50", "p99", "max"].map(right), ""];
     ui.table(columns, figures.map(row));
     ui.print(ui.paint("dim", `took ${formatDuration(seconds)}; compare it only with figures of the same machine`));
   });

@@ -11,6 +11,7 @@ import { describeFailure, exitCodes } from "../exit.ts";
 import { clusterPath, clusterPathHelp, pathInMount } from "../input/cluster-path.ts";
 import type { ClusterPath } from "../input/cluster-path.ts";
 import { countBetween, flag, orNoLimit, parsePath } from "../input/parse.ts";
+import { right } from "../output/output.ts";
 import type { Column, Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
@@ -21,7 +22,7 @@ interface SumFlags extends IndexFlags {
   readonly summarize?: true;
 }
 
-const sumColumns: readonly Column[] = ["allocated", "share", "stored", "files", "directories"].map((title) => ({ title, align: "right" }));
+const sumColumns: readonly Column[] = ["allocated", "share", "stored", "files", "directories"].map(right);
 
 function cellsOf({ allocatedBytes, storedBytes, files, directories }: FileSums, total: Pick<FileSums, "allocatedBytes">): string[] {
   const share = total.allocatedBytes === 0 ? "" : `${Math.round((100 * allocatedBytes) / total.allocatedBytes)} %`;
@@ -38,7 +39,7 @@ interface Usage {
   readonly reply: IndexUsageReply;
 }
 
-const columns: readonly Column[] = [...sumColumns, { title: "directory" }];
+const columns: readonly Column[] = [...sumColumns, "directory"];
 const dominantShare = 0.9;
 const descentsMax = 4;
 
@@ -147,7 +148,7 @@ async function runTopUsers(text: string | undefined, flags: SumFlags, ui: Ui): P
   const { users, total } = reply;
   const rows = users.map(({ uid, name, sums }) => [...cellsOf(sums, total), name === "" ? String(uid) : `${name} (${uid})`]);
   const totalRow = [...cellsOf(total, total), "(total)"].map((cell) => ui.paint("bold", cell));
-  ui.result({ path, ...reply }, () => ui.table([...sumColumns, { title: "user" }], [...rows, totalRow]));
+  ui.result({ path, ...reply }, () => ui.table([...sumColumns, "user"], [...rows, totalRow]));
   noteAge(reply.index, ui);
 }
 

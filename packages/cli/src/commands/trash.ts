@@ -65,7 +65,7 @@ function printRows(rows: readonly TrashRow<TrashItem>[], localOf: (path: string)
     item.id,
     `${item.path === null ? `?/${item.name}` : localOf(item.path)}${insideCount > 0 ? `/ with ${entriesText(insideCount)}` : ""}`,
   ];
-  const columns = ["deleted", "kept until", "owner", "size", "id", "path"].map((title) => ({ title }));
+  const columns = ["deleted", "kept until", "owner", "size", "id", "path"];
   ui.table(columns, rows.toReversed().map(cellsOf));
 }
 

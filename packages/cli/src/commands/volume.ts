@@ -4,6 +4,7 @@ import { formatBytes, shownText } from "@cfs/core";
 import type { VolumeInfo } from "@cfs/volumes/gateway";
 import type { Command } from "commander";
 import { flag, parseSize, UsageError } from "../input/parse.ts";
+import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 import { withVolumeOptions, withVolumes } from "../volumes/volume-store.ts";
 import { newCommand } from "./command.ts";
@@ -54,11 +55,11 @@ function createCommand(ui: Ui): Command {
 
 async function runList(command: Command, ui: Ui): Promise<void> {
   const { volumes } = await withVolumes(command, ui, (call) => call("list", {}));
-  const numbers = ["size", "data", "snapshots"].map((title) => ({ title, align: "right" }) as const);
+  const numbers = ["size", "data", "snapshots"].map(right);
   ui.result({ volumes }, () => {
     if (volumes.length === 0) return ui.print("there are no volumes; make one: cfs volume create NAME --size 20G");
     ui.table(
-      [{ title: "volume" }, { title: "state" }, ...numbers, { title: "attached to" }],
+      ["volume", "state", ...numbers, "attached to"],
       volumes.map((one) => [
         one.name,
         one.state,

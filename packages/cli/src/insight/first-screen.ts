@@ -98,7 +98,7 @@ export function printFirstScreen(address: string, status: StatusReply, ui: Ui): 
   printDarkPaths(detailsOf(status), ui, 10);
   ui.print();
   ui.table(
-    [{ title: "" }, { title: "" }],
+    ["", ""],
     rowsOf(status, verdict).filter((row) => row !== false),
   );
   ui.print();

@@ -12,6 +12,7 @@ import { formatServers, UsageError } from "../input/parse.ts";
 import type { ServerAddress } from "../input/parse.ts";
 import { printTroubles } from "../mount/session-troubles.ts";
 import { fromNodeError } from "../node-error.ts";
+import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 import { jsonSchema } from "./config-schema.ts";
 import { greeting, sourceText } from "./greeting.ts";
@@ -113,7 +114,7 @@ export async function check(file: string, ui: Ui): Promise<void> {
   }
   ui.result({ ...config, stores: Object.fromEntries(config.stores) }, () => {
     ui.table(
-      ["share", "access", "squash", "durability", "clients", "shows"].map((title) => ({ title })),
+      ["share", "access", "squash", "durability", "clients", "shows"],
       config.shares.map((share) => [
         shownText(share.name),
         share.isReadOnly ? "read" : "write",
@@ -153,9 +154,9 @@ export async function showStatus(flags: NfsFlags, ui: Ui): Promise<void> {
     ui.print(`pNFS     ${pnfs === null ? "off" : "on"}`);
     if (pnfs === null) return;
     ui.print("");
-    const counts = ["layouts", "errors"].map((title) => ({ title, align: "right" as const }));
+    const counts = ["layouts", "errors"].map(right);
     ui.table(
-      [{ title: "gateway" }, ...counts, { title: "common shares" }, { title: "addresses" }],
+      ["gateway", ...counts, "common shares", "addresses"],
       pnfs.gateways.map(({ host, port, layouts, errors, shares, addresses }) => [
         shownText(`${host}:${port}`),
         formatCount(layouts),
@@ -172,9 +173,9 @@ export async function listClients(flags: NfsFlags, ui: Ui): Promise<void> {
   ui.result({ clients, detours, conflictCount, conflicts }, () => {
     printTroubles({ detours, conflictCount, conflicts }, ui);
     if (clients.length === 0) return ui.print("no client is connected");
-    const counts = ["connections", "calls", "locks", "received", "sent"].map((title) => ({ title, align: "right" as const }));
+    const counts = ["connections", "calls", "locks", "received", "sent"].map(right);
     ui.table(
-      [{ title: "client" }, ...counts, { title: "mounts" }],
+      ["client", ...counts, "mounts"],
       clients.map(({ address, connections, calls, locks, receivedBytes, sentBytes, sessions, mounts }) => [
         address,
         ...[connections, calls, locks].map((count) => formatCount(count)),

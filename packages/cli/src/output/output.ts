@@ -118,10 +118,12 @@ export class Ui {
   }
 }
 
-export interface Column {
-  readonly title: string;
-  /** Numbers read better aligned to the right. Default "left". */
-  readonly align?: "left" | "right";
+/** A title alone is a column that is aligned to the left. */
+export type Column = string | { readonly title: string; readonly align?: "left" | "right" };
+
+/** Numbers read better aligned to the right. */
+export function right(title: string): Column {
+  return { title, align: "right" };
 }
 
 function widthOf(text: string): number {
@@ -132,14 +134,14 @@ function widthOf(text: string): number {
  * Lines of a table: titles dimmed, columns two blanks apart, nothing after the last word of a line.
  */
 export function renderTable(columns: readonly Column[], rows: readonly (readonly string[])[], paint: Paint): string[] {
-  const titles = columns.map((column) => column.title);
-  const widths = columns.map((column, index) => Math.max(widthOf(column.title), ...rows.map((row) => widthOf(row[index] ?? ""))));
+  const titles = columns.map((column) => (typeof column === "string" ? column : column.title));
+  const widths = titles.map((title, index) => Math.max(widthOf(title), ...rows.map((row) => widthOf(row[index] ?? ""))));
   const line = (cells: readonly string[]): string =>
     columns
       .map((column, index) => {
         const cell = cells[index] ?? "";
         const blanks = " ".repeat((widths[index] ?? 0) - widthOf(cell));
-        return column.align === "right" ? blanks + cell : cell + blanks;
+        return typeof column !== "string" && column.align === "right" ? blanks + cell : cell + blanks;
       })
       .join("  ")
       .trimEnd();

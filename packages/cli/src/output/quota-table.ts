@@ -33,7 +33,7 @@ export async function showQuotas(reply: object, quotas: readonly Quota[], ui: Ui
     const name = quota.kind === "directory" ? undefined : (quota.kind === "user" ? users : groups).get(quota.id);
     return name === undefined ? quotaName(quota) : `${quotaName(quota)} (${shownText(name)})`;
   };
-  const columns = ["quota of", "used", "soft", "limit", "inodes", "soft", "limit", "state"].map((title) => ({ title }));
+  const columns = ["quota of", "used", "soft", "limit", "inodes", "soft", "limit", "state"];
   const rows = quotas.map((quota) => [
     titleOf(quota),
     ...cellsOf(quota.used?.bytes ?? 0, quota.bytes, formatBytes),

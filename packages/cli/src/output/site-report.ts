@@ -37,7 +37,7 @@ export function printSites(sites: readonly SiteInfo[], ui: Ui): void {
 
 export function printConflicts({ conflicts, count }: SiteConflictListReply, ui: Ui): void {
   if (conflicts.length === 0) return ui.print("there are no conflicts");
-  const columns = ["id", "time", "kind", "winner", "path", "the other version"].map((title) => ({ title }));
+  const columns = ["id", "time", "kind", "winner", "path", "the other version"];
   const rows = conflicts.map(({ id, timeMs, kind, winner, path, keptPath }) => [
     id,
     shownMoment(timeMs),

@@ -1,6 +1,7 @@
 /** The status of a pool, as people read it. */
 import { formatBytes, formatCount, shownText } from "@cfs/core";
 import type { PoolStatus } from "@cfs/pool";
+import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 import { renderProgress } from "../output/progress.ts";
 import { scrubText } from "../output/scrub-text.ts";
@@ -34,9 +35,9 @@ export function printPoolStatus(status: PoolStatus, ui: Ui): void {
       `running     ${renderProgress({ label: job.label, unit: "bytes", total: job.totalBytes || null }, job.doneBytes, job.bytesPerSecond || null)}`,
     );
   ui.print();
-  const numbers = ["files", "used", "free"].map((title) => ({ title, align: "right" as const }));
+  const numbers = ["files", "used", "free"].map(right);
   ui.table(
-    [{ title: "drive" }, { title: "state" }, ...numbers, { title: "path" }],
+    ["drive", "state", ...numbers, "path"],
     status.drives.map(({ name, role, state, files, usedBytes, freeBytes, path }) => [
       shownText(name),
       ui.paint(state === "ok" ? "green" : "yellow", state),

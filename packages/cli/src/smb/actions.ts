@@ -13,6 +13,7 @@ import type { HttpFlags } from "../input/http-option.ts";
 import { parseSubdir } from "../mount/subdir.ts";
 import type { Listen } from "../nfs/values.ts";
 import { fromNodeError } from "../node-error.ts";
+import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 import { askPassword } from "./password.ts";
 
@@ -106,7 +107,7 @@ export async function listUsers({ state }: SmbFlags, ui: Ui): Promise<void> {
   ui.result({ users }, () => {
     if (users.length === 0) return ui.print("nobody has a password; see: cfs gateway smb user add --help");
     const rows = users.map(({ name, uid }) => [name, String(uid ?? "no account")]);
-    ui.table([{ title: "user" }, { title: "uid", align: "right" }], rows);
+    ui.table(["user", right("uid")], rows);
   });
 }
 
@@ -120,7 +121,7 @@ export async function showClients({ listen }: SmbFlags, ui: Ui): Promise<void> {
   ui.result({ clients }, () => {
     if (clients.length === 0) return ui.print("no client is connected");
     ui.table(
-      [...["client", "user", "dialect", "encrypted"].map((title) => ({ title })), { title: "open files", align: "right" }],
+      ["client", "user", "dialect", "encrypted", right("open files")],
       clients.map((one) => [one.address, one.user, one.dialect, one.isEncrypted ? "yes" : "no", formatCount(one.openFiles)]),
     );
   });

@@ -26,7 +26,7 @@ export function printTier(tier: TierStatus | null, ui: Ui): void {
   const drill = tier.drillMs === 0 ? "none yet" : `${tier.drillProblems === 0 ? "passed" : "failed"} at ${moment(tier.drillMs)}`;
   const oldest = tier.setCount === 0 ? "" : ` since ${moment(tier.oldestSetMs)}`;
   ui.table(
-    [{ title: "" }, { title: "" }],
+    ["", ""],
     [
       [
         "mode",
