@@ -2,7 +2,6 @@
 import type { AccessKey } from "@cfs/api";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
-import { Command } from "../parts/command.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
@@ -22,9 +21,7 @@ export function AccessKeysPanel(): JSX.Element {
       <Loaded answer={useCall("keyList", {}, { everyMs: 30_000 })}>
         {({ keys }) =>
           keys.length === 0 ? (
-            <Empty title="No S3 client has a key">
-              <Command text="cfs admin key create --help" />
-            </Empty>
+            <Empty title="No S3 client has a key" command="cfs admin key create --help" />
           ) : (
             <Table label="Access keys" columns={columns} rows={keys} rowsAtFirst={10} />
           )

@@ -24,9 +24,7 @@ export function EncryptionPanel(): JSX.Element {
       <Loaded answer={useCall("encryptionStatus", {}, { everyMs: 10_000 })}>
         {({ drives }) =>
           drives.every(({ keyIds }) => keyIds.length === 0) ? (
-            <Empty title="No drive is encrypted">
-              <Command text="cfs admin encryption --help" />
-            </Empty>
+            <Empty title="No drive is encrypted" command="cfs admin encryption --help" />
           ) : (
             <>
               <p class="figure">

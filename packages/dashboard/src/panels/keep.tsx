@@ -3,7 +3,6 @@ import type { CacheInfo, RetentionDefaultInfo } from "@cfs/api";
 import { formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
-import { Command } from "../parts/command.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
@@ -28,9 +27,7 @@ export function RetentionPanel(): JSX.Element {
       <Loaded answer={useCall("retentionList", {}, { everyMs: 30_000 })}>
         {({ defaults, snapshots, lockedCount, heldCount, waitingCount }) =>
           defaults.length + snapshots.length + lockedCount === 0 ? (
-            <Empty title="Nothing is locked">
-              <Command text="cfs admin retention set --help" />
-            </Empty>
+            <Empty title="Nothing is locked" command="cfs admin retention set --help" />
           ) : (
             <>
               <p class="figure">
@@ -56,9 +53,7 @@ export function CachesPanel(): JSX.Element {
       <Loaded answer={useCall("cacheList", {}, { everyMs: 10_000 })}>
         {({ caches }) =>
           caches.length === 0 ? (
-            <Empty title="No directory is a cache">
-              <Command text="cfs admin cache set --help" />
-            </Empty>
+            <Empty title="No directory is a cache" command="cfs admin cache set --help" />
           ) : (
             <Table label="Cache directories" columns={cacheColumns} rows={caches} rowsAtFirst={10} />
           )

@@ -4,7 +4,6 @@ import { formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
 import { Badge } from "../parts/badge.tsx";
-import { Command } from "../parts/command.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
@@ -32,9 +31,7 @@ export function MountsPanel(): JSX.Element {
       <Loaded answer={useCall("clientList", {})}>
         {({ clients }) =>
           clients.length === 0 ? (
-            <Empty title="Nobody has mounted the file system">
-              <Command text="cfs mount DIRECTORY" />
-            </Empty>
+            <Empty title="Nobody has mounted the file system" command="cfs mount DIRECTORY" />
           ) : (
             <Table label="Mounts" columns={mountColumns} rows={clients} rowsAtFirst={10} />
           )

@@ -3,7 +3,6 @@ import type { Quota, QuotaLimit } from "@cfs/api";
 import { formatBytes, formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
-import { Command } from "../parts/command.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
@@ -31,9 +30,7 @@ export function QuotasPanel(): JSX.Element {
       <Loaded answer={useCall("quotaList", { target: null, after: "", onlyFullest: true }, { everyMs: 10_000 })}>
         {({ quotas }) =>
           quotas.length === 0 ? (
-            <Empty title="No directory, user or group has a quota">
-              <Command text="cfs admin quota set --help" />
-            </Empty>
+            <Empty title="No directory, user or group has a quota" command="cfs admin quota set --help" />
           ) : (
             <Table label="Quotas" columns={columns} rows={quotas} rowsAtFirst={10} />
           )

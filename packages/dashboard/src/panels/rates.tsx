@@ -3,7 +3,6 @@ import type { Rate } from "@cfs/api";
 import { formatBytes, formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
-import { Command } from "../parts/command.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
@@ -32,9 +31,7 @@ export function RatesPanel(): JSX.Element {
       <Loaded answer={useCall("rateList", {}, { everyMs: 5_000 })}>
         {({ rates }) =>
           rates.length === 0 ? (
-            <Empty title="Nobody has a rate limit">
-              <Command text="cfs admin rate set --help" />
-            </Empty>
+            <Empty title="Nobody has a rate limit" command="cfs admin rate set --help" />
           ) : (
             <Table label="Rate limits" columns={columns} rows={rates} rowsAtFirst={10} />
           )

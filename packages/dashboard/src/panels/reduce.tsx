@@ -3,7 +3,6 @@ import type { ReduceDirectory, ReduceSavings } from "@cfs/api";
 import { formatBytes, formatDuration } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
-import { Command } from "../parts/command.tsx";
 import { Meter } from "../parts/meter.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
@@ -44,9 +43,7 @@ export function ReducePanel(): JSX.Element {
       <Loaded answer={useCall("reduceList", {}, { everyMs: 10_000 })}>
         {({ directories, savings }) =>
           directories.length === 0 ? (
-            <Empty title="No directory has dedupe or zstd">
-              <Command text="cfs admin reduce set --help" />
-            </Empty>
+            <Empty title="No directory has dedupe or zstd" command="cfs admin reduce set --help" />
           ) : (
             <>
               {savings && <Table label="Savings" columns={stepColumns(savings)} rows={steps} />}

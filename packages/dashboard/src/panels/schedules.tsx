@@ -3,7 +3,6 @@ import type { ScheduleInfo } from "@cfs/api";
 import { formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
-import { Command } from "../parts/command.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
@@ -26,9 +25,7 @@ export function SchedulesPanel(): JSX.Element {
       <Loaded answer={useCall("scheduleList", {}, { everyMs: 30_000 })}>
         {({ schedules }) =>
           schedules.length === 0 ? (
-            <Empty title="No snapshots are scheduled">
-              <Command text="cfs admin snapshot schedule --help" />
-            </Empty>
+            <Empty title="No snapshots are scheduled" command="cfs admin snapshot schedule --help" />
           ) : (
             <Table label="Directories with a schedule" columns={columns} rows={schedules} rowsAtFirst={10} />
           )
@@ -44,9 +41,7 @@ export function TrashPanel(): JSX.Element {
       <Loaded answer={useCall("trashShow", {}, { everyMs: 30_000 })}>
         {({ directories, entryCount, heldBytes }) =>
           directories.length === 0 && entryCount === 0 ? (
-            <Empty title="No directory keeps its deleted files">
-              <Command text="cfs admin trash set --help" />
-            </Empty>
+            <Empty title="No directory keeps its deleted files" command="cfs admin trash set --help" />
           ) : (
             <>
               <p class="figure">

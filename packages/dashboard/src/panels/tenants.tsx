@@ -3,7 +3,6 @@ import type { Tenant } from "@cfs/api";
 import { formatBytes, formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
-import { Command } from "../parts/command.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
@@ -26,9 +25,7 @@ export function TenantsPanel(): JSX.Element {
       <Loaded answer={useCall("tenantList", {}, { everyMs: 30_000 })}>
         {({ tenants }) =>
           tenants.length === 0 ? (
-            <Empty title="No team is confined to a directory">
-              <Command text="cfs admin tenant create --help" />
-            </Empty>
+            <Empty title="No team is confined to a directory" command="cfs admin tenant create --help" />
           ) : (
             <Table label="Tenants" columns={columns} rows={tenants} rowsAtFirst={10} />
           )

@@ -3,6 +3,7 @@ import type { ComponentChildren, JSX } from "preact";
 import { useId, useRef } from "preact/hooks";
 import type { Answer, CallError } from "../api.ts";
 import { clockTime, sentence } from "../text.ts";
+import { Command } from "./command.tsx";
 import { Icon } from "./icon.tsx";
 
 interface PanelProps {
@@ -72,10 +73,18 @@ function useLastError(error: CallError | null, isRetrying: boolean): CallError |
   return last.current;
 }
 
-export function Empty({ title, children }: { readonly title: string; readonly children?: ComponentChildren }): JSX.Element {
+interface EmptyProps {
+  readonly title: string;
+  /** It would fill the panel. */
+  readonly command?: string;
+  readonly children?: ComponentChildren;
+}
+
+export function Empty({ title, command, children }: EmptyProps): JSX.Element {
   return (
     <div class="empty">
       <strong>{title}</strong>
+      {command !== undefined && <Command text={command} />}
       {children}
     </div>
   );
