@@ -5,7 +5,7 @@
 import { connect as connectSocket } from "node:net";
 import { CfsError, errnoByCode } from "@cfs/core";
 import type { ErrorCode } from "@cfs/core";
-import { callServerStream, callUnary, RpcServer, UnaryClient } from "@cfs/rpc";
+import { callUnary, RpcServer, UnaryClient } from "@cfs/rpc";
 import type { Connection } from "@cfs/rpc";
 import { errorOfTrailers, machineClock, trailersOf } from "@cfs/rpc/testing";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -150,8 +150,8 @@ test("the client closes while a call runs", async () => {
 test("one call on its own session, and a stream", async () => {
   expect(await callUnary(parts, server.address, adminService.status, {}, { timeoutMs })).toEqual(status);
   const phases: string[] = [];
-  const options = { timeoutMs: Number.POSITIVE_INFINITY, connectTimeoutMs: 1000 };
-  for await (const { phase } of callServerStream(parts, server.address, adminService.fsck, { repair: true }, options)) phases.push(phase);
+  const options = { timeoutMs: Number.POSITIVE_INFINITY };
+  for await (const { phase } of client.stream(adminService.fsck, { repair: true }, options)) phases.push(phase);
   expect(phases).toEqual(["directory tree", "link counts"]);
 });
 

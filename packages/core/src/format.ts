@@ -61,3 +61,8 @@ export function shownMoment(timeMs: number): string {
 function pad(value: number): string {
   return String(value).padStart(2, "0");
 }
+
+/** "1 file", "2,000 files". */
+export function counted(count: number, word: string, several = `${word}s`): string {
+  return `${formatCount(count)} ${count === 1 ? word : several}`;
+}

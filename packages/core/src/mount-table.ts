@@ -26,7 +26,7 @@ export function splitSource(text: string): Pick<MountEntry, "source" | "subdir">
 }
 
 /** Spaces and the like are written as octal escapes there. */
-function unescape(text: string): string {
+export function unescapeOctal(text: string): string {
   return text.replace(/\\([0-7]{3})/g, (_, digits: string) => String.fromCharCode(Number.parseInt(digits, 8)));
 }
 
@@ -35,8 +35,8 @@ export function listMounts(text: string = readFileSync("/proc/self/mounts", "utf
   for (const line of text.split("\n")) {
     const [source, mountpoint, type, options] = line.split(" ");
     if (source !== undefined && mountpoint !== undefined && type !== undefined) {
-      const origin = type === "fuse.cfs" ? splitSource(unescape(source)) : { source: unescape(source) };
-      entries.push({ ...origin, mountpoint: unescape(mountpoint), type, options: options ?? "" });
+      const origin = type === "fuse.cfs" ? splitSource(unescapeOctal(source)) : { source: unescapeOctal(source) };
+      entries.push({ ...origin, mountpoint: unescapeOctal(mountpoint), type, options: options ?? "" });
     }
   }
   return entries;
@@ -114,4 +114,9 @@ function linkAt(path: string): string | null {
     // No link, or not there, or not to be read: whoever uses the path hears of it.
     return null;
   }
+}
+
+/** Both paths are normal. A directory is inside itself. */
+export function isInside(path: string, directory: string): boolean {
+  return path === directory || path.startsWith(directory === "/" ? "/" : `${directory}/`);
 }

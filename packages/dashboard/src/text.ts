@@ -14,10 +14,6 @@ export function sentence(text: string): string {
   return text === "" ? "" : shown(capital).replace(/(?<![.?!:])$/, ".");
 }
 
-export function counted(count: number, word: string, several = `${word}s`): string {
-  return `${formatCount(count)} ${count === 1 ? word : several}`;
-}
-
 export function percent(part: number, whole: number): string {
   const share = whole > 0 ? (100 * part) / whole : 0;
   return share > 0 && share < 1 ? "< 1 %" : `${Math.round(share)} %`;

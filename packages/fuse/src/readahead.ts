@@ -5,6 +5,7 @@
  * The device number comes from /proc/self/mountinfo (proc(5)): asking stat(2) would be a request to the mount itself.
  */
 import { readFile, writeFile } from "node:fs/promises";
+import { unescapeOctal } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 
 /** MAJOR:MINOR of the last mount on `mountpoint`, or null. Fields: id, parent, MAJOR:MINOR, root, mountpoint, … */
@@ -15,11 +16,6 @@ export function deviceOfMount(mountinfo: string, mountpoint: string): string | n
     if (fields[4] !== undefined && unescapeOctal(fields[4]) === mountpoint) found = fields[2] ?? null;
   }
   return found;
-}
-
-/** Space, tab, newline and backslash appear as \ooo. Bytes above 127 appear as they are. */
-function unescapeOctal(field: string): string {
-  return field.replace(/\\([0-7]{3})/g, (_, digits: string) => String.fromCharCode(Number.parseInt(digits, 8)));
 }
 
 /** True when set. Without the right to (not root, no sysfs) it says so in the log and the mount stays as it is. */

@@ -12,7 +12,7 @@ import { resolve as resolvePath } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { openChangesFile } from "@cfs/client";
-import { CfsError, listMounts, mountAt, placeOf, shellWord, SteadyClock, systemClock } from "@cfs/core";
+import { CfsError, isInside, listMounts, mountAt, placeOf, shellWord, SteadyClock, systemClock } from "@cfs/core";
 import type { Address, LogLevel, MountEntry } from "@cfs/core";
 import { fuseMount, fuseUnmount, supervisorPath } from "@cfs/native";
 import { serverText } from "@cfs/rpc";
@@ -166,10 +166,6 @@ async function checkServer({ server, home }: MountOptions, mountpoint: string): 
     "INVALID",
     `${mountpoint} contains the drive ${hidden} of this server, which a mount there would hide; choose another directory`,
   );
-}
-
-function isInside(path: string, directory: string): boolean {
-  return path === directory || path.startsWith(directory === "/" ? "/" : `${directory}/`);
 }
 
 export async function mountCfs(options: MountOptions, isForeground: boolean, signal: AbortSignal): Promise<Mounted> {

@@ -8,17 +8,18 @@ import { dirname, resolve } from "node:path";
 import {
   CfsError,
   countBetween,
+  isInside,
   oneOf,
   parseDuration,
-  parseSize,
   parseScrubPeriod,
+  parseSize,
   parseSwitch,
   readConfigText,
   scrubPeriodMsDefault,
   typedPath,
   within,
 } from "@cfs/core";
-import { isInside, realPath } from "./paths.ts";
+import { realPath } from "./paths.ts";
 import { refusal } from "./refusal.ts";
 
 const placements = ["mostfree", "roundrobin", "lfs", "pfrd", "epmfs"] as const;

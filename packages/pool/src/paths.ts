@@ -28,10 +28,6 @@ export function childPath(directory: string, name: string): string {
   return directory === "" ? name : `${directory}/${name}`;
 }
 
-export function isInside(path: string, directory: string): boolean {
-  return path === directory || path.startsWith(directory === "/" ? "/" : `${directory}/`);
-}
-
 /** Resolves the symbolic links of an absolute path, as far as it can be reached. */
 export function realPath(path: string): string {
   try {

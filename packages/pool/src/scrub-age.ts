@@ -1,5 +1,5 @@
 /** For how long the data of a pool has been unchecked. It comes from memory, and wakes no drive. */
-import { type Clock, isFromTheFuture, isScrubOverdue } from "@cfs/core";
+import { isFromTheFuture, isScrubOverdue, wallMs } from "@cfs/core";
 import type { ScrubRecord } from "./catalog/catalog.ts";
 import type { Store } from "./store.ts";
 
@@ -11,11 +11,6 @@ export interface ScrubAge {
   /** False until the first scrub of this release has ended. */
   readonly isScrubbed: boolean;
   readonly isOverdue: boolean;
-}
-
-export function wallMs(clock: Clock): number {
-  const { sec, nsec } = clock.wallTime();
-  return sec * 1000 + Math.floor(nsec / 1e6);
 }
 
 /** A pool of an earlier release counts from now, so an upgrade raises no alarm. */

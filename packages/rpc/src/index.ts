@@ -33,7 +33,7 @@ export { localConnectName } from "./local-socket.ts";
 export { pidSpace } from "./pid-space.ts";
 export type { CallContext, Handlers, MessageCodec, Method, ServerStreamMethod, UnaryMethod } from "./service.ts";
 export type { JsonObject, WireStruct } from "./struct-json.ts";
-export { callServerStream, callUnary, UnaryClient } from "./unary-client.ts";
+export { callUnary, UnaryClient } from "./unary-client.ts";
 export { serveUnary } from "./unary-server.ts";
 export { jsonOf, structOf } from "./struct-json.ts";
 export { fabricVersion } from "./fabric/control-format.ts";

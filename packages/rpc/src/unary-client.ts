@@ -222,18 +222,3 @@ export async function callUnary<Request, Reply>(
   const timeoutMs = Math.max(1, options.timeoutMs - (parts.clock.monotonicMs() - startMs));
   return await client.call(method, request, { ...options, timeoutMs });
 }
-
-/**
- * As `callUnary`, for many replies; `connectTimeoutMs` is for connecting alone, since the stream
- * may have no deadline.
- */
-export async function* callServerStream<Request, Reply>(
-  parts: UnaryClientParts,
-  address: Address,
-  method: ServerStreamMethod<Request, Reply>,
-  request: Request,
-  options: CallOptions & { readonly connectTimeoutMs: number },
-): AsyncGenerator<Reply, void, void> {
-  await using client = await UnaryClient.open(parts, address, { ...options, timeoutMs: options.connectTimeoutMs });
-  yield* client.stream(method, request, options);
-}

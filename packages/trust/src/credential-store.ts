@@ -4,7 +4,7 @@
  */
 import { chmodSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { CfsError } from "@cfs/core";
+import { type Address, CfsError, formatAddress } from "@cfs/core";
 import { fingerprintOf } from "./certificates.ts";
 import { decodeCredentials, encodeCredentials } from "./client-credentials.ts";
 import type { ClientCredentials } from "./client-credentials.ts";
@@ -20,19 +20,10 @@ export function isLoopback(host: string): boolean {
   return loopback.has(host) || host.startsWith("127.");
 }
 
-interface HostAndPort {
-  readonly host: string;
-  readonly port: number;
-}
-
 export interface Candidate {
   readonly credentials: ClientCredentials;
   /** It lists the address. Several do, if one cluster has taken the place of another. */
   readonly isNamed: boolean;
-}
-
-function textOf({ host, port }: HostAndPort): string {
-  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
 export class CredentialStore {
@@ -110,8 +101,8 @@ export class CredentialStore {
    * Those that may be of the cluster at HOST:PORT. A user may call its nodes by names that nobody
    * has written down. But a server on this machine needs no certificates unless one names it.
    */
-  candidates(server: HostAndPort): Candidate[] {
-    const address = textOf(server).toLowerCase();
+  candidates(server: Address): Candidate[] {
+    const address = formatAddress(server).toLowerCase();
     return this.all()
       .map((credentials) => ({ credentials, isNamed: credentials.addresses.some((one) => one.toLowerCase() === address) }))
       .filter(({ isNamed }) => isNamed || !isLoopback(server.host))
@@ -119,8 +110,8 @@ export class CredentialStore {
   }
 }
 
-export function noCertificateFor(server: HostAndPort): CfsError {
-  const address = textOf(server);
+export function noCertificateFor(server: Address): CfsError {
+  const address = formatAddress(server);
   return new CfsError("KEY_REJECTED", `this user has no certificate for ${address}`, {
     details: { next: `get a token there (cfs admin token create --client), then: cfs mount --server ${address} --token TOKEN DIR` },
   });

@@ -1,10 +1,8 @@
 /** The answer of `cfs info` for people: the verdict first, then the places that explain it. */
 import type { FileInfoReply, Losses } from "@cfs/api";
-import { formatBytes, formatCount, mountName } from "@cfs/core";
+import { counted, formatBytes, formatCount, mountName } from "@cfs/core";
 import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
-
-const counted = (count: number, word: string): string => `${formatCount(count)} ${word}${count === 1 ? "" : "s"}`;
 
 function lossesText({ drives, servers, domains }: Losses, domainLabel: string): string {
   const kinds = [[drives, "drive"], [servers, "server"], ...(domainLabel === "" ? [] : [[domains, domainLabel] as const])] as const;

@@ -4,7 +4,7 @@
  */
 import { mayFailOf } from "@cfs/api";
 import type { Client, Drive, DriveState, Node, NodeRole, StatusReply } from "@cfs/api";
-import { formatBytes, formatCount, formatDuration, releasesOf, serverReleasesText, shownText } from "@cfs/core";
+import { counted, formatBytes, formatCount, formatDuration, releasesOf, serverReleasesText, shownText } from "@cfs/core";
 import type { HealthLevel, NodeDetails } from "@cfs/server";
 import { clientName, clientState, printWaits } from "../mount/mount-waits.ts";
 import { right } from "../output/output.ts";
@@ -202,14 +202,14 @@ export function scrubRows({ scrub }: NodeDetails): [string, string][] {
 function snapshotRows({ snapshots }: NodeDetails): string[][] {
   if (snapshots === undefined || snapshots.count + snapshots.scheduleCount === 0) return [];
   const { count, heldBytes, scheduleCount } = snapshots;
-  const schedules = `${formatCount(scheduleCount)} schedule${scheduleCount === 1 ? "" : "s"}`;
+  const schedules = counted(scheduleCount, "schedule");
   return [["snapshots", `${formatCount(count)}; only they hold ${formatBytes(heldBytes)} of file data; ${schedules}`]];
 }
 
 function rows(status: StatusReply, details: NodeDetails): string[][] {
   const { journal, packing, segments, repair, reencode, reads, layout, memory, io } = details;
   return [
-    ["cluster", `${status.clusterId}, ${formatCount(details.shards)} shard${details.shards === 1 ? "" : "s"}`],
+    ["cluster", `${status.clusterId}, ${counted(details.shards, "shard")}`],
     ["node", `${status.nodeId}, cfs ${status.version}, ${uptimeText(status)}`],
     ["files", `${formatCount(details.inodes)} inodes; free space for ${formatBytes(status.availableBytes)} of user data`],
     ...snapshotRows(details),

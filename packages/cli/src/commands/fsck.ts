@@ -3,7 +3,7 @@
  * only, unless `--repair`.
  */
 import type { FsckProgress } from "@cfs/api";
-import { formatCount, shownText } from "@cfs/core";
+import { counted, formatCount, shownText } from "@cfs/core";
 import type { Command } from "commander";
 import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
 import { exitCodes } from "../exit.ts";
@@ -42,7 +42,7 @@ export async function runFsck({ server, repair }: FsckFlags, ui: Ui): Promise<bo
     const { problemsFound, problemsRepaired } = last ?? { problemsFound: 0, problemsRepaired: 0 };
     ui.result({ problemsFound, problemsRepaired, findings, isClean: problemsFound === problemsRepaired }, () => {
       if (problemsFound === 0) ui.print("clean: all names, records and counters agree; only cfs admin scrub reads the file data");
-      else ui.print(`${formatCount(problemsFound)} problem${problemsFound === 1 ? "" : "s"}, ${formatCount(problemsRepaired)} repaired`);
+      else ui.print(`${counted(problemsFound, "problem")}, ${formatCount(problemsRepaired)} repaired`);
     });
     return problemsFound === problemsRepaired;
   });

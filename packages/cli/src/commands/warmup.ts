@@ -1,7 +1,7 @@
 /** `cfs warmup`: has the servers fetch evicted files from the S3 tier before programs need them. */
 import { open, realpath } from "node:fs/promises";
 import type { TierProgress } from "@cfs/api";
-import { formatBytes, formatCount } from "@cfs/core";
+import { counted, formatBytes } from "@cfs/core";
 import type { Command } from "commander";
 import { serversOfMount } from "../admin/mount-servers.ts";
 import { pathInMount } from "../input/cluster-path.ts";
@@ -21,8 +21,7 @@ async function runWarmup(named: string, ui: Ui, ended: Ended): Promise<void> {
   await using root = await open(mount.mountpoint);
   await root.sync();
   const steps: TierWork["steps"] = (admin) => admin.warmup({ path });
-  const summary = ({ doneBytes, fileCount }: TierProgress): string =>
-    `fetched ${formatBytes(doneBytes)} for ${formatCount(fileCount)} file${fileCount === 1 ? "" : "s"}`;
+  const summary = ({ doneBytes, fileCount }: TierProgress): string => `fetched ${formatBytes(doneBytes)} for ${counted(fileCount, "file")}`;
   await runTierWork(server, { steps, summary }, ui, ended);
 }
 

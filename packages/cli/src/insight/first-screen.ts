@@ -5,7 +5,7 @@
  */
 import { verdictOf } from "@cfs/api";
 import type { Reason, StatusReply, Verdict } from "@cfs/api";
-import { formatBytes, formatCount, releasesOf } from "@cfs/core";
+import { counted, formatBytes, formatCount, releasesOf } from "@cfs/core";
 import { printDarkPaths } from "../admin/dark-paths.ts";
 import { detailsOf, driveWord, reductionRows, scrubRows, styleByLevel, uptimeText } from "../admin/server-status.ts";
 import type { Ui } from "../output/output.ts";
@@ -14,10 +14,6 @@ import { lagText } from "../tier/tier-status.ts";
 const perKindMax = 3;
 const notesMax = 3;
 const noteCharsMax = 158;
-
-function counted(count: number, word: string): string {
-  return `${formatCount(count)} ${word}${count === 1 ? "" : "s"}`;
-}
 
 function sentenceOf({ text, advice }: Reason): string {
   return advice === "" ? text : `${text}; ${advice}`;

@@ -4,7 +4,7 @@
  * Invariant: they fit into the given size. A long path loses its beginning, which says the least.
  */
 import type { Load, PathLoad, TopReply } from "@cfs/api";
-import { formatBytes, formatCount, shownText } from "@cfs/core";
+import { counted, formatBytes, formatCount, shownText } from "@cfs/core";
 import type { Paint } from "../output/output.ts";
 
 export interface TopView {
@@ -73,7 +73,7 @@ function sharesOf(lengths: readonly number[], lineCount: number): number[] {
 export function topLines(top: TopReply, view: TopView): string[] {
   const { columns, rows, paint } = view;
   const [operations, read, written] = figuresOf(top.total);
-  const mounts = `${formatCount(top.mountCount)} mount${top.mountCount === 1 ? "" : "s"}`;
+  const mounts = counted(top.mountCount, "mount");
   const lines = [paint("bold", `${mounts}: ${operations} ops/s, ${read}/s read, ${written}/s written`.slice(0, columns))];
   const sections = sectionsOf(top, view).filter(([, list]) => list.length > 0);
   const shares = sharesOf(

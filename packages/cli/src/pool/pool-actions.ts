@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { assert, formatBytes, formatCount, formatDuration, placeOf, shownText } from "@cfs/core";
+import { assert, counted, formatBytes, formatCount, formatDuration, placeOf, shownText } from "@cfs/core";
 import {
   type Answer,
   ask,
@@ -52,10 +52,6 @@ export interface PoolFlags extends HttpFlags {
 function statusIn(answer: Answer): PoolStatus {
   assert(answer.type === "status", "the answer is a status");
   return answer.status;
-}
-
-function counted(count: number, word: string): string {
-  return `${formatCount(count)} ${word}${count === 1 ? "" : "s"}`;
 }
 
 export class PoolActions {

@@ -1,13 +1,13 @@
 /** Which drives are encrypted, with which master keys, and what is left to do. */
 import type { DriveEncryption } from "@cfs/api";
-import { formatBytes } from "@cfs/core/format";
+import { counted, formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
 import { Command } from "../parts/command.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
-import { counted, shown } from "../text.ts";
+import { shown } from "../text.ts";
 
 const columns: readonly Column<DriveEncryption>[] = [
   { title: "Drive", kind: "name", cell: ({ path, driveId }) => shown(path || driveId.slice(0, 8)) },

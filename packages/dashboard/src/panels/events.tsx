@@ -1,12 +1,13 @@
 /** What has happened to the cluster, the newest first. */
 import type { ClusterEvent } from "@cfs/api";
+import { counted } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { base, useCall } from "../api.ts";
 import { Choice } from "../parts/choice.tsx";
 import { Icon } from "../parts/icon.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
-import { clockTime, counted, sentence } from "../text.ts";
+import { clockTime, sentence } from "../text.ts";
 
 const filters = [
   [false, "All"],

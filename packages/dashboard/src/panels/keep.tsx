@@ -1,12 +1,12 @@
 /** How long files stay: at least by retention, and at most in cache directories. */
 import type { CacheInfo, RetentionDefaultInfo } from "@cfs/api";
-import { formatBytes } from "@cfs/core/format";
+import { counted, formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
-import { counted, duration, shown } from "../text.ts";
+import { duration, shown } from "../text.ts";
 
 const defaultColumns: readonly Column<RetentionDefaultInfo>[] = [
   { title: "Directory", kind: "name", cell: ({ path }) => shown(path) },

@@ -1,6 +1,6 @@
 /** Who owns the bytes below a directory, and how old they are. */
 import type { AgeSums, FileSums } from "@cfs/api";
-import { formatBytes, formatCount } from "@cfs/core/format";
+import { counted, formatBytes, formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { useCall } from "../api.ts";
@@ -10,7 +10,7 @@ import { Meter } from "../parts/meter.tsx";
 import { Empty, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
-import { counted, percent, userName } from "../text.ts";
+import { percent, userName } from "../text.ts";
 
 interface Share {
   readonly name: string;

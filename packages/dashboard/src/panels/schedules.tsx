@@ -1,12 +1,12 @@
 /** What keeps old data by itself: schedules of snapshots, and the trash. */
 import type { ScheduleInfo } from "@cfs/api";
-import { formatBytes } from "@cfs/core/format";
+import { counted, formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
-import { counted, duration, moment, sentence, shown } from "../text.ts";
+import { duration, moment, sentence, shown } from "../text.ts";
 
 const columns: readonly Column<ScheduleInfo>[] = [
   { title: "Directory", kind: "name", cell: ({ path }) => shown(path) },

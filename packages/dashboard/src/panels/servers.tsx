@@ -1,6 +1,6 @@
 /** Each server with its drives, by rack. The servers need no majority; their drives do. */
 import type { Drive, DriveState, Node, NodeRole } from "@cfs/api";
-import { formatBytes } from "@cfs/core/format";
+import { counted, formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { detailsOf, unlessSilent, useNodes, useStatus } from "../api.ts";
@@ -8,7 +8,7 @@ import { Badge } from "../parts/badge.tsx";
 import type { Tone } from "../parts/badge.tsx";
 import { Meter, toneOfFullness } from "../parts/meter.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
-import { counted, percent, sentence, shown } from "../text.ts";
+import { percent, sentence, shown } from "../text.ts";
 
 const driveStates: Readonly<Record<DriveState, readonly [Tone, string]>> = {
   DRIVE_UNKNOWN: ["plain", "unknown"],

@@ -1,6 +1,6 @@
 /** The directories that this cluster replicates with other sites, and their conflicts. */
 import type { SiteConflictInfo, SiteInfo } from "@cfs/api";
-import { formatBytes } from "@cfs/core/format";
+import { counted, formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
 import { Badge } from "../parts/badge.tsx";
@@ -9,7 +9,7 @@ import { Command } from "../parts/command.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
-import { counted, duration, moment, sentence, shown } from "../text.ts";
+import { duration, moment, sentence, shown } from "../text.ts";
 
 const tones: Readonly<Record<SiteInfo["state"], Tone>> = {
   invited: "plain",

@@ -1,6 +1,6 @@
 /** The snapshots, with the space that each one holds. */
 import type { SnapshotInfo } from "@cfs/api";
-import { formatBytes } from "@cfs/core/format";
+import { counted, formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
 import { Badge } from "../parts/badge.tsx";
@@ -9,7 +9,7 @@ import { Meter } from "../parts/meter.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
-import { counted, moment, shown } from "../text.ts";
+import { moment, shown } from "../text.ts";
 
 function columnsOf(heldBytes: number): Column<SnapshotInfo>[] {
   return [

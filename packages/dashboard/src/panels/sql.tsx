@@ -1,6 +1,6 @@
 /** Any question to the index, in SQL. */
 import type { IndexQueryReply } from "@cfs/api";
-import { formatCount } from "@cfs/core/format";
+import { counted, formatCount } from "@cfs/core/format";
 import { useMutation } from "@tanstack/preact-query";
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
@@ -9,7 +9,7 @@ import type { CallError, RequestOf } from "../api.ts";
 import { IndexAge, NotReady } from "../parts/indexed.tsx";
 import { Empty, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
-import { counted, shown } from "../text.ts";
+import { shown } from "../text.ts";
 
 type Row = readonly unknown[];
 type Result = Omit<IndexQueryReply, "rows"> & { readonly rows: readonly Row[] };

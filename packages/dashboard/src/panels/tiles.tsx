@@ -1,10 +1,9 @@
 /** The four figures of the overview. Each leads to the page that explains it. */
-import { formatBytes, formatCount } from "@cfs/core/format";
+import { counted, formatBytes, formatCount } from "@cfs/core/format";
 import type { ComponentChildren, JSX } from "preact";
 import { base, detailsOf, unlessSilent, useNodes, useStatus } from "../api.ts";
 import { Meter, toneOfFullness } from "../parts/meter.tsx";
 import { Loaded, Panel } from "../parts/panel.tsx";
-import { counted } from "../text.ts";
 
 const marksMax = 48;
 

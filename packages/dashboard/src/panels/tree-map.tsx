@@ -1,6 +1,6 @@
 /** The directories below one directory, each with an area as large as its bytes. */
 import type { IndexUsageReply } from "@cfs/api";
-import { formatBytes, formatCount } from "@cfs/core/format";
+import { counted, formatBytes, formatCount } from "@cfs/core/format";
 import { hierarchy, treemap } from "d3-hierarchy";
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
@@ -11,7 +11,7 @@ import { Meter } from "../parts/meter.tsx";
 import { Empty, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
-import { counted, percent, shown } from "../text.ts";
+import { percent, shown } from "../text.ts";
 
 interface Area {
   readonly name: string;

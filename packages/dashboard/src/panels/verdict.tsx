@@ -1,11 +1,12 @@
 /** The health of the cluster, why it is so, and what to run next. It needs no majority. */
 import type { Reason, Verdict } from "@cfs/api";
+import { counted } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useHealth, useNodes } from "../api.ts";
 import { Command } from "../parts/command.tsx";
 import { Icon } from "../parts/icon.tsx";
 import { Loaded, Panel } from "../parts/panel.tsx";
-import { counted, sentence, shown } from "../text.ts";
+import { sentence, shown } from "../text.ts";
 
 const reasonsAtFirst = 4;
 

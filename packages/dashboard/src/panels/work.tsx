@@ -1,6 +1,6 @@
 /** Data that moves: rebuilds, drains and drives that leave, and the other work of the servers. */
 import type { StatusReply, WorkerReport } from "@cfs/api";
-import { formatBytes, formatCount } from "@cfs/core/format";
+import { counted, formatBytes, formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { detailsOf, useCall, useStatus } from "../api.ts";
 import { Badge } from "../parts/badge.tsx";
@@ -8,7 +8,7 @@ import { Meter } from "../parts/meter.tsx";
 import { Loaded, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
-import { counted, duration, percent, shown } from "../text.ts";
+import { duration, percent, shown } from "../text.ts";
 
 interface Move {
   readonly title: string;

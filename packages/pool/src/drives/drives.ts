@@ -5,10 +5,9 @@
  * of a drive that was removed.
  */
 import { constants } from "node:os";
-import { assert, CfsError, type Logger } from "@cfs/core";
+import { assert, CfsError, isInside, type Logger } from "@cfs/core";
 import type { Body } from "../catalog/body.ts";
 import type { Catalog } from "../catalog/catalog.ts";
-import { isInside } from "../paths.ts";
 import { errnoText, refusal } from "../refusal.ts";
 import { Drive } from "./drive.ts";
 import { readLabels } from "./label.ts";

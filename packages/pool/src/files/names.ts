@@ -1,7 +1,7 @@
 /**
  * Changes of names and attributes. The namespace judges and applies them, and the mirror follows.
  */
-import { type ClientId, type InodeNumber, type Name, rootInode } from "@cfs/core";
+import { type ClientId, type InodeNumber, isInside, type Name, rootInode } from "@cfs/core";
 import { applyCommand, type Command } from "@cfs/namespace";
 import type { Awaitable, Caller, NewNode } from "@cfs/vfs";
 import { quickError, quickErrorOf } from "@cfs/vfs/rules";
@@ -9,7 +9,7 @@ import { type Body, ownDirectory } from "../catalog/body.ts";
 import type { Item, Link, Tree } from "../catalog/tree.ts";
 import type { Drive } from "../drives/drive.ts";
 import type { Commits } from "../parity/commits.ts";
-import { bytePath, isInside } from "../paths.ts";
+import { bytePath } from "../paths.ts";
 import type { Store } from "../store.ts";
 import { type Bodies, noSpace } from "./bodies.ts";
 

@@ -5,11 +5,11 @@
  * Invariants: the recorded progress passes a stripe only after its repairs, and only while all
  * drives are there. While nothing is due, it reads and writes nothing.
  */
-import { inParallel, scrubDueMs, scrubRate } from "@cfs/core";
+import { inParallel, scrubDueMs, scrubRate, wallMs } from "@cfs/core";
 import type { Body } from "../catalog/body.ts";
 import type { ScrubRecord } from "../catalog/catalog.ts";
 import type { Pool } from "../pool.ts";
-import { scrubAgeOf, scrubRecordOf, wallMs } from "../scrub-age.ts";
+import { scrubAgeOf, scrubRecordOf } from "../scrub-age.ts";
 import { statusOf } from "./check-names.ts";
 import type { Job } from "./job.ts";
 import { endPass, isUntouched, Scrub } from "./scrub.ts";

@@ -8,7 +8,7 @@
  * each file whose time or size shows that a program has changed it on its drive.
  */
 import type { BigIntStats } from "node:fs";
-import { CfsError, inParallel } from "@cfs/core";
+import { CfsError, inParallel, wallMs } from "@cfs/core";
 import { FileBatch } from "@cfs/native/files";
 import type { Body } from "../catalog/body.ts";
 import type { Piece, Stripe } from "../catalog/stripe-format.ts";
@@ -19,7 +19,6 @@ import { syncBodies } from "../parity/data-writer.ts";
 import { weighted } from "../parity/parity-writer.ts";
 import { shownPath } from "../paths.ts";
 import type { Pool } from "../pool.ts";
-import { wallMs } from "../scrub-age.ts";
 import { hasOtherTime, NameCheck, statusOf } from "./check-names.ts";
 import type { Job } from "./job.ts";
 import { connect, heal } from "./rebuild.ts";

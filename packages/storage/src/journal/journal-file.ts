@@ -10,6 +10,7 @@ import type { Io, IoFile } from "../device/io.ts";
 import type { DriveState } from "./journal-drives.ts";
 import type { Crc32c, FileHeader, RecordInfo } from "./journal-format.ts";
 import {
+  asBuffer,
   blockBytes,
   decodeRecord,
   encodeRecord,
@@ -77,10 +78,6 @@ export class LogFile {
     const at = this.copies.findIndex((copy) => copy.state === state);
     return at === -1 ? null : (this.copies.splice(at, 1)[0] as FileCopy);
   }
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
 /** Fills as much of `target` as the file has; a short file reads as zeros behind its end. */

@@ -97,7 +97,7 @@ export function recordSpanBytes(headBytes: number, payloadBytes: number): number
   return roundUp(recordHeaderBytes + headBytes + payloadBytes, 8);
 }
 
-function asBuffer(bytes: Uint8Array): Buffer {
+export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
