@@ -3,6 +3,4 @@
  * program itself.
  */
 export { exitCodes } from "./exit.ts";
-export type { ExitCode } from "./exit.ts";
 export { commandTree, runCli } from "./program.ts";
-export type { Terminal } from "./output/output.ts";

@@ -1,15 +1,13 @@
 /** FUSE: a Vfs as a mounted file system of this machine. */
 export type { Awaited } from "./awaited-change.ts";
-export type { Device, DeviceHandlers, DeviceLayout } from "./device.ts";
-export { fuseErrnoByCode } from "./errno.ts";
+export type { Device } from "./device.ts";
 export type { Negotiated } from "./init.ts";
 export { MeasuredDevice } from "./measured-device.ts";
 export { mountFuse } from "./mount.ts";
-export type { FuseMount, MountOptions, MountParts } from "./mount.ts";
-export type { Presented } from "./encode.ts";
+export type { FuseMount, MountOptions } from "./mount.ts";
 export type { SessionOptions } from "./options.ts";
 export { FuseSession } from "./session.ts";
-export type { SessionParts, SessionStatistics } from "./session.ts";
+export type { SessionParts } from "./session.ts";
 export { deviceOfMount, setReadAhead } from "./readahead.ts";
 export { notifyThreadsMax } from "./invalidate.ts";
 export { forgetInheritedCaches } from "./inherited-caches.ts";

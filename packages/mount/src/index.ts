@@ -7,7 +7,6 @@ export { queryMount } from "./control-socket.ts";
 export { isOwnFlag, mountFlags } from "./mount-flags.ts";
 export { cacheModes, mountCfs, unmountCfs } from "./mount.ts";
 export { upgradeMount } from "./upgrade.ts";
-export type { CallListener } from "./calls/call-mount.ts";
 export type { MountAnswer, MountStatus } from "./control-socket.ts";
 export type { MountFlag } from "./mount-flags.ts";
 export type { CacheMode, Mounted, MountOptions } from "./mount.ts";

@@ -18,7 +18,6 @@ export type {
   Connection,
   Frame,
   Listener,
-  OnConnection,
   PayloadPool,
   ReceivedFrame,
   ServerAddress,

@@ -1,9 +1,9 @@
 /** A storage node: the engine, its admin service, and the composition root of `cfs server`. */
 export type { NodeDetails } from "./admin/details.ts";
-export type { Health, HealthFacts, HealthLevel } from "./admin/health.ts";
+export type { Health, HealthLevel } from "./admin/health.ts";
 export { endAnyway, endStopped } from "./end-anyway.ts";
 export { startServer } from "./main.ts";
-export type { RunningServer, ServerEvents, ServerOptions } from "./main.ts";
+export type { RunningServer, ServerOptions } from "./main.ts";
 export { serverFormats } from "./formats.ts";
 export { checkDrive, diskAccess, greetBucket } from "./checks.ts";
 export { connectionsOfThisProcess } from "./process-limits.ts";

@@ -1,6 +1,5 @@
 /** The SMB gateway: the Samba of this machine on a mount of its own. */
 export { disconnectClient, listClients } from "./clients.ts";
-export type { SmbClient } from "./clients.ts";
 export { runningGateways } from "./places.ts";
 export { parseShareName } from "./samba-config.ts";
 export { startSmbGateway } from "./smb-gateway.ts";

@@ -13,7 +13,6 @@ export { seededRandom } from "./device/seeded-random.ts";
 export { Containers } from "./segment/containers.ts";
 export type { DrivePresence, FragmentDrive } from "./segment/fragment-drive.ts";
 export { LocalDrive } from "./segment/local-drive.ts";
-export type { LocalDriveOptions } from "./segment/local-drive.ts";
 export { NodeContainers } from "./segment/node-containers.ts";
 export { domainOf, isAsSafe, layoutOver, safety, safetyOf } from "./segment/placement.ts";
 export type { PlacedDrive } from "./segment/placement.ts";

@@ -36,7 +36,6 @@ export type {
   Time,
   Vfs,
   VfsWait,
-  ViewedRange,
   WriteOptions,
 } from "./vfs.ts";
 export { isSwapName, oldSwapName, swapName } from "./operations/name-swaps.ts";
@@ -47,7 +46,7 @@ export type { Conflict, Conflicts, Finding } from "./outages/conflicts.ts";
 export { BrowsingVfs } from "./snapshots/browsing-vfs.ts";
 export { shownNumberOf, SnapshotFiles, snapshotsName } from "./snapshots/snapshot-files.ts";
 export type { SnapshotFile, SnapshotPlace } from "./snapshots/snapshot-files.ts";
-export type { SnapshotRemote, ViewRemote } from "./snapshots/snapshot-records.ts";
+export type { SnapshotRemote } from "./snapshots/snapshot-records.ts";
 export { clone, unfinishedMark } from "./applier/clone.ts";
 export { gather } from "./gather/gather.ts";
 export type { Gathered, GatherRequest } from "./gather/gather.ts";
