@@ -1,4 +1,4 @@
-/** The report of a gateway as metrics. docs/operating/nfs.md lists them. */
+/** The report of a gateway as metrics. docs/operating/metrics.md lists them. */
 import type { MetricSet } from "@cfs/metrics";
 import type { GatewayReport } from "./gateway-control.ts";
 

@@ -2,7 +2,7 @@
  * The metrics of a node that serves. The coordinator adds those of the cluster. Everything is read
  * from the parts when somebody scrapes; nothing is kept twice.
  *
- * Invariant: names end in their unit, counters in `_total`; each is described in
+ * Invariant: names end in their unit, counters in `_total`; each is listed in
  * docs/operating/metrics.md.
  */
 import type { Drive, Rate, TierStatus, WebhookInfo } from "@cfs/api";

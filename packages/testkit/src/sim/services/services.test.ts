@@ -8,23 +8,21 @@ const page = readFileSync(new URL("../../../../../docs/operating/together.md", i
 
 /** Each as its row, its column and its text. */
 function cellsOf(text: string): (readonly [string, string, string])[] {
-  const tables = text.match(/^\| with \|.*\n(?:\|.*\n)+/gm) ?? [];
-  return tables.flatMap((table) => {
-    const lines = table.trimEnd().split("\n");
-    const [head = [], , ...rows] = lines.map((line) => line.split("|").map((cell) => cell.trim()));
-    const columns = head.slice(2, -1).map((link) => link.replace(/^\[(\w+)\].*/, "$1"));
-    return rows.flatMap(([, row = "", ...cells]) => columns.map((column, at) => [row, column, cells[at] ?? ""] as const));
-  });
+  const lines = text.match(/^\|.*/gm) ?? [];
+  const [head = [], , ...rows] = lines.map((line) =>
+    line
+      .replaceAll(/\[(\w+)\]\S+/g, "$1")
+      .slice(2, -2)
+      .split(" | "),
+  );
+  return rows.flatMap(([row = "", ...cells]) => cells.map((cell, at) => [row, head[at + 1] ?? "", cell] as const));
 }
 
 test("the table has one verdict for each pair of the services that the tests switch", () => {
   const cells = cellsOf(page);
-  const wanted = services.flatMap((row) => services.map((column) => `${row} ${column}`));
-  expect(cells.map(([row, column]) => `${row} ${column}`).toSorted()).toEqual(wanted.toSorted());
-  for (const [pair, [[row, column, text] = [], mirrored]] of Map.groupBy(cells, ([one, other]) => pairName(one, other))) {
-    expect(text, pair).toMatch(row === column ? /^$/ : /^(?:works|(?:works so|refused) \(\d+\))$/);
-    expect(mirrored?.[2] ?? "", pair).toBe(text);
-  }
+  const wanted = services.flatMap((row, at) => services.slice(0, at).map((column) => pairName(row, column)));
+  expect(cells.map(([row, column]) => pairName(row, column)).toSorted()).toEqual(wanted.toSorted());
+  for (const [row, column, text] of cells) expect(text, pairName(row, column)).toMatch(/^(?:works|(?:refused )?\(\d+\))$/);
 });
 
 test("each note of the table exists and is used", () => {
