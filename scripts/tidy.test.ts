@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { arrowRule, arrows } from "./tidy/arrows.ts";
 import { circleRule } from "./tidy/circles.ts";
-import { citationRule, errorPageRule, linkRule, readmeRule } from "./tidy/docs.ts";
+import { citationRule, errorPageRule, linkRule, metricsPageRule, readmeRule } from "./tidy/docs.ts";
 import { leftoverRule } from "./tidy/leftovers.ts";
 import { type Finding, Project, type Rule } from "./tidy/project.ts";
 import { purityRule } from "./tidy/purity.ts";
@@ -302,9 +302,31 @@ test("packages without README and links that lead nowhere", () => {
   expect(check(readmeRule, { "packages/core/package.json": "{}", "native/package.json": "{}", "native/README.md": "" })).toEqual([
     "packages/core/README.md:- every package has a README",
   ]);
-  const text = "[a](../b.md) [b](c.md#x) [c](#here) [d](https://x.y) [e](nested)\n[f](gone.md)";
-  expect(check(linkRule, { "docs/a.md": text, "b.md": "", "docs/c.md": "", "docs/nested/x.md": "" })).toEqual([
+  const text = "[a](../b.md) [b](c.md#x) [c](#here) [d](https://x.y) [e](nested)\n[f](gone.md)\n# Here";
+  expect(check(linkRule, { "docs/a.md": text, "b.md": "", "docs/c.md": "# X", "docs/nested/x.md": "" })).toEqual([
     "docs/a.md:2 the link to gone.md leads nowhere",
+  ]);
+});
+
+test("an anchor needs a heading, and a comment in an example is none", () => {
+  const text = "## `cfs du`, and NFS 4.2\n```sh\n# run\n```\n[a](#cfs-du-and-nfs-42) [b](#run)";
+  expect(check(linkRule, { "a.md": text, "b.md": "[c](a.md#gone)" })).toEqual([
+    "a.md:5 the link to #run leads nowhere",
+    "b.md:1 the link to a.md#gone leads nowhere",
+  ]);
+});
+
+test("the page of metrics has those of the code, and no others", () => {
+  expect(
+    check(metricsPageRule, {
+      "packages/a/src/a.ts": 'gauge("cfs_a_up"); gauge("cfs_a_new"); gauge("cfs_old");',
+      "packages/a/src/b.ts": 'const rows = [["open", "Open files"]]; gauge(`cfs_b_${name}`);',
+      "packages/a/src/a.test.ts": 'gauge("cfs_of_a_test");',
+      "docs/operating/metrics.md": "| by `node` | `cfs_a_` | `up{node}`, `gone` |\n| b | `cfs_` | `b_open` |\n`cfs_old`",
+    }),
+  ).toEqual([
+    "docs/operating/metrics.md:- cfs_a_new is not listed: add it to a row",
+    "docs/operating/metrics.md:- cfs_a_gone is no metric of the code",
   ]);
 });
 

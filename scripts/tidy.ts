@@ -12,7 +12,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { arrowRule } from "./tidy/arrows.ts";
 import { circleRule } from "./tidy/circles.ts";
-import { citationRule, errorPageRule, linkRule, readmeRule } from "./tidy/docs.ts";
+import { citationRule, errorPageRule, linkRule, metricsPageRule, readmeRule } from "./tidy/docs.ts";
 import { leftoverRule } from "./tidy/leftovers.ts";
 import { Project, type Rule } from "./tidy/project.ts";
 import { purityRule } from "./tidy/purity.ts";
@@ -45,6 +45,7 @@ function check(isUpdate: boolean): number {
     sizeRule(ratchet.lines),
     leftoverRule,
     errorPageRule,
+    metricsPageRule,
     readmeRule,
     linkRule,
     citationRule,

@@ -1,12 +1,13 @@
 /**
- * Documentation that must keep step with the code: error codes, package READMEs, links between
- * files.
+ * Documentation that must keep step with the code: error codes, metrics, package READMEs, links
+ * between files. scripts/manual.test.ts checks the commands.
  */
 import { dirname, join, normalize } from "node:path";
-import { type Finding, nameOf, type Project, type SyntaxNode, childOf, walk } from "./project.ts";
+import { type Finding, isTestFile, nameOf, type Project, type SyntaxNode, childOf, walk } from "./project.ts";
 
 const errorsSource = "packages/core/src/errors.ts";
 const errorsPage = "docs/operating/errors.md";
+const metricsPage = "docs/operating/metrics.md";
 
 /** The table `errnoByCode` as it stands in the source. */
 export function errorCodes(project: Project): ReadonlyMap<string, number> {
@@ -58,20 +59,59 @@ export function readmeRule(project: Project): readonly Finding[] {
     .map((path) => ({ path, line: null, message: "every package has a README" }));
 }
 
-/** Relative links in Markdown point at files (or folders that hold files) of the repository. */
-export function linkRule(project: Project): readonly Finding[] {
-  const exists = (target: string): boolean =>
-    project.has(target) || project.paths.some((path) => path.startsWith(`${target.replace(/\/$/, "")}/`));
-  return project.matching(/\.md$/).flatMap(({ path, text }) =>
-    text.split("\n").flatMap((line, index) =>
-      [...line.matchAll(/\]\(([^)\s#]+)(?:#[^)]*)?\)/g)].flatMap((match) => {
-        const link = match[1] ?? "";
-        if (/^[a-z]+:/.test(link) || link === "LICENSE" || link.endsWith("/LICENSE")) return [];
-        const target = normalize(join(dirname(path), link));
-        return exists(target) ? [] : [{ path, line: index + 1, message: `the link to ${link} leads nowhere` }];
-      }),
-    ),
+/** The anchors of a document's headings, as GitHub makes them. */
+function anchorsOf(text: string): readonly string[] {
+  const titles = text.replaceAll(/^ *```[^]*?^ *```/gm, "").match(/(?<=^#+ ).*/gm) ?? [];
+  return titles.map((title) =>
+    title
+      .toLowerCase()
+      .replaceAll(/[^\p{L}\d_ -]/gu, "")
+      .replaceAll(" ", "-"),
   );
+}
+
+/** `target` is a file, or a folder that holds files. */
+function leadsSomewhere(project: Project, target: string, anchor: string | undefined): boolean {
+  if (anchor !== undefined && target.endsWith(".md")) return anchorsOf(project.text(target)).includes(anchor);
+  return project.has(target) || project.paths.some((path) => path.startsWith(`${target.replace(/\/$/, "")}/`));
+}
+
+/** Relative links in Markdown point at files, folders and headings of the repository. */
+export function linkRule(project: Project): readonly Finding[] {
+  return project.matching(/\.md$/).flatMap(({ path, text }) =>
+    [...text.matchAll(/(?<=\]\()[^)\s]+(?=\))/g)].flatMap(({ 0: link, index }) => {
+      if (/^[a-z]+:/.test(link) || link === "LICENSE" || link.endsWith("/LICENSE")) return [];
+      const [file = "", anchor] = link.split("#");
+      const target = file === "" ? path : normalize(join(dirname(path), file));
+      if (leadsSomewhere(project, target, anchor)) return [];
+      return [{ path, line: project.lineOf(path, index), message: `the link to ${link} leads nowhere` }];
+    }),
+  );
+}
+
+/** A source has whole names, or one template `cfs_PREFIX_${…}` and rows that begin with endings. */
+function metricsOf(text: string): readonly string[] {
+  const prefix = /(?<=`)cfs_\w+(?=\$\{)/.exec(text)?.[0];
+  if (prefix === undefined) return text.match(/(?<=")cfs_\w+(?=")/g) ?? [];
+  return (text.match(/(?<=\[\s*")\w+(?=",)/g) ?? []).map((ending) => prefix + ending);
+}
+
+/** Whole names, and rows of the form | subject | `cfs_PREFIX_` | `ending`, `ending{label}` |. */
+function documentedMetrics(text: string): readonly string[] {
+  const joined = [...text.matchAll(/\| `(cfs\w*_)` \|(.*)/g)].flatMap(([, prefix = "", endings = ""]) =>
+    (endings.match(/(?<= `)\w+/g) ?? []).map((ending) => prefix + ending),
+  );
+  return [...joined, ...(text.match(/(?<=`)cfs_\w*[a-z](?=`)/g) ?? [])];
+}
+
+export function metricsPageRule(project: Project): readonly Finding[] {
+  const sources = project.matching(/^packages\/(?!testkit\/).*\.ts$/).filter(({ path }) => !isTestFile(path));
+  const exported = new Set(sources.flatMap(({ text }) => metricsOf(text)));
+  const listed = new Set(documentedMetrics(project.text(metricsPage)));
+  return [
+    ...[...exported].filter((name) => !listed.has(name)).map((name) => `${name} is not listed: add it to a row`),
+    ...[...listed].filter((name) => !exported.has(name)).map((name) => `${name} is no metric of the code`),
+  ].map((message) => ({ path: metricsPage, line: null, message }));
 }
 
 /** Comments name only documents that are in the repository. */
