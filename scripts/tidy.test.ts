@@ -85,6 +85,12 @@ test("the folders of the server form no circle, also not through types", () => {
   );
 });
 
+test("no part of the engine imports the engine, but its tests may", () => {
+  const text = 'import type { Engine } from "../engine.ts";';
+  const files = Object.fromEntries(["pack/a.ts", "pack/a.test.ts", "testing/a.ts"].map((path) => [`packages/engine/src/${path}`, text]));
+  expect(check(circleRule, files)).toEqual(["packages/engine/src/pack/a.ts:1 a part may not import the engine; name its ports"]);
+});
+
 test("a pure core imports core and itself only", () => {
   const path = "packages/membership/src/swim/a.ts";
   expect(check(arrowRule, { [path]: 'import "@cfs/core";\nimport "./b.ts";\nimport "node:fs";\nimport "../x.ts";' })).toEqual([

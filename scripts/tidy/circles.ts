@@ -1,6 +1,7 @@
 /**
  * The folders of some packages are layers too: no chain of imports may lead from one of them back
- * to it. The linter sees only circles of files, and none through types.
+ * to it. The linter sees only circles of files, and none through types. For the same reason, this
+ * file keeps the parts of the engine from importing the engine.
  */
 import { dirname, join } from "node:path";
 import { folderOf, importsOf } from "./arrows.ts";
@@ -33,7 +34,23 @@ function reaches(edges: readonly Edge[], start: string, goal: string): boolean {
   return reached.has(goal);
 }
 
+function engineImports(project: Project): readonly Finding[] {
+  const source = "packages/engine/src/";
+  const wholes = [`${source}engine.ts`, `${source}index.ts`];
+  return project.scripts
+    .filter(({ path }) => path.startsWith(source) && !wholes.includes(path) && !isTestFile(path))
+    .flatMap(({ path }) =>
+      importsOf(project, path)
+        .filter(({ specifier }) => wholes.includes(join(dirname(path), specifier)))
+        .map(({ start }) => ({ path, line: project.lineOf(path, start), message: "a part may not import the engine; name its ports" })),
+    );
+}
+
 export function circleRule(project: Project): readonly Finding[] {
+  return [...folderCircles(project), ...engineImports(project)];
+}
+
+function folderCircles(project: Project): readonly Finding[] {
   return layeredPackages.flatMap((name) => {
     const edges = edgesOf(project, name);
     return edges

@@ -13,7 +13,7 @@ import type { RulesKeeperParts } from "./rules-keeper.ts";
 
 /** What a node runs while it serves. */
 export interface Served {
-  readonly engine: Pick<Engine, "sessions" | "packer" | "close" | "others" | "shards" | "sharing">;
+  readonly engine: Pick<Engine, "sessions" | "work" | "close" | "others" | "shards" | "sharing">;
   /** A new epoch would interrupt a command of an operator. */
   readonly isBusy: boolean;
   close(): Promise<void>;
@@ -79,7 +79,7 @@ export class Duty<Service extends Served> {
     team.mustLast();
     parts.keptLeases.passOn(shards, service.engine.sharing);
     const groups = shards.list.map(({ id }) => id);
-    this.#keeper = new ReplicaKeeper({ ...parts, groups, beat: () => this.beat, packNow: () => service.engine.packer.hurry() });
+    this.#keeper = new ReplicaKeeper({ ...parts, groups, beat: () => this.beat, packNow: () => service.engine.work.packer.hurry() });
     this.#keeper.start();
     const pace = new SlowLeaderWatch(parts);
     pace.start();

@@ -7,17 +7,37 @@
  * so.
  */
 import { CfsError } from "@cfs/core";
+import type { Clock, Logger } from "@cfs/core";
 import { computeCapacity, OtherNodes, payloadPool } from "@cfs/drives";
-import type { CapacityReport, DriveRoom } from "@cfs/drives";
+import type { CapacityReport, DriveRoom, OwnDrives } from "@cfs/drives";
 import type { DriveRecord, NodeRecord } from "@cfs/namespace";
 import { crc32c } from "@cfs/native";
+import type { Connection } from "@cfs/rpc";
 import { LocalDrive, nativeCodec, SegmentStore } from "@cfs/storage";
-import type { EngineOptions, EngineParts } from "./engine.ts";
+import type { Io } from "@cfs/storage";
 import { failureDomains } from "./failure-domains.ts";
+import type { Replicas } from "./shards/replicas.ts";
 
-export type DriveTableParts = Pick<EngineParts, "io" | "clock" | "logger" | "own" | "replicas" | "connectDrives" | "downMs">;
+export interface DriveTableParts {
+  readonly io: Io;
+  readonly replicas: Replicas;
+  /** What is on the drives, and their space. */
+  readonly own: Pick<OwnDrives, "containers" | "space" | "inbox">;
+  /** Opens a "Drives" stream to another node. */
+  readonly connectDrives: (node: number, signal: AbortSignal) => Promise<Connection>;
+  /** For how long another node has been down. */
+  readonly downMs: (node: number) => number;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
 
-export interface DriveTableOptions extends Pick<EngineOptions, "clusterId" | "nodeGraceMs"> {
+export interface DriveTableOptions {
+  readonly clusterId: string;
+  /**
+   * After so long without an answer the data of another node is stored elsewhere. Default: 10
+   * minutes.
+   */
+  readonly nodeGraceMs?: number | undefined;
   /** The epoch. */
   readonly term: number;
 }

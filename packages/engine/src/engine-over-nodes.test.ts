@@ -39,7 +39,8 @@ test("a node that reaches no other stores no segment, and its reads wait", async
 test("data that was collected before a node became slow is stored with that node", async () => {
   await using cluster = await ClusterBed.start(3, 600_000);
   const { bed } = cluster;
-  const { writer, segments } = bed.engine;
+  const { segments } = bed.engine;
+  const { writer } = bed.work;
   const [ino, lengthBytes] = [await bed.create(), writer.rawBytesMax];
   vi.spyOn(segments, "setFast").mockReturnValue();
   expect(segments.trySetSlow([4, 5])).toBe(true);
@@ -65,7 +66,7 @@ test("any of three nodes can be lost, and what is written meanwhile is safe as w
   }
   // What was written meanwhile may spread to a node that is back. Nothing else moves.
   expect((await bed.segments()).slice(0, 4).map(({ places }) => places)).toEqual(before);
-  expect(bed.engine.repairer.progress.problems).toEqual([]);
+  expect(bed.work.repairer.progress.problems).toEqual([]);
   expect(await bed.check()).toEqual([]);
 });
 
@@ -77,8 +78,8 @@ test("what a node had that stays away is stored on the others, and the node is u
   if (lost === undefined) expect.unreachable("there are other nodes");
   await lost.kill();
   await vi.waitFor(async () => expect((await cluster.nodes()).join("")).not.toContain("2"), soon);
-  await bed.engine.repairer.drain();
-  expect(bed.engine.repairer.progress).toMatchObject({ problems: [] });
+  await bed.work.repairer.drain();
+  expect(bed.work.repairer.progress).toMatchObject({ problems: [] });
   expect(await bed.check()).toEqual([]);
   await lost.begin();
   await vi.waitFor(() => expect(bed.engine.segments.driveIndexes).toHaveLength(8), soon);

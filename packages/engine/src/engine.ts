@@ -5,59 +5,44 @@
  * Log and replicas are there before it and stay after it: each epoch has another engine. Nothing is
  * served before everything that was committed is applied, so what clients see is what was
  * acknowledged.
+ *
+ * No part knows the engine: each one names its own ports.
  */
-import type { RebuildRequest } from "@cfs/api";
 import { CfsError, errnoByCode, Serial, stopStep } from "@cfs/core";
-import type { ClientId, Clock, Logger, Random, SegmentId } from "@cfs/core";
-import type { EngineDrive, OtherNodes, OwnDrives } from "@cfs/drives";
+import type { ClientId } from "@cfs/core";
+import type { EngineDrive, OtherNodes } from "@cfs/drives";
 import { Capacity, payloadPool } from "@cfs/drives";
 import { isLockByClient, listSchedules } from "@cfs/namespace";
-import type { FragmentPlace, Segment, SetXattr } from "@cfs/namespace";
+import type { SetXattr } from "@cfs/namespace";
 import type { FileGroupLog } from "@cfs/replication";
-import type { Connection } from "@cfs/rpc";
 import { SessionServer, Sharing } from "@cfs/session/server";
 import type { ConflictReport } from "@cfs/session/server";
-import { NativePacker } from "@cfs/storage";
-import type { DrivePresence, FragmentDrive, Io, SegmentPacker, SegmentStore } from "@cfs/storage";
-import { ScrubLedger } from "./check/scrub-ledger.ts";
-import { Scrubber, scrubLookMs, scrubResumeMs } from "./check/scrubber.ts";
-import type { ScrubberParts } from "./check/scrubber.ts";
-import { Deduper } from "./dedupe/deduper.ts";
+import type { DrivePresence, FragmentDrive, SegmentStore } from "@cfs/storage";
+import type { ScrubLedger } from "./check/scrub-ledger.ts";
+import { scrubLookMs, scrubResumeMs } from "./check/scrubber.ts";
 import { ReduceSettings } from "./dedupe/reduce-settings.ts";
 import { DriveTable } from "./drive-table.ts";
+import type { DriveTableOptions } from "./drive-table.ts";
 import { Feed } from "./feed/feed.ts";
 import { formatOrCheck } from "./format.ts";
 import { Inspection } from "./inspection.ts";
 import { Keep } from "./keep/keep.ts";
 import type { OperationFigures } from "./operation-figures.ts";
 import { Overview } from "./overview.ts";
-import { PackQueue } from "./pack/pack-queue.ts";
-import { Packer } from "./pack/packer.ts";
 import { pathEntriesMax, PathSearch } from "./path-search.ts";
 import { Rates } from "./rates/rates.ts";
 import { Quotas } from "./quotas/quotas.ts";
 import { PatientReader } from "./read/patient-reader.ts";
-import { ReadPath } from "./read/read-path.ts";
+import type { ReadPath } from "./read/read-path.ts";
 import { ReadPlanner } from "./read/read-planner.ts";
-import type { ReadPlannerParts } from "./read/read-planner.ts";
-import { Compactor } from "./reclaim/compactor.ts";
-import { Defragmenter } from "./reclaim/defragmenter.ts";
-import type { DefragmenterOptions } from "./reclaim/defragmenter.ts";
-import { Reclaimer } from "./reclaim/reclaimer.ts";
-import { ReferenceWalk } from "./reclaim/reference-walk.ts";
-import { SegmentProof } from "./reclaim/segment-proof.ts";
-import { Sweeper } from "./reclaim/sweeper.ts";
 import { endTruncations } from "./reclaim/truncations.ts";
-import { Recompressor } from "./reduce/recompressor.ts";
+import type { Recompressor } from "./reduce/recompressor.ts";
 import { SavingsCounts } from "./reduce/savings-counts.ts";
-import { Healer } from "./repair/healer.ts";
-import { RateLimit } from "./repair/rate-limit.ts";
-import { Repairer } from "./repair/repairer.ts";
-import { AllShards } from "./shards/all-shards.ts";
-import type { NodeLog } from "./shards/node-log.ts";
+import { SegmentWork } from "./segment-work.ts";
+import type { EpochPorts, SegmentWorkOptions, SegmentWorkParts, WorkView } from "./segment-work.ts";
+import type { AllShards } from "./shards/all-shards.ts";
 import { otherServers } from "./shards/other-servers.ts";
 import { firstGroup } from "./shards/replicas.ts";
-import type { Replicas } from "./shards/replicas.ts";
 import { clientsOf } from "./shards/shards.ts";
 import type { Shards } from "./shards/shards.ts";
 import { Diffs } from "./snapshots/diffs.ts";
@@ -65,8 +50,9 @@ import { HeldSpace } from "./snapshots/held-space.ts";
 import { Schedules } from "./snapshots/schedules.ts";
 import { SnapshotFolders } from "./snapshots/snapshot-folders.ts";
 import { changeSnapshotsIn, Snapshots } from "./snapshots/snapshots.ts";
-import { VersionSweeper } from "./snapshots/version-sweeper.ts";
 import { Views } from "./snapshots/views.ts";
+import { summaryOf } from "./summary.ts";
+import type { Summary } from "./summary.ts";
 import { SessionSpace } from "./tier-hooks.ts";
 import type { TierHooks } from "./tier-hooks.ts";
 import { TrashPurger } from "./trash/trash-purger.ts";
@@ -77,77 +63,38 @@ import type { EngineWorkers } from "./workers/engine-workers.ts";
 import { WorkerGuard } from "./workers/worker-guard.ts";
 import type { Worker } from "./workers/worker.ts";
 import { Workers } from "./workers/workers.ts";
-import { PushedSegments } from "./write/pushed-segments.ts";
 import { ReservedSpace } from "./write/reserved-space.ts";
-import { SegmentWriter } from "./write/segment-writer.ts";
-import type { SegmentWriterParts } from "./write/segment-writer.ts";
-import { UnnamedSegments } from "./write/unnamed-segments.ts";
 
-export interface EngineParts extends Pick<ScrubberParts, "onScrubDamage"> {
-  readonly io: Io;
-  readonly log: NodeLog;
-  readonly replicas: Replicas;
-  /** The engine closes them. */
-  readonly shards: Shards;
-  /** For how long another node has been down. */
-  readonly downMs: (node: number) => number;
-  /** Default: a `NativePacker` with threads. */
-  readonly packer?: SegmentPacker;
+export interface EngineParts extends SegmentWorkParts {
   /** Default: a new one. The simulator watches its own. */
   readonly sharing?: Sharing;
   /** Default: no worker is stopped. */
   readonly guard?: WorkerGuard;
   /** Drives come and go while the engine runs. */
   readonly drives: readonly EngineDrive[];
-  /** What is on the drives, and their space. */
-  readonly own: Pick<OwnDrives, "containers" | "space" | "inbox">;
-  /** How mounts get to the fragments of all nodes. */
-  readonly directReads: Pick<ReadPlannerParts, "tickets" | "addressOf">;
-  /** Opens a "Drives" stream to another node. */
-  readonly connectDrives: (node: number, signal: AbortSignal) => Promise<Connection>;
-  /** Has a node rebuild a fragment on one of its own drives. */
-  readonly rebuildAt: (node: number, request: RebuildRequest) => Promise<FragmentPlace>;
   /** A mount has reported a late change that it could not apply. */
   readonly onConflict?: (report: ConflictReport) => void;
   /** A program has given a file a date or a legal hold. */
   readonly onLock?: (command: SetXattr, clientId: ClientId) => void;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
 }
 
-export interface EngineOptions {
-  readonly clusterId: string;
+export interface EngineOptions extends SegmentWorkOptions, Omit<DriveTableOptions, "term"> {
   /** Owner of the root directory of a new file system. */
   readonly rootUid: number;
   readonly rootGid: number;
   /** The sessions that the first shard had when the epoch began. */
   readonly clientIds: readonly ClientId[];
-  /**
-   * After so long without an answer the data of another node is stored elsewhere. Default: 10
-   * minutes.
-   */
-  readonly nodeGraceMs?: number | undefined;
   /** After so long the session of a silent mount ends. Default: 24 hours. */
   readonly sessionKeepMs?: number | undefined;
-  /** What a rebuild may write in a second, for each node that takes data. Default: 200 MiB. */
-  readonly rebuildBytesPerSecond?: number | undefined;
-  /** All data is verified once in this time. 0: never by itself. Default: 14 days. */
-  readonly scrubPeriodMs?: number | undefined;
-  /** For tests, whose files are small and whose time is short. */
-  readonly defragmenter?: DefragmenterOptions | undefined;
 }
 
-/** Segment numbers that a crash may have used without logging them. */
-const segmentGap = 4_096;
 /** A mount that ends waits for its requests, so they are short. */
 const watchWaitMs = 1_000;
 /** The first scans of all shards would slow the mounts down that come back in this time. */
 const reconnectMs = 300;
-const rebuildBytesPerSecondDefault = 200 << 20;
 
 export class Engine {
-  readonly #parts: EngineParts;
+  // What the cluster, the tier and the reports of the server build on.
   readonly log: FileGroupLog;
   readonly shards: Shards;
   readonly table: DriveTable;
@@ -156,49 +103,38 @@ export class Engine {
   readonly others: OtherNodes;
   readonly capacity: Capacity;
   readonly reads: ReadPath;
-  readonly writer: SegmentWriter;
-  readonly pushed: PushedSegments;
-  readonly figures: OperationFigures;
-  readonly packQueue: PackQueue;
-  readonly packer: Packer;
-  readonly compactor: Compactor;
-  readonly defragmenter: Defragmenter;
-  readonly deduper: Deduper;
-  readonly reduction: ReduceSettings;
-  readonly recompressor: Recompressor;
-  readonly savings: SavingsCounts;
-  readonly references: ReferenceWalk;
-  readonly reclaimer: Reclaimer;
-  readonly repairer: Repairer;
-  readonly healer: Healer;
-  readonly scrubLedger: ScrubLedger;
-  readonly scrubber: Scrubber;
-  readonly #rate: RateLimit;
-  readonly rates: Rates;
   readonly sessions: SessionServer;
-  readonly sweeper: Sweeper;
   readonly sharing: Sharing;
+  readonly figures: OperationFigures;
+  readonly overview: Overview;
+  readonly workers: Workers;
+  readonly work: WorkView;
+  /** Null without an S3 tier. */
+  tier: TierHooks | null = null;
+
+  // The features, for the admin calls.
   readonly inspection: Inspection;
   readonly paths: PathSearch;
+  readonly allShards: AllShards;
+  readonly scrubLedger: ScrubLedger;
   readonly views: Views;
   readonly snapshots: Snapshots;
-  readonly snapshotFolders: SnapshotFolders;
-  readonly versionSweeper: VersionSweeper;
+  readonly schedules: Schedules;
   readonly heldSpace: HeldSpace;
+  readonly diffs: Diffs;
   readonly feed: Feed;
   readonly keep: Keep;
   readonly trash: Trash;
-  readonly trashPurger: TrashPurger;
   readonly trees: Trees;
   readonly quotas: Quotas;
-  readonly diffs: Diffs;
-  readonly schedules: Schedules;
-  readonly allShards: AllShards;
-  readonly overview: Overview;
-  readonly workers: Workers;
+  readonly rates: Rates;
+  readonly reduction: ReduceSettings;
+  readonly recompressor: Pick<Recompressor, "work" | "restart" | "bytesMoved">;
+  readonly savings: SavingsCounts;
+
+  readonly #parts: EngineParts;
+  readonly #work: SegmentWork;
   readonly #own: EngineWorkers;
-  /** Null without an S3 tier. */
-  tier: TierHooks | null = null;
   readonly #background: Serial = new Serial();
   #isClosed = false;
   #closing: Promise<void> | null = null;
@@ -206,95 +142,74 @@ export class Engine {
   private constructor(
     parts: EngineParts,
     built: { reserved: ReservedSpace; table: DriveTable; capacity: Capacity },
-    { clusterId, sessionKeepMs, scrubPeriodMs, defragmenter, rebuildBytesPerSecond = rebuildBytesPerSecondDefault }: EngineOptions,
+    options: EngineOptions,
   ) {
-    const { shards, clock, logger } = parts;
-    const { pool } = parts.io;
-    const { log, figures } = parts.log;
-    const { reserved, table, capacity } = built;
-    const { segments: store, others } = table;
-    const rate = (this.#rate = new RateLimit(clock, () => (rebuildBytesPerSecond * store.nodeCount) / this.overview.healerCount));
-    this.sharing = parts.sharing ?? new Sharing();
-    const rates = (this.rates = new Rates({ shards, sharing: this.sharing, pool: payloadPool(pool), clock, logger }));
-    this.table = table;
+    const { shards, clock, logger, sharing = new Sharing(), guard = new WorkerGuard() } = parts;
+    const { table, capacity } = built;
     this.#parts = parts;
-    this.log = log;
+    this.log = parts.log.log;
+    this.figures = parts.log.figures;
     this.shards = shards;
-    this.segments = store;
-    this.others = others;
+    this.sharing = sharing;
+    this.table = table;
+    this.segments = table.segments;
+    this.others = table.others;
     this.capacity = capacity;
-    this.figures = figures;
-    this.workers = new Workers({ guard: parts.guard ?? new WorkerGuard(), clock, logger }, shards.team);
-    const own = (this.#own = addEngineWorkers(this.workers, this, scrubLookMs(scrubPeriodMs)));
-    const packerOfBytes = parts.packer ?? new NativePacker(pool, clusterId);
-    this.packQueue = new PackQueue(shards.count);
-    this.reads = new ReadPath({ shards, store, packer: packerOfBytes, pool, onLocated: (...found) => this.defragmenter.located(...found) });
-    const isNodeAway = (): boolean => others.isAnyAway && parts.replicas.voters.length > 1;
-    const unnamed = new UnnamedSegments(shards, clock);
-    const writing = { store, unnamed, nextSegment: segmentNumbers(shards) };
-    this.writer = new SegmentWriter({ ...writing, packer: packerOfBytes, pool, isNodeAway });
-    this.pushed = new PushedSegments({ ...parts, ...parts.directReads, ...writing, inbox: parts.own.inbox });
-    const availableBytes = (): number => capacity.availableBytes;
-    const logBytes = (): number => log.totalBytes;
-    const queued = { queue: this.packQueue, worker: own.packer, writer: this.writer };
-    this.packer = new Packer({ ...queued, shards, logBytes, availableBytes, clock, logger });
-    const walk = (this.references = new ReferenceWalk({ shards, availableBytes, clock }));
-    const moving = { shards, store, rate, rates, clock, logger };
-    this.compactor = new Compactor({ ...moving, reads: this.reads, writer: this.writer, walk, availableBytes });
-    this.defragmenter = this.#openDefragmenter(defragmenter);
-    this.sweeper = new Sweeper({ shards, store, logger });
-    this.reclaimer = this.#openReclaimer();
-    this.repairer = new Repairer({ ...moving, worker: own.repairer, rebuild: (...what) => this.#rebuild(...what) });
-    const startRepairs = (): void => own.repairer.start(0);
-    this.healer = new Healer({ shards, store, unnamed, repairer: this.repairer, startRepairs, compactor: this.compactor, clock, logger });
-    this.scrubLedger = new ScrubLedger({ shards, clock, logger });
-    this.scrubber = new Scrubber({ ...parts, engine: this }, scrubPeriodMs);
+    this.rates = new Rates({ shards, sharing, pool: payloadPool(parts.io.pool), clock, logger });
+    this.workers = new Workers({ guard, clock, logger }, shards.team);
+
+    const work = this.#openWork(options);
+    this.#work = work;
+    this.work = work;
+    this.reads = work.reads;
+    this.allShards = work.allShards;
+    this.scrubLedger = work.scrubLedger;
+    this.recompressor = work.recompressor;
+
+    const sessions = (): SessionServer => this.sessions;
     this.inspection = new Inspection(shards);
     this.paths = new PathSearch(shards);
-    const views = (this.views = new Views(shards));
-    this.snapshots = new Snapshots({ shards, views, inspection: this.inspection, sessions: () => this.sessions, clock });
-    this.snapshotFolders = new SnapshotFolders({ views, snapshots: this.snapshots });
-    this.versionSweeper = new VersionSweeper(shards);
-    this.heldSpace = new HeldSpace({ shards, views, snapshots: this.snapshots, clock });
-    this.trashPurger = new TrashPurger({ shards, views, capacity, trash: () => this.trash, clock, logger });
-    this.trash = new Trash({ shards, views, purger: this.trashPurger });
-    this.keep = new Keep({ shards, views, sharing: this.sharing, snapshots: this.snapshots, usage: () => this.overview.usage, clock });
-    this.trees = new Trees({ shards, views, snapshots: this.snapshots, leases: this.keep.leases });
-    const { trees, snapshots, sharing } = this;
-    this.quotas = new Quotas({ shards, trees, views, snapshots, sharing, sessions: () => this.sessions, clock, logger });
-    this.deduper = new Deduper({ engine: this, packer: packerOfBytes, clock, logger });
-    this.reduction = new ReduceSettings(this);
-    this.recompressor = new Recompressor({ engine: this, packer: packerOfBytes, clock, logger });
+    this.views = new Views(shards);
+    const { views, inspection } = this;
+    this.snapshots = new Snapshots({ shards, views, inspection, sessions, clock });
+    const { snapshots } = this;
+    this.heldSpace = new HeldSpace({ shards, views, snapshots, clock });
+    const trashPurger = new TrashPurger({ shards, views, capacity, trash: () => this.trash, clock, logger });
+    this.trash = new Trash({ shards, views, purger: trashPurger });
+    this.keep = new Keep({ shards, views, sharing, snapshots, usage: () => this.overview.usage, clock });
+    this.trees = new Trees({ shards, views, snapshots, leases: this.keep.leases });
+    this.quotas = new Quotas({ shards, trees: this.trees, views, snapshots, sharing, sessions, clock, logger });
+    this.reduction = new ReduceSettings({ shards, trees: this.trees, views });
     this.savings = new SavingsCounts({ shards, views, clock });
     this.diffs = new Diffs({ shards, views, clock });
     this.schedules = this.#openSchedules();
-    this.feed = new Feed({ shards, inspection: this.inspection, paths: this.paths, clock });
-    this.allShards = new AllShards(this);
-    this.overview = new Overview({ engine: this, reserved, clock, logger });
-    this.sessions = this.#openSessions(sessionKeepMs);
+    this.feed = new Feed({ shards, inspection, paths: this.paths, clock });
+
+    const { keep, feed, trash, schedules, heldSpace, savings, quotas, trees } = this;
+    const summary = (): Summary =>
+      summaryOf({ shards, table, work, trashPurger, keep, inspection, sessions: sessions(), heldSpace, guard });
+    this.overview = new Overview({ ...built, shards, healer: work.healer, repairer: work.repairer, summary, clock, logger });
+    const features = { team: shards.team, keep, feed, trash, trashPurger, schedules, snapshots, heldSpace, savings, quotas, trees };
+    this.#own = addEngineWorkers(this.workers, features, work, scrubLookMs(options.scrubPeriodMs));
+    this.sessions = this.#openSessions(options.sessionKeepMs);
   }
 
-  #openDefragmenter(options: DefragmenterOptions | undefined): Defragmenter {
-    const { shards, segments: store, reads, writer, compactor, others } = this;
-    const isTroubled = (): boolean => others.isAnyAway || this.healer.progress !== null;
-    const { clock } = this.#parts;
-    return new Defragmenter({ shards, store, reads, writer, compactor, worker: this.#own.defragmenter, isTroubled, clock }, options);
+  /** Only for tests and the simulator, which drive single steps and plant bugs. */
+  static workOf(engine: Engine): SegmentWork {
+    return engine.#work;
   }
 
-  #openReclaimer(): Reclaimer {
-    const { shards, segments: store, references: walk } = this;
-    const { clock, logger } = this.#parts;
-    return new Reclaimer({
-      shards,
+  #openWork(options: SegmentWorkOptions): SegmentWork {
+    const epoch: EpochPorts = {
+      table: this.table,
+      rates: this.rates,
+      availableBytes: () => this.capacity.availableBytes,
       heirOf: (ino, clientId) => this.sharing.heirOf(ino, clientId),
-      store,
-      proof: new SegmentProof({ shards, store, walk, clock, logger }),
-      clock,
-      logger,
       isHeld: (segment) => this.tier?.needs(segment) === true,
-      onDropped: (id) => this.sweeper.dropped(id),
-      compact: (segments) => this.#own.compactor.run(() => this.compactor.compact(segments)),
-    });
+      healerCount: () => this.overview.healerCount,
+      workers: () => this.#own,
+    };
+    return new SegmentWork({ ...this.#parts, ...epoch }, options);
   }
 
   #openSchedules(): Schedules {
@@ -313,6 +228,8 @@ export class Engine {
   #openSessions(sessionKeepMs: number | undefined): SessionServer {
     const { shards, sharing, others, capacity, figures, segments: store } = this;
     const { io, clock, random, logger, directReads } = this.#parts;
+    const { writer, pushed, packQueue, defragmenter, reclaimer } = this.#work;
+    const snapshotFolders = new SnapshotFolders({ views: this.views, snapshots: this.snapshots });
     return new SessionServer({
       others: otherServers({
         shards,
@@ -324,7 +241,7 @@ export class Engine {
       random,
       shards: shards.logs,
       sharing,
-      planner: new ReadPlanner({ shards, store, ...directReads, onLocated: (...found) => this.defragmenter.located(...found) }),
+      planner: new ReadPlanner({ shards, store, ...directReads, onLocated: (...found) => defragmenter.located(...found) }),
       reader: new PatientReader({
         reader: { read: (ino, offsetBytes, lengthBytes, cut) => (this.tier ?? this.reads).read(ino, offsetBytes, lengthBytes, cut) },
         isNodeAway: () => others.isAnyAway,
@@ -333,8 +250,8 @@ export class Engine {
         isClosed: () => this.#isClosed,
         clock,
       }),
-      writer: this.writer,
-      mountSegments: this.pushed,
+      writer,
+      mountSegments: pushed,
       space: new SessionSpace(capacity, this),
       pool: payloadPool(io.pool),
       clock,
@@ -342,14 +259,14 @@ export class Engine {
       figures,
       onApplied: (command, entryIndex, clientId) => {
         // The queue would grow without a limit. The packer finds these writes when it starts again.
-        if (!this.#own.packer.isStopped) this.packQueue.addApplied(shards, command, entryIndex);
-        this.defragmenter.applied(command);
+        if (!this.#own.packer.isStopped) packQueue.addApplied(shards, command, entryIndex);
+        defragmenter.applied(command);
         if (command.type === "setXattr" && isLockByClient(command)) this.#parts.onLock?.(command, clientId);
       },
-      endSession: (clientId) => this.reclaimer.endSession(clientId),
+      endSession: (clientId) => reclaimer.endSession(clientId),
       findPath: (ino) => this.paths.ofInode(ino, { entries: pathEntriesMax }),
-      findSnapshots: (directory) => this.snapshotFolders.of(directory),
-      findStep: (cut, directory) => this.snapshotFolders.stepAt(cut, directory),
+      findSnapshots: (directory) => snapshotFolders.of(directory),
+      findStep: (cut, directory) => snapshotFolders.stepAt(cut, directory),
       tenants: () => this.#parts.replicas.machine(firstGroup).state.trust().tenants,
       trash: this.trash,
       onCacheUse: (ino) => this.keep.cacheFiles.used(ino),
@@ -418,33 +335,15 @@ export class Engine {
     if (presence !== "here") return;
     this.#own.sweeper.start(0);
     this.#inBackground(this.#own.sweeper, () => this.segments.freeOwed(index));
-    if (before === "lost") this.#inBackground(this.#own.repairer, () => this.repairer.addWrong(index));
-  }
-
-  async #rebuild(segment: Segment, fragment: number, to: number): Promise<FragmentPlace | null> {
-    const { id, generation, k, fragmentBytes, places } = segment;
-    const { records } = this.table;
-    const term = this.shards.team.epoch;
-    const sources = places.filter(({ drive }) => drive !== to && this.segments.isHere(drive));
-    const drives = [to, ...sources.map(({ drive }) => drive)].flatMap((index) => records[index] ?? []);
-    const node = records[to]?.node;
-    if (node === undefined) return null;
-    this.segments.onSpent?.(to, fragmentBytes);
-    try {
-      return await this.#parts.rebuildAt(node, { term, segment: id, generation, k, fragmentBytes, places, fragment, to, drives });
-    } catch (reason) {
-      // This node may reach sources that the other one does not reach.
-      if (CfsError.from(reason).code !== "IO" || this.#isClosed) throw reason;
-      return this.segments.repair(segment, fragment, to);
-    }
+    if (before === "lost") this.#inBackground(this.#own.repairer, () => this.#work.repairer.addWrong(index));
   }
 
   /** The first shard says whose sessions go on. A crash can leave a part of others behind. */
   async #expectClients(known: readonly ClientId[]): Promise<void> {
     this.sessions.expectReturn(known);
     const found = await Promise.all(this.shards.list.map(({ state }) => clientsOf(state)));
-    for (const clientId of new Set(found.flat())) if (!known.includes(clientId)) await this.reclaimer.endSession(clientId);
-    if (this.shards.team.isCoordinator) await this.reclaimer.dropOrphans(this.shards.first, null);
+    for (const clientId of new Set(found.flat())) if (!known.includes(clientId)) await this.#work.reclaimer.endSession(clientId);
+    if (this.shards.team.isCoordinator) await this.#work.reclaimer.dropOrphans(this.shards.first, null);
   }
 
   /** One thing after the other, none of them unheard. */
@@ -464,7 +363,7 @@ export class Engine {
 
   async #close(): Promise<void> {
     this.#isClosed = true;
-    this.#rate.close();
+    this.#work.close();
     const { sessions, capacity, shards, others, overview, inspection } = this;
     const closing = (parts: Readonly<Record<string, { close(): Promise<void> }>>) =>
       Object.entries(parts).map(([what, part]) => [what, () => part.close()] as const);
@@ -481,15 +380,4 @@ export class Engine {
     else for (const step of steps) await run(step);
     if (failures.length > 0) throw new AggregateError(failures, "the engine did not close cleanly");
   }
-}
-
-/** Numbers of each shard that were never used, also not by a crash. */
-function segmentNumbers(shards: Shards): SegmentWriterParts["nextSegment"] {
-  const next = new Map(shards.list.map((shard) => [shard, (shard.state.superblock()?.nextSegment ?? 1) + segmentGap]));
-  return (ino) => {
-    const shard = shards.ofInode(ino);
-    const id = next.get(shard) as SegmentId;
-    next.set(shard, id + 1);
-    return id;
-  };
 }

@@ -2,6 +2,7 @@
 export { Rebuilder } from "./repair/rebuilder.ts";
 export { Engine } from "./engine.ts";
 export type { EngineOptions, EngineParts } from "./engine.ts";
+export type { SegmentWork } from "./segment-work.ts";
 export { OperationFigures } from "./operation-figures.ts";
 export { firstGroup, Replicas } from "./shards/replicas.ts";
 export type { ShardsOptions, ShardsParts } from "./shards/shards.ts";

@@ -6,18 +6,26 @@
  */
 import { CfsError, jointProgress, Periodic } from "@cfs/core";
 import type { Clock, ErrorCode, Logger, Progress } from "@cfs/core";
+import type { Capacity } from "@cfs/drives";
 import type { FragmentPlace, Usage } from "@cfs/namespace";
 import type { Damage } from "@cfs/storage";
-import type { Engine } from "./engine.ts";
+import type { DriveTable } from "./drive-table.ts";
 import { Census } from "./repair/census.ts";
+import type { Healer } from "./repair/healer.ts";
 import { sumOf } from "./shards/shards.ts";
+import type { Shards } from "./shards/shards.ts";
 import type { Called, Team } from "./shards/team.ts";
-import { summaryOf } from "./summary.ts";
-import type { Counts, Summary, SummaryParts } from "./summary.ts";
+import type { Counts, Summary } from "./summary.ts";
 import type { ReservedSpace } from "./write/reserved-space.ts";
 
 export interface OverviewParts {
-  readonly engine: SummaryParts & Pick<Engine, "capacity">;
+  readonly shards: Pick<Shards, "team" | "map" | "usage">;
+  readonly table: DriveTable;
+  readonly capacity: Pick<Capacity, "availableBytes" | "refresh">;
+  readonly healer: Healer;
+  readonly repairer: { isBalancing: boolean };
+  /** Of this node, as it is now. */
+  readonly summary: () => Summary;
   readonly reserved: ReservedSpace;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -54,7 +62,8 @@ export class Overview {
   onDamaged: OverviewCalls["damaged"] = () => undefined;
 
   constructor(parts: OverviewParts) {
-    const { shards, segments } = parts.engine;
+    const { shards } = parts;
+    const { segments } = parts.table;
     this.#parts = parts;
     this.#team = shards.team;
     this.#callsOf = shards.team.offer<OverviewCalls>(
@@ -92,29 +101,29 @@ export class Overview {
   }
 
   async #answer({ reservedBytes, suspects, healerCount }: News, wish: Wish): Promise<Summary> {
-    const { engine, reserved } = this.#parts;
+    const { shards, table, reserved } = this.#parts;
     reserved.elsewhereBytes = reservedBytes;
-    engine.table.suspects = new Set(suspects);
+    table.suspects = new Set(suspects);
     this.healerCount = healerCount;
-    if (engine.table.plannedEpoch !== engine.shards.map?.mapEpoch) await engine.table.follow();
+    if (table.plannedEpoch !== shards.map?.mapEpoch) await table.follow();
     await this.#fulfil(wish);
-    return summaryOf(engine);
+    return this.#parts.summary();
   }
 
   async #fulfil(wish: Wish): Promise<void> {
-    const { repairer, healer, capacity } = this.#parts.engine;
+    const { repairer, healer, capacity } = this.#parts;
     if (wish === "balance") repairer.isBalancing = true;
     if (wish === "balance" || wish === "census") await healer.current();
     if (wish === "space" && capacity.availableBytes < shortBytes) await capacity.refresh();
   }
 
   async #askOthers(wish: Wish): Promise<void> {
-    const { engine, reserved } = this.#parts;
+    const { table, reserved } = this.#parts;
     const reservedOf = (node: number): number => this.#summaries.get(node)?.usage.reservedBytes ?? 0;
     const ask = async (node: number): Promise<void> => {
       const news = {
         reservedBytes: reserved.bytes - reservedOf(node),
-        suspects: [...engine.table.suspects],
+        suspects: [...table.suspects],
         healerCount: this.healerCount,
       };
       const summary = await this.#callsOf(node).summary(news, wish);
@@ -146,11 +155,11 @@ export class Overview {
 
   /** Of this node as it is now, and of the others as they have reported last. */
   get summaries(): readonly Summary[] {
-    return [summaryOf(this.#parts.engine), ...this.#others];
+    return [this.#parts.summary(), ...this.#others];
   }
 
   get usage(): Usage {
-    return sumOf([this.#parts.engine.shards.usage(), ...this.#others.map(({ usage }) => usage)]);
+    return sumOf([this.#parts.shards.usage(), ...this.#others.map(({ usage }) => usage)]);
   }
 
   get counts(): Counts {
@@ -158,7 +167,7 @@ export class Overview {
   }
 
   get census(): Census {
-    const own = this.#parts.engine.healer.census;
+    const own = this.#parts.healer.census;
     const census = new Census(own.planner, own.isBalancing);
     for (const result of [own.result, ...this.#others.map((other) => other.census)]) census.merge(result);
     return census;
@@ -167,23 +176,21 @@ export class Overview {
   #allOthersSay(claim: (summary: Summary) => boolean): boolean {
     return this.#team.others.every((node) => {
       const summary = this.#summaries.get(node);
-      return summary !== undefined && summary.mapEpoch === this.#parts.engine.shards.map?.mapEpoch && claim(summary);
+      return summary !== undefined && summary.mapEpoch === this.#parts.shards.map?.mapEpoch && claim(summary);
     });
   }
 
   /** Whether the last census of each node knew the drives as they are now. */
   get isCurrent(): boolean {
-    return this.#parts.engine.healer.isCurrent && this.#allOthersSay(({ isCurrent }) => isCurrent);
+    return this.#parts.healer.isCurrent && this.#allOthersSay(({ isCurrent }) => isCurrent);
   }
 
   isEmpty(drive: number): boolean {
-    return (
-      this.#team.isWhole && this.#parts.engine.healer.isEmpty(drive) && this.#allOthersSay(({ emptyDrives }) => emptyDrives.includes(drive))
-    );
+    return this.#team.isWhole && this.#parts.healer.isEmpty(drive) && this.#allOthersSay(({ emptyDrives }) => emptyDrives.includes(drive));
   }
 
   get #healings(): readonly Progress[] {
-    return [this.#parts.engine.healer.progress, ...this.#others.map(({ healing }) => healing)].filter((one) => one !== null);
+    return [this.#parts.healer.progress, ...this.#others.map(({ healing }) => healing)].filter((one) => one !== null);
   }
 
   /** Null when nothing has to move. */

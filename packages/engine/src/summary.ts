@@ -1,31 +1,28 @@
 /** What the engine of one node reports to the coordinator about its shards. Plain data. */
 import type { Progress } from "@cfs/core";
 import type { KeepSums, TrashSums, Usage } from "@cfs/namespace";
+import type { SessionServer } from "@cfs/session/server";
 import type { ScrubFigures } from "./check/scrubber.ts";
-import type { Engine } from "./engine.ts";
+import type { DriveTable } from "./drive-table.ts";
+import type { Keep } from "./keep/keep.ts";
 import type { CensusResult } from "./repair/census.ts";
 import type { RepairProblem } from "./repair/repairer.ts";
+import type { SegmentWork } from "./segment-work.ts";
+import type { Shards } from "./shards/shards.ts";
 import { sumOfTrash, trashSumsOf } from "./trash/trash-shards.ts";
+import type { WorkerGuard } from "./workers/worker-guard.ts";
 
-export type SummaryParts = Pick<
-  Engine,
-  | "shards"
-  | "table"
-  | "segments"
-  | "healer"
-  | "repairer"
-  | "scrubber"
-  | "compactor"
-  | "reclaimer"
-  | "packer"
-  | "packQueue"
-  | "trashPurger"
-  | "keep"
-  | "inspection"
-  | "sessions"
-  | "heldSpace"
-  | "workers"
->;
+export interface SummaryParts {
+  readonly shards: Shards;
+  readonly table: DriveTable;
+  readonly work: SegmentWork;
+  readonly trashPurger: { readonly earlyBytes: number };
+  readonly keep: Pick<Keep, "retention" | "defaults">;
+  readonly inspection: { readonly readCount: number };
+  readonly sessions: Pick<SessionServer, "sessions">;
+  readonly heldSpace: { readonly totalBytes: number };
+  readonly guard: Pick<WorkerGuard, "stopped">;
+}
 
 /** Counters begin with the epoch. */
 export type Counts = Readonly<
@@ -83,9 +80,10 @@ export interface Summary {
 const problemsMax = 1_000;
 
 export function summaryOf(parts: SummaryParts): Summary {
-  const { shards, table, segments, healer, repairer, compactor, sessions } = parts;
+  const { shards, table, sessions } = parts;
+  const { healer, repairer, compactor, scrubber } = parts.work;
   const drives = table.records.map(({ index }) => index);
-  const writable = new Set(segments.planner.writable.map(({ index }) => index));
+  const writable = new Set(table.segments.planner.writable.map(({ index }) => index));
   return {
     mapEpoch: table.plannedEpoch,
     usage: shards.usage(),
@@ -96,20 +94,21 @@ export function summaryOf(parts: SummaryParts): Summary {
     hasSpace: compactor.narrow.waiting === 0 || compactor.hasSpace,
     healing: healer.progress,
     emptyDrives: drives.filter((drive) => !writable.has(drive) && healer.isEmpty(drive)),
-    slowDrives: drives.filter((drive) => segments.slow.has(drive)),
+    slowDrives: drives.filter((drive) => table.segments.slow.has(drive)),
     trash: { ...sumOfTrash(shards.list.map(trashSumsOf)), earlyBytes: parts.trashPurger.earlyBytes },
     retention: { ...parts.keep.retention.ownSums, overdueSec: parts.keep.defaults.overdueSec },
     problems: repairer.progress.problems.slice(0, problemsMax),
-    scrub: parts.scrubber.figures,
+    scrub: scrubber.figures,
     contradictions: shards.list.flatMap(({ state }) => [...state.damage]),
-    stoppedWorkers: [...parts.workers.guard.stopped.keys()].map((name) => ({ node: shards.team.self, name })),
+    stoppedWorkers: [...parts.guard.stopped.keys()].map((name) => ({ node: shards.team.self, name })),
     heldBytes: parts.heldSpace.totalBytes,
     leases: Object.fromEntries(sessions.sessions.filter(({ leases }) => leases > 0).map(({ clientId, leases }) => [clientId, leases])),
   };
 }
 
-function countsOf({ shards, segments, repairer, compactor, reclaimer, packer, packQueue, inspection }: SummaryParts): Counts {
-  const { bytesRead, degradedReads, checksumErrors } = segments.counts;
+function countsOf({ shards, table, work, inspection }: SummaryParts): Counts {
+  const { repairer, compactor, reclaimer, packer, packQueue } = work;
+  const { bytesRead, degradedReads, checksumErrors } = table.segments.counts;
   const { queued: repairQueued, repaired, repairedBytes } = repairer.progress;
   return {
     appliedIndex: shards.list.reduce((sum, shard) => sum + shard.appliedIndex, 0),

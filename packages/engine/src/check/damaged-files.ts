@@ -1,10 +1,18 @@
 /** From damaged segments to the paths of the files that lie in them. */
 import { slicesOf } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
-import type { Engine } from "../engine.ts";
 import type { Inspection } from "../inspection.ts";
+import type { Snapshots } from "../snapshots/snapshots.ts";
+import type { Views } from "../snapshots/views.ts";
 import { findPaths, inodesMax } from "./paths.ts";
 import { SnapshotPaths } from "./snapshot-paths.ts";
+import type { FragmentSource } from "./verify-fragment.ts";
+
+export interface CheckedFiles extends FragmentSource {
+  readonly inspection: Inspection;
+  readonly snapshots: Pick<Snapshots, "listIfSound">;
+  readonly views: Views;
+}
 
 /** Files named for one segment. */
 const filesShown = 20;
@@ -16,7 +24,7 @@ const furtherLengthMax = 500_000;
  * snapshots have are named by a path in `.snapshots`, because the live file is sound.
  */
 export async function filesIn(
-  { allShards, inspection, snapshots, views }: Pick<Engine, "allShards" | "inspection" | "snapshots" | "views">,
+  { allShards, inspection, snapshots, views }: CheckedFiles,
   ids: readonly SegmentId[],
   signal: AbortSignal,
 ): Promise<Map<SegmentId, string[]>> {

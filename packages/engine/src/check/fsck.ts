@@ -15,16 +15,17 @@ import { nameOfMember } from "@cfs/drives";
 import type { NamedMember } from "@cfs/drives";
 import { checkShards } from "@cfs/namespace";
 import type { Problem, Segment } from "@cfs/namespace";
-import type { Engine } from "../engine.ts";
+import type { Overview } from "../overview.ts";
 import { AbsentDrives } from "./absent-drives.ts";
 import { filesIn, heldFiles, pathsNow } from "./damaged-files.ts";
+import type { CheckedFiles } from "./damaged-files.ts";
 import { mendProblems } from "./fsck-mend.ts";
 import { inodesMax } from "./paths.ts";
 import { reportWhile } from "./running-report.ts";
 import { SnapshotPaths } from "./snapshot-paths.ts";
 
 export interface FsckParts {
-  readonly engine: Pick<Engine, "allShards" | "inspection" | "overview" | "segments" | "snapshots" | "views">;
+  readonly engine: CheckedFiles & { readonly overview: Pick<Overview, "usage" | "counts" | "summaries"> };
   readonly drives: { readonly members: readonly NamedMember[] };
   readonly clock: Clock;
   readonly logger: Logger;

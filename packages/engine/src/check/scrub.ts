@@ -20,14 +20,16 @@ import type { NamedMember } from "@cfs/drives";
 import type { Segment } from "@cfs/namespace";
 import { fragmentBlockBytes } from "@cfs/storage";
 import type { Damage } from "@cfs/storage";
-import type { Engine } from "../engine.ts";
+import type { Overview } from "../overview.ts";
 import { AbsentDrives } from "./absent-drives.ts";
 import { filesIn, furtherFiles, heldFiles } from "./damaged-files.ts";
+import type { CheckedFiles } from "./damaged-files.ts";
 import { reportWhile } from "./running-report.ts";
+import type { ScrubLedger } from "./scrub-ledger.ts";
 import { verifyFragment } from "./verify-fragment.ts";
 
 export interface ScrubParts {
-  readonly engine: Pick<Engine, "allShards" | "inspection" | "overview" | "scrubLedger" | "segments" | "snapshots" | "views">;
+  readonly engine: CheckedFiles & { readonly overview: Pick<Overview, "usage">; readonly scrubLedger: ScrubLedger };
   readonly drives: { readonly members: readonly NamedMember[]; noteDamage(damage: Damage): void };
   readonly clock: Clock;
   readonly logger: Logger;

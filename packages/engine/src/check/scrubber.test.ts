@@ -28,12 +28,13 @@ async function bedWithData(segmentCount: number): Promise<EngineBed> {
 }
 
 /** The scrubber of a new epoch, after its first two looks. */
-async function epoch({ engine }: EngineBed, clock: HurriedClock, everyMs = periodMs) {
+async function epoch({ engine, work }: EngineBed, clock: HurriedClock, everyMs = periodMs) {
   const scrubLedger = new ScrubLedger({ shards: engine.shards, clock, logger: silentLogger });
-  const { allShards, figures, healer, others, rates, repairer, segments } = engine;
+  const { allShards, figures, others, rates, segments } = engine;
+  const { healer, repairer } = work;
   const onScrubDamage = vi.fn<(found: object) => void>();
-  const parts = { allShards, figures, healer, others, rates, repairer, segments, scrubLedger };
-  const scrubber = new Scrubber({ engine: parts, onScrubDamage, clock, logger: silentLogger }, everyMs);
+  const parts = { allShards, figures, healer, others, rates, repairer, segments, ledger: scrubLedger };
+  const scrubber = new Scrubber({ ...parts, onScrubDamage, clock, logger: silentLogger }, everyMs);
   await scrubber.step();
   await scrubber.step();
   return { scrubber, scrubLedger, onScrubDamage };

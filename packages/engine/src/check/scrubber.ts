@@ -14,13 +14,24 @@ import type { Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { fragmentBlockBytes } from "@cfs/storage";
 import type { Damage } from "@cfs/storage";
-import type { Engine } from "../engine.ts";
+import type { OperationFigures } from "../operation-figures.ts";
+import type { Rates } from "../rates/rates.ts";
+import type { Healer } from "../repair/healer.ts";
 import { RateLimit } from "../repair/rate-limit.ts";
+import type { Repairer } from "../repair/repairer.ts";
 import { keepsScrub } from "./scrub-ledger.ts";
+import type { ScrubLedger } from "./scrub-ledger.ts";
 import { verifyFragment } from "./verify-fragment.ts";
+import type { FragmentSource } from "./verify-fragment.ts";
 
-export interface ScrubberParts {
-  readonly engine: Pick<Engine, "allShards" | "figures" | "healer" | "others" | "rates" | "repairer" | "scrubLedger" | "segments">;
+export interface ScrubberParts extends FragmentSource {
+  readonly ledger: ScrubLedger;
+  readonly repairer: Pick<Repairer, "drain">;
+  readonly rates: Pick<Rates, "inBackground">;
+  /** The scrub yields to the work of mounts, to a rebuild, and while a node is away. */
+  readonly figures: Pick<OperationFigures, "bytesRead" | "bytesWritten" | "operations">;
+  readonly healer: Pick<Healer, "progress">;
+  readonly others: { readonly isAnyAway: boolean };
   /** Hears of the wrong fragments in some segments, when their repairs have ended. */
   readonly onScrubDamage?: ((found: { readonly damagedCount: number; readonly repairedCount: number }) => void) | undefined;
   readonly clock: Clock;
@@ -83,7 +94,7 @@ export class Scrubber {
   }
 
   get figures(): ScrubFigures {
-    const { scrubLedger: ledger } = this.#parts.engine;
+    const { ledger } = this.#parts;
     const { nowMs } = ledger;
     const all = ledger.shards.map((shard) => ledger.of(shard));
     const ageMs = Math.max(0, ...all.map(({ checkedMs }) => nowMs - checkedMs));
@@ -98,7 +109,7 @@ export class Scrubber {
 
   async step(): Promise<void> {
     // The first step only goes on with the work of the last epoch. So a start writes nothing.
-    if (!this.#isFirstStep) await this.#parts.engine.scrubLedger.look();
+    if (!this.#isFirstStep) await this.#parts.ledger.look();
     this.#isFirstStep = false;
     const shard = this.#due();
     if (shard === null) return;
@@ -114,7 +125,7 @@ export class Scrubber {
 
   /** The shard to read now, if any. It also sets the rate. */
   #due(): Shard | null {
-    const { scrubLedger: ledger } = this.#parts.engine;
+    const { ledger } = this.#parts;
     if (this.#periodMs === 0) return null;
     const work = ledger.shards
       .filter(keepsScrub)
@@ -128,19 +139,18 @@ export class Scrubber {
 
   /** Then the scrub stops yielding, so that steady load cannot put it off for ever. */
   #isLate(shard: Shard): boolean {
-    const { scrubLedger: ledger } = this.#parts.engine;
+    const { ledger } = this.#parts;
     return ledger.nowMs - ledger.of(shard).checkedMs > this.#periodMs;
   }
 
   #mustWait(shard: Shard): boolean {
-    const { others, healer } = this.#parts.engine;
+    const { others, healer } = this.#parts;
     return this.#limit.isClosed || others.isAnyAway || (healer.progress !== null && !this.#isLate(shard));
   }
 
   /** Returns false if the pass has to go on later. */
   async #pass(shard: Shard): Promise<boolean> {
-    const { engine, clock } = this.#parts;
-    const { scrubLedger: ledger } = engine;
+    const { ledger, clock } = this.#parts;
     const stored = ledger.of(shard);
     const beganMs = stored.passed === 0 ? ledger.nowMs : stored.beganMs;
     let { passed } = stored;
@@ -169,13 +179,13 @@ export class Scrubber {
 
   /** Returns false if some fragments could not be judged. */
   async #check(shard: Shard, all: readonly Segment[]): Promise<boolean> {
-    const { engine, clock } = this.#parts;
+    const { rates, clock } = this.#parts;
     const segments = all.filter(({ liveBytes, places }) => liveBytes > 0 && places.length > 0);
     const bytes = segments.reduce((sum, segment) => sum + bytesOf(segment), 0);
     const fragments = segments.flatMap((segment) => segment.places.map((_, fragment) => ({ segment, fragment })));
     const readMs = clock.monotonicMs();
-    const results = await engine.rates.inBackground(bytes, () =>
-      Promise.all(fragments.map(async (one) => ({ ...one, reason: await verifyFragment(engine, one.segment, one.fragment) }))),
+    const results = await rates.inBackground(bytes, () =>
+      Promise.all(fragments.map(async (one) => ({ ...one, reason: await verifyFragment(this.#parts, one.segment, one.fragment) }))),
     );
     const tookMs = clock.monotonicMs() - readMs;
     if (this.#limit.isClosed || results.some(({ reason }) => reason?.code === "UNREACHABLE")) return false;
@@ -190,7 +200,7 @@ export class Scrubber {
   }
 
   async #repair(damages: readonly Damage[]): Promise<void> {
-    const { engine, logger, onScrubDamage } = this.#parts;
+    const { segments, repairer, logger, onScrubDamage } = this.#parts;
     if (damages.length === 0) return;
     this.damagedCount += damages.length;
     for (const damage of damages) {
@@ -198,20 +208,20 @@ export class Scrubber {
       const drive = segment.places[fragment]?.drive ?? null;
       logger.warn("the scrub has found a damaged fragment", { segment: segment.id, fragment, drive, reason: reason.message });
       // As after a read: it is queued for repair, and counts against its drive.
-      engine.segments.onDamage?.(damage);
+      segments.onDamage?.(damage);
     }
-    await engine.repairer.drain();
+    await repairer.drain();
     let repairedCount = 0;
     for (const { segment, fragment } of damages) {
       if (this.#limit.isClosed) return;
-      if ((await verifyFragment(engine, segment, fragment)) === null) repairedCount++;
+      if ((await verifyFragment(this.#parts, segment, fragment)) === null) repairedCount++;
     }
     onScrubDamage?.({ damagedCount: damages.length, repairedCount });
   }
 
   /** Keeps the rate. While mounts work it halves it, and slows down further as the drives do. */
   async #rest(shard: Shard, costBytes: number, tookMs: number): Promise<void> {
-    const { bytesRead, bytesWritten, operations } = this.#parts.engine.figures;
+    const { bytesRead, bytesWritten, operations } = this.#parts.figures;
     const use = [...operations.values()].reduce((sum, count) => sum + count, bytesRead + bytesWritten);
     const mustYield = use !== this.#seenUse && !this.#isLate(shard);
     this.#seenUse = use;

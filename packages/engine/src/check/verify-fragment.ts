@@ -1,7 +1,13 @@
 /** Reads one fragment for a scrub, while fragments move and segments go. */
 import { CfsError } from "@cfs/core";
 import type { Segment } from "@cfs/namespace";
-import type { Engine } from "../engine.ts";
+import type { SegmentStore } from "@cfs/storage";
+import type { AllShards } from "../shards/all-shards.ts";
+
+export interface FragmentSource {
+  readonly segments: SegmentStore;
+  readonly allShards: AllShards;
+}
 
 const movesMax = 3;
 
@@ -10,7 +16,7 @@ const movesMax = 3;
  * only if the segment still names that place afterwards.
  */
 export async function verifyFragment(
-  { segments, allShards }: Pick<Engine, "segments" | "allShards">,
+  { segments, allShards }: FragmentSource,
   segment: Segment,
   fragment: number,
 ): Promise<CfsError | null> {

@@ -18,9 +18,9 @@ const liveBytes = (bed: EngineBed): number => bed.engine.shards.usage().segmentL
 
 async function start(isOn = true, shardCount = 1): Promise<EngineBed> {
   const bed = await EngineBed.start({ shardCount });
-  bed.engine.deduper.quietMs = 0;
+  bed.work.deduper.quietMs = 0;
   // The test makes the steps.
-  vi.spyOn(bed.engine.deduper, "step").mockResolvedValue();
+  vi.spyOn(bed.work.deduper, "step").mockResolvedValue();
   if (isOn) await turnOn(bed);
   return bed;
 }
@@ -30,7 +30,7 @@ async function turnOn({ engine }: EngineBed): Promise<void> {
   await engine.trees.whenCounted(rootInode);
 }
 
-function step({ engine: { deduper } }: EngineBed): Promise<void> {
+function step({ work: { deduper } }: EngineBed): Promise<void> {
   return (Object.getPrototypeOf(deduper) as typeof deduper).step.call(deduper);
 }
 
@@ -56,7 +56,7 @@ async function indexed(bed: EngineBed): Promise<[Segment, ...Segment[]]> {
 }
 
 /** Runs `work` after the next comparison, and before its swap. */
-function beforeSwap({ engine: { deduper } }: EngineBed, work: () => Promise<unknown>): void {
+function beforeSwap({ work: { deduper } }: EngineBed, work: () => Promise<unknown>): void {
   const find = deduper.finder.storedCopy.bind(deduper.finder);
   vi.spyOn(deduper.finder, "storedCopy").mockImplementationOnce(async (...what) => {
     const copy = await find(...what);
@@ -102,7 +102,7 @@ test("the compactor needs no walk, and the index follows its copies", async () =
   for (let count = 0; count < 3; count++) await put(bed, content);
   await settle(bed);
   const old = await indexed(bed);
-  expect(await bed.engine.compactor.compact(old)).toBe(content.length);
+  expect(await bed.work.compactor.compact(old)).toBe(content.length);
   expect(old.map(({ id }) => bed.engine.shards.segment(id)?.liveBytes ?? 0)).toEqual(old.map(() => 0));
   await put(bed, content);
   await settle(bed);

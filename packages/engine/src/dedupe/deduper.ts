@@ -6,13 +6,13 @@
  * the queue only after its swaps. So a write or a crash at any moment costs only the work.
  */
 import { inParallel } from "@cfs/core";
-import type { Clock, InodeNumber, Logger } from "@cfs/core";
+import type { InodeNumber, Logger } from "@cfs/core";
 import { dedupeFilesMax, listInodeNumbers } from "@cfs/namespace";
 import type { DedupeChange, Swap } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { SegmentPacker } from "@cfs/storage";
-import type { Engine } from "../engine.ts";
 import { pieceOverheadBytes } from "../reclaim/compactor.ts";
+import type { Rewriting } from "../reclaim/rewriting.ts";
 import { swapsOfStretch } from "../reclaim/stretches.ts";
 import type { PieceExtent } from "../write/segment-writer.ts";
 import { ChunkFinder } from "./chunk-finder.ts";
@@ -21,10 +21,9 @@ import { windowOf } from "./file-windows.ts";
 import type { FileWindow } from "./file-windows.ts";
 import { QuietFiles } from "./quiet-files.ts";
 
-export interface DeduperParts {
-  readonly engine: Pick<Engine, "shards" | "segments" | "reads" | "writer" | "compactor" | "others" | "healer" | "figures">;
+export interface DeduperParts extends Rewriting {
+  readonly figures: { readonly bytesWritten: number };
   readonly packer: Pick<SegmentPacker, "survey">;
-  readonly clock: Clock;
   readonly logger: Logger;
 }
 
@@ -74,22 +73,20 @@ export class Deduper {
 
   constructor(parts: DeduperParts) {
     this.#parts = parts;
-    this.finder = new ChunkFinder({ ...parts, reads: parts.engine.reads, isTroubled: () => this.#isTroubled });
+    this.finder = new ChunkFinder({ ...parts, isTroubled: () => this.#isTroubled });
   }
 
   get waitingBytes(): number {
-    const sumBytes = this.#parts.engine.shards.list.reduce((sum, { state }) => sum + state.dedupe.head.waitingBytes, 0);
+    const sumBytes = this.#parts.shards.list.reduce((sum, { state }) => sum + state.dedupe.head.waitingBytes, 0);
     return Math.min(Number.MAX_SAFE_INTEGER, sumBytes);
   }
 
-  /** The safety of data goes first. */
   get #isTroubled(): boolean {
-    const { others, healer } = this.#parts.engine;
-    return this.#isClosed || others.isAnyAway || healer.progress !== null;
+    return this.#isClosed || this.#parts.isTroubled();
   }
 
   async step(): Promise<void> {
-    const { shards, compactor, figures } = this.#parts.engine;
+    const { shards, compactor, figures } = this.#parts;
     if (shards.list[0]?.state.dedupe.wasEverSet !== true) return;
     for (const shard of shards.list) {
       const { waitingFiles, searchedTo } = shard.state.dedupe.head;
@@ -118,7 +115,7 @@ export class Deduper {
 
   /** False if the queue has ended without a file that is ready. */
   async #batch(shard: Shard): Promise<boolean> {
-    const { engine, clock } = this.#parts;
+    const { compactor, store, clock } = this.#parts;
     const { state } = shard;
     const place = this.#places.get(shard) ?? { after: 0, quiet: new QuietFiles() };
     this.#places.set(shard, place);
@@ -127,8 +124,8 @@ export class Deduper {
     place.after = page.length < dedupeFilesMax ? 0 : (page.at(-1)?.ino ?? 0);
     const files = page.filter(({ arrival }) => arrival <= lastQuiet);
     if (files.length === 0) return place.after !== 0;
-    return engine.compactor.inTurn(async () => {
-      const room = { sizeBytes: batchBytesMax, extentCount: batchExtentsMax, parityCount: engine.segments.layout?.m ?? -1 };
+    return compactor.inTurn(async () => {
+      const room = { sizeBytes: batchBytesMax, extentCount: batchExtentsMax, parityCount: store.layout?.m ?? -1 };
       const windows: FileWindow[] = [];
       for (const file of files) {
         const window = windowOf(state, file, room);
@@ -169,7 +166,7 @@ export class Deduper {
     let [load, sizeBytes]: [FoundChunk[], number] = [[], 0];
     for (const chunk of chunks) {
       const pieceBytes = chunk.bytes.length + pieceOverheadBytes;
-      if (load.length === piecesMax || (load.length > 0 && sizeBytes + pieceBytes > this.#parts.engine.writer.rawBytesMax)) {
+      if (load.length === piecesMax || (load.length > 0 && sizeBytes + pieceBytes > this.#parts.writer.rawBytesMax)) {
         yield load;
         [load, sizeBytes] = [[], 0];
       }
@@ -181,9 +178,9 @@ export class Deduper {
 
   /** Each chunk is a piece, so the record joins none, and each can die by itself. */
   async #store(shard: Shard, load: readonly FoundChunk[]): Promise<void> {
-    this.#parts.engine.shards.team.mustLast();
+    this.#parts.shards.team.mustLast();
     const pieces = load.map(({ bytes, uses: [{ ino, offsetBytes, lengthBytes }] }) => ({ views: [bytes], ino, offsetBytes, lengthBytes }));
-    const { segment, extents } = await this.#parts.engine.writer.write(pieces, { isHashed: true });
+    const { segment, extents } = await this.#parts.writer.write(pieces, { isHashed: true });
     // The packer finds no border inside a chunk. If it did, the parts would only match nothing.
     const fingerprints = load.flatMap(({ fingerprint }, at) => extents[at]?.map(() => fingerprint) ?? []);
     const swaps = load.flatMap((chunk, at) => swapsTo(chunk, extents[at] ?? []));

@@ -4,6 +4,7 @@ import type { InodeNumber, Name } from "@cfs/core";
 import { live, shardOf } from "@cfs/namespace";
 import { expect, test, vi } from "vitest";
 import { EngineBed } from "../testing/engine-bed.ts";
+import { TrashPurger } from "../trash/trash-purger.ts";
 
 const caller = { uid: 0, gid: 0, groups: null };
 const change = { caller, time: { sec: 1, nsec: 0 } };
@@ -126,11 +127,11 @@ test("the trash keeps what a draft replaces and the files of others, but no work
 
 test("the trash keeps no work whose directories are removed before it has looked", async () => {
   await using bed = await EngineBed.start({ shardCount: 2 });
-  const [paths, { trash, trashPurger, shards }] = [new Paths(bed), bed.engine];
+  const [paths, { trash, shards }] = [new Paths(bed), bed.engine];
   await trash.change(() => [{ root: rootInode, path: "/", keepMs: 3_600_000 }]);
   await paths.make([".cfs-s3/"]);
   await paths.make([".cfs-s3/uploads/", ".cfs-s3/uploads/1"], { shard: 1 });
-  const paused = vi.spyOn(trashPurger, "round").mockResolvedValue();
+  const paused = vi.spyOn(TrashPurger.prototype, "round").mockResolvedValue();
   await paths.remove([".cfs-s3/uploads/1", ".cfs-s3/uploads/", ".cfs-s3/"]);
   const { entries } = await trash.answer({ action: "list", path: "", parent: 0, caller, after: null });
   expect(entries.map(({ path }) => path)).toEqual(["/.cfs-s3"]);

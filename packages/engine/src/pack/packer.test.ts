@@ -30,7 +30,7 @@ test("a write with more pieces than one segment holds is packed", async () => {
   const shard = bed.engine.shards.first;
   const { ino, written } = await writeToLog(bed);
   await Promise.all(Array.from({ length: 1_100 }, (_, at) => bed.punch(ino, 10 * at, 1)));
-  bed.engine.packQueue.addPlaced(ino, written);
+  bed.work.packQueue.addPlaced(ino, written);
 
   await vi.waitFor(() => expect(shard.state.usage().journalLiveBytes).toBe(0), patience);
   expect(await bed.segments()).toHaveLength(2);
@@ -39,7 +39,8 @@ test("a write with more pieces than one segment holds is packed", async () => {
 
 test("random writes are packed in the order of their file, so a read needs few requests", async () => {
   await using bed = await EngineBed.start();
-  const { shards, packQueue, packer, segments, reads } = bed.engine;
+  const { shards, segments, reads } = bed.engine;
+  const { packQueue, packer } = bed.work;
   const [ino, bytes, blockBytes] = [await bed.create(), randomBytes(5 << 20), 16 << 10];
   const offsets = Array.from({ length: 320 }, (_, count) => ((count * 77) % 320) * blockBytes);
   await Promise.all(offsets.map((at) => propose(bed, ino, at, bytes.subarray(at, at + blockBytes))));
@@ -59,7 +60,8 @@ test("random writes are packed in the order of their file, so a read needs few r
 test("a payload that no copy provides holds up no other, and is packed when it is back", async () => {
   const lines: string[] = [];
   await using bed = await EngineBed.start({ logger: jsonLogger((line) => lines.push(line), "warn") });
-  const { log, packQueue, shards } = bed.engine;
+  const { log, shards } = bed.engine;
+  const { packQueue } = bed.work;
   const [lost, good] = [await writeToLog(bed), await writeToLog(bed)];
   const isLost = (index: number): boolean => lost.written.some(({ source }) => source.kind === "log" && source.entryIndex === index);
   const damaged = (): Promise<never> => Promise.reject(new CfsError("CORRUPT", "every copy is damaged"));
@@ -67,7 +69,7 @@ test("a payload that no copy provides holds up no other, and is packed when it i
   log.readPayload = (group, index) => (isLost(index) ? damaged() : whole.readPayload(group, index));
   log.readPayloads = (group, indexes) => (indexes.some(isLost) ? damaged() : whole.readPayloads(group, indexes));
   for (const { ino, written } of [lost, good]) packQueue.addPlaced(ino, written);
-  bed.engine.packer.hurry();
+  bed.work.packer.hurry();
 
   await expect.poll(() => shards.first.state.usage().journalLiveBytes, patience).toBe(11_000);
   expect(lines.join()).toContain(`"ino":${lost.ino}`);

@@ -38,7 +38,7 @@ export interface PackerParts {
   /** Length of one copy of the log. */
   readonly logBytes: () => number;
   readonly queue: PackQueue;
-  readonly worker: Pick<Worker, "run" | "isStopped">;
+  readonly worker: () => Pick<Worker, "run" | "isStopped">;
   readonly writer: SegmentWriter;
   /** User data that still fits the drives. */
   readonly availableBytes: () => number;
@@ -133,7 +133,7 @@ export class Packer {
   }
 
   #wake(): void {
-    if (this.#isClosed || this.#running || this.#parts.worker.isStopped || this.#parts.queue.length === 0) return;
+    if (this.#isClosed || this.#running || this.#parts.worker().isStopped || this.#parts.queue.length === 0) return;
     const waitMs = this.#pace.waitMs(this.#load());
     if (waitMs <= 0 || this.#urgentCount > 0) this.#start();
     // One timer at most: while items come it is not set anew, but looks again when it fires.
@@ -159,7 +159,8 @@ export class Packer {
     this.#cancelTimer?.();
     this.#cancelTimer = null;
     if (this.#running || this.#isClosed) return;
-    this.#running = this.#parts.worker
+    this.#running = this.#parts
+      .worker()
       .run(() => this.#packAll())
       .finally(() => {
         this.#running = null;

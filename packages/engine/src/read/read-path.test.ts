@@ -14,7 +14,7 @@ const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec:
 async function createWith(bed: EngineBed, bytes: Buffer): Promise<InodeNumber> {
   const ino = await bed.create();
   const range = { ino, offsetBytes: 0, lengthBytes: bytes.length };
-  const { segment, extents } = await bed.engine.writer.write([{ ...range, views: [bytes] }]);
+  const { segment, extents } = await bed.work.writer.write([{ ...range, views: [bytes] }]);
   const source = { kind: "extents", extents: extents.flat() } as const;
   const write = { type: "write", ...range, source, setTimes: true, killSetId: false, spill: false, ...change } as const;
   await bed.run({ type: "writeSegment", segment, writes: [write] });

@@ -27,7 +27,7 @@ test("overwrites of small parts do not hold the rest of their chunks", async () 
   expect(bed.engine.shards.first.state.content.segment(old?.id ?? (0 as never))?.chunks.every(({ refs }) => refs > 0)).toBe(true);
   await vi.waitFor(async () => expect((await bed.segments()).map(({ id }) => id)).not.toContain(old?.id), soon);
   expect(await storedBytes(bed)).toBeLessThan(2.1 * mebi);
-  expect(bed.engine.compactor.bytesMoved).toBe(mebi / 2);
+  expect(bed.work.compactor.bytesMoved).toBe(mebi / 2);
   expect(await bed.check()).toEqual([]);
 });
 
@@ -41,7 +41,7 @@ test.each([
   await bed.write({ ino, offsetBytes: 0, lengthBytes: firstBytes }, { ino, offsetBytes: 2 * mebi, lengthBytes: 500_000 });
   const segments = await bed.segments();
   expect(segments[0]?.chunks.length).toBeLessThanOrEqual(chunksMax);
-  expect(await bed.engine.compactor.compact(segments)).toBe(firstBytes + 500_000);
+  expect(await bed.work.compactor.compact(segments)).toBe(firstBytes + 500_000);
   expect(await bed.check()).toEqual([]);
 });
 
@@ -56,7 +56,7 @@ test("chunks that other files share are found, moved once, and stay shared", asy
   await bed.punch(a, 0, 2 * mebi);
   await vi.waitFor(async () => expect((await bed.segments()).map(({ id }) => id)).not.toContain(old?.id), soon);
   // [100000, 550000) of the old file, once: three copies of it would be 650000.
-  expect(bed.engine.compactor.bytesMoved).toBe(450_000);
+  expect(bed.work.compactor.bytesMoved).toBe(450_000);
   expect(await storedBytes(bed)).toBeLessThan(452_000);
   expect(await bed.check()).toEqual([]);
 });
@@ -71,7 +71,7 @@ test.each([1, 2, 3])("files that change while their segments move keep every byt
   let isEnd = false;
   const compacting = (async () => {
     while (!isEnd) {
-      await bed.engine.compactor.compact(await bed.segments());
+      await bed.work.compactor.compact(await bed.segments());
       await setTimeout(1);
     }
   })();
@@ -83,10 +83,10 @@ test.each([1, 2, 3])("files that change while their segments move keep every byt
       const other = any();
       if (other !== ino) await bed.copy(ino, below(1_400_000), other, below(1_400_000), Math.min(lengthBytes, 99_000));
     } else await bed.punch(ino, below(1_400_000), lengthBytes);
-    if (step % 10 === 0) await bed.engine.reclaimer.round();
+    if (step % 10 === 0) await bed.work.reclaimer.round();
   }
   isEnd = true;
   await compacting;
-  expect(bed.engine.compactor.segmentsCompacted).toBeGreaterThan(3);
+  expect(bed.work.compactor.segmentsCompacted).toBeGreaterThan(3);
   expect(await bed.check()).toEqual([]);
 });

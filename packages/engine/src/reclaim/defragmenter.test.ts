@@ -32,11 +32,13 @@ function extentCounts(bed: EngineBed, ino: InodeNumber): number[] {
 
 /** One whose time and steps the test controls. It learns of files as after a restart, by reads. */
 function manual(bed: EngineBed, changes: Partial<DefragmenterParts> = {}) {
-  const { shards, segments: store, reads, writer, compactor } = bed.engine;
-  const [clock, worker] = [new ManualClock(), { start: () => undefined, isClosed: false }];
+  const { shards, segments: store, reads } = bed.engine;
+  const { writer, compactor } = bed.work;
+  const clock = new ManualClock();
+  const worker = () => ({ start: () => undefined, isClosed: false });
   const defragmenter = new Defragmenter({ shards, store, reads, writer, compactor, worker, isTroubled: () => false, clock, ...changes });
-  vi.spyOn(bed.engine.defragmenter, "located").mockImplementation((...found) => defragmenter.located(...found));
-  vi.spyOn(bed.engine.defragmenter, "applied").mockImplementation((command) => defragmenter.applied(command));
+  vi.spyOn(bed.work.defragmenter, "located").mockImplementation((...found) => defragmenter.located(...found));
+  vi.spyOn(bed.work.defragmenter, "applied").mockImplementation((command) => defragmenter.applied(command));
   const finish = async (): Promise<void> => {
     clock.advance(60_000);
     while ((await defragmenter.step()) !== "done");
@@ -53,7 +55,7 @@ test("the worker leaves one extent in each region, and the old segments go", asy
   // The last region stays whole, in a segment that loses its other half.
   await overwrite(bed, ino, 3);
   await vi.waitFor(() => expect([extentCounts(bed, ino), storedBytes(bed)]).toEqual([[1, 1, 1, 1], 4 * mebi]), soon);
-  expect(bed.engine.defragmenter.bytesMoved).toBe(3 * mebi);
+  expect(bed.work.defragmenter.bytesMoved).toBe(3 * mebi);
   expect(await bed.check()).toEqual([]);
 });
 

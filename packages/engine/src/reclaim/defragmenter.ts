@@ -6,32 +6,21 @@
  * where an extent still points there, in the file and in its versions. So writes at the same time
  * are safe, and what a snapshot shares with the file stays shared.
  */
-import type { Clock, InodeNumber, SegmentId } from "@cfs/core";
+import type { InodeNumber, SegmentId } from "@cfs/core";
 import { extentsNotIn, regionBytes, versionsOfRegion } from "@cfs/namespace";
 import type { ClientCommand, Piece as FilePiece, Segment } from "@cfs/namespace";
 import { isCold } from "@cfs/storage";
-import type { SegmentStore } from "@cfs/storage";
-import type { ReadPath } from "../read/read-path.ts";
-import type { Shards } from "../shards/shards.ts";
 import type { Worker } from "../workers/worker.ts";
-import type { Piece, SegmentWriter } from "../write/segment-writer.ts";
-import type { Compactor } from "./compactor.ts";
+import type { Piece } from "../write/segment-writer.ts";
 import type { Reference } from "./moves.ts";
 import { OverwrittenFiles } from "./overwritten-files.ts";
 import type { NotedRange } from "./overwritten-files.ts";
+import type { Rewriting } from "./rewriting.ts";
 import { bytesBySegment, fragmentedStretches, stretchReferencesMax, swapsOfStretch } from "./stretches.ts";
 import type { Stretch, StretchRules } from "./stretches.ts";
 
-export interface DefragmenterParts {
-  readonly shards: Pick<Shards, "ofInode" | "segment">;
-  readonly store: Pick<SegmentStore, "layout">;
-  readonly reads: Pick<ReadPath, "readChunks">;
-  readonly writer: SegmentWriter;
-  readonly compactor: Pick<Compactor, "compact" | "inTurn" | "hasSpace">;
-  readonly worker: Pick<Worker, "start" | "isClosed">;
-  /** A node is away, or data has to move for its safety. That goes first. */
-  readonly isTroubled: () => boolean;
-  readonly clock: Clock;
+export interface DefragmenterParts extends Rewriting {
+  readonly worker: () => Pick<Worker, "start" | "isClosed">;
 }
 
 export interface DefragmenterOptions extends StretchRules {
@@ -96,7 +85,7 @@ export class Defragmenter {
 
   #suspect(range: NotedRange): void {
     this.#files.add(range);
-    this.#parts.worker.start(this.#options.quietMs);
+    this.#parts.worker().start(this.#options.quietMs);
   }
 
   /** Looks at the next regions of one quiet file. A region that fails is not tried again. */
@@ -109,7 +98,7 @@ export class Defragmenter {
     // The reclaimer would leave a segment that has lost exactly one of its two regions.
     const left = [...bytesBySegment(moved)].flatMap(([id, bytes]) => (bytes >= heldBytesMax ? (this.#movable(id) ?? []) : []));
     const thin = left.filter(({ liveBytes, segmentBytes }) => liveBytes > 0 && 3 * liveBytes < 2 * segmentBytes);
-    if (thin.length > 0 && !this.#parts.worker.isClosed) await compactor.compact(thin);
+    if (thin.length > 0 && !this.#parts.worker().isClosed) await compactor.compact(thin);
   }
 
   /** Resolves with what was copied. */
@@ -117,7 +106,7 @@ export class Defragmenter {
     const { writer, worker } = this.#parts;
     const taken: Stretch[] = [];
     let load: { readonly stretch: Stretch; readonly piece: Piece }[] = [];
-    for (let count = 0; count < stepRegionsMax && bytesOf(taken) < stepBytesMax && !worker.isClosed; count++) {
+    for (let count = 0; count < stepRegionsMax && bytesOf(taken) < stepBytesMax && !worker().isClosed; count++) {
       const index = this.#files.take(ino);
       if (index === null) break;
       // All reads begin in the turn that has found their extents.

@@ -5,7 +5,8 @@ import { EngineBed } from "../testing/engine-bed.ts";
 test("segments whose delete was interrupted go, with one look at each and no sign of damage", async () => {
   const told = vi.fn<(message: string) => void>();
   await using bed = await EngineBed.start({ logger: { debug: () => undefined, info: told, warn: told, error: told } });
-  const { segments, references, reclaimer } = bed.engine;
+  const { segments } = bed.engine;
+  const { references, reclaimer } = bed.work;
   const ino = await bed.create();
   for (const offsetBytes of [0, 1 << 20]) await bed.write({ ino, offsetBytes, lengthBytes: 300_000 });
   const [whole = expect.unreachable(), half = expect.unreachable()] = await bed.segments();

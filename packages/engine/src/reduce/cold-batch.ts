@@ -11,13 +11,14 @@ import type { KvState, Segment } from "@cfs/namespace";
 import type { Sketch } from "@cfs/native";
 import { familiesOf, isCold, loadsOf } from "@cfs/storage";
 import type { SegmentPacker } from "@cfs/storage";
-import type { Engine } from "../engine.ts";
+import type { Rates } from "../rates/rates.ts";
 import { byChunk, pieceOverheadBytes } from "../reclaim/compactor.ts";
 import { joinReferences, planPieces, referencesWithin } from "../reclaim/moves.ts";
 import type { ChunkSource, MovedPiece, Reference } from "../reclaim/moves.ts";
+import type { Rewriting } from "../reclaim/rewriting.ts";
 
-export interface ColdBatchParts {
-  readonly engine: Pick<Engine, "reads" | "writer" | "compactor" | "rates" | "shards">;
+export interface ColdBatchParts extends Pick<Rewriting, "shards" | "reads" | "writer" | "compactor"> {
+  readonly rates: Pick<Rates, "inBackground">;
   readonly packer: Pick<SegmentPacker, "survey" | "tryCold">;
   readonly state: KvState;
   readonly logger: Logger;
@@ -78,14 +79,14 @@ export class ColdBatch {
 
   /** Takes in the chunks that some file wants as zstd at this age, or with null at any age. */
   async add(segment: Segment, references: readonly Reference[], afterSec: number | null): Promise<void> {
-    const { engine, state, logger, mustYield } = this.#parts;
+    const { rates, state, logger, mustYield } = this.#parts;
     const wanted = byChunk(references).flatMap((group) => {
       const tenant = this.#wantingTenant(segment, group, afterSec);
       return tenant === null ? [] : planPieces(joinReferences(group)).map((piece) => ({ piece, tenant }));
     });
     if (wanted.length === 0) return;
     try {
-      const member = await engine.rates.inBackground(turnBytes, () => this.#examine(segment, wanted));
+      const member = await rates.inBackground(turnBytes, () => this.#examine(segment, wanted));
       this.#members.set(segment.id, member);
       this.#keep(segment.id, references);
       this.chunkCount += member.chunks.length;
@@ -111,12 +112,12 @@ export class ColdBatch {
   }
 
   async #examine(segment: Segment, wanted: readonly { piece: MovedPiece; tenant: ColdChunk["tenant"] }[]): Promise<Member> {
-    const { engine, packer } = this.#parts;
+    const { shards, reads, packer } = this.#parts;
     const found: { chunk: ColdChunk; bytes: Uint8Array }[] = [];
     for (const { piece, tenant } of wanted) {
-      engine.shards.team.mustLast();
+      shards.team.mustLast();
       const start = { kind: "chunk", segment: segment.id, chunkIndex: piece.chunkIndex, rawOffsetBytes: piece.rawOffsetBytes } as const;
-      const range = await engine.reads.readChunk(start, piece.lengthBytes);
+      const range = await reads.readChunk(start, piece.lengthBytes);
       const bytes = Buffer.concat(range.parts);
       range.release();
       const { storedBytes = 0, rawBytes = 1 } = segment.chunks[piece.chunkIndex] ?? {};
@@ -128,7 +129,7 @@ export class ColdBatch {
     }
     const chunks = found.map(({ chunk }) => chunk);
     if (isCold(segment)) return { segment, chunks, gainBytes: 0 };
-    engine.shards.team.mustLast();
+    shards.team.mustLast();
     const trial = found.filter((_, at) => at % Math.ceil(found.length / trialChunks) === 0);
     const tried = await packer.tryCold(trial.map(({ bytes }) => bytes));
     const gainShare = 1 - total(tried.chunks, ({ storedBytes }) => storedBytes) / total(trial, ({ chunk }) => chunk.storedBytes);
@@ -148,13 +149,13 @@ export class ColdBatch {
 
   /** A reference that came after the first look would keep the old chunk alive beside its copy. */
   async #referencesOf({ source, lengthBytes }: ColdChunk): Promise<Reference[]> {
-    const { state, engine } = this.#parts;
+    const { state, compactor } = this.#parts;
     const segment = state.segment(source.segment);
     const extentBytes = segment?.chunks[source.chunkIndex]?.extentBytes ?? 0;
     if (segment === null || segment.places.length === 0 || extentBytes === 0) return [];
     const known = (): Reference[] => this.#references.get(segment.id)?.get(source.chunkIndex) ?? [];
     if (total(known(), (reference) => reference.lengthBytes) < extentBytes) {
-      const references = await engine.compactor.referencesOf(segment);
+      const references = await compactor.referencesOf(segment);
       if (references === "later") return [];
       this.#keep(segment.id, references);
     }
@@ -190,22 +191,22 @@ export class ColdBatch {
 
   /** False if it had to yield before the end. */
   async store(onMoved: (rawBytes: number) => void): Promise<boolean> {
-    const { engine, state, mustYield } = this.#parts;
+    const { writer, compactor, state, mustYield } = this.#parts;
     // Sorting a large batch into families blocks the event loop.
     if (mustYield()) return false;
     const members = this.#paying();
-    const limits = { bytesMax: engine.writer.rawBytesMax - loadChunksMax * pieceOverheadBytes, countMax: loadChunksMax };
+    const limits = { bytesMax: writer.rawBytesMax - loadChunksMax * pieceOverheadBytes, countMax: loadChunksMax };
     for (const [tenant, families] of ColdBatch.#families(members)) {
       for (const load of loadsOf(families, limits)) {
         if (mustYield()) return false;
-        await engine.compactor.moveCold(tenant, load, (chunk) => this.#referencesOf(chunk));
+        await compactor.moveCold(tenant, load, (chunk) => this.#referencesOf(chunk));
         onMoved(total(load, ({ lengthBytes }) => lengthBytes));
       }
     }
     // Data of other directories would hold on to the space of all that has moved.
     for (const { segment } of members) {
       const rest = state.segment(segment.id);
-      if (rest !== null && rest.liveBytes > 0 && rest.places.length > 0 && !mustYield()) await engine.compactor.compact([rest]);
+      if (rest !== null && rest.liveBytes > 0 && rest.places.length > 0 && !mustYield()) await compactor.compact([rest]);
     }
     return true;
   }

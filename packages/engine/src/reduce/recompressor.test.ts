@@ -22,12 +22,16 @@ function edited(bytes: Buffer, version: number): Buffer {
   return copy;
 }
 
+function portsOf({ engine: { shards, segments, rates }, work: { reads, writer, compactor, deduper, references } }: EngineBed) {
+  return { shards, store: segments, rates, reads, writer, compactor, deduper, walk: references, isTroubled: () => false };
+}
+
 /** The test has the clock and the steps. Its time begins at the ctime of all files of the bed. */
 async function start() {
   const bed = await EngineBed.start();
   const { engine } = bed;
-  vi.spyOn(engine.recompressor, "step").mockResolvedValue();
-  engine.deduper.quietMs = 0;
+  vi.spyOn(bed.work.recompressor, "step").mockResolvedValue();
+  bed.work.deduper.quietMs = 0;
   const { state } = engine.shards.first;
   const clock = new ManualClock({ startMs: 1_000 });
   const live = async (): Promise<Segment[]> => (await bed.segments()).filter(({ liveBytes }) => liveBytes > 0);
@@ -49,7 +53,12 @@ async function start() {
     passAfter: async (timeMs: number) => {
       await expect.poll(() => engine.reduction.pending(), soon).toMatchObject({ files: 0, isSearching: false });
       clock.advance(timeMs);
-      const worker = new Recompressor({ engine, packer: new NativePacker(bed.io.pool, "0".repeat(32)), clock, logger: silentLogger });
+      const worker = new Recompressor({
+        ...portsOf(bed),
+        packer: new NativePacker(bed.io.pool, "0".repeat(32)),
+        clock,
+        logger: silentLogger,
+      });
       await expect.poll(() => worker.step().then(() => worker.work()), soon).toMatchObject({ busyShards: 0 });
       return worker.bytesMoved;
     },
@@ -96,7 +105,7 @@ test("versions of different days become deltas, which dedupe finds and which out
     inos.push(await put(edited(text(1), version)));
     await passAfter(dayMs);
   }
-  expect(bed.engine.deduper.bytesShared).toBe(sizeBytes);
+  expect(bed.work.deduper.bytesShared).toBe(sizeBytes);
   expect(await storedBytes()).toBeLessThan(0.7 * sizeBytes);
   const savings = (await Array.fromAsync(bed.engine.savings.ofAll())).at(-1);
   expect(savings).toMatchObject({ logicalBytes: 4 * sizeBytes, dedupeSavedBytes: sizeBytes });
@@ -106,7 +115,7 @@ test("versions of different days become deltas, which dedupe finds and which out
   const before = await cold.live();
   await bed.punch(inos[2] as InodeNumber, 0, sizeBytes);
   expect(await bed.check()).toEqual([]);
-  await bed.engine.compactor.compact(before);
+  await bed.work.compactor.compact(before);
   expect((await cold.live()).filter(({ id }) => before.some((old) => old.id === id))).toEqual([]);
   expect(await storedBytes()).toBeLessThan(0.7 * sizeBytes);
   expect(await bed.check()).toEqual([]);
@@ -131,7 +140,7 @@ test("a write and a copy in the middle of a batch keep their bytes", async () =>
   const [ino, copy] = [await put(text(1)), await bed.create()];
   await put(edited(text(1), 1));
   await cold.set({ compress: "zstd" });
-  const { writer } = bed.engine;
+  const { writer } = bed.work;
   vi.spyOn(writer, "write").mockImplementationOnce(async (...what) => {
     await bed.write({ ino, offsetBytes: 70_000, lengthBytes: 100_000 });
     await bed.copy(ino, 0, copy, 0, sizeBytes);
@@ -149,7 +158,7 @@ test.each(["examines", "moves"])("the end of the epoch stops a batch that %s its
   await cold.set({ compress: "zstd" });
   await expect.poll(() => engine.reduction.pending(), soon).toMatchObject({ files: 0, isSearching: false });
   const packer = new NativePacker(io.pool, "0".repeat(32));
-  const worker = new Recompressor({ engine, packer, clock: new ManualClock(), logger: silentLogger });
+  const worker = new Recompressor({ ...portsOf(cold.bed), packer, clock: new ManualClock(), logger: silentLogger });
   const readChunk = engine.reads.readChunk.bind(engine.reads);
   let lateReadCount = 0;
   vi.spyOn(engine.reads, "readChunk").mockImplementation((...what) => {
@@ -157,7 +166,7 @@ test.each(["examines", "moves"])("the end of the epoch stops a batch that %s its
     if (stage === "examines" || worker.waitingBytes > 0) engine.shards.team.end();
     return readChunk(...what);
   });
-  const write = vi.spyOn(engine.writer, "write");
+  const write = vi.spyOn(cold.bed.work.writer, "write");
   await expect(async () => {
     for (let count = 0; count < 100; count++) await worker.step();
   }).rejects.toThrow("AGAIN");
@@ -174,6 +183,6 @@ test("no delta has its base in another tenant, also after compaction", async () 
   }
   await cold.set({ compress: "zstd" });
   await cold.passAfter(dayMs);
-  await bed.engine.compactor.compact(await cold.live());
+  await bed.work.compactor.compact(await cold.live());
   expect((await cold.live()).map((segment) => isCold(segment) && !segment.chunks.some(isDelta))).toEqual([true, true]);
 });

@@ -5,14 +5,15 @@
  * Invariant: a cursor passes a segment only after its batch. No setting exists before all servers
  * can read deltas.
  */
-import type { Clock, Logger, SegmentId } from "@cfs/core";
+import type { SegmentId } from "@cfs/core";
 import { listSegments } from "@cfs/namespace";
 import type { KvState, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { isCold } from "@cfs/storage";
-import type { Engine } from "../engine.ts";
 import { byChunk } from "../reclaim/compactor.ts";
 import type { Reference } from "../reclaim/moves.ts";
+import type { ReferenceWalk } from "../reclaim/reference-walk.ts";
+import type { Rewriting } from "../reclaim/rewriting.ts";
 import { sumOf } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
 import { ColdBatch } from "./cold-batch.ts";
@@ -21,10 +22,9 @@ import { loadCursors, numbersOf } from "./cold-cursors.ts";
 import type { ColdCursor, ColdCursors } from "./cold-cursors.ts";
 import { ColdPartners, isMovable, sketchesOf } from "./cold-partners.ts";
 
-export interface RecompressorParts extends Pick<ColdBatchParts, "packer"> {
-  readonly engine: ColdBatchParts["engine"] & Pick<Engine, "segments" | "others" | "healer" | "deduper" | "references">;
-  readonly clock: Clock;
-  readonly logger: Logger;
+export interface RecompressorParts extends Rewriting, Pick<ColdBatchParts, "packer" | "rates" | "logger"> {
+  readonly deduper: { readonly bytesExamined: number };
+  readonly walk: Pick<ReferenceWalk, "want">;
 }
 
 export interface ColdWork {
@@ -70,7 +70,8 @@ export class Recompressor {
   waitingBytes = 0;
 
   constructor(parts: RecompressorParts) {
-    const { shards, deduper } = (this.#parts = parts).engine;
+    const { shards, deduper } = parts;
+    this.#parts = parts;
     this.#callsOf = shards.team.offer<ColdCalls>({
       coldWork: () => ({
         busyShards: shards.list.filter((shard) => !this.#isSettled(shard)).length,
@@ -87,12 +88,12 @@ export class Recompressor {
 
   /** Of all nodes. Those of older releases do not answer, so a setting must exist. */
   async work(): Promise<ColdWork> {
-    return sumOf(await Promise.all(this.#parts.engine.shards.team.nodes.map((node) => this.#callsOf(node).coldWork())));
+    return sumOf(await Promise.all(this.#parts.shards.team.nodes.map((node) => this.#callsOf(node).coldWork())));
   }
 
   /** All nodes look at all segments again, for old files that were moved below a setting. */
   async restart(): Promise<void> {
-    await Promise.all(this.#parts.engine.shards.team.nodes.map((node) => this.#callsOf(node).coldRestart()));
+    await Promise.all(this.#parts.shards.team.nodes.map((node) => this.#callsOf(node).coldRestart()));
   }
 
   #isSettled(shard: Shard): boolean {
@@ -102,11 +103,7 @@ export class Recompressor {
     return cursors?.tableNumber === state.trees.number && cursors.isCounted && cursors.list.every(isAtEnd);
   }
 
-  /** The safety of data goes first. */
-  readonly #mustYield = (): boolean => {
-    const { others, healer, compactor } = this.#parts.engine;
-    return this.#isClosed || others.isAnyAway || healer.progress !== null || !compactor.hasSpace;
-  };
+  readonly #mustYield = (): boolean => this.#isClosed || this.#parts.isTroubled() || !this.#parts.compactor.hasSpace;
 
   /** Chunks that the deduper is about to store belong in the same batch. But it may never rest. */
   #awaitsDeduper(shard: Shard): boolean {
@@ -117,8 +114,8 @@ export class Recompressor {
   }
 
   async step(): Promise<void> {
-    const { engine, clock } = this.#parts;
-    for (const shard of engine.shards.list) {
+    const { shards, clock } = this.#parts;
+    for (const shard of shards.list) {
       const { state } = shard;
       if (!state.dedupe.wasEverSet || this.#isClosed) return;
       const known = this.#cursors.get(shard);
@@ -142,12 +139,12 @@ export class Recompressor {
   }
 
   async #advance(state: KvState, cursor: ColdCursor): Promise<void> {
-    const { engine, clock } = this.#parts;
+    const { store, clock } = this.#parts;
     cursor.restUntilMs = null;
     const batch = new ColdBatch({ ...this.#parts, state, mustYield: this.#mustYield });
     const { passed, hasMore } = await this.#collect(state, cursor, batch);
     if (batch.chunkCount > 0) {
-      this.#partners ??= new ColdPartners(engine.segments, this.#mustYield);
+      this.#partners ??= new ColdPartners(store, this.#mustYield);
       for (const partner of await this.#partners.of(state, batch.chunks)) {
         if (isFull(batch, withPartnersTimes) || this.#mustYield()) break;
         const references = batch.has(partner.id) ? "later" : await this.#referencesOf(partner);
@@ -166,29 +163,28 @@ export class Recompressor {
 
   /** A copy must not have less parity. */
   async #referencesOf(segment: Segment): Promise<readonly Reference[] | "later"> {
-    const { segments, compactor } = this.#parts.engine;
-    return segment.m > (segments.layout?.m ?? -1) ? "later" : await compactor.referencesOf(segment);
+    const { store, compactor } = this.#parts;
+    return segment.m > (store.layout?.m ?? -1) ? "later" : await compactor.referencesOf(segment);
   }
 
   /** Goes on from the cursor to the first segment that is too young. */
   async #collect(state: KvState, cursor: ColdCursor, batch: ColdBatch): Promise<{ passed: SegmentId | 0; hasMore: boolean }> {
-    const { engine, clock } = this.#parts;
+    const { compactor, store, walk, clock } = this.#parts;
     let { passed } = cursor;
     if (passed >= nextSegmentOf(state) - 1) return { passed, hasMore: false };
     // In its turn, no other worker has a segment without a record.
-    const end = await engine.compactor.inTurn(async () => nextSegmentOf(state));
+    const end = await compactor.inTurn(async () => nextSegmentOf(state));
     for (let count = 0; count < segmentsPerBatch; count += segmentsPerPage) {
       const page = (await listSegments(state, passed, segmentsPerPage)).filter(({ id }) => id < end);
       for (const [at, { id }] of page.entries()) {
         if (isFull(batch, 1) || this.#mustYield()) return { passed, hasMore: true };
         const segment = state.segment(id);
         // One with sketches has been here, although nothing in it has shrunk.
-        if (isMovable(segment) && !isCold(segment) && (await sketchesOf(engine.segments, segment)).length === 0) {
+        if (isMovable(segment) && !isCold(segment) && (await sketchesOf(store, segment)).length === 0) {
           const references = await this.#referencesOf(segment);
           if (references === "later") {
             // One walk then finds the references of all these.
-            for (const next of page.slice(at + 1))
-              if (next.isShared && next.isIndexed !== true && !isCold(next)) engine.references.want(next.id);
+            for (const next of page.slice(at + 1)) if (next.isShared && next.isIndexed !== true && !isCold(next)) walk.want(next.id);
             return { passed, hasMore: true };
           }
           if (!this.#isOld(state, cursor, id, references)) {

@@ -3,7 +3,8 @@ import { EngineBed } from "../testing/engine-bed.ts";
 
 test("a drive is not empty while a segment on it waits for its record", async () => {
   await using bed = await EngineBed.start({ driveCount: 2 });
-  const { writer, healer, table } = bed.engine;
+  const { table } = bed.engine;
+  const { writer, healer } = bed.work;
   const ino = await bed.create();
   const { segment } = await writer.write([{ ino, offsetBytes: 0, lengthBytes: 5_000, views: [Buffer.alloc(5_000, 1)] }]);
   await bed.run({ type: "setDrive", drive: { index: 1, id: "1".repeat(32), node: 1, state: "draining" } });

@@ -14,7 +14,8 @@ async function layouts(bed: EngineBed): Promise<string[]> {
 
 test("what 3, 4 and 5 drives got is 4+2 when six are there; in between only what gets safer moves", async () => {
   await using bed = await EngineBed.start();
-  const { segments, compactor } = bed.engine;
+  const { segments } = bed.engine;
+  const { compactor } = bed.work;
   const [a, b, c] = [await bed.create(), await bed.create(), await bed.create()];
   const away = [5, 4, 3].map((index) => {
     const containers = segments.removeDrive(index);

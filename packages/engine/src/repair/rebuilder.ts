@@ -13,9 +13,9 @@ import type { FragmentPlace, Segment } from "@cfs/namespace";
 import { crc32c } from "@cfs/native";
 import { LocalDrive, nativeCodec, SegmentStore } from "@cfs/storage";
 import type { FragmentDrive } from "@cfs/storage";
-import type { EngineParts } from "../engine.ts";
+import type { DriveTableParts } from "../drive-table.ts";
 
-export interface RebuilderParts extends Pick<EngineParts, "io" | "own" | "connectDrives" | "clock" | "logger"> {
+export interface RebuilderParts extends Pick<DriveTableParts, "io" | "own" | "connectDrives" | "clock" | "logger"> {
   readonly clusterId: string;
   /** The number of this node. */
   readonly self: number;

@@ -8,7 +8,8 @@ import { EngineBed } from "../testing/engine-bed.ts";
 
 test("two fragments of a segment never share a drive, and those without one are counted until a drive comes", async () => {
   await using bed = await EngineBed.start({ driveCount: 7 });
-  const { segments, repairer } = bed.engine;
+  const { segments } = bed.engine;
+  const { repairer } = bed.work;
   const ino = await bed.create();
   const count = 24;
   for (let index = 0; index < count; index++) await bed.write({ ino, offsetBytes: index * 100_000, lengthBytes: 100_000 });
@@ -21,21 +22,22 @@ test("two fragments of a segment never share a drive, and those without one are 
   await repairer.addMissing();
   await repairer.drain();
   expect(repairer.progress).toMatchObject({ queued: 0, repaired: lost - count, problems: [] });
-  expect((await bed.engine.healer.current()).unplacedFragments).toBe(count);
+  expect((await bed.work.healer.current()).unplacedFragments).toBe(count);
   for (const { places } of await bed.segments()) expect(new Set(places.map(({ drive }) => drive)).size).toBe(6);
 
   segments.addDrive(five);
   await repairer.addMissing();
   await repairer.drain();
   expect(repairer.progress).toMatchObject({ queued: 0, problems: [] });
-  expect((await bed.engine.healer.current()).unplacedFragments).toBe(0);
+  expect((await bed.work.healer.current()).unplacedFragments).toBe(0);
   for (const { places } of await bed.segments()) expect(new Set(places.map(({ drive }) => drive))).toEqual(new Set([0, 1, 2, 3, 4, 5]));
   expect(await bed.check()).toEqual([]);
 });
 
 test("of a drive that comes back, the fragments that are not what they should be are rebuilt there", async () => {
   await using bed = await EngineBed.start();
-  const { segments, repairer } = bed.engine;
+  const { segments } = bed.engine;
+  const { repairer } = bed.work;
   const ino = await bed.create();
   for (let index = 0; index < 12; index++) await bed.write({ ino, offsetBytes: index * 100_000, lengthBytes: 100_000 });
   const drive = segments.removeDrive(2) ?? expect.unreachable("the drive was there");
@@ -51,7 +53,8 @@ test("of a drive that comes back, the fragments that are not what they should be
 
 test("a rebuild is charged to the background work, and ends at the lowest weight", async () => {
   await using bed = await EngineBed.start({ driveCount: 7 });
-  const { segments, repairer, rates, shards } = bed.engine;
+  const { segments, rates, shards } = bed.engine;
+  const { repairer } = bed.work;
   const ino = await bed.create();
   for (let index = 0; index < 4; index++) await bed.write({ ino, offsetBytes: index * 100_000, lengthBytes: 100_000 });
   const entry = { ...backgroundEntry, weight: 1 };

@@ -46,7 +46,7 @@ export interface RepairerParts {
   readonly store: SegmentStore;
   /** Writes a fragment again on the drive `to`; null when that drive has gone. */
   readonly rebuild: (segment: Segment, fragment: number, to: number) => Promise<FragmentPlace | null>;
-  readonly worker: Pick<Worker, "run" | "noteFailure" | "isStopped">;
+  readonly worker: () => Pick<Worker, "run" | "noteFailure" | "isStopped">;
   readonly rate: Pick<RateLimit, "take">;
   readonly rates: Pick<Rates, "inBackground">;
   readonly clock: Clock;
@@ -105,7 +105,7 @@ export class Repairer {
     const key = keyOf(segment, fragment);
     const known = this.#queue.get(key) ?? this.#urgent.get(key);
     if (known !== undefined) known.isDamaged ||= isDamaged;
-    if (this.#isClosed || this.#parts.worker.isStopped || known !== undefined || this.#problems.has(key)) return;
+    if (this.#isClosed || this.#parts.worker().isStopped || known !== undefined || this.#problems.has(key)) return;
     if (this.#underWay.get(segment)?.fragment === fragment) return;
     if (this.#queue.size + this.#urgent.size >= queueMax) {
       this.#isRescanNeeded = true;
@@ -183,7 +183,8 @@ export class Repairer {
       this.#urgent.delete(key);
       this.#queue.delete(key);
       this.#underWay.set(task.segment, { fragment: task.fragment, beganMs: this.#parts.clock.monotonicMs() });
-      this.#parts.worker
+      this.#parts
+        .worker()
         .run(() => this.#run(key, task))
         .finally(() => this.#ended(task))
         .catch((reason: unknown) => this.#parts.logger.error("repairing failed", { reason: CfsError.from(reason).message }));
@@ -215,7 +216,7 @@ export class Repairer {
         this.#queue.set(key, task);
         return;
       }
-      this.#parts.worker.noteFailure(error);
+      this.#parts.worker().noteFailure(error);
       this.#problems.set(key, { segment: task.segment, fragment: task.fragment, reason: error.message.slice(error.code.length + 2) });
       this.#parts.logger.error("a fragment could not be repaired", {
         segment: task.segment,

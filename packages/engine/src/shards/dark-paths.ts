@@ -7,9 +7,10 @@
 import { rootInode } from "@cfs/core";
 import { accessAclName, live, shardOf } from "@cfs/namespace";
 import { shownName } from "../check/paths.ts";
-import type { Engine } from "../engine.ts";
 import { pathEntriesMax } from "../path-search.ts";
 import type { FoundPath } from "../path-search.ts";
+import type { Views } from "../snapshots/views.ts";
+import type { Shards } from "./shards.ts";
 
 export interface DarkPaths {
   /**
@@ -28,7 +29,7 @@ const pageEntries = 1_000;
 const stepEntries = 20;
 
 /** Fills `found` while it walks, so a report need not wait for the end. */
-export async function findDarkPaths({ shards, views }: Pick<Engine, "shards" | "views">, found: DarkPaths): Promise<void> {
+export async function findDarkPaths({ shards, views }: { shards: Shards; views: Views }, found: DarkPaths): Promise<void> {
   const queue = [{ ino: rootInode, path: "", isPublic: true }];
   let [entryCount, length] = [0, 0];
   for (const directory of queue) {

@@ -48,7 +48,8 @@ test("segments are numbered, compacted and dropped in the shard of their files",
 test("what a lost drive held is rebuilt in all shards", async () => {
   const { bed } = await bedWithFiles(7);
   await using _ = bed;
-  const { segments, repairer } = bed.engine;
+  const { segments } = bed.engine;
+  const { repairer } = bed.work;
   const lost = (await bed.segments())[2]?.places[0]?.drive ?? 0;
   segments.removeDrive(lost);
   await repairer.addMissing();

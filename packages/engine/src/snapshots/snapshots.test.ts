@@ -44,7 +44,7 @@ test("the compactor moves what only a snapshot has, and deleting the snapshot fr
   await remove(bed, kept);
   await vi.waitFor(async () => expect(await segmentIds(bed)).not.toContain(old), soon);
   expect((await read(bed, kept, cut)).equals(bytes)).toBe(true);
-  expect(bed.engine.references.walks).toBe(0);
+  expect(bed.work.references.walks).toBe(0);
   expect(await bed.engine.heldSpace.everywhere(10_000)).toEqual({ totalBytes: mebi / 4, ownBytes: [[cut, mebi / 4]], isCurrent: true });
   expect(await bed.check()).toEqual([]);
   await bed.engine.snapshots.remove("a" as Name);

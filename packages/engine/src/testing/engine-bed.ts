@@ -14,6 +14,7 @@ import { Ballast, MemoryIo, seededRandom } from "@cfs/storage";
 import { Engine } from "../engine.ts";
 import type { EngineOptions, EngineParts } from "../engine.ts";
 import { Rebuilder } from "../repair/rebuilder.ts";
+import type { SegmentWork } from "../segment-work.ts";
 import { openNodeLog, openReplicas } from "../shards/node-log.ts";
 import type { NodeLog } from "../shards/node-log.ts";
 import type { Replicas } from "../shards/replicas.ts";
@@ -52,6 +53,7 @@ function connectNowhere(): Promise<never> {
 export class EngineBed implements AsyncDisposable {
   readonly files: Map<InodeNumber, Buffer> = new Map();
   readonly engine: Engine;
+  readonly work: SegmentWork;
   readonly io: MemoryIo;
   /** What the server did not carry out for the clients. */
   readonly rejections: string[] = [];
@@ -64,6 +66,7 @@ export class EngineBed implements AsyncDisposable {
 
   private constructor(engine: Engine, io: MemoryIo, node: BedNode) {
     this.engine = engine;
+    this.work = Engine.workOf(engine);
     this.io = io;
     this.#node = node;
   }
@@ -195,14 +198,14 @@ export class EngineBed implements AsyncDisposable {
   /** By default bytes that do not compress, one segment for all the writes. */
   async write(...writes: readonly { ino: InodeNumber; offsetBytes: number; lengthBytes: number; bytes?: Buffer }[]): Promise<void> {
     const pieces = writes.map((write) => ({ ...write, views: [write.bytes ?? randomFillSync(Buffer.alloc(write.lengthBytes))] }));
-    const { segment, extents } = await this.engine.writer.write(pieces);
+    const { segment, extents } = await this.work.writer.write(pieces);
     const commands = pieces.map(({ ino, offsetBytes, lengthBytes }, index): Write => {
       const source = { kind: "extents", extents: extents[index] ?? [] } as const;
       return { type: "write", ino, offsetBytes, lengthBytes, source, setTimes: true, killSetId: false, spill: false, ...change };
     });
     const [first] = writes;
     await this.run({ type: "writeSegment", segment, writes: commands }, first && this.#shardOf(first.ino));
-    for (const command of commands) this.engine.defragmenter.applied(command);
+    for (const command of commands) this.work.defragmenter.applied(command);
     for (const { ino, offsetBytes, views } of pieces) this.#put(ino, offsetBytes, views[0] ?? Buffer.alloc(0));
   }
 

@@ -1,212 +1,223 @@
 /**
  * The background work of an engine. It closes in this order: later workers wait for earlier ones.
  */
-import type { Engine } from "../engine.ts";
+import type { Feed } from "../feed/feed.ts";
+import type { Keep } from "../keep/keep.ts";
+import type { Quotas } from "../quotas/quotas.ts";
+import type { SavingsCounts } from "../reduce/savings-counts.ts";
+import type { SegmentWork } from "../segment-work.ts";
+import type { Team } from "../shards/team.ts";
+import type { HeldSpace } from "../snapshots/held-space.ts";
+import type { Schedules } from "../snapshots/schedules.ts";
+import type { Snapshots } from "../snapshots/snapshots.ts";
+import type { TrashPurger } from "../trash/trash-purger.ts";
+import type { Trash } from "../trash/trash.ts";
+import type { Trees } from "../trees/trees.ts";
 import type { Worker, WorkerPlan } from "./worker.ts";
 import type { Workers } from "./workers.ts";
 
-type HistoryWorkers = Readonly<Record<"retention" | "caches" | "feed" | "trash" | "scheduler" | "versions" | "trimmer", Worker>>;
-export type EngineWorkers = HistoryWorkers &
-  Readonly<
-    Record<
-      | "deduper"
-      | "recompressor"
-      | "savings"
-      | "quotas"
-      | "trees"
-      | "scrubber"
-      | "repairer"
-      | "healer"
-      | "sweeper"
-      | "reclaimer"
-      | "defragmenter"
-      | "compactor"
-      | "references"
-      | "packer",
-      Worker
-    >
-  >;
+export interface Features {
+  readonly team: Pick<Team, "isCoordinator">;
+  readonly keep: Keep;
+  readonly feed: Feed;
+  readonly trash: Trash;
+  readonly trashPurger: TrashPurger;
+  readonly schedules: Schedules;
+  readonly snapshots: Snapshots;
+  readonly heldSpace: HeldSpace;
+  readonly quotas: Quotas;
+  readonly trees: Trees;
+  readonly savings: SavingsCounts;
+}
 
-type TreeWorkers = Pick<EngineWorkers, "deduper" | "recompressor" | "savings" | "quotas" | "trees">;
+type Named<Name extends string> = Readonly<Record<Name, Worker>>;
+type HistoryWorkers = Named<"retention" | "caches" | "feed" | "trash" | "scheduler" | "versions" | "trimmer">;
+type TreeWorkers = Named<"deduper" | "recompressor" | "savings" | "quotas" | "trees">;
+type RepairWorkers = Named<"scrubber" | "repairer" | "healer">;
+type SpaceWorkers = Named<"sweeper" | "reclaimer" | "defragmenter" | "compactor" | "references" | "packer">;
+export type EngineWorkers = HistoryWorkers & TreeWorkers & RepairWorkers & SpaceWorkers;
 type Add = (name: string, plan: Omit<WorkerPlan, "name">) => Worker;
 
 /** Those that decide how long files and their history stay. */
-function addHistoryWorkers(add: Add, engine: Engine): HistoryWorkers {
+function addHistoryWorkers(add: Add, features: Features, { versionSweeper }: SegmentWork): HistoryWorkers {
+  const { team, keep, feed, trash, trashPurger, schedules, snapshots, heldSpace } = features;
   return {
     retention: add("retention", {
       task: "locks new files, and ends the locks whose date has come",
       intervalMs: 500,
-      step: () => engine.keep.retentionStep(),
-      close: async () => engine.keep.close(),
+      step: () => keep.retentionStep(),
+      close: async () => keep.close(),
     }),
     caches: add("caches", {
       task: "removes files from cache directories, by age and by last use",
       intervalMs: 500,
-      step: () => engine.keep.cacheStep(),
-      close: async () => engine.keep.close(),
+      step: () => keep.cacheStep(),
+      close: async () => keep.close(),
     }),
     feed: add("feed", {
       task: "cuts the feed of changes into batches, and drops old events",
       intervalMs: 250,
-      step: () => (engine.shards.team.isCoordinator ? engine.feed.keeper.round() : "done"),
+      step: () => (team.isCoordinator ? feed.keeper.round() : "done"),
     }),
     trash: add("trash", {
       task: "purges the trash by age, and when space is short",
       intervalMs: 500,
       step: async () => {
-        if (engine.shards.team.isCoordinator) await engine.trash.settle();
-        await engine.trashPurger.round();
-        if (engine.shards.team.isCoordinator) await engine.trash.followPaths();
+        if (team.isCoordinator) await trash.settle();
+        await trashPurger.round();
+        if (team.isCoordinator) await trash.followPaths();
       },
-      close: async () => engine.trashPurger.close(),
+      close: async () => trashPurger.close(),
     }),
     scheduler: add("scheduler", {
       task: "makes and deletes the snapshots of schedules",
       intervalMs: 1_000,
-      step: () => (engine.shards.team.isCoordinator ? engine.schedules.step() : Promise.resolve("done" as const)),
-      close: async () => engine.schedules.close(),
+      step: () => (team.isCoordinator ? schedules.step() : Promise.resolve("done" as const)),
+      close: async () => schedules.close(),
     }),
     versions: add("versions", {
       task: "frees what deleted snapshots have held",
       intervalMs: 500,
       step: async () => {
-        if (engine.shards.team.isCoordinator) await engine.snapshots.dropVoidCuts();
-        await engine.versionSweeper.round();
+        if (team.isCoordinator) await snapshots.dropVoidCuts();
+        await versionSweeper.round();
       },
-      close: async () => engine.versionSweeper.close(),
+      close: async () => versionSweeper.close(),
     }),
     trimmer: add("trimmer", {
       task: "counts what snapshots hold, and frees what lies outside them",
       intervalMs: 2_000,
-      step: () => engine.heldSpace.passIfDue(),
-      close: () => engine.heldSpace.close(),
+      step: () => heldSpace.passIfDue(),
+      close: () => heldSpace.close(),
     }),
   };
 }
 
-function addTreeWorkers(add: Add, engine: Engine): TreeWorkers {
+function addTreeWorkers(add: Add, { team, savings, quotas, trees }: Features, { deduper, recompressor }: SegmentWork): TreeWorkers {
   return {
     deduper: add("deduper", {
       task: "stores equal chunks only once",
       intervalMs: 500,
-      step: () => engine.deduper.step(),
-      progress: () => ({ doneBytes: engine.deduper.bytesExamined, remainingBytes: engine.deduper.waitingBytes }),
-      close: async () => engine.deduper.close(),
+      step: () => deduper.step(),
+      progress: () => ({ doneBytes: deduper.bytesExamined, remainingBytes: deduper.waitingBytes }),
+      close: async () => deduper.close(),
     }),
     recompressor: add("recompressor", {
       task: "stores old data with zstd, and similar chunks as deltas",
       intervalMs: 500,
-      step: () => engine.recompressor.step(),
-      progress: () => ({ doneBytes: engine.recompressor.bytesMoved, remainingBytes: engine.recompressor.waitingBytes }),
-      close: async () => engine.recompressor.close(),
+      step: () => recompressor.step(),
+      progress: () => ({ doneBytes: recompressor.bytesMoved, remainingBytes: recompressor.waitingBytes }),
+      close: async () => recompressor.close(),
     }),
     savings: add("savings", {
       task: "counts what dedupe and compression save",
       intervalMs: 5_000,
-      step: () => (engine.shards.team.isCoordinator ? engine.savings.countIfDue() : "done"),
-      close: async () => engine.savings.close(),
+      step: () => (team.isCoordinator ? savings.countIfDue() : "done"),
+      close: async () => savings.close(),
     }),
     quotas: add("quotas", {
       task: "follows grace periods, and stops mounts that ignore a quota",
       needsAllShards: false,
       intervalMs: 250,
-      step: () => (engine.shards.team.isCoordinator ? engine.quotas.round() : "done"),
+      step: () => (team.isCoordinator ? quotas.round() : "done"),
     }),
     trees: add("trees", {
       task: "counts the directories that have a quota or another setting",
       intervalMs: 250,
-      step: () => (engine.shards.team.isCoordinator ? engine.trees.round().then(() => engine.quotas.countOwners()) : "done"),
-      close: async () => engine.trees.close(),
+      step: () => (team.isCoordinator ? trees.round().then(() => quotas.countOwners()) : "done"),
+      close: async () => trees.close(),
     }),
   };
 }
 
-function addScrubber(add: Add, engine: Engine, intervalMs: number): Worker {
-  return add("scrubber", {
-    task: "reads and verifies all data once in a period",
-    needsAllShards: false,
-    intervalMs,
-    step: () => engine.scrubber.step(),
-    progress: () => ({ doneBytes: engine.scrubber.checkedBytes, remainingBytes: engine.scrubber.remainingBytes }),
-    close: async () => engine.scrubber.close(),
-  });
-}
-
-function addSegmentWorkers(add: Add, engine: Engine): Omit<EngineWorkers, keyof (HistoryWorkers & TreeWorkers) | "scrubber"> {
+function addRepairWorkers(add: Add, { scrubber, repairer, healer }: SegmentWork, scrubLookMs: number): RepairWorkers {
   return {
+    scrubber: add("scrubber", {
+      task: "reads and verifies all data once in a period",
+      needsAllShards: false,
+      intervalMs: scrubLookMs,
+      step: () => scrubber.step(),
+      progress: () => ({ doneBytes: scrubber.checkedBytes, remainingBytes: scrubber.remainingBytes }),
+      close: async () => scrubber.close(),
+    }),
     repairer: add("repairer", {
       task: "rebuilds and moves fragments",
       needsAllShards: false,
       intervalMs: 10_000,
-      step: () => engine.repairer.addMissing().then(() => "done"),
-      progress: () => ({ doneBytes: engine.repairer.repairedBytes, remainingBytes: engine.healer.census.moveBytes }),
-      close: () => engine.repairer.close(),
+      step: () => repairer.addMissing().then(() => "done"),
+      progress: () => ({ doneBytes: repairer.repairedBytes, remainingBytes: healer.census.moveBytes }),
+      close: () => repairer.close(),
     }),
     healer: add("healer", {
       task: "finds data that has to move",
       needsAllShards: false,
       intervalMs: 250,
-      step: () => engine.healer.tick(),
-      close: () => engine.healer.close(),
+      step: () => healer.tick(),
+      close: () => healer.close(),
     }),
+  };
+}
+
+function addSpaceWorkers(add: Add, { team }: Features, work: SegmentWork): SpaceWorkers {
+  const { sweeper, reclaimer, defragmenter, compactor, healer, references, packer, packQueue } = work;
+  return {
     sweeper: add("sweeper", {
       task: "frees unused space of earlier starts",
       // Long enough for a burst of deletes to end.
       intervalMs: 3_000,
-      step: async () => (!engine.shards.team.isCoordinator || (await engine.sweeper.sweep()) ? "done" : undefined),
-      progress: () => ({ doneBytes: engine.sweeper.bytesGivenBack, remainingBytes: 0 }),
-      close: async () => engine.sweeper.close(),
+      step: async () => (!team.isCoordinator || (await sweeper.sweep()) ? "done" : undefined),
+      progress: () => ({ doneBytes: sweeper.bytesGivenBack, remainingBytes: 0 }),
+      close: async () => sweeper.close(),
     }),
     reclaimer: add("reclaimer", {
       task: "frees deleted data",
       needsAllShards: false,
       intervalMs: 500,
-      step: () => engine.reclaimer.round(),
-      progress: () => ({ doneBytes: engine.reclaimer.bytesDropped, remainingBytes: engine.reclaimer.deadBytes }),
-      close: async () => engine.reclaimer.close(),
+      step: () => reclaimer.round(),
+      progress: () => ({ doneBytes: reclaimer.bytesDropped, remainingBytes: reclaimer.deadBytes }),
+      close: async () => reclaimer.close(),
     }),
     defragmenter: add("defragmenter", {
       task: "puts overwritten parts of files together again",
       needsAllShards: false,
       // At most 12 MiB/s.
       intervalMs: 500,
-      step: () => engine.defragmenter.step(),
-      progress: () => ({ doneBytes: engine.defragmenter.bytesMoved, remainingBytes: engine.defragmenter.waitingBytes }),
+      step: () => defragmenter.step(),
+      progress: () => ({ doneBytes: defragmenter.bytesMoved, remainingBytes: defragmenter.waitingBytes }),
     }),
     compactor: add("compactor", {
       task: "compacts and re-encodes segments",
       needsAllShards: false,
       // At most 32 MiB/s are re-encoded, unless the safety of data waits for it.
       intervalMs: 500,
-      step: () => engine.compactor.reencode(),
-      progress: () => ({ doneBytes: engine.compactor.bytesMoved, remainingBytes: engine.healer.census.reencodeBytes }),
-      close: () => engine.compactor.close(),
+      step: () => compactor.reencode(),
+      progress: () => ({ doneBytes: compactor.bytesMoved, remainingBytes: healer.census.reencodeBytes }),
+      close: () => compactor.close(),
     }),
     references: add("references", {
       task: "finds the files that share a segment",
       needsAllShards: false,
       intervalMs: 500,
-      step: () => engine.references.walkIfDue(),
-      close: async () => engine.references.close(),
+      step: () => references.walkIfDue(),
+      close: async () => references.close(),
     }),
     packer: add("packer", {
       task: "moves data from the journal to segments",
       needsAllShards: false,
       intervalMs: 2_000,
-      step: () => engine.packer.requeue().then(() => "done"),
-      progress: () => ({ doneBytes: engine.packer.bytesPacked, remainingBytes: engine.packQueue.bytes }),
-      close: () => engine.packer.close(),
+      step: () => packer.requeue().then(() => "done"),
+      progress: () => ({ doneBytes: packer.bytesPacked, remainingBytes: packQueue.bytes }),
+      close: () => packer.close(),
     }),
   };
 }
 
-/** Reads the parts of `engine` only later, because some of them are built with their worker. */
-export function addEngineWorkers(workers: Workers, engine: Engine, scrubLookMs: number): EngineWorkers {
+export function addEngineWorkers(workers: Workers, features: Features, work: SegmentWork, scrubLookMs: number): EngineWorkers {
   const add: Add = (name, plan) => workers.add({ name, ...plan });
   return {
-    ...addHistoryWorkers(add, engine),
-    ...addTreeWorkers(add, engine),
-    scrubber: addScrubber(add, engine, scrubLookMs),
-    ...addSegmentWorkers(add, engine),
+    ...addHistoryWorkers(add, features, work),
+    ...addTreeWorkers(add, features, work),
+    ...addRepairWorkers(add, work, scrubLookMs),
+    ...addSpaceWorkers(add, features, work),
   };
 }

@@ -97,7 +97,7 @@ test("a token works once, for its own mount and its own writes", async () => {
   await using cluster = await ClusterBed.start(3, 600_000);
   const { bed } = cluster;
   const [one, other, kept] = [await bed.connect(), await bed.connect(), watchFragments()];
-  const [piece, packedByServer] = [pieceOf(await bed.create()), vi.spyOn(bed.engine.writer, "write")];
+  const [piece, packedByServer] = [pieceOf(await bed.create()), vi.spyOn(bed.work.writer, "write")];
   const token = await push(cluster, one, piece);
   await write(cluster, other, pieceOf(piece.ino), token);
   expect(await bed.check()).toEqual([]);

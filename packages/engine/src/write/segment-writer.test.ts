@@ -37,7 +37,7 @@ test("chunks of large writes have fixed sizes and no hash, and the compactor has
   };
   await bed.write({ ino: await bed.create(), offsetBytes: 5, lengthBytes: 140_000 });
   expect(await chunksOfNewest()).toEqual([65_536, 65_536, 8_928].map((rawBytes) => ({ rawBytes, isHashed: false })));
-  await bed.engine.compactor.compact(await bed.segments());
+  await bed.work.compactor.compact(await bed.segments());
   expect(new Set((await chunksOfNewest()).map(({ isHashed }) => isHashed))).toEqual(new Set([true]));
   expect(await bed.check()).toEqual([]);
 });

@@ -243,7 +243,8 @@ export class NodeStatus {
   }
 
   get #scrub(): ScrubFigures {
-    const { overview, scrubber } = this.#parts.engine;
+    const { overview } = this.#parts.engine;
+    const { scrubber } = this.#parts.engine.work;
     const all = overview.summaries.flatMap(({ scrub }) => scrub ?? []);
     return {
       ...all.reduce((oldest, one) => (one.ageMs > oldest.ageMs ? one : oldest), scrubber.figures),

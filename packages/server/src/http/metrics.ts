@@ -78,7 +78,8 @@ export class Metrics {
 
   /** Dashboards of earlier releases ask for these. */
   #addOldNames(): void {
-    const { compactor, healer, log } = this.#engine;
+    const { log } = this.#engine;
+    const { compactor, healer } = this.#engine.work;
     const depth = (): number => log.statistics.journal.lastIndex - log.statistics.journal.durableIndex;
     this.#set.gauge("cfs_journal_depth_entries", "Deprecated: entries of the journal that are not durable yet", depth);
     this.#set.counter("cfs_recoded_segments_total", "Deprecated: cfs_reencoded_segments_total", () => compactor.narrow.reencoded);
@@ -154,7 +155,8 @@ export class Metrics {
   }
 
   #addJournal(): void {
-    const { log, packQueue, shards, packer, figures } = this.#engine;
+    const { log, shards, figures } = this.#engine;
+    const { packQueue, packer } = this.#engine.work;
     this.#set.latency("cfs_journal_sync_seconds", "Time to write a batch of journal entries to all copies", () => figures.logWrite);
     const journal = (): JournalStatistics => log.statistics.journal;
     this.#set.gauge("cfs_journal_pending_bytes", "Bytes of the journal that are not durable yet", () => journal().pendingBytes);
@@ -172,7 +174,8 @@ export class Metrics {
   }
 
   #addSegments(): void {
-    const { segments, reclaimer, compactor } = this.#engine;
+    const { segments } = this.#engine;
+    const { reclaimer, compactor } = this.#engine.work;
     this.#set.counter("cfs_dropped_segments_total", "Deleted segments", () => reclaimer.segmentsDropped);
     this.#set.counter("cfs_compacted_segments_total", "Compacted segments", () => compactor.segmentsCompacted);
     this.#set.counter("cfs_reencoded_segments_total", "Segments re-encoded to full redundancy", () => compactor.narrow.reencoded);
@@ -201,7 +204,7 @@ export class Metrics {
   }
 
   #addScrub(): void {
-    const { scrubber } = this.#engine;
+    const { scrubber } = this.#engine.work;
     this.#set.gauge("cfs_scrub_age_seconds", "Age of the oldest data that was not checked", () => scrubber.figures.ageMs / 1000);
     this.#set.gauge(
       "cfs_scrub_period_seconds",
@@ -217,7 +220,8 @@ export class Metrics {
   }
 
   #addRepair(): void {
-    const { repairer, segments, healer } = this.#engine;
+    const { segments } = this.#engine;
+    const { repairer, healer } = this.#engine.work;
     this.#set.counter("cfs_repaired_fragments_total", "Fragments that were rebuilt or moved", () => repairer.repaired);
     this.#set.counter("cfs_repaired_bytes_total", "Bytes of fragments that were rebuilt or moved", () => repairer.repairedBytes);
     this.#set.gauge("cfs_repair_queue_fragments", "Fragments that wait for repair", () => repairer.progress.queued);

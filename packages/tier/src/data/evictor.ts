@@ -117,7 +117,8 @@ export class Evictor {
 
   /** A segment that has lost too many fragments is whole again as an evicted one. */
   async #giveUpBroken(): Promise<void> {
-    const { healer, others, shards } = this.#tier.engine;
+    const { others, shards } = this.#tier.engine;
+    const { healer } = this.#tier.engine.work;
     const { census } = healer;
     const damaged = others.isAnyAway ? [] : [...this.#damaged];
     this.#damaged.clear();

@@ -14,7 +14,7 @@ import { loseMajority, moments } from "./lost-majority.ts";
 const plantedBugs: Readonly<Record<string, Partial<MountRules>>> = {
   /** The sweeper takes the shards that answer for all. */
   sweepWhileDark: {
-    engine: ({ shards: { team }, sweeper }) => {
+    engine: ({ shards: { team } }, { sweeper }) => {
       if (team.isWhole || !team.isCoordinator) return;
       team.mustBeWhole = () => undefined;
       sweeper.sweep().catch(() => undefined);

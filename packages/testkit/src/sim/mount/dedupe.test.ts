@@ -4,7 +4,7 @@
  */
 /* oxlint-disable vitest/expect-expect -- a broken promise throws */
 import type { InodeNumber, Name } from "@cfs/core";
-import type { Engine } from "@cfs/engine";
+import { Engine } from "@cfs/engine";
 import { shardOf } from "@cfs/namespace";
 import { expect, test } from "vitest";
 import { SafetyViolation } from "../violation.ts";
@@ -24,9 +24,9 @@ class Backups extends Crowd {
 
   /** The directory `top/0` is older than the setting, and lies in another shard. */
   static async open(seed: number, bug: Partial<MountRules> = {}): Promise<Backups> {
-    const engine: MountRules["engine"] = (opened) => {
-      opened.deduper.quietMs = 0;
-      bug.engine?.(opened);
+    const engine: MountRules["engine"] = (opened, work) => {
+      work.deduper.quietMs = 0;
+      bug.engine?.(opened, work);
     };
     const site = new Backups(seed, true, [3], { ...standardMountRules, ...bug, engine });
     site.wires.delayMeanUs = 1_000;
@@ -127,7 +127,8 @@ async function shareWhileFreed(bug?: Partial<MountRules>): Promise<void> {
   const site = await Backups.open(1, bug);
   await site.finish(site.write(0, "top/first", blockOf(0)));
   await site.deduplicated();
-  const { deduper, segments } = site.leader;
+  const { segments } = site.leader;
+  const { deduper } = Engine.workOf(site.leader);
   const [find, free] = [deduper.finder.storedCopy.bind(deduper.finder), segments.freeAll.bind(segments)];
   const [freed, swapped] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   deduper.finder.storedCopy = async (...what) => {
@@ -151,7 +152,7 @@ async function shareWhileFreed(bug?: Partial<MountRules>): Promise<void> {
 /** No hash of a mount reaches the index. So the liar gets more here: all hashes are equal. */
 async function lieAboutHash(bug?: Partial<MountRules>): Promise<void> {
   const site = await Backups.open(1, bug);
-  const { finder } = site.leader.deduper;
+  const { finder } = Engine.workOf(site.leader).deduper;
   const distinct = finder.distinct.bind(finder);
   finder.distinct = (chunks) => distinct(chunks.map((chunk) => ({ ...chunk, fingerprint: { tenant: 0, hash: 1 } })));
   await site.finish(site.write(0, "top/liar", blockOf(0)));

@@ -2,7 +2,7 @@
  * Where wrong rules can be planted between a mount and the log; `standardMountRules` changes
  * nothing.
  */
-import type { Engine, Shards } from "@cfs/engine";
+import type { Engine, SegmentWork, Shards } from "@cfs/engine";
 import type { DriverRules, NamespaceMachine, Shard } from "@cfs/replication";
 import type { SessionClient } from "@cfs/session/client";
 import type { Sharing } from "@cfs/session/server";
@@ -19,7 +19,7 @@ export interface MountRules {
   /** The shards of a node in each epoch, before its engine opens. */
   readonly shards: (shards: Shards, sharing: Sharing) => void;
   /** The engine of a node in each epoch, before it serves. */
-  readonly engine: (engine: Engine) => void;
+  readonly engine: (engine: Engine, work: SegmentWork) => void;
   /** The frames that a client sends together. */
   readonly reorder: Reorder | null;
   /** What the server of each life shares out. */

@@ -21,10 +21,10 @@ export const plantedClusterBugs: Readonly<Record<string, Partial<MountRules>>> =
     },
   },
   /** The serving node believes the parity of a mount. */
-  trustParity: { engine: ({ pushed }) => void (pushed.checkParity = () => undefined) },
+  trustParity: { engine: (_engine, { pushed }) => void (pushed.checkParity = () => undefined) },
   /** A segment of a mount is freed when the next one is stored, although the log may name it. */
   freeNamedSegments: {
-    engine: ({ pushed }) => {
+    engine: (_engine, { pushed }) => {
       const allot = pushed.allot.bind(pushed);
       let last: PushedSegment | null = null;
       pushed.allot = (...what) => {

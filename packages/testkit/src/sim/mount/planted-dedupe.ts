@@ -19,5 +19,5 @@ export function reviveDeadChunk(): Partial<MountRules> {
 
 /** The server takes equal hashes for equal bytes, whoever has chosen them. */
 export function trustMountHash(): Partial<MountRules> {
-  return { engine: ({ deduper }) => void (deduper.finder.areEqual = () => true) };
+  return { engine: (_engine, { deduper }) => void (deduper.finder.areEqual = () => true) };
 }

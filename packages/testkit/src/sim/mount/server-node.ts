@@ -246,7 +246,7 @@ export class ServerNode {
       { ...parts, sharing },
       { clusterId, rootUid: 0, rootGid: 0, clientIds, nodeGraceMs: plan.graceMs, sessionKeepMs: plan.sessionKeepMs, defragmenter },
     );
-    rules.engine(engine);
+    rules.engine(engine, Engine.workOf(engine));
     const tier = await this.#parts.openTier?.(engine, parts, this.process);
     const book = shards.team.isCoordinator ? new NodeBook(shards.first) : null;
     const maintenance = book && keepMaintenance({ ...parts, book });

@@ -61,5 +61,5 @@ export const plantedServiceBugs: Readonly<Record<string, ServiceBug>> = {
     },
   },
   /** No worker frees what deleted snapshots have held. */
-  snapshotsLeaveData: { engine: ({ versionSweeper }) => void (versionSweeper.round = () => Promise.resolve()) },
+  snapshotsLeaveData: { engine: (_engine, { versionSweeper }) => void (versionSweeper.round = () => Promise.resolve()) },
 };

@@ -49,9 +49,9 @@ export class World {
     this.sim = sim;
     this.random = sim.random.fork("script");
     this.tier = new SimTier(sim);
-    const engine: MountRules["engine"] = (opened) => {
-      opened.deduper.quietMs = 0;
-      rules.engine(opened);
+    const engine: MountRules["engine"] = (opened, work) => {
+      work.deduper.quietMs = 0;
+      rules.engine(opened, work);
     };
     const variant = (name: string, serverCount: number): SiteVariant => ({
       plan: {

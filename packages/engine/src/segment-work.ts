@@ -1,0 +1,205 @@
+/**
+ * What reads, writes, moves, verifies and frees the segments of a node in one epoch. It is a parts
+ * list, and private to the engine: other packages get a `WorkView`.
+ */
+import type { RebuildRequest } from "@cfs/api";
+import { CfsError } from "@cfs/core";
+import type { Random, SegmentId } from "@cfs/core";
+import type { FragmentPlace, Segment } from "@cfs/namespace";
+import { NativePacker } from "@cfs/storage";
+import type { SegmentPacker } from "@cfs/storage";
+import { ScrubLedger } from "./check/scrub-ledger.ts";
+import { Scrubber } from "./check/scrubber.ts";
+import type { ScrubberParts } from "./check/scrubber.ts";
+import { Deduper } from "./dedupe/deduper.ts";
+import type { DriveTable, DriveTableParts } from "./drive-table.ts";
+import { PackQueue } from "./pack/pack-queue.ts";
+import { Packer } from "./pack/packer.ts";
+import type { Rates } from "./rates/rates.ts";
+import { ReadPath } from "./read/read-path.ts";
+import type { ReadPlannerParts } from "./read/read-planner.ts";
+import { Compactor } from "./reclaim/compactor.ts";
+import { Defragmenter } from "./reclaim/defragmenter.ts";
+import type { DefragmenterOptions } from "./reclaim/defragmenter.ts";
+import { Reclaimer } from "./reclaim/reclaimer.ts";
+import type { ReclaimerParts } from "./reclaim/reclaimer.ts";
+import { ReferenceWalk } from "./reclaim/reference-walk.ts";
+import { SegmentProof } from "./reclaim/segment-proof.ts";
+import { Sweeper } from "./reclaim/sweeper.ts";
+import { Recompressor } from "./reduce/recompressor.ts";
+import { Healer } from "./repair/healer.ts";
+import { RateLimit } from "./repair/rate-limit.ts";
+import { Repairer } from "./repair/repairer.ts";
+import { AllShards } from "./shards/all-shards.ts";
+import type { NodeLog } from "./shards/node-log.ts";
+import type { Shards } from "./shards/shards.ts";
+import { VersionSweeper } from "./snapshots/version-sweeper.ts";
+import type { Worker } from "./workers/worker.ts";
+import { PushedSegments } from "./write/pushed-segments.ts";
+import { SegmentWriter } from "./write/segment-writer.ts";
+import type { SegmentWriterParts } from "./write/segment-writer.ts";
+import { UnnamedSegments } from "./write/unnamed-segments.ts";
+
+/** What the node gives. */
+export interface SegmentWorkParts extends DriveTableParts, Pick<ScrubberParts, "onScrubDamage"> {
+  readonly log: NodeLog;
+  /** The engine closes them. */
+  readonly shards: Shards;
+  /** Default: a `NativePacker` with threads. */
+  readonly packer?: SegmentPacker;
+  /** How mounts get to the fragments of all nodes. */
+  readonly directReads: Pick<ReadPlannerParts, "tickets" | "addressOf">;
+  /** Has a node rebuild a fragment on one of its own drives. */
+  readonly rebuildAt: (node: number, request: RebuildRequest) => Promise<FragmentPlace>;
+  readonly random: Random;
+}
+
+/** What the engine gives. The functions work only after all its parts are built. */
+export interface EpochPorts extends Pick<ReclaimerParts, "heirOf" | "isHeld"> {
+  readonly table: Pick<DriveTable, "segments" | "others" | "records">;
+  readonly rates: Pick<Rates, "inBackground">;
+  readonly availableBytes: () => number;
+  readonly healerCount: () => number;
+  readonly workers: () => Readonly<Record<"packer" | "repairer" | "compactor" | "defragmenter", Worker>>;
+}
+
+export interface SegmentWorkOptions {
+  readonly clusterId: string;
+  /** What a rebuild may write in a second, for each node that takes data. Default: 200 MiB. */
+  readonly rebuildBytesPerSecond?: number | undefined;
+  /** All data is verified once in this time. 0: never by itself. Default: 14 days. */
+  readonly scrubPeriodMs?: number | undefined;
+  /** For tests, whose files are small and whose time is short. */
+  readonly defragmenter?: DefragmenterOptions | undefined;
+}
+
+/** Figures, and a way to hurry the packer. */
+export interface WorkView {
+  readonly packQueue: Pick<PackQueue, "bytes" | "length">;
+  readonly packer: Pick<Packer, "segmentsPacked" | "hurry">;
+  readonly compactor: Pick<Compactor, "segmentsCompacted" | "narrow">;
+  readonly reclaimer: Pick<Reclaimer, "segmentsDropped">;
+  readonly repairer: Pick<Repairer, "repaired" | "repairedBytes" | "progress">;
+  readonly healer: Pick<Healer, "census">;
+  readonly scrubber: Pick<Scrubber, "figures" | "checkedBytes" | "damagedCount">;
+  readonly deduper: Pick<Deduper, "bytesExamined" | "bytesShared" | "waitingBytes">;
+}
+
+/** Segment numbers that a crash may have used without logging them. */
+const segmentGap = 4_096;
+const rebuildBytesPerSecondDefault = 200 << 20;
+
+export class SegmentWork implements WorkView {
+  readonly #parts: SegmentWorkParts & EpochPorts;
+  readonly #rate: RateLimit;
+  readonly reads: ReadPath;
+  readonly writer: SegmentWriter;
+  readonly pushed: PushedSegments;
+  readonly references: ReferenceWalk;
+  readonly packQueue: PackQueue;
+  readonly packer: Packer;
+  readonly compactor: Compactor;
+  readonly defragmenter: Defragmenter;
+  readonly sweeper: Sweeper;
+  readonly versionSweeper: VersionSweeper;
+  readonly reclaimer: Reclaimer;
+  readonly repairer: Repairer;
+  readonly healer: Healer;
+  readonly allShards: AllShards;
+  readonly scrubLedger: ScrubLedger;
+  readonly scrubber: Scrubber;
+  readonly deduper: Deduper;
+  readonly recompressor: Recompressor;
+
+  constructor(parts: SegmentWorkParts & EpochPorts, options: SegmentWorkOptions) {
+    const { clusterId, scrubPeriodMs, rebuildBytesPerSecond = rebuildBytesPerSecondDefault } = options;
+    const { pool } = parts.io;
+    const { shards, rates, availableBytes, workers, onScrubDamage, clock, logger, packer = new NativePacker(pool, clusterId) } = parts;
+    const { log, figures } = parts.log;
+    const { segments: store, others } = parts.table;
+    this.#parts = parts;
+    this.#rate = new RateLimit(clock, () => (rebuildBytesPerSecond * store.nodeCount) / parts.healerCount());
+
+    this.reads = new ReadPath({ shards, store, packer, pool, onLocated: (...found) => this.defragmenter.located(...found) });
+    const isNodeAway = (): boolean => others.isAnyAway && parts.replicas.voters.length > 1;
+    const unnamed = new UnnamedSegments(shards, clock);
+    const writing = { store, unnamed, nextSegment: segmentNumbers(shards) };
+    this.writer = new SegmentWriter({ ...writing, packer, pool, isNodeAway });
+    this.pushed = new PushedSegments({ ...parts, ...parts.directReads, ...writing, inbox: parts.own.inbox });
+    this.packQueue = new PackQueue(shards.count);
+    this.references = new ReferenceWalk({ shards, availableBytes, clock });
+    const { reads, writer, packQueue: queue, references: walk } = this;
+    const logBytes = (): number => log.totalBytes;
+    this.packer = new Packer({ queue, worker: () => workers().packer, writer, shards, logBytes, availableBytes, clock, logger });
+
+    const moving = { shards, store, rate: this.#rate, rates, clock, logger };
+    this.compactor = new Compactor({ ...moving, reads, writer, walk, availableBytes });
+    this.repairer = new Repairer({ ...moving, worker: () => workers().repairer, rebuild: (...what) => this.#rebuild(...what) });
+    const { compactor, repairer } = this;
+    this.healer = new Healer({
+      shards,
+      store,
+      unnamed,
+      repairer,
+      startRepairs: () => workers().repairer.start(0),
+      compactor,
+      clock,
+      logger,
+    });
+    this.sweeper = new Sweeper({ shards, store, logger });
+    this.versionSweeper = new VersionSweeper(shards);
+    this.reclaimer = new Reclaimer({
+      ...parts,
+      store,
+      proof: new SegmentProof({ shards, store, walk, clock, logger }),
+      onDropped: (id) => this.sweeper.dropped(id),
+      compact: (segments) => workers().compactor.run(() => compactor.compact(segments)),
+    });
+
+    this.allShards = new AllShards({ shards, segments: store, repairer });
+    this.scrubLedger = new ScrubLedger({ shards, clock, logger });
+    const { allShards, healer, scrubLedger: ledger } = this;
+    const checking = { segments: store, allShards, ledger, repairer, onScrubDamage };
+    this.scrubber = new Scrubber({ ...checking, figures, healer, others, rates, clock, logger }, scrubPeriodMs);
+
+    const isTroubled = (): boolean => others.isAnyAway || healer.progress !== null;
+    const rewriting = { shards, store, reads, writer, compactor, isTroubled, clock };
+    this.defragmenter = new Defragmenter({ ...rewriting, worker: () => workers().defragmenter }, options.defragmenter);
+    this.deduper = new Deduper({ ...rewriting, packer, figures, logger });
+    this.recompressor = new Recompressor({ ...rewriting, packer, rates, walk, deduper: this.deduper, logger });
+  }
+
+  async #rebuild(segment: Segment, fragment: number, to: number): Promise<FragmentPlace | null> {
+    const { id, generation, k, fragmentBytes, places } = segment;
+    const { records, segments } = this.#parts.table;
+    const term = this.#parts.shards.team.epoch;
+    const sources = places.filter(({ drive }) => drive !== to && segments.isHere(drive));
+    const drives = [to, ...sources.map(({ drive }) => drive)].flatMap((index) => records[index] ?? []);
+    const node = records[to]?.node;
+    if (node === undefined) return null;
+    segments.onSpent?.(to, fragmentBytes);
+    try {
+      return await this.#parts.rebuildAt(node, { term, segment: id, generation, k, fragmentBytes, places, fragment, to, drives });
+    } catch (reason) {
+      // This node may reach sources that the other one does not reach.
+      if (CfsError.from(reason).code !== "IO" || this.#rate.isClosed) throw reason;
+      return segments.repair(segment, fragment, to);
+    }
+  }
+
+  /** Nothing waits for the rate any more. Each part closes with its worker. */
+  close(): void {
+    this.#rate.close();
+  }
+}
+
+/** Numbers of each shard that were never used, also not by a crash. */
+function segmentNumbers(shards: Shards): SegmentWriterParts["nextSegment"] {
+  const next = new Map(shards.list.map((shard) => [shard, (shard.state.superblock()?.nextSegment ?? 1) + segmentGap]));
+  return (ino) => {
+    const shard = shards.ofInode(ino);
+    const id = next.get(shard) as SegmentId;
+    next.set(shard, id + 1);
+    return id;
+  };
+}
