@@ -324,7 +324,7 @@ export class Engine {
     await this.rates.start();
     // The time of the mounts begins when all nodes are ready for them.
     this.sessions.expectReturn(clientIds);
-    await this.sessions.skipSuspended();
+    await this.sessions.departures.skipSuspended();
   }
 
   /**

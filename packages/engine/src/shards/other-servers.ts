@@ -20,11 +20,12 @@ export function otherServers({ shards, sessions, sharing, usages, addressOf }: O
     hasSession: (clientId: ClientId) => sessions().has(clientId),
     // A coordinator of an older release ignores the last argument, and ends the session.
     endSession: (clientId: ClientId, why: string, maySuspend?: boolean) =>
-      maySuspend === true ? sessions().suspend(clientId, why) : sessions().evict(clientId, why),
-    fenceSession: (clientId: ClientId, why: string, isSuspended?: boolean) => sessions().fence(clientId, why, isSuspended === true),
+      maySuspend === true ? sessions().departures.suspend(clientId, why) : sessions().evict(clientId, why),
+    fenceSession: (clientId: ClientId, why: string, isSuspended?: boolean) =>
+      sessions().departures.fence(clientId, why, isSuspended === true),
     suspendedSession: (clientId: ClientId, takenLocks: TakenLocks) => sharing.suspend(clientId, takenLocks),
-    noteTaken: (clientIds: readonly ClientId[], file: LockedFile) => sessions().suspensions.noteTaken(clientIds, file),
-    forgetSession: (clientId: ClientId) => sessions().forget(clientId),
+    noteTaken: (clientIds: readonly ClientId[], file: LockedFile) => sessions().departures.suspensions.noteTaken(clientIds, file),
+    forgetSession: (clientId: ClientId) => sessions().departures.forget(clientId),
   });
   const { hasSession, endSession, noteTaken } = callsOf(team.coordinator);
   const length = others.length === 0 && team.isWhole ? 0 : shards.count;

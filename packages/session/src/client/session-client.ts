@@ -6,16 +6,13 @@
  * anything new. Requests that were not answered are sent again behind it. While the server is away,
  * calls wait and `state` says since when.
  *
- * A session that was suspended meanwhile goes on in three steps. The mount claims its locks, the
- * coordinator resumes the session, and the vfs redoes the commands that no server has applied.
- *
  * When the server no longer knows the session, the listener is told, everything that waits fails
  * with STALE_HANDLE, and a new session under a new client id begins: what was not durable is gone.
  */
-import { CfsError, noLoad, Periodic, shardKeyCount, waitAtMost } from "@cfs/core";
+import { CfsError, noLoad, Periodic, waitAtMost } from "@cfs/core";
 import type { ClientId, FileLock, GrantedLease, InodeNumber, ReleaseDetails } from "@cfs/core";
-import { homeShardOf } from "@cfs/namespace";
-import { encodeBasis } from "./kept-basis.ts";
+import { Claims } from "./claims.ts";
+import { CommandStream } from "./command-stream.ts";
 import { closedReplyId, releasedReplyId } from "../format/reply-format.ts";
 import { sessionVersion } from "../format/session-format.ts";
 import type { ClientCommand } from "@cfs/namespace";
@@ -24,9 +21,8 @@ import type { Backlog, Basis, Remote, RemoteListener, VfsWait } from "@cfs/vfs";
 import { ClusterFacts } from "./cluster-facts.ts";
 import { Connections, leaseMs } from "./connections.ts";
 import type { SessionMessage, Welcome } from "./connections.ts";
-import { FreeSpace } from "./free-space.ts";
-import { GrowingWrite, keptCommand } from "./growing-write.ts";
-import { fates } from "./kept-changes.ts";
+import { keptCommand } from "./growing-write.ts";
+import type { GrowingWrite } from "./growing-write.ts";
 import type { KeptChange } from "./kept-changes.ts";
 import { isHeld } from "./lanes.ts";
 import type { Lane, Lanes } from "./lanes.ts";
@@ -37,8 +33,6 @@ import { Reconnects } from "./reconnects.ts";
 import { servedElsewhere } from "./server-addresses.ts";
 import type { SessionClientOptions, SessionClientParts, SessionState } from "./session-parts.ts";
 import type { Answer } from "./session-queries.ts";
-import { commandFrame, UnsettledCommands } from "./unsettled-commands.ts";
-import type { UnsettledCommand } from "./unsettled-commands.ts";
 import { forLateCommands, WaitingRequests } from "./waiting-requests.ts";
 
 /** How often the server is asked for a sign of life, milliseconds. */
@@ -53,37 +47,31 @@ export class SessionClient extends ClusterFacts implements Remote {
   listener: RemoteListener | null = null;
   /** Stores large writes on the nodes. Writes that are sent again do not use it. */
   sender: SegmentSender | null = null;
-  openWrite: GrowingWrite | null = null;
   readonly #parts: SessionClientParts;
   readonly #options: SessionClientOptions;
   #connections: Connections | null = null;
-  /** Null until all servers have welcomed this client. */
-  #lanes: Lanes | null = null;
   readonly #reconnects: Reconnects;
   #clientId: ClientId;
   /** The server welcomed this client id before. */
   #isReturning = false;
-  readonly #unsettled: UnsettledCommands;
-  readonly #space: FreeSpace;
+  readonly #stream: CommandStream;
+  readonly #claims: Claims;
   readonly #requests: WaitingRequests = new WaitingRequests({
     send: (id, request) => this.#sendRequest(id, request),
     cancel: (id, request) => this.#lanes?.send(this.#lanes.ofRequest(request), { type: "cancel", id }, "crossing"),
     give: this.give,
   });
-  /** From a welcome that names a suspension, or finds late commands, until `resumed`. */
-  #isResuming = false;
-  #durableSeq = 0;
-  #availableBytes = 0;
   readonly #locks: MountLocks = new MountLocks({
     ask: (lock, wait) => this.ask({ kind: "lock", lock }, wait, true),
     test: (lock) => super.testLock(lock),
-    tell: (lock) => this.#inOrder()?.request(this.#requests.nextId(), { kind: "lock", lock }),
+    tell: (lock) => this.#stream.inOrder()?.request(this.#requests.nextId(), { kind: "lock", lock }),
     isLeased: () => this.#leaseClock.isRunning,
   });
   readonly #pings: Periodic;
   readonly #leaseClock: LeaseClock;
   /** Other servers can take over. */
   hasOthers = false;
+  #closedBy: CfsError = new CfsError("STALE_HANDLE", "the mount is closing");
   #goodbye: (() => void) | null = null;
   /**
    * The server is about to stop: resolves when what others still hold back for this session has
@@ -97,15 +85,22 @@ export class SessionClient extends ClusterFacts implements Remote {
     super(parts.give);
     this.#parts = parts;
     this.#options = options;
-    this.#unsettled = new UnsettledCommands(parts.kept);
     this.#leaseClock = new LeaseClock(parts.machineClock);
-    this.#space = new FreeSpace(parts.clock);
     this.#pings = new Periodic(parts, { intervalMs: pingMs, failure: "asking the server for a sign of life failed" }, () => this.#ping());
     this.listener = parts.listener ?? null;
     this.#clientId = parts.resumed?.clientId ?? (left.length > 0 ? parts.newClientId() : this.#newClient());
     this.#isReturning = left.length > 0 || parts.resumed !== undefined;
-    this.#durableSeq = left[0] === undefined ? (parts.resumed?.lastSeq ?? 0) : left[0].seq - 1;
-    this.#unsettled.inherit(left.map(keptCommand));
+    const durableSeq = left[0] === undefined ? (parts.resumed?.lastSeq ?? 0) : left[0].seq - 1;
+    this.#stream = new CommandStream(parts, this, durableSeq);
+    this.#claims = new Claims({
+      session: this,
+      stream: this.#stream,
+      locks: this.#locks,
+      requests: this.#requests,
+      leaseClock: this.#leaseClock,
+      logger: parts.logger,
+    });
+    this.#stream.unsettled.inherit(left.map(keptCommand));
     if (parts.handOver !== undefined) this.#locks.keepIn(parts.handOver);
     this.#reconnects = new Reconnects({ ...parts, ...options, connect: () => this.#connect(), onShutOut: (why) => this.#shutOut(why) });
   }
@@ -145,11 +140,19 @@ export class SessionClient extends ClusterFacts implements Remote {
   }
 
   get durableSeq(): number {
-    return this.#durableSeq;
+    return this.#stream.durableSeq;
   }
 
   get availableBytes(): number {
-    return this.#availableBytes;
+    return this.#stream.availableBytes;
+  }
+
+  get openWrite(): GrowingWrite | null {
+    return this.#stream.openWrite;
+  }
+
+  get #lanes(): Lanes | null {
+    return this.#stream.lanes;
   }
 
   get backlog(): Backlog | null {
@@ -157,16 +160,16 @@ export class SessionClient extends ClusterFacts implements Remote {
   }
 
   get hasLate(): boolean {
-    return this.#unsettled.hasLate;
+    return this.#stream.unsettled.hasLate;
   }
 
   /** Commands that are not yet durable. */
   get undurableCount(): number {
-    return this.#unsettled.count;
+    return this.#stream.unsettled.count;
   }
 
   #connect(): Promise<void> {
-    const session = { clientId: this.#clientId, durableSeq: this.#durableSeq, isReturning: this.#isReturning };
+    const session = { clientId: this.#clientId, durableSeq: this.#stream.durableSeq, isReturning: this.#isReturning };
     const { host, mountpoint, isAlone, isRepeatable } = this.#options;
     this.#connections = new Connections(
       this.#parts,
@@ -174,7 +177,7 @@ export class SessionClient extends ClusterFacts implements Remote {
       {
         onMessage: (lane, message, payload) => this.#take(lane, message, payload),
         onOpen: (lanes, welcome) => this.#welcome(lanes, welcome),
-        unsettled: () => this.#unsettled.plain,
+        unsettled: () => this.#stream.unsettled.plain,
         onQuotas: (news) => (this.quotaNews = news),
         onEnded: (reason) => this.#disconnected(reason),
       },
@@ -189,16 +192,16 @@ export class SessionClient extends ClusterFacts implements Remote {
         return message.id === closedReplyId ? this.#lanes?.confirmClose(lane) : this.#reply(lane, message, payload);
       case "progress":
         lane.durableSeq = Math.max(lane.durableSeq, message.durableSeq);
-        return this.#lanes === null ? undefined : this.#progress(this.#lanes, lane, message.availableBytes);
+        return this.#lanes === null ? undefined : this.#stream.progress(this.#lanes, lane, message.availableBytes);
       case "recall":
         return this.listener?.onRecall(message.lease);
       case "recallDelegation":
         // `redone` ends all delegations.
-        return this.#unsettled.hasLate ? undefined : this.#locks.recalled(message.file);
+        return this.hasLate ? undefined : this.#locks.recalled(message.file);
       case "leased":
-        return this.#claimed(lane, message);
+        return this.#claims.claimed(lane, message);
       case "resumed":
-        return this.#resumed();
+        return this.#claims.resumed();
       case "leaving":
         return this.#leave(lane);
       case "flush":
@@ -212,7 +215,7 @@ export class SessionClient extends ClusterFacts implements Remote {
         this.#parts.onServers?.(message.serving, message.all, lane.answeredMs !== null);
         return lane.answeredMs === null ? this.#connections?.end(servedElsewhere(message.serving)) : undefined;
       case "pong":
-        return this.#lanes !== null && this.#leaseClock.renew(this.#lanes) ? this.#claim() : undefined;
+        return this.#lanes !== null && this.#leaseClock.renew(this.#lanes) ? this.#claims.claim() : undefined;
       default:
         return this.#rejected(message);
     }
@@ -220,14 +223,14 @@ export class SessionClient extends ClusterFacts implements Remote {
 
   #leave(lane: Lane): void {
     this.#parts.logger.info("the server is about to stop");
-    const settle = (): void => this.#inOrder()?.send(lane, { type: "settled" }, "all");
+    const settle = (): void => this.#stream.inOrder()?.send(lane, { type: "settled" }, "all");
     this.onLeaving().then(settle, settle);
   }
 
   /** False if late changes are still to be redone. */
   async #submitAll(): Promise<boolean> {
     await Promise.allSettled([this.onFlush()]);
-    return this.#inOrder() !== null && !this.#isResuming && !this.#unsettled.hasLate;
+    return this.#stream.inOrder() !== null && !this.#claims.isResuming && !this.hasLate;
   }
 
   /** The claim comes behind the commands: others get what it does not name, and must see them. */
@@ -238,52 +241,20 @@ export class SessionClient extends ClusterFacts implements Remote {
     this.learn(welcome);
     const wasHere = this.#isReturning;
     this.checkLeases();
-    if (isSuspended) this.#withdrawUnapplied(lanes);
-    this.#isResuming = isSuspended || this.#unsettled.hasLate;
+    this.#claims.welcomed(lanes, isSuspended);
     this.#isReturning = true;
     this.#reconnects.connected();
-    this.#progress(lanes, lanes.first, availableBytes);
+    this.#stream.progress(lanes, lanes.first, availableBytes);
     this.#leaseClock.renew(lanes);
-    this.#lanes = lanes;
+    this.#stream.lanes = lanes;
     // The server needs one ping before the writes can delay the others (server/pongs.ts).
     this.#leaseClock.ping(lanes);
-    for (const command of this.#unsettled.plain) lanes.command(command);
+    for (const command of this.#stream.unsettled.plain) lanes.command(command);
     // Files stay open when a session is lost, so the next session names them too.
-    if (wasHere || this.listener !== null || isSuspended) this.#claim(isSuspended);
+    if (wasHere || this.listener !== null || isSuspended) this.#claims.claim(isSuspended);
     this.#requests.sendRest();
     this.checkLeases();
     this.#pings.start();
-  }
-
-  /** Others may have changed what these commands rely on. */
-  #withdrawUnapplied({ list, dark }: Lanes): void {
-    const applied = new Map(list.flatMap((lane) => lane.applied.map(({ shard, seq }) => [shard, seq] as const)));
-    this.#unsettled.withdraw(({ seq, slot }) => dark.has(slot) || seq <= (applied.get(slot % this.placement.shardCount) ?? 0));
-    this.#parts.logger.warn("the server had suspended this session", { lateChanges: this.#unsettled.late.length });
-    this.listener?.onSuspended?.(this.#unsettled.hasLate);
-  }
-
-  #claimed(lane: Lane, { leases, lostLocks }: SessionMessage & { type: "leased" }): void {
-    lane.openClaims--;
-    const named = lostLocks === "all" ? this.#locks.lockedFiles.filter((file) => this.#lanes?.ofLock(file) === lane) : lostLocks;
-    for (const file of named) this.listener?.onLockTaken?.(file, this.#locks.lose(file));
-    this.listener?.onClaimed?.();
-    this.#leased(lane, leases, false);
-    if (this.#isResuming && this.#lanes?.list.every(({ openClaims }) => openClaims === 0) === true)
-      this.#lanes.send(this.#lanes.first, { type: "resume" }, "none");
-  }
-
-  #resumed(): void {
-    this.#isResuming = false;
-    if (this.#unsettled.hasLate) this.listener?.onResumed?.({ changes: this.#unsettled.late, finish: () => this.#finishLate() });
-    this.#requests.sendRest();
-  }
-
-  #finishLate(): void {
-    this.#unsettled.hasLate = false;
-    for (const lane of this.#inOrder()?.list ?? []) this.#lanes?.send(lane, { type: "redone" }, "all");
-    if (this.#lanes !== null) this.#progress(this.#lanes, null, this.#availableBytes);
-    this.#requests.sendRest();
   }
 
   reportConflict(path: string, result: string): void {
@@ -294,7 +265,7 @@ export class SessionClient extends ClusterFacts implements Remote {
     this.checkLeases();
     if (this.#lanes !== null) this.#leaseClock.ping(this.#lanes);
     // No server reports the progress of a command that was given up.
-    if (this.#lanes?.dark.isEmpty === false) this.#progress(this.#lanes, null, this.#availableBytes);
+    if (this.#lanes?.dark.isEmpty === false) this.#stream.progress(this.#lanes);
     this.#locks.tick();
   }
 
@@ -314,14 +285,6 @@ export class SessionClient extends ClusterFacts implements Remote {
     return this.#leaseClock.leftMs;
   }
 
-  #claim(isResuming = false): void {
-    const { hasLate } = this.#unsettled;
-    this.#inOrder()?.claim(this.listener?.claim() ?? { leases: [], openFiles: [] }, this.#locks.claim(), {
-      ...(isResuming && { isResuming }),
-      ...(hasLate && { hasLate }),
-    });
-  }
-
   #rejected(message: SessionMessage & { type: "rejected" }): void {
     if (message.seq === 0) this.#refuse(CfsError.fromErrno(message.errno, message.message));
     else
@@ -338,36 +301,22 @@ export class SessionClient extends ClusterFacts implements Remote {
   #lost(reason: string): void {
     if (this.state.kind === "closed" || this.#goodbye) return;
     this.#parts.logger.error("the session has ended; starting a new one", { reason, undurableCommands: this.undurableCount });
-    this.#lanes = null;
+    this.#stream.lanes = null;
     this.openWrite?.end();
     this.#clientId = this.#newClient();
     this.#isReturning = false;
-    this.#durableSeq = 0;
     this.#requests.rejectAll(new CfsError("STALE_HANDLE", reason));
-    this.#unsettled.drop();
+    this.#stream.drop();
     this.#locks.lost();
     this.listener?.onSessionLost(reason);
   }
 
-  #progress(lanes: Lanes, from: Lane | null, reportedBytes: number): void {
-    const isSpread = lanes.list.length > 1;
-    const settledSeq = this.#unsettled.settle((command) => {
-      if (!lanes.isSettled(command)) return false;
-      if (isSpread && command.spaceBytes > 0) this.#space.spend(lanes.of(command.slot), command.spaceBytes);
-      return true;
-    });
-    this.#durableSeq = Math.max(this.#durableSeq, settledSeq);
-    this.#availableBytes = isSpread && from !== null ? this.#space.left(from, reportedBytes) : reportedBytes;
-    lanes.advance();
-    this.listener?.onProgress({ durableSeq: this.#durableSeq, availableBytes: this.#availableBytes });
-  }
-
   hurry(): void {
-    this.#inOrder()?.hurry();
+    this.#stream.inOrder()?.hurry();
   }
 
   #disconnected(reason: CfsError): void {
-    this.#lanes = null;
+    this.#stream.lanes = null;
     this.#locks.disconnected();
     this.#requests.disconnected();
     if (this.#goodbye) this.#goodbye();
@@ -380,14 +329,6 @@ export class SessionClient extends ClusterFacts implements Remote {
     this.#lost(reason.text);
     this.#closedBy = reason;
     this.#reconnects.state = { kind: "closed" };
-  }
-
-  #closedBy: CfsError = new CfsError("STALE_HANDLE", "the mount is closing");
-
-  /** The lanes, for something that must come behind all commands. */
-  #inOrder(): Lanes | null {
-    this.openWrite?.end();
-    return this.#lanes;
   }
 
   submit(
@@ -403,27 +344,7 @@ export class SessionClient extends ClusterFacts implements Remote {
       release?.();
       throw this.#closedBy;
     }
-    this.openWrite?.end();
-    const frame = commandFrame(seq, command, payload);
-    // Whoever is answered after this keeps the change, also when this process is killed.
-    const kept = this.#parts.kept?.add(seq, frame.head, payload, basis === null ? undefined : encodeBasis(basis)) ?? null;
-    const spaceBytes = command.type === "write" || command.type === "allocate" ? command.lengthBytes : 0;
-    const slot = homeShardOf(command, shardKeyCount);
-    const unsettled = { seq, kept, frame, release, slot, isCrossing, spaceBytes, basis, fate: fates.plain };
-    this.#unsettled.add(unsettled, command);
-    if (buffer === undefined || command.type !== "write" || this.#parts.kept?.holds(buffer) === false)
-      return this.#send(unsettled, command);
-    const onEnded = (grown: ClientCommand): void => {
-      this.openWrite = null;
-      this.#send(unsettled, grown);
-    };
-    this.openWrite = new GrowingWrite({ clock: this.#parts.clock, kept: this.#parts.kept, onEnded }, unsettled, command, buffer);
-  }
-
-  #send(unsettled: UnsettledCommand, command: ClientCommand): void {
-    const { sender, placement } = this;
-    const isPackable = command.type === "write" && command.source.kind === "payload" && sender?.takes(command.lengthBytes) === true;
-    this.#lanes?.command(unsettled, isPackable ? { sender, command, shardCount: placement.shardCount } : null);
+    this.#stream.submit(seq, command, payload, release, isCrossing, buffer, basis);
   }
 
   protected ask(request: Request, wait?: VfsWait, isServers = false): Promise<Answer> {
@@ -433,36 +354,31 @@ export class SessionClient extends ClusterFacts implements Remote {
 
   #sendRequest(id: number, request: Request): boolean {
     const lanes = this.#lanes;
-    if (lanes === null || this.#isResuming || (this.#unsettled.hasLate && !forLateCommands.has(request.kind))) return false;
+    if (lanes === null || this.#claims.isResuming || (this.hasLate && !forLateCommands.has(request.kind))) return false;
     if (lanes.needsDark(request)) return false;
     const isOfContent = request.kind === "read" || request.kind === "plan" || request.kind === "seek";
-    const isFree = isOfContent ? !this.#unsettled.change(request.ino) : isHeld(request);
+    const isFree = isOfContent ? !this.#stream.unsettled.change(request.ino) : isHeld(request);
     if (isFree && lanes.ofRequest(request).openClaims === 0) lanes.requestAhead(id, request);
-    else this.#inOrder()?.request(id, request);
+    else this.#stream.inOrder()?.request(id, request);
     return true;
   }
 
   #reply(lane: Lane, message: SessionMessage & { type: "reply" }, payload: Uint8Array): void {
     this.#requests.answer(message, payload, ({ kind }) => {
-      if (message.leases.length > 0) this.#leased(lane, message.leases, kind === "grant");
+      if (message.leases.length > 0) this.#claims.leased(lane, message.leases, kind === "grant");
     });
   }
 
-  /** After the leases have ended here, a claim frees all that are on their way. */
-  #leased(lane: Lane, leases: readonly GrantedLease[], isFresh: boolean): void {
-    if (lane.openClaims === 0 && !this.#leaseClock.isExpired) this.listener?.onLeases(leases, isFresh);
-  }
-
   keepLeases(leases: readonly GrantedLease[]): void {
-    this.#inOrder()?.keep(leases);
+    this.#stream.inOrder()?.keep(leases);
   }
 
   releaseLease(lease: GrantedLease, openFiles: readonly InodeNumber[], details: ReleaseDetails = { kept: [], isAhead: false }): void {
-    this.#inOrder()?.release(lease, openFiles, details);
+    this.#stream.inOrder()?.release(lease, openFiles, details);
   }
 
   closed(ino: InodeNumber): void {
-    this.#inOrder()?.closed(ino);
+    this.#stream.inOrder()?.closed(ino);
   }
 
   override lock(lock: FileLock, waits: boolean, wait?: VfsWait): Promise<void> {

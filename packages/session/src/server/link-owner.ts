@@ -1,9 +1,14 @@
 /** What a connection of a client needs from the sessions of its server. */
-import type { ClientId, Clock, Logger } from "@cfs/core";
+import type { CfsError, ClientId, Clock, Logger } from "@cfs/core";
 import type { ServerMessage } from "../format/server-format.ts";
 import type { ClientMessage } from "../format/session-format.ts";
-import type { CommandQueueParts } from "./command-queue.ts";
+import type { Allotments } from "./allotments.ts";
+import type { LinkLoad } from "./link-load.ts";
+import type { LinkRules } from "./link-rules.ts";
+import type { LinkTraces } from "./link-traces.ts";
+import type { LinkWire } from "./link-wire.ts";
 import type { MountSegments, OtherServers, QuotaPort, SessionFigures, Tenants, TrashPort, Watch } from "./ports.ts";
+import type { CommandQueueEvents, CommandQueueParts } from "./proposals.ts";
 import type { RequestHandler } from "./request-handler.ts";
 import type { Sharing } from "./sharing.ts";
 
@@ -45,4 +50,15 @@ export interface LinkOwner {
   onNotice(notice: Notice): void;
   resume(clientId: ClientId): Promise<void>;
   onConflict(conflict: ClientMessage & { readonly type: "conflict" }): void;
+}
+
+/** What the commands and the requests of a connection share after its welcome. */
+export interface OpenLink extends Pick<CommandQueueEvents, "onRejected"> {
+  readonly clientId: ClientId;
+  readonly wire: LinkWire;
+  readonly rules: LinkRules;
+  readonly traces: LinkTraces;
+  readonly load: LinkLoad;
+  readonly allotments: Allotments;
+  readonly drop: (error: CfsError) => void;
 }

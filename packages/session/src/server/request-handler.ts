@@ -61,10 +61,9 @@ const nothing = new Uint8Array(0);
 
 export type RequestLog = Pick<ShardLog, "state" | "run" | "commit" | "whenUnlocked">;
 
-export interface RequestHandlerParts {
-  readonly shards: ShardLogs<RequestLog>;
-  readonly sharing: Sharing;
-  readonly others?: Pick<OtherServers, "map" | "usages">;
+/** What only requests need. */
+export interface AnswerPorts {
+  readonly random: Random;
   readonly reader: FileReader;
   /** Without it plans are empty, and mounts send all reads here. */
   readonly planner?: FilePlanner;
@@ -72,12 +71,17 @@ export interface RequestHandlerParts {
   readonly onCacheUse?: (ino: InodeNumber) => void;
   readonly findSnapshots?: FindSnapshots;
   readonly findStep?: FindStep;
+}
+
+export interface RequestHandlerParts extends AnswerPorts {
+  readonly shards: ShardLogs<RequestLog>;
+  readonly sharing: Sharing;
+  readonly others?: Pick<OtherServers, "map" | "usages">;
   readonly trash?: TrashPort;
   readonly quotas?: QuotaPort;
   readonly watch?: Watch;
   readonly space: Space;
   readonly clock: Clock;
-  readonly random: Random;
   readonly figures: Omit<SessionFigures, "commit">;
 }
 

@@ -1,0 +1,101 @@
+/** The commands of a mount from `submit` until they are durable, and the lanes that take them. */
+import { assert, shardKeyCount } from "@cfs/core";
+import { homeShardOf } from "@cfs/namespace";
+import { encodeBasis } from "./kept-basis.ts";
+import type { ClientCommand, Placement } from "@cfs/namespace";
+import type { Basis, RemoteListener } from "@cfs/vfs";
+import { FreeSpace } from "./free-space.ts";
+import { GrowingWrite } from "./growing-write.ts";
+import { fates } from "./kept-changes.ts";
+import type { Lane, Lanes } from "./lanes.ts";
+import type { SegmentSender } from "./packed-writes.ts";
+import type { SessionClientParts } from "./session-parts.ts";
+import { commandFrame, UnsettledCommands } from "./unsettled-commands.ts";
+import type { UnsettledCommand } from "./unsettled-commands.ts";
+
+/** What the session has at present. */
+export interface SessionNow {
+  readonly listener: RemoteListener | null;
+  readonly sender: SegmentSender | null;
+  readonly placement: Placement;
+}
+
+export class CommandStream {
+  readonly #parts: Pick<SessionClientParts, "clock" | "kept">;
+  readonly #session: SessionNow;
+  readonly #space: FreeSpace;
+  readonly unsettled: UnsettledCommands;
+  /** Null until all servers have welcomed this client. */
+  lanes: Lanes | null = null;
+  /** The last command, while it still grows. */
+  openWrite: GrowingWrite | null = null;
+  durableSeq: number;
+  availableBytes = 0;
+
+  constructor(parts: Pick<SessionClientParts, "clock" | "kept">, session: SessionNow, durableSeq: number) {
+    this.#parts = parts;
+    this.#session = session;
+    this.#space = new FreeSpace(parts.clock);
+    this.unsettled = new UnsettledCommands(parts.kept);
+    this.durableSeq = durableSeq;
+  }
+
+  submit(
+    seq: number,
+    command: ClientCommand,
+    payload: readonly Uint8Array[],
+    release: (() => void) | null,
+    isCrossing: boolean,
+    buffer: Uint8Array | undefined,
+    basis: Basis | null,
+  ): void {
+    this.openWrite?.end();
+    const frame = commandFrame(seq, command, payload);
+    // Whoever is answered after this keeps the change, also when this process is killed.
+    const kept = this.#parts.kept?.add(seq, frame.head, payload, basis === null ? undefined : encodeBasis(basis)) ?? null;
+    const spaceBytes = command.type === "write" || command.type === "allocate" ? command.lengthBytes : 0;
+    const slot = homeShardOf(command, shardKeyCount);
+    const unsettled = { seq, kept, frame, release, slot, isCrossing, spaceBytes, basis, fate: fates.plain };
+    this.unsettled.add(unsettled, command);
+    if (buffer === undefined || command.type !== "write" || this.#parts.kept?.holds(buffer) === false)
+      return this.#send(unsettled, command);
+    const onEnded = (grown: ClientCommand): void => {
+      assert(this.openWrite !== null, "a write ends once");
+      this.openWrite = null;
+      this.#send(unsettled, grown);
+    };
+    this.openWrite = new GrowingWrite({ clock: this.#parts.clock, kept: this.#parts.kept, onEnded }, unsettled, command, buffer);
+  }
+
+  #send(unsettled: UnsettledCommand, command: ClientCommand): void {
+    const { sender, placement } = this.#session;
+    const isPackable = command.type === "write" && command.source.kind === "payload" && sender?.takes(command.lengthBytes) === true;
+    this.lanes?.command(unsettled, isPackable ? { sender, command, shardCount: placement.shardCount } : null);
+  }
+
+  /** The lanes, for something that must come behind all commands. */
+  inOrder(): Lanes | null {
+    this.openWrite?.end();
+    return this.lanes;
+  }
+
+  progress(lanes: Lanes, from: Lane | null = null, reportedBytes: number = this.availableBytes): void {
+    const isSpread = lanes.list.length > 1;
+    const settledSeq = this.unsettled.settle((command) => {
+      if (!lanes.isSettled(command)) return false;
+      if (isSpread && command.spaceBytes > 0) this.#space.spend(lanes.of(command.slot), command.spaceBytes);
+      return true;
+    });
+    this.durableSeq = Math.max(this.durableSeq, settledSeq);
+    this.availableBytes = isSpread && from !== null ? this.#space.left(from, reportedBytes) : reportedBytes;
+    lanes.advance();
+    this.#session.listener?.onProgress({ durableSeq: this.durableSeq, availableBytes: this.availableBytes });
+  }
+
+  /** The session has ended, and the next one counts from the start. */
+  drop(): void {
+    assert(this.openWrite === null, "no write grows into the next session");
+    this.durableSeq = 0;
+    this.unsettled.drop();
+  }
+}

@@ -1,0 +1,227 @@
+/**
+ * Finds silent clients, and suspends and ends sessions on all servers.
+ *
+ * Invariant: others get what a session had only when all servers have fenced it, and the log
+ * knows.
+ */
+import { CfsError, Periodic } from "@cfs/core";
+import type { ClientId } from "@cfs/core";
+import { rulesWithSuspension } from "@cfs/namespace";
+import { sessionVersion, sessionVersionMin } from "../format/session-format.ts";
+import { keptUntilMs, leaseMs, patienceOf } from "./active-session.ts";
+import type { SessionLinkParts } from "./link-owner.ts";
+import type { Eviction } from "./session-info.ts";
+import type { SessionLink } from "./session-link.ts";
+import type { SessionTable } from "./session-table.ts";
+import { logAt, rulesVersionOf } from "./shard-logs.ts";
+import { keepMsDefault, Suspensions } from "./suspensions.ts";
+
+/** How often silent clients are looked for while there are several. */
+const watchMs = 500;
+
+export interface SessionEnds {
+  /** Reaps what a session has left in the shards of this node, and ends it there. */
+  readonly endSession: (clientId: ClientId) => Promise<void>;
+  /** For so long a suspended session waits for its mount. Default: 24 hours. */
+  readonly sessionKeepMs?: number | undefined;
+}
+
+interface DeparturesParts extends SessionEnds, Pick<SessionLinkParts, "shards" | "others" | "sharing" | "clock" | "logger"> {
+  readonly links: ReadonlySet<SessionLink>;
+  readonly onEvicted: (eviction: Eviction) => void;
+}
+
+export class Departures {
+  readonly #parts: DeparturesParts;
+  readonly #table: SessionTable;
+  /** Sessions that are about to end: their clients must not come back to them. */
+  readonly #ending: Map<ClientId, Promise<unknown>> = new Map();
+  /** Sessions that are about to be suspended: their clients must wait until all servers know. */
+  readonly #suspending: Map<ClientId, Promise<unknown>> = new Map();
+  readonly suspensions: Suspensions;
+  /** Goes on while there are several clients. */
+  readonly #watches: Periodic;
+
+  constructor(parts: DeparturesParts, table: SessionTable) {
+    this.#parts = parts;
+    this.#table = table;
+    const options = { intervalMs: watchMs, failure: "looking for silent clients failed" };
+    this.#watches = new Periodic(parts, options, () => this.#suspendSilent());
+    this.suspensions = new Suspensions({
+      ...parts,
+      keepMs: parts.sessionKeepMs ?? keepMsDefault,
+      away: () => this.#table.all.filter(({ isSuspended }) => isSuspended),
+      end: (clientId, why) => this.evict(clientId, why),
+    });
+    parts.sharing.suspendedLocks.record = (clientIds, file, recorded) => {
+      parts.others.noteTaken(clientIds, file).then(recorded, (reason: unknown) => this.#postpone("a lock changes hands", reason));
+    };
+  }
+
+  /** A client was admitted. */
+  watch(): void {
+    this.#watches.start();
+  }
+
+  /** Undefined unless the session is about to end. */
+  endOf(clientId: ClientId): Promise<unknown> | undefined {
+    return this.#ending.get(clientId);
+  }
+
+  mustNotBeSuspending(clientId: ClientId): void {
+    if (this.#suspending.has(clientId)) throw new CfsError("AGAIN", "the session of this client is being suspended");
+  }
+
+  /** Only on the coordinator. */
+  end(clientId: ClientId, why: string): void {
+    if (this.#ending.has(clientId)) return;
+    const ending = this.#finish(clientId, why).then(
+      () => this.#ending.delete(clientId),
+      (reason: unknown) => this.#postpone(`the session of client ${clientId} ends`, reason),
+    );
+    this.#ending.set(clientId, ending);
+  }
+
+  /** Calls to the log and to other servers fail only at the end of an epoch. */
+  #postpone(what: string, reason: unknown): void {
+    this.#parts.logger.warn(`${what} in the next epoch`, { reason: CfsError.from(reason).message });
+  }
+
+  /**
+   * Others get what the session had when no server works for it any more, and its end is in the
+   * log. Else the client could come back after a crash, with changes that they have not seen.
+   */
+  async #finish(clientId: ClientId, why: string): Promise<void> {
+    const { others, shards } = this.#parts;
+    await Promise.all([this.fence(clientId, why, false), this.#suspending.get(clientId), others.fence(clientId, why, false)]);
+    const first = logAt(shards, 0);
+    await first.whenRoom(0);
+    await first.run({ type: "closeSession", clientId });
+    await Promise.all([this.forget(clientId), others.forget(clientId)]);
+  }
+
+  /**
+   * Resolves when no command of the client is under way on this node, and none can come before its
+   * next hello.
+   */
+  async fence(clientId: ClientId, why: string, isSuspended: boolean): Promise<void> {
+    this.#table.fence(clientId, isSuspended);
+    const error = new CfsError(isSuspended ? "AGAIN" : "STALE_HANDLE", why);
+    await Promise.all([...this.#parts.links].filter((link) => link.clientId === clientId).map((link) => link.fenced(error)));
+  }
+
+  /** The first shard has ended the session: frees what it had on this node. */
+  forget(clientId: ClientId): Promise<void> {
+    this.#parts.sharing.drop(clientId);
+    return this.#parts.endSession(clientId);
+  }
+
+  /** Others go on without a client that has been silent for longer than its lease. */
+  #suspendSilent(): void | "done" {
+    const nowMs = this.#parts.clock.monotonicMs();
+    const all = this.#table.present;
+    if (all.length + this.#table.returning.size < 2) return "done";
+    // Who came back waits for these: nobody gets anything new before.
+    if (all.length > 0) this.#suspendLate();
+    for (const active of all) {
+      const { clientId, link } = active;
+      const isSilent =
+        link === null ? keptUntilMs(active) <= nowMs : link.heardMs + patienceOf(link) <= nowMs && this.#isInTheWay(clientId);
+      if (isSilent) this.#suspend(clientId, `this client was silent for ${leaseMs / 1000} s or more`);
+    }
+  }
+
+  /** A lock call that does not wait must get the lock of a silent client too. */
+  #isInTheWay(clientId: ClientId): boolean {
+    const { sharing } = this.#parts;
+    return sharing.isWaitedFor(clientId) || (this.#maySuspend(clientId) && sharing.locks.hasAny(clientId));
+  }
+
+  #maySuspend(clientId: ClientId): boolean {
+    return rulesVersionOf(this.#parts.shards) >= rulesWithSuspension && this.#table.get(clientId)?.hello.version !== sessionVersionMin;
+  }
+
+  /**
+   * Frees the leases of a silent client. Its session ends if it, or a server, is too old for that.
+   */
+  async suspend(clientId: ClientId, why: string): Promise<void> {
+    this.#suspend(clientId, why);
+    await Promise.all([this.#suspending.get(clientId), this.#ending.get(clientId)]);
+  }
+
+  #suspend(clientId: ClientId, why: string): void {
+    if (this.#ending.has(clientId) || this.#suspending.has(clientId) || this.suspensions.isSpared(clientId)) return;
+    const { others } = this.#parts;
+    if (others.isCoordinator && !this.#maySuspend(clientId)) return this.evict(clientId, why);
+    const fenced = this.fence(clientId, why, true);
+    const everywhere = others.isCoordinator ? this.#suspendEverywhere(clientId, why, fenced) : others.suspendSession(clientId, why);
+    const suspending = Promise.all([fenced, everywhere]).then(
+      () => this.#suspending.delete(clientId),
+      (reason: unknown) => this.#postpone(`the session of client ${clientId} is suspended`, reason),
+    );
+    this.#suspending.set(clientId, suspending);
+  }
+
+  /** As at the end of a session, the log must know before others get anything. */
+  async #suspendEverywhere(clientId: ClientId, why: string, fenced: Promise<void>): Promise<void> {
+    const { others, sharing, logger, clock } = this.#parts;
+    await Promise.all([fenced, others.fence(clientId, why, true)]);
+    const isNew = this.suspensions.of(clientId) === null;
+    await this.suspensions.suspend(clientId, this.#table.get(clientId)?.hello ?? { host: "", mountpoint: "" });
+    const suspension = this.suspensions.of(clientId);
+    if (suspension === null || this.#ending.has(clientId)) return;
+    const { host, mountpoint, takenLocks } = suspension;
+    if (isNew) logger.warn("the session of a client is suspended until it comes back", { clientId, host, mountpoint, why });
+    if (this.#table.get(clientId) === undefined) {
+      const hello = { host, mountpoint, isAlone: false, version: sessionVersion };
+      const away = { tenantId: "", version: "", hasSupervisor: false, rejections: [], link: null, durableSeq: 0, lastLink: null };
+      this.#table.put({ clientId, hello, isSuspended: true, sinceMs: clock.monotonicMs(), ...away });
+    }
+    sharing.suspend(clientId, takenLocks);
+    await others.suspended(clientId, takenLocks);
+  }
+
+  evict(clientId: ClientId, why: string): void {
+    const { host, mountpoint = "" } = this.#table.get(clientId)?.hello ?? {};
+    if (host !== undefined) this.#parts.logger.warn("the session of a client was ended", { clientId, host, mountpoint, why });
+    if (host !== undefined && !this.#ending.has(clientId)) this.#parts.onEvicted({ clientId, host, mountpoint, why });
+    this.end(clientId, why);
+  }
+
+  /** All nodes serve. The coordinator tells them for which sessions they need not wait. */
+  async skipSuspended(): Promise<void> {
+    const suspended = [...this.#table.returning.keys()].filter((clientId) => this.suspensions.of(clientId) !== null);
+    await Promise.all(suspended.map((clientId) => this.suspend(clientId, "this client was away when the epoch began")));
+  }
+
+  /** Another client wants a session: those whose clients stayed away for long enough make room. */
+  suspendAbsent(): void {
+    const nowMs = this.#parts.clock.monotonicMs();
+    for (const active of this.#table.present)
+      if (active.link === null && nowMs >= keptUntilMs(active)) this.#suspend(active.clientId, "its mount has gone");
+    this.#suspendLate();
+    if (this.#table.returning.size > 0) {
+      throw new CfsError(
+        "AGAIN",
+        "a client from before the restart may still come back to its mount; it keeps its session for a few seconds",
+      );
+    }
+  }
+
+  /** Clients from before the start that did not come back in time hold nobody up any more. */
+  #suspendLate(): void {
+    const nowMs = this.#parts.clock.monotonicMs();
+    for (const [clientId, untilMs] of [...this.#table.returning]) {
+      if (nowMs >= untilMs) this.#suspend(clientId, "this client did not reach all servers in time");
+    }
+  }
+
+  /** Looks for no further clients. */
+  stop(): Promise<unknown> {
+    return Promise.all([this.#watches.close(), this.suspensions.close()]);
+  }
+
+  settled(): Promise<unknown> {
+    return Promise.all([...this.#ending.values(), ...this.#suspending.values()]);
+  }
+}

@@ -1,0 +1,114 @@
+/**
+ * The commands of one connection: which number comes next, and which the client may forget.
+ *
+ * Invariants: a command is proposed at most once, in sequence; progress is reported only for what
+ * is durable.
+ */
+import { assert, CfsError } from "@cfs/core";
+import { homeShardOf } from "@cfs/namespace";
+import type { ClientCommand } from "@cfs/namespace";
+import type { PackedMessage } from "../format/allotment-format.ts";
+import { mustBeOfClient, mustFitPayload, mustFitRules } from "./client-commands.ts";
+import { CommandQueue } from "./command-queue.ts";
+import type { OpenLink, SessionLinkParts } from "./link-owner.ts";
+import { logAt } from "./shard-logs.ts";
+
+export class LinkCommands {
+  readonly queue: CommandQueue;
+  readonly #parts: SessionLinkParts;
+  readonly #link: OpenLink;
+  /** A client that comes back gives its late changes new numbers, and never sends the old ones. */
+  readonly #maySkip: boolean;
+  #lastSeq: number;
+  /** All commands up to this one are applied. */
+  durableSeq = 0;
+  #acknowledgedSeq = 0;
+  /** The command whose way to durability is timed; 0 for none. */
+  #timedSeq = 0;
+  #timedMs = 0;
+
+  constructor(parts: SessionLinkParts, link: OpenLink, lastSeq: number, maySkip: boolean) {
+    this.#parts = parts;
+    this.#link = link;
+    this.#lastSeq = lastSeq;
+    this.#maySkip = maySkip;
+    this.queue = new CommandQueue(parts, link.clientId, {
+      onDurable: (seq) => this.durable(seq),
+      onRejected: link.onRejected,
+      onFailed: (error) => link.drop(link.rules.standBy(link.clientId, error)),
+      onRoom: () => link.wire.resumeIfRoom(this.queue.queuedBytes),
+      spanOf: (firstSeq, upToSeq) => link.traces.spanOf(firstSeq, upToSeq),
+    });
+  }
+
+  take(seq: number, command: ClientCommand, payload: Uint8Array | null): void {
+    const { rules, clientId } = this.#link;
+    mustBeOfClient(command);
+    mustFitRules(this.#parts.shards, command);
+    if (seq <= this.#lastSeq) {
+      // Sent again after a reconnect, though it had arrived.
+      if (payload) this.#parts.pool.release(payload);
+      return;
+    }
+    this.#mustBeNext(seq, command);
+    mustFitPayload(seq, command, payload);
+    this.#lastSeq = seq;
+    this.#count(seq, command.type, payload?.length ?? 0);
+    this.#link.traces.command(seq, command, payload?.length ?? 0);
+    this.queue.command(seq, command, payload, rules.refusalOf(command, clientId, this.queue));
+  }
+
+  takePacked({ token, writes }: PackedMessage): void {
+    const { rules, clientId } = this.#link;
+    for (const { seq, command } of writes) {
+      this.#mustBeNext(seq, command);
+      // The mount connects again and sends the payloads. Then each write gets its own answer.
+      if (rules.refusalOf(command, clientId, this.queue) !== null) throw new CfsError("AGAIN", `write ${seq} is not permitted`);
+      this.#lastSeq = seq;
+      this.#count(seq, command.type, command.lengthBytes);
+    }
+    this.#link.traces.packed(writes);
+    this.queue.packed(writes, () => this.#link.allotments.take(token, writes));
+  }
+
+  #mustBeNext(seq: number, command: ClientCommand): void {
+    const { shards, others } = this.#parts;
+    logAt(shards, homeShardOf(command, shards.list.length));
+    // The numbers in between may have gone to other servers.
+    if (seq <= this.#lastSeq || (seq !== this.#lastSeq + 1 && !this.#maySkip && others.map.others.length === 0))
+      throw new CfsError("INVALID", `command ${seq} came after command ${this.#lastSeq}`);
+  }
+
+  /** The time to durability is taken of one command at a time: a sample, for almost nothing. */
+  #count(seq: number, kind: string, payloadBytes: number): void {
+    const { figures, clock } = this.#parts;
+    figures.countOperation(kind);
+    figures.bytesWritten += payloadBytes;
+    this.#link.load.count(0, payloadBytes);
+    if (this.#timedSeq !== 0) return;
+    this.#timedSeq = seq;
+    this.#timedMs = clock.monotonicMs();
+  }
+
+  durable(seq: number): void {
+    assert(seq <= this.#lastSeq, "a durable command has arrived");
+    this.durableSeq = seq;
+    const { figures, clock, space } = this.#parts;
+    if (this.#timedSeq !== 0 && seq >= this.#timedSeq) {
+      figures.commit.observeMs(clock.monotonicMs() - this.#timedMs);
+      this.#timedSeq = 0;
+    }
+    const held = space.whenAcknowledgeable?.() ?? null;
+    if (held === null) return this.#acknowledge(seq);
+    const acknowledge = (): void => this.#acknowledge(seq);
+    held.then(acknowledge, acknowledge);
+  }
+
+  #acknowledge(seq: number): void {
+    if (seq < this.#acknowledgedSeq) return;
+    this.#acknowledgedSeq = seq;
+    this.#link.traces.acknowledged(seq);
+    const { space } = this.#parts;
+    this.#link.wire.send({ type: "progress", durableSeq: seq, availableBytes: space.windowBytes ?? space.availableBytes });
+  }
+}

@@ -1,0 +1,101 @@
+/** The flow on one connection: what leaves, whether the server reads, and when it heard last. */
+import { assert, CfsError, Periodic } from "@cfs/core";
+import type { Clock, Logger } from "@cfs/core";
+import type { Connection } from "@cfs/rpc";
+import { encodeServerMessage } from "../format/server-format.ts";
+import type { ServerMessage } from "../format/server-format.ts";
+import { Pongs } from "./pongs.ts";
+
+/** The connection is paused while more payload than this waits. */
+const queuedBytesMax = 24 << 20;
+/** So many replies leave before the turn ends: the mount works on them while the server goes on. */
+const repliesPerMessage = 4;
+
+type LinkWireParts = Readonly<{ clock: Clock; logger: Logger }>;
+
+export class LinkWire {
+  readonly #parts: LinkWireParts;
+  readonly #connection: Connection;
+  readonly #onFull: () => void;
+  readonly #pongs: Pongs = new Pongs((sentMs) => this.send({ type: "pong", sentMs }));
+  readonly #whilePaused: Periodic;
+  #heardMs: number;
+  #replyCount = 0;
+  #isPaused = false;
+  /** Nothing leaves any more. */
+  isEnded = false;
+
+  constructor(parts: LinkWireParts, connection: Connection, onFull: () => void) {
+    this.#parts = parts;
+    this.#connection = connection;
+    this.#onFull = onFull;
+    this.#heardMs = parts.clock.monotonicMs();
+    this.#whilePaused = new Periodic(parts, { intervalMs: 200, failure: "sending a pong failed" }, () =>
+      this.#isPaused && !this.isEnded ? this.#pongs.heard(this.heardMs) : "done",
+    );
+  }
+
+  /**
+   * When the client said something last, on the monotonic clock. A client is not silent while the
+   * server does not read its connection.
+   */
+  get heardMs(): number {
+    return this.#isPaused ? this.#parts.clock.monotonicMs() : this.#heardMs;
+  }
+
+  beginFrames(): void {
+    this.#heardMs = this.#parts.clock.monotonicMs();
+  }
+
+  answerPing(sentMs: number): void {
+    this.#pongs.answer(sentMs, this.#heardMs);
+  }
+
+  endFrames(queuedBytes: number): void {
+    this.#pongs.heard(this.#heardMs);
+    if (queuedBytes <= queuedBytesMax || this.#isPaused) return;
+    this.#isPaused = true;
+    this.#connection.pause();
+    this.#whilePaused.start();
+  }
+
+  resumeIfRoom(queuedBytes: number): void {
+    if (!this.#isPaused || queuedBytes >= queuedBytesMax / 2) return;
+    this.#isPaused = false;
+    this.#heardMs = this.#parts.clock.monotonicMs();
+    this.#connection.resume();
+  }
+
+  reply(message: ServerMessage, payload: readonly Uint8Array[], release: (() => void) | null): void {
+    this.#transmit(encodeServerMessage(message), payload, release);
+    if (++this.#replyCount % repliesPerMessage === 0) this.#connection.flush();
+  }
+
+  send(message: ServerMessage): void {
+    if (!this.isEnded) this.#transmit(encodeServerMessage(message), [], null);
+  }
+
+  /**
+   * A client that does not read what it asked for, or is just going, loses its connection; nothing
+   * is thrown at whoever had an answer.
+   */
+  #transmit(head: Uint8Array, payload: readonly Uint8Array[], release: (() => void) | null): void {
+    assert(!this.isEnded, "nothing leaves after the end");
+    try {
+      if (release) this.#connection.send({ head, payload }, release);
+      else this.#connection.send({ head, payload });
+    } catch (reason) {
+      release?.();
+      this.#parts.logger.warn("the send queue of a client is full, closing its connection", {
+        peer: this.#connection.peer,
+        reason: CfsError.from(reason).message,
+      });
+      this.#onFull();
+    }
+  }
+
+  end(): void {
+    assert(!this.isEnded, "a connection ends once");
+    this.isEnded = true;
+  }
+}

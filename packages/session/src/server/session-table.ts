@@ -1,0 +1,105 @@
+/** The sessions that a server has in memory, and those that it expects back. */
+import { assert } from "@cfs/core";
+import type { ClientId } from "@cfs/core";
+import { sessionVersionWithSnapshots } from "../format/session-format.ts";
+import { keptUntilMs, returnMs } from "./active-session.ts";
+import type { ActiveSession } from "./active-session.ts";
+import { notBackYet } from "./flushes.ts";
+import type { Flushable } from "./flushes.ts";
+import type { SessionLinkParts } from "./link-owner.ts";
+import type { SessionInfo } from "./session-info.ts";
+import type { SessionLink } from "./session-link.ts";
+
+type SessionTableParts = Pick<SessionLinkParts, "clock" | "sharing">;
+
+export class SessionTable {
+  readonly #parts: SessionTableParts;
+  readonly #active: Map<ClientId, ActiveSession> = new Map();
+  /**
+   * Sessions from before the start whose clients have not come back yet, and until when others wait
+   * for them. One that names this epoch has passed the coordinator, and a fence removes it here.
+   */
+  readonly #returning: Map<ClientId, number> = new Map();
+  readonly returning: ReadonlyMap<ClientId, number> = this.#returning;
+
+  constructor(parts: SessionTableParts) {
+    this.#parts = parts;
+  }
+
+  get all(): ActiveSession[] {
+    return [...this.#active.values()];
+  }
+
+  get(clientId: ClientId): ActiveSession | undefined {
+    return this.#active.get(clientId);
+  }
+
+  /** Whether the client was admitted, and has not been fenced since. */
+  has(clientId: ClientId): boolean {
+    return this.#active.get(clientId)?.isSuspended === false;
+  }
+
+  ofLink(link: SessionLink): ActiveSession | null {
+    const active = link.clientId === null ? undefined : this.#active.get(link.clientId);
+    return active?.link === link ? active : null;
+  }
+
+  get present(): ActiveSession[] {
+    return this.all.filter(({ isSuspended }) => !isSuspended);
+  }
+
+  get sessions(): readonly SessionInfo[] {
+    return this.all.map(({ clientId, hello, tenantId, sinceMs, link, isSuspended, version }) => ({
+      clientId,
+      tenantId,
+      host: hello.host,
+      mountpoint: hello.mountpoint,
+      version,
+      peer: link?.peer ?? "",
+      certificate: link?.certificate ?? "",
+      isConnected: link !== null,
+      isSuspended,
+      sinceMs,
+      leases: this.#parts.sharing.leases.countOf(clientId),
+    }));
+  }
+
+  flushable(): Flushable[] {
+    const nowMs = this.#parts.clock.monotonicMs();
+    const known = this.sessions.map((mount) => {
+      const active = this.#active.get(mount.clientId) as ActiveSession;
+      const { hello, link, isSuspended } = active;
+      const flushes = hello.version < sessionVersionWithSnapshots ? null : (link?.flushes ?? null);
+      return { mount, flushes, isComing: !isSuspended && (link?.isConnecting ?? nowMs < keptUntilMs(active)) };
+    });
+    return [...known, ...[...this.#returning].map(([clientId, untilMs]) => notBackYet(clientId, nowMs < untilMs))];
+  }
+
+  /**
+   * Sessions in the log that nobody has since the server started: their clients get time to come
+   * back.
+   */
+  expectReturn(clientIds: readonly ClientId[]): void {
+    this.#parts.sharing.expect(clientIds);
+    const untilMs = this.#parts.clock.monotonicMs() + returnMs;
+    for (const clientId of clientIds) this.#returning.set(clientId, untilMs);
+  }
+
+  /** False if the client was not expected. */
+  stopExpecting(clientId: ClientId): boolean {
+    return this.#returning.delete(clientId);
+  }
+
+  put(active: ActiveSession): void {
+    assert(active.isSuspended === (active.link === null), "a session enters with its connection, or suspended");
+    assert(this.get(active.clientId)?.link?.isEnded !== false, "a client has one connection at a time");
+    this.#active.set(active.clientId, active);
+  }
+
+  fence(clientId: ClientId, isSuspended: boolean): void {
+    const active = this.#active.get(clientId);
+    if (!isSuspended) this.#active.delete(clientId);
+    else if (active !== undefined) active.isSuspended = true;
+    this.#returning.delete(clientId);
+  }
+}
