@@ -167,12 +167,14 @@ describe.each(["on this machine", "between machines"])("%s", (where) => {
   });
 
   test("deadlines and cancelling reach the handler", async () => {
-    await expect(call("DriveRemove", { driveId: "a" }, 200)).rejects.toMatchObject({ code: grpcCode.DEADLINE_EXCEEDED });
+    // On a busy machine, a short deadline passes before the client has connected.
+    for (let deadlineMs = 200; observed.requests.length === 0; deadlineMs *= 2)
+      await expect(call("DriveRemove", { driveId: "a" }, deadlineMs)).rejects.toMatchObject({ code: grpcCode.DEADLINE_EXCEEDED });
     const stream = admin["Scrub"]?.({}) as ClientReadableStream<Reply>;
     const ended = new Promise((resolve) => stream.on("error", resolve));
     stream.once("data", () => stream.cancel());
     expect(await ended).toMatchObject({ code: grpcCode.CANCELLED });
-    while (observed.aborts.length < 2) await new Promise((resolve) => setTimeout(resolve, 5));
+    while (observed.aborts.length <= observed.requests.length) await new Promise((resolve) => setTimeout(resolve, 5));
     expect(observed.aborts.every((reason) => reason instanceof CfsError)).toBe(true);
   });
 
