@@ -44,7 +44,7 @@ test("a child is ended two minutes after its last message", async () => {
     clock.advance(119_000);
     expect(await child.calls.ask()).toBe("greet");
   }
-  clock.advance(120_000);
+  clock.advance(122_000);
   child.kill("a later reason");
   expect(await child.ended).toEqual({ lastWords: "", why: "it has hung for 2 minutes", hasHung: true });
 });

@@ -36,6 +36,7 @@ export interface ChildEnd {
 const nodeFlags = ["--conditions=cfs-source", "--disable-warning=ExperimentalWarning", "--disable-sigusr1"];
 const commonVariables = ["PATH", "NODE_COMPILE_CACHE"];
 const silenceMsMax = 120_000;
+const watchEveryMs = 2_000;
 const hung = "it has hung for 2 minutes";
 const lastWordsMax = 2_000;
 
@@ -57,11 +58,14 @@ export class Child<Calls extends object> {
     this.#process = child;
     // A message that cannot be sent is followed by the end of the process.
     this.#channel = new Channel((message) => void (child.connected && child.send(message, () => undefined)), answer);
-    const watch = (): (() => void) => clock.after(silenceMsMax, () => this.kill(hung));
-    let cancelWatch = watch();
+    let heardMs = clock.monotonicMs();
+    const watch = (): void => {
+      if (clock.monotonicMs() - heardMs >= silenceMsMax) this.kill(hung);
+      else cancelWatch = clock.after(watchEveryMs, watch);
+    };
+    let cancelWatch = clock.after(watchEveryMs, watch);
     child.on("message", (message) => {
-      cancelWatch();
-      cancelWatch = watch();
+      heardMs = clock.monotonicMs();
       this.#channel.receive(message as Message);
     });
     this.ended = this.#untilEnd(program).finally(() => cancelWatch());
