@@ -12,6 +12,8 @@ import { madeUpSource } from "./testing/made-up-source.ts";
 
 const context: CallContext = { signal: new AbortController().signal, peer: "test", isForwarded: false, identity: null };
 const everything = { path: "", limit: 0, fresh: false };
+/** On busy cores the indexer gets a tenth of the time of other processes. */
+const untilStarted = { timeout: 100_000 };
 
 function newDirectory(): string {
   const directory = mkdtempSync(join(tmpdir(), "cfs-catalog-"));
@@ -35,7 +37,7 @@ test("it starts at the first question, outlasts an epoch, and comes back after e
   await using first = catalogIn(directory);
   first.attach(source);
   expect([first.state.state, existsSync(first.directory)]).toEqual(["stopped", false]);
-  await expect.poll(() => fileCount(first)).toBe(2);
+  await expect.poll(() => fileCount(first), untilStarted).toBe(2);
   const { pid } = first.state;
   expect(getPriority(pid)).toBeGreaterThan(Math.min(getPriority(), 18));
   expect(readFileSync(`/proc/${pid}/environ`, "utf8")).not.toContain("of-the-test");
@@ -44,7 +46,7 @@ test("it starts at the first question, outlasts an epoch, and comes back after e
   // DuckDB does not count the memory of this function.
   const greedy = queryOf("SELECT sum(len(repeat('x', 2000000000 + range))) FROM range(4)");
   await expect(Array.fromAsync(indexCalls(first).indexQuery(greedy, context))).rejects.toThrow(/^NO_MEMORY: the indexer needed more/);
-  await expect.poll(() => fileCount(first)).toBe(2);
+  await expect.poll(() => fileCount(first), untilStarted).toBe(2);
   const second = first.state.pid;
   expect([first.state.failures, builds.mock.calls.length]).toEqual([1, 1]);
   await first[Symbol.asyncDispose]();
@@ -53,7 +55,7 @@ test("it starts at the first question, outlasts an epoch, and comes back after e
   writeFileSync(join(first.directory, "index.duckdb"), "damage".repeat(10_000));
   await using next = catalogIn(directory);
   next.attach(source);
-  await expect.poll(() => next.state.state).toBe("ready");
+  await expect.poll(() => next.state.state, untilStarted).toBe("ready");
   expect([await fileCount(next), builds.mock.calls.length]).toEqual([2, 2]);
   await next.reset(false);
   expect([next.state.state, next.state.pid, existsSync(next.directory)]).toEqual(["stopped", 0, false]);
@@ -64,10 +66,10 @@ test("an indexer that hangs is replaced", async () => {
   let skippedMs = 0;
   await using catalog = catalogIn(newDirectory(), { ...real, monotonicMs: () => real.monotonicMs() + skippedMs });
   catalog.attach(madeUpSource(["a"]));
-  await expect.poll(() => fileCount(catalog)).toBe(1);
+  await expect.poll(() => fileCount(catalog), untilStarted).toBe(1);
   process.kill(catalog.state.pid, "SIGSTOP");
   await expect.poll(() => ((skippedMs += 121_000), catalog.state.failures)).toBe(1);
-  await expect.poll(() => fileCount(catalog)).toBe(1);
+  await expect.poll(() => fileCount(catalog), untilStarted).toBe(1);
 });
 
 test("it says why it does not run", async () => {
