@@ -5,18 +5,18 @@
 import type { InodeNumber, SegmentId } from "@cfs/core";
 import * as keys from "../format/keys.ts";
 import { isCached } from "../keep/cache-marks.ts";
-import type { KvEntry, KvKey, KvRange, OrderedKv } from "../kv/ordered-kv.ts";
+import type { KvKey } from "../kv/ordered-kv.ts";
 import type { CacheCapacity } from "../state/generations.ts";
-import { scanMerged } from "../state/kv-scan.ts";
+import { scanCache } from "../state/kv-scan.ts";
+import type { StoreParts } from "../state/kv-scan.ts";
 import type { KvState } from "../state/kv-state.ts";
 import { RecordCache } from "../state/record-cache.ts";
 import type { Inode } from "../state/records.ts";
 import { backReferenceCodec, coldProgressCodec, dedupeHeadCodec, indexEntryCodec, waitingFileCodec } from "./dedupe-format.ts";
 import type { BackReference, ChunkId, DedupeHead, Fingerprint, QueuedFile } from "./dedupe-records.ts";
 
-export interface DedupeStateParts {
-  readonly kv: Pick<OrderedKv, "get" | "scan">;
-  readonly state: Pick<KvState, "windows" | "trees" | "segment">;
+export interface DedupeStateParts extends StoreParts {
+  readonly state: Pick<KvState, "trees" | "segment">;
 }
 
 const emptyHead: DedupeHead = { arrivals: 0, waitingFiles: 0, waitingBytes: 0, searchRound: 0, searchedTo: null };
@@ -97,7 +97,7 @@ export class DedupeState {
   /** By number; fewer than `limit` only at the end. */
   async listWaiting(after: InodeNumber | 0, limit: number): Promise<QueuedFile[]> {
     const range = { begin: keys.waitingFileKey((after + 1) as InodeNumber), end: keys.waitingFileRange.end, limit };
-    return (await this.#scan(this.#queue, range)).map(({ value }) => waitingFileCodec.decode(value));
+    return (await scanCache(this.#parts, this.#queue, range)).map(({ value }) => waitingFileCodec.decode(value));
   }
 
   /** The chunk may be dead, and its bytes may differ. */
@@ -131,11 +131,6 @@ export class DedupeState {
   async listBackReferences(segment: SegmentId, after: BackReference | null, limit: number): Promise<BackReference[]> {
     const { begin, end } = keys.backReferenceRangeOf(segment);
     const range = { begin: after === null ? begin : keys.keyAfter(keys.backReferenceKey(after)), end, limit };
-    return (await this.#scan(this.#back, range)).map(({ key }) => keys.parseBackReferenceKey(key));
-  }
-
-  #scan(cache: Pick<RecordCache<unknown, unknown>, "dirtyBetween">, { begin, end, limit }: KvRange): Promise<KvEntry[]> {
-    const { kv, state } = this.#parts;
-    return scanMerged({ kv, windows: state.windows, dirtyBetween: (first, last) => cache.dirtyBetween(first, last) }, begin, end, limit);
+    return (await scanCache(this.#parts, this.#back, range)).map(({ key }) => keys.parseBackReferenceKey(key));
   }
 }

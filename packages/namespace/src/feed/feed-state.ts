@@ -9,9 +9,9 @@ import { ByteWriter } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import * as keys from "../format/keys.ts";
 import { recordVersion } from "../format/record-codec.ts";
-import type { KvEntry, KvKey, KvWrite, OrderedKv } from "../kv/ordered-kv.ts";
-import { scanMerged } from "../state/kv-scan.ts";
-import type { ScanWindows } from "../state/kv-scan.ts";
+import type { KvEntry, KvKey, KvWrite } from "../kv/ordered-kv.ts";
+import { scanCache } from "../state/kv-scan.ts";
+import type { StoreParts } from "../state/kv-scan.ts";
 import { RecordCache } from "../state/record-cache.ts";
 import type { TransactionId } from "../transaction/transactions.ts";
 import {
@@ -27,11 +27,6 @@ import {
 import { feedDefaults, feedDropPagesMax, feedPageItems, isFeedEvent, pastDirectoriesOf } from "./feed-records.ts";
 import type { FeedBatch, FeedEvent, FeedHead, FeedItem, FeedSettings, PastDirectory, Webhook } from "./feed-records.ts";
 
-export interface FeedStateParts {
-  readonly kv: Pick<OrderedKv, "get" | "scan">;
-  readonly windows: ScanWindows;
-}
-
 const same = <Value>(value: Value): Value => value;
 const pageOf = (number: number): number => Math.floor(number / feedPageItems);
 
@@ -46,7 +41,7 @@ export class FeedState {
   count: number;
   /** Set while the shard carries out its part of a transaction. */
   transaction: { readonly id: TransactionId; readonly isOwn: boolean; stepCount: number } | null = null;
-  readonly #parts: FeedStateParts;
+  readonly #parts: StoreParts;
   /** Nothing here is read often, so the records stay encoded. */
   readonly #records: RecordCache<KvKey, Uint8Array>;
   #sealed: number;
@@ -56,7 +51,7 @@ export class FeedState {
   /** By inode, for the items of the last page that are not sealed. */
   readonly #repeats = new Map<InodeNumber, number>();
 
-  constructor(parts: FeedStateParts) {
+  constructor(parts: StoreParts) {
     this.#parts = parts;
     this.#records = new RecordCache(parts.kv, { keyOf: same, encode: same, decode: (bytes) => Uint8Array.from(bytes) }, 8);
     const head: FeedHead = this.#read(keys.feedHeadKey, feedHeadCodec) ?? { isOn: false, first: 0, count: 0, sealed: 0 };
@@ -175,7 +170,7 @@ export class FeedState {
   }
 
   #scan(begin: KvKey, end: KvKey, limit: number): Promise<KvEntry[]> {
-    return scanMerged({ ...this.#parts, dirtyBetween: (first, last) => this.#records.dirtyBetween(first, last) }, begin, end, limit);
+    return scanCache(this.#parts, this.#records, { begin, end, limit });
   }
 
   /** The first one with this number or a later one. */

@@ -6,17 +6,12 @@
  */
 import type { InodeNumber } from "@cfs/core";
 import * as keys from "../format/keys.ts";
-import type { KvKey, OrderedKv } from "../kv/ordered-kv.ts";
-import { scanMerged } from "../state/kv-scan.ts";
-import type { ScanWindows } from "../state/kv-scan.ts";
+import type { KvKey } from "../kv/ordered-kv.ts";
+import { scanCache } from "../state/kv-scan.ts";
+import type { StoreParts } from "../state/kv-scan.ts";
 import { RecordCache } from "../state/record-cache.ts";
 import { keepSettingsCodec, keepSumsCodec, lockedFileCodec, waitingFileCodec } from "./keep-format.ts";
 import type { Due, KeepSettings, KeepSums, LockedFile, WaitingFile } from "./keep-records.ts";
-
-export interface KeepStateParts {
-  readonly kv: Pick<OrderedKv, "get" | "scan">;
-  readonly windows: ScanWindows;
-}
 
 type Cache = Pick<RecordCache<unknown, unknown>, "dirtyCount" | "cleanCount" | "drain" | "dirtyBetween">;
 
@@ -24,7 +19,7 @@ const fewRecords = 4;
 
 export class KeepState {
   readonly caches: readonly Cache[];
-  readonly #parts: KeepStateParts;
+  readonly #parts: StoreParts;
   readonly #settingsRecord: RecordCache<KvKey, KeepSettings>;
   readonly #sumsRecord: RecordCache<KvKey, KeepSums>;
   readonly #locked: RecordCache<KvKey, LockedFile>;
@@ -32,7 +27,7 @@ export class KeepState {
   #settings: KeepSettings;
   #sums: KeepSums;
 
-  constructor(parts: KeepStateParts) {
+  constructor(parts: StoreParts) {
     const { kv } = parts;
     const keyOf = (key: KvKey): KvKey => key;
     this.#parts = parts;
@@ -96,8 +91,11 @@ export class KeepState {
     if (this.#sums[`${list}Count`] === 0) return [];
     const cache = list === "locked" ? this.#locked : this.#waiting;
     const { begin, end } = keys.dueRanges[list];
-    const parts = { ...this.#parts, dirtyBetween: (first: KvKey, last: KvKey) => cache.dirtyBetween(first, last) };
-    const found = await scanMerged(parts, after === null ? begin : keys.keyAfter(keys.dueKey(list, after)), end, limit);
+    const found = await scanCache(this.#parts, cache, {
+      begin: after === null ? begin : keys.keyAfter(keys.dueKey(list, after)),
+      end,
+      limit,
+    });
     return found.map(({ key }) => keys.parseDueKey(key));
   }
 }

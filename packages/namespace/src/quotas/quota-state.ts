@@ -7,9 +7,10 @@
  */
 import type { InodeNumber } from "@cfs/core";
 import * as keys from "../format/keys.ts";
-import type { KvKey, KvWrite, OrderedKv } from "../kv/ordered-kv.ts";
+import type { KvKey } from "../kv/ordered-kv.ts";
 import type { CacheCapacity } from "../state/generations.ts";
-import { scanMerged } from "../state/kv-scan.ts";
+import { scanCache } from "../state/kv-scan.ts";
+import type { StoreParts } from "../state/kv-scan.ts";
 import type { KvState } from "../state/kv-state.ts";
 import { RecordCache } from "../state/record-cache.ts";
 import type { Inode } from "../state/records.ts";
@@ -17,9 +18,8 @@ import { amountCodec, ownerCountCodec, quotaCodec, quotasHeadCodec } from "./quo
 import { accountKinds, noAmount } from "./quota-records.ts";
 import type { Account, Amount, OwnerCount, Quota } from "./quota-records.ts";
 
-export interface QuotaStateParts {
-  readonly kv: Pick<OrderedKv, "get" | "scan">;
-  readonly state: Pick<KvState, "inode" | "orphan" | "windows" | "noteDamage">;
+export interface QuotaStateParts extends StoreParts {
+  readonly state: Pick<KvState, "inode" | "orphan" | "noteDamage">;
 }
 
 interface Usages {
@@ -37,7 +37,7 @@ export class QuotaState {
   readonly #limits: RecordCache<KvKey, Quota>;
   readonly #head: RecordCache<KvKey, number>;
   readonly #ownerCount: RecordCache<KvKey, OwnerCount>;
-  readonly #caches: readonly Pick<RecordCache<unknown, unknown>, "dirtyCount" | "cleanCount" | "drain">[];
+  readonly caches: readonly Pick<RecordCache<unknown, unknown>, "dirtyCount" | "cleanCount" | "drain">[];
   readonly #takenOut: Set<InodeNumber> = new Set();
   /** Null until the first quota of a user or a group. */
   ownerCount: OwnerCount | null;
@@ -53,21 +53,8 @@ export class QuotaState {
     this.#limits = new RecordCache(kv, { keyOf: sameKey, ...quotaCodec }, capacity);
     this.#head = new RecordCache(kv, { keyOf: sameKey, ...quotasHeadCodec }, 2);
     this.#ownerCount = new RecordCache(kv, { keyOf: sameKey, ...ownerCountCodec }, 2);
-    this.#caches = [this.#limits, this.#head, this.#ownerCount, ...Object.values(this.#usages).map(({ records }) => records)];
+    this.caches = [this.#limits, this.#head, this.#ownerCount, ...Object.values(this.#usages).map(({ records }) => records)];
     this.ownerCount = this.#ownerCount.get(keys.ownerCountKey);
-  }
-
-  get dirtyCount(): number {
-    return this.#caches.reduce((sum, cache) => sum + cache.dirtyCount, 0);
-  }
-
-  get cleanCount(): number {
-    return this.#caches.reduce((sum, cache) => sum + cache.cleanCount, 0);
-  }
-
-  drain(batch: KvWrite[]): void {
-    this.#putBack();
-    for (const cache of this.#caches) cache.drain(batch);
   }
 
   /**
@@ -80,7 +67,8 @@ export class QuotaState {
     this.#count(inode, -1);
   }
 
-  #putBack(): void {
+  /** Before the caches are drained. */
+  putBack(): void {
     for (const ino of this.#takenOut) this.#count(this.#parts.state.inode(ino), 1);
     this.#takenOut.clear();
   }
@@ -107,7 +95,7 @@ export class QuotaState {
 
   /** Of this shard, and without nested trees. Only between two commands. */
   usage({ kind, id }: Account): Amount {
-    this.#putBack();
+    this.putBack();
     return this.#usages[kind].records.get(id) ?? noAmount;
   }
 
@@ -118,7 +106,7 @@ export class QuotaState {
 
   /** Accounts whose usage has changed since the last call; not all if they are thousands. */
   takeChanged(): Account[] {
-    this.#putBack();
+    this.putBack();
     const accounts = accountKinds.flatMap((kind) => [...this.#usages[kind].changed].map((id) => ({ kind, id })));
     for (const kind of accountKinds) this.#usages[kind].changed.clear();
     return accounts;
@@ -142,9 +130,8 @@ export class QuotaState {
 
   /** Fewer than `limit` only at the end. */
   async list(after: Account | null, limit: number): Promise<Quota[]> {
-    const { kv, state } = this.#parts;
-    const parts = { kv, windows: state.windows, dirtyBetween: (first: KvKey, last: KvKey) => this.#limits.dirtyBetween(first, last) };
     const begin = after === null ? keys.quotaRange.begin : keys.keyAfter(keys.quotaKey(after));
-    return (await scanMerged(parts, begin, keys.quotaRange.end, limit)).map(({ value }) => quotaCodec.decode(value));
+    const found = await scanCache(this.#parts, this.#limits, { ...keys.quotaRange, begin, limit });
+    return found.map(({ value }) => quotaCodec.decode(value));
   }
 }

@@ -6,7 +6,7 @@
  * what is dirty at the end. A batch older than the page's moment does no harm: later batches and the page agree on the last value.
  */
 import { keyAfter } from "../format/keys.ts";
-import type { KvEntry, KvKey, KvWrite, OrderedKv } from "../kv/ordered-kv.ts";
+import type { KvEntry, KvKey, KvRange, KvWrite, OrderedKv } from "../kv/ordered-kv.ts";
 
 /** Batches written while scans wait. */
 export class ScanWindows {
@@ -28,9 +28,12 @@ export class ScanWindows {
   }
 }
 
-export interface ScanParts {
-  readonly kv: Pick<OrderedKv, "scan">;
+export interface StoreParts {
+  readonly kv: Pick<OrderedKv, "get" | "scan">;
   readonly windows: ScanWindows;
+}
+
+export interface ScanParts extends StoreParts {
   /** Dirty records with keys in [begin, end). */
   readonly dirtyBetween: (begin: KvKey, end: KvKey) => readonly KvWrite[];
 }
@@ -81,4 +84,9 @@ export async function scanMerged(parts: ScanParts, begin: KvKey, end: KvKey, lim
     at = page.next;
   }
   return found;
+}
+
+/** As `scanMerged`, for the records of one cache. */
+export function scanCache({ kv, windows }: StoreParts, cache: Pick<ScanParts, "dirtyBetween">, range: KvRange): Promise<KvEntry[]> {
+  return scanMerged({ kv, windows, dirtyBetween: (begin, end) => cache.dirtyBetween(begin, end) }, range.begin, range.end, range.limit);
 }

@@ -86,22 +86,15 @@ export class KvState implements State, ContentState {
     const records = (this.#records = recordCaches(kv, max));
     this.#regionLists = new RegionLists({ lists: records.lists, bitmaps: records.bitmaps, state: this }, max.runsMax);
     this.versions = new Versions({ kv, liveInode: (ino) => records.inodes.get(ino) }, max.xattrs);
-    this.keep = new KeepState({ kv, windows: this.windows });
-    this.trash = new TrashState({ kv, windows: this.windows }, max.others);
-    this.feed = new FeedState({ kv, windows: this.windows });
-    this.trees = new TreeState({ kv, state: this }, max.others);
-    this.dedupe = new DedupeState({ kv, state: this }, max.others);
-    this.quotas = new QuotaState({ kv, state: this }, max.others);
-    this.#caches = [
-      this.quotas,
-      this.trees,
-      ...this.dedupe.caches,
-      ...this.versions.caches,
-      ...this.keep.caches,
-      ...this.trash.caches,
-      this.feed,
-      ...Object.values(records),
-    ];
+    const parts = { kv, windows: this.windows, state: this };
+    this.keep = new KeepState(parts);
+    this.trash = new TrashState(parts, max.others);
+    this.feed = new FeedState(parts);
+    this.trees = new TreeState(parts, max.others);
+    this.dedupe = new DedupeState(parts, max.others);
+    this.quotas = new QuotaState(parts, max.others);
+    const features = [this.quotas, this.trees, this.dedupe, this.versions, this.keep, this.trash];
+    this.#caches = [...features.flatMap(({ caches }) => caches), this.feed, ...Object.values(records)];
     this.#findShard(this.superblock());
   }
 
@@ -117,6 +110,7 @@ export class KvState implements State, ContentState {
   /** All dirty records as one batch, and none is dirty any more: the caller writes it to the store before anything else happens. */
   encodeDirty(): KvWrite[] {
     const batch: KvWrite[] = [];
+    this.quotas.putBack();
     for (const cache of this.#caches) cache.drain(batch);
     this.windows.note(batch);
     return batch;

@@ -6,18 +6,13 @@
  */
 import type { InodeNumber } from "@cfs/core";
 import * as keys from "../format/keys.ts";
-import type { KvEntry, KvKey, OrderedKv } from "../kv/ordered-kv.ts";
+import type { KvEntry, KvKey } from "../kv/ordered-kv.ts";
 import type { CacheCapacity } from "../state/generations.ts";
-import { scanMerged } from "../state/kv-scan.ts";
-import type { ScanWindows } from "../state/kv-scan.ts";
+import { scanCache } from "../state/kv-scan.ts";
+import type { StoreParts } from "../state/kv-scan.ts";
 import { RecordCache } from "../state/record-cache.ts";
 import { trashEntryCodec, trashHoldCodec, trashSettingsCodec, trashSumsCodec } from "./trash-format.ts";
 import type { TrashEntry, TrashHold, TrashId, TrashSettings, TrashSums } from "./trash-records.ts";
-
-export interface TrashStateParts {
-  readonly kv: Pick<OrderedKv, "get" | "scan">;
-  readonly windows: ScanWindows;
-}
 
 type Cache = Pick<RecordCache<unknown, unknown>, "dirtyCount" | "cleanCount" | "drain" | "dirtyBetween">;
 
@@ -26,7 +21,7 @@ const noBytes: Uint8Array = new Uint8Array(0);
 
 export class TrashState {
   readonly caches: readonly Cache[];
-  readonly #parts: TrashStateParts;
+  readonly #parts: StoreParts;
   readonly #settingsRecord: RecordCache<KvKey, TrashSettings>;
   readonly #sumsRecord: RecordCache<KvKey, TrashSums>;
   readonly #holds: RecordCache<InodeNumber, TrashHold>;
@@ -37,7 +32,7 @@ export class TrashState {
   /** By trash directory. */
   keepMsOf: ReadonlyMap<InodeNumber, number> = new Map();
 
-  constructor(parts: TrashStateParts, capacity: CacheCapacity) {
+  constructor(parts: StoreParts, capacity: CacheCapacity) {
     const { kv } = parts;
     const keyOf = (key: KvKey): KvKey => key;
     this.#parts = parts;
@@ -107,7 +102,7 @@ export class TrashState {
   #scan(cache: Cache, { begin, end }: { begin: KvKey; end: KvKey }, after: KvKey | null, limit: number): Promise<KvEntry[]> {
     const from = after === null || after < begin ? begin : keys.keyAfter(after);
     if (this.#sums.entryCount === 0 || from >= end) return Promise.resolve([]);
-    return scanMerged({ ...this.#parts, dirtyBetween: (first, last) => cache.dirtyBetween(first, last) }, from, end, limit);
+    return scanCache(this.#parts, cache, { begin: from, end, limit });
   }
 
   /** By directory, the newest first; fewer than `limit` only at the end. `parent` 0: of all. */

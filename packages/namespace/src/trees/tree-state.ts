@@ -1,48 +1,31 @@
 /** The part of a shard's state that trees add: the table and the walks. */
 import type { InodeNumber } from "@cfs/core";
 import * as keys from "../format/keys.ts";
-import type { KvEntry, KvKey, KvWrite, OrderedKv } from "../kv/ordered-kv.ts";
+import type { KvKey } from "../kv/ordered-kv.ts";
 import type { CacheCapacity } from "../state/generations.ts";
-import { scanMerged } from "../state/kv-scan.ts";
+import { scanCache } from "../state/kv-scan.ts";
+import type { StoreParts } from "../state/kv-scan.ts";
 import { RecordCache } from "../state/record-cache.ts";
-import type { KvState } from "../state/kv-state.ts";
 import { treeCodec, treesHeadCodec, treeWalkCodec } from "./tree-format.ts";
 import { reduceDefaults } from "./tree-records.ts";
 import type { ReduceSetting, Reduction, TableChange, Tree, TreeWalk } from "./tree-records.ts";
-
-export interface TreeStateParts {
-  readonly kv: Pick<OrderedKv, "get" | "scan">;
-  readonly state: Pick<KvState, "windows">;
-}
 
 /** While a moved top waits for its walk, the table can show a circle. */
 const nestingMax = 256;
 
 export class TreeState {
-  readonly #parts: TreeStateParts;
+  readonly #parts: StoreParts;
   readonly #head: RecordCache<KvKey, number>;
   readonly #table: RecordCache<InodeNumber, Tree>;
-  readonly #caches: readonly Pick<RecordCache<unknown, unknown>, "dirtyCount" | "cleanCount" | "drain">[];
+  readonly caches: readonly Pick<RecordCache<unknown, unknown>, "dirtyCount" | "cleanCount" | "drain">[];
   readonly #walks: RecordCache<InodeNumber, TreeWalk>;
 
-  constructor(parts: TreeStateParts, capacity: CacheCapacity) {
+  constructor(parts: StoreParts, capacity: CacheCapacity) {
     this.#parts = parts;
     this.#walks = new RecordCache(parts.kv, { keyOf: keys.treeWalkKey, ...treeWalkCodec }, capacity);
     this.#head = new RecordCache(parts.kv, { keyOf: (key: KvKey) => key, ...treesHeadCodec }, 2);
     this.#table = new RecordCache(parts.kv, { keyOf: keys.treeKey, ...treeCodec }, capacity);
-    this.#caches = [this.#head, this.#table, this.#walks];
-  }
-
-  get dirtyCount(): number {
-    return this.#caches.reduce((sum, cache) => sum + cache.dirtyCount, 0);
-  }
-
-  get cleanCount(): number {
-    return this.#caches.reduce((sum, cache) => sum + cache.cleanCount, 0);
-  }
-
-  drain(batch: KvWrite[]): void {
-    for (const cache of this.#caches) cache.drain(batch);
+    this.caches = [this.#head, this.#table, this.#walks];
   }
 
   /** Rises with each change of the table. 0: there has never been a tree. */
@@ -91,13 +74,8 @@ export class TreeState {
 
   /** By number; fewer than `limit` only at the end. */
   async list(after: InodeNumber | 0, limit: number): Promise<Tree[]> {
-    const found = await this.#scan(this.#table, keys.treeKey((after + 1) as InodeNumber), keys.treeRange.end, limit);
+    const found = await scanCache(this.#parts, this.#table, { ...keys.treeRange, begin: keys.treeKey((after + 1) as InodeNumber), limit });
     return found.map(({ value }) => treeCodec.decode(value));
-  }
-
-  #scan(cache: Pick<RecordCache<unknown, unknown>, "dirtyBetween">, begin: KvKey, end: KvKey, limit: number): Promise<KvEntry[]> {
-    const { kv, state } = this.#parts;
-    return scanMerged({ kv, windows: state.windows, dirtyBetween: (first, last) => cache.dirtyBetween(first, last) }, begin, end, limit);
   }
 
   walk(directory: InodeNumber): TreeWalk | null {
@@ -113,7 +91,7 @@ export class TreeState {
     const { emptiness } = this.#walks;
     const { setCount } = emptiness;
     if (emptiness.emptyAt === setCount) return [];
-    const found = await this.#scan(this.#walks, keys.treeWalkRange.begin, keys.treeWalkRange.end, limit);
+    const found = await scanCache(this.#parts, this.#walks, { ...keys.treeWalkRange, limit });
     if (found.length === 0) emptiness.emptyAt = setCount;
     return found.map(({ key }) => keys.parseNumberKey(key.slice(1)) as InodeNumber);
   }
