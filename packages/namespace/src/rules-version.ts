@@ -49,6 +49,8 @@ export const rulesWithMaintenance: number = 6;
 
 /** The first version in which the trash keeps no draft, and a finished draft waits for its lock. */
 export const rulesWithDrafts: number = 7;
+/** The first version in which a retention default covers what fsck reconnects. */
+export const rulesWithFoundArrivals: number = 7;
 /** The first version in which a tenant can get another directory. */
 export const rulesWithMovedTenants: number = 7;
 

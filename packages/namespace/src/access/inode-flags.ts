@@ -10,7 +10,7 @@
  */
 import type { ErrorCode } from "@cfs/core";
 import type { SetFlags } from "../commands.ts";
-import { noteChange } from "../feed/note-events.ts";
+import { fileChanged } from "../effects.ts";
 import { isRetained } from "../keep/retention.ts";
 import { done, fail } from "../outcome.ts";
 import { inodeFlag } from "../state/records.ts";
@@ -50,7 +50,7 @@ export function setFlags(state: State, command: SetFlags): Outcome {
   if (inode === null) return fail("STALE_HANDLE");
   const error = flagsError(inode, command);
   if (error !== null) return fail(error);
-  noteChange(state, "attributes", command, inode);
+  fileChanged(state, "attributes", command, inode);
   state.changeInode(inode);
   inode.flags = command.flags;
   inode.ctimeSec = command.time.sec;

@@ -1,8 +1,7 @@
 /**
  * Writes the events of commands. Mounts know nothing of this.
  *
- * Invariant: a command calls one of these when it is sure to succeed, and before it changes the
- * inodes that it passes.
+ * Invariant: a directory still has its old parent and rights when its event is written.
  */
 import type { InodeNumber, Name } from "@cfs/core";
 import { accessAclName } from "../access/acl.ts";
@@ -13,7 +12,9 @@ import { noName } from "./feed-format.ts";
 import type { DirectoryFacts, FeedEvent } from "./feed-records.ts";
 import type { FeedState } from "./feed-state.ts";
 
-type Change = Pick<Write, "caller" | "time">;
+export type Change = Pick<Write, "caller" | "time">;
+export type ChangeKind = "written" | "attributes" | "accessed";
+type NameKind = "created" | "linked" | "deleted";
 
 export function directoryFactsOf(state: Pick<State, "xattr">, { ino, mode, uid, gid, parent, home, xattrNames }: Inode): DirectoryFacts {
   const acl = xattrNames.includes(accessAclName) ? state.xattr(ino, accessAclName) : null;
@@ -52,15 +53,10 @@ function add(state: State, feed: FeedState, event: FeedEvent, changed: readonly 
   else if (inos.length > 0) feed.add({ kind: "part", inos });
 }
 
-export function noteName(
-  state: State,
-  kind: "created" | "linked" | "deleted",
-  command: Change & { readonly parent: InodeNumber; readonly name: Name | null },
-  inode: Inode,
-): void {
+export function noteName(state: State, kind: NameKind, command: Change, inode: Inode, parent: InodeNumber, name: Name): void {
   const feed = state.content?.feed;
-  if (feed?.isOn !== true || command.name === null) return;
-  add(state, feed, eventOf(kind, command, inode, command.parent, command.name), kind === "deleted" ? [[inode, command.name]] : undefined);
+  if (feed?.isOn !== true) return;
+  add(state, feed, eventOf(kind, command, inode, parent, name), kind === "deleted" ? [[inode, name]] : undefined);
 }
 
 export function noteRename(state: State, command: Rename, moved: Inode, target: Inode | null, isExchange: boolean): void {
@@ -74,7 +70,7 @@ export function noteRename(state: State, command: Rename, moved: Inode, target: 
 }
 
 /** A file without a name makes no events. */
-export function noteChange(state: State, kind: "written" | "attributes" | "accessed", command: Change, inode: Inode): void {
+export function noteChange(state: State, kind: ChangeKind, command: Change, inode: Inode): void {
   const feed = state.content?.feed;
   if (feed?.isOn !== true || inode.nlink === 0) return;
   // Each shard of a transaction has to count the same events.

@@ -7,7 +7,7 @@
  */
 import type { ErrorCode, InodeNumber } from "@cfs/core";
 import type { Moment, SetXattr } from "../commands.ts";
-import { noteChange } from "../feed/note-events.ts";
+import { fileChanged } from "../effects.ts";
 import { done, fail } from "../outcome.ts";
 import { rulesWithSnapshots } from "../rules-version.ts";
 import { inodeFlag } from "../state/records.ts";
@@ -62,13 +62,6 @@ export function lockOf(state: Pick<State, "xattr">, { ino, xattrNames }: Inode):
   return { untilSec, isHeld: xattrNames.includes(legalHoldName) };
 }
 
-/** The inode has got a name in a directory in which it was not before. */
-export function noteArrival(state: State, inode: Inode, directory: Inode): void {
-  const keep = state.contentOf(inode.ino)?.keep;
-  if (keep === undefined || keep.settings.defaults.length === 0 || isCached(inode)) return;
-  if (inode.kind === "file" || inode.entryCount > 0) keep.arrived(inode.ino, directory.ino);
-}
-
 export function lockError(inode: Inode): ErrorCode | null {
   if (inode.kind !== "file") return inode.kind === "directory" ? "IS_DIRECTORY" : "INVALID";
   if (isCached(inode)) return "NOT_SUPPORTED";
@@ -84,7 +77,7 @@ export function setLock(state: State, inode: Inode, old: RetentionLock, lock: Re
   const wasImmutable = isNoLock(old) ? (inode.flags & inodeFlag.immutable) !== 0 : listed?.wasImmutable === true;
   if (!isNoLock(old)) keep?.setLocked({ ino, dueSec: dueSecOf(old) }, null);
   if (!isNoLock(lock)) keep?.setLocked({ ino, dueSec: dueSecOf(lock) }, { wasImmutable, isHeld: lock.isHeld });
-  noteChange(state, "attributes", { caller: { uid: 0, gid: 0, groups: null }, time }, inode);
+  fileChanged(state, "attributes", { caller: { uid: 0, gid: 0, groups: null }, time }, inode);
   state.changeInode(inode);
   storeXattr(state, inode, legalHoldName, lock.isHeld ? markValue : null);
   storeXattr(state, inode, retainUntilName, lock.untilSec > 0 ? Buffer.from(String(lock.untilSec)) : null);

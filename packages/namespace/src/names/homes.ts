@@ -17,7 +17,10 @@ export function setHome(state: State, inode: Inode, parent: InodeNumber, name: N
   inode.home = { parent, name };
 }
 
-/** The inode has lost this name, and has been announced as changing. */
-export function leaveHome(inode: Inode, parent: InodeNumber, name: Name): void {
+/** The inode loses this name, which its link count still includes. Announces it as changing. */
+export function leaveHome(state: State, inode: Inode, parent: InodeNumber, name: Name): void {
+  // An inode of an earlier release may not be adopted yet, and its version should know its home.
+  if (inode.home === undefined && inode.nlink === 1) setHome(state, inode, parent, name);
+  state.changeInode(inode);
   if (inode.home?.parent === parent && inode.home.name === name) inode.home = undefined;
 }

@@ -3,7 +3,8 @@
  *
  * Source: path_resolution(7), NAME_MAX.
  */
-import type { ErrorCode, Name } from "@cfs/core";
+import type { ErrorCode, InodeNumber, Name } from "@cfs/core";
+import type { Link, MakeNode, Rename } from "../commands.ts";
 
 export const nameBytesMax = 255;
 /** A symlink's target without its final NUL: PATH_MAX less one. */
@@ -19,3 +20,12 @@ export function nameError(name: Name): ErrorCode | null {
   if (name.length > nameBytesMax) return "NAME_TOO_LONG";
   return name === "." || name === ".." || !isName(name) ? "INVALID" : null;
 }
+
+/** How an inode has got a name. */
+export type Arrival =
+  | { readonly how: "made"; readonly by: MakeNode | Rename }
+  | { readonly how: "linked"; readonly by: Link }
+  /** With the name that it had before. */
+  | { readonly how: "moved"; readonly parent: InodeNumber; readonly name: Name }
+  /** It had lost its name, and fsck gives it one. */
+  | { readonly how: "found" };

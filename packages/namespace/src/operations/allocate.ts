@@ -14,7 +14,7 @@ import { isRoot, modeWithoutSetId } from "../access/permission.ts";
 import type { Allocate } from "../commands.ts";
 import { Accounts } from "../content/accounting.ts";
 import { punchRange, reserveHoles } from "../content/file-ranges.ts";
-import { noteChange } from "../feed/note-events.ts";
+import { fileChanged } from "../effects.ts";
 import { done, fail } from "../outcome.ts";
 import { inlineBytesMax } from "../state/records.ts";
 import type { Inode } from "../state/records.ts";
@@ -77,7 +77,7 @@ export function allocate(state: State, command: Allocate): Outcome {
   const isInline = staysInline(inode, command);
   const old = isInline && inode.inlineBytes > 0 ? state.inline(inode) : null;
 
-  noteChange(state, "written", command, inode);
+  fileChanged(state, "written", command, inode);
   state.changeInode(inode);
   const sizeBytes = command.keepSize ? inode.sizeBytes : Math.max(inode.sizeBytes, command.offsetBytes + command.lengthBytes);
   if (isInline) setInline(state.content, inode, inlineAfter(old, command, sizeBytes));

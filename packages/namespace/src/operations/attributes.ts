@@ -17,7 +17,7 @@ import {
   setGid,
 } from "../access/permission.ts";
 import type { Command, SetAttributes } from "../commands.ts";
-import { noteChange } from "../feed/note-events.ts";
+import { fileChanged } from "../effects.ts";
 import { isRetained } from "../keep/retention.ts";
 import { done, fail } from "../outcome.ts";
 import type { Inode } from "../state/records.ts";
@@ -82,7 +82,7 @@ function setTimes(inode: Inode, command: SetAttributes): void {
 /** Of a locked file only the access time changes, whatever ctime the command names. */
 function setRetained(state: State, inode: Inode, command: SetAttributes): Outcome {
   if (command.atime === null || !isAtimeUpdate(command)) return fail("NOT_PERMITTED");
-  noteChange(state, "accessed", command, inode);
+  fileChanged(state, "accessed", command, inode);
   state.changeInode(inode);
   inode.atimeSec = command.atime.sec;
   inode.atimeNsec = command.atime.nsec;
@@ -99,9 +99,9 @@ export function setAttributes(state: State, command: SetAttributes): Outcome {
   const acl = isAclChanged ? state.xattr(inode.ino, accessAclName) : null;
   const kept = command.sizeBytes === null ? null : truncateReads(state, inode, command.sizeBytes);
 
-  if (command.sizeBytes !== null) noteChange(state, "written", command, inode);
+  if (command.sizeBytes !== null) fileChanged(state, "written", command, inode);
   if (command.sizeBytes === null || (command.mode ?? command.uid ?? command.gid) !== null)
-    noteChange(state, isAtimeUpdate(command) ? "accessed" : "attributes", command, inode);
+    fileChanged(state, isAtimeUpdate(command) ? "accessed" : "attributes", command, inode);
   state.changeInode(inode);
   inode.mode = newMode(inode, command);
   if (command.uid !== null) inode.uid = command.uid;

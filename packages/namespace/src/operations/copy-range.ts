@@ -9,7 +9,7 @@ import { isRoot, modeWithoutSetId } from "../access/permission.ts";
 import type { CopyRange } from "../commands.ts";
 import { Accounts } from "../content/accounting.ts";
 import { piecesOf, placeRange, punchRange } from "../content/file-ranges.ts";
-import { noteChange } from "../feed/note-events.ts";
+import { fileChanged } from "../effects.ts";
 import { done, fail } from "../outcome.ts";
 import { live } from "../snapshots/snapshot-records.ts";
 import { locate } from "../state/queries.ts";
@@ -47,7 +47,6 @@ function shareExtents(content: ContentState, target: Inode, command: CopyRange, 
     }
   }
   accounts.finish(target);
-  content.dedupe.enqueue(target, targetOffsetBytes, targetOffsetBytes + lengthBytes);
 }
 
 /** For a cut, a mount takes the word of the command that the range is there. */
@@ -76,12 +75,12 @@ export function copyRange(state: State, command: CopyRange): Outcome {
   const lengthBytes = Math.min(command.lengthBytes, source.sizeBytes - command.sourceOffsetBytes);
   if (lengthBytes <= 0) return done;
 
-  noteChange(state, "written", command, target);
   state.changeInode(target);
   const end = command.targetOffsetBytes + lengthBytes;
   target.hasExtents = true;
   if (state.content === null) guessAllocated(target, lengthBytes, end);
   else shareExtents(state.content, target, command, lengthBytes);
+  fileChanged(state, "written", command, target, command.targetOffsetBytes, end);
   target.sizeBytes = Math.max(target.sizeBytes, end);
   touchContent(target, command);
   if (!isRoot(command.caller)) target.mode = modeWithoutSetId(target, command.caller);

@@ -7,17 +7,14 @@ import type { ErrorCode } from "@cfs/core";
 import { isAppendOnly, isImmutable, isSealed } from "../access/inode-flags.ts";
 import { isStickyRefusal, mayAccess, mayExecute, mayWrite } from "../access/permission.ts";
 import type { Link, Unlink } from "../commands.ts";
-import { noteName } from "../feed/note-events.ts";
+import { nameCame } from "../effects.ts";
 import { borderError, isKeptTop } from "../keep/cache-marks.ts";
-import { noteArrival } from "../keep/retention.ts";
-import { setHome } from "../names/homes.ts";
 import { confirmLinks, witnessLinks } from "../names/link-witness.ts";
 import { nameError } from "../names/names.ts";
 import { done, fail } from "../outcome.ts";
 import { loseEntry, loseSubdirectory } from "../state/counters.ts";
 import type { Inode } from "../state/records.ts";
 import type { ApplyContext, Outcome, State } from "../state/state.ts";
-import { followName } from "../trees/change-trees.ts";
 import { createError, linkCountMax, touchDirectory } from "./make-node.ts";
 import { dropLink } from "./remove-node.ts";
 
@@ -43,22 +40,16 @@ export function link(state: State, command: Link): Outcome {
   if ((isDirectory ? parent : inode).nlink >= linkCountMax) return fail("TOO_MANY_LINKS");
 
   confirmLinks(state, inode, null);
-  noteName(state, inode.nlink === 0 ? "created" : "linked", command, inode);
   state.setDirent(parent.ino, command.name, { ino: inode.ino, kind: inode.kind });
   state.changeInode(parent);
   parent.entryCount += 1;
   touchDirectory(parent, command.time);
   if (inode.nlink === 0) state.setOrphan(inode.ino, null);
   state.changeInode(inode);
-  if (inode.home === undefined) setHome(state, inode, parent.ino, command.name);
-  noteArrival(state, inode, parent);
   inode.nlink += 1;
   witnessLinks(state, inode);
   if (isDirectory) revive(inode, parent);
-  followName(state, inode, parent);
-  const trash = state.contentOf(inode.ino)?.trash;
-  if (trash?.countHeld(inode.ino, 0) === true && command.restores !== undefined)
-    trash.setEntry({ ...command.restores, ino: inode.ino }, null);
+  nameCame(state, inode, parent, command.name, { how: "linked", by: command });
   inode.ctimeSec = command.time.sec;
   inode.ctimeNsec = command.time.nsec;
   return done;
@@ -92,12 +83,11 @@ export function unlink(state: State, command: Unlink, context: ApplyContext): Ou
   const error = removeError(state, parent, victim, command.caller) ?? kindError(victim, command.directory);
   if (error !== null) return fail(error);
 
-  noteName(state, "deleted", command, victim);
   state.setDirent(parent.ino, command.name, null);
   state.changeInode(parent);
   loseEntry(state.content, parent);
   if (victim.kind === "directory") loseSubdirectory(state.content, parent);
   touchDirectory(parent, command.time);
-  dropLink(state, victim, { directory: parent, name: command.name, time: command.time, caller: command.caller }, context);
+  dropLink(state, victim, { directory: parent, name: command.name, by: command }, context);
   return done;
 }

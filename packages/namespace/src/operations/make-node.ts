@@ -10,15 +10,12 @@ import { accessAclName, defaultAclName, inheritAcl } from "../access/acl.ts";
 import { inheritedFlags, isImmutable } from "../access/inode-flags.ts";
 import { groupExecute, isInGroupOrRoot, isPrivileged, mayAccess, mayExecute, mayWrite, setGid, sticky } from "../access/permission.ts";
 import type { Caller, MakeNode, Moment } from "../commands.ts";
-import { noteName } from "../feed/note-events.ts";
+import { nameCame } from "../effects.ts";
 import { cacheName, isCached, markValue } from "../keep/cache-marks.ts";
-import { noteArrival } from "../keep/retention.ts";
-import { setHome } from "../names/homes.ts";
 import { nameError, targetBytesMax } from "../names/names.ts";
 import { done, fail } from "../outcome.ts";
 import type { FileKind, Inode } from "../state/records.ts";
 import type { ApplyContext, ContentState, Outcome, State } from "../state/state.ts";
-import { followName } from "../trees/change-trees.ts";
 
 /** Far above what any program needs, and it fits the 32 bits of the FUSE protocol. */
 export const linkCountMax = 0x7fff_ffff;
@@ -184,7 +181,7 @@ export function makeNode(state: State, command: MakeNode, context: ApplyContext)
     time,
     xattrNames.length === 0 ? noNames : xattrNames,
   );
-  followName(state, inode, parent);
+  nameCame(state, inode, parent, name, { how: "made", by: command });
   if (isCached(parent)) state.setXattr(ino, cacheName, markValue);
   if (access !== null) state.setXattr(ino, accessAclName, access);
   if (defaultAcl !== null && kind === "directory") state.setXattr(ino, defaultAclName, defaultAcl);
@@ -192,9 +189,6 @@ export function makeNode(state: State, command: MakeNode, context: ApplyContext)
     state.setOrphan(ino, context.clientId);
     return done;
   }
-  noteName(state, "created", command, inode);
-  setHome(state, inode, parent.ino, name);
-  noteArrival(state, inode, parent);
   state.setDirent(parent.ino, name, { ino, kind });
   state.changeInode(parent);
   parent.entryCount += 1;

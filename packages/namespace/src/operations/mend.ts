@@ -12,14 +12,13 @@ import { isCandidate, liveBytesOf, storedBytesOf } from "../content/accounting.t
 import { lastRegions } from "../content/file-ranges.ts";
 import { mendDedupe } from "../dedupe/mend-dedupe.ts";
 import type { DedupeMend } from "../dedupe/mend-dedupe.ts";
-import { setHome } from "../names/homes.ts";
+import { nameCame } from "../effects.ts";
 import { witnessLinks } from "../names/link-witness.ts";
 import { isOwnInode } from "../names/placement.ts";
 import { done, fail } from "../outcome.ts";
 import type { Account, Amount } from "../quotas/quota-records.ts";
 import type { Inode, Usage } from "../state/records.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
-import { followName } from "../trees/change-trees.ts";
 
 /** Numbers on disk follow this order: names are only added, at the end. */
 export const usageNames: readonly (keyof Usage)[] = [
@@ -243,12 +242,11 @@ function reconnect(state: State, ino: InodeNumber): void {
   state.changeInode(inode);
   state.changeInode(top);
   state.setDirent(rootInode, name, { ino, kind: inode.kind });
-  setHome(state, inode, rootInode, name);
   top.entryCount += 1;
   if (inode.kind === "directory") {
     inode.parent = rootInode;
     top.nlink += 1;
   } else inode.nlink = 1;
   witnessLinks(state, inode);
-  followName(state, inode, top);
+  nameCame(state, inode, top, name, { how: "found" });
 }

@@ -8,14 +8,12 @@
 import type { HandOver, Reap } from "../commands.ts";
 import { Accounts } from "../content/accounting.ts";
 import { dropRegions, lastRegions } from "../content/file-ranges.ts";
-import { isCached } from "../keep/cache-marks.ts";
-import { leaveHome, setHome } from "../names/homes.ts";
+import { nameWent } from "../effects.ts";
 import { confirmLinks, witnessLinks } from "../names/link-witness.ts";
 import { done } from "../outcome.ts";
 import { lessen, sums } from "../state/counters.ts";
 import type { Inode } from "../state/records.ts";
 import type { ApplyContext, ContentState, Outcome, State } from "../state/state.ts";
-import { noteRemoval } from "../trash/note-removal.ts";
 import type { Removal } from "../trash/note-removal.ts";
 
 /** A file of up to this many MiB goes in one command; larger ones would hold up the state machine. */
@@ -51,20 +49,14 @@ function staysInTrash(state: State, { ino, allocatedBytes }: Inode): boolean {
 
 /** One name less. A directory has only one, and with it go the links of "." and of its parent's count (the caller's work). */
 export function dropLink(state: State, inode: Inode, removal: Removal, context: ApplyContext): void {
-  const { name, time } = removal;
-  const parent = removal.directory.ino;
-  confirmLinks(state, inode, { parent, name });
-  const content = state.contentOf(inode.ino);
-  if (content !== null && content.trash.keepMsOf.size > 0 && !isCached(inode)) noteRemoval(state, content, inode, removal);
-  // An inode of an earlier release may not be adopted yet, and its version should know its home.
-  if (inode.home === undefined && inode.nlink === 1) setHome(state, inode, parent, name);
+  const { time } = removal.by;
+  confirmLinks(state, inode, { parent: removal.directory.ino, name: removal.name });
+  nameWent(state, inode, removal);
   const nlink = inode.kind === "directory" ? 0 : lessen(state.content, inode.nlink, 1, "the number of links of inode", inode.ino);
   if (nlink === 0 && context.clientId === null && !staysInTrash(state, inode)) {
     destroyInode(state, inode);
     return;
   }
-  state.changeInode(inode);
-  leaveHome(inode, parent, name);
   inode.nlink = nlink;
   witnessLinks(state, inode);
   inode.ctimeSec = time.sec;

@@ -8,17 +8,14 @@ import type { ErrorCode, InodeNumber } from "@cfs/core";
 import { inheritedFlags, isImmutable } from "../access/inode-flags.ts";
 import { mayAccess, mayExecute, mayWrite } from "../access/permission.ts";
 import type { Moment, Rename } from "../commands.ts";
-import { isTemporaryName, knowsDrafts } from "../drafts/draft-rules.ts";
-import { noteName, noteRename } from "../feed/note-events.ts";
+import { nameCame, nameMoved } from "../effects.ts";
+import type { Parties } from "../effects.ts";
 import { borderError, isCached } from "../keep/cache-marks.ts";
-import { noteArrival } from "../keep/retention.ts";
-import { setHome } from "../names/homes.ts";
 import { nameError } from "../names/names.ts";
 import { done, fail } from "../outcome.ts";
 import { loseEntry, loseSubdirectory } from "../state/counters.ts";
 import type { Inode } from "../state/records.ts";
 import type { ApplyContext, Outcome, State } from "../state/state.ts";
-import { followName } from "../trees/change-trees.ts";
 import { removeError } from "./link-unlink.ts";
 import { addInode, groupOfNew, isFreshInode, linkCountMax, touchDirectory } from "./make-node.ts";
 import { dropLink } from "./remove-node.ts";
@@ -26,15 +23,6 @@ import { dropLink } from "./remove-node.ts";
 export const renameNoReplace = 1;
 export const renameExchange = 2;
 export const renameWhiteout = 4;
-
-/** What is renamed, between which directories, and what stands in its way. */
-interface Parties {
-  readonly parent: Inode;
-  readonly newParent: Inode;
-  readonly moved: Inode;
-  /** What has the new name now. */
-  readonly target: Inode | null;
-}
 
 function flagsError(flags: number): ErrorCode | null {
   const isKnown = (flags & ~(renameNoReplace | renameExchange | renameWhiteout)) === 0;
@@ -126,12 +114,6 @@ function setChanged(state: State, inode: Inode, time: Moment): void {
 function exchange(state: State, { parent, newParent, moved, target }: Parties & { readonly target: Inode }, command: Rename): void {
   state.setDirent(parent.ino, command.name, { ino: target.ino, kind: target.kind });
   state.setDirent(newParent.ino, command.newName, { ino: moved.ino, kind: moved.kind });
-  setChanged(state, moved, command.time);
-  setChanged(state, target, command.time);
-  setHome(state, moved, newParent.ino, command.newName);
-  followName(state, moved, newParent);
-  setHome(state, target, parent.ino, command.name);
-  followName(state, target, parent);
   if (moved.kind === "directory") reparent(state, moved, parent, newParent);
   if (target.kind === "directory") reparent(state, target, newParent, parent);
 }
@@ -151,16 +133,11 @@ function makeWhiteout(state: State, parent: Inode, command: Rename, ino: InodeNu
     { ino, kind: "character", mode: 0, flags: parent.flags & inheritedFlags, uid, gid, nlink: 1, rdev: 0, parent: 0, target: null },
     command.time,
   );
-  noteName(state, "created", command, whiteout);
-  setHome(state, whiteout, parent.ino, command.name);
-  followName(state, whiteout, parent);
+  nameCame(state, whiteout, parent, command.name, { how: "made", by: command });
   state.setDirent(parent.ino, command.name, { ino, kind: "character" });
 }
 
 function move(state: State, { parent, newParent, moved, target }: Parties, command: Rename, context: ApplyContext): void {
-  setChanged(state, moved, command.time);
-  setHome(state, moved, newParent.ino, command.newName);
-  followName(state, moved, newParent);
   if (moved.kind === "directory") reparent(state, moved, parent, newParent);
   if (command.whiteout !== 0 && (command.flags & renameWhiteout) !== 0) {
     makeWhiteout(state, parent, command, command.whiteout);
@@ -174,7 +151,7 @@ function move(state: State, { parent, newParent, moved, target }: Parties, comma
     return;
   }
   if (target.kind === "directory") loseSubdirectory(state.content, newParent);
-  dropLink(state, target, { directory: newParent, name: command.newName, time: command.time, caller: command.caller }, context);
+  dropLink(state, target, { directory: newParent, name: command.newName, by: command }, context);
 }
 
 export function rename(state: State, command: Rename, context: ApplyContext): Outcome {
@@ -190,17 +167,15 @@ export function rename(state: State, command: Rename, context: ApplyContext): Ou
   const error = borderError(parent, newParent) ?? accessError(state, parties, command) ?? limitError(state, parties, command, context);
   if (error !== null) return fail(error);
 
-  noteRename(state, command, moved, target, isExchange);
   state.changeInode(parent);
   touchDirectory(parent, command.time);
   if (newParent.ino !== parent.ino) {
     state.changeInode(newParent);
     touchDirectory(newParent, command.time);
-    noteArrival(state, moved, newParent);
-    if (isExchange && target !== null) noteArrival(state, target, parent);
-  } else if (isTemporaryName(command.name) && knowsDrafts(state.contentOf(moved.ino))) {
-    noteArrival(state, moved, newParent);
   }
+  setChanged(state, moved, command.time);
+  if (isExchange && target !== null) setChanged(state, target, command.time);
+  nameMoved(state, parties, command, isExchange);
   if (isExchange && target !== null) exchange(state, { parent, newParent, moved, target }, command);
   else move(state, parties, command, context);
   return done;

@@ -11,7 +11,7 @@ import type { Allocate, CopyRange, Write, WriteSource } from "../commands.ts";
 import { Accounts } from "../content/accounting.ts";
 import { placeRange } from "../content/file-ranges.ts";
 import { isPlaceable } from "../content/segments.ts";
-import { noteChange } from "../feed/note-events.ts";
+import { fileChanged } from "../effects.ts";
 import { isRetained } from "../keep/retention.ts";
 import { done, fail } from "../outcome.ts";
 import { inlineBytesMax } from "../state/records.ts";
@@ -124,10 +124,9 @@ export function applyWrite(state: State, inode: Inode, command: Write, context: 
     inode.hasExtents = true;
     if (state.content === null) guessAllocated(inode, lengthBytes, end);
     else placeExtents(state.content, inode, offsetBytes, extentsOf(command, context));
-    state.content?.dedupe.enqueue(inode, offsetBytes, end);
   }
+  fileChanged(state, command.spill ? "spilled" : "written", command, inode, offsetBytes, end);
   if (command.spill) return;
-  noteChange(state, "written", command, inode);
   inode.sizeBytes = Math.max(inode.sizeBytes, end);
   if (command.setTimes) touchContent(inode, command);
   if (command.killSetId) inode.mode = modeWithoutSetId(inode, command.caller);

@@ -10,7 +10,7 @@ import type { Acl } from "../access/acl.ts";
 import { isAppendOnly, isImmutable } from "../access/inode-flags.ts";
 import { isInGroupOrRoot, isOwnerOrPrivileged, isPrivileged, mayAccess, mayWrite, setGid, sticky } from "../access/permission.ts";
 import type { SetXattr } from "../commands.ts";
-import { noteChange } from "../feed/note-events.ts";
+import { fileChanged } from "../effects.ts";
 import { xattrNameBytes } from "../format/keys.ts";
 import { isLockByClient, isOwnXattr, lockByClient } from "../keep/retention.ts";
 import { done, fail } from "../outcome.ts";
@@ -79,7 +79,7 @@ function valueError(inode: Inode, command: SetXattr): ErrorCode | null {
 }
 
 function setChanged(state: State, inode: Inode, command: SetXattr): void {
-  noteChange(state, "attributes", command, inode);
+  fileChanged(state, "attributes", command, inode);
   state.changeInode(inode);
   inode.ctimeSec = command.time.sec;
   inode.ctimeNsec = command.time.nsec;

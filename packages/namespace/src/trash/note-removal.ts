@@ -6,13 +6,15 @@
  * above it, or that it is work of cfs. In doubt it gets one, and the worker decides.
  */
 import { isDraftName, rootInode } from "@cfs/core";
-import type { Unlink } from "../commands.ts";
+import type { Link, Moment, Rename, Unlink } from "../commands.ts";
 import { goesWithWork, isOwnWork, isStash, knowsDrafts } from "../drafts/draft-rules.ts";
+import { isCached } from "../keep/cache-marks.ts";
 import { isOwnInode } from "../names/placement.ts";
 import type { Inode } from "../state/records.ts";
 import type { ContentState, State } from "../state/state.ts";
 
-export interface Removal extends Pick<Unlink, "name" | "time" | "caller"> {
+export interface Removal extends Pick<Unlink, "name"> {
+  readonly by: Unlink | Rename;
   readonly directory: Inode;
 }
 
@@ -53,16 +55,24 @@ function isWork(state: State, content: ContentState, inode: Inode, removal: Remo
   return false;
 }
 
-export function trashTimeUs({ sec, nsec }: Removal["time"]): number {
+export function trashTimeUs({ sec, nsec }: Moment): number {
   return Math.min(Math.max(sec * 1e6 + Math.floor(nsec / 1e3), 0), Number.MAX_SAFE_INTEGER);
 }
 
-export function noteRemoval(state: State, content: ContentState, inode: Inode, removal: Removal): void {
+export function noteRemoval(state: State, inode: Inode, removal: Removal): void {
   const { ino } = inode;
-  const { directory, name, time, caller } = removal;
+  const content = state.contentOf(ino);
+  if (content === null || content.trash.keepMsOf.size === 0 || isCached(inode)) return;
+  const { directory, name, by } = removal;
   const keepMs = content.trash.keepMsOf.get(ino) ?? keepMsIn(state, content, directory);
   if (keepMs === null || (knowsDrafts(content) && isWork(state, content, inode, removal))) return;
-  const timeUs = trashTimeUs(time);
-  const removerUid = caller.uid === unnamedUid ? directory.uid : caller.uid;
+  const timeUs = trashTimeUs(by.time);
+  const removerUid = by.caller.uid === unnamedUid ? directory.uid : by.caller.uid;
   content.trash.setEntry({ parent: directory.ino, timeUs, ino, name }, { removerUid, keepMs, expiresMs: 0 });
+}
+
+/** An inode with a name holds no space of the trash. A restore also ends its entry. */
+export function noteReturn(state: State, { ino }: Inode, { restores }: Link): void {
+  const trash = state.contentOf(ino)?.trash;
+  if (trash?.countHeld(ino, 0) === true && restores !== undefined) trash.setEntry({ ...restores, ino }, null);
 }
