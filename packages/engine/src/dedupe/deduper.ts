@@ -7,13 +7,15 @@
  */
 import { inParallel } from "@cfs/core";
 import type { InodeNumber, Logger } from "@cfs/core";
-import { dedupeFilesMax, listInodeNumbers } from "@cfs/namespace";
+import { dedupeFilesMax } from "@cfs/namespace";
 import type { DedupeChange, Swap } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { SegmentPacker } from "@cfs/storage";
 import { pieceOverheadBytes } from "../reclaim/compactor.ts";
 import type { Rewriting } from "../reclaim/rewriting.ts";
 import { swapsOfStretch } from "../reclaim/stretches.ts";
+import { inodePages } from "../walk/pages.ts";
+import { Walk } from "../walk/walk.ts";
 import type { PieceExtent } from "../write/segment-writer.ts";
 import { ChunkFinder } from "./chunk-finder.ts";
 import type { FoundChunk } from "./chunk-finder.ts";
@@ -63,7 +65,7 @@ export class Deduper {
   /** The shards with work, in the order of their next turns. */
   readonly #due = new Set<Shard>();
   #writtenBytes = 0;
-  #isClosed = false;
+  readonly walk: Walk = new Walk();
   readonly finder: ChunkFinder;
   /** So long nobody must have written to a file. Tests shorten it. */
   quietMs = 5_000;
@@ -82,7 +84,7 @@ export class Deduper {
   }
 
   get #isTroubled(): boolean {
-    return this.#isClosed || this.#parts.isTroubled();
+    return this.walk.isClosed || this.#parts.isTroubled();
   }
 
   async step(): Promise<void> {
@@ -108,8 +110,11 @@ export class Deduper {
   async #search(shard: Shard): Promise<boolean> {
     const { searchRound: round, searchedTo } = shard.state.dedupe.head;
     if (searchedTo === null) return false;
-    const inos = await listInodeNumbers(shard.state, searchedTo, dedupeFilesMax);
-    await commit(shard, { kind: "search", round, inos, isLast: inos.length < dedupeFilesMax });
+    await this.walk.run({
+      pages: inodePages(shard.state, searchedTo, dedupeFilesMax),
+      step: ({ items, isLast }) => commit(shard, { kind: "search", round, inos: items, isLast }),
+      pagesMax: 1,
+    });
     return true;
   }
 
@@ -188,6 +193,6 @@ export class Deduper {
   }
 
   close(): void {
-    this.#isClosed = true;
+    this.walk.close();
   }
 }

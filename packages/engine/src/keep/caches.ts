@@ -10,6 +10,9 @@ import { keepItemsMax, live } from "@cfs/namespace";
 import type { CacheDirectory, Usage } from "@cfs/namespace";
 import { shownName } from "../check/paths.ts";
 import type { Views } from "../snapshots/views.ts";
+import { namePages } from "../walk/pages.ts";
+import type { Pages } from "../walk/pages.ts";
+import { Rest, Walk } from "../walk/walk.ts";
 import type { CacheFile, CacheFiles } from "./cache-files.ts";
 import type { KeptDirectories } from "./kept-directories.ts";
 
@@ -40,8 +43,7 @@ interface Progress {
   /** Files from before this moment have no data, if the cache comes from a bucket. */
   readonly beganMs: number;
   path: string;
-  /** By the monotonic clock. */
-  restsUntilMs: number;
+  readonly rest: Rest;
   /** No pass is needed before this moment, while the settings and the usage stay as they are. */
   calm: { readonly stamp: string; readonly untilMs: number } | null;
   /** Since when each pass has left the cache too large. */
@@ -56,8 +58,6 @@ interface Found {
   candidates: CacheFile[];
   nextExpiryMs: number;
   hasRestored: boolean;
-  /** The time of the walk, without the removals. */
-  walkMs: number;
 }
 
 const candidatesMax = 100_000;
@@ -72,7 +72,7 @@ function oldest(files: CacheFile[]): CacheFile[] {
 export class Caches {
   readonly #parts: CachesParts;
   readonly #progress = new Map<InodeNumber, Progress>();
-  #isClosed = false;
+  readonly walk: Walk = new Walk();
 
   constructor(parts: CachesParts) {
     this.#parts = parts;
@@ -100,24 +100,25 @@ export class Caches {
 
   #progressOf({ root, path }: CacheDirectory): Progress {
     const figures = { countedMs: 0, bytes: 0, fileCount: 0, expiredCount: 0, evictedCount: 0 };
-    const progress = this.#progress.get(root) ?? { figures, beganMs: this.#nowMs, path, restsUntilMs: 0, calm: null, overSinceMs: null };
+    const rest = new Rest(this.#parts.clock, restShare);
+    const progress = this.#progress.get(root) ?? { figures, beganMs: this.#nowMs, path, rest, calm: null, overSinceMs: null };
     this.#progress.set(root, progress);
     return progress;
   }
 
   /** A step of the worker. A cache that fails does not stop the others. */
   async round(): Promise<void> {
-    const { directories, usage, clock } = this.#parts;
+    const { directories, usage } = this.#parts;
     const { caches, number } = directories.settings;
     for (const root of this.#progress.keys()) if (!caches.some((cache) => cache.root === root)) this.#progress.delete(root);
     const failures: unknown[] = [];
     for (const cache of caches) {
       // Each cache must go by its newest setting.
-      if (this.#isClosed || directories.settings.number !== number) return;
+      if (this.walk.isClosed || directories.settings.number !== number) return;
       const progress = this.#progressOf(cache);
       const { inodes, allocatedBytes } = usage();
       const stamp = `${number} ${inodes} ${allocatedBytes}`;
-      if (clock.monotonicMs() < progress.restsUntilMs || (progress.calm?.stamp === stamp && this.#nowMs < progress.calm.untilMs)) continue;
+      if (!progress.rest.isOver || (progress.calm?.stamp === stamp && this.#nowMs < progress.calm.untilMs)) continue;
       await this.#pass(cache, progress, stamp).catch((reason: unknown) => {
         if (isDefect(reason)) throw reason;
         failures.push(reason);
@@ -127,11 +128,16 @@ export class Caches {
   }
 
   async #pass(cache: CacheDirectory, progress: Progress, stamp: string): Promise<void> {
-    const { directories, clock } = this.#parts;
+    const { directories } = this.#parts;
     const { figures } = progress;
     const removedBefore = figures.expiredCount + figures.evictedCount;
-    const found = await this.#walk(cache, progress);
-    if (found === null) return;
+    const found: Found = { bytes: 0, fileCount: 0, candidates: [], nextExpiryMs: Infinity, hasRestored: false };
+    const isWhole = await this.walk.run({
+      pages: progress.rest.after(this.#filesBelow(cache.root)),
+      step: ({ items }) => this.#expire(cache, progress, found, items),
+      isWanted: () => this.#isCurrent(cache),
+    });
+    if (!isWhole) return;
     if (cache.sizeBytes > 0) await this.#evict(cache, found, figures);
     if (cache.isRestored && !found.hasRestored) await directories.endRestore(cache.root);
     const isOver = cache.sizeBytes > 0 && found.bytes > cache.sizeBytes;
@@ -140,44 +146,40 @@ export class Caches {
     progress.path = (await directories.placed(cache)).path;
     progress.overSinceMs = isOver ? (progress.overSinceMs ?? this.#nowMs) : null;
     progress.calm = isCalm ? { stamp, untilMs: Math.min(found.nextExpiryMs, this.#nowMs + calmMsMax) } : null;
-    progress.restsUntilMs = clock.monotonicMs() + restShare * found.walkMs;
   }
 
   /** A pass ends early when the server stops, or its setting has changed. */
   #isCurrent({ root, ttlSec, sizeBytes }: CacheDirectory): boolean {
     const now = this.#parts.directories.settings.caches.find((cache) => cache.root === root);
-    return !this.#isClosed && now?.ttlSec === ttlSec && now.sizeBytes === sizeBytes;
+    return !this.walk.isClosed && now?.ttlSec === ttlSec && now.sizeBytes === sizeBytes;
   }
 
-  /** Removes the files that are too old on its way. Null if it has ended early. */
-  async #walk(cache: CacheDirectory, { beganMs, figures }: Progress): Promise<Found | null> {
-    const { views, files, clock } = this.#parts;
-    const found: Found = { bytes: 0, fileCount: 0, candidates: [], nextExpiryMs: Infinity, hasRestored: false, walkMs: 0 };
+  async *#filesBelow(root: InodeNumber): Pages<CacheFile> {
+    const { views, files } = this.#parts;
+    for await (const { items, directory, enter } of namePages(views, live, { ino: root })) {
+      enter.push(...items.filter(({ kind }) => kind === "directory"));
+      const names = items.filter(({ kind }) => kind !== "directory").map(({ name, ino }) => ({ parent: directory.ino, name, ino }));
+      yield { items: await files.look(names) };
+    }
+  }
+
+  /** Removes the files that are too old, and counts the others. */
+  async #expire(cache: CacheDirectory, { beganMs, figures }: Progress, found: Found, page: readonly CacheFile[]): Promise<void> {
     const isRestored = ({ bornMs }: CacheFile): boolean => cache.isRestored && bornMs < beganMs;
     const expiryOf = ({ changedMs }: CacheFile): number => (cache.ttlSec === 0 ? Infinity : changedMs + cache.ttlSec * 1000);
-    const open = [{ parent: cache.root, cookie: 0 }];
-    for (let at = open.pop(); at !== undefined; at = open.pop()) {
-      if (!this.#isCurrent(cache)) return null;
-      const [{ parent, cookie }, startMs, nowMs] = [at, clock.monotonicMs(), this.#nowMs];
-      const { entries, isEnd } = await views.list(live, parent, cookie, keepItemsMax);
-      if (!isEnd) open.push({ parent, cookie: entries.at(-1)?.cookie ?? cookie });
-      for (const { kind, ino } of entries) if (kind === "directory") open.push({ parent: ino, cookie: 0 });
-      const page = await files.look(entries.filter(({ kind }) => kind !== "directory").map(({ name, ino }) => ({ parent, name, ino })));
-      found.walkMs += clock.monotonicMs() - startMs;
-      const removed = await files.remove(page.filter((file) => isRestored(file) || expiryOf(file) <= nowMs));
-      const gone = new Set(removed.map(({ name }) => name));
-      figures.expiredCount += removed.length;
-      for (const file of page.filter(({ name }) => !gone.has(name))) {
-        found.bytes += file.bytes;
-        found.fileCount++;
-        found.nextExpiryMs = Math.min(found.nextExpiryMs, expiryOf(file));
-        found.hasRestored ||= isRestored(file);
-        // An empty file frees nothing.
-        if (cache.sizeBytes > 0 && file.bytes > 0) found.candidates.push(file);
-      }
-      if (found.candidates.length >= 2 * candidatesMax) found.candidates = oldest(found.candidates);
+    const nowMs = this.#nowMs;
+    const removed = await this.#parts.files.remove(page.filter((file) => isRestored(file) || expiryOf(file) <= nowMs));
+    const gone = new Set(removed.map(({ name }) => name));
+    figures.expiredCount += removed.length;
+    for (const file of page.filter(({ name }) => !gone.has(name))) {
+      found.bytes += file.bytes;
+      found.fileCount++;
+      found.nextExpiryMs = Math.min(found.nextExpiryMs, expiryOf(file));
+      found.hasRestored ||= isRestored(file);
+      // An empty file frees nothing.
+      if (cache.sizeBytes > 0 && file.bytes > 0) found.candidates.push(file);
     }
-    return found;
+    if (found.candidates.length >= 2 * candidatesMax) found.candidates = oldest(found.candidates);
   }
 
   async #evict(cache: CacheDirectory, found: Found, figures: CacheFigures): Promise<void> {
@@ -196,9 +198,5 @@ export class Caches {
         figures.evictedCount++;
       }
     }
-  }
-
-  close(): void {
-    this.#isClosed = true;
   }
 }

@@ -5,7 +5,7 @@
  * Invariant: only the clock of a server measures the wait. The times in a file only show that it
  * has changed. Work of cfs gets no lock: it joins the list again when it gets its real name.
  */
-import { isOldDraftName, rootInode, slotOfKey } from "@cfs/core";
+import { isOldDraftName, slicesOf, slotOfKey } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { isCached, isOpenElsewhere, keepItemsMax, knowsDrafts, live, lockOf, shardOf } from "@cfs/namespace";
 import type { Due, Inode, KvState, RetentionDefault, WaitingFile, WaitingStep } from "@cfs/namespace";
@@ -13,8 +13,9 @@ import { WorkPlaces } from "../drafts/work-places.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
 import type { Views } from "../snapshots/views.ts";
+import { namePages } from "../walk/pages.ts";
+import { nearestSetting } from "../walk/upwards.ts";
 import { changeKeepIn } from "./kept-directories.ts";
-import { keepPagesMax } from "./retention.ts";
 import type { Retention } from "./retention.ts";
 import type { ServerLeases } from "./server-leases.ts";
 
@@ -22,7 +23,7 @@ export interface DefaultLocksParts {
   readonly shards: Shards;
   readonly views: Pick<Views, "inode" | "list">;
   readonly leases: ServerLeases;
-  readonly retention: Pick<Retention, "commit">;
+  readonly retention: Pick<Retention, "commit" | "walk" | "walkDue">;
   readonly clock: Clock;
 }
 
@@ -37,8 +38,6 @@ type Known = Map<InodeNumber, RetentionDefault | null>;
 
 /** A file that is open is tried again after this time at the latest. */
 const retrySec = 60;
-/** Damage can close a circle of directories. */
-const depthMax = 100_000;
 
 function stampOf({ ctimeSec, ctimeNsec, sizeBytes }: Inode): string {
   return `${ctimeSec}.${ctimeNsec} ${sizeBytes}`;
@@ -57,7 +56,6 @@ export class DefaultLocks {
   readonly #callsOf: (node: number) => Called<ArrivalCalls>;
   /** The file that has been open for longest behind its time, and when it was last seen so. */
   #overdue = { sinceSec: 0, seenSec: 0, ino: 0 };
-  #isClosed = false;
 
   constructor(parts: DefaultLocksParts) {
     const { shards } = parts;
@@ -73,48 +71,36 @@ export class DefaultLocks {
     return nowSec - this.#overdue.seenSec > 2 * retrySec ? 0 : Math.max(0, nowSec - this.#overdue.sinceSec);
   }
 
-  /** These inodes wait as if they had just come to the directory. `keepItemsMax` at most. */
+  /** These inodes wait as if they had just come to the directory. */
   async arrive(directory: InodeNumber, inos: readonly InodeNumber[]): Promise<void> {
     const { team, count } = this.#parts.shards;
     const byShard = [...Map.groupBy(inos, (ino) => shardOf(ino, count))];
-    await Promise.all(byShard.map(([shard, some]) => this.#callsOf(team.ownerOf(shard)).arriveIn(shard, directory, some)));
+    const steps = byShard.flatMap(([shard, own]) =>
+      [...slicesOf(own, keepItemsMax)].map((some) => this.#callsOf(team.ownerOf(shard)).arriveIn(shard, directory, some)),
+    );
+    await Promise.all(steps);
   }
 
   /** Null if no default covers the directory. */
-  async defaultOf(
-    defaults: readonly RetentionDefault[],
-    directory: InodeNumber,
-    known: Known = new Map(),
-  ): Promise<RetentionDefault | null> {
-    const way: InodeNumber[] = [];
-    let found: RetentionDefault | null | undefined;
-    for (let at: InodeNumber | 0 = directory; at !== 0 && way.length < depthMax;) {
-      const here: InodeNumber = at;
-      found = known.has(here) ? known.get(here) : defaults.find(({ root }) => root === here);
-      if (found !== undefined || here === rootInode) break;
-      way.push(here);
-      at = (await this.#parts.views.inode(live, here))?.parent ?? 0;
-    }
-    for (const ino of way) known.set(ino, found ?? null);
-    return found ?? null;
+  defaultOf(defaults: readonly RetentionDefault[], directory: InodeNumber, known: Known = new Map()): Promise<RetentionDefault | null> {
+    return nearestSetting(this.#parts.views, directory, (at) => defaults.find(({ root }) => root === at), known);
   }
 
   /** A step of the worker. */
   async round(): Promise<void> {
-    for (const { id, state } of this.#parts.shards.list)
-      for (let page = 0; page < keepPagesMax && !this.#isClosed && (await this.#workOnPage(id - 1, state));) page++;
+    const { shards, retention } = this.#parts;
+    for (const { id, state } of shards.list) await retention.walkDue(state, "waiting", (due) => this.#workOn(id - 1, state, due));
   }
 
-  /** False when nothing more is due. */
-  async #workOnPage(shard: number, state: KvState): Promise<boolean> {
+  async #workOn(shard: number, state: KvState, listed: readonly Due[]): Promise<void> {
     const { shards, leases, clock } = this.#parts;
     const nowSec = clock.wallTime().sec;
     // All rounds are read before any directory, so a step never ends an arrival that it has missed.
-    const page = (await state.keep.list("waiting", null, keepItemsMax)).flatMap((due): Waiting[] => {
-      const record = due.dueSec <= nowSec ? state.keep.waiting(due) : null;
+    const page = listed.flatMap((due): Waiting[] => {
+      const record = state.keep.waiting(due);
       return record === null ? [] : [{ ...due, ...record }];
     });
-    if (page.length === 0) return false;
+    if (page.length === 0) return;
     const steps: WaitingStep[] = [];
     const step = ({ ino, dueSec, round }: Waiting, next: Next): unknown => steps.push({ ino, dueSec, round, next });
     const ripe: (Waiting & { readonly rule: RetentionDefault })[] = [];
@@ -145,7 +131,6 @@ export class DefaultLocks {
       );
     }
     await changeKeepIn(shards, shard, { kind: "wait", steps });
-    return page.length === keepItemsMax;
   }
 
   /** Null if the inode gets no lock. A date that somebody has given it counts more. */
@@ -159,17 +144,14 @@ export class DefaultLocks {
   }
 
   /** False if the server stops before the end. */
-  async #addEntries(directory: InodeNumber): Promise<boolean> {
-    for (let cookie = 0; !this.#isClosed;) {
-      const { entries, isEnd } = await this.#parts.views.list(live, directory, cookie, keepItemsMax);
-      await this.arrive(
-        directory,
-        entries.filter(({ kind }) => kind === "file" || kind === "directory").map(({ ino }) => ino),
-      );
-      if (isEnd) return true;
-      cookie = entries.at(-1)?.cookie ?? cookie;
-    }
-    return false;
+  #addEntries(directory: InodeNumber): Promise<boolean> {
+    return this.#parts.retention.walk.run({
+      pages: namePages(this.#parts.views, live, { ino: directory }),
+      step: ({ items }) => {
+        const inos = items.filter(({ kind }) => kind === "file" || kind === "directory").map(({ ino }) => ino);
+        return this.arrive(directory, inos);
+      },
+    });
   }
 
   /** Null if the file has been unchanged for long enough. */
@@ -195,9 +177,5 @@ export class DefaultLocks {
     await this.#parts.retention.commit(ino, { kind: "date", untilSec: nowSec + 1 + rule.keepSec });
     if (ino === this.#overdue.ino) this.#overdue = { ino: 0, sinceSec: 0, seenSec: 0 };
     return null;
-  }
-
-  close(): void {
-    this.#isClosed = true;
   }
 }

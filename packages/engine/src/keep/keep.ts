@@ -52,8 +52,8 @@ export class Keep {
   }
 
   close(): void {
-    this.defaults.close();
-    this.caches.close();
+    this.retention.walk.close();
+    this.caches.walk.close();
     this.leases.close();
   }
 }

@@ -7,11 +7,13 @@
 import { CfsError, slotOfKey } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { keepItemsMax, lockOf, noLock, shardOf } from "@cfs/namespace";
-import type { KeepSums, RetentionLock } from "@cfs/namespace";
+import type { Due, KeepSums, KvState, RetentionLock } from "@cfs/namespace";
 import { sumOf } from "../shards/shards.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
 import type { Snapshots } from "../snapshots/snapshots.ts";
+import { pagesOf } from "../walk/pages.ts";
+import { Walk } from "../walk/walk.ts";
 import type { ServerLeases } from "./server-leases.ts";
 
 export interface RetentionParts {
@@ -30,7 +32,7 @@ interface RetentionCalls {
 }
 
 /** Of one shard in one round: so other work does not wait for long. */
-export const keepPagesMax = 16;
+const pagesMax = 16;
 const end = { kind: "date", untilSec: 0 } as const;
 
 /** The date has grown meanwhile, or the lock is gone. */
@@ -41,6 +43,7 @@ function unlessChanged(reason: unknown): void {
 export class Retention {
   readonly #parts: RetentionParts;
   readonly #callsOf: (node: number) => Called<RetentionCalls>;
+  readonly walk: Walk = new Walk();
 
   constructor(parts: RetentionParts) {
     const { shards, leases } = parts;
@@ -86,17 +89,22 @@ export class Retention {
     return shards.commit(shardOf(ino, shards.count), { type: "changeKeep", change }, `the lock of the file stays: ${why}`);
   }
 
+  /** The step takes its files off the list, or gives them a later time. */
+  async walkDue({ keep }: KvState, list: "locked" | "waiting", step: (due: readonly Due[]) => Promise<void>): Promise<void> {
+    const listDue = async (): Promise<Due[]> => (await keep.list(list, null, keepItemsMax)).filter(({ dueSec }) => dueSec <= this.nowSec);
+    await this.walk.run({ pages: pagesOf(keepItemsMax, listDue), step: ({ items }) => step(items), pagesMax });
+  }
+
   /** A step of the worker. */
   async endDates(): Promise<void> {
     const { shards, leases, snapshots } = this.#parts;
     const { nowSec } = this;
     for (const { state } of shards.list) {
-      for (let page = 0, count = keepItemsMax; page < keepPagesMax && count === keepItemsMax; page++) {
-        const due = (await state.keep.list("locked", null, keepItemsMax)).filter(({ dueSec }) => dueSec <= nowSec).map(({ ino }) => ino);
+      await this.walkDue(state, "locked", async (files) => {
+        const due = files.map(({ ino }) => ino);
         for (const inos of Map.groupBy(due, slotOfKey).values())
           await leases.during(inos, () => Promise.all(inos.map((ino) => this.commit(ino, end).catch(unlessChanged))));
-        count = due.length;
-      }
+      });
     }
     if (!shards.team.isCoordinator || shards.first.state.versions.newest === 0) return;
     for (const { name, lock = noLock } of await snapshots.list())

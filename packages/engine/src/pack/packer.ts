@@ -11,11 +11,12 @@
  */
 import { allEnded, CfsError, pause } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { allExtents, listLogRuns, listRegions, regionBytes } from "@cfs/namespace";
-import type { ExtentSource, KvState, ListedRegion, Swap } from "@cfs/namespace";
+import { allExtents, listLogRuns, regionBytes } from "@cfs/namespace";
+import type { ExtentSource, KvState, Swap } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { ByteBudget } from "@cfs/storage";
 import type { Shards } from "../shards/shards.ts";
+import { regionPages } from "../walk/pages.ts";
 import type { Worker } from "../workers/worker.ts";
 import { segmentRawBytesMax } from "../write/segment-writer.ts";
 import type { Piece, SegmentWriter } from "../write/segment-writer.ts";
@@ -104,20 +105,17 @@ export class Packer {
   }
 
   async #requeueOf(state: KvState): Promise<void> {
+    if (this.#isClosed) return;
     // Both counters must say that nothing is there, because either may be damaged.
     const isCounted = state.usage().journalLiveBytes > 0;
     if (!isCounted && (await listLogRuns(state, -1, 10_000)).every(({ liveExtents }) => liveExtents === 0)) return;
-    let after: ListedRegion | null = null;
-    for (let isEnd = false; !isEnd && !this.#isClosed;) {
-      const page: readonly ListedRegion[] = await listRegions(state, after, 1_000);
-      for (const { ino, index, region } of page) {
+    for await (const { items } of regionPages(state, 1_000)) {
+      for (const { ino, index, region } of items) {
         const beginBytes = index * regionBytes;
         const placed = region.extents.map((extent) => ({ ...extent, offsetBytes: beginBytes + extent.offsetBytes }));
         this.#parts.queue.addPlaced(ino, placed);
       }
-      const last: ListedRegion | undefined = page.at(-1);
-      isEnd = page.length < 1_000 || last === undefined;
-      after = last ?? null;
+      if (this.#isClosed) return;
     }
   }
 

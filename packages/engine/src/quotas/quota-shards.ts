@@ -3,7 +3,7 @@
  *
  * Nodes of older releases answer none of these calls, so callers first see that a quota was set.
  */
-import { listInodeNumbers, treeItemsMax } from "@cfs/namespace";
+import { treeItemsMax } from "@cfs/namespace";
 import type { Account, Amount, QuotaChange } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { QuotaBars } from "@cfs/session/server";
@@ -11,6 +11,8 @@ import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
 import { whenFinished } from "../trash/trash-shards.ts";
 import { sumOfUsages } from "../trees/tree-shards.ts";
+import { inodePages } from "../walk/pages.ts";
+import type { Walk } from "../walk/walk.ts";
 
 /** The keys of `QuotaBars`, as they travel. */
 export type BarLists = Readonly<Record<keyof QuotaBars, readonly string[]>>;
@@ -32,13 +34,15 @@ export async function changeQuotasIn(shard: Shard, change: QuotaChange): Promise
 }
 
 /** New inodes count before the scan begins, so it misses none. */
-async function countOwners(shard: Shard): Promise<boolean> {
+async function countOwners(walk: Walk, shard: Shard): Promise<boolean> {
   const { state } = shard;
   if (state.quotas.ownerCount === null) await changeQuotasIn(shard, { kind: "count", inos: [], isLast: false });
-  for (let page = 0; page < countedPagesMax && state.quotas.ownerCount?.isDone === false; page++) {
-    const inos = await listInodeNumbers(state, state.quotas.ownerCount.after, treeItemsMax);
-    await changeQuotasIn(shard, { kind: "count", inos, isLast: inos.length < treeItemsMax });
-  }
+  await walk.run({
+    pages: inodePages(state, state.quotas.ownerCount?.after ?? 0, treeItemsMax),
+    step: ({ items, isLast }) => changeQuotasIn(shard, { kind: "count", inos: items, isLast }),
+    isWanted: () => state.quotas.ownerCount?.isDone === false,
+    pagesMax: countedPagesMax,
+  });
   return state.quotas.ownerCount?.isDone === true;
 }
 
@@ -48,7 +52,7 @@ export class QuotaShards {
   /** What the coordinator has last told this node. */
   bars: QuotaBars = { full: new Set(), overdrawn: new Set() };
 
-  constructor(shards: Shards) {
+  constructor(shards: Shards, walk: Walk) {
     this.#shards = shards;
     this.#callsOf = shards.team.offer<QuotaCalls>({
       quotaUsages: async (accounts) => {
@@ -58,7 +62,7 @@ export class QuotaShards {
       },
       quotaChanged: () => shards.list.flatMap(({ state }) => state.quotas.takeChanged()),
       quotaBar: ({ full, overdrawn }) => void (this.bars = { full: new Set(full), overdrawn: new Set(overdrawn) }),
-      quotaCountOwners: async () => (await Promise.all(shards.list.map(countOwners))).every(Boolean),
+      quotaCountOwners: async () => (await Promise.all(shards.list.map((shard) => countOwners(walk, shard)))).every(Boolean),
     });
   }
 

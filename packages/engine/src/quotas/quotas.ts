@@ -15,6 +15,7 @@ import type { Called } from "../shards/team.ts";
 import type { Snapshots } from "../snapshots/snapshots.ts";
 import type { Views } from "../snapshots/views.ts";
 import type { Trees } from "../trees/trees.ts";
+import { pagesOf } from "../walk/pages.ts";
 import { QuotaCredits } from "./quota-credits.ts";
 import { QuotaLedger } from "./quota-ledger.ts";
 import type { Now } from "./quota-ledger.ts";
@@ -63,7 +64,7 @@ export class Quotas implements QuotaPort {
 
   constructor(parts: QuotasParts) {
     this.#parts = parts;
-    this.#all = new QuotaShards(parts.shards);
+    this.#all = new QuotaShards(parts.shards, parts.trees.walk);
     this.#credits = new QuotaCredits({
       ledgerOf: (account) => this.#ledgers.get(accountName(account)),
       withUsage: (ledgers, work) => this.#read(ledgers, work),
@@ -103,11 +104,8 @@ export class Quotas implements QuotaPort {
   /** An epoch can end between the change of a tree and that of its quota. */
   async #load(): Promise<void> {
     const { shards, trees } = this.#parts;
-    let page: Quota[] = [];
-    do {
-      page = await shards.first.state.quotas.list(page.at(-1) ?? null, pageQuotas);
-      for (const quota of page) this.#keep(quota);
-    } while (page.length === pageQuotas);
+    for await (const { items } of pagesOf<Quota>(pageQuotas, (last) => shards.first.state.quotas.list(last, pageQuotas)))
+      for (const quota of items) this.#keep(quota);
     const known = await trees.list();
     for (const { root, uses } of shards.team.isWhole ? known : [])
       if (uses.includes("quota") && !this.#ledgers.has(accountName({ kind: "directory", id: root }))) await trees.release(root, "quota");

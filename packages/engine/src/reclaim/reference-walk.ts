@@ -12,9 +12,10 @@
  */
 import { pause } from "@cfs/core";
 import type { Clock, SegmentId } from "@cfs/core";
-import { listRegions, regionBytes } from "@cfs/namespace";
+import { regionBytes } from "@cfs/namespace";
 import type { KvState, ListedRegion } from "@cfs/namespace";
 import type { Shards } from "../shards/shards.ts";
+import { regionPages } from "../walk/pages.ts";
 import type { Reference } from "./moves.ts";
 
 /**
@@ -130,14 +131,11 @@ export class ReferenceWalk {
   async *#pages(states: Iterable<KvState>): AsyncGenerator<readonly ListedRegion[]> {
     const { clock } = this.#parts;
     for (const state of states) {
-      for (let after: ListedRegion | null = null; ;) {
-        const begunMs = clock.monotonicMs();
-        const page: readonly ListedRegion[] = await listRegions(state, after, regionsPerPage);
-        yield page;
-        const last: ListedRegion | undefined = page.at(-1);
-        if (page.length < regionsPerPage || last === undefined) break;
-        after = last;
-        await pause(clock, Math.ceil(clock.monotonicMs() - begunMs));
+      let begunMs = clock.monotonicMs();
+      for await (const { items, isLast } of regionPages(state, regionsPerPage)) {
+        yield items;
+        if (!isLast) await pause(clock, Math.ceil(clock.monotonicMs() - begunMs));
+        begunMs = clock.monotonicMs();
       }
     }
   }

@@ -11,12 +11,12 @@
  * again later.
  */
 import type { Logger, SegmentId } from "@cfs/core";
-import { listSegments } from "@cfs/namespace";
 import type { KvState, Segment } from "@cfs/namespace";
 import type { FragmentDrive, SegmentStore } from "@cfs/storage";
 import { fragmentBlockBytes } from "@cfs/storage";
 import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
+import { segmentPages } from "../walk/pages.ts";
 
 export interface SweeperParts {
   readonly shards: Pick<Shards, "list" | "ofSegment" | "team">;
@@ -95,16 +95,12 @@ export class Sweeper {
     const expected = this.#oldCount;
     let count = 0;
     for (const { state } of this.#parts.shards.list) {
-      for (let after: SegmentId | 0 = 0; ;) {
-        const page: readonly Segment[] = await listSegments(state, after, 512);
-        for (const segment of page) {
+      for await (const { items } of segmentPages(state, 512)) {
+        for (const segment of items) {
           if (this.#isOld(state, segment.id)) count++;
           addRanges(used, segment);
         }
-        const last: Segment | undefined = page.at(-1);
         if (this.#isClosed || this.#parts.shards.team.isOver) return null;
-        if (page.length < 512 || !last) break;
-        after = last.id;
       }
     }
     return count === expected && this.#oldCount === expected ? used : null;

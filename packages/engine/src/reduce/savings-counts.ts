@@ -15,6 +15,7 @@ import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
 import { ViewTree } from "../snapshots/view-tree.ts";
 import type { Views } from "../snapshots/views.ts";
+import { Rest } from "../walk/walk.ts";
 
 export interface SavingsCountsParts {
   readonly shards: Shards;
@@ -40,13 +41,14 @@ const restTimes = 50;
 export class SavingsCounts {
   readonly #parts: SavingsCountsParts;
   readonly #callsOf: (node: number) => Called<SavingsCalls>;
-  #restUntilMs = 0;
+  readonly #rest: Rest;
   #isClosed = false;
   /** Of the whole file system at the last count, on the coordinator. */
   latest: Savings | null = null;
 
   constructor(parts: SavingsCountsParts) {
     this.#parts = parts;
+    this.#rest = new Rest(parts.clock, restTimes);
     this.#callsOf = parts.shards.team.offer<SavingsCalls>({
       sizesOfSegments: (shard, after) => this.#sizesOfSegments(shard, after),
       sizesOfFiles: (files) => this.#sizesOfFiles(files),
@@ -126,11 +128,8 @@ export class SavingsCounts {
 
   /** A step of the worker. */
   async countIfDue(): Promise<void> {
-    const { shards, clock } = this.#parts;
-    const begunMs = clock.monotonicMs();
-    if (begunMs < this.#restUntilMs || !shards.first.state.dedupe.wasEverSet) return;
-    for await (const _ of this.ofAll()) if (this.#isClosed) return;
-    this.#restUntilMs = begunMs + restTimes * (clock.monotonicMs() - begunMs);
+    if (!this.#rest.isOver || !this.#parts.shards.first.state.dedupe.wasEverSet) return;
+    for await (const _ of this.#rest.after(this.ofAll())) if (this.#isClosed) return;
   }
 
   close(): void {

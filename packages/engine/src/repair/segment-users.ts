@@ -4,12 +4,13 @@
  */
 import { CfsError } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
-import { listRegions, live, regionBytes, regionKey, versionsOfRegion } from "@cfs/namespace";
+import { live, regionBytes, regionKey, versionsOfRegion } from "@cfs/namespace";
 import type { KvState, ListedRegion, Region, Segment } from "@cfs/namespace";
 import { decodeOrigin, readSegmentTable } from "@cfs/storage";
 import type { SegmentStore } from "@cfs/storage";
 import type { Shards } from "../shards/shards.ts";
 import type { Team } from "../shards/team.ts";
+import { regionPages } from "../walk/pages.ts";
 
 export interface SegmentUsersParts {
   readonly shards: Pick<Shards, "ofSegment" | "segment" | "team">;
@@ -79,10 +80,9 @@ async function inodesByTable({ shards, segments }: SegmentUsersParts, segment: S
 }
 
 async function searchExtents(state: KvState, wanted: ReadonlySet<SegmentId>, inodes: Map<SegmentId, Users>, team: Team): Promise<void> {
-  for (let after: ListedRegion | null = null; ;) {
+  for await (const { items } of regionPages(state, 1_000)) {
     team.mustLast();
-    const page: readonly ListedRegion[] = await listRegions(state, after, 1_000);
-    for (const listed of page) {
+    for (const listed of items) {
       for (const { source } of listed.region.extents) {
         if (source.kind !== "chunk" || !wanted.has(source.segment)) continue;
         const users: Users = inodes.get(source.segment) ?? new Map();
@@ -90,8 +90,5 @@ async function searchExtents(state: KvState, wanted: ReadonlySet<SegmentId>, ino
         inodes.set(source.segment, users);
       }
     }
-    const last: ListedRegion | undefined = page.at(-1);
-    if (page.length < 1_000 || last === undefined) return;
-    after = last;
   }
 }

@@ -10,6 +10,7 @@ import { shownName } from "../check/paths.ts";
 import { pathEntriesMax } from "../path-search.ts";
 import type { FoundPath } from "../path-search.ts";
 import type { Views } from "../snapshots/views.ts";
+import { namePages } from "../walk/pages.ts";
 import type { Shards } from "./shards.ts";
 
 export interface DarkPaths {
@@ -24,7 +25,6 @@ export interface DarkPaths {
 const pathsMax = 1_000;
 /** Of all paths together, which travel in one message. */
 const lengthMax = 200_000;
-const pageEntries = 1_000;
 /** A directory costs as much as so many entries. */
 const stepEntries = 20;
 
@@ -36,17 +36,15 @@ export async function findDarkPaths({ shards, views }: { shards: Shards; views: 
     const inode = await views.inode(live, directory.ino);
     if (inode === null) continue;
     const isPublic = directory.isPublic && (inode.mode & 0o555) === 0o555 && !inode.xattrNames.includes(accessAclName);
-    for (let cookie: number | undefined = 0; cookie !== undefined;) {
-      const { entries, isEnd } = await views.list(live, directory.ino, cookie, pageEntries);
-      for (const { ino, name, kind } of entries) {
+    for await (const { items } of namePages(views, live, directory)) {
+      for (const { ino, name, kind } of items) {
         const path = `${directory.path}/${shownName(name)}`;
         if (shards.team.isDark(shardOf(ino, shards.count))) {
           if (found.paths.length === pathsMax || (length += path.length) > lengthMax) return;
           found.paths.push({ path, isPublic });
         } else if (kind === "directory") queue.push({ ino, path, isPublic });
       }
-      if ((entryCount += stepEntries + entries.length) > pathEntriesMax) return;
-      cookie = isEnd ? undefined : entries.at(-1)?.cookie;
+      if ((entryCount += stepEntries + items.length) > pathEntriesMax) return;
     }
   }
   found.isComplete = true;

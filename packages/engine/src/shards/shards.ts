@@ -8,10 +8,11 @@
 import { assert, CfsError } from "@cfs/core";
 import type { ClientId, Clock, InodeNumber, Logger, Random, SegmentId } from "@cfs/core";
 import { ProposalBarrier, ProposalWindow, Shard, Transactions } from "@cfs/replication";
-import { decodeCommand, encodeCommand, listSegments, listSessions, shardOf, shardOfSegment } from "@cfs/namespace";
+import { decodeCommand, encodeCommand, listSessions, shardOf, shardOfSegment } from "@cfs/namespace";
 import type { Command, Fate, KvState, Missing, Outcome, RecordCopy, Segment, Superblock, TransactionId, Usage } from "@cfs/namespace";
 import type { ShardAccess } from "@cfs/replication";
 import type { ShardLog, ShardLogs } from "@cfs/session/server";
+import { segmentPages } from "../walk/pages.ts";
 import type { Replicas } from "./replicas.ts";
 import type { Called, Team } from "./team.ts";
 import { TransactionGate } from "./transaction-gate.ts";
@@ -147,15 +148,7 @@ export class Shards {
 
   /** All segments, page by page, for whoever walks them. */
   async *segments(): AsyncGenerator<Segment> {
-    for (const { state } of this.list) {
-      for (let after: SegmentId | 0 = 0; ;) {
-        const page: readonly Segment[] = await listSegments(state, after, segmentsPerPage);
-        yield* page;
-        const last: Segment | undefined = page.at(-1);
-        if (page.length < segmentsPerPage || last === undefined) break;
-        after = last.id;
-      }
-    }
+    for (const { state } of this.list) for await (const { items } of segmentPages(state, segmentsPerPage)) yield* items;
   }
 
   /** The sums over the shards of this node. */

@@ -5,13 +5,16 @@
  * take a twentieth of the time at most, unless somebody asks. The figures are bytes of files,
  * before compression and parity. Segments that clones share have a count of their own.
  */
-import { CfsError, pause, Serial, waitAtMost } from "@cfs/core";
+import { CfsError, pause, Serial, slicesOf, waitAtMost } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { changeItemsMax, extentsNotIn, keyAfter, listVersionedKeys, ownerOfKey, parseRegionKey, regionOf } from "@cfs/namespace";
 import type { Extent, KvKey, KvState, Region, VersionId } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
+import { pagesOf } from "../walk/pages.ts";
+import type { Pages } from "../walk/pages.ts";
+import { Rest, Walk } from "../walk/walk.ts";
 import { several, SharedChunks } from "./shared-chunks.ts";
 import { changeSnapshotsIn } from "./snapshots.ts";
 import type { Snapshots } from "./snapshots.ts";
@@ -48,13 +51,15 @@ interface Measured extends VersionId {
   readonly shared: readonly Extent[];
 }
 
+type CountedPages = Pages<KvKey, { readonly shard: Shard; readonly unshown: readonly VersionId[] }>;
+
 interface HeldCalls {
   heldBySnapshots(waitMs: number): Promise<Held>;
 }
 
 const keysPerPage = 64;
 const chunksPerTurn = 512;
-const idleTimes = 20;
+const restTimes = 19;
 
 const bytesOf = (extents: readonly Extent[]): number => extents.reduce((sum, { lengthBytes }) => sum + lengthBytes, 0);
 
@@ -81,11 +86,12 @@ export class HeldSpace {
   readonly #turns = new Serial();
   /** The pass that has not begun yet. */
   #next: Promise<void> | null = null;
-  #restUntilMs = 0;
-  #isClosed = false;
+  readonly #rest: Rest;
+  readonly walk: Walk = new Walk();
 
   constructor(parts: HeldSpaceParts) {
     this.#parts = parts;
+    this.#rest = new Rest(parts.clock, restTimes);
     this.#callsOf = parts.shards.team.offer<HeldCalls>({ heldBySnapshots: (waitMs) => this.#own(waitMs) });
   }
 
@@ -120,33 +126,39 @@ export class HeldSpace {
 
   /** A step of the worker. */
   async passIfDue(): Promise<void> {
-    if (this.#parts.clock.monotonicMs() >= this.#restUntilMs && this.#stale.length > 0) await this.#pass();
+    if (this.#rest.isOver && this.#stale.length > 0) await this.#pass();
   }
 
   #pass(): Promise<void> {
     return (this.#next ??= this.#turns.run(async () => {
-      const { views, snapshots, clock } = this.#parts;
       this.#next = null;
-      const [beganMs, stale] = [clock.monotonicMs(), this.#stale];
-      if (stale.length === 0) return;
-      const list = await snapshots.list();
-      const trimmer = new Trimmer(views, list);
-      const named = new Set(list.map(({ cut }) => cut));
-      for (const shard of stale) await this.#count(shard, trimmer, named);
-      this.#restUntilMs = beganMs + idleTimes * (clock.monotonicMs() - beganMs);
+      if (this.#stale.length === 0) return;
+      await this.walk.run({
+        pages: this.#rest.after(this.#countAll(this.#stale)),
+        step: async ({ shard, unshown }) => {
+          for (const versions of slicesOf(unshown, changeItemsMax)) await changeSnapshotsIn(shard, { kind: "trim", versions });
+        },
+      });
     }));
   }
 
-  async #count(shard: Shard, trimmer: Trimmer, named: ReadonlySet<number>): Promise<void> {
+  async *#countAll(shards: readonly Shard[]): CountedPages {
+    const list = await this.#parts.snapshots.list();
+    const trimmer = new Trimmer(this.#parts.views, list);
+    const named = new Set(list.map(({ cut }) => cut));
+    for (const shard of shards) if (!this.walk.isClosed) yield* this.#count(shard, trimmer, named);
+  }
+
+  async *#count(shard: Shard, trimmer: Trimmer, named: ReadonlySet<number>): CountedPages {
     const { state } = shard;
     // A cut gets its name without an entry in this shard, and only then can it be trimmed.
     const appliedIndex = state.versions.cuts.kept.every((cut) => named.has(cut)) ? shard.appliedIndex : -1;
     const count: Count = { appliedIndex, totalBytes: 0, ownBytes: new Map() };
     const chunks = new SharedChunks();
-    for (let begin: KvKey | undefined = "E"; begin !== undefined && !this.#isClosed;) {
-      const keys = await listVersionedKeys(state, begin, "G", keysPerPage);
+    const list = (last: KvKey | null): Promise<KvKey[]> => listVersionedKeys(state, last === null ? "E" : keyAfter(last), "G", keysPerPage);
+    for await (const { items } of pagesOf(keysPerPage, list)) {
       const unshown: VersionId[] = [];
-      for (const key of keys) {
+      for (const key of items) {
         const measured = measure(state, key);
         for (const one of measured) {
           if (state.versions.cutsOf(one).length === 0) continue;
@@ -156,26 +168,24 @@ export class HeldSpace {
         }
         if (measured.length > keysPerPage) await pause(this.#parts.clock, 0);
       }
-      while (unshown.length > 0) await changeSnapshotsIn(shard, { kind: "trim", versions: unshown.splice(0, changeItemsMax) });
-      begin = keys.length < keysPerPage ? undefined : keyAfter(keys.at(-1) as KvKey);
+      yield { items, shard, unshown };
     }
     await this.#addShared(count, chunks, state);
-    if (!this.#isClosed) this.#counts.set(shard, count);
+    if (!this.walk.isClosed) this.#counts.set(shard, count);
   }
 
   async #addShared(count: Count, chunks: SharedChunks, state: KvState): Promise<void> {
     let doneCount = 0;
-    if (this.#isClosed) return;
     for (const { totalBytes, ownBytes } of chunks.freed(({ segment, chunkIndex }) => state.segment(segment)?.chunks[chunkIndex])) {
       count.totalBytes += totalBytes;
       for (const [cut, bytes] of ownBytes) count.ownBytes.set(cut, (count.ownBytes.get(cut) ?? 0) + bytes);
       if (++doneCount % chunksPerTurn === 0) await pause(this.#parts.clock, 0);
-      if (this.#isClosed) return;
+      if (this.walk.isClosed) return;
     }
   }
 
   close(): Promise<void> {
-    this.#isClosed = true;
+    this.walk.close();
     return this.#turns.ended();
   }
 }

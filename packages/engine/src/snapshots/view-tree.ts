@@ -5,6 +5,8 @@
 import { CfsError, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { Inode, NamedDirent } from "@cfs/namespace";
+import { namePages } from "../walk/pages.ts";
+import { nameOfDirectory } from "../walk/upwards.ts";
 import type { Views } from "./views.ts";
 
 export type ViewReader = Pick<Views, "inode" | "dirent" | "list" | "nameInHome">;
@@ -19,10 +21,9 @@ export interface Link {
 export interface WalkPage {
   readonly entries: readonly (NamedDirent & Link)[];
   /** The reader adds those of the directories that the walk shall enter. */
-  readonly enter: (NamedDirent & Link)[];
+  readonly enter: Pick<NamedDirent & Link, "ino" | "path">[];
 }
 
-const namesPerPage = 256;
 const directoriesMax = 4_096;
 const pathBytesMax = 65_536;
 /** Damage can close a circle of directories. */
@@ -59,23 +60,12 @@ export class ViewTree {
       at = inode.parent;
     }
     for (const inode of below.reverse()) {
-      const name: Name | null = path === null ? null : await this.#nameOfDirectory(inode);
+      const name: Name | null = path === null ? null : await nameOfDirectory(this.#views, this.cut, inode);
       path = path === null || name === null ? null : pathBelow(path, name);
       if (this.#paths.size >= directoriesMax) this.#paths.clear();
       this.#paths.set(inode.ino, path);
     }
     return path;
-  }
-
-  /** A directory of an earlier release can lack its home, but it knows its parent. */
-  async #nameOfDirectory(inode: Inode): Promise<Name | null> {
-    const name = await this.#views.nameInHome(this.cut, inode);
-    if (name !== null || inode.parent === 0) return name;
-    for await (const { entries } of this.walk(inode.parent, "")) {
-      const entry = entries.find(({ ino }) => ino === inode.ino);
-      if (entry !== undefined) return entry.name;
-    }
-    return null;
   }
 
   /** The name that the inode has in its home. "unknown": only a walk can find its names. */
@@ -99,16 +89,8 @@ export class ViewTree {
     return inode.kind !== "directory" && inode.nlink > 1 ? "unknown" : this.homeOf(inode);
   }
 
-  /** Depth first, so it keeps one page for each level. */
-  async *walk(directory: InodeNumber, path: string): AsyncGenerator<WalkPage, void, void> {
-    const open = [{ ino: directory, path, cookie: 0 }];
-    for (let at = open.pop(); at !== undefined; at = open.pop()) {
-      const { ino: parent, path: above } = at;
-      const { entries, isEnd } = await this.#views.list(this.cut, parent, at.cookie, namesPerPage);
-      const page: WalkPage = { entries: entries.map((entry) => ({ ...entry, parent, path: pathBelow(above, entry.name) })), enter: [] };
-      yield page;
-      if (!isEnd) open.push({ ...at, cookie: entries.at(-1)?.cookie ?? 0 });
-      for (const entry of page.enter) open.push({ ino: entry.ino, path: entry.path, cookie: 0 });
-    }
+  async *walk(ino: InodeNumber, path: string): AsyncGenerator<WalkPage, void, void> {
+    for await (const { items, directory, enter } of namePages(this.#views, this.cut, { ino, path }))
+      yield { entries: items.map((entry) => ({ ...entry, parent: directory.ino, path: pathBelow(directory.path, entry.name) })), enter };
   }
 }

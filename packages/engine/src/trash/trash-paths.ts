@@ -4,11 +4,12 @@
  * Invariant: a path has no name from a directory that the caller may not enter.
  */
 import { rootInode } from "@cfs/core";
-import type { InodeNumber, Name } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
 import { live } from "@cfs/namespace";
 import type { Caller } from "@cfs/namespace";
 import type { Views } from "../snapshots/views.ts";
-import type { DirectoryFacts, TrashShards } from "./trash-shards.ts";
+import { nameOfDirectory } from "../walk/upwards.ts";
+import type { TrashShards } from "./trash-shards.ts";
 
 export interface TrashPathsParts {
   readonly all: Pick<TrashShards, "directory">;
@@ -23,7 +24,6 @@ export interface Place {
 
 /** It bounds a reply, and ends a circle of directories. */
 const pathBytesMax = 4_095;
-const namesPerPage = 1_024;
 
 export class TrashPaths {
   readonly #parts: TrashPathsParts;
@@ -48,22 +48,9 @@ export class TrashPaths {
     if (ino === rootInode) return { path: "", isLive: true };
     const above = await this.of(facts.parent, depth + 1);
     if (above === null) return null;
-    const name = facts.isLive ? await this.#nameOf(ino, facts.parent, facts) : facts.lastName;
+    const name = facts.isLive ? await nameOfDirectory(this.#parts.views, live, { ...facts, ino }) : facts.lastName;
     return name === null || above.path.length + name.length >= pathBytesMax
       ? null
       : { path: `${above.path}/${name}`, isLive: facts.isLive };
-  }
-
-  /** A directory of an earlier release may have no home. */
-  async #nameOf(ino: InodeNumber, parent: InodeNumber, { home }: DirectoryFacts): Promise<Name | null> {
-    const { views } = this.#parts;
-    const name = await views.nameInHome(live, { ino, home });
-    if (name !== null) return name;
-    for (let cookie = 0; ;) {
-      const { entries, isEnd } = await views.list(live, parent, cookie, namesPerPage);
-      const found = entries.find((entry) => entry.ino === ino);
-      if (found !== undefined || isEnd) return found?.name ?? null;
-      cookie = entries.at(-1)?.cookie ?? cookie;
-    }
   }
 }

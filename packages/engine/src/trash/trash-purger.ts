@@ -4,17 +4,20 @@
  *
  * Invariant: only the clock of a server decides when an entry expires. A mount's may be wrong.
  */
-import { isDraftName, rootInode, Serial } from "@cfs/core";
+import { isDraftName, Serial } from "@cfs/core";
 import type { Clock, InodeNumber, Logger } from "@cfs/core";
 import { computeCapacity } from "@cfs/drives";
 import type { Capacity } from "@cfs/drives";
-import { goesWithWork, isStash, live, trashItemsMax } from "@cfs/namespace";
+import { goesWithWork, isStash, trashItemsMax } from "@cfs/namespace";
 import type { Expiry, TrashId } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { WorkPlaces } from "../drafts/work-places.ts";
 import type { LastNameOf } from "../drafts/work-places.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Views } from "../snapshots/views.ts";
+import { pagesOf } from "../walk/pages.ts";
+import { nearestSetting } from "../walk/upwards.ts";
+import { Walk } from "../walk/walk.ts";
 import { changeTrashIn } from "./trash-shards.ts";
 
 export interface TrashPurgerParts {
@@ -36,8 +39,6 @@ const shortBytesMin = 64 << 20;
 const tightShare = 0.1;
 /** The reclaimer needs so long to turn purged bytes into free space. */
 const freeingMs = 15_000;
-/** Damage can close a circle of directories. */
-const depthMax = 100_000;
 
 /** Work gets an entry if it lies below a directory of another shard, or by older rules. */
 async function isWork({ state }: Shard, places: WorkPlaces, { ino, parent, name }: TrashId): Promise<boolean> {
@@ -55,7 +56,7 @@ export class TrashPurger {
   readonly #turns = new Serial();
   #freeing = { bytes: 0, untilMs: 0 };
   #shrinkAtMs = 0;
-  #isClosed = false;
+  readonly walk: Walk = new Walk();
   /** Purged before their time, because space was short. */
   earlyBytes = 0;
 
@@ -83,46 +84,42 @@ export class TrashPurger {
 
   async #round(): Promise<void> {
     const used = this.#parts.shards.list.filter(({ state }) => state.trash.sums.entryCount > 0);
-    for (const shard of used) for (let page = 0; page < pagesMax && !this.#isClosed && (await this.#workOnPage(shard));) page++;
+    for (const shard of used) {
+      const pages = pagesOf(trashItemsMax, () => this.#listDue(shard));
+      await this.walk.run({ pages, step: ({ items }) => this.#workOn(shard, items), pagesMax });
+    }
     if (used.length > 0) await this.#makeRoom(used);
   }
 
-  /** False when nothing more is due. */
-  async #workOnPage(shard: Shard): Promise<boolean> {
+  async #listDue(shard: Shard): Promise<Expiry[]> {
     const nowMs = this.#parts.clock.wallTime().sec * 1000;
     const { appliedIndex, state } = shard;
     const idle = this.#idle.get(shard);
-    if (idle?.appliedIndex === appliedIndex && nowMs < idle.untilMs) return false;
+    if (idle?.appliedIndex === appliedIndex && nowMs < idle.untilMs) return [];
     const [first] = await state.trash.listByExpiry(null, 1);
     this.#idle.set(shard, { appliedIndex, untilMs: first?.expiresMs ?? Infinity });
-    if (first === undefined || first.expiresMs > nowMs) return false;
+    if (first === undefined || first.expiresMs > nowMs) return [];
+    return (await state.trash.listByExpiry(null, trashItemsMax)).filter(({ expiresMs }) => expiresMs <= nowMs);
+  }
+
+  async #workOn(shard: Shard, due: readonly Expiry[]): Promise<void> {
+    const { views, clock } = this.#parts;
+    const { state } = shard;
+    const nowMs = clock.wallTime().sec * 1000;
     const byKeepMs = new Map<number, TrashId[]>();
-    const known = new Map<InodeNumber, number>();
-    const due = (await state.trash.listByExpiry(null, trashItemsMax)).filter(({ expiresMs }) => expiresMs <= nowMs);
-    const places = new WorkPlaces(this.#parts.views, (ino) => this.#parts.trash().lastNameOf(ino));
+    const known = new Map<InodeNumber, number | null>();
+    // A removed directory inside a trash directory is still there to ask.
+    const keepMsIn = async (directory: InodeNumber): Promise<number> =>
+      (await nearestSetting(views, directory, (at) => state.trash.keepMsOf.get(at), known)) ?? 0;
+    const places = new WorkPlaces(views, (ino) => this.#parts.trash().lastNameOf(ino));
     for (const { id, expiresMs } of due) {
       const isOver = expiresMs > 0 || (await isWork(shard, places, id));
-      const keepMs = isOver ? 0 : (state.trash.entry(id)?.keepMs ?? 0) || (await this.#keepMsIn(shard, id.parent, known));
+      const keepMs = isOver ? 0 : (state.trash.entry(id)?.keepMs ?? 0) || (await keepMsIn(id.parent));
       byKeepMs.set(keepMs, [...(byKeepMs.get(keepMs) ?? []), id]);
     }
     // The moment is rounded down to a second, and no entry may go early.
     for (const [keepMs, ids] of byKeepMs)
       await changeTrashIn(shard, keepMs === 0 ? { kind: "purge", ids } : { kind: "expire", ids, expiresMs: nowMs + 1000 + keepMs });
-    return due.length === trashItemsMax;
-  }
-
-  /** 0 outside all trash directories. A removed directory inside one is still there to ask. */
-  async #keepMsIn({ state }: Shard, directory: InodeNumber, known: Map<InodeNumber, number>): Promise<number> {
-    const way: InodeNumber[] = [];
-    let keepMs: number | undefined;
-    for (let at: InodeNumber | 0 = directory; at !== 0 && way.length < depthMax;) {
-      keepMs = known.get(at) ?? state.trash.keepMsOf.get(at);
-      if (keepMs !== undefined || at === rootInode) break;
-      way.push(at);
-      at = (await this.#parts.views.inode(live, at))?.parent ?? 0;
-    }
-    for (const ino of way) known.set(ino, keepMs ?? 0);
-    return keepMs ?? 0;
   }
 
   /** Drives that are away also make space short. That passes, and must not cost the trash. */
@@ -158,25 +155,25 @@ export class TrashPurger {
   async #purgeOldest(shard: Shard, wantedBytes: number): Promise<number> {
     const { trash } = shard.state;
     let bytes = 0;
-    let after: Expiry | null = null;
-    while (bytes < wantedBytes && trash.sums.heldBytes > 0 && !this.#isClosed) {
-      const page: Expiry[] = await trash.listByExpiry(after, trashItemsMax);
-      const ids: TrashId[] = [];
-      for (const { id, expiresMs } of page) {
-        const hold = trash.hold(id.ino);
-        // One without a time is the newest.
-        if (expiresMs === 0 || hold === null || hold.heldBytes === 0 || bytes >= wantedBytes) continue;
-        bytes += Math.ceil(hold.heldBytes / hold.entryCount);
-        ids.push(id);
-      }
-      if (ids.length > 0) await changeTrashIn(shard, { kind: "purge", ids });
-      if (page.length < trashItemsMax) break;
-      after = page.at(-1) ?? null;
-    }
+    await this.walk.run({
+      pages: pagesOf<Expiry>(trashItemsMax, (last) => trash.listByExpiry(last, trashItemsMax)),
+      isWanted: () => bytes < wantedBytes && trash.sums.heldBytes > 0,
+      step: async ({ items }) => {
+        const ids: TrashId[] = [];
+        for (const { id, expiresMs } of items) {
+          const hold = trash.hold(id.ino);
+          // One without a time is the newest.
+          if (expiresMs === 0 || hold === null || hold.heldBytes === 0 || bytes >= wantedBytes) continue;
+          bytes += Math.ceil(hold.heldBytes / hold.entryCount);
+          ids.push(id);
+        }
+        if (ids.length > 0) await changeTrashIn(shard, { kind: "purge", ids });
+      },
+    });
     return bytes;
   }
 
   close(): void {
-    this.#isClosed = true;
+    this.walk.close();
   }
 }

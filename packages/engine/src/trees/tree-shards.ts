@@ -12,6 +12,7 @@ import type { KvState, TableChange, Tree, TreeChange, Amount } from "@cfs/namesp
 import type { Shard } from "@cfs/replication";
 import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
+import { pagesOf } from "../walk/pages.ts";
 
 /** The next entries of a directory that has a walk. */
 export interface WalkPage {
@@ -45,10 +46,9 @@ export async function changeTreesIn(shard: Shard, change: TreeChange): Promise<v
 
 async function wholeTable(page: (after: InodeNumber | 0) => Promise<Tree[]>): Promise<Map<InodeNumber, Tree>> {
   const table = new Map<InodeNumber, Tree>();
-  for (let trees = await page(0); ; trees = await page(trees.at(-1)?.root ?? 0)) {
-    for (const tree of trees) table.set(tree.root, tree);
-    if (trees.length < pageTrees) return table;
-  }
+  for await (const { items } of pagesOf<Tree>(pageTrees, (last) => page(last?.root ?? 0)))
+    for (const tree of items) table.set(tree.root, tree);
+  return table;
 }
 
 export function tableOf(state: KvState): Promise<Map<InodeNumber, Tree>> {

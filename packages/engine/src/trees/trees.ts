@@ -13,6 +13,8 @@ import type { ServerLeases } from "../keep/server-leases.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Snapshots } from "../snapshots/snapshots.ts";
 import type { Views } from "../snapshots/views.ts";
+import type { Pages } from "../walk/pages.ts";
+import { Walk } from "../walk/walk.ts";
 import { changeTreesIn, tableOf, TreeShards } from "./tree-shards.ts";
 import type { WalkPage } from "./tree-shards.ts";
 
@@ -46,7 +48,7 @@ export class Trees {
   #turn = 0;
   /** The trees without a use that the worker has still to look at. */
   #visited: Iterator<Tree> | null = null;
-  #isClosed = false;
+  readonly walk: Walk = new Walk();
 
   constructor(parts: TreesParts) {
     this.#parts = parts;
@@ -170,9 +172,9 @@ export class Trees {
   async whenCounted(root: InodeNumber, onProgress?: (found: Amount) => void): Promise<void> {
     const { shards } = this.#parts;
     while (await this.#inTurn((table) => table.get(root)?.isCounted === false)) {
-      if (this.#isClosed) throw new CfsError("AGAIN", "the server stops", { details: { next: "try again" } });
+      if (this.walk.isClosed) throw new CfsError("AGAIN", "the server stops", { details: { next: "try again" } });
       shards.team.mustLast();
-      await this.#inTurn((table) => this.#walk(table));
+      await this.#takeTurns(1);
       onProgress?.(await this.usageOf(root));
     }
   }
@@ -201,18 +203,32 @@ export class Trees {
   /** A step of the worker. */
   async round(): Promise<void> {
     if (!this.wasEverUsed) return;
-    for (let count = 0; count < turnsMax && !this.#isClosed && (await this.#inTurn((table) => this.#walk(table)));) count++;
+    await this.#takeTurns(turnsMax);
     await this.#inTurn((table) => this.#dropIfGone(table));
   }
 
-  /** False when nothing was left to do. */
-  async #walk(table: ReadonlyMap<InodeNumber, Tree>): Promise<boolean> {
-    const pages = await this.#all.walks();
-    if (pages.length === 0) {
-      const counted = [...table.values()].filter(({ isCounted }) => !isCounted).slice(0, changedMax);
-      if (counted.length > 0) await this.#change(counted.map((tree) => ({ ...tree, isCounted: true })));
-      return counted.length > 0;
+  #takeTurns(pagesMax: number): Promise<boolean> {
+    return this.walk.run({
+      pages: this.#openWork(),
+      step: ({ pages, counted }) => (pages.length > 0 ? this.#adoptAll(pages) : this.#change(counted)),
+      inTurn: (work) => this.#inTurn(work),
+      pagesMax,
+    });
+  }
+
+  /** The next names of the directories that have a walk. Without any, all trees are counted. */
+  async *#openWork(): Pages<InodeNumber, { readonly pages: readonly WalkPage[]; readonly counted: readonly Tree[] }> {
+    for (;;) {
+      const pages = await this.#all.walks();
+      const ended = pages.length > 0 ? [] : [...(await this.#settled()).values()].filter(({ isCounted }) => !isCounted);
+      if (pages.length + ended.length === 0) return;
+      const counted = ended.slice(0, changedMax).map((tree) => ({ ...tree, isCounted: true }));
+      yield { items: pages.flatMap(({ inos }) => inos), pages, counted };
     }
+  }
+
+  async #adoptAll(pages: readonly WalkPage[]): Promise<void> {
+    const table = await this.#settled();
     for (const { directory, parent } of pages) {
       const tree = table.get(directory);
       if (tree === undefined || directory === rootInode || parent === 0) continue;
@@ -220,7 +236,6 @@ export class Trees {
       if (outer !== tree.outer) await this.#change([{ ...tree, outer }]);
     }
     await allEnded(pages.map((page) => this.#adopt(page)));
-    return true;
   }
 
   async #adopt({ directory, tree, round, inos, cookie }: WalkPage): Promise<void> {
@@ -252,6 +267,6 @@ export class Trees {
   }
 
   close(): void {
-    this.#isClosed = true;
+    this.walk.close();
   }
 }
