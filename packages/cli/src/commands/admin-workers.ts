@@ -1,6 +1,6 @@
 /** `cfs admin workers`: the background work of the servers. */
 import type { WorkerReport } from "@cfs/api";
-import { formatBytes, formatDuration, formatThroughput, shownText } from "@cfs/core";
+import { formatBytes, formatCount, formatDuration, formatThroughput, shownText } from "@cfs/core";
 import type { Command } from "commander";
 import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { exitCodes } from "../exit.ts";
@@ -13,12 +13,17 @@ interface WorkersFlags extends ServerFlags {
   readonly start?: string;
 }
 
-function progressText({ progress }: WorkerReport): string {
+function bytesText({ progress }: WorkerReport): string {
   if (progress === null) return "";
   const { doneBytes, remainingBytes, bytesPerSecond, remainingMs } = progress;
   if (remainingBytes === 0) return `${formatBytes(doneBytes)} done`;
   const pace = remainingMs === 0 ? "" : `, ${formatThroughput(bytesPerSecond)}, about ${formatDuration(remainingMs / 1000)}`;
   return `${formatBytes(doneBytes)} done, ${formatBytes(remainingBytes)} left${pace}`;
+}
+
+function progressText(worker: WorkerReport): string {
+  const walked = worker.walkedCount === 0 ? "" : `${formatCount(worker.walkedCount)} visited`;
+  return [walked, bytesText(worker)].filter((text) => text !== "").join(", ");
 }
 
 function printWorkers(workers: readonly WorkerReport[], ui: Ui): void {

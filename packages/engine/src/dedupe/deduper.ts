@@ -191,8 +191,4 @@ export class Deduper {
     const swaps = load.flatMap((chunk, at) => swapsTo(chunk, extents[at] ?? []));
     await commit(shard, { kind: "store", segment, fingerprints, swaps });
   }
-
-  close(): void {
-    this.walk.close();
-  }
 }

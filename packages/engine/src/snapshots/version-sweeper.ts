@@ -64,8 +64,4 @@ export class VersionSweeper {
     if (next === null) await changeSnapshotsIn(shard, { kind: "adopt", names: [] });
     else this.#adopting.set(shard, next);
   }
-
-  close(): void {
-    this.walk.close();
-  }
 }

@@ -172,8 +172,4 @@ export class TrashPurger {
     });
     return bytes;
   }
-
-  close(): void {
-    this.walk.close();
-  }
 }

@@ -11,6 +11,8 @@ test("a tree counts what is there, and follows writes", async () => {
   await trees.make(rootInode, "/", "quota");
   await trees.whenCounted(rootInode);
   expect((await trees.usageOf(rootInode)).inodes).toBe(301);
+  const { workers } = await bed.engine.workers.everywhere();
+  expect(workers.find(({ name }) => name === "trees")?.walkedCount).toBe(300);
   const [ino = rootInode] = files;
   await bed.write({ ino, offsetBytes: 0, lengthBytes: 1 << 20 });
   expect((await trees.usageOf(rootInode)).bytes).toBe(1 << 20);

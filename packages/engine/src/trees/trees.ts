@@ -265,8 +265,4 @@ export class Trees {
     if (table.get(root)?.reduce !== undefined && (await this.#parts.snapshots.canRestore(root))) return;
     if ((await this.#all.usage([root])).inodes === 0 && this.nestedIn(root).length === 1) await this.#change([], [root]);
   }
-
-  close(): void {
-    this.walk.close();
-  }
 }

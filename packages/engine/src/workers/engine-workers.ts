@@ -46,12 +46,14 @@ function addHistoryWorkers(add: Add, features: Features, { versionSweeper }: Seg
       task: "locks new files, and ends the locks whose date has come",
       intervalMs: 500,
       step: () => keep.retentionStep(),
+      walk: keep.retention.walk,
       close: async () => keep.close(),
     }),
     caches: add("caches", {
       task: "removes files from cache directories, by age and by last use",
       intervalMs: 500,
       step: () => keep.cacheStep(),
+      walk: keep.caches.walk,
       close: async () => keep.close(),
     }),
     feed: add("feed", {
@@ -67,7 +69,7 @@ function addHistoryWorkers(add: Add, features: Features, { versionSweeper }: Seg
         await trashPurger.round();
         if (team.isCoordinator) await trash.followPaths();
       },
-      close: async () => trashPurger.close(),
+      walk: trashPurger.walk,
     }),
     scheduler: add("scheduler", {
       task: "makes and deletes the snapshots of schedules",
@@ -82,12 +84,13 @@ function addHistoryWorkers(add: Add, features: Features, { versionSweeper }: Seg
         if (team.isCoordinator) await snapshots.dropVoidCuts();
         await versionSweeper.round();
       },
-      close: async () => versionSweeper.close(),
+      walk: versionSweeper.walk,
     }),
     trimmer: add("trimmer", {
       task: "counts what snapshots hold, and frees what lies outside them",
       intervalMs: 2_000,
       step: () => heldSpace.passIfDue(),
+      walk: heldSpace.walk,
       close: () => heldSpace.close(),
     }),
   };
@@ -100,7 +103,7 @@ function addTreeWorkers(add: Add, { team, savings, quotas, trees }: Features, { 
       intervalMs: 500,
       step: () => deduper.step(),
       progress: () => ({ doneBytes: deduper.bytesExamined, remainingBytes: deduper.waitingBytes }),
-      close: async () => deduper.close(),
+      walk: deduper.walk,
     }),
     recompressor: add("recompressor", {
       task: "stores old data with zstd, and similar chunks as deltas",
@@ -125,7 +128,7 @@ function addTreeWorkers(add: Add, { team, savings, quotas, trees }: Features, { 
       task: "counts the directories that have a quota or another setting",
       intervalMs: 250,
       step: () => (team.isCoordinator ? trees.round().then(() => quotas.countOwners()) : "done"),
-      close: async () => trees.close(),
+      walk: trees.walk,
     }),
   };
 }

@@ -4,6 +4,7 @@
 import type { WorkerReport } from "@cfs/api";
 import { BackOff, CfsError, isDefect, Periodic, progressOf } from "@cfs/core";
 import type { Clock, Logger, PeriodicWork, Progress } from "@cfs/core";
+import type { Walk } from "../walk/walk.ts";
 import type { WorkerGuard } from "./worker-guard.ts";
 
 export interface WorkerParts {
@@ -25,6 +26,8 @@ export interface WorkerPlan {
   readonly needsAllShards?: false;
   /** Since the epoch began. Absent where the work has no size. */
   readonly progress?: () => Pick<Progress, "doneBytes" | "remainingBytes">;
+  /** The worker reports its progress, and closes it. */
+  readonly walk?: Walk;
   /** True while failures have a cause that the log has told already. */
   readonly isQuiet?: () => boolean;
   /** Makes work that is under way end soon, and resolves when it has. */
@@ -126,6 +129,7 @@ export class Worker {
       state: defect !== undefined ? "WORKER_STOPPED" : this.#isFailing ? "WORKER_FAILING" : activity,
       // A stopped worker does not count what waits for it.
       progress: this.#plan.progress === undefined || defect !== undefined ? null : { ...progress, remainingMs: remainingMs ?? 0 },
+      walkedCount: this.#plan.walk?.doneCount ?? 0,
       failures: this.#failureCount,
       lastError: defect ?? this.#last?.error ?? "",
       lastErrorMs: defect === undefined ? (this.#last?.timeMs ?? 0) : 0,
@@ -134,6 +138,7 @@ export class Worker {
 
   async close(): Promise<void> {
     this.isClosed = true;
+    this.#plan.walk?.close();
     await Promise.all([this.#steps.close(), this.#plan.close?.()]);
   }
 }
