@@ -2,7 +2,7 @@
 import type { CacheInfo, CacheListReply } from "@cfs/api";
 import { formatBytes, formatCount, formatDuration } from "@cfs/core";
 import type { Command } from "commander";
-import { serverOption, withAdmin } from "../admin/admin-client.ts";
+import { withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
@@ -31,10 +31,7 @@ function printList({ caches }: CacheListReply, ui: Ui): void {
     formatCount(evictedCount),
     path,
   ]);
-  ui.table(
-    ["ttl", "size", "used", "files", "expired", "evicted", "directory"].map((title) => ({ title })),
-    rows,
-  );
+  ui.table(["ttl", "size", "used", "files", "expired", "evicted", "directory"], rows);
 }
 
 async function runSet(text: string, { ttl, size, ...flags }: SetFlags, ui: Ui): Promise<void> {
@@ -56,25 +53,21 @@ export function adminCacheCommand(ui: Ui): Command {
     .argument("<path>", clusterPathHelp)
     .option("--ttl <duration>", "delete a file so long after its last change: from 1s to 3650d, or none", flag(orNoLimit(parseDuration)))
     .option("--size <size>", "above this, delete the files that were not used for longest: from 1M, or none", flag(orNoLimit(parseSize)))
-    .addOption(serverOption())
     .action((path: string, flags: SetFlags) => runSet(path, flags, ui));
   const list = newCommand({
     name: "list",
     description: "list the cache directories with their limits and their use",
     examples: [["cfs admin cache list", "the figures are those of the last pass through each"]],
-  })
-    .addOption(serverOption())
-    .action(async ({ server }: ServerFlags) => {
-      const reply = await insist(() => withAdmin(server, ui, (admin) => admin.cacheList()));
-      ui.result(reply, () => printList(reply, ui));
-    });
+  }).action(async ({ server }: ServerFlags) => {
+    const reply = await insist(() => withAdmin(server, ui, (admin) => admin.cacheList()));
+    ui.result(reply, () => printList(reply, ui));
+  });
   const remove = newCommand({
     name: "remove",
     description: "make an empty cache an ordinary directory again",
     examples: [["cfs admin cache remove /kv", "delete all that is in it first"]],
   })
     .argument("<path>", clusterPathHelp)
-    .addOption(serverOption())
     .action(async (text: string, flags: ServerFlags) => {
       const { server, path } = await clusterPath(text, flags.server);
       const reply = await insist(() => withAdmin(server, ui, (admin) => admin.cacheRemove({ path })));

@@ -47,7 +47,7 @@ async function idOf(kind: "user" | "group", text: string | undefined, ui: Ui): P
 
 /** A path that leads to no directory is an error, and not an empty list. */
 async function filterOf(text: string | undefined, flags: FindFlags, tests: readonly Test[], ui: Ui): Promise<Filter> {
-  const { server, path } = text === undefined ? { server: flags.server, path: "/" } : await clusterPath(text, flags.server);
+  const { server, path } = await clusterPath(text, flags.server);
   const request = { path, limit: 1, fresh: flags.fresh === true };
   if (path !== "/") await withAdmin(server, ui, (admin) => askIndex(ui, () => admin.indexUsers(request)));
   const all: Test[] = [

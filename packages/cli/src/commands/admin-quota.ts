@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Quota, QuotaTarget, QuotaValue } from "@cfs/api";
 import type { Command } from "commander";
-import { serverOption, withAdmin } from "../admin/admin-client.ts";
+import { withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
@@ -96,7 +96,6 @@ function withTarget<Flags extends TargetFlags>(command: Command, run: (flags: Fl
     .option("--path <path>", "the same as the argument")
     .option("--user <user>", "a name or a number")
     .option("--group <group>", "a name or a number")
-    .addOption(serverOption())
     .action((path: string | undefined) => {
       const flags = command.opts<Flags>();
       if (path !== undefined && flags.path !== undefined) throw new UsageError(oneTarget);

@@ -8,7 +8,8 @@ import type { AdminClient, ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { exitCodes } from "../exit.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
-import { flag, formatServers, parseDuration, parsePath, UsageError, within } from "../input/parse.ts";
+import { flag, parseDuration, parsePath, UsageError, within } from "../input/parse.ts";
+import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
@@ -60,7 +61,7 @@ function printSavings({ logicalBytes, storedBytes, ...saved }: ReduceSavings, ui
     `${((100 * bytes) / (logicalBytes || 1)).toFixed(1)} %`,
   ];
   ui.table(
-    [{ title: "" }, { title: "", align: "right" }, { title: "", align: "right" }],
+    ["", right(""), right("")],
     [
       row("file data", logicalBytes),
       row("saved by dedupe", saved.dedupeSavedBytes),
@@ -112,7 +113,7 @@ async function counted(admin: AdminClient, path: string, ui: Ui): Promise<Reduce
 }
 
 async function runStatus(text: string | undefined, flags: StatusFlags, ui: Ui): Promise<void> {
-  const { server, path } = text === undefined ? { server: flags.server, path: "/" } : await clusterPath(text, flags.server);
+  const { server, path } = await clusterPath(text, flags.server);
   const [list, { directory, savings }] = await withAdmin(server, ui, async (admin) => {
     // Before its first message, a count checks the path and has the mounts send their changes.
     const first = admin.reduceStatus({ path });
@@ -138,7 +139,7 @@ async function runStatus(text: string | undefined, flags: StatusFlags, ui: Ui): 
 
 async function runEstimate(path: string, { server }: ServerFlags, ui: Ui, ended: Ended): Promise<void> {
   const { estimate } = await import("../reduce/estimate.ts");
-  const result = await estimate(path, formatServers(server), ui);
+  const result = await estimate(path, server, ui);
   if (result.unreadableCount > 0) ended.exitCode = exitCodes.failed;
   ui.result(result, () => {
     ui.print(`${result.path}: ${formatCount(result.fileCount)} files, with --dedupe on --compress zstd`);
@@ -155,7 +156,6 @@ function removeCommand(ui: Ui): Command {
     examples: [["cfs admin reduce remove /backup", "data that is reduced stays so"]],
   })
     .argument("<path>", clusterPathHelp)
-    .addOption(serverOption())
     .action((path: string, flags: ServerFlags) => runSet(path, { ...flags, dedupe: "inherit", compress: "inherit" }, ui));
 }
 
@@ -177,7 +177,6 @@ export function adminReduceCommand(ui: Ui, ended: Ended): Command {
       flag(oneOf(["lz4", "zstd", "inherit"], "a compression")),
     )
     .option("--after <duration>", "the age at which data gets zstd: from 0 to 3650d; at first 1d", flag(parseAge))
-    .addOption(serverOption())
     .action((path: string, flags: SetFlags) => runSet(path, flags, ui));
   const status = newCommand({
     name: "status",
@@ -189,7 +188,6 @@ export function adminReduceCommand(ui: Ui, ended: Ended): Command {
   })
     .argument("[path]", clusterPathHelp)
     .option("--wait", "first wait until all data that is old enough has been reduced")
-    .addOption(serverOption())
     .action((path: string | undefined, flags: StatusFlags) => runStatus(path, flags, ui));
   const estimate = newCommand({
     name: "estimate",

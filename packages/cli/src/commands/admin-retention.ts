@@ -3,7 +3,7 @@ import type { RetentionDefaultInfo, RetentionHoldRequest, RetentionInfo, Retenti
 import { formatCount, formatDuration, shownMoment } from "@cfs/core";
 import { Option } from "commander";
 import type { Command } from "commander";
-import { serverOption, withAdmin } from "../admin/admin-client.ts";
+import { withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
@@ -50,7 +50,7 @@ function printInfo(info: RetentionInfo, ui: Ui): void {
 function printList({ defaults, snapshots, lockedCount, heldCount, waitingCount }: RetentionListReply, ui: Ui): void {
   const rows = defaults.map(({ path, keepMs, afterMs }) => [formatDuration(keepMs / 1000), formatDuration(afterMs / 1000), path]);
   if (rows.length === 0) ui.print("no directory locks its new files; to set one: cfs admin retention set PATH --for 7y");
-  else ui.table([{ title: "locks for" }, { title: "after" }, { title: "directory" }], rows);
+  else ui.table(["locks for", "after", "directory"], rows);
   for (const info of snapshots) ui.print(`the snapshot ${info.snapshot} of ${info.path} ${lockText(info)}`);
   ui.print(
     `locked files: ${formatCount(lockedCount)}; with a legal hold: ${formatCount(heldCount)}; waiting: ${formatCount(waitingCount)}`,
@@ -72,7 +72,7 @@ async function runSet(text: string | undefined, flags: SetFlags, ui: Ui): Promis
 }
 
 function withTarget(command: Command): Command {
-  return command.argument("[path]", clusterPathHelp).option("--snapshot <name>", "a snapshot instead of a path").addOption(serverOption());
+  return command.argument("[path]", clusterPathHelp).option("--snapshot <name>", "a snapshot instead of a path");
 }
 
 function targetCommands(ui: Ui): Command[] {
@@ -119,7 +119,6 @@ export function adminRetentionCommand(ui: Ui): Command {
     examples: [["cfs admin retention remove /records", "locked files keep their dates"]],
   })
     .argument("<path>", clusterPathHelp)
-    .addOption(serverOption())
     .action(async (text: string, flags: ServerFlags) => {
       const { server, path } = await clusterPath(text, flags.server);
       printInfo(await insist(() => withAdmin(server, ui, (admin) => admin.retentionRemove({ path }))), ui);
@@ -128,9 +127,7 @@ export function adminRetentionCommand(ui: Ui): Command {
     name: "list",
     description: "list the defaults of directories and the locked snapshots, and count the locked files",
     examples: [["cfs admin retention list", "for one file, see cfs admin retention show"]],
-  })
-    .addOption(serverOption())
-    .action((flags: ServerFlags) => runList(flags, ui));
+  }).action((flags: ServerFlags) => runList(flags, ui));
   const group = newCommand({
     name: "retention",
     description: "lock files and snapshots until a date, also against root",

@@ -4,7 +4,7 @@
 import type { PathChange } from "@cfs/api";
 import { formatCount, snapshotName } from "@cfs/core";
 import type { Command } from "commander";
-import { serverOption, withAdmin } from "../admin/admin-client.ts";
+import { withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { flag } from "../input/parse.ts";
 import type { Style, Ui } from "../output/output.ts";
@@ -54,6 +54,5 @@ export function snapshotDiffCommand(ui: Ui): Command {
   })
     .argument("<from>", "a snapshot", flag(snapshotName))
     .argument("[to]", "another snapshot that shows the same directory (default: the present)", flag(snapshotName))
-    .addOption(serverOption())
     .action((from: string, to: string | undefined, flags: ServerFlags) => runDiff(from, to ?? "", flags, ui));
 }

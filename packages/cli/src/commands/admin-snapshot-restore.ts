@@ -10,7 +10,7 @@ import type { ApplyProgress, ApplyResult } from "@cfs/client";
 import { CfsError, formatBytes, formatCount, mountName, nameByTime, shellWord, shownText, silentLogger, snapshotName } from "@cfs/core";
 import type { Logger, Name } from "@cfs/core";
 import type { Command } from "commander";
-import { defaultServer, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { defaultServer, withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { certificateHome } from "../admin/certificate-home.ts";
 import { insist, insistOnRepeatable } from "../admin/insist.ts";
@@ -194,6 +194,5 @@ export function snapshotRestoreCommand(ui: Ui, ended: Ended): Command {
     .option("--to <path>", `a new or empty directory: ${clusterPathHelp}`)
     .option("--yes", "do not ask before a restore in place")
     .option("--from-s3", "fetch the data of the restored files from the S3 tier; otherwise the first read does")
-    .addOption(serverOption())
     .action((name: string, flags: RestoreFlags) => runRestore(name, flags, ui, ended));
 }

@@ -3,12 +3,13 @@ import type { ScheduleInfo } from "@cfs/api";
 import { formatDuration, shownMoment } from "@cfs/core";
 import { Option } from "commander";
 import type { Command } from "commander";
-import { serverOption, withAdmin } from "../admin/admin-client.ts";
+import { withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist, insistOnRepeatable } from "../admin/insist.ts";
 import { exitCodes } from "../exit.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
 import { countBetween, flag, orNone, parseDuration, UsageError } from "../input/parse.ts";
+import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
@@ -25,9 +26,8 @@ const keepMax = 1_999;
 
 function printSchedules(schedules: readonly ScheduleInfo[], ui: Ui): void {
   if (schedules.length === 0) return ui.print("there are no schedules; to set one: cfs admin snapshot schedule PATH --every 1h --keep 24");
-  const right = (title: string) => ({ title, align: "right" as const });
   ui.table(
-    [{ title: "every" }, right("keep"), right("daily"), right("has"), { title: "newest" }, { title: "directory" }],
+    ["every", right("keep"), right("daily"), right("has"), "newest", "directory"],
     schedules.map(({ everyMs, keepCount, keepDailyCount, snapshotCount, lastMs, path }) => [
       formatDuration(everyMs / 1000),
       ...[keepCount, keepDailyCount, snapshotCount].map(String),
@@ -89,7 +89,6 @@ export function snapshotScheduleCommand(ui: Ui, ended: Ended): Command {
     .option("--keep-daily <count>", "the first one of each of so many days stays too (default: 0)", flag(orNone(countBetween(0, keepMax))))
     .addOption(new Option("--list", "show all schedules").conflicts([...rule, "remove"]))
     .addOption(new Option("--remove", "end the schedule of this directory").conflicts(rule))
-    .addOption(serverOption())
     .allowExcessArguments()
     .action((_path: unknown, given: ScheduleFlags, { args }: Command) => {
       const { path, flags } = withVerb(args, given);

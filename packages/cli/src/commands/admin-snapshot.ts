@@ -2,12 +2,13 @@
 import type { SnapshotCreateReply, SnapshotInfo, SnapshotListReply } from "@cfs/api";
 import { formatBytes, mountName, nameByTime, shownMoment, snapshotName } from "@cfs/core";
 import type { Command } from "commander";
-import { serverOption, withAdmin } from "../admin/admin-client.ts";
+import { withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist, insistOnRepeatable } from "../admin/insist.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
 import { flag } from "../input/parse.ts";
 import type { ServerAddress } from "../input/parse.ts";
+import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { snapshotDiffCommand } from "./admin-snapshot-diff.ts";
@@ -58,14 +59,7 @@ async function runList({ server }: ServerFlags, ui: Ui): Promise<void> {
   ];
   ui.result(reply, () => {
     if (reply.snapshots.length === 0) return ui.print("there are no snapshots; to make one: cfs admin snapshot create PATH");
-    const columns = [
-      { title: "name" },
-      { title: "made" },
-      { title: "by" },
-      { title: "only here", align: "right" },
-      ...(hasBucket ? [{ title: "only in the bucket", align: "right" } as const] : []),
-      { title: "directory" },
-    ] as const;
+    const columns = ["name", "made", "by", right("only here"), ...(hasBucket ? [right("only in the bucket")] : []), "directory"] as const;
     ui.table(columns, reply.snapshots.map(rowOf));
     ui.print(`only snapshots hold ${formatBytes(reply.heldBytes)}${reply.isCurrent ? "" : " at the last count; a new one is under way"}`);
   });
@@ -89,22 +83,18 @@ export function adminSnapshotCommand(ui: Ui, ended: Ended): Command {
   })
     .argument("<path>", clusterPathHelp)
     .option("--name <name>", "up to 128 of A-Z a-z 0-9 . _ - (default: the time in UTC)", flag(snapshotName))
-    .addOption(serverOption())
     .action((path: string, flags: CreateFlags) => runCreate(path, flags, ui));
   const list = newCommand({
     name: "list",
     description: "show the snapshots, and the space that only they hold",
     examples: [["cfs admin snapshot list", '"only here" is what the deletion of that snapshot frees']],
-  })
-    .addOption(serverOption())
-    .action((flags: ServerFlags) => runList(flags, ui));
+  }).action((flags: ServerFlags) => runList(flags, ui));
   const remove = newCommand({
     name: "delete",
     description: "delete a snapshot; this also works on full drives",
     examples: [["cfs admin snapshot delete weekly", "its space comes back in the background"]],
   })
     .argument("<name>", "the snapshot", flag(snapshotName))
-    .addOption(serverOption())
     .action((name: string, flags: ServerFlags) => runDelete(name, flags, ui));
   return newCommand({
     name: "snapshot",

@@ -2,7 +2,7 @@
 import type { TrashReply } from "@cfs/api";
 import { formatBytes, formatCount, formatDuration } from "@cfs/core";
 import type { Command } from "commander";
-import { serverOption, withAdmin } from "../admin/admin-client.ts";
+import { withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
@@ -26,7 +26,7 @@ async function runSet(text: string, flags: ServerFlags, keepMs: number, ui: Ui):
 function printTrash({ directories, entryCount, heldBytes }: TrashReply, ui: Ui): void {
   const rows = directories.map(({ path, keepMs }) => [formatDuration(keepMs / 1000), path]);
   if (rows.length === 0) ui.print("no directory has a trash; to set one: cfs admin trash set PATH --keep 7d");
-  else ui.table([{ title: "keeps for" }, { title: "directory" }], rows);
+  else ui.table(["keeps for", "directory"], rows);
   ui.print(`entries: ${formatCount(entryCount)}; a purge frees at most ${formatBytes(heldBytes)}`);
 }
 
@@ -38,7 +38,6 @@ export function adminTrashCommand(ui: Ui): Command {
   })
     .argument("<path>", clusterPathHelp)
     .requiredOption("--keep <duration>", "for how long, from 1s to 3650d; shorter when space runs out", flag(parseKeep))
-    .addOption(serverOption())
     .action((path: string, flags: ServerFlags & { readonly keep: number }) => runSet(path, flags, flags.keep, ui));
   const off = newCommand({
     name: "off",
@@ -46,18 +45,15 @@ export function adminTrashCommand(ui: Ui): Command {
     examples: [["cfs admin trash off /data", "what the trash has stays until its time is over"]],
   })
     .argument("<path>", clusterPathHelp)
-    .addOption(serverOption())
     .action((path: string, flags: ServerFlags) => runSet(path, flags, 0, ui));
   const show = newCommand({
     name: "show",
     description: "show the directories that have a trash, and the space that it holds",
     examples: [["cfs admin trash show", "for the files, see cfs trash list"]],
-  })
-    .addOption(serverOption())
-    .action(async ({ server }: ServerFlags) => {
-      const reply = await insist(() => withAdmin(server, ui, (admin) => admin.trashShow()));
-      ui.result(reply, () => printTrash(reply, ui));
-    });
+  }).action(async ({ server }: ServerFlags) => {
+    const reply = await insist(() => withAdmin(server, ui, (admin) => admin.trashShow()));
+    ui.result(reply, () => printTrash(reply, ui));
+  });
   return newCommand({
     name: "trash",
     description: "keep deleted files for a while",

@@ -4,8 +4,10 @@ import type { ApplyProgress, ApplyResult } from "@cfs/client";
 import { formatBytes } from "@cfs/core";
 import { callMount } from "@cfs/mount";
 import type { Command } from "commander";
-import { pathInMount } from "../input/cluster-path.ts";
-import { flag, parsePath, UsageError } from "../input/parse.ts";
+import { serverOption } from "../admin/admin-client.ts";
+import type { ServerFlags } from "../admin/admin-client.ts";
+import { clusterPathHelp, localPath, notInMount, pathInMount } from "../input/cluster-path.ts";
+import { UsageError } from "../input/parse.ts";
 import { CopyBars, entriesText, reportProblems } from "../output/copy-report.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
@@ -13,7 +15,7 @@ import { newCommand } from "./command.ts";
 
 async function runClone(source: string, target: string, ui: Ui, ended: Ended): Promise<void> {
   const from = await pathInMount(source);
-  if (from === null) throw new UsageError(`${source} is not in a cfs mount`, "only files of cfs can share their data; use cp -a");
+  if (from === null) throw notInMount(source);
   // A symbolic link with the name of the target is not followed.
   const above = await pathInMount(dirname(resolve(target)));
   if (above?.mount.mountpoint !== from.mount.mountpoint)
@@ -41,7 +43,10 @@ export function cloneCommand(ui: Ui, ended: Ended): Command {
       ["cfs clone data/.snapshots/weekly/src data/src-old", "gets a directory back from a snapshot"],
     ],
   })
-    .argument("<source>", "a file or directory in a cfs mount", flag(parsePath))
-    .argument("<target>", "the name of the copy in the same mount; a directory may exist if it is empty", flag(parsePath))
-    .action((source: string, target: string) => runClone(source, target, ui, ended));
+    .argument("<source>", `a file or directory: ${clusterPathHelp}`)
+    .argument("<target>", "the name of the copy in the same mount; a directory may exist if it is empty")
+    .addOption(serverOption())
+    .action(async (source: string, target: string, { server }: ServerFlags) =>
+      runClone(await localPath(source, server), await localPath(target, server), ui, ended),
+    );
 }

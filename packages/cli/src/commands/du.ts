@@ -9,7 +9,6 @@ import { askIndex, noteAge, withIndexFlags } from "../catalog/ask-index.ts";
 import type { IndexFlags } from "../catalog/ask-index.ts";
 import { describeFailure, exitCodes } from "../exit.ts";
 import { clusterPath, clusterPathHelp, pathInMount } from "../input/cluster-path.ts";
-import type { ClusterPath } from "../input/cluster-path.ts";
 import { countBetween, flag, orNoLimit, parsePath } from "../input/parse.ts";
 import { right } from "../output/output.ts";
 import type { Column, Ui } from "../output/output.ts";
@@ -28,9 +27,6 @@ function cellsOf({ allocatedBytes, storedBytes, files, directories }: FileSums, 
   const share = total.allocatedBytes === 0 ? "" : `${Math.round((100 * allocatedBytes) / total.allocatedBytes)} %`;
   return [formatBytes(allocatedBytes), share, formatBytes(storedBytes), formatCount(files), formatCount(directories)];
 }
-
-const placeOf = async (text: string | undefined, { server }: IndexFlags): Promise<ClusterPath> =>
-  text === undefined ? { server, path: "/" } : clusterPath(text, server);
 
 interface Usage {
   readonly path: string;
@@ -84,7 +80,7 @@ async function withDominant(
 }
 
 async function runTopDirs(text: string | undefined, flags: SumFlags, mayDescend: boolean, ui: Ui): Promise<void> {
-  const { server, path } = await placeOf(text, flags);
+  const { server, path } = await clusterPath(text, flags.server);
   const request = { path, depth: flags.depth ?? 1, limit: flags.limit, fresh: flags.fresh === true };
   const reply = await withAdmin(server, ui, async (admin) => {
     const top = await askIndex(ui, () => admin.indexUsage(request));
@@ -142,7 +138,7 @@ async function runDu(texts: readonly string[], flags: SumFlags, ui: Ui, ended: E
 }
 
 async function runTopUsers(text: string | undefined, flags: SumFlags, ui: Ui): Promise<void> {
-  const { server, path } = await placeOf(text, flags);
+  const { server, path } = await clusterPath(text, flags.server);
   const request = { path, limit: flags.limit, fresh: flags.fresh === true };
   const reply = await withAdmin(server, ui, (admin) => askIndex(ui, () => admin.indexUsers(request)));
   const { users, total } = reply;

@@ -3,16 +3,17 @@ import { resolve } from "node:path";
 import type { Quota } from "@cfs/api";
 import { callMount } from "@cfs/mount";
 import type { Command } from "commander";
-import { pathInMount } from "../input/cluster-path.ts";
-import { parsePath, UsageError } from "../input/parse.ts";
+import { serverOption } from "../admin/admin-client.ts";
+import type { ServerFlags } from "../admin/admin-client.ts";
+import { clusterPathHelp, localPath, notInMount, pathInMount } from "../input/cluster-path.ts";
 import type { Ui } from "../output/output.ts";
 import { showQuotas } from "../output/quota-table.ts";
 import { newCommand } from "./command.ts";
 
-export async function runQuota(text: string, ui: Ui): Promise<void> {
-  const local = resolve(parsePath(text));
+async function runQuota(text: string, { server }: ServerFlags, ui: Ui): Promise<void> {
+  const local = resolve(await localPath(text, server));
   const place = await pathInMount(local);
-  if (place === null) throw new UsageError(`${local} is not in a cfs mount; name a path in one`);
+  if (place === null) throw notInMount(local);
   const reply = await callMount<{ quotas: Quota[] }>(place.mount, { method: "quota", args: { path: place.path } }, ui);
   if (reply.quotas.length > 0) await showQuotas(reply, reply.quotas, ui);
   else ui.result(reply, () => ui.print("no quota limits you here"));
@@ -24,6 +25,7 @@ export function quotaCommand(ui: Ui): Command {
     description: "show the quotas of a directory, of you and of your groups",
     examples: [["cfs quota /mnt/cfs/projects/a", "what limits your files there"]],
   })
-    .argument("[path]", "a path inside a cfs mount", ".")
-    .action((path: string) => runQuota(path, ui));
+    .argument("[path]", clusterPathHelp, ".")
+    .addOption(serverOption())
+    .action((path: string, flags: ServerFlags) => runQuota(path, flags, ui));
 }

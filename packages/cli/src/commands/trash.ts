@@ -5,7 +5,9 @@ import type { MountEntry } from "@cfs/core";
 import { callMount } from "@cfs/mount";
 import type { Restored, TrashItem, TrashListed, TrashProgress, TrashTotals } from "@cfs/mount";
 import { type Command, Option } from "commander";
-import { localPaths, pathInMount } from "../input/cluster-path.ts";
+import { serverOption } from "../admin/admin-client.ts";
+import type { ServerFlags } from "../admin/admin-client.ts";
+import { clusterPathHelp, localPath, localPaths, notInMount, pathInMount } from "../input/cluster-path.ts";
 import { confirm } from "../input/confirm.ts";
 import { flag, orNoLimit, parsePath, parseSince, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
@@ -15,15 +17,19 @@ import type { TrashRow } from "../output/trash-rows.ts";
 import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
 
-interface RestoreFlags {
+interface RestoreFlags extends ServerFlags {
   readonly to?: string;
   readonly id?: string;
   readonly since?: number;
 }
 
-interface ListFlags {
+interface ListFlags extends ServerFlags {
   readonly limit: number;
   readonly all?: true;
+}
+
+interface EmptyFlags extends ServerFlags {
+  readonly yes?: true;
 }
 
 interface Place {
@@ -33,11 +39,11 @@ interface Place {
 }
 
 /** The path need not exist. Inside a mount, its last name is no link to follow. */
-async function placeIn(text: string): Promise<Place> {
-  const local = resolve(parsePath(text));
+async function placeIn(text: string, { server }: ServerFlags): Promise<Place> {
+  const local = resolve(await localPath(text, server));
   const above = placeOf(dirname(local)).mount === null ? null : await pathInMount(dirname(local));
   const place = above === null ? await pathInMount(local) : { ...above, path: join(above.path, basename(local)) };
-  if (place === null) throw new UsageError(`${local} is not in a cfs mount; name a path in one`);
+  if (place === null) throw notInMount(local);
   return place;
 }
 
@@ -69,8 +75,8 @@ function printRows(rows: readonly TrashRow<TrashItem>[], localOf: (path: string)
   ui.table(columns, rows.toReversed().map(cellsOf));
 }
 
-async function runList(text: string, { limit, all }: ListFlags, ui: Ui): Promise<void> {
-  const place = await placeIn(text);
+async function runList(text: string, { limit, all, ...flags }: ListFlags, ui: Ui): Promise<void> {
+  const place = await placeIn(text, flags);
   const localOf = localPaths(place.mount);
   const keptMax = all || ui.isJson ? limit : Math.max(limit, gatheredMax);
   let items: TrashItem[] = [];
@@ -98,8 +104,8 @@ async function withProgress<Result>(mount: MountEntry, request: { method: string
 }
 
 async function runRestore(text: string, flags: RestoreFlags, ui: Ui, ended: Ended): Promise<void> {
-  const { mount, path } = await placeIn(text);
-  const target = flags.to === undefined ? null : await placeIn(flags.to);
+  const { mount, path } = await placeIn(text, flags);
+  const target = flags.to === undefined ? null : await placeIn(flags.to, flags);
   if (target !== null && target.mount.mountpoint !== mount.mountpoint) throw new UsageError(`--to must be a path in ${mount.mountpoint}`);
   const sinceSec = flags.since === undefined ? null : Math.floor(flags.since / 1000);
   const args = { path, to: target?.path, id: flags.id, sinceSec };
@@ -128,9 +134,12 @@ async function askToEmpty(place: Place, ui: Ui): Promise<void> {
   else if (ofOthers !== "") throw new UsageError(`this would purge ${what}`, "add --yes");
 }
 
-async function runEmpty(text: string, isAgreed: boolean, ui: Ui): Promise<void> {
-  const { mount, path } = await placeIn(text);
-  if (!isAgreed) await askToEmpty({ mount, path }, ui);
+async function runEmpty(text: string, flags: EmptyFlags, ui: Ui): Promise<void> {
+  const { mount, path } = await placeIn(text, flags);
+  // A script that meant a directory of this machine must not purge one of the cluster.
+  if (!flags.yes && !process.stdin.isTTY && placeOf(parsePath(text)).mount === null)
+    throw new UsageError(`${text} is not in a cfs mount, so it means ${localPaths(mount)(path)}`, "to purge there, add --yes");
+  if (!flags.yes) await askToEmpty({ mount, path }, ui);
   const totals = await withProgress<TrashTotals>(mount, { method: "trashEmpty", args: { path } }, "emptying", ui);
   ui.result(totals, () => {
     ui.print(`purged ${entriesText(totals.count)}; at most ${formatBytes(totals.heldBytes)} come back in the background`);
@@ -139,7 +148,7 @@ async function runEmpty(text: string, isAgreed: boolean, ui: Ui): Promise<void> 
 }
 
 export function trashCommand(ui: Ui, ended: Ended): Command {
-  const pathHelp = "only what was at or below this path in a cfs mount";
+  const pathHelp = `only what was at or below it: ${clusterPathHelp}`;
   const limit = new Option("--limit <count>", "show the newest so many, up to 1000000").argParser(
     flag(orNoLimit(countBetween(1, 1_000_000), 1_000_000)),
   );
@@ -151,6 +160,7 @@ export function trashCommand(ui: Ui, ended: Ended): Command {
     .argument("[path]", pathHelp, ".")
     .addOption(limit.default(1_000))
     .option("--all", "show each entry of a deleted tree, as --json does")
+    .addOption(serverOption())
     .action((path: string, flags: ListFlags) => runList(path, flags, ui));
   const restore = newCommand({
     name: "restore",
@@ -160,7 +170,7 @@ export function trashCommand(ui: Ui, ended: Ended): Command {
       ["cfs trash restore notes.txt --to notes.old", "when the name exists again"],
     ],
   })
-    .argument("<path>", "the path that it had in a cfs mount")
+    .argument("<path>", `where it was: ${clusterPathHelp}`)
     .option("--to <path>", "its new path, in the same mount")
     .option("--id <id>", "this entry of cfs trash list (default: the newest of the path)")
     .option(
@@ -168,6 +178,7 @@ export function trashCommand(ui: Ui, ended: Ended): Command {
       "in a directory, all that was deleted since then, such as 2h or a moment (default: what was deleted together)",
       flag(parseSince),
     )
+    .addOption(serverOption())
     .action((path: string, flags: RestoreFlags) => runRestore(path, flags, ui, ended));
   const empty = newCommand({
     name: "empty",
@@ -176,7 +187,8 @@ export function trashCommand(ui: Ui, ended: Ended): Command {
   })
     .argument("[path]", pathHelp, ".")
     .option("--yes", "do not ask; without a terminal, root needs it to purge files of other users")
-    .action((path: string, flags: { readonly yes?: true }) => runEmpty(path, flags.yes === true, ui));
+    .addOption(serverOption())
+    .action((path: string, flags: EmptyFlags) => runEmpty(path, flags, ui));
   return newCommand({
     name: "trash",
     description: "list, restore or purge deleted files",

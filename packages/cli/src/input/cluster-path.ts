@@ -2,14 +2,14 @@
  * A path on the command line that means a place in a cluster: one inside a local mount, or else one
  * from the root of the file system.
  */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { realpath } from "node:fs/promises";
 import { join, normalize, relative, resolve } from "node:path";
-import { CfsError, placeOf } from "@cfs/core";
+import { CfsError, listCfsMounts, placeOf } from "@cfs/core";
 import type { MountEntry } from "@cfs/core";
 import { callMount } from "@cfs/mount";
 import { serversOfMount } from "../admin/mount-servers.ts";
-import { parsePath, UsageError } from "./parse.ts";
+import { formatServers, parsePath, UsageError } from "./parse.ts";
 import type { ServerAddress } from "./parse.ts";
 
 export interface ClusterPath {
@@ -63,8 +63,9 @@ async function prefixOf(mount: MountEntry): Promise<string> {
   }
 }
 
-/** A path inside a mount goes to the servers of that mount, and any other to `server`. */
-export async function clusterPath(text: string, server: ServerAddress): Promise<ClusterPath> {
+/** A path inside a mount goes to its servers, and any other to `server`. No path is the root. */
+export async function clusterPath(text: string | undefined, server: ServerAddress): Promise<ClusterPath> {
+  if (text === undefined) return { server, path: "/" };
   const inMount = await pathInMount(parsePath(text));
   if (inMount !== null) {
     const [servers, prefix] = await Promise.all([serversOfMount(inMount.mount), prefixOf(inMount.mount)]);
@@ -72,4 +73,36 @@ export async function clusterPath(text: string, server: ServerAddress): Promise<
   }
   if (text.startsWith("/")) return { server, path: normalize(text) };
   throw new UsageError(`${text} is not in a cfs mount; a path from the root of the file system begins with /`);
+}
+
+/** Others stay untouched: a look into a mount whose servers are away waits until they are back. */
+export function mountsToSearch(mounts: readonly MountEntry[], server: ServerAddress): readonly MountEntry[] {
+  const addresses = formatServers(server).split(",");
+  const isReadOnly = ({ options }: MountEntry): number => Number(options.split(",").includes("ro"));
+  return mounts
+    .filter(({ source }) => source.split(",").some((address) => addresses.includes(address)))
+    .sort((one, other) => isReadOnly(one) - isReadOnly(other));
+}
+
+/**
+ * The reverse of `clusterPath`, for a command that a mount carries out. A path from the root of the
+ * file system gets its place in a mount of `server`. Any other path stays as it is.
+ */
+export async function localPath(text: string, server: ServerAddress): Promise<string> {
+  const path = parsePath(text);
+  if (!text.startsWith("/") || placeOf(path).mount !== null) return path;
+  for (const mount of mountsToSearch(listCfsMounts(), server)) {
+    const top = resolve(await prefixOf(mount), `.${rootOf(mount)}`);
+    const below = relative(top, path);
+    const [first = ""] = below.split("/");
+    // /tmp/a means this machine, unless the file system has a /tmp too.
+    const isOnlyHere = (): boolean => existsSync(join(top, first)) && !existsSync(join(mount.mountpoint, first));
+    if (first !== ".." && !isOnlyHere()) return join(mount.mountpoint, below);
+  }
+  return path;
+}
+
+export function notInMount(path: string): UsageError {
+  const next = "name a path in one; a path from the root of the file system needs a mount of the cluster that --server names";
+  return new UsageError(`${path} is not in a cfs mount`, next);
 }

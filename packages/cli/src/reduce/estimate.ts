@@ -5,11 +5,11 @@
 import { constants, existsSync } from "node:fs";
 import type { Stats } from "node:fs";
 import { lstat, open, opendir, realpath } from "node:fs/promises";
-import { CfsError, listCfsMounts } from "@cfs/core";
-import type { MountEntry } from "@cfs/core";
+import { CfsError } from "@cfs/core";
+import type { ServerAddress } from "@cfs/core";
 import { Estimator } from "@cfs/storage";
 import type { Savings } from "@cfs/storage";
-import { localPaths } from "../input/cluster-path.ts";
+import { localPath } from "../input/cluster-path.ts";
 import { fromNodeError } from "../node-error.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
@@ -26,23 +26,14 @@ const problemsShown = 10;
 /** Further files with several names count once for each name. */
 const linkedFilesMax = 1 << 20;
 
-/**
- * Those of `servers`, which a path from the root means in all commands. Others stay untouched:
- * a look into a mount whose servers are away waits until they are back.
- */
-export function mountsToSearch(mounts: readonly MountEntry[], servers: string): readonly MountEntry[] {
-  return mounts.filter(({ source }) => source.split(",").some((address) => servers.split(",").includes(address)));
-}
-
 /** A path that this machine lacks can be one from the root of a mounted file system. */
-async function localPath(path: string, servers: string): Promise<string> {
+async function existingPath(path: string, server: ServerAddress): Promise<string> {
   try {
     return await realpath(path);
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code !== "ENOENT") throw fromNodeError(cause, `cannot read ${path}`);
-    const places = mountsToSearch(listCfsMounts(), servers).map((mount) => ({ ...mount, local: localPaths(mount)(path) }));
-    const found = places.find(({ local, mountpoint }) => `${local}/`.startsWith(`${mountpoint}/`) && existsSync(local));
-    if (found !== undefined) return found.local;
+    const local = await localPath(path, server);
+    if (existsSync(local)) return local;
     const details = { next: "the estimate reads the files here; for a directory of cfs, give its path inside a mount" };
     throw new CfsError("NOT_FOUND", `${path} does not exist on this machine`, { cause, details });
   }
@@ -84,8 +75,8 @@ async function* blocksOf(path: Buffer, sizeBytes: number, onRead: (bytes: number
   }
 }
 
-export async function estimate(given: string, servers: string, ui: Ui): Promise<Estimate> {
-  const path = await localPath(given, servers);
+export async function estimate(given: string, server: ServerAddress, ui: Ui): Promise<Estimate> {
+  const path = await existingPath(given, server);
   let [listedCount, fileCount, unreadableCount, totalBytes, doneBytes] = [0, 0, 0, 0, 0];
   const show = (bar: Progress, done: number, total?: number): void => {
     ui.signal.throwIfAborted();
