@@ -42,7 +42,11 @@ async function visitTeams(page: Page): Promise<void> {
   for (const [name, panels] of [
     [
       "Space",
-      { "Data reduction": /\/records[^]*zstd after/, "Fullest quotas": /\/team[^]*10.0 GiB/, "Cache directories": /\/kv[^]*2.00 GiB/ },
+      {
+        "Data reduction": /Saved by dedupe|not counted yet/,
+        "Fullest quotas": /\/team[^]*10.0 GiB/,
+        "Cache directories": /\/kv[^]*2.00 GiB/,
+      },
     ],
     [
       "Mounts",
@@ -53,7 +57,8 @@ async function visitTeams(page: Page): Promise<void> {
       },
     ],
     ["Servers", { Encryption: /2\s+of 2 drives encrypted[^]*[\da-f]{16}/ }],
-    ["Snapshots", { Retention: /\/records\s+\d/ }],
+    ["Snapshots", { Retention: /0 locked files/ }],
+    ["Policies", { "Settings of directories": /\/kv\s+cache.size\s+2G[^]*\/records\s+compress\s+zstd[^]*\/records\s+retention\s+\d/ }],
   ] as const) {
     await open(page, name);
     for (const [title, text] of Object.entries(panels)) await expectText(page, title, text);

@@ -23,7 +23,7 @@ test.skipIf(why !== null)("a quota stops the call that crosses it, and stays exa
     await writeFile(join(team, "data/old"), Buffer.alloc(3 * mebi, 1));
 
     const wrong = await cluster.cfs(admin("quota", "set", "--path", team, "--bytes", "1M", "--soft", "2M"));
-    expect(wrong.stderr).toMatch(/soft limit .* not below/);
+    expect(wrong.stderr).toMatch(/quota.soft-bytes=.* is not below/);
     await link(join(team, "data/old"), join(path, "no border yet"));
     const set = await json(...admin("quota", "set", "--path", team, "--bytes", "8M", "--inodes", "1K"));
     expect(set).toMatchObject({ quota: { path: "/team", isCounted: true, used: { bytes: 3 * mebi, inodes: 3 } } });

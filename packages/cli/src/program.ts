@@ -18,6 +18,7 @@ import { gatewayCommand } from "./commands/gateway.ts";
 import { infoCommand } from "./commands/info.ts";
 import { mountHelperCommand } from "./commands/mount-helper.ts";
 import { mountCommand } from "./commands/mount.ts";
+import { policyCommand } from "./commands/policy.ts";
 import { poolCommand } from "./commands/pool.ts";
 import { quotaCommand } from "./commands/quota.ts";
 import { repairCommand } from "./commands/repair.ts";
@@ -61,6 +62,7 @@ const commands: readonly CommandFactory[] = [
   topCommand,
   duCommand,
   adminCommand,
+  policyCommand,
   cloneCommand,
   syncCommand,
   volumeCommand,

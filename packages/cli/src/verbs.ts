@@ -24,6 +24,7 @@ const families: readonly Family[] = [
   // Elsewhere, a client can be evicted or revoked, and only its administrator knows which is meant.
   { words: ["remove", "delete", "rm"], meanings: ["revoke"], groups: ["key", "token"] },
   { words: ["remove", "delete", "rm"], meanings: ["drain"], groups: ["pool"] },
+  { words: ["remove", "delete", "rm"], meanings: ["unset"], groups: ["policy"] },
   { words: ["purge"], meanings: ["empty"], groups: ["trash"] },
   // To switch off sounds harmless, so it never means to remove a drive, a server or a snapshot.
   { words: ["off", "unset"], meanings: ["off", "remove"], groups: ["cache", "feed", "quota", "rate", "reduce", "retention", "trash"] },
@@ -35,7 +36,7 @@ const destructive: ReadonlySet<string> = new Set(
     "remove delete rm off unset purge empty drop discard revoke evict deny disconnect detach drain replace retire rollback release",
     "restore resolve promote take-back rotate rotate-key rebuild repair gather stop shutdown umount unmount sync",
     "--force --force-quorum --yes --delete --remove --repair --reset --take-over --snapshots --spread --existing --lazy",
-    "--accept-old-drives --degraded --insecure",
+    "--accept-old-drives --degraded --insecure --prune apply",
   ].flatMap((line) => line.split(" ")),
 );
 

@@ -98,3 +98,8 @@ export { currentSpan, endWith, spanning, tracing, withinSpan } from "./tracing.t
 export type { Span, SpanCounts, SpanFields, Tracer } from "./tracing.ts";
 export { gatewayFolders } from "./gateway-folders.ts";
 export { isTenantGrant, tenantGrant, tenantIdOf } from "./tenant-grant.ts";
+export { policyTable } from "./setting-table.ts";
+export type { PolicyName } from "./setting-table.ts";
+export { parseSettings, patchedSettings, policyNames, settingNamed, settingsOf, settingsUnder, settingText } from "./settings.ts";
+export { withLiteralBackslashes } from "./settings.ts";
+export type { Settings, SettingsPatch } from "./settings.ts";

@@ -7,6 +7,7 @@ import { CachesPanel, RetentionPanel } from "./panels/keep.tsx";
 import { LoadPanel } from "./panels/load.tsx";
 import { MountsPanel, WaitsPanel } from "./panels/mounts.tsx";
 import { AgesPanel, UsersPanel } from "./panels/owners.tsx";
+import { PoliciesPanel } from "./panels/policies.tsx";
 import { QuotasPanel } from "./panels/quotas.tsx";
 import { ReducePanel } from "./panels/reduce.tsx";
 import { RatesPanel } from "./panels/rates.tsx";
@@ -61,6 +62,7 @@ export const pages: readonly Page[] = [
     panels: [LoadPanel, MountsPanel, WaitsPanel, TenantsPanel, RatesPanel, AccessKeysPanel],
   },
   { path: "snapshots", title: "Snapshots", icon: "snapshots", panels: [SnapshotsPanel, SchedulesPanel, TrashPanel, RetentionPanel] },
+  { path: "policies", title: "Policies", icon: "policies", panels: [PoliciesPanel] },
   { path: "sites", title: "Sites", icon: "sites", panels: [SitesPanel, SiteConflictsPanel] },
   { path: "events", title: "Events", icon: "events", panels: [EventsPanel] },
 ];

@@ -33,6 +33,7 @@ export type { ScheduleReport } from "./snapshots/schedules.ts";
 export type { CacheReport } from "./keep/caches.ts";
 export type { LockStep } from "./keep/retention.ts";
 export { directoryAt, directoryOrNull, isDeleted, successorOf } from "./snapshots/view-paths.ts";
+export type { Directory } from "./snapshots/view-paths.ts";
 export { currentWorker, WorkerGuard } from "./workers/worker-guard.ts";
 export type { Worker, WorkerPlan } from "./workers/worker.ts";
 export type { Feed } from "./feed/feed.ts";

@@ -19,7 +19,15 @@ function retentionText(request: RetentionSetRequest, { kind }: RetentionInfo): s
   return `set ${request.path} to lock ${includesExisting ? "all its" : "new"} files ${period}${wait}`;
 }
 
-export const directoryCalls: CallsAbout<"trash" | "quota" | "retention" | "reduce" | "cache" | "snapshot" | "schedule"> = {
+export const directoryCalls: CallsAbout<"policy" | "trash" | "quota" | "retention" | "reduce" | "cache" | "snapshot" | "schedule"> = {
+  policySet: {
+    role: "admin",
+    audit: "set policy",
+    event: ({ path, set, unset }) => withParts(`set the policy of ${path}`, [...set, ...unset.map((name) => `no ${name}`)]),
+  },
+  policyPlan: { role: "admin", audit: null },
+  policyShow: { role: "admin", ...reading },
+  policyList: { role: "admin", ...reading, isInDashboard: true },
   trashSet: {
     role: "admin",
     audit: "set trash",

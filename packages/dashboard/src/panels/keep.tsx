@@ -1,5 +1,5 @@
 /** How long files stay: at least by retention, and at most in cache directories. */
-import type { CacheInfo, RetentionDefaultInfo } from "@cfs/api";
+import type { CacheInfo } from "@cfs/api";
 import { counted, formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
@@ -7,12 +7,6 @@ import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { duration, shown } from "../text.ts";
-
-const defaultColumns: readonly Column<RetentionDefaultInfo>[] = [
-  { title: "Directory", kind: "name", cell: ({ path }) => shown(path) },
-  { title: "Locks for", cell: ({ keepMs }) => duration(keepMs) },
-  { title: "After", cell: ({ afterMs }) => duration(afterMs) },
-];
 
 const cacheColumns: readonly Column<CacheInfo>[] = [
   { title: "Directory", kind: "name", cell: ({ path }) => shown(path) },
@@ -36,9 +30,6 @@ export function RetentionPanel(): JSX.Element {
               <small>
                 {counted(heldCount, "file has", "files have")} a legal hold. {counted(waitingCount, "file waits", "files wait")} for a lock.
               </small>
-              {defaults.length > 0 && (
-                <Table label="Directories that lock new files" columns={defaultColumns} rows={defaults} rowsAtFirst={10} />
-              )}
             </>
           )
         }

@@ -1,13 +1,12 @@
-/** What dedupe and compression save, and where they are on. */
-import type { ReduceDirectory, ReduceSavings } from "@cfs/api";
-import { formatBytes, formatDuration } from "@cfs/core/format";
+/** What dedupe and compression save. */
+import type { ReduceSavings } from "@cfs/api";
+import { formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
 import { Meter } from "../parts/meter.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
-import { shown } from "../text.ts";
 
 type Step = readonly [title: string, field: keyof ReduceSavings];
 
@@ -27,16 +26,6 @@ function stepColumns(savings: ReduceSavings): Column<Step>[] {
   ];
 }
 
-function zstdText(afterSec: number): string {
-  return afterSec === 0 ? "zstd at once" : `zstd after ${formatDuration(afterSec)}`;
-}
-
-const columns: readonly Column<ReduceDirectory>[] = [
-  { title: "Directory", kind: "name", cell: ({ path }) => shown(path) },
-  { title: "Dedupe", cell: ({ dedupe }) => (dedupe === "on" ? "On" : "Off") },
-  { title: "Compression", cell: ({ compress, afterSec }) => (compress === "zstd" ? zstdText(afterSec) : "LZ4") },
-];
-
 export function ReducePanel(): JSX.Element {
   return (
     <Panel title="Data reduction">
@@ -44,11 +33,10 @@ export function ReducePanel(): JSX.Element {
         {({ directories, savings }) =>
           directories.length === 0 ? (
             <Empty title="No directory has dedupe or zstd" command="cfs admin reduce set --help" />
+          ) : savings ? (
+            <Table label="Savings" columns={stepColumns(savings)} rows={steps} />
           ) : (
-            <>
-              {savings && <Table label="Savings" columns={stepColumns(savings)} rows={steps} />}
-              <Table label="Reduced directories" columns={columns} rows={directories} rowsAtFirst={10} />
-            </>
+            <Empty title="The savings are not counted yet" />
           )
         }
       </Loaded>

@@ -9,6 +9,7 @@ export type IconName =
   | "usage"
   | "mounts"
   | "snapshots"
+  | "policies"
   | "sites"
   | "events"
   | "theme"
@@ -26,6 +27,7 @@ const paths: Readonly<Record<IconName, string>> = {
   usage: "M3 3h14v14h-14zM11 3v14M11 11h6M3 13h8",
   mounts: "M3 4h14v9h-14zM7 17h6M10 13v4",
   snapshots: "M10 3l7.5 4l-7.5 4l-7.5-4zM2.5 10.5l7.5 4l7.5-4M2.5 14l7.5 4l7.5-4",
+  policies: "M3 6h14M7 3.5v5M3 14h14M13 11.5v5",
   sites: "M3 6.5h14M14 3.5l3 3l-3 3M17 13.5h-14M6 10.5l-3 3l3 3",
   events: "M7 5h10M7 10h10M7 15h10M3 5h.01M3 10h.01M3 15h.01",
   theme: "M16.5 12a7 7 0 1 1-8.5-8.5a6.5 6.5 0 0 0 8.5 8.5z",

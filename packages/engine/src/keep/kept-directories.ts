@@ -6,7 +6,7 @@
  */
 import { CfsError, rootInode, Serial } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { isCached, isKeptTop, keepRootsMax, live, shardOf } from "@cfs/namespace";
+import { isCached, isKeptTop, live, shardOf } from "@cfs/namespace";
 import type { CacheDirectory, KeepChange, KeepRoot, KeepSettings, RetentionDefault, TopUse } from "@cfs/namespace";
 import { shownName } from "../check/paths.ts";
 import type { Shards } from "../shards/shards.ts";
@@ -32,11 +32,6 @@ export function changeKeepIn(shards: Shards, shard: number, change: KeepChange):
 
 function without<One extends KeepRoot>(all: readonly One[], directory: InodeNumber): One[] {
   return all.filter(({ root }) => root !== directory);
-}
-
-function mustHaveRoom(others: readonly KeepRoot[], what: string): void {
-  if (others.length >= keepRootsMax)
-    throw new CfsError("NO_SPACE", `a file system has ${keepRootsMax} ${what} at most`, { details: { next: "remove one" } });
 }
 
 export class KeptDirectories {
@@ -72,7 +67,6 @@ export class KeptDirectories {
   setDefault(setting: RetentionDefault): Promise<void> {
     return this.#turns.run(async () => {
       const others = without(this.settings.defaults, setting.root);
-      mustHaveRoom(others, "retention defaults");
       if ((await this.#marksOf(setting)).isCached)
         throw new CfsError("INVALID", `${shownName(setting.path)} belongs to a cache, whose files cannot be locked`);
       await this.#mark(setting, "retention");
@@ -92,18 +86,28 @@ export class KeptDirectories {
     });
   }
 
+  /** Throws if the directory cannot be a cache, or cease to be one. Its shard checks that again. */
+  async checkCache({ root, path }: KeepRoot, isWanted: boolean): Promise<void> {
+    if (root === rootInode) throw new CfsError("INVALID", "the root of the file system cannot be a cache");
+    const inode = await this.#parts.views.inode(live, root);
+    if (inode === null) return;
+    if (isCached(inode) && !isKeptTop(inode))
+      throw new CfsError("INVALID", `${shownName(path)} lies in a cache`, { details: { next: "see: cfs admin cache list" } });
+    if (isCached(inode) === isWanted || inode.entryCount === 0) return;
+    const next = isWanted
+      ? "a cache deletes files, so it begins empty; make a new directory, set the cache on it, and copy the files into it"
+      : "its files are in no backup, so they cannot become ordinary files; delete all that is in it first";
+    throw new CfsError("NOT_EMPTY", `${shownName(path)} is not empty`, { details: { next } });
+  }
+
   setCache(setting: Omit<CacheDirectory, "isRestored">): Promise<void> {
     return this.#turns.run(async () => {
       const { caches, defaults } = this.settings;
-      const [marks, path] = [await this.#marksOf(setting), shownName(setting.path)];
-      mustHaveRoom(without(caches, setting.root), "cache directories");
-      if (setting.root === rootInode) throw new CfsError("INVALID", "the root of the file system cannot be a cache");
-      if (marks.isCached && !marks.isTop)
-        throw new CfsError("INVALID", `${path} lies in a cache`, { details: { next: "see: cfs admin cache list" } });
+      const path = shownName(setting.path);
+      await this.checkCache(setting, true);
       if (defaults.some(({ root }) => root === setting.root))
         throw new CfsError("INVALID", `${path} has a retention default`, { details: { next: "see: cfs admin retention remove --help" } });
-      const next = "a cache deletes files, so it begins empty; make a new directory, set the cache on it, and copy the files into it";
-      await this.#mark(setting, "cache", next);
+      await this.#mark(setting, "cache");
       const isRestored = caches.some((one) => one.root === setting.root && one.isRestored);
       await this.#change({ caches: [...without(caches, setting.root), { ...setting, isRestored }] });
     });
@@ -116,11 +120,8 @@ export class KeptDirectories {
         const next = "see: cfs admin cache list";
         throw new CfsError("NOT_FOUND", `no cache is set on ${shownName(directory.path)}`, { details: { next } });
       }
-      await this.#mark(
-        directory,
-        "none",
-        "its files are in no backup, so they cannot become ordinary files; delete all that is in it first",
-      );
+      await this.checkCache(directory, false);
+      await this.#mark(directory, "none");
       await this.#change({ caches: without(this.settings.caches, directory.root) });
     });
   }
@@ -144,14 +145,13 @@ export class KeptDirectories {
     return { isCached: isCached(inode), isTop: isKeptTop(inode) };
   }
 
-  /** `next` is the advice for a directory that has to be empty. */
-  async #mark({ root, path }: KeepRoot, use: TopUse, next = ""): Promise<void> {
+  async #mark({ root, path }: KeepRoot, use: TopUse): Promise<void> {
     const { team, count } = this.#parts.shards;
     try {
       await this.#callsOf(team.ownerOf(shardOf(root, count))).markKept(root, use);
     } catch (reason) {
       const { code } = CfsError.from(reason);
-      if (code === "NOT_EMPTY") throw new CfsError(code, `${shownName(path)} is not empty`, { details: { next } });
+      if (code === "NOT_EMPTY") throw new CfsError(code, `${shownName(path)} is not empty`);
       throw code === "NOT_FOUND" ? new CfsError(code, `${shownName(path)} has been deleted`) : reason;
     }
   }

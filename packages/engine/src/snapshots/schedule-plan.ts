@@ -7,7 +7,7 @@
  */
 import type { Schedule, Snapshot } from "@cfs/namespace";
 
-export const dayMs = 86_400_000;
+const dayMs = 86_400_000;
 
 type Made = Pick<Snapshot, "root" | "timeMs" | "isScheduled" | "lock">;
 

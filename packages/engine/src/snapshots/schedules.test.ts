@@ -46,7 +46,6 @@ class Bed {
         this.all = this.all.filter((one) => one !== found);
         return found;
       },
-      directoryNow: async (path) => ({ root: [...this.names].find(([, name]) => path === `/${name}`)?.[0] ?? rootInode, path }),
     };
     return new Schedules({
       snapshots,
@@ -86,7 +85,7 @@ class Bed {
 
 async function scheduled(): Promise<Bed> {
   const bed = new Bed();
-  await bed.schedules.set("/data", hourly);
+  await bed.schedules.set({ ...hourly, root: data, path: "/data" });
   return bed;
 }
 
@@ -143,12 +142,12 @@ test("a schedule follows a rename; without its directory it warns, and deletes n
   expect(await bed.run(100)).toEqual(before);
   expect(bed.schedules.warnings).toEqual([expect.stringContaining("schedule of /data fails: its directory has been deleted")]);
   bed.names.set(inodeNumber(6, 0), "data");
-  await bed.schedules.set("/data", hourly);
+  await bed.schedules.set({ ...hourly, root: inodeNumber(6, 0), path: "/data" });
   expect([bed.schedules.warnings, bed.records.size]).toEqual([[], 1]);
   expect(await bed.run(5)).toEqual(expect.arrayContaining(before));
-  await bed.schedules.remove("/data/");
+  await bed.schedules.remove(inodeNumber(6, 0));
   expect(await bed.run(0)).toEqual(await bed.run(5));
-  await expect(bed.schedules.remove("/data")).rejects.toMatchObject({ code: "NOT_FOUND" });
+  expect(bed.records.size).toBe(0);
 });
 
 test("a schedule passes to a new directory with its path, and the old snapshots stay", async () => {
@@ -171,10 +170,3 @@ test("at the limit a schedule replaces its own snapshots, or else warns until th
   expect((await bed.run(8)).slice(-3)).toEqual(["01-01-080000", "01-01-090000", "01-01-100000"]);
   expect([bed.schedules.warnings, bed.all.length]).toEqual([[], snapshotsMax]);
 });
-
-test.each([{ everyMs: 59_000 }, { everyMs: 400 * 24 * hourMs }, { keepCount: 0 }, { keepCount: snapshotsMax - 5 }])(
-  "%j is refused",
-  async (rule) => {
-    await expect((await scheduled()).schedules.set("/", { ...hourly, ...rule })).rejects.toMatchObject({ code: "INVALID" });
-  },
-);

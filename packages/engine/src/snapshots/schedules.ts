@@ -2,19 +2,19 @@
  * Keeps and runs the schedules of snapshots, on the coordinator. A schedule follows its directory,
  * and if that is deleted, passes to the next one with its path.
  */
-import { CfsError, formatCount, isDefect, nameByTime, rootInode, Serial } from "@cfs/core";
+import { CfsError, isDefect, nameByTime, rootInode, Serial } from "@cfs/core";
 import type { Clock, InodeNumber, Logger } from "@cfs/core";
 import { live, snapshotsMax } from "@cfs/namespace";
 import type { Schedule, SnapshotChange } from "@cfs/namespace";
 import { shownName } from "../check/paths.ts";
-import { dayMs, expiredOf, isDue, madeBy, replacedNext } from "./schedule-plan.ts";
+import { expiredOf, isDue, madeBy, replacedNext } from "./schedule-plan.ts";
 import type { Snapshots } from "./snapshots.ts";
 import { successorOf } from "./view-paths.ts";
 import { ViewTree } from "./view-tree.ts";
 import type { ViewReader } from "./view-tree.ts";
 
 export interface SchedulesParts {
-  readonly snapshots: Pick<Snapshots, "list" | "create" | "remove" | "directoryNow">;
+  readonly snapshots: Pick<Snapshots, "list" | "create" | "remove">;
   readonly views: ViewReader;
   /** The records in the first shard. */
   readonly read: () => Promise<readonly Schedule[]>;
@@ -22,8 +22,6 @@ export interface SchedulesParts {
   readonly clock: Clock;
   readonly logger: Logger;
 }
-
-export type ScheduleRule = Omit<Schedule, "root" | "path">;
 
 export interface ScheduleReport extends Schedule {
   readonly snapshotCount: number;
@@ -33,8 +31,6 @@ export interface ScheduleReport extends Schedule {
   readonly failure: string;
 }
 
-const everyMsMin = 60_000;
-const everyMsMax = 366 * dayMs;
 const retryMs = 30_000;
 /** Of the directory's name, in the name of a snapshot. */
 const labelChars = 40;
@@ -90,37 +86,17 @@ export class Schedules {
   }
 
   /** Replaces the schedule of this directory, and that of a deleted one with this path. */
-  async set(text: string, rule: ScheduleRule): Promise<ScheduleReport> {
-    if (rule.everyMs < everyMsMin || rule.everyMs > everyMsMax || rule.keepCount < 1)
-      throw new CfsError("INVALID", "a schedule needs an interval from 1 minute to 366 days, and keeps at least one snapshot");
-    const schedule = { ...rule, ...(await this.#parts.snapshots.directoryNow(text)) };
+  set(schedule: Schedule): Promise<void> {
     return this.#turns.run(async () => {
-      const all = await this.list();
-      const replaced = all.filter(({ root, path }) => root === schedule.root || path === schedule.path);
-      const staying = [...all.filter((one) => !replaced.includes(one)), schedule];
-      // Each one makes its next snapshot before the oldest goes.
-      const count = staying.reduce((sum, { keepCount, keepDailyCount }) => sum + keepCount + keepDailyCount, 1);
-      if (count > snapshotsMax) {
-        const problem = `the schedules would need ${formatCount(count)} snapshots, and the limit is ${formatCount(snapshotsMax)}`;
-        throw new CfsError("INVALID", problem, { details: { next: "let them keep fewer" } });
-      }
+      const replaced = (await this.list()).filter(({ root, path }) => root !== schedule.root && path === schedule.path);
       await this.#change(schedule.root, schedule);
-      for (const { root } of replaced) if (root !== schedule.root) await this.#change(root, null);
-      return this.#report(schedule);
+      for (const { root } of replaced) await this.#change(root, null);
     });
   }
 
-  /** Its snapshots stay. `text` is the path as `list` shows it. */
-  remove(text: string): Promise<ScheduleReport> {
-    return this.#turns.run(async () => {
-      const wanted = text.replace(/(?<=.)\/$/, "");
-      const found = (await this.list()).filter(({ path }) => shownName(path) === wanted);
-      const report = found.find(({ failure }) => failure !== "") ?? found[0];
-      if (report === undefined)
-        throw new CfsError("NOT_FOUND", `${wanted} has no schedule`, { details: { next: "see: cfs admin snapshot schedule --list" } });
-      await this.#change(report.root, null);
-      return report;
-    });
+  /** Its snapshots stay. */
+  remove(root: InodeNumber): Promise<void> {
+    return this.#turns.run(() => this.#change(root, null));
   }
 
   async #change(root: InodeNumber, schedule: Schedule | null): Promise<void> {

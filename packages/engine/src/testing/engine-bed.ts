@@ -177,8 +177,8 @@ export class EngineBed implements AsyncDisposable {
   }
 
   /** In the root directory, and in its shard. */
-  makeDirectory(name: string): Promise<InodeNumber> {
-    return this.#make(0, rootInode, "directory", name);
+  makeDirectory(name: string, parent: InodeNumber = rootInode): Promise<InodeNumber> {
+    return this.#make(0, parent, "directory", name);
   }
 
   async #make(shard: number, parent: InodeNumber, kind: "file" | "directory", directoryName = `d${shard}`): Promise<InodeNumber> {

@@ -18,6 +18,7 @@ import { tierHandlers } from "@cfs/tier";
 import type { TierHost } from "@cfs/tier";
 import { feedCalls } from "../feed/feed-calls.ts";
 import type { Webhooks } from "../feed/webhooks.ts";
+import { Policies } from "../policies/policies.ts";
 import { cacheCalls } from "./cache-calls.ts";
 import { clientNamed } from "./client-named.ts";
 import { encryptionCalls } from "./encryption-calls.ts";
@@ -26,6 +27,7 @@ import { fileInfo } from "./file-info.ts";
 import type { FileInfoParts } from "./file-info.ts";
 import { keyCalls } from "./key-calls.ts";
 import type { KeyCallsParts } from "./key-calls.ts";
+import { policyCalls } from "./policy-calls.ts";
 import { quotaCalls } from "./quota-calls.ts";
 import { rateCalls } from "./rate-calls.ts";
 import { reduceCalls } from "./reduce-calls.ts";
@@ -52,6 +54,7 @@ export interface AdminParts
 
 export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" | "maintenance"}${string}`> {
   const { engine, drives, nodes, status } = parts;
+  const policies = new Policies(engine);
   const scrubs = new Exclusive("a scrub");
   const checks = new Exclusive("a check of the file system");
   return {
@@ -59,16 +62,17 @@ export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" |
     ...parts.insight.calls,
     ...indexCalls(parts.catalog),
     ...encryptionCalls(parts),
-    ...trashCalls(engine),
-    ...quotaCalls(engine),
-    ...reduceCalls(parts),
+    ...trashCalls(engine, policies),
+    ...quotaCalls(engine, policies),
+    ...reduceCalls(engine, policies, parts.clock),
     ...tenantCalls(parts),
     ...keyCalls(parts),
-    ...retentionCalls(engine),
-    ...cacheCalls(engine),
+    ...retentionCalls(engine, policies),
+    ...cacheCalls(engine, policies),
     ...feedCalls(engine, parts.webhooks),
-    ...snapshotCalls(engine, parts.tier),
-    snapshotRestoreSettings: ({ name }) => restoreSettings(parts, name),
+    ...snapshotCalls(engine, policies, parts.tier),
+    snapshotRestoreSettings: ({ name }) => policies.inTurn(() => restoreSettings(parts, name)),
+    ...policyCalls(policies),
     ...rateCalls(parts),
     status: async () => {
       const [report, waits] = await Promise.all([status.report(), parts.waits.report()]);

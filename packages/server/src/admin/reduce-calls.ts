@@ -1,11 +1,11 @@
 /** The admin calls about dedupe and compression, on the coordinator. */
 import type { ReduceDirectory, ReduceListReply, ReduceSetRequest } from "@cfs/api";
 import type { ServingCalls } from "@cfs/cluster";
-import { CfsError, rootInode, Serial } from "@cfs/core";
+import { rootInode } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
-import { agesMax, shownName } from "@cfs/engine";
+import { shownName } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
-import type { ReduceSetting } from "@cfs/namespace";
+import type { Policies } from "../policies/policies.ts";
 
 interface Directory {
   readonly root: InodeNumber;
@@ -23,25 +23,19 @@ async function recordOf({ reduction }: Engine, { root, path, strayBytes = 0, isC
   return { path: shownName(path), dedupe: isDeduped ? "on" : "off", compress, afterSec, strayBytes, isCounting: !isCounted };
 }
 
-function changed(old: ReduceSetting, request: ReduceSetRequest): ReduceSetting {
-  const dedupe = request.dedupe ? { on: true, off: false, inherit: undefined }[request.dedupe] : old.dedupe;
-  const compress = request.compress === "inherit" ? undefined : (request.compress ?? old.compress);
-  const afterSec = request.afterSec ?? (request.compress === "inherit" ? undefined : old.afterSec);
-  return { ...(dedupe !== undefined && { dedupe }), ...(compress && { compress }), ...(afterSec !== undefined && { afterSec }) };
-}
-
-async function set(engine: Engine, request: ReduceSetRequest): Promise<ReduceDirectory> {
-  const { reduction, snapshots, recompressor } = engine;
-  const { root, path } = await snapshots.directoryNow(request.path);
-  const all = await reduction.list();
-  const setting = changed(all.find((one) => one.root === root)?.setting ?? {}, request);
-  const settings = [setting, ...all.filter((one) => one.root !== root).map((one) => one.setting)];
-  if (new Set(settings.flatMap(({ afterSec }) => afterSec ?? [])).size > agesMax) {
-    const details = { next: "use one of these; see: cfs admin reduce status" };
-    throw new CfsError("INVALID", `the settings already have ${agesMax} different ages`, { details });
-  }
-  await reduction.set(root, path, setting);
-  if (request.compress === "zstd") await recompressor.restart();
+async function set(
+  engine: Engine,
+  policies: Policies,
+  { path: text, dedupe, compress, afterSec }: ReduceSetRequest,
+): Promise<ReduceDirectory> {
+  const { reduction, snapshots } = engine;
+  const { root, path } = await snapshots.directoryNow(text);
+  const given = {
+    dedupe: dedupe && { on: true, off: false, inherit: null }[dedupe],
+    compress: compress === "inherit" ? null : compress,
+    "compress.after": afterSec ?? (compress === "inherit" ? null : undefined),
+  };
+  await policies.put("reduction", { root, path }, given);
   // Each mount has then heard where new directories belong.
   await snapshots.flushMounts();
   return recordOf(engine, { ...(await reduction.list()).find((one) => one.root === root), root, path });
@@ -64,16 +58,13 @@ async function list(engine: Engine): Promise<ReduceListReply> {
   };
 }
 
-export function reduceCalls({
-  engine,
-  clock,
-}: {
-  readonly engine: Engine;
-  readonly clock: Clock;
-}): Pick<ServingCalls, "reduceSet" | "reduceList" | "reduceStatus"> {
-  const changes = new Serial();
+export function reduceCalls(
+  engine: Engine,
+  policies: Policies,
+  clock: Clock,
+): Pick<ServingCalls, "reduceSet" | "reduceList" | "reduceStatus"> {
   return {
-    reduceSet: (request) => changes.run(() => set(engine, request)),
+    reduceSet: (request) => set(engine, policies, request),
     reduceList: () => list(engine),
     async *reduceStatus(request, { signal }) {
       await engine.snapshots.flushMounts();

@@ -5,23 +5,18 @@
  * Invariant: no setting of a live directory is replaced, so the call may be repeated.
  */
 import type { RestoredSetting, SnapshotRestoreSettingsReply } from "@cfs/api";
-import { CfsError, rootInode } from "@cfs/core";
+import { CfsError, policyNames, policyTable, rootInode } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { directoryOrNull, isDeleted, shownName, ViewTree } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { Directory, Engine } from "@cfs/engine";
 import { live } from "@cfs/namespace";
+import { mustHaveRoom, policyStores, readRecords } from "../policies/policy-stores.ts";
 import { nameOf } from "./snapshot-calls.ts";
 import { moveTenant } from "./tenant-calls.ts";
 
 export interface RestoredSettingsParts {
   readonly engine: Engine;
   readonly clock: Clock;
-}
-
-interface Directory {
-  readonly root: InodeNumber;
-  /** As bytes. */
-  readonly path: string;
 }
 
 interface Setting {
@@ -33,37 +28,20 @@ interface Setting {
 /** With the longest paths, a reply stays below 1 MiB. */
 const listedMax = 100;
 
-async function quotasOf({ quotas }: Engine): Promise<Setting[]> {
-  return (await quotas.listOfDirectories()).map((quota) => ({
-    kind: "quota",
-    root: quota.id as InodeNumber,
-    give: ({ root: id, path }) => {
-      const limits = { bytes: { ...quota.bytes, overSinceSec: 0 }, inodes: { ...quota.inodes, overSinceSec: 0 } };
-      return quotas.set({ kind: "directory", id }, path, (own) => own ?? { ...quota, ...limits, id });
-    },
-  }));
-}
-
-async function reductionsOf({ trees, reduction }: Engine): Promise<Setting[]> {
-  return (trees.wasEverUsed ? await trees.listAll() : []).flatMap(({ root, reduce }): Setting[] =>
-    reduce === undefined ? [] : [{ kind: "reduction", root, give: (to) => reduction.set(to.root, to.path, reduce) }],
-  );
-}
-
-/** A directory with a default or a cache cannot be deleted, but one above it can be moved out. */
-function keepingsOf({ trash, keep: { directories } }: Engine): Setting[] {
-  const { defaults, caches } = directories.settings;
-  const giveTrash = (keepMs: number, to: Directory): Promise<void> =>
-    trash.change((all) => (all.some(({ root }) => root === to.root) ? all : [...all, { ...to, keepMs }]));
-  return [
-    ...trash.roots.map(({ root, keepMs }): Setting => ({ kind: "trash", root, give: (to) => giveTrash(keepMs, to) })),
-    ...defaults.map((one): Setting => ({
-      kind: "retention default",
-      root: one.root,
-      give: (to) => directories.setDefault({ ...one, ...to }),
-    })),
-    ...caches.map((one): Setting => ({ kind: "cache", root: one.root, give: (to) => directories.setCache({ ...one, ...to }) })),
-  ];
+/** A schedule stays with a directory that was moved out, and passes on from a deleted one. */
+async function policiesOf(engine: Engine): Promise<Setting[]> {
+  const all: Setting[] = [];
+  for (const policy of policyNames.filter((one) => one !== "schedule")) {
+    const records = await readRecords(engine, policy);
+    for (const { root, settings } of records.values()) {
+      const give = async (to: Directory): Promise<void> => {
+        mustHaveRoom(policy, records.set(to.root, { ...to, settings }));
+        await policyStores[policy].write(engine, to, settings, {});
+      };
+      all.push({ kind: policyTable[policy].title, root, give });
+    }
+  }
+  return all;
 }
 
 /** A tenant has one directory. So it stays with one that was only moved out. */
@@ -82,7 +60,7 @@ export async function restoreSettings(parts: RestoredSettingsParts, name: string
   const { snapshots, views } = engine;
   const { cut, root: top } = await snapshots.named(nameOf(name));
   const [inside, whole] = [new ViewTree(views, cut, top), new ViewTree(views, cut, rootInode)];
-  const all = [...(await tenantsOf(parts)), ...(await quotasOf(engine)), ...(await reductionsOf(engine)), ...keepingsOf(engine)];
+  const all = [...(await tenantsOf(parts)), ...(await policiesOf(engine))];
   const present = new Set(all.map(({ kind, root }) => `${kind} ${root}`));
   const results: RestoredSetting[] = [];
   for (const { kind, root: old, give } of all) {

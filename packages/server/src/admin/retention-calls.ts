@@ -1,12 +1,13 @@
 /** The admin calls about retention, on the coordinator. A wrong request changes nothing. */
 import type { RetentionDefaultInfo, RetentionInfo, RetentionSetRequest } from "@cfs/api";
 import type { ServingCalls } from "@cfs/cluster";
-import { CfsError, isDraftPath } from "@cfs/core";
+import { CfsError, isDraftPath, shownMoment } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { shownName } from "@cfs/engine";
 import type { Engine, LockStep } from "@cfs/engine";
 import { isCached, live, nameBytesMax, noLock } from "@cfs/namespace";
 import type { RetentionDefault, RetentionLock, Snapshot } from "@cfs/namespace";
+import type { Policies } from "../policies/policies.ts";
 import { nameOf } from "./snapshot-calls.ts";
 
 type RetentionCalls = Pick<ServingCalls, `retention${"Set" | "Hold" | "Release" | "Remove" | "Show" | "List"}`>;
@@ -15,13 +16,9 @@ type RetentionCalls = Pick<ServingCalls, `retention${"Set" | "Hold" | "Release" 
 type Place = { readonly kind: "file" | "directory"; readonly ino: InodeNumber; readonly directory: InodeNumber; readonly path: string };
 type Target = Place | { readonly kind: "snapshot"; readonly name: Name };
 
-const daySec = 86_400;
-const keepSecMax = 36_525 * daySec;
-const afterSecMax = 30 * daySec;
-const afterSecDefault = 600;
+const keepSecMax = 36_525 * 86_400;
 
 const secondsOf = (ms: number): number => Math.ceil(ms / 1000);
-const shownDate = (sec: number): string => `${new Date(sec * 1000).toISOString().slice(0, 19).replace("T", " ")} UTC`;
 const shownTarget = (target: Target): string => (target.kind === "snapshot" ? `the snapshot ${target.name}` : shownName(target.path));
 
 function invalid(problem: string, next?: string): never {
@@ -79,7 +76,7 @@ async function changeLock(engine: Engine, target: Target, step: LockStep): Promi
     invalid(`${shownTarget(target)} is unfinished work of cfs, which a lock would stop`, "lock the file when it has its real name");
   const { untilMs } = await infoOf(engine, target);
   if (step.kind === "date" && step.untilSec * 1000 < untilMs) {
-    const text = `${shownTarget(target)} is locked until ${shownDate(untilMs / 1000)}, and a date can only grow`;
+    const text = `${shownTarget(target)} is locked until ${shownMoment(untilMs)}, and a date can only grow`;
     throw new CfsError("NOT_PERMITTED", text, { details: { next: "give a later date; --for counts from now" } });
   }
   if (target.kind === "snapshot") await engine.snapshots.changeLock(target.name, step);
@@ -88,16 +85,14 @@ async function changeLock(engine: Engine, target: Target, step: LockStep): Promi
   return infoOf(engine, target);
 }
 
-async function setDefault({ keep }: Engine, { ino: root, path }: Place, request: RetentionSetRequest): Promise<void> {
+async function setDefault({ keep }: Engine, policies: Policies, { ino: root, path }: Place, request: RetentionSetRequest): Promise<void> {
   if (request.untilMs > 0) invalid(`${shownName(path)} is a directory, whose new files get a period and no fixed date`, "use --for");
-  const old = keep.directories.settings.defaults.find((one) => one.root === root);
-  const afterSec = secondsOf(request.afterMs) || (old?.afterSec ?? afterSecDefault);
-  if (afterSec > afterSecMax) invalid("a new file waits for its lock for 30 days at most");
-  await keep.directories.setDefault({ root, path, keepSec: secondsOf(request.keepMs), afterSec });
+  const given = { retention: secondsOf(request.keepMs), "retention.after": secondsOf(request.afterMs) || undefined };
+  await policies.put("retention", { root, path }, given);
   if (request.includesExisting) await keep.defaults.arrive(root, [root]);
 }
 
-async function set(engine: Engine, request: RetentionSetRequest): Promise<RetentionInfo> {
+async function set(engine: Engine, policies: Policies, request: RetentionSetRequest): Promise<RetentionInfo> {
   const { keepMs, untilMs, afterMs, includesExisting } = request;
   if (keepMs > 0 === untilMs > 0) invalid("a lock needs either a period or a date");
   const target = await targetOf(engine, request);
@@ -105,23 +100,23 @@ async function set(engine: Engine, request: RetentionSetRequest): Promise<Retent
   // The clock is rounded down to a second, and no lock may end early.
   const untilSec = keepMs > 0 ? nowSec + 1 + secondsOf(keepMs) : secondsOf(untilMs);
   if (untilSec > nowSec + 1 + keepSecMax) invalid("a lock lasts for 100 years at most");
-  if (untilSec <= nowSec) invalid(`${shownDate(untilSec)} is in the past; the server has ${shownDate(nowSec)}`);
-  if (target.kind === "directory") return setDefault(engine, target, request).then(() => infoOf(engine, target));
+  if (untilSec <= nowSec) invalid(`${shownMoment(untilSec * 1000)} is in the past; the server has ${shownMoment(nowSec * 1000)}`);
+  if (target.kind === "directory") return setDefault(engine, policies, target, request).then(() => infoOf(engine, target));
   if (afterMs > 0 || includesExisting) invalid(`--after and --existing are for directories, and ${shownTarget(target)} is none`);
   return changeLock(engine, target, { kind: "date", untilSec });
 }
 
-export function retentionCalls(engine: Engine): RetentionCalls {
+export function retentionCalls(engine: Engine, policies: Policies): RetentionCalls {
   const { keep, snapshots } = engine;
   return {
-    retentionSet: (request) => set(engine, request),
+    retentionSet: (request) => set(engine, policies, request),
     retentionHold: async (request) => changeLock(engine, await targetOf(engine, request), { kind: "hold", isHeld: true }),
     retentionRelease: async (request) => changeLock(engine, await targetOf(engine, request), { kind: "hold", isHeld: false }),
     retentionShow: async (request) => infoOf(engine, await targetOf(engine, request)),
     retentionRemove: async ({ path }) => {
       const target = await targetOf(engine, { path, snapshot: "" });
       if (target.kind !== "directory") invalid(`${shownTarget(target)} is no directory; the date of a file cannot be taken away`);
-      await keep.directories.removeDefault({ root: target.ino, path: target.path });
+      await policies.remove("retention", { root: target.ino, path: target.path });
       return infoOf(engine, target);
     },
     retentionList: async () => {

@@ -7,6 +7,8 @@ import { directoryAt, shownName } from "@cfs/engine";
 import type { Engine, ScheduleReport } from "@cfs/engine";
 import type { Snapshot } from "@cfs/namespace";
 import type { TierHost } from "@cfs/tier";
+import type { Policies } from "../policies/policies.ts";
+import { recordsAt } from "../policies/policy-paths.ts";
 
 type SnapshotCalls = Pick<
   ServingCalls,
@@ -31,7 +33,15 @@ function scheduleInfo({ root: _root, path, ...rest }: ScheduleReport): ScheduleI
 
 const relativePath = (path: string): string => shownName(path.slice(1)) || ".";
 
-export function snapshotCalls({ snapshots, views, heldSpace, diffs, schedules }: Engine, tier: Pick<TierHost, "lead">): SnapshotCalls {
+/** That of a deleted directory comes first. */
+async function scheduleAt(engine: Engine, path: string): Promise<ScheduleReport> {
+  const [report] = await recordsAt(engine, await engine.schedules.list(), path);
+  if (report !== undefined) return report;
+  throw new CfsError("NOT_FOUND", `${path} has no schedule`, { details: { next: "see: cfs admin snapshot schedule --list" } });
+}
+
+export function snapshotCalls(engine: Engine, policies: Policies, tier: Pick<TierHost, "lead">): SnapshotCalls {
+  const { snapshots, views, heldSpace, diffs, schedules } = engine;
   return {
     snapshotCreate: async (request) => {
       const name = nameOf(request.name);
@@ -62,9 +72,17 @@ export function snapshotCalls({ snapshots, views, heldSpace, diffs, schedules }:
         yield { changes: shown, readCount };
       }
     },
-    scheduleSet: async ({ path, ...rule }) => ({ schedule: scheduleInfo(await schedules.set(path, rule)) }),
+    scheduleSet: async ({ path, everyMs, keepCount, keepDailyCount }) => {
+      const given = { "snapshots.every": everyMs, "snapshots.keep": keepCount, "snapshots.keep-daily": keepDailyCount };
+      await policies.put("schedule", await snapshots.directoryNow(path), given);
+      return { schedule: scheduleInfo(await scheduleAt(engine, path)) };
+    },
     scheduleList: async () => ({ schedules: (await schedules.list()).map(scheduleInfo) }),
-    scheduleRemove: async ({ path }) => ({ schedule: scheduleInfo(await schedules.remove(path)) }),
+    scheduleRemove: async ({ path }) => {
+      const report = await scheduleAt(engine, path);
+      await policies.remove("schedule", report);
+      return { schedule: scheduleInfo(report) };
+    },
     snapshotDelete: async ({ name }) => ({ snapshot: snapshotInfo(await snapshots.remove(nameOf(name))) }),
   };
 }

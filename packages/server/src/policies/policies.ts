@@ -1,0 +1,139 @@
+/**
+ * The settings of all directories, on the coordinator. `cfs policy` and the commands of the single
+ * features both change them here.
+ *
+ * Invariant: one change runs at a time, so none gets between the check of another and its records.
+ */
+import type { PolicyDirectory, PolicySetRequest, PolicyShowReply, PolicySource, PolicyStep, PolicyWish } from "@cfs/api";
+import { CfsError, patchedSettings, policyNames, policyTable, rootInode, Serial, settingsOf, settingText } from "@cfs/core";
+import type { InodeNumber, Name, PolicyName, SettingsPatch } from "@cfs/core";
+import { directoryAt, ViewTree } from "@cfs/engine";
+import type { Directory, Engine } from "@cfs/engine";
+import { live } from "@cfs/namespace";
+import { lineOf, parentPath, pathOfSpelling, spelledPath } from "./policy-paths.ts";
+import { changesOf, PolicyPlan } from "./policy-plan.ts";
+import type { Step } from "./policy-plan.ts";
+import { mustHaveRoom, policyStores, readRecords } from "./policy-stores.ts";
+
+/** Without retention, retention.after has no effect either. */
+const groupOf = (name: string): string => name.replace(/\..*/, "");
+const shownStep = (step: Step): PolicyStep => ({ path: spelledPath(step.directory.path), changes: changesOf(step) });
+
+export class Policies {
+  readonly #engine: Engine;
+  readonly #turns = new Serial();
+
+  constructor(engine: Engine) {
+    this.#engine = engine;
+  }
+
+  /** For a change that goes to the engine by itself. */
+  inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
+    return this.#turns.run(work);
+  }
+
+  /** For the command of a feature. Scripts rely on it to accept a setting that has no effect. */
+  put(policy: PolicyName, directory: Directory, given: SettingsPatch): Promise<unknown> {
+    return this.inTurn(async () => {
+      const records = await readRecords(this.#engine, policy);
+      const after = patchedSettings(policy, records.get(directory.root)?.settings ?? {}, given);
+      // A schedule replaces that of a deleted directory with its path.
+      for (const { root, path } of policy === "schedule" ? records.values() : []) if (path === directory.path) records.delete(root);
+      if (after !== null) mustHaveRoom(policy, records.set(directory.root, { ...directory, settings: after }));
+      return this.#store({ policy, directory, after, given });
+    });
+  }
+
+  remove(policy: PolicyName, directory: Directory): Promise<unknown> {
+    return this.inTurn(() => policyStores[policy].remove(this.#engine, directory));
+  }
+
+  #store({ policy, directory, after, given }: Omit<Step, "before">): Promise<unknown> {
+    const store = policyStores[policy];
+    return after === null ? store.remove(this.#engine, directory) : store.write(this.#engine, directory, after, given);
+  }
+
+  async plan(wishes: readonly PolicyWish[]): Promise<PolicyStep[]> {
+    await this.#engine.snapshots.flushMounts();
+    const steps = (await PolicyPlan.stepsFor(this.#engine, wishes)).map(shownStep);
+    // One call of `set` removes the records of a directory and of the deleted ones before it.
+    const keyOf = ({ path, changes }: PolicyStep): string => `${changes[0]?.name} ${path}`;
+    return [...new Map(steps.map((step) => [keyOf(step), step])).values()];
+  }
+
+  async set(request: PolicySetRequest): Promise<PolicyStep[]> {
+    // The path then means what programs see, and a directory that looks empty is empty.
+    await this.#engine.snapshots.flushMounts();
+    const done = await this.inTurn(async () => {
+      const steps = await PolicyPlan.stepsFor(this.#engine, [request], request);
+      for (const step of steps) await this.#store(step);
+      return steps;
+    });
+    // Each mount has then heard of new quotas, and where new directories belong.
+    if (done.length > 0) await this.#engine.snapshots.flushMounts();
+    return done.map(shownStep);
+  }
+
+  /** With the paths that the directories have now, and sorted by them. */
+  async list(limit: number): Promise<PolicyDirectory[]> {
+    // A page that polls must not make the mounts wait.
+    if (limit === 0) await this.#engine.snapshots.flushMounts();
+    const tree = new ViewTree(this.#engine.views, live, rootInode);
+    const found = new Map<InodeNumber, PolicyDirectory>();
+    for (const policy of policyNames) {
+      const records = await policyStores[policy].read(this.#engine);
+      const paths = new Set<string>();
+      for (const { root, path: oldPath, settings } of records.toReversed()) {
+        if (limit > 0 && found.size >= limit && !found.has(root)) continue;
+        const now = await tree.pathOfDirectory(root);
+        // A deleted directory and its successor, which is newer, both have the record for a while.
+        if (now === null && (!policyTable[policy].isPassedOn || paths.has(oldPath))) continue;
+        const path = (now ?? oldPath) || "/";
+        paths.add(path);
+        const own = settingsOf(policy).map((one) => ({ name: one.name, value: settingText(one, settings) }));
+        const all = [...(found.get(root)?.settings ?? []), ...own.filter(({ value }) => value !== "")];
+        found.set(root, { path: spelledPath(path), settings: all, isDeleted: now === null });
+      }
+    }
+    return [...found.values()].sort((one, other) => (one.path < other.path ? -1 : 1));
+  }
+
+  async show(text: string): Promise<PolicyShowReply> {
+    await this.#engine.snapshots.flushMounts();
+    const directory = await this.#directoryOf(pathOfSpelling(text));
+    const line = await lineOf(this.#engine, directory);
+    const sources: Omit<PolicySource, "excluded">[] = [];
+    const reasons = new Map<string, string>();
+    for (const policy of policyNames) {
+      const { inheritance, excludes } = policyTable[policy];
+      const records = await readRecords(this.#engine, policy);
+      for (const [name, why] of line.some(({ root }) => records.has(root)) ? Object.entries(excludes ?? {}) : [])
+        reasons.set(groupOf(name), why);
+      for (const setting of settingsOf(policy)) {
+        const all = line.flatMap(({ root, path }) => {
+          const value = settingText(setting, records.get(root)?.settings ?? {});
+          return value === "" ? [] : { name: setting.name, value, from: spelledPath(path) };
+        });
+        sources.push(...(inheritance === "all" ? all : all.slice(0, 1)));
+      }
+    }
+    return {
+      path: spelledPath(directory.path),
+      settings: sources.map((one) => ({ ...one, excluded: reasons.get(groupOf(one.name)) ?? "" })),
+    };
+  }
+
+  /** A file stands for its directory. A symbolic link does not, because it leads elsewhere. */
+  async #directoryOf(path: string): Promise<Directory> {
+    const { views } = this.#engine;
+    try {
+      return await directoryAt(views, live, Buffer.from(path, "latin1"));
+    } catch (reason) {
+      if (CfsError.from(reason).code !== "NOT_DIRECTORY") throw reason;
+      const above = await directoryAt(views, live, Buffer.from(parentPath(path), "latin1"));
+      const dirent = await views.dirent(live, above.root, path.slice(path.lastIndexOf("/") + 1) as Name);
+      if (dirent?.kind === "symlink") throw reason;
+      return above;
+    }
+  }
+}

@@ -1,0 +1,174 @@
+/**
+ * Turns wishes into steps, and checks them against each other and against the stored settings.
+ *
+ * Invariant: it changes nothing. In their order, each step is also valid by itself.
+ */
+import type { PolicyChange, PolicyWish } from "@cfs/api";
+import {
+  CfsError,
+  parseSettings,
+  patchedSettings,
+  policyNames,
+  policyTable,
+  rootInode,
+  settingNamed,
+  settingsOf,
+  settingText,
+  UsageError,
+} from "@cfs/core";
+import type { InodeNumber, PolicyName, Settings, SettingsPatch } from "@cfs/core";
+import { directoryAt, isDeleted, ViewTree } from "@cfs/engine";
+import type { Directory, Engine } from "@cfs/engine";
+import { live } from "@cfs/namespace";
+import { lineOf, pathOfSpelling, spelledPath } from "./policy-paths.ts";
+import { mustHaveRoom, policyStores, readRecords } from "./policy-stores.ts";
+import type { PolicyRecord } from "./policy-stores.ts";
+
+export interface Step {
+  readonly policy: PolicyName;
+  readonly directory: Directory;
+  /** Null: the directory has no record. */
+  readonly before: Settings | null;
+  readonly after: Settings | null;
+  readonly given: SettingsPatch;
+}
+
+const exclusions = policyNames.flatMap((policy) =>
+  Object.entries(policyTable[policy].excludes ?? {}).map(([name, why]) => ({ policy, excluded: settingNamed(name), why })),
+);
+
+export function changesOf({ policy, before, after }: Step): PolicyChange[] {
+  return settingsOf(policy)
+    .map((one) => ({ name: one.name, before: settingText(one, before ?? {}), after: settingText(one, after ?? {}) }))
+    .filter((change) => change.before !== change.after);
+}
+
+/** How much more of its policy's room is used after the step. */
+function growthOf({ policy, directory, before, after }: Step): number {
+  const usedBy = (settings: Settings | null): number =>
+    settings === null ? 0 : policyStores[policy].room.usedBy(new Map([[directory.root, { ...directory, settings }]]));
+  return usedBy(after) - usedBy(before);
+}
+
+/** What makes room or ends a contradiction comes first. */
+function rankOf(step: Step): number {
+  if (step.after === null) return -2;
+  // An inner directory comes before an outer one, whose new period it would seem to shorten.
+  if (settingsOf(step.policy).some(({ isProtected }) => isProtected)) return 1 / step.directory.path.length;
+  return policyTable[step.policy].excludes ? 2 : Math.sign(growthOf(step));
+}
+
+/** A file has many directories, so an error says which one is meant. */
+function about<Result>(path: string, work: () => Result): Result {
+  try {
+    return work();
+  } catch (reason) {
+    if (reason instanceof UsageError) throw new CfsError("INVALID", `${path}: ${reason.message}`);
+    throw reason instanceof CfsError ? new CfsError(reason.code, `${path}: ${reason.text}`, { details: reason.details }) : reason;
+  }
+}
+
+export class PolicyPlan {
+  readonly #engine: Engine;
+  /** As they are after the steps that have been checked. */
+  readonly #records = new Map<PolicyName, Map<InodeNumber, PolicyRecord>>();
+  readonly #named = new Set<InodeNumber>();
+
+  private constructor(engine: Engine) {
+    this.#engine = engine;
+  }
+
+  static async stepsFor(
+    engine: Engine,
+    wishes: readonly PolicyWish[],
+    { mayShorten = false }: { readonly mayShorten?: boolean } = {},
+  ): Promise<Step[]> {
+    const plan = new PolicyPlan(engine);
+    const steps: Step[] = [];
+    for (const wish of wishes) steps.push(...(await plan.#stepsOf(wish)));
+    for (const step of steps.sort((one, other) => rankOf(one) - rankOf(other))) {
+      if (!mayShorten) await plan.#mustNotShorten(step);
+      await plan.#take(step);
+    }
+    return steps;
+  }
+
+  async #recordsOf(policy: PolicyName): Promise<Map<InodeNumber, PolicyRecord>> {
+    const records = this.#records.get(policy) ?? (await readRecords(this.#engine, policy));
+    this.#records.set(policy, records);
+    return records;
+  }
+
+  async #stepsOf({ path: text, set, unset }: PolicyWish): Promise<Step[]> {
+    const { views } = this.#engine;
+    const given = about(text, () => parseSettings(set, unset));
+    const path = pathOfSpelling(text);
+    const policies = policyNames.filter((policy) => settingsOf(policy).some(({ name }) => name in given));
+    const steps: Step[] = [];
+    // The record of a deleted directory would bring back what the wish removes.
+    for (const policy of policies.filter((one) => policyTable[one].isPassedOn)) {
+      if (!settingsOf(policy).every(({ name, fallback }) => given[name] === null || fallback !== undefined)) continue;
+      for (const record of (await this.#recordsOf(policy)).values())
+        if (record.path === path && (await isDeleted(views, record.root)))
+          steps.push({ policy, directory: record, before: record.settings, after: null, given });
+    }
+    const directory = await directoryAt(views, live, Buffer.from(path, "latin1")).catch((reason: unknown) => {
+      const isMissing = ["NOT_FOUND", "NOT_DIRECTORY"].includes(CfsError.from(reason).code);
+      if (!isMissing || steps.length === 0 || set.length > 0) throw reason;
+    });
+    if (directory === undefined) return steps;
+    if (this.#named.has(directory.root)) throw new CfsError("INVALID", `${spelledPath(directory.path)} is named twice; keep one`);
+    this.#named.add(directory.root);
+    for (const policy of policies) {
+      const before = (await this.#recordsOf(policy)).get(directory.root)?.settings ?? null;
+      steps.push({ policy, directory, before, after: about(text, () => patchedSettings(policy, before ?? {}, given)), given });
+    }
+    return steps.filter((step) => changesOf(step).length > 0);
+  }
+
+  /** A directory without a record of its own has the value of the nearest one above it. */
+  async #mustNotShorten({ policy, directory, after }: Step): Promise<void> {
+    for (const setting of settingsOf(policy).filter(({ isProtected }) => isProtected)) {
+      const records = await this.#recordsOf(policy);
+      const [before = {}] = (await lineOf(this.#engine, directory)).flatMap(({ root }) => records.get(root)?.settings ?? []);
+      if ((after?.[setting.name] ?? 0) >= (before[setting.name] ?? 0)) continue;
+      const has = `${spelledPath(directory.path)} has ${setting.name}=${settingText(setting, before)}`;
+      const next = "correct the file; if you mean it, use cfs policy set or unset";
+      throw new CfsError("NOT_PERMITTED", `${has}, and apply never shortens or removes that`, { details: { next } });
+    }
+  }
+
+  async #take(step: Step): Promise<void> {
+    const { policy, directory, after } = step;
+    const records = await this.#recordsOf(policy);
+    if (after === null) records.delete(directory.root);
+    else {
+      records.set(directory.root, { ...directory, settings: after });
+      if (growthOf({ ...step, before: null }) > 0) about(spelledPath(directory.path), () => mustHaveRoom(policy, records));
+      await this.#mustAgree(step);
+    }
+    await policyStores[policy].check?.(this.#engine, directory, after !== null);
+  }
+
+  /** Only a new contradiction counts. `cfs admin` accepts some, and their export must apply. */
+  async #mustAgree(step: Step): Promise<void> {
+    const { directory, before, after } = step;
+    for (const { policy, excluded, why } of exclusions) {
+      const isOn = (settings: Settings | null): boolean => (settings?.[excluded.name] ?? excluded.off) !== excluded.off;
+      const refuse = (inner: string, outer: string): never => {
+        const problem = `${excluded.name} on ${spelledPath(inner)} contradicts the ${policyTable[policy].title} ${spelledPath(outer)}`;
+        throw new CfsError("INVALID", `${problem}: ${why}`, { details: { next: "leave out or unset one of the two" } });
+      };
+      if (isOn(after) && !isOn(before)) {
+        const outer = await this.#recordsOf(policy);
+        for (const { root, path } of await lineOf(this.#engine, directory)) if (outer.has(root)) refuse(directory.path, path);
+      }
+      if (step.policy !== policy || before !== null || directory.root === rootInode) continue;
+      const tree = new ViewTree(this.#engine.views, live, directory.root);
+      for (const { root, settings } of (await this.#recordsOf(excluded.policy)).values()) {
+        const below = isOn(settings) ? await tree.pathOfDirectory(root) : null;
+        if (below !== null) refuse(directory.path + below, directory.path);
+      }
+    }
+  }
+}
