@@ -36,8 +36,6 @@ export { directoryAt, directoryOrNull, isDeleted, successorOf } from "./snapshot
 export type { Directory } from "./snapshots/view-paths.ts";
 export { currentWorker, WorkerGuard } from "./workers/worker-guard.ts";
 export type { Worker, WorkerPlan } from "./workers/worker.ts";
-export type { Feed } from "./feed/feed.ts";
-export type { FeedReport } from "./feed/feed-keeper.ts";
 export { changeFeedIn } from "./feed/feed-shards.ts";
 export { backgroundEntry } from "./rates/rates.ts";
 export { ViewTree } from "./snapshots/view-tree.ts";

@@ -6,7 +6,7 @@ import { CfsError, Serial } from "@cfs/core";
 import { checkedShard } from "@cfs/namespace";
 import type { CheckedShard, KvKey, KvRange, KvReader, KvSnapshot } from "@cfs/namespace";
 import type { Shards } from "./shards/shards.ts";
-import type { Called } from "./shards/team.ts";
+import type { CallsOf } from "./shards/team.ts";
 import { closeAll } from "./shards/transaction-gate.ts";
 
 interface InspectionCalls {
@@ -33,7 +33,7 @@ const quietRounds = 3;
 
 export class Inspection {
   readonly #shards: Shards;
-  readonly #callsOf: (node: number) => Called<InspectionCalls>;
+  readonly #callsOf: CallsOf<InspectionCalls>;
   readonly #taken = new Map<number, Taken>();
   readonly #turns = new Serial();
   #lastId = 0;
@@ -64,13 +64,13 @@ export class Inspection {
     const aborted = Promise.withResolvers<never>();
     const abort = (): void => aborted.reject(signal.reason);
     try {
-      await this.whileQuiet(() => this.#everywhere((calls) => calls.takeSnapshots(id)));
+      await this.whileQuiet(() => this.#callsOf.everywhere((calls) => calls.takeSnapshots(id)));
       signal.throwIfAborted();
       signal.addEventListener("abort", abort);
       return await Promise.race([aborted.promise, work(this.#shards.team.owners.map((node, shard) => this.#remote(id, node, shard)))]);
     } finally {
       signal.removeEventListener("abort", abort);
-      await this.#everywhere((calls) => calls.dropSnapshots(id));
+      await this.#callsOf.everywhere((calls) => calls.dropSnapshots(id));
     }
   }
 
@@ -84,10 +84,6 @@ export class Inspection {
     };
   }
 
-  #everywhere(call: (calls: Called<InspectionCalls>) => Promise<void>): Promise<unknown> {
-    return Promise.all(this.#shards.team.nodes.map((node) => call(this.#callsOf(node))));
-  }
-
   /** Runs `work` while no shard has a transaction. */
   whileQuiet(work: () => Promise<unknown>): Promise<void> {
     return this.#turns.run(() => this.#whileQuiet(work));
@@ -95,10 +91,10 @@ export class Inspection {
 
   async #whileQuiet(work: () => Promise<unknown>): Promise<void> {
     try {
-      for (let round = 0; round < quietRounds; round++) await this.#everywhere((calls) => calls.quiet());
+      for (let round = 0; round < quietRounds; round++) await this.#callsOf.everywhere((calls) => calls.quiet());
       await work();
     } finally {
-      await this.#everywhere((calls) => calls.openGate());
+      await this.#callsOf.everywhere((calls) => calls.openGate());
     }
   }
 

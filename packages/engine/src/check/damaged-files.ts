@@ -64,7 +64,8 @@ export function heldFiles(files: readonly string[] = []): string {
 /** Findings that name the files which `heldFiles` only counts. Earlier segments go first. */
 export function furtherFiles(ids: readonly SegmentId[], files: ReadonlyMap<SegmentId, readonly string[]>): string[] {
   const lines: string[] = [];
-  let [length, unlistedCount] = [0, 0];
+  let length = 0;
+  let unlistedCount = 0;
   for (const id of new Set(ids)) {
     for (const names of slicesOf(files.get(id)?.slice(filesShown) ?? [], filesShown)) {
       const line = `segment ${id} also holds parts of ${names.join(", ")}`;

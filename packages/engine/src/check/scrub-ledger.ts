@@ -6,13 +6,13 @@
  * record counts from the last look that did not find it, or from the start of the epoch. So the
  * data of an earlier release is not overdue after an upgrade.
  */
-import { CfsError, isFromTheFuture, Serial } from "@cfs/core";
+import { CfsError, isFromTheFuture, Serial, wallMs } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { rulesWithScrub } from "@cfs/namespace";
 import type { ShardScrub } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { Shards } from "../shards/shards.ts";
-import type { Called } from "../shards/team.ts";
+import type { CallsOf } from "../shards/team.ts";
 
 export interface ScrubLedgerParts {
   readonly shards: Shards;
@@ -35,7 +35,7 @@ export function keepsScrub({ state }: Shard): boolean {
 
 export class ScrubLedger {
   readonly #parts: ScrubLedgerParts;
-  readonly #callsOf: (node: number) => Called<LedgerCalls>;
+  readonly #callsOf: CallsOf<LedgerCalls>;
   /** Each change depends on the record before it. */
   readonly #changes: Serial = new Serial();
   #lookedMs: number;
@@ -47,8 +47,7 @@ export class ScrubLedger {
   }
 
   get nowMs(): number {
-    const { sec, nsec } = this.#parts.clock.wallTime();
-    return Math.max(0, sec * 1000 + Math.floor(nsec / 1e6));
+    return Math.max(0, wallMs(this.#parts.clock));
   }
 
   /** The shards of this node that have fragments. */
@@ -101,7 +100,7 @@ export class ScrubLedger {
     const { shards, logger } = this.#parts;
     if (!keepsScrub(shards.first)) return;
     try {
-      await Promise.all(shards.team.nodes.map((node) => this.#callsOf(node).scrubbed(beganMs)));
+      await this.#callsOf.everywhere((calls) => calls.scrubbed(beganMs));
     } catch (reason) {
       logger.warn("the end of the scrub was not recorded, so some data is read again early", { reason: CfsError.from(reason).message });
     }

@@ -78,7 +78,9 @@ class ScrubRun {
     this.#cursor = request.cursor;
     this.#beganMs = request.cursor ? (request.cursor.beganMs ?? undefined) : parts.engine.scrubLedger.nowMs;
     const { bytesChecked = 0, fragmentsChecked = 0, damaged = [] } = request.cursor ?? {};
-    [this.bytesChecked, this.fragmentsChecked, this.fragmentsBad] = [bytesChecked, fragmentsChecked, damaged.length];
+    this.bytesChecked = bytesChecked;
+    this.fragmentsChecked = fragmentsChecked;
+    this.fragmentsBad = damaged.length;
     this.#damaged.push(...(damaged as readonly Damaged[]));
   }
 

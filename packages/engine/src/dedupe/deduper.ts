@@ -11,12 +11,12 @@ import { dedupeFilesMax } from "@cfs/namespace";
 import type { DedupeChange, Swap } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { SegmentPacker } from "@cfs/storage";
-import { pieceOverheadBytes } from "../reclaim/compactor.ts";
 import type { Rewriting } from "../reclaim/rewriting.ts";
 import { swapsOfStretch } from "../reclaim/stretches.ts";
 import { inodePages } from "../walk/pages.ts";
 import { Walk } from "../walk/walk.ts";
 import type { PieceExtent } from "../write/segment-writer.ts";
+import { segmentLoads } from "../write/segment-writer.ts";
 import { ChunkFinder } from "./chunk-finder.ts";
 import type { FoundChunk } from "./chunk-finder.ts";
 import { windowOf } from "./file-windows.ts";
@@ -159,26 +159,15 @@ export class Deduper {
     });
     if (swaps.length > 0) await commit(shard, { kind: "share", swaps });
     const fresh = chunks.filter((_, at) => copies[at] === null);
-    await inParallel(this.#loads(fresh), 2, (load) => this.#store(shard, load));
+    await inParallel(
+      segmentLoads(this.#parts.writer, fresh, piecesMax, ({ bytes }) => bytes.length),
+      2,
+      (load) => this.#store(shard, load),
+    );
     await commit(shard, { kind: "advance", files: cut.map(({ rest }) => rest) });
     const examinedBytes = chunks.reduce((sum, { bytes, uses }) => sum + bytes.length * uses.length, 0);
     this.bytesExamined += examinedBytes;
     this.bytesShared += fresh.reduce((rest, { bytes }) => rest - bytes.length, examinedBytes);
-  }
-
-  /** Each load fits one segment. */
-  *#loads(chunks: readonly FoundChunk[]): Generator<FoundChunk[]> {
-    let [load, sizeBytes]: [FoundChunk[], number] = [[], 0];
-    for (const chunk of chunks) {
-      const pieceBytes = chunk.bytes.length + pieceOverheadBytes;
-      if (load.length === piecesMax || (load.length > 0 && sizeBytes + pieceBytes > this.#parts.writer.rawBytesMax)) {
-        yield load;
-        [load, sizeBytes] = [[], 0];
-      }
-      load.push(chunk);
-      sizeBytes += pieceBytes;
-    }
-    if (load.length > 0) yield load;
   }
 
   /** Each chunk is a piece, so the record joins none, and each can die by itself. */

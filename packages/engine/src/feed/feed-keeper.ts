@@ -4,7 +4,7 @@
  * Invariants: the first shard is on only while all others are. A batch is logged only after its
  * shards are sealed, and dropped before its pages.
  */
-import { Serial, waitAtMost } from "@cfs/core";
+import { Serial, waitAtMost, wallMs } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { feedDropBatchesMax } from "@cfs/namespace";
 import type { FeedBatch, FeedSettings, KvState } from "@cfs/namespace";
@@ -78,8 +78,7 @@ export class FeedKeeper {
   }
 
   get #nowMs(): number {
-    const { sec, nsec } = this.#parts.clock.wallTime();
-    return sec * 1000 + Math.floor(nsec / 1e6);
+    return wallMs(this.#parts.clock);
   }
 
   /** The id of a batch that has all earlier changes. */

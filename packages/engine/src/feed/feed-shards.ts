@@ -9,7 +9,7 @@ import type { FeedChange, FoundDirectory, FoundLink, PageSource, PlaceSource } f
 import type { Shard } from "@cfs/replication";
 import type { PathSearch } from "../path-search.ts";
 import type { Shards } from "../shards/shards.ts";
-import type { Called } from "../shards/team.ts";
+import type { Called, CallsOf } from "../shards/team.ts";
 
 interface FeedShardCalls {
   feedCounts(): [shard: number, count: number][];
@@ -40,7 +40,7 @@ export class FeedShards implements PlaceSource {
   readonly shardCount: number;
   readonly #shards: Shards;
   readonly #paths: Pick<PathSearch, "linkOf">;
-  readonly #callsOf: (node: number) => Called<FeedShardCalls>;
+  readonly #callsOf: CallsOf<FeedShardCalls>;
 
   constructor(shards: Shards, paths: Pick<PathSearch, "linkOf">) {
     const changeWhere = async (isDue: (shard: Shard) => boolean, change: FeedChange): Promise<void> =>
@@ -65,26 +65,22 @@ export class FeedShards implements PlaceSource {
     return this.#callsOf(this.#shards.team.ownerOf(shard));
   }
 
-  #everywhere<Result>(call: (calls: Called<FeedShardCalls>) => Promise<Result>): Promise<Result[]> {
-    return Promise.all(this.#shards.team.nodes.map((node) => call(this.#callsOf(node))));
-  }
-
   async counts(): Promise<number[]> {
-    const found = new Map((await this.#everywhere((calls) => calls.feedCounts())).flat());
+    const found = new Map((await this.#callsOf.everywhere((calls) => calls.feedCounts())).flat());
     return Array.from({ length: this.shardCount }, (_, shard) => found.get(shard) ?? 0);
   }
 
   /** All but the first shard. */
   async turn(isOn: boolean): Promise<void> {
-    await this.#everywhere((calls) => calls.feedTurn(isOn));
+    await this.#callsOf.everywhere((calls) => calls.feedTurn(isOn));
   }
 
   async seal(): Promise<void> {
-    await this.#everywhere((calls) => calls.feedSeal());
+    await this.#callsOf.everywhere((calls) => calls.feedSeal());
   }
 
   async drop(counts: readonly number[]): Promise<boolean> {
-    return (await this.#everywhere((calls) => calls.feedDrop(counts))).every(Boolean);
+    return (await this.#callsOf.everywhere((calls) => calls.feedDrop(counts))).every(Boolean);
   }
 
   readonly page: PageSource = (shard, number) => this.#of(shard).feedPage(shard, number);

@@ -10,7 +10,7 @@ import { isCached, isKeptTop, live, shardOf } from "@cfs/namespace";
 import type { CacheDirectory, KeepChange, KeepRoot, KeepSettings, RetentionDefault, TopUse } from "@cfs/namespace";
 import { shownName } from "../check/paths.ts";
 import type { Shards } from "../shards/shards.ts";
-import type { Called } from "../shards/team.ts";
+import type { CallsOf } from "../shards/team.ts";
 import { ViewTree } from "../snapshots/view-tree.ts";
 import type { Views } from "../snapshots/views.ts";
 import type { ServerLeases } from "./server-leases.ts";
@@ -36,7 +36,7 @@ function without<One extends KeepRoot>(all: readonly One[], directory: InodeNumb
 
 export class KeptDirectories {
   readonly #parts: KeptDirectoriesParts;
-  readonly #callsOf: (node: number) => Called<DirectoryCalls>;
+  readonly #callsOf: CallsOf<DirectoryCalls>;
   readonly #turns = new Serial();
   /** The settings that all shards are known to have. */
   #settledNumber = 0;
@@ -136,7 +136,7 @@ export class KeptDirectories {
   async settle(): Promise<void> {
     const { settings } = this;
     if (settings.number <= this.#settledNumber) return;
-    await Promise.all(this.#parts.shards.team.nodes.map((node) => this.#callsOf(node).settleKeep(settings)));
+    await this.#callsOf.everywhere((calls) => calls.settleKeep(settings));
     this.#settledNumber = Math.max(this.#settledNumber, settings.number);
   }
 

@@ -10,7 +10,7 @@ import { keepItemsMax, lockOf, noLock, shardOf } from "@cfs/namespace";
 import type { Due, KeepSums, KvState, RetentionLock } from "@cfs/namespace";
 import { sumOf } from "../shards/shards.ts";
 import type { Shards } from "../shards/shards.ts";
-import type { Called } from "../shards/team.ts";
+import type { CallsOf } from "../shards/team.ts";
 import type { Snapshots } from "../snapshots/snapshots.ts";
 import { pagesOf } from "../walk/pages.ts";
 import { Walk } from "../walk/walk.ts";
@@ -42,7 +42,7 @@ function unlessChanged(reason: unknown): void {
 
 export class Retention {
   readonly #parts: RetentionParts;
-  readonly #callsOf: (node: number) => Called<RetentionCalls>;
+  readonly #callsOf: CallsOf<RetentionCalls>;
   readonly walk: Walk = new Walk();
 
   constructor(parts: RetentionParts) {
@@ -68,7 +68,7 @@ export class Retention {
   }
 
   async sums(): Promise<KeepSums> {
-    return sumOf(await Promise.all(this.#parts.shards.team.nodes.map((node) => this.#callsOf(node).retentionSums())));
+    return sumOf(await this.#callsOf.everywhere((calls) => calls.retentionSums()));
   }
 
   /** Returns the lock as it is afterwards. */

@@ -18,7 +18,7 @@ import { ByteBudget } from "@cfs/storage";
 import type { Shards } from "../shards/shards.ts";
 import { regionPages } from "../walk/pages.ts";
 import type { Worker } from "../workers/worker.ts";
-import { segmentRawBytesMax } from "../write/segment-writer.ts";
+import { segmentLoads, segmentRawBytesMax } from "../write/segment-writer.ts";
 import type { Piece, SegmentWriter } from "../write/segment-writer.ts";
 import { PackPace } from "./pack-pace.ts";
 import type { PackLoad } from "./pack-pace.ts";
@@ -26,8 +26,6 @@ import type { PackItem, PackQueue } from "./pack-queue.ts";
 
 /** Pieces of one segment at most: a segment of 4 KiB writes has 480. */
 const piecesMax = 1024;
-/** Table entry, origin and gap of a piece, at most on the average. */
-const pieceOverheadBytes = 512;
 /** Segments packed at once. */
 const inParallel = 3;
 /** The writes of one round are in memory together. Only they can be sorted. */
@@ -78,7 +76,7 @@ interface Gathered {
 
 export class Packer {
   readonly #parts: PackerParts;
-  readonly #pace: PackPace;
+  readonly #pace: PackPace = new PackPace();
   readonly #segmentTurns = new ByteBudget(inParallel);
   #running: Promise<void> | null = null;
   #cancelTimer: (() => void) | null = null;
@@ -91,9 +89,8 @@ export class Packer {
   segmentsPacked = 0;
   bytesPacked = 0;
 
-  constructor(parts: PackerParts, pace: PackPace = new PackPace()) {
+  constructor(parts: PackerParts) {
     this.#parts = parts;
-    this.#pace = pace;
     parts.queue.onAdded = () => this.#added();
   }
 
@@ -196,7 +193,8 @@ export class Packer {
     const shard = shards.ofInode((items[0] as PackItem).ino);
     try {
       const { sources, unreadable } = await gather(shard, items);
-      const loads = cutIntoSegments(sources, writer.rawBytesMax);
+      const sorted = sources.toSorted(({ piece: one }, { piece: other }) => one.ino - other.ino || one.offsetBytes - other.offsetBytes);
+      const loads = [...segmentLoads({ rawBytesMax: writer.rawBytesMax }, sorted, piecesMax, ({ piece }) => piece.lengthBytes)];
       for (let at = 0; at < loads.length && !this.#isClosed; at += inParallel)
         await allEnded(loads.slice(at, at + inParallel).map((load) => this.#segmentTurns.run(1, () => this.#publish(shard, load))));
       for (const [item, reason] of unreadable) this.#setAside(item, reason);
@@ -239,23 +237,6 @@ export class Packer {
   }
 }
 
-/** Sorts the sources by file and offset, and returns those of each segment. */
-function cutIntoSegments(sources: readonly PackSource[], rawBytesMax: number): PackSource[][] {
-  const loads: PackSource[][] = [];
-  let load: PackSource[] = [];
-  let sizeBytes = Infinity;
-  for (const source of sources.toSorted(({ piece: one }, { piece: other }) => one.ino - other.ino || one.offsetBytes - other.offsetBytes)) {
-    const spaceBytes = source.piece.lengthBytes + pieceOverheadBytes;
-    if (sizeBytes + spaceBytes > rawBytesMax || load.length === piecesMax) {
-      loads.push((load = []));
-      sizeBytes = 0;
-    }
-    load.push(source);
-    sizeBytes += spaceBytes;
-  }
-  return loads;
-}
-
 /** The parts of the items that are still current, with their bytes. */
 async function gather(shard: Shard, items: readonly PackItem[]): Promise<Gathered> {
   const live: LiveItem[] = [];
@@ -293,7 +274,8 @@ function currentParts(state: KvState, item: PackItem): LivePart[] {
   for (const { offsetBytes, lengthBytes, source } of extents) {
     if (source.kind !== "log" || source.entryIndex !== item.entryIndex) continue;
     const shiftBytes = offsetBytes - source.payloadOffsetBytes;
-    const [begin, end] = [Math.max(offsetBytes, ends.get(shiftBytes) ?? 0), offsetBytes + lengthBytes];
+    const begin = Math.max(offsetBytes, ends.get(shiftBytes) ?? 0);
+    const end = offsetBytes + lengthBytes;
     if (begin >= end) continue;
     ends.set(shiftBytes, end);
     found.push({ offsetBytes: begin, lengthBytes: end - begin, from: { ...source, payloadOffsetBytes: begin - shiftBytes } });
@@ -327,7 +309,7 @@ function swapsOf({ piece, from }: PackSource, extents: readonly { lengthBytes: n
   let done = 0;
   for (const { lengthBytes, source } of extents) {
     swaps.push({
-      ino: piece.ino as Swap["ino"],
+      ino: piece.ino,
       offsetBytes: piece.offsetBytes + done,
       lengthBytes,
       from: { ...from, payloadOffsetBytes: from.payloadOffsetBytes + done },

@@ -10,17 +10,14 @@ import type { InodeNumber } from "@cfs/core";
 import { live, locate } from "@cfs/namespace";
 import type { ChunkRecord, ExtentSource, Piece, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
+import type { FileRange } from "@cfs/session/server";
 import { baseOf, ByteBudget, cutViews, isDelta, storedSpanOf } from "@cfs/storage";
 import type { BufferPool, SegmentPacker, SegmentStore } from "@cfs/storage";
 import type { Shards } from "../shards/shards.ts";
 import { ScatteredReads } from "./scattered-reads.ts";
 import type { ChunkPart, PayloadPart } from "./scattered-reads.ts";
 
-export interface FileRange {
-  readonly lengthBytes: number;
-  readonly parts: readonly Uint8Array[];
-  release(): void;
-}
+export type { FileRange };
 
 export interface ReadPathParts {
   readonly shards: Pick<Shards, "segment"> & { ofInode(ino: InodeNumber): Pick<Shard, "state" | "readPayload"> };

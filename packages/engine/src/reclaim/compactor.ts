@@ -15,7 +15,7 @@
 import { CfsError, Serial } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, SegmentId } from "@cfs/core";
 import { allExtents } from "@cfs/namespace";
-import type { ExtentSource, KvState, Segment } from "@cfs/namespace";
+import type { KvState, Segment } from "@cfs/namespace";
 import { decodeOrigin, isCold, readSegmentTable } from "@cfs/storage";
 import type { SegmentStore, SegmentTable } from "@cfs/storage";
 import type { Rates } from "../rates/rates.ts";
@@ -24,6 +24,7 @@ import { NarrowSegments } from "../repair/narrow-segments.ts";
 import type { RateLimit } from "../repair/rate-limit.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Piece, SegmentWriter } from "../write/segment-writer.ts";
+import { pieceOverheadBytes } from "../write/segment-writer.ts";
 import { referencesByIndex } from "./back-references.ts";
 import { joinReferences, planPieces, swapsOf } from "./moves.ts";
 import type { MovedPiece, Reference } from "./moves.ts";
@@ -43,8 +44,6 @@ const retryMs = 5_000;
 /** Of one new segment. */
 const piecesMax = 1024;
 const referencesMax = 4096;
-/** Table entry, origin and gap of a piece, at most on the average. */
-export const pieceOverheadBytes = 512;
 
 export interface CompactorParts {
   readonly shards: Pick<Shards, "ofSegment" | "usage" | "team">;
@@ -95,7 +94,8 @@ export class Compactor {
   /** Whether the next segment may be re-encoded. The loss of a node must not fill the others. */
   get hasSpace(): boolean {
     const { shards, store, availableBytes } = this.#parts;
-    const [[next], { layout }] = [this.narrow.take(1), store];
+    const [next] = this.narrow.take(1);
+    const { layout } = store;
     const isGrowing = next !== undefined && layout !== null && layout.m / layout.k > next.m / next.k;
     return availableBytes() >= Math.max(freeBytesMin, isGrowing ? shards.usage().segmentLiveBytes * freeShareMin : 0);
   }
@@ -328,22 +328,13 @@ function referencesAt(
 ): Reference[] {
   return allExtents(state, ino, offsetBytes, lengthBytes, "chunk").flatMap((piece): Reference[] => {
     const { source } = piece;
-    if (!isChunk(source) || source.segment !== chunk.id || source.chunkIndex !== chunk.chunkIndex) return [];
+    if (source.kind !== "chunk" || source.segment !== chunk.id || source.chunkIndex !== chunk.chunkIndex) return [];
     return [{ ino, offsetBytes: piece.offsetBytes, lengthBytes: piece.lengthBytes, source }];
   });
 }
 
-function isChunk(source: ExtentSource | { readonly kind: "hole" }): source is ExtentSource & { readonly kind: "chunk" } {
-  return source.kind === "chunk";
-}
-
 /** In the order of the chunks, so that deltas stay behind their bases. */
 export function byChunk(references: readonly Reference[]): Reference[][] {
-  const groups = new Map<number, Reference[]>();
-  for (const reference of references) {
-    const group = groups.get(reference.source.chunkIndex);
-    if (group) group.push(reference);
-    else groups.set(reference.source.chunkIndex, [reference]);
-  }
+  const groups = Map.groupBy(references, ({ source }) => source.chunkIndex);
   return [...groups].sort(([one], [other]) => one - other).map(([, group]) => group);
 }

@@ -73,13 +73,16 @@ export class Defragmenter {
   located(ino: InodeNumber, pieces: readonly FilePiece[]): void {
     const { changesMin } = this.#options;
     if (pieces.length <= changesMin) return;
-    let [lastIndex, lastSegment, changes] = [-1, 0, 0];
+    let lastIndex = -1;
+    let lastSegment = 0;
+    let changes = 0;
     for (const { offsetBytes, source } of pieces) {
       if (source.kind !== "chunk") continue;
       const index = Math.floor(offsetBytes / regionBytes);
       if (index !== lastIndex) changes = 0;
       else if (source.segment !== lastSegment && ++changes === changesMin) this.#suspect({ ino, offsetBytes, lengthBytes: 1 });
-      [lastIndex, lastSegment] = [index, source.segment];
+      lastIndex = index;
+      lastSegment = source.segment;
     }
   }
 

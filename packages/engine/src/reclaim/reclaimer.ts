@@ -36,12 +36,7 @@ export interface ReclaimerParts {
   readonly compact: (segments: readonly Segment[]) => Promise<unknown>;
 }
 
-export interface ReclaimerOptions {
-  readonly graceMs: number;
-}
-
-export const reclaimerDefaults: ReclaimerOptions = { graceMs: 3_000 };
-
+const graceMs = 3_000;
 /**
  * Regions of lost content dropped by one command, and segments looked at in one round: both bound
  * the time of a turn.
@@ -65,7 +60,6 @@ interface Place {
 
 export class Reclaimer {
   readonly #parts: ReclaimerParts;
-  readonly #options: ReclaimerOptions;
   /** When a candidate was first seen without live bytes, on the monotonic clock. */
   readonly #deadSince = new Map<SegmentId, { readonly sinceMs: number; readonly sizeBytes: number }>();
   /**
@@ -77,9 +71,8 @@ export class Reclaimer {
   segmentsDropped = 0;
   bytesDropped = 0;
 
-  constructor(parts: ReclaimerParts, options: ReclaimerOptions = reclaimerDefaults) {
+  constructor(parts: ReclaimerParts) {
     this.#parts = parts;
-    this.#options = options;
   }
 
   get deadSegments(): number {
@@ -175,7 +168,7 @@ export class Reclaimer {
       }
       const since = this.#deadSince.get(id)?.sinceMs;
       if (since === undefined) this.#deadSince.set(id, { sinceMs: now, sizeBytes: segment.segmentBytes });
-      else if (now - since >= this.#options.graceMs) due.push(segment);
+      else if (now - since >= graceMs) due.push(segment);
     }
     await inParallel(due, segmentsInParallel, async (segment) => (this.#isClosed ? undefined : this.#dropSegment(shard, segment)));
     if (!this.#isClosed && thin.length > 0) await this.#parts.compact(thin);

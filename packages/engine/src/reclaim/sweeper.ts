@@ -15,7 +15,7 @@ import type { KvState, Segment } from "@cfs/namespace";
 import type { FragmentDrive, SegmentStore } from "@cfs/storage";
 import { fragmentBlockBytes } from "@cfs/storage";
 import type { Shards } from "../shards/shards.ts";
-import type { Called } from "../shards/team.ts";
+import type { CallsOf } from "../shards/team.ts";
 import { segmentPages } from "../walk/pages.ts";
 
 export interface SweeperParts {
@@ -35,7 +35,7 @@ interface SweeperCalls {
 }
 
 export class Sweeper {
-  readonly #callsOf: (node: number) => Called<SweeperCalls>;
+  readonly #callsOf: CallsOf<SweeperCalls>;
   readonly #parts: SweeperParts;
   /** Of each shard: segments below this number are from before the start. */
   readonly #newFrom: ReadonlyMap<KvState, number>;
@@ -76,7 +76,7 @@ export class Sweeper {
     const { logger } = this.#parts;
     const before = new Map<FragmentDrive, readonly number[]>();
     for (const drive of this.#drives) before.set(drive, await drive.oldContainers());
-    const used = await Promise.all(this.#parts.shards.team.nodes.map((node) => this.#callsOf(node).usedRanges()));
+    const used = await this.#callsOf.everywhere((calls) => calls.usedRanges());
     if (!used.every((ranges) => ranges !== null)) {
       logger.info("segments changed while they were counted; the search for unused space starts again later");
       return false;

@@ -12,10 +12,11 @@ import type { Sketch } from "@cfs/native";
 import { familiesOf, isCold, loadsOf } from "@cfs/storage";
 import type { SegmentPacker } from "@cfs/storage";
 import type { Rates } from "../rates/rates.ts";
-import { byChunk, pieceOverheadBytes } from "../reclaim/compactor.ts";
+import { byChunk } from "../reclaim/compactor.ts";
 import { joinReferences, planPieces, referencesWithin } from "../reclaim/moves.ts";
 import type { ChunkSource, MovedPiece, Reference } from "../reclaim/moves.ts";
 import type { Rewriting } from "../reclaim/rewriting.ts";
+import { pieceOverheadBytes } from "../write/segment-writer.ts";
 
 export interface ColdBatchParts extends Pick<Rewriting, "shards" | "reads" | "writer" | "compactor"> {
   readonly rates: Pick<Rates, "inBackground">;

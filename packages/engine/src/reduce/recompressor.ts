@@ -15,7 +15,7 @@ import type { Reference } from "../reclaim/moves.ts";
 import type { ReferenceWalk } from "../reclaim/reference-walk.ts";
 import type { Rewriting } from "../reclaim/rewriting.ts";
 import { sumOf } from "../shards/shards.ts";
-import type { Called } from "../shards/team.ts";
+import type { CallsOf } from "../shards/team.ts";
 import { ColdBatch } from "./cold-batch.ts";
 import type { ColdBatchParts } from "./cold-batch.ts";
 import { loadCursors, numbersOf } from "./cold-cursors.ts";
@@ -58,7 +58,7 @@ const nextSegmentOf = (state: KvState): number => state.superblock()?.nextSegmen
 
 export class Recompressor {
   readonly #parts: RecompressorParts;
-  readonly #callsOf: (node: number) => Called<ColdCalls>;
+  readonly #callsOf: CallsOf<ColdCalls>;
   readonly #cursors = new Map<Shard, ColdCursors>();
   /** Since when the deduper has had work in the shard. */
   readonly #dedupingSinceMs = new Map<Shard, number>();
@@ -88,16 +88,17 @@ export class Recompressor {
 
   /** Of all nodes. Those of older releases do not answer, so a setting must exist. */
   async work(): Promise<ColdWork> {
-    return sumOf(await Promise.all(this.#parts.shards.team.nodes.map((node) => this.#callsOf(node).coldWork())));
+    return sumOf(await this.#callsOf.everywhere((calls) => calls.coldWork()));
   }
 
   /** All nodes look at all segments again, for old files that were moved below a setting. */
   async restart(): Promise<void> {
-    await Promise.all(this.#parts.shards.team.nodes.map((node) => this.#callsOf(node).coldRestart()));
+    await this.#callsOf.everywhere((calls) => calls.coldRestart());
   }
 
   #isSettled(shard: Shard): boolean {
-    const [{ state }, cursors] = [shard, this.#cursors.get(shard)];
+    const { state } = shard;
+    const cursors = this.#cursors.get(shard);
     const isAtEnd = ({ afterSec, passed, restUntilMs }: ColdCursor): boolean =>
       afterSec < lateSec ? passed >= nextSegmentOf(state) - 1 && state.usage().journalLiveBytes === 0 : restUntilMs !== null;
     return cursors?.tableNumber === state.trees.number && cursors.isCounted && cursors.list.every(isAtEnd);
@@ -188,7 +189,10 @@ export class Recompressor {
             return { passed, hasMore: true };
           }
           if (!this.#isOld(state, cursor, id, references)) {
-            if (id >= cursor.markId) [cursor.markId, cursor.markSec] = [end, clock.wallTime().sec];
+            if (id >= cursor.markId) {
+              cursor.markId = end;
+              cursor.markSec = clock.wallTime().sec;
+            }
             return { passed, hasMore: false };
           }
           await batch.add(segment, references, cursor.afterSec);

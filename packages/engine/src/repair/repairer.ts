@@ -154,7 +154,8 @@ export class Repairer {
    */
   async addWrong(drive: number): Promise<void> {
     const { shards, store, logger } = this.#parts;
-    let [looked, wrong] = [0, 0];
+    let looked = 0;
+    let wrong = 0;
     for await (const segment of shards.segments()) {
       if (this.#isClosed || !store.isWritable(drive)) break;
       const fragment = segment.places.findIndex((place) => place.drive === drive);
@@ -275,13 +276,13 @@ export class Repairer {
     this.#frees.add(cancel);
   }
 
+  #whenIdle(): Promise<void> {
+    return new Promise((resolve) => this.#idle.push(resolve));
+  }
+
   /** Resolves when nothing is queued or under way. */
   async drain(): Promise<void> {
-    while (this.#underWay.size > 0 && !this.#isClosed) {
-      await new Promise<void>((resolve) => {
-        this.#idle.push(resolve);
-      });
-    }
+    while (this.#underWay.size > 0 && !this.#isClosed) await this.#whenIdle();
   }
 
   async close(): Promise<void> {
@@ -289,11 +290,7 @@ export class Repairer {
     for (const cancel of this.#frees) cancel();
     this.#urgent.clear();
     this.#queue.clear();
-    if (this.#underWay.size > 0) {
-      await new Promise<void>((resolve) => {
-        this.#idle.push(resolve);
-      });
-    }
+    if (this.#underWay.size > 0) await this.#whenIdle();
   }
 }
 

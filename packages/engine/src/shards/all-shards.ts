@@ -10,7 +10,7 @@ import type { Repairer, RepairProblem } from "../repair/repairer.ts";
 import { usersOf } from "../repair/segment-users.ts";
 import type { SegmentUsers } from "../repair/segment-users.ts";
 import type { Shards } from "./shards.ts";
-import type { Called, Team } from "./team.ts";
+import type { Called, CallsOf, Team } from "./team.ts";
 
 export interface AllShardsParts {
   readonly shards: Shards;
@@ -33,7 +33,7 @@ const segmentsPerPage = 256;
 
 export class AllShards {
   readonly #team: Team;
-  readonly #callsOf: (node: number) => Called<ShardCalls>;
+  readonly #callsOf: CallsOf<ShardCalls>;
 
   constructor(parts: AllShardsParts) {
     const { shards, repairer } = parts;
@@ -55,10 +55,6 @@ export class AllShards {
 
   #of(shard: number): Called<ShardCalls> {
     return this.#callsOf(this.#team.ownerOf(shard));
-  }
-
-  #everywhere<Result>(call: (calls: Called<ShardCalls>) => Promise<Result>): Promise<Result[]> {
-    return Promise.all(this.#team.nodes.map((node) => call(this.#callsOf(node))));
   }
 
   /** In ascending order. */
@@ -90,12 +86,12 @@ export class AllShards {
 
   /** Queues all fragments that have to move, also those that have failed before. */
   async repairMissing(): Promise<void> {
-    await this.#everywhere((calls) => calls.repairMissing());
+    await this.#callsOf.everywhere((calls) => calls.repairMissing());
   }
 
   /** Waits for all repairs, and returns those that have failed. */
   async repaired(): Promise<readonly RepairProblem[]> {
-    return (await this.#everywhere((calls) => calls.repaired())).flat();
+    return (await this.#callsOf.everywhere((calls) => calls.repaired())).flat();
   }
 
   /** As `Shards.commit`. */
@@ -105,6 +101,6 @@ export class AllShards {
 
   /** The contradictions that commands have met are not there any more. */
   async forgetDamage(): Promise<void> {
-    await this.#everywhere((calls) => calls.forgetDamage());
+    await this.#callsOf.everywhere((calls) => calls.forgetDamage());
   }
 }

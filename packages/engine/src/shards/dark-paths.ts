@@ -31,7 +31,8 @@ const stepEntries = 20;
 /** Fills `found` while it walks, so a report need not wait for the end. */
 export async function findDarkPaths({ shards, views }: { shards: Shards; views: Views }, found: DarkPaths): Promise<void> {
   const queue = [{ ino: rootInode, path: "", isPublic: true }];
-  let [entryCount, length] = [0, 0];
+  let entryCount = 0;
+  let length = 0;
   for (const directory of queue) {
     const inode = await views.inode(live, directory.ino);
     if (inode === null) continue;

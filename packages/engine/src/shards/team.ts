@@ -27,6 +27,12 @@ export type Called<Calls> = {
     : never;
 };
 
+export interface CallsOf<Calls> {
+  (node: number): Called<Calls>;
+  /** Calls all nodes at once. Throws while a shard is dark. */
+  everywhere<Result>(call: (calls: Called<Calls>) => Promise<Result>): Promise<Result[]>;
+}
+
 type Handler = (...args: readonly unknown[]) => unknown;
 
 const retryMs = 5;
@@ -130,7 +136,7 @@ export class Team {
    * Answers these calls from now on, and returns the way to the same calls of any node. They are
    * repeated until they get through, except those in `once`. Arguments and results are plain data.
    */
-  offer<Calls extends object>(calls: Calls, once: readonly (keyof Calls)[] = []): (node: number) => Called<Calls> {
+  offer<Calls extends object>(calls: Calls, once: readonly (keyof Calls)[] = []): CallsOf<Calls> {
     for (const [name, handler] of Object.entries(calls)) this.#handlers.set(name, handler as Handler);
     const stubs = new Map<number, Called<Calls>>();
     for (const node of this.present) {
@@ -140,7 +146,9 @@ export class Team {
           : (...args) => this.#insist(node, name, args);
       stubs.set(node, Object.fromEntries(Object.keys(calls).map((name) => [name, stubOf(name)])) as Called<Calls>);
     }
-    return (node) => stubs.get(node) as Called<Calls>;
+    const callsOf = (node: number): Called<Calls> => stubs.get(node) as Called<Calls>;
+    const everywhere: CallsOf<Calls>["everywhere"] = (call) => Promise.all(this.nodes.map((node) => call(callsOf(node))));
+    return Object.assign(callsOf, { everywhere });
   }
 
   async answer(name: string, args: readonly unknown[]): Promise<unknown> {

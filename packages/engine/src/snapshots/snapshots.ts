@@ -15,7 +15,7 @@ import { shownName } from "../check/paths.ts";
 import type { Inspection } from "../inspection.ts";
 import type { LockStep } from "../keep/retention.ts";
 import type { Shards } from "../shards/shards.ts";
-import type { Called } from "../shards/team.ts";
+import type { CallsOf } from "../shards/team.ts";
 import { directoryAt } from "./view-paths.ts";
 import type { Directory } from "./view-paths.ts";
 import type { Views } from "./views.ts";
@@ -49,7 +49,7 @@ export function changeSnapshotsIn(shard: Shard, change: SnapshotChange): Promise
 
 export class Snapshots {
   readonly #parts: SnapshotsParts;
-  readonly #callsOf: (node: number) => Called<SnapshotCalls>;
+  readonly #callsOf: CallsOf<SnapshotCalls>;
   readonly #turns = new Serial();
   /** Only this object changes the records, so it reads them once. */
   #known: readonly Snapshot[] | null = null;
@@ -73,10 +73,6 @@ export class Snapshots {
       },
       ["keepCut"],
     );
-  }
-
-  #everywhere(call: (calls: Called<SnapshotCalls>) => unknown): Promise<unknown> {
-    return Promise.all(this.#parts.shards.team.nodes.map((node) => call(this.#callsOf(node))));
   }
 
   /** The oldest first. Another node than the coordinator asks only while it keeps a cut. */
@@ -190,10 +186,10 @@ export class Snapshots {
   #cut(cut: number): Promise<void> {
     return this.#parts.inspection.whileQuiet(async () => {
       try {
-        await this.#everywhere((calls) => calls.holdProposals());
-        await this.#everywhere((calls) => calls.keepCut(cut));
+        await this.#callsOf.everywhere((calls) => calls.holdProposals());
+        await this.#callsOf.everywhere((calls) => calls.keepCut(cut));
       } finally {
-        await this.#everywhere((calls) => calls.releaseProposals());
+        await this.#callsOf.everywhere((calls) => calls.releaseProposals());
       }
     });
   }
@@ -247,7 +243,7 @@ export class Snapshots {
   async #dropVoidCuts(): Promise<void> {
     const { lastReserved } = this.#parts.shards.first.state.versions.cuts;
     const cuts = lastReserved === 0 ? [] : (await this.#list()).map(({ cut }) => cut);
-    if (lastReserved > 0) await this.#everywhere((calls) => calls.keepOnlyCuts(cuts, lastReserved));
+    if (lastReserved > 0) await this.#callsOf.everywhere((calls) => calls.keepOnlyCuts(cuts, lastReserved));
     this.#hasVoidCuts = false;
   }
 

@@ -9,7 +9,7 @@ import type { Caller, Inode, KvState, TrashChange, TrashId, TrashSettings, Trash
 import type { Shard } from "@cfs/replication";
 import type { ListedTrash } from "@cfs/session/server";
 import type { Shards } from "../shards/shards.ts";
-import type { Called } from "../shards/team.ts";
+import type { Called, CallsOf } from "../shards/team.ts";
 
 export interface DirectoryFacts extends Pick<Inode, "parent" | "home"> {
   readonly isLive: boolean;
@@ -102,7 +102,7 @@ export interface OwnPurger {
 
 export class TrashShards {
   readonly #shards: Shards;
-  readonly #callsOf: (node: number) => Called<TrashCalls>;
+  readonly #callsOf: CallsOf<TrashCalls>;
 
   constructor(shards: Shards, purger: OwnPurger) {
     this.#shards = shards;
@@ -134,12 +134,8 @@ export class TrashShards {
     return this.#callsOf(this.#shards.team.ownerOf(shard));
   }
 
-  #everywhere<Result>(call: (calls: Called<TrashCalls>) => Promise<Result>): Promise<Result[]> {
-    return Promise.all(this.#shards.team.nodes.map((node) => call(this.#callsOf(node))));
-  }
-
   async shrink(share: number): Promise<void> {
-    await this.#everywhere((calls) => calls.trashShrink(share));
+    await this.#callsOf.everywhere((calls) => calls.trashShrink(share));
   }
 
   ofShard(shard: number, after: TrashId | null, limit: number): Promise<Scanned> {
@@ -148,7 +144,7 @@ export class TrashShards {
 
   /** An entry lies in the shard of its inode, so this asks all of them. The newest is the first. */
   async ofDirectory(parent: InodeNumber, after: TrashId | null, limit: number): Promise<Scanned> {
-    const scans = (await this.#everywhere((calls) => calls.trashOfDirectory(parent, after, limit))).flat();
+    const scans = (await this.#callsOf.everywhere((calls) => calls.trashOfDirectory(parent, after, limit))).flat();
     const byKey = (one: TrashId, other: TrashId): number => (trashEntryKey(one) < trashEntryKey(other) ? -1 : 1);
     const all = scans.flatMap(({ entries }) => entries).sort(byKey);
     const [last = null] = [...scans.map((one) => one.last), all[limit - 1]].flatMap((id) => id ?? []).sort(byKey);
@@ -172,11 +168,11 @@ export class TrashShards {
   }
 
   async settle(settings: TrashSettings): Promise<void> {
-    await this.#everywhere((calls) => calls.trashSettle(settings));
+    await this.#callsOf.everywhere((calls) => calls.trashSettle(settings));
   }
 
   async judge(): Promise<void> {
-    await this.#everywhere((calls) => calls.trashJudge());
+    await this.#callsOf.everywhere((calls) => calls.trashJudge());
   }
 
   /** The record counts, because the tier itself opens some time after the engine. */
@@ -185,6 +181,6 @@ export class TrashShards {
   }
 
   async sums(): Promise<TrashSums> {
-    return sumOfTrash(await this.#everywhere((calls) => calls.trashSums()));
+    return sumOfTrash(await this.#callsOf.everywhere((calls) => calls.trashSums()));
   }
 }

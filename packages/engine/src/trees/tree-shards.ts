@@ -11,7 +11,7 @@ import { listDirectory, shardOf, treeItemsMax } from "@cfs/namespace";
 import type { KvState, TableChange, Tree, TreeChange, Amount } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { Shards } from "../shards/shards.ts";
-import type { Called } from "../shards/team.ts";
+import type { Called, CallsOf } from "../shards/team.ts";
 import { pagesOf } from "../walk/pages.ts";
 
 /** The next entries of a directory that has a walk. */
@@ -80,7 +80,7 @@ export function sumOfUsages(usages: readonly Amount[]): Amount {
 
 export class TreeShards {
   readonly #shards: Shards;
-  readonly #callsOf: (node: number) => Called<TreeCalls>;
+  readonly #callsOf: CallsOf<TreeCalls>;
   readonly #copies = new Serial();
   #latestTurn = 0;
 
@@ -140,18 +140,14 @@ export class TreeShards {
     return this.#callsOf(this.#shards.team.ownerOf(shard));
   }
 
-  #everywhere<Result>(call: (calls: Called<TreeCalls>) => Promise<Result>): Promise<Result[]> {
-    return Promise.all(this.#shards.team.nodes.map((node) => call(this.#callsOf(node))));
-  }
-
   /** The first shard has made this change. */
   async copy(change: TableChange): Promise<void> {
-    await this.#everywhere((calls) => calls.treesCopy(change, false));
+    await this.#callsOf.everywhere((calls) => calls.treesCopy(change, false));
   }
 
   /** Shards whose table is older get that of the first shard. */
   async settle(number: number): Promise<void> {
-    await this.#everywhere((calls) => calls.treesCopy({ number, trees: [], dropped: [] }, true));
+    await this.#callsOf.everywhere((calls) => calls.treesCopy({ number, trees: [], dropped: [] }, true));
   }
 
   step(turn: number, shard: number, change: TreeChange): Promise<void> {
@@ -164,11 +160,11 @@ export class TreeShards {
   }
 
   async walks(): Promise<WalkPage[]> {
-    return (await this.#everywhere((calls) => calls.treesWalks())).flat();
+    return (await this.#callsOf.everywhere((calls) => calls.treesWalks())).flat();
   }
 
   async usage(trees: readonly InodeNumber[]): Promise<Amount> {
-    return sumOfUsages(await this.#everywhere((calls) => calls.treesUsage(trees)));
+    return sumOfUsages(await this.#callsOf.everywhere((calls) => calls.treesUsage(trees)));
   }
 
   /** Null: there is no such inode. */

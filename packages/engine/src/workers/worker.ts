@@ -2,7 +2,7 @@
  * One kind of background work: repeats its step, slows down after failures, and tells how it is.
  */
 import type { WorkerReport } from "@cfs/api";
-import { BackOff, CfsError, isDefect, Periodic, progressOf } from "@cfs/core";
+import { BackOff, CfsError, isDefect, Periodic, progressOf, wallMs } from "@cfs/core";
 import type { Clock, Logger, PeriodicWork, Progress } from "@cfs/core";
 import type { Walk } from "../walk/walk.ts";
 import type { WorkerGuard } from "./worker-guard.ts";
@@ -110,10 +110,9 @@ export class Worker {
 
   /** For a failure that the work has dealt with by itself. */
   noteFailure(error: CfsError): void {
-    const { sec, nsec } = this.#parts.clock.wallTime();
     this.#failureCount++;
     this.#isFailing = true;
-    this.#last = { error: error.message, timeMs: sec * 1000 + Math.floor(nsec / 1e6) };
+    this.#last = { error: error.message, timeMs: wallMs(this.#parts.clock) };
   }
 
   get report(): Omit<WorkerReport, "node"> {

@@ -8,12 +8,15 @@
  */
 import { assert, CfsError } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
-import type { ExtentSource, NewSegment } from "@cfs/namespace";
+import type { NewSegment } from "@cfs/namespace";
+import type { SegmentPiece, StoredSegment } from "@cfs/session/server";
 import type { BufferPool, PackedChunk, SegmentPacker, SegmentStore } from "@cfs/storage";
 import type { UnnamedSegments } from "./unnamed-segments.ts";
 
 /** Raw bytes that go into one segment at most; its chunk table comes on top. */
 export const segmentRawBytesMax: number = 2 << 20;
+/** Table entry, origin and gap of a piece, at most on the average. */
+export const pieceOverheadBytes = 512;
 
 /** What fits a pool buffer of 4 MiB with its parity, leaving room for gaps, table and headers. */
 const outputRawBytesMax = 3.4 * (1 << 20);
@@ -24,25 +27,8 @@ const attemptsMax = 8;
 /** Later attempts wait for slow drives, so that slowness alone never fails a write. */
 const impatientAttemptsMax = 2;
 
-export interface Piece {
-  /** The bytes in order; borrowed until the segment is stored. */
-  readonly views: readonly Uint8Array[];
-  readonly lengthBytes: number;
-  /** For salvage: whose bytes these are. */
-  readonly ino: number;
-  readonly offsetBytes: number;
-}
-
-export interface PieceExtent {
-  readonly lengthBytes: number;
-  readonly source: ExtentSource;
-}
-
-export interface StoredSegment {
-  readonly segment: NewSegment;
-  /** For each piece, what its bytes became, in order. */
-  readonly extents: readonly (readonly PieceExtent[])[];
-}
+export type Piece = SegmentPiece;
+export type PieceExtent = StoredSegment["extents"][number][number];
 
 /** What background work can afford. */
 interface Effort {
@@ -86,7 +72,8 @@ export class SegmentWriter {
   async write(pieces: readonly Piece[], effort: Effort = {}): Promise<StoredSegment> {
     const { store, isNodeAway } = this.#parts;
     for (let attempt = 1; ; attempt++) {
-      const [planner, wasAway] = [store.planner, isNodeAway()];
+      const planner = store.planner;
+      const wasAway = isNodeAway();
       try {
         if (wasAway && new Set(planner.writable.map(({ node }) => node)).size < 2) throw tooFewNodes();
         const stored = await this.#write(pieces, attempt <= impatientAttemptsMax, effort);
@@ -110,7 +97,7 @@ export class SegmentWriter {
     const layout = needsAll ? fullLayout : usual;
     const [first] = pieces;
     assert(first !== undefined, "a segment has a piece");
-    const id = nextSegment(first.ino as InodeNumber);
+    const id = nextSegment(first.ino);
     const packed = await packer.pack(pieces, { id, generation: 1, ...layout, isHashed: false, ...effort });
     this.#parts.unnamed.add(id);
     try {
@@ -154,6 +141,28 @@ export function describeSegment(segment: Omit<NewSegment, "chunks">, packed: rea
     (extents[piece] as PieceExtent[]).push({ lengthBytes: rawBytes, source });
   });
   return { segment: { ...segment, chunks }, extents };
+}
+
+/** Cuts the items, in their order, into loads that each fit one segment. */
+export function* segmentLoads<Item>(
+  writer: Pick<SegmentWriter, "rawBytesMax">,
+  items: readonly Item[],
+  countMax: number,
+  bytesOf: (item: Item) => number,
+): Generator<Item[]> {
+  let load: Item[] = [];
+  let sizeBytes = 0;
+  for (const item of items) {
+    const pieceBytes = bytesOf(item) + pieceOverheadBytes;
+    if (load.length === countMax || (load.length > 0 && sizeBytes + pieceBytes > writer.rawBytesMax)) {
+      yield load;
+      load = [];
+      sizeBytes = 0;
+    }
+    load.push(item);
+    sizeBytes += pieceBytes;
+  }
+  if (load.length > 0) yield load;
 }
 
 function canJoin(last: PackedChunk, next: PackedChunk): boolean {

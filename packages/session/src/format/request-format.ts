@@ -17,39 +17,28 @@ import { readWatchQuery, writeWatchQuery } from "./watch-format.ts";
 /** The most entries that one directory page may ask for. */
 export const pageEntriesMax = 4096;
 
+export interface PlanRequest {
+  readonly ino: InodeNumber;
+  readonly offsetBytes: number;
+  readonly lengthBytes: number;
+  /** The mount may read this file, but not every other one. */
+  readonly isRestricted?: boolean;
+}
+
 export type Request =
   | AllotmentRequest
   | QuotaRequest
   | SortedRequest
   /** The server sets `within` itself: an inode outside of this tree counts as gone. */
   | (RecordFlags & { readonly kind: "inode"; readonly ino: InodeNumber; readonly within?: InodeNumber })
-  | {
-      readonly kind: "dirent";
-      readonly parent: InodeNumber;
-      readonly name: Name;
-      readonly withInline: boolean;
-      readonly lease: RecordLease;
-    }
-  | {
-      readonly kind: "directory";
-      readonly parent: InodeNumber;
-      readonly cookie: number;
-      readonly limit: number;
-      readonly withInline: boolean;
-      readonly lease: RecordLease;
-    }
+  | (RecordFlags & { readonly kind: "dirent"; readonly parent: InodeNumber; readonly name: Name })
+  | (RecordFlags & { readonly kind: "directory"; readonly parent: InodeNumber; readonly cookie: number; readonly limit: number })
   /** Names that came into the directory since the mark. */
   | { readonly kind: "names"; readonly parent: InodeNumber; readonly since: NamesMark }
   | { readonly kind: "xattr"; readonly ino: InodeNumber; readonly name: string }
   | { readonly kind: "read"; readonly ino: InodeNumber; readonly offsetBytes: number; readonly lengthBytes: number }
   /** Where a range is stored (plan-format.ts). The server sets `isRestricted` itself. */
-  | {
-      readonly kind: "plan";
-      readonly ino: InodeNumber;
-      readonly offsetBytes: number;
-      readonly lengthBytes: number;
-      readonly isRestricted?: boolean;
-    }
+  | (PlanRequest & { readonly kind: "plan" })
   | { readonly kind: "seek"; readonly ino: InodeNumber; readonly offsetBytes: number; readonly whence: number }
   /** For a report. The server sets `isRestricted` itself: then only a public path is given. */
   | { readonly kind: "path"; readonly ino: InodeNumber; readonly isRestricted?: boolean }

@@ -29,6 +29,7 @@ import type {
 import type { Allotment } from "../format/allotment-format.ts";
 import type { ShardMap } from "../format/map-format.ts";
 import type { PlanPiece } from "../format/plan-format.ts";
+import type { PlanRequest } from "../format/request-format.ts";
 import type { TrashPage, TrashQuery } from "../format/trash-format.ts";
 import type { SnapshotEntry } from "../format/view-format.ts";
 import type { LockedFile } from "../locks/lock-table.ts";
@@ -92,15 +93,15 @@ export interface OtherServers {
   readonly map: ShardMap;
   /** Asks the coordinator. */
   hasSession(clientId: ClientId): Promise<boolean>;
-  /** Calls `SessionServer.suspend` on the coordinator. */
+  /** Calls `Departures.suspend` on the coordinator. */
   suspendSession(clientId: ClientId, why: string): Promise<unknown>;
   /** Calls `Suspensions.noteTaken` on the coordinator. */
   noteTaken(clientIds: readonly ClientId[], file: LockedFile): Promise<unknown>;
-  /** Calls `SessionServer.fence` on the others. */
+  /** Calls `Departures.fence` on the others. */
   fence(clientId: ClientId, why: string, isSuspended: boolean): Promise<unknown>;
   /** Calls `Sharing.suspend` on the others. */
   suspended(clientId: ClientId, takenLocks: TakenLocks): Promise<unknown>;
-  /** Calls `SessionServer.forget` on the others. */
+  /** Calls `Departures.forget` on the others. */
   forget(clientId: ClientId): Promise<unknown>;
   read(wanted: Missing): Promise<RecordCopy>;
   /** What their shards use now. The free space of this node is up to date after that. */
@@ -176,13 +177,7 @@ export interface FileReader {
   read(ino: InodeNumber, offsetBytes: number, lengthBytes: number, cut?: number): Promise<FileRange>;
 }
 
-export interface PlanRequest {
-  readonly ino: InodeNumber;
-  readonly offsetBytes: number;
-  readonly lengthBytes: number;
-  /** The mount may read this file, but not every other one. */
-  readonly isRestricted?: boolean;
-}
+export type { PlanRequest };
 
 export interface FilePlanner {
   /** Where the range is stored. The plan may end before the range does. */
