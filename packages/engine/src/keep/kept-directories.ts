@@ -4,9 +4,9 @@
  * Invariant: the mark of a directory changes before its setting. A call that fails between the two
  * can be repeated.
  */
-import { CfsError, rootInode, Serial } from "@cfs/core";
+import { assert, CfsError, rootInode, Serial } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { isCached, isKeptTop, live, shardOf } from "@cfs/namespace";
+import { isCached, isKeptTop, keepRootsMax, live, shardOf } from "@cfs/namespace";
 import type { CacheDirectory, KeepChange, KeepRoot, KeepSettings, RetentionDefault, TopUse } from "@cfs/namespace";
 import { shownName } from "../check/paths.ts";
 import type { Shards } from "../shards/shards.ts";
@@ -158,6 +158,7 @@ export class KeptDirectories {
 
   async #change(change: Partial<KeepSettings>): Promise<void> {
     const settings = { ...this.settings, ...change, number: this.settings.number + 1 };
+    assert(Math.max(settings.defaults.length, settings.caches.length) <= keepRootsMax, "the settings fit their format");
     await changeKeepIn(this.#parts.shards, 0, { kind: "settings", settings });
     await this.settle();
   }
