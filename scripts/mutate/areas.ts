@@ -1,0 +1,45 @@
+/** The rules that `pnpm mutate` changes, and the tests that must notice it. */
+
+/** Patterns of files, from the root of the repository. */
+export interface Area {
+  readonly rules: readonly string[];
+  readonly tests: readonly string[];
+}
+
+const namespace = "packages/namespace/src";
+const engine = "packages/engine/src";
+const olderRules = `${namespace}/older-rules.test.ts`;
+
+/** Formats are no rules, and have round trips of their own. */
+export const noRules: readonly string[] = ["**/*.test.ts", "**/*-format.ts"];
+
+export const areas: Readonly<Record<string, Area>> = {
+  snapshots: {
+    rules: [`${namespace}/snapshots/*.ts`, `${engine}/snapshots/{schedule-plan,trimmer}.ts`],
+    tests: [
+      olderRules,
+      `{${namespace},${engine}}/{snapshots,keep}/*.test.ts`,
+      `${namespace}/{content.prop,check/check-versions,dedupe/*}.test.ts`,
+    ],
+  },
+  quotas: {
+    rules: [`${namespace}/quotas/*.ts`, `${engine}/quotas/quota-{ledger,credits}.ts`],
+    tests: [olderRules, `{${namespace},${engine}}/{quotas,trees}/*.test.ts`, "packages/testkit/src/vfs/quotas.test.ts"],
+  },
+  retention: {
+    rules: [`${namespace}/keep/*.ts`],
+    tests: [olderRules, `{${namespace},${engine}}/{keep,drafts}/*.test.ts`],
+  },
+  trash: {
+    rules: [`${namespace}/trash/*.ts`, `${engine}/trash/trash-purger.ts`],
+    tests: [olderRules, `{${namespace},${engine}}/{trash,drafts}/*.test.ts`],
+  },
+  dedupe: {
+    rules: [`${namespace}/dedupe/*.ts`, `${engine}/dedupe/chunk-finder.ts`],
+    tests: [olderRules, `{${namespace},${engine}}/dedupe/*.test.ts`, "packages/testkit/src/sim/mount/dedupe.test.ts"],
+  },
+  sites: {
+    rules: ["packages/sites/src/replica/{merge*,nodes,decisions}.ts"],
+    tests: ["packages/sites/src/replica/*.test.ts"],
+  },
+};
