@@ -35,7 +35,7 @@ export { crc32cTable } from "./journal/crc32c.ts";
 export type { JournalFileInfo, JournalStatistics } from "./journal/journal.ts";
 export { checkedTable, checkParity, digestOf } from "./segment/pushed-segment.ts";
 export type { ExpectedSegment, FragmentDigest } from "./segment/pushed-segment.ts";
-export { stragglerPatienceMs } from "./segment/slow-writes.ts";
+export { whenStragglersAreLate } from "./segment/slow-writes.ts";
 export { readSegmentTable } from "./segment/chunk-table.ts";
 export type { SegmentTable } from "./segment/table-format.ts";
 export { MirroredKv } from "./kv/mirrored-kv.ts";

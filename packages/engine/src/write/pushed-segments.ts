@@ -10,7 +10,7 @@ import type { Clock, InodeNumber, Logger, Random, SegmentId } from "@cfs/core";
 import { pushWaitMs, RemoteDrive } from "@cfs/drives";
 import type { FragmentInbox, Receipt, StoreOrder } from "@cfs/drives";
 import type { AllottedSegment, MountSegments, PushedSegment } from "@cfs/session/server";
-import { checkedTable, checkParity, decodeOrigin, fragmentBlockBytes, stragglerPatienceMs } from "@cfs/storage";
+import { checkedTable, checkParity, decodeOrigin, fragmentBlockBytes, whenStragglersAreLate } from "@cfs/storage";
 import type { ExpectedSegment, FragmentDigest, FragmentDrive } from "@cfs/storage";
 import { describeSegment } from "./segment-writer.ts";
 import type { SegmentWriterParts } from "./segment-writer.ts";
@@ -105,7 +105,7 @@ export class PushedSegments implements MountSegments {
     const counted = storing.map(async (one) => {
       const receipt = await one;
       if (++storedCount > storing.length / 2 && cancels.length === 1)
-        cancels.push(clock.after(stragglerPatienceMs(clock.monotonicMs() - beganMs), giveUp));
+        cancels.push(whenStragglersAreLate(clock, clock.monotonicMs() - beganMs, giveUp));
       return receipt;
     });
     Promise.all(counted).then(resolve, reject);

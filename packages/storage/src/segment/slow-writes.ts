@@ -37,9 +37,19 @@ const patienceInMedians = 4;
 const fastProbesMin = 2;
 const fastProbeMs = 150;
 
-/** How long the last fragments of a segment may take, after most have taken `mostMs`. */
-export function stragglerPatienceMs(mostMs: number): number {
-  return Math.max(patienceMsMin, Math.ceil(patienceInMedians * mostMs));
+/**
+ * Calls back when the last fragments of a segment are late, after most have taken `mostMs`. It
+ * waits in steps: a pause of this process uses up only one, and then the answers are heard.
+ */
+export function whenStragglersAreLate(clock: Pick<Clock, "after">, mostMs: number, onLate: () => void): () => void {
+  const stepMs = Math.ceil(Math.max(patienceMsMin / patienceInMedians, mostMs));
+  let stepCount = 0;
+  const step = (): void => {
+    if (++stepCount === patienceInMedians) onLate();
+    else cancel = clock.after(stepMs, step);
+  };
+  let cancel = clock.after(stepMs, step);
+  return () => cancel();
 }
 
 export class SlowWrites {
@@ -70,7 +80,7 @@ export class SlowWrites {
       const place = await one;
       open.delete(writes[at] as FragmentWrite);
       if (open.size === 0) cancel?.();
-      else if (open.size < writes.length / 2) cancel ??= clock.after(stragglerPatienceMs(clock.monotonicMs() - beganMs), overdue);
+      else if (open.size < writes.length / 2) cancel ??= whenStragglersAreLate(clock, clock.monotonicMs() - beganMs, overdue);
       return place;
     });
     Promise.all(watched).then(resolve, reject);
