@@ -10,7 +10,7 @@ import type { TestSpecification } from "vitest/node";
 import { EarlyFailures } from "./scripts/early-failures.ts";
 import { TestTimes } from "./scripts/test-times.ts";
 
-/** One for each product. `npm test` runs these, and `npm run test:system` the rest. */
+/** Each product, and the data of releases. `npm test` runs these, and `test:system` the rest. */
 const firstSystemTests = [
   "test/posix/posix.test.ts",
   "test/cluster/fail-over.test.ts",
@@ -18,6 +18,9 @@ const firstSystemTests = [
   "test/volumes/clients.test.ts",
   "test/pool/drives.test.ts",
   "test/tier/read-only.test.ts",
+  "test/s3/objects.test.ts",
+  "test/smb/gateway.test.ts",
+  "test/releases/stored-data.test.ts",
 ];
 const part = process.env["CFS_SYSTEM_TESTS"];
 const setupFiles = ["scripts/fixed-seeds.ts", "scripts/child-limits.ts"];
@@ -42,14 +45,15 @@ export default defineConfig({
     sequence: { sequencer: UnitFirst },
     projects: [
       {
-        resolve: { conditions },
-        ssr: { resolve: { conditions } },
         test: {
           name: "unit",
           include: ["{packages,native,scripts}/**/*.test.ts"],
           exclude: ["**/node_modules/**", "**/dist/**"],
           // Loading the modules again for each file would take minutes.
           isolate: false,
+          // Node loads the code. Vite would turn each use of an import into the call of a getter.
+          experimental: { viteModuleRunner: false, nodeLoader: false },
+          execArgv: ["--conditions=cfs-source", "--disable-warning=ExperimentalWarning"],
           setupFiles,
           expect,
           // The limits only end a hang. Some tests compute for 20 s on a slow and busy machine.
@@ -64,7 +68,7 @@ export default defineConfig({
         environments: { __vitest__: { resolve: { conditions } } },
         test: {
           name: "system",
-          include: part === "first" ? firstSystemTests : ["test/**/*.test.ts"],
+          include: part === "first" ? firstSystemTests : [`test/**/*.${part === "bench" ? "bench" : "test"}.ts`],
           exclude: part === "rest" ? firstSystemTests : [],
           globalSetup: ["test/machine.ts", "test/bundled-program.ts"],
           setupFiles,

@@ -1,6 +1,6 @@
 /**
- * `npm test` after the set-up: types, lint, format, tidy, Rust, the unit tests, and one system test
- * of each product.
+ * `npm test` after the set-up: types, lint, format, tidy, Rust, the unit tests with a short
+ * simulation, one system test of each product, and the data of releases.
  *
  * vitest runs last, so that the whole output ends with its closing lines.
  */
@@ -21,5 +21,5 @@ const steps: readonly Step[] = [
 ];
 
 process.chdir(here("../"));
-process.env["CFS_SYSTEM_TESTS"] = "first";
+Object.assign(process.env, { CFS_SYSTEM_TESTS: "first", CFS_TEST_BUNDLED: "1" });
 process.exitCode = await runSteps(steps);
