@@ -17,6 +17,7 @@ import { buildDashboard } from "./setup/dashboard.mjs";
 import { installPackages } from "./setup/packages.mjs";
 import { buildNative } from "./setup/native.mjs";
 import { installMoto, installS3Clients } from "./setup/python.mjs";
+import { installSambaModule } from "./setup/samba-module.mjs";
 import { checkSystem } from "./setup/system.mjs";
 import { installToolchain } from "./setup/toolchain.mjs";
 import { generateTypes } from "./setup/types.mjs";
@@ -34,12 +35,14 @@ async function setUp() {
   const unlock = lockCheckout();
   try {
     const isTest = task.startsWith("test");
-    await checkSystem(isTest ? "test" : task === "package" && !rest.includes("--local") ? "package" : "run");
+    await checkSystem(isTest ? task : task === "package" && !rest.includes("--local") ? "package" : "run");
     await installToolchain();
     await installPackages();
     await generateTypes();
     // pip waits for the network while cargo compiles. The lock stays until both have ended.
-    const steps = [buildNative(), buildDashboard(), ...(isTest ? [installMoto(), installS3Clients()] : [])];
+    const steps = [buildNative(), buildDashboard()];
+    if (isTest) steps.push(installMoto());
+    if (task === "test:system") steps.push(installS3Clients(), installSambaModule());
     await Promise.allSettled(steps);
     await Promise.all(steps);
   } finally {

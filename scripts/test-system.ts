@@ -12,12 +12,15 @@ import type { Step } from "./steps.ts";
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 const named = process.argv.slice(2);
 
-const simulator: Step = {
-  name: "simulator",
-  command: [process.execPath, "--conditions=cfs-source", "--disable-warning=ExperimentalWarning", here("sim.ts"), "--ci"],
-};
+const node = [process.execPath, "--conditions=cfs-source", "--disable-warning=ExperimentalWarning"] as const;
+/** Built inside a test, a release would use up its time and starve the others. */
+const releases: Step = { name: "earlier releases", command: [...node, here("../test/releases/built-release.ts")] };
+const simulator: Step = { name: "simulator", command: [...node, here("sim.ts"), "--ci"] };
 const tests = (): Promise<number> => runSteps([{ name: "system tests", command: ["vitest", "run", "--project", "system", ...named] }]);
 
 process.chdir(here("../"));
-if (named.length === 0) Object.assign(process.env, { CFS_SYSTEM_TESTS: "rest", CFS_TEST_BUNDLED: "1" });
-process.exitCode = await (named.length === 0 ? withIdleStep(simulator, tests) : tests());
+if (named.length > 0) process.exitCode = await tests();
+else {
+  Object.assign(process.env, { CFS_SYSTEM_TESTS: "rest", CFS_TEST_BUNDLED: "1" });
+  process.exitCode = (await runSteps([releases])) || (await withIdleStep(simulator, tests));
+}

@@ -37,7 +37,7 @@ function hasLibrary(file) {
 }
 
 /** Each level has the needs of those before it: to build and mount, to make packages, to test. */
-const levels = ["run", "package", "test"];
+const levels = ["run", "package", "test", "test:system"];
 const needs = [
   { apt: "gcc", dnf: "gcc", for: "run", found: () => onPath("cc") || onPath("gcc") },
   { apt: "g++", dnf: "gcc-c++", for: "run", found: () => onPath("c++") },
@@ -51,8 +51,8 @@ const needs = [
   { apt: "fuse3", dnf: "fuse3", for: "run", found: () => onPath("fusermount3") },
   { apt: "dpkg", dnf: "dpkg", for: "package", found: () => onPath("dpkg-deb") },
   { apt: "rpm", dnf: "rpm-build", for: "package", found: () => onPath("rpmbuild") },
-  { apt: "debootstrap", for: "test", found: () => onPath("debootstrap") },
-  { apt: "lintian", for: "test", found: () => onPath("lintian") },
+  { apt: "debootstrap", for: "test:system", found: () => onPath("debootstrap") },
+  { apt: "lintian", for: "test:system", found: () => onPath("lintian") },
   { apt: "attr", for: "test", found: () => onPath("setfattr") },
   { apt: "acl", for: "test", found: () => onPath("setfacl") },
   { apt: "git", for: "test", found: () => onPath("git") },
@@ -60,16 +60,16 @@ const needs = [
   { apt: "openssl", for: "test", found: () => onPath("openssl") },
   { apt: "python3-venv", for: "test", found: () => probe("python3", ["-c", "import ensurepip; print(1)"])?.trim() === "1" },
   { apt: "sqlite3", for: "test", found: () => onPath("sqlite3") },
-  { apt: "postgresql", for: "test", isService: true, found: () => onPath("pg_ctlcluster") },
+  { apt: "postgresql", for: "test:system", isService: true, found: () => onPath("pg_ctlcluster") },
   { apt: "qemu-utils", for: "test", found: () => onPath("qemu-img") },
   { apt: "libnbd-bin", for: "test", found: () => onPath("nbdinfo") },
   { apt: "nbd-client", for: "test", found: () => onPath("nbd-client") },
-  { apt: "nats-server", for: "test", isService: true, found: () => onPath("nats-server") },
-  { apt: "prometheus", for: "test", isService: true, found: () => onPath("prometheus") && onPath("promtool") },
-  { apt: "rclone", for: "test", found: () => onPath("rclone") },
-  { apt: "restic", for: "test", found: () => onPath("restic") },
-  { apt: "s3cmd", for: "test", found: () => onPath("s3cmd") },
-  { apt: "docker-registry", for: "test", isService: true, found: () => onPath("docker-registry") },
+  { apt: "nats-server", for: "test:system", isService: true, found: () => onPath("nats-server") },
+  { apt: "prometheus", for: "test:system", isService: true, found: () => onPath("prometheus") && onPath("promtool") },
+  { apt: "rclone", for: "test:system", found: () => onPath("rclone") },
+  { apt: "restic", for: "test:system", found: () => onPath("restic") },
+  { apt: "s3cmd", for: "test:system", found: () => onPath("s3cmd") },
+  { apt: "docker-registry", for: "test:system", isService: true, found: () => onPath("docker-registry") },
   { apt: "e2fsprogs", for: "test", found: () => onPath("e2fsck") },
   { apt: "xfsprogs", for: "test", found: () => onPath("mkfs.xfs") },
   { apt: "fio", for: "test", found: () => onPath("fio") },
@@ -77,7 +77,7 @@ const needs = [
   { apt: "nftables", for: "test", found: () => onPath("nft") },
   { apt: "systemd", for: "test", found: () => onPath("systemctl") },
   { apt: "libfaketime", for: "test", found: () => hasLibrary("faketime/libfaketimeMT.so.1") },
-  { apt: "chromium", for: "test", found: () => onPath("chromium") },
+  { apt: "chromium", for: "test:system", found: () => onPath("chromium") },
   { apt: "strace", for: "test", found: () => onPath("strace") },
   { apt: "user-mode-linux", for: "test", found: () => process.arch !== "x64" || onPath("linux.uml") },
   { apt: "nfs-common", for: "test", found: () => onPath("mount.nfs") },
@@ -90,6 +90,11 @@ const needs = [
   { apt: "samba-testsuite", for: "test", found: () => onPath("smbtorture") },
   { apt: "smbclient", for: "test", found: () => onPath("smbclient") },
   { apt: "kmod", for: "test", found: () => onPath("modprobe") },
+  { apt: "dpkg-dev", for: "test:system", found: () => onPath("dpkg-source") },
+  { apt: "samba-dev", for: "test:system", found: () => existsSync("/usr/include/samba-4.0/gen_ndr") },
+  { apt: "libparse-yapp-perl", for: "test:system", found: () => onPath("yapp") },
+  { apt: "libacl1-dev", for: "test:system", found: () => existsSync("/usr/include/sys/acl.h") },
+  { apt: "libgnutls28-dev", for: "test:system", found: () => existsSync("/usr/include/gnutls/gnutls.h") },
 ];
 
 function checkPlatform() {
@@ -128,12 +133,12 @@ function aptVersion(name) {
 
 /** The packages of this distribution that have a Rust which is new enough, or undefined. */
 function rustOffer(level, isEnough) {
-  if (!onPath("apt-get")) return onPath("dnf") ? ["cargo", ...(level === "test" ? ["clippy", "rustfmt"] : [])] : undefined;
+  if (!onPath("apt-get")) return onPath("dnf") ? ["cargo", ...(level.startsWith("test") ? ["clippy", "rustfmt"] : [])] : undefined;
   const offered = () => rustPackages.find((names) => isEnough(aptVersion(names.run[0])));
   // A new machine has no package lists.
   if (isRoot() && offered() === undefined) probe("apt-get", ["update"]);
   const offer = offered();
-  return offer && [...offer.run, ...(level === "test" ? offer.test : [])];
+  return offer && [...offer.run, ...(level.startsWith("test") ? offer.test : [])];
 }
 
 /**

@@ -1,4 +1,4 @@
-/** Some shards lose their majority, and a scrub its epoch. Needs root, /dev/fuse and CFS_LONG=1. */
+/** Some shards lose their majority, and a scrub its epoch. Needs root and /dev/fuse. */
 import { mkdir, open, readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
@@ -9,10 +9,10 @@ import { addressOf, UnaryClient } from "@cfs/rpc";
 import { run } from "@cfs/testkit";
 import { expect, test } from "vitest";
 import { buildMs, builtRelease } from "../releases/built-release.ts";
-import { isLong, whySkipped } from "../settings.ts";
+import { whySkipped } from "../settings.ts";
 import { Operator } from "./operator.ts";
 
-const isSkipped = whySkipped("a cluster with dark shards") !== null || !isLong;
+const isSkipped = whySkipped("a cluster with dark shards") !== null;
 const names = Array.from({ length: 10 }, (_, number) => `d${number}`);
 
 function withSeven(body: (operator: Operator) => Promise<void>): Promise<void> {

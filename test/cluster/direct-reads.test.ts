@@ -10,7 +10,7 @@ import { queryMount } from "@cfs/mount";
 import { withNodes } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
 import { describe, expect, test, vi } from "vitest";
-import { isLong, whySkipped } from "../settings.ts";
+import { whySkipped } from "../settings.ts";
 
 const reason = whySkipped("direct reads from several servers");
 const mebi = 1 << 20;
@@ -135,7 +135,7 @@ describe.skipIf(reason !== null)("direct reads from three servers", () => {
     });
   });
 
-  test.runIf(isLong)("outlive the worker of the mount, and the server that it was told", { timeout: 600_000 }, async () => {
+  test("outlive the worker of the mount, and the server that it was told", { timeout: 600_000 }, async () => {
     await withNodes({ host: "127.0.0.2", serverFlags: ["--shards", "4"] }, async (cluster) => {
       const [mount, expected] = [await cluster.mount(), randomBytes(8 * mebi)];
       await writeFile(join(mount.path, "file"), expected);

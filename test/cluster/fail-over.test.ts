@@ -14,7 +14,7 @@ import { decodeServerMessage, encodeClientMessage, sessionVersion } from "@cfs/s
 import type { ClientMessage } from "@cfs/session";
 import { withNodes } from "@cfs/testkit";
 import { describe, expect, test } from "vitest";
-import { isLong, whySkipped } from "../settings.ts";
+import { whySkipped } from "../settings.ts";
 
 const reason = whySkipped("a cluster of several servers");
 
@@ -119,8 +119,7 @@ class Reader implements AsyncDisposable {
 }
 
 describe.skipIf(reason !== null)("three servers", () => {
-  // The short run leaves this to troubles/kills.test.ts.
-  test.runIf(isLong)("any one can be killed while a program writes and syncs, and all together", { timeout: 300_000 }, async () => {
+  test("any one can be killed while a program writes and syncs, and all together", { timeout: 300_000 }, async () => {
     await withNodes({}, async (cluster) => {
       const mount = await cluster.mount();
       const directory = join(mount.path, "d");

@@ -1,15 +1,15 @@
 /**
- * Work on servers and drives while something else goes wrong. Needs root, /dev/fuse and CFS_LONG=1.
+ * Work on servers and drives while something else goes wrong. Needs root and /dev/fuse.
  */
 import { basename, dirname } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { TestDrive, whyNoDrives } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
 import { expect, test } from "vitest";
-import { isLong, whySkipped } from "../settings.ts";
+import { whySkipped } from "../settings.ts";
 import { bytesOn, Operator } from "./operator.ts";
 
-const isSkipped = !isLong || whySkipped("interrupted work on servers") !== null;
+const isSkipped = whySkipped("interrupted work on servers") !== null;
 const hasNoLoop = isSkipped || (await whyNoDrives("loop")) !== null;
 
 test.skipIf(isSkipped)("a server that data depends on is not removed, and a drain outlasts a kill of the serving one", async () => {

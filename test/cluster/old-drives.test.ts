@@ -1,12 +1,12 @@
-/** Servers that start from backups of their drives. Needs root, /dev/fuse and CFS_LONG=1. */
+/** Servers that start from backups of their drives. Needs root and /dev/fuse. */
 import { readFile, rename } from "node:fs/promises";
 import { run } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
 import { expect, test } from "vitest";
-import { isLong, whySkipped } from "../settings.ts";
+import { whySkipped } from "../settings.ts";
 import { Operator } from "./operator.ts";
 
-const isSkipped = !isLong || whySkipped("old drives") !== null;
+const isSkipped = whySkipped("old drives") !== null;
 
 async function restore({ data: [drive = ""] }: TestNode): Promise<void> {
   await rename(drive, `${drive}.current`);

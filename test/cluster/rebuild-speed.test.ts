@@ -1,9 +1,9 @@
-/** Measures the rebuild of one of seven servers. Needs root, /dev/fuse and CFS_LONG=1. */
+/** Measures the rebuild of one of seven servers. Needs root and /dev/fuse. */
 import { expect, test } from "vitest";
-import { isLong, whySkipped } from "../settings.ts";
+import { whySkipped } from "../settings.ts";
 import { Operator } from "./operator.ts";
 
-test.skipIf(!isLong || whySkipped("the speed of a rebuild") !== null)("six survivors share a rebuild", { timeout: 300_000 }, async () => {
+test.skipIf(whySkipped("the speed of a rebuild") !== null)("six survivors share a rebuild", { timeout: 300_000 }, async () => {
   await Operator.with({ nodes: 7, drives: 1, serverFlags: ["--shards", "16"] }, async (operator) => {
     await operator.settled(({ drives }) => drives.length === 7 && drives.every(({ capacityBytes }) => capacityBytes > 0));
     for (let directory = 0; directory < 16; directory++) await operator.write(`d${directory}`, 96);

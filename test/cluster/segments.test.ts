@@ -10,7 +10,7 @@ import type { Node } from "@cfs/api";
 import { withNodes } from "@cfs/testkit";
 import type { NodeCluster, TestNode } from "@cfs/testkit";
 import { describe, expect, test } from "vitest";
-import { isLong, whySkipped } from "../settings.ts";
+import { whySkipped } from "../settings.ts";
 
 const reason = whySkipped("segments on the drives of several servers");
 
@@ -65,7 +65,7 @@ async function replace(cluster: NodeCluster, lost: TestNode): Promise<void> {
 
 describe.skipIf(reason !== null)("three servers with two drives each", () => {
   // The short run leaves this to grow.test.ts and troubles/kills.test.ts.
-  test.runIf(isLong)("have all synced data while any one of them is gone", { timeout: 170_000 }, async () => {
+  test("have all synced data while any one of them is gone", { timeout: 170_000 }, async () => {
     await withNodes({}, async (cluster) => {
       const files = new Files();
       const mount = await cluster.mount();

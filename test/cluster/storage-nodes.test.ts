@@ -1,10 +1,10 @@
-/** A cluster with more nodes than metadata nodes. Needs root, /dev/fuse and CFS_LONG=1. */
+/** A cluster with more nodes than metadata nodes. Needs root and /dev/fuse. */
 import { readFile } from "node:fs/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { isLong, whySkipped } from "../settings.ts";
+import { whySkipped } from "../settings.ts";
 import { bytesOn, Operator } from "./operator.ts";
 
-const isSkipped = !isLong || whySkipped("storage nodes") !== null;
+const isSkipped = whySkipped("storage nodes") !== null;
 const patience = { timeout: 90_000, interval: 500 };
 
 test.skipIf(isSkipped)(

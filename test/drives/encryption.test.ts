@@ -9,7 +9,7 @@ import { run } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
 import { describe, expect, test, vi } from "vitest";
 import { buildMs, builtRelease } from "../releases/built-release.ts";
-import { isLong, whySkipped } from "../settings.ts";
+import { whySkipped } from "../settings.ts";
 import { withTierBed } from "../tier/tier-bed.ts";
 import type { TierBed } from "../tier/tier-bed.ts";
 
@@ -164,7 +164,7 @@ describe.skipIf(whySkipped("encrypted drives") !== null)("encrypted drives", { t
       await expect(cluster.join(first)).rejects.toThrow("the cluster encrypts its drives");
     }));
 
-  test.runIf(isLong).each(["6281954", "e887cd6e"])("release %s refuses them", { timeout: buildMs }, async (commit) => {
+  test.each(["6281954", "e887cd6e"])("release %s refuses them", { timeout: buildMs }, async (commit) => {
     const old = await builtRelease(commit);
     await withTierBed({ drives: 1, prepareNode: giveKey }, async ({ cluster, first }) => {
       await first.end("SIGKILL");

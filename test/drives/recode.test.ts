@@ -10,7 +10,7 @@ import type { NodeDetails } from "@cfs/server";
 import { type Cluster, type TestDrive, withCluster } from "@cfs/testkit";
 import { expect, test } from "vitest";
 import { expectCleanFsck } from "../crash/workload.ts";
-import { isLong, replayCommand, whySkipped } from "../settings.ts";
+import { replayCommand, whySkipped } from "../settings.ts";
 
 const reason = whySkipped("re-encoding");
 const fileBytes = 192 << 20;
@@ -43,7 +43,7 @@ function sumOf(bytes: Uint8Array): string {
 }
 
 // The short run leaves this to cluster/grow.test.ts.
-test.skipIf(!isLong || reason !== null)(
+test.skipIf(reason !== null)(
   "what four drives got is 4+2 again, after kill -9 in between, and survives two others",
   { timeout: 170_000 },
   async () => {

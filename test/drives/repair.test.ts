@@ -7,7 +7,7 @@ import { join } from "node:path";
 import type { TestDrive } from "@cfs/testkit";
 import { describe, expect, test } from "vitest";
 import { expectCleanFsck } from "../crash/workload.ts";
-import { isLong, replayCommand, whySkipped } from "../settings.ts";
+import { replayCommand, whySkipped } from "../settings.ts";
 import { flipDrive } from "./bit-flips.ts";
 import { DrivesRun } from "./drives-run.ts";
 
@@ -58,7 +58,7 @@ async function scrubAll(run: DrivesRun): Promise<ScrubReport> {
 
 describe.skipIf(reason !== null)("a replaced drive", () => {
   // The short run leaves this to cli/drives.test.ts.
-  test.runIf(isLong)("carries its share: afterwards two others may go", { timeout }, async () => {
+  test("carries its share: afterwards two others may go", { timeout }, async () => {
     await DrivesRun.with({ replay }, async (run) => {
       const [one, two] = run.pickTwo();
       await run.work(100, "with six drives");
@@ -91,7 +91,7 @@ const parts: readonly Region[] = [
 ];
 
 describe.skipIf(reason !== null)("bits that flipped on two drives", () => {
-  for (const { name, isMeant } of isLong ? [...parts, everything] : [everything]) {
+  for (const { name, isMeant } of [...parts, everything]) {
     test(`in ${name}: no wrong byte after a kill -9, and scrub makes it whole`, { timeout }, async () => {
       await DrivesRun.with({ replay }, async (run) => {
         const [one, two] = run.pickTwo();

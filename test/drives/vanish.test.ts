@@ -6,7 +6,7 @@ import type { NodeDetails } from "@cfs/server";
 import { type DriveKind, type TestDrive, whyNoDrives } from "@cfs/testkit";
 import { describe, expect, test } from "vitest";
 import { expectCleanFsck } from "../crash/workload.ts";
-import { isLong, replayCommand, whySkipped } from "../settings.ts";
+import { replayCommand, whySkipped } from "../settings.ts";
 import { DrivesRun } from "./drives-run.ts";
 
 const reason = whySkipped("losing drives");
@@ -22,8 +22,6 @@ const longerThanDeadlinesMs = 12_000;
 interface Failure {
   readonly name: string;
   readonly kind: DriveKind;
-  /** Only with CFS_LONG=1: much like another one. */
-  readonly isRare?: boolean;
   fail(drive: TestDrive): Promise<void>;
 }
 
@@ -31,20 +29,19 @@ const foreignIdentity = { formatVersion: 1, clusterId: "f".repeat(32), nodeId: "
 
 const failures: readonly Failure[] = [
   { name: "every access fails with EIO", kind: "loop", fail: (drive) => drive.shutDown() },
-  { name: "they become read-only", kind: "loop", isRare: true, fail: (drive) => drive.makeReadOnly() },
+  { name: "they become read-only", kind: "loop", fail: (drive) => drive.makeReadOnly() },
   { name: "an empty file system stands in their place", kind: "directory", fail: (drive) => drive.hideBehindTmpfs() },
-  { name: "their directories are moved away", kind: "directory", isRare: true, fail: async (drive) => void (await drive.moveAway()) },
-  { name: "their directories are removed", kind: "directory", isRare: true, fail: (drive) => rm(drive.path, { recursive: true }) },
+  { name: "their directories are moved away", kind: "directory", fail: async (drive) => void (await drive.moveAway()) },
+  { name: "their directories are removed", kind: "directory", fail: (drive) => rm(drive.path, { recursive: true }) },
   {
     name: "their identity is another cluster's",
     kind: "directory",
-    isRare: true,
     fail: (drive) => writeFile(join(drive.path, "identity.json"), JSON.stringify(foreignIdentity)),
   },
 ];
 
 describe.skipIf(reason !== null)("two drives fail under a write load", () => {
-  for (const { name, kind, fail } of failures.filter(({ isRare }) => isLong || isRare !== true)) {
+  for (const { name, kind, fail } of failures) {
     test.skipIf(kind === "loop" && loopReason !== null)(`${name}: all goes on`, { timeout }, async () => {
       await DrivesRun.with({ driveKind: kind, replay }, async (run) => {
         const [one, two] = run.pickTwo();
@@ -119,7 +116,7 @@ describe.skipIf(reason !== null || loopReason !== null)("drives that hang under 
 
 describe.skipIf(reason !== null)("a server that starts without two of its drives", () => {
   // The short run leaves this to the next test.
-  test.runIf(isLong)("has everything, takes new data, and has that too when the drives are back", { timeout }, async () => {
+  test("has everything, takes new data, and has that too when the drives are back", { timeout }, async () => {
     await DrivesRun.with({ replay }, async (run) => {
       const missing = run.pickTwo();
       const rest = run.others(missing).map(({ path }) => path);

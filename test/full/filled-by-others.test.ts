@@ -9,7 +9,7 @@ import { type Cluster, withCluster } from "@cfs/testkit";
 import { describe, expect, test } from "vitest";
 import { contentOf } from "../crash/content.ts";
 import { expectCleanFsck } from "../crash/workload.ts";
-import { isLong, replayCommand, seed, whySkipped } from "../settings.ts";
+import { replayCommand, seed, whySkipped } from "../settings.ts";
 import { availableBytes, expectFiles, fileBytes, writeSynced, untilFreed } from "./fill.ts";
 
 const reason = whySkipped("drives that others fill");
@@ -40,12 +40,10 @@ async function health(cluster: Cluster): Promise<{ level: string; warnings: read
 }
 
 describe.skipIf(reason !== null)("six tmpfs drives that others fill to the last byte", () => {
-  test.each(
-    [
-      { how: "stopped", end: (cluster: Cluster) => cluster.stopServer() },
-      { how: "killed", end: (cluster: Cluster) => cluster.kill9Server() },
-    ].slice(isLong ? 0 : 1),
-  )("while the server is $how", { timeout: 300_000 }, async ({ end }) => {
+  test.each([
+    { how: "stopped", end: (cluster: Cluster) => cluster.stopServer() },
+    { how: "killed", end: (cluster: Cluster) => cluster.kill9Server() },
+  ])("while the server is $how", { timeout: 300_000 }, async ({ end }) => {
     await withCluster({ driveKind: "tmpfs", driveBytes, replay }, async (cluster) => {
       const mount = await cluster.mount();
       const files = new Map(Array.from({ length: fileCount }, (_, index) => [join(mount.path, `file${index}`), seed * 8 + 4 * index + 1]));

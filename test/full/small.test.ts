@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { type Cluster, withCluster } from "@cfs/testkit";
 import { describe, expect, test } from "vitest";
 import { expectCleanFsck } from "../crash/workload.ts";
-import { isLong, replayCommand, seed, whySkipped } from "../settings.ts";
+import { replayCommand, seed, whySkipped } from "../settings.ts";
 import { availableBytes, expectFiles, fileBytes, fill, untilFreed } from "./fill.ts";
 
 const reason = whySkipped("small drives");
@@ -27,7 +27,7 @@ async function journalFiles(cluster: Cluster): Promise<number> {
 
 describe.skipIf(reason !== null)("six tmpfs drives of 300 MiB", () => {
   // The short run leaves this to full.test.ts.
-  test.runIf(isLong)("give as much room in every round of filling, killing and deleting", { timeout: 600_000 }, async () => {
+  test("give as much room in every round of filling, killing and deleting", { timeout: 600_000 }, async () => {
     await withCluster({ driveKind: "tmpfs", driveBytes, replay }, async (cluster) => {
       const mount = await cluster.mount();
       const empty = await availableBytes(mount);

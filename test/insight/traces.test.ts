@@ -8,7 +8,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { RawClient } from "../nfs/raw-client.ts";
 import { Site as NfsSite } from "../nfs/site.ts";
 import { builtRelease } from "../releases/built-release.ts";
-import { isLong, whySkipped } from "../settings.ts";
+import { whySkipped } from "../settings.ts";
 import { patiently, withTierBed } from "../tier/tier-bed.ts";
 import type { TierBed } from "../tier/tier-bed.ts";
 import { Site as VolumeSite } from "../volumes/site.ts";
@@ -164,7 +164,7 @@ describe.skipIf(whySkipped("traces") !== null)("traces", { timeout }, () => {
     });
   });
 
-  test.skipIf(!isLong)("do not disturb servers and mounts of the last release", { timeout: 2_000_000 }, async () => {
+  test("do not disturb servers and mounts of the last release", { timeout: 2_000_000 }, async () => {
     const old = await builtRelease("e887cd6e");
     using collector = await Collector.start();
     traceInto(collector);

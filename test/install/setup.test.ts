@@ -1,6 +1,5 @@
 /** Needs root, FUSE and systemd. The steps of docs/operating/install.md, with a real systemd. */
 import { expect, test } from "vitest";
-import { isLong } from "../settings.ts";
 import { type Machine, newSite, whyNoMachines } from "./machines.ts";
 
 const isSkipped = whyNoMachines() !== null;
@@ -52,7 +51,6 @@ test.skipIf(isSkipped)("one command on each of three hosts and a client makes a 
 
   const other = await n1.sh(`${init} --label rack=a`);
   expect([other.code, other.all]).toEqual([1, expect.stringContaining("has no labels, and this command asks for rack=a")]);
-  if (!isLong) return;
 
   await n2.must(`${lineFor("join", first)} --data '/data/disk 100%'`);
   await client.must(`${lineFor("mount", third)} /mnt/my-data`);
@@ -77,7 +75,7 @@ test.skipIf(isSkipped)("one command on each of three hosts and a client makes a 
   expect((await client.sh("systemctl stop 'cfs-mount@mnt-my\\x2ddata' && touch /mnt/my-data/local")).all).toContain("not permitted");
 });
 
-test.skipIf(isSkipped || !isLong)("a host of a mistaken init joins, and a set-up can be undone", { timeout: 400_000 }, async () => {
+test.skipIf(isSkipped)("a host of a mistaken init joins, and a set-up can be undone", { timeout: 400_000 }, async () => {
   const newMachine = await newSite();
   const [n1, n2] = [await newMachine("n1", ["/srv/cfs/d1"]), await newMachine("n2", ["/srv/cfs/d1"])];
   const [first] = await Promise.all([n1.must(init), n2.must(init)]);
@@ -100,7 +98,7 @@ test.skipIf(isSkipped || !isLong)("a host of a mistaken init joins, and a set-up
   expect(await problems()).toEqual([]);
 });
 
-test.skipIf(isSkipped || !isLong)("mistakes change nothing, and a repeated command goes on", { timeout: 400_000 }, async () => {
+test.skipIf(isSkipped)("mistakes change nothing, and a repeated command goes on", { timeout: 400_000 }, async () => {
   const newMachine = await newSite();
   const [n1, n2] = [await newMachine("n1", ["/srv/cfs/d1"]), await newMachine("n2", ["/disk"], "none")];
   expect((await n1.sh("cfs setup init --data /etc")).all).toContain("/etc is not empty");

@@ -86,13 +86,13 @@ describe.skipIf(whyNot !== null)("on Linux 6.1", { timeout: longMs }, () => {
     expect(await guest.must(`${exerciser} /mnt/a/file 7 ${150 * scale} also /mnt/b/file`, longMs)).toContain("right after");
   });
 
-  test.runIf(isLong)("two mounts and a local file system answer alike", async () => {
+  test("two mounts and a local file system answer alike", async () => {
     const differential = program("differential", "differential/src", ["story.h", "tree.h", "story.c", "tree.c", "differential.c"]);
     const script = `mkdir drive/steps /mnt/a/steps; ${differential} /tmp/drive/steps /mnt/a/steps:/mnt/b/steps 7 3000`;
     expect(await guest.must(script, longMs)).toContain("equal after");
   });
 
-  test.runIf(isLong)("two mounts deliver to one Maildir that is read meanwhile", async () => {
+  test("two mounts deliver to one Maildir that is read meanwhile", async () => {
     expect(await python("maildir.py", "25 /mnt/{a,b,b,a,uncached}/Maildir")).toContain("all messages are there");
   });
 
@@ -100,7 +100,7 @@ describe.skipIf(whyNot !== null)("on Linux 6.1", { timeout: longMs }, () => {
     expect(await failedCases()).toEqual([]);
   });
 
-  test.runIf(isLong)("programs outlive the worker, although this kernel sends no request again", async () => {
+  test("programs outlive the worker, although this kernel sends no request again", async () => {
     const pid = `$(sed -n 's/.*"pid": //p' /tmp/a.json)`;
     expect(await python("restarts.py", `load ${pid} /mnt/{a,b}/restarts 2 1`)).toBe("right\n");
   });

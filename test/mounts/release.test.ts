@@ -1,6 +1,6 @@
 /**
- * The last release beside this checkout. Needs root, /dev/fuse, Python, the history of the
- * repository and CFS_LONG=1, because it builds that release in `.toolchain/` once.
+ * The last release beside this checkout. Needs root, /dev/fuse, Python and the history of the
+ * repository, because it builds that release in `.toolchain/` once.
  */
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -8,9 +8,9 @@ import { freePort } from "@cfs/testkit";
 import { expect, test } from "vitest";
 import { Site } from "../nfs/site.ts";
 import { buildMs, builtRelease } from "../releases/built-release.ts";
-import { isLong, whySkipped } from "../settings.ts";
+import { whySkipped } from "../settings.ts";
 
-test.skipIf(!isLong || whySkipped("the release") !== null)(
+test.skipIf(whySkipped("the release") !== null)(
   "a new server takes over the drives and mounts of the release, which share files with a new mount",
   { timeout: buildMs },
   async () => {

@@ -72,7 +72,7 @@ describe.skipIf(whySkipped("the supervisor of a mount") !== null)("a mount whose
 
   test("makes the change that was under way exactly once", async () => {
     const all = ["append", "create", "mkdir", "link", "rename", "unlink", "xattr"].flatMap((call) => [`${call}:before`, `${call}:after`]);
-    expect(await programs("once", faults, ...(isLong ? all : ["append:before", "append:after", "create:after"]))).toBe("right\n");
+    expect(await programs("once", faults, ...all)).toBe("right\n");
   });
 
   test("serves SQLite and random calls as a model does", async () => {
@@ -149,7 +149,7 @@ describe.skipIf(whySkipped("the supervisor of a mount") !== null)("a mount whose
     await expect.poll(() => part.isMounted || existsSync(`/proc/${part.pid}/fd/3`), { timeout }).toBe(false);
   });
 
-  test.runIf(isLong).each(["suspended", "evicted"])("goes on when its session was %s meanwhile", async (fate) => {
+  test.each(["suspended", "evicted"])("goes on when its session was %s meanwhile", async (fate) => {
     const { clientId } = await statusOf(mount);
     // This process must not have the file open: each program that it starts would wait to close it.
     const writing = programs(fate, faults);

@@ -173,7 +173,7 @@ describe.skipIf(whyNot !== null)("the client of Linux", () => {
     expect([readFileSync(join(path, "copy"), "utf8"), await single.stop()]).toEqual(["a cat\n", 0]);
   });
 
-  test.runIf(isLong)("gets EIO only under a lock that a mount has taken while the gateway stood still", async () => {
+  test("gets EIO only under a lock that a mount has taken while the gateway stood still", async () => {
     const [mount, all] = [site.directory("mount"), Object.entries(guests)];
     await site.cfs("mount", "--server", serverAddress, mount);
     const write = "for file in 8 9; do echo mine | dd conv=fsync status=none >&$file && echo ok; done";
@@ -194,14 +194,14 @@ describe.skipIf(whyNot !== null)("the client of Linux", () => {
     }
   });
 
-  test.runIf(isLong)("can mount a share inside its own directory", async () => {
+  test("can mount a share inside its own directory", async () => {
     const cfs = [process.execPath, ...programArguments([])].join(" ");
     const script = `mkdir -p own/inside; mkfifo ready; ${cfs} gateway nfs own --listen 12049 --json >ready & read <ready
       mount -o port=12049 127.0.0.1:/tmp/own own/inside; ! ls -l own/inside/inside; ls own/inside; umount own/inside; kill $!`;
     expect(await guests[3].must(script)).toBe("inside\n");
   });
 
-  test.runIf(isLong)("loses its NFSv4 locks when it dies", async () => {
+  test("loses its NFSv4 locks when it dies", async () => {
     await hold(guests[4.2], "last");
     await guests[4.2].close();
     expect(await tryLocks(guests[3], "last")).toBe("1 1 ");

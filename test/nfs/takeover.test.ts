@@ -1,7 +1,6 @@
 /** Gateways of one service follow each other, and no stranger gets the lock of their client. */
 import { programs } from "@cfs/nfs/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { isLong } from "../settings.ts";
 import { encode, RawClient } from "./raw-client.ts";
 import { beginSession, op, openSession, resultOf } from "./raw-session.ts";
 import type { RawSession } from "./raw-session.ts";
@@ -73,7 +72,7 @@ test("after a stop the file stays reserved, also through a restart of the server
   await reclaim();
 });
 
-test.runIf(isLong)("a standby replaces a gateway that stands still, and that one ends when it wakes up", async () => {
+test("a standby replaces a gateway that stands still, and that one ends when it wakes up", async () => {
   const [old, standby] = [gateway, start({ state: "third", service: "office" })];
   process.kill(old.pid, "SIGSTOP");
   gateway = await standby.finally(() => process.kill(old.pid, "SIGCONT"));
@@ -83,7 +82,7 @@ test.runIf(isLong)("a standby replaces a gateway that stands still, and that one
   expect(await isFree(locked)).toBe(false);
 });
 
-test.runIf(isLong)("the gateway and the server die together", async () => {
+test("the gateway and the server die together", async () => {
   await Promise.all([gateway.stop("SIGKILL"), server.crash()]);
   await expectReserved();
   gateway = await start({ state: "fourth", service: "office" });

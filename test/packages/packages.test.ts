@@ -10,7 +10,7 @@ import { Collector } from "../insight/collector.ts";
 import { newSite, whyNoMachines } from "../install/machines.ts";
 import { RawClient } from "../nfs/raw-client.ts";
 import { patiently, Site } from "../nfs/site.ts";
-import { isLong, whySkipped } from "../settings.ts";
+import { whySkipped } from "../settings.ts";
 
 const root = join(import.meta.dirname, "../..");
 const timeout = 850_000;
@@ -114,7 +114,7 @@ describe.skipIf(whySkipped("the packages") !== null)("the packages", { timeout }
     },
   );
 
-  test.runIf(isLong)("lintian finds no error, and no fault in a manual page", async () => {
+  test("lintian finds no error, and no fault in a manual page", async () => {
     expect(await must("lintian", "--allow-root", "--fail-on", "error", fileOf(".deb"))).not.toMatch(/^E:|groff|whatis/m);
   });
 
@@ -156,12 +156,13 @@ describe.skipIf(whySkipped("the packages") !== null)("the packages", { timeout }
     await expect.poll(() => collector.texts).toContain("nfs: write");
   });
 
-  // The first run compiles for minutes.
-  test.runIf(isLong)("npm installs a clone", async () => {
+  test("npm installs a clone", async () => {
     await must("npm", "install", "--global", "--prefix", "from-git", `git+file://${root}`);
     expect(existsSync(join(out, "from-git/bin/cfs"))).toBe(true);
     expect(existsSync(join(out, "from-git/lib/node_modules/cfs/pnpm-lock.yaml"))).toBe(true);
-    expect(await must("from-git/bin/cfs", "--version")).toBe(`${version}\n`);
+    // The first run compiles, which takes minutes with optimization.
+    const quickly = ["OPT_LEVEL=0", "LTO=off", "DEBUG=false"].map((setting) => `CARGO_PROFILE_RELEASE_${setting}`);
+    expect(await must("env", ...quickly, "from-git/bin/cfs", "--version")).toBe(`${version}\n`);
   });
 
   test("the code cache fits, and a stack names the lines of the sources", async () => {
@@ -192,8 +193,8 @@ describe.skipIf(whySkipped("the packages") !== null)("the packages", { timeout }
     expect(found).toBe(readFileSync(join(folder, `${kind}.manifest`), "utf8"));
   }
 
-  // These three start all kinds of workers.
-  test.each(["server", "pool", "nfs", ...(isLong ? ["cluster", "bucket", "volumes"] : [])])("the archive opens an old %s", (kind) =>
+  // These start all kinds of workers.
+  test.each(["server", "pool", "nfs", "cluster", "bucket", "volumes"])("the archive opens an old %s", (kind) =>
     expectManifest(join(root, "test/releases/e887cd6e"), kind, "killed", [cfs]),
   );
 

@@ -1,11 +1,10 @@
 /**
  * A cluster of a release gets this one as docs/operating/upgrade.md says, while mounts of
- * the release work. Needs what test/troubles needs, the history of the repository and CFS_LONG=1.
+ * the release work. Needs what test/troubles needs and the history of the repository.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { isLong } from "../settings.ts";
 import { Load, report } from "../troubles/load.ts";
 import { thisProgram } from "../troubles/server.ts";
 import type { Server } from "../troubles/server.ts";
@@ -54,7 +53,7 @@ const releases = [
   { commit: "e887cd6e", tooNew: ["snapshot create / --name early", "trash set / --keep 1d"] },
   { commit: "04833741", tooNew: [] },
 ];
-const options = { timeout: testTimeoutMs, skip: !isLong || isSkipped() };
+const options = { timeout: testTimeoutMs, skip: isSkipped() };
 
 test.for(releases)("a cluster of $commit is upgraded node by node under load", options, async ({ commit, tooNew }) => {
   const release = [await builtRelease(commit)];

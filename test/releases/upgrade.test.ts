@@ -1,6 +1,6 @@
 /**
- * `cfs upgrade`, with today's program in the place of the old one, and with commit 6281954 under
- * CFS_LONG=1. Needs root, /dev/fuse and rsync.
+ * `cfs upgrade`, with today's program in the place of the old one, and with commit 6281954.
+ * Needs root, /dev/fuse and rsync.
  */
 import { existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { listCfsMounts, shellWord } from "@cfs/core";
 import { freePort, programArguments } from "@cfs/testkit";
 import { expect, test } from "vitest";
 import { patiently, Site } from "../nfs/site.ts";
-import { isLong, whySkipped } from "../settings.ts";
+import { whySkipped } from "../settings.ts";
 import { buildMs, builtRelease } from "./built-release.ts";
 
 const makeTree = String.raw`cd "$1"
@@ -112,7 +112,7 @@ test.skipIf(isSkipped)("an upgrade survives Ctrl-C, a kill and a wrong copy, and
   expect((await site.run(...words)).stderr).toContain("holds a file system already");
 });
 
-test.skipIf(!isLong || isSkipped)("drives of commit 6281954 are copied, and go on working", { timeout: buildMs }, async () => {
+test.skipIf(isSkipped)("drives of commit 6281954 are copied, and go on working", { timeout: buildMs }, async () => {
   const release = await builtRelease("6281954");
   await using site = new Site();
   const { today, from, data, tree, words } = await oldFileSystem(site, release);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { programArguments, scriptArguments } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
 import { expect, test } from "vitest";
-import { isLong, whySkipped } from "../settings.ts";
+import { whySkipped } from "../settings.ts";
 import { patiently, withTierBed } from "../tier/tier-bed.ts";
 import type { TierBed } from "../tier/tier-bed.ts";
 import { expectSalvaged, noise, pathsOf, report, shell } from "./reports.ts";
@@ -76,7 +76,7 @@ test.skipIf(isSkipped)("one server of three gives what it has, and the others st
   }),
 );
 
-test.skipIf(isSkipped || !isLong)("a server that was behind takes the rest from the bucket", { timeout: 500_000 }, () =>
+test.skipIf(isSkipped)("a server that was behind takes the rest from the bucket", { timeout: 500_000 }, () =>
   withTierBed({ nodes: 3, drives: 1 }, async (bed) => {
     const { cluster } = bed;
     const [first, second, third] = cluster.nodes as Three;
@@ -102,12 +102,12 @@ test.skipIf(isSkipped || !isLong)("a server that was behind takes the rest from 
   }),
 );
 
-test.skipIf(isSkipped || !isLong)("two survivors with certificates get a new authority", { timeout: 300_000 }, async () => {
+test.skipIf(isSkipped)("two survivors with certificates get a new authority", { timeout: 300_000 }, async () => {
   const script = join(import.meta.dirname, "two-survivors.sh");
   expect(await shell('unshare --net bash "$@"', script, process.execPath, ...programArguments([]))).toContain("will need new tokens");
 });
 
-test.skipIf(isSkipped || !isLong)("shards without any replica begin empty, and the tree is sound", { timeout: 300_000 }, () =>
+test.skipIf(isSkipped)("shards without any replica begin empty, and the tree is sound", { timeout: 300_000 }, () =>
   withTierBed({ nodes: 1, drives: 1 }, async (bed) => {
     const { first } = bed;
     for (const [name, bytes] of files) await bed.write(name, bytes);

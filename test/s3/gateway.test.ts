@@ -1,5 +1,5 @@
 /**
- * Needs root and FUSE. Two S3 gateways and a mount on one server. CFS_LONG=1 adds three servers, of
+ * Needs root and FUSE. Two S3 gateways and a mount on one server. One test has three servers, of
  * which only one has the secret of the authority.
  */
 import { randomBytes, X509Certificate } from "node:crypto";
@@ -19,7 +19,6 @@ import { S3Site, send } from "./site.ts";
 const why = whyNoMounts();
 if (why !== null) console.warn(`skipped: ${why}`);
 
-const isLong = process.env["CFS_LONG"] === "1";
 const metricsAt = async (address: string): Promise<string> => (await fetch(`http://${address}/metrics`)).text();
 const outcome = ({ status, code }: RawResponse): string => code ?? `${status}`;
 
@@ -125,7 +124,7 @@ async function expectHttps(site: S3Site): Promise<void> {
   expect(await gateway.stop()).toBe(0);
 }
 
-test.skipIf(why !== null || !isLong)("keys work with any coordinator, for the right machines only, and not without a cluster", async () => {
+test.skipIf(why !== null)("keys work with any coordinator, for the right machines only, and not without a cluster", async () => {
   await using site = new S3Site();
   const { server, restart } = await site.cluster();
   const token = async (flags: string): Promise<string[]> => [

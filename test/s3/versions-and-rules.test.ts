@@ -1,6 +1,6 @@
 /**
  * Needs root and FUSE. Versions, locks, lifecycle and notifications with a real server, feed and
- * mount. CFS_LONG=1 also kills the gateways and the server.
+ * mount. It also kills the gateways and the server.
  */
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -18,7 +18,6 @@ import { S3Site, send } from "./site.ts";
 const why = whyNoMounts();
 if (why !== null) console.warn(`skipped: ${why}`);
 
-const isLong = process.env["CFS_LONG"] === "1";
 const idOf = ({ headers }: RawResponse): string => String(headers["x-amz-version-id"]);
 
 const notifications = `<NotificationConfiguration><QueueConfiguration><Queue>arn:cfs:sqs:::app</Queue>
@@ -97,13 +96,11 @@ test.skipIf(why !== null)("two gateways keep each version, expire objects, and r
 
   const created = ["tmp/a", "team/k", "locked", "mounted"].map((name) => `ObjectCreated:Put ${name}`);
   await expect.poll(() => events, patiently).toEqual(new Set([...created, "ObjectRemoved:Delete team/k", "ObjectRemoved:Delete tmp/a"]));
-  if (isLong) {
-    await one("PUT /box/last", "text");
-    await Promise.all([server, first, second].map((service) => service.stop("SIGKILL")));
-    await restart();
-    await first.start();
-    await expect.poll(() => events, patiently).toContain("ObjectCreated:Put last");
-  }
+  await one("PUT /box/last", "text");
+  await Promise.all([server, first, second].map((service) => service.stop("SIGKILL")));
+  await restart();
+  await first.start();
+  await expect.poll(() => events, patiently).toContain("ObjectCreated:Put last");
   expect([(await one("GET /box/tmp/a")).code, (await one(`GET /box/tmp/a?versionId=${expiring}`)).text]).toEqual(["NoSuchKey", "expires"]);
   expect(await Promise.all(ids.map(async (id) => (await one(`GET /box/team/k?versionId=${id}`)).text))).toEqual(texts);
 });

@@ -15,7 +15,7 @@ import type { NodeCluster } from "@cfs/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { buildDashboard } from "../../scripts/package/dashboard.ts";
 import { expectAccessible, expectText, openBrowser, openTab } from "../insight/browser.ts";
-import { isLong, whySkipped } from "../settings.ts";
+import { whySkipped } from "../settings.ts";
 
 const patience = { timeout: 90_000, interval: 200 };
 const name = "<b>plan\u001B é";
@@ -86,7 +86,7 @@ async function visitDashboard(one: Place): Promise<void> {
   await expectText(page, "Shared directories", /\/projects\s+synced[^]*has 1 conflict/);
   await expectText(page, "Conflicts", shownPath);
   await expectText(page, "Conflicts", "“mine” is the version of this site");
-  if (isLong) await expectAccessible(page);
+  await expectAccessible(page);
   expect(troubles).toEqual([]);
   await page.close();
 }

@@ -6,7 +6,6 @@ import { randomBytes } from "node:crypto";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import type { SiteConflictListReply, SiteStatusReply } from "@cfs/api";
 import { expect, test } from "vitest";
-import { isLong } from "../settings.ts";
 import { isSkipped, testTimeoutMs } from "../troubles/site.ts";
 import type { Site } from "../troubles/site.ts";
 import { admin, mustAdmin, share, statusOf, withTwoSites } from "./two-sites.ts";
@@ -58,7 +57,7 @@ async function failOverAndBack(scene: Scene): Promise<void> {
   const { sites } = await mustAdmin<SiteStatusReply>(far, "site promote");
   await write(`${there}/plan`, "of the promoted copy");
   expect(await readFile(`${there}/.snapshots/${sites[0]?.snapshot}/plan`, "utf8")).toBe("first");
-  if (isLong) await near.until("the cut is seen", async () => (await statusOf(near, "/data"))?.state === "disconnected");
+  await near.until("the cut is seen", async () => (await statusOf(near, "/data"))?.state === "disconnected");
   await scene.repair();
   await expect
     .poll(async () => (await statusOf(near, "/data"))?.problem, { timeout: 90_000 })
@@ -81,7 +80,7 @@ async function failOverAndBack(scene: Scene): Promise<void> {
 test.skipIf(isSkipped())("a copy follows through kills and cuts, takes over, and hands back", { timeout: testTimeoutMs }, () =>
   withTwoSites({ roundTripMs: 100, lostPerMillion: 2_000, megabitsPerSec: 200 }, async (sites) => {
     const { near, far } = sites;
-    await Promise.all([near.growTo(3), far.growTo(isLong ? 3 : 1)]);
+    await Promise.all([near.growTo(3), far.growTo(3)]);
     const [one, other] = await Promise.all([near.mount(), far.mount()]);
     const scene = { ...sites, here: `${one.path}/data`, there: `${other.path}/data` };
     await mkdir(scene.here);
@@ -97,7 +96,7 @@ test.skipIf(isSkipped())("a copy follows through kills and cuts, takes over, and
       await killReplicator(far);
       await near.serving.end("SIGKILL");
     });
-    if (isLong) await duringRound(scene, "killed there", () => far.serving.end("SIGKILL"));
+    await duringRound(scene, "killed there", () => far.serving.end("SIGKILL"));
     await failOverAndBack(scene);
     expect(await readFile(`${scene.there}/plan`, "utf8")).toBe("one way again");
   }),

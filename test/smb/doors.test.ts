@@ -1,5 +1,5 @@
 /**
- * Needs root, FUSE, Samba, User-Mode Linux and CFS_LONG=1. The kernel's SMB client beside NFS, S3
+ * Needs root, FUSE, Samba and User-Mode Linux. The kernel's SMB client beside NFS, S3
  * and a mount, and cfs-samba-vfs.so if it is installed.
  */
 import { mkdir, readFile, rename, writeFile } from "node:fs/promises";
@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { patiently } from "../nfs/site.ts";
 import { as, owner, password, SmbSite, whyNoSamba } from "./site.ts";
 
-const why = process.env["CFS_LONG"] === "1" ? (whyNoSamba() ?? whyNoGuests()) : "it needs CFS_LONG=1";
+const why = whyNoSamba() ?? whyNoGuests();
 const noModule = "it needs cfs-samba-vfs.so; see samba-vfs/README.md";
 let site: SmbSite, hasModule: boolean;
 const shared = (name: string): string => join(site.team, name);

@@ -1,11 +1,10 @@
-/** Needs root, FUSE, Samba, systemd and CFS_LONG=1. The steps of docs/operating/smb.md. */
+/** Needs root, FUSE, Samba and systemd. The steps of docs/operating/smb.md. */
 import { expect, test } from "vitest";
 import { newSite, whyNoMachines } from "../install/machines.ts";
 import { patiently } from "../nfs/site.ts";
-import { isLong } from "../settings.ts";
 import { whyNoSamba } from "./site.ts";
 
-test.skipIf(!isLong || (whyNoSamba() ?? whyNoMachines()) !== null)("the unit serves a new user", { timeout: 400_000 }, async () => {
+test.skipIf((whyNoSamba() ?? whyNoMachines()) !== null)("the unit serves a new user", { timeout: 400_000 }, async () => {
   const machine = await (await newSite())("n1", ["/srv/cfs/d1"]);
   await machine.must("cfs setup init --data /srv/cfs/d1 && cfs setup mount /mnt/cfs");
   await machine.must(`useradd ada && install -d -o ada /mnt/cfs/team && echo only-for-tests | cfs gateway smb user add ada &&

@@ -1,11 +1,11 @@
 /**
- * Needs root, FUSE, Samba and CFS_LONG=1. The gateway passes each case of smbtorture that Samba
+ * Needs root, FUSE and Samba. The gateway passes each case of smbtorture that Samba
  * passes on the local disk. It uses its module if that is installed.
  */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { SmbSite, whyNoSamba } from "./site.ts";
 
-const why = process.env["CFS_LONG"] === "1" ? whyNoSamba() : "it needs CFS_LONG=1";
+const why = whyNoSamba();
 const groups = `connect read rw create mkdir getinfo setinfo dir fileid timestamps dosmode openattr winattr streams ea ioctl
   delete-on-close-perms lock sharemode deny acls sdread maximum_allowed rename`.split(/\s+/);
 

@@ -95,7 +95,7 @@ async function prepare(bed: TierBed): Promise<void> {
 }
 
 describe.skipIf(why !== null)("after the loss of all drives", { timeout: isLong ? 3_600_000 : 400_000 }, () => {
-  test.each(isLong ? ["s3rver", "moto"] : ["moto"])("one server comes back from %s with all that the lag has promised", (store) =>
+  test.each(["s3rver", "moto"])("one server comes back from %s with all that the lag has promised", (store) =>
     withTierBed({ store }, async (bed) => {
       await prepare(bed);
       const doneMs: number[] = [];

@@ -65,18 +65,16 @@ test.skipIf(isSkipped())("a mount that does not reach one server goes on through
     const follower = site.followers[0] as Server;
     report("packets to a follower are dropped: stall", await load.stallMs(() => cutOff(site, mount, follower)));
     await expectReports(site, mount, follower);
-    if (isLong) await loseRelay(site, mount, load);
+    await loseRelay(site, mount, load);
     const backMs = await load.stallMs(async () => {
       await site.network.heal();
       await site.until("the mount is back on the direct way", () => mount.logged("a server answers directly again", follower) > 0);
     });
     report("the way back: stall", backMs);
     expect((await statusOf(mount)).detours).toEqual([]);
-    if (isLong) {
-      const other = site.followers.find((server) => server !== follower) as Server;
-      report("a firewall rejects the mount: stall", await load.stallMs(() => cutOff(site, mount, other, "reject")));
-      await site.network.heal();
-    }
+    const other = site.followers.find((server) => server !== follower) as Server;
+    report("a firewall rejects the mount: stall", await load.stallMs(() => cutOff(site, mount, other, "reject")));
+    await site.network.heal();
     const coordinator = site.serving;
     report("packets to the coordinator are dropped: stall", await load.stallMs(() => cutOff(site, mount, coordinator)));
     await load.stop();

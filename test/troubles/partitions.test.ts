@@ -107,10 +107,10 @@ test.skipIf(isSkipped())(`partitions leave linearizable histories (seed ${seed})
         "halves",
         site.servers.filter((server) => !majority.includes(server)),
       );
-      if (isLong) await split(scene, "the coordinator is alone", [site.serving]);
+      await split(scene, "the coordinator is alone", [site.serving]);
       await split(scene, "a follower is alone", site.followers.slice(0, 1));
       await disturb(scene, "the coordinator receives nothing", (serving, others) => site.network.drop(others, serving));
-      if (isLong) await disturb(scene, "the coordinator sends nothing", (serving, others) => site.network.drop(serving, others));
+      await disturb(scene, "the coordinator sends nothing", (serving, others) => site.network.drop(serving, others));
       await disturb(scene, "flapping", () => flap(site));
     }
     await scene.load.verify();

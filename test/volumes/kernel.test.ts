@@ -15,7 +15,7 @@ import type { Kind } from "./site.ts";
 const reason = whyNoGuests();
 if (reason !== null) console.warn(`the kernel's nbd is not tested: ${reason}`);
 const rounds = isLong ? 50 : 1;
-const kinds: readonly Kind[] = isLong ? ["file", "s3", "cluster"] : ["cluster"];
+const kinds: readonly Kind[] = ["file", "s3", "cluster"];
 let guest: Guest;
 
 const connect = (site: Site, name: string): string => `nbd-client $HOST ${site.port} /dev/nbd0 -N ${name} -C ${name.includes("/") ? 2 : 1}`;

@@ -4,7 +4,7 @@ import { startCluster } from "@cfs/testkit";
 import type { NodeCluster } from "@cfs/testkit";
 import { command, commandFlag, TestClient } from "@cfs/volumes/nbd/testing";
 import { expect, test } from "vitest";
-import { isLong, whySkipped } from "../settings.ts";
+import { whySkipped } from "../settings.ts";
 import { MiB, Site } from "./site.ts";
 
 const enospc = 28;
@@ -58,7 +58,7 @@ test("a gateway that hangs is fenced, and changes nothing when it goes on", asyn
   await site.qemuIo("db/ro", "read -P 2 0 4k", "read -P 1 4k 4k");
 });
 
-test.runIf(isLong)("a client notices nothing when the cluster suspends the session of its gateway", async () => {
+test("a client notices nothing when the cluster suspends the session of its gateway", async () => {
   await using site = await Site.open("cluster");
   await site.start();
   await using client = await TestClient.open(site.port, await site.attached("db", MiB));

@@ -1,5 +1,5 @@
 /**
- * Needs root, FUSE and CFS_LONG=1. Prints the figures of docs/benchmarks.md. CFS_S3_ENDPOINT names
+ * Needs root and FUSE. Prints the figures of docs/benchmarks.md. CFS_S3_ENDPOINT names
  * a faster server than s3rver; it needs a bucket "bucket", and the credentials in the environment.
  */
 import { randomBytes } from "node:crypto";
@@ -15,7 +15,7 @@ import type { ConsistentSet, Head, Owner } from "@cfs/tier/bucket";
 import { expect, test } from "vitest";
 import { withTierBed } from "./tier-bed.ts";
 
-const isSkipped = process.env["CFS_LONG"] !== "1" || whyNoMounts() !== null;
+const isSkipped = whyNoMounts() !== null;
 const bedOptions = { store: process.env["CFS_S3_ENDPOINT"] ?? "s3rver", drives: 6, shards: 256, driveMiB: null };
 const MiB = 1 << 20;
 
