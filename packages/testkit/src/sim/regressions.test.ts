@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 
-import { families, familyOf } from "./families.ts";
+import { familyOf } from "./families.ts";
 
 const text = readFileSync(new URL("../../testdata/regressions.txt", import.meta.url), "utf8");
 const lines = text.split("\n").flatMap((line) => {
@@ -10,8 +10,8 @@ const lines = text.split("\n").flatMap((line) => {
   return match === null ? [] : [{ family: match[1] as string, seed: Number(match[2]), planted: match[3] ?? null, about: match[4] ?? "" }];
 });
 
-test.each(families.filter(({ name }) => !lines.some(({ family }) => family === name)))("the first seed of $name", async (family) => {
-  const outcome = await family.run(1, { trace: null, planted: null });
+test.each(["sites", "tier", "services"])("the first seed of %s", async (name) => {
+  const outcome = await familyOf(name).run(1, { trace: null, planted: null });
   expect(outcome.violation).toBeNull();
   expect(outcome.eventCount).toBeGreaterThan(0);
 });
