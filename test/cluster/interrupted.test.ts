@@ -52,8 +52,9 @@ test.skipIf(hasNoLoop)("a drive of a server that does not serve is suspect when 
     await operator.write("before", 4);
     await slow.freeze();
     try {
-      // It answers only for a moment every few seconds.
-      while (!/n2d1\) of server 2 is suspect: it needs \d+ ms/.test((await operator.status()).text)) {
+      // It answers only for a moment every few seconds. That can make the server hand over its
+      // shards, and meanwhile the status says "try again".
+      while (!/n2d1\) of server 2 is suspect: it needs \d+ ms/.test((await operator.until(() => true)).text)) {
         await Promise.all([setTimeout(2_500), operator.write(`at-${performance.now()}`, 0)]);
         await slow.thaw();
         await setTimeout(200);
