@@ -38,11 +38,11 @@ test("a duration counts back from now", () => {
   expect(["2h", "2 hours ago", "9999w", "now"].map((text) => parseSince(text))).toEqual([2_800_000, 2_800_000, 0, 1e7]);
 });
 
-test("where an earlier release read local time, a moment needs its zone", () => {
+test("where an earlier release read local time, a moment without a zone stays local", () => {
   vi.stubEnv("TZ", "Asia/Kolkata");
   onTestFinished(() => void vi.unstubAllEnvs());
   expect(parseSince("2026-03-01 14:30")).toBe(parseSince("2026-03-01 14:30 UTC", { wasLocal: true }));
-  expect(() => parseSince("2026-03-01 14:30", { wasLocal: true })).toThrow("14:30:00Z for UTC, or 2026-03-01T14:30:00+05:30");
+  expect(parseSince("2026-03-01 14:30", { wasLocal: true })).toBe(Date.parse("2026-03-01T09:00Z"));
 });
 
 test("each moment that cfs prints reads back", () => {

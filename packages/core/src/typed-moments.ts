@@ -7,10 +7,7 @@ import { parseDuration } from "./typed-durations.ts";
 import { UsageError } from "./typed-values.ts";
 
 export interface MomentOptions {
-  /**
-   * For a flag that release 0.2.0 read in local time: a moment needs its zone, unless local time is
-   * UTC.
-   */
+  /** For a flag that release 0.2.0 read in local time. Scripts rely on that. */
   readonly wasLocal?: boolean;
 }
 
@@ -67,14 +64,6 @@ function offsetOf(name: string, text: string): string {
   throw new UsageError(`"${text}" is not a moment that is the same everywhere; write its zone as UTC, or as an offset such as +02:00`);
 }
 
-function mustBeSameHere(iso: string, text: string): void {
-  const aheadMinutes = Math.round((Date.parse(`${iso}Z`) - Date.parse(iso)) / 60_000);
-  if (aheadMinutes === 0) return;
-  const [hours, minutes] = [Math.floor(Math.abs(aheadMinutes) / 60), Math.abs(aheadMinutes) % 60].map(twoDigits);
-  const offset = `${aheadMinutes > 0 ? "+" : "-"}${hours}:${minutes}`;
-  throw new UsageError(`"${text}" has two readings; write ${iso}Z for UTC, or ${iso}${offset} for local time`);
-}
-
 /** A moment without a zone is in UTC, as those that cfs shows. Returns milliseconds since 1970. */
 export function parseMoment(text: string, { wasLocal = false }: MomentOptions = {}): number {
   const word = text.length > textLengthMax ? "" : text.trim().toLowerCase().replaceAll(/\s+/g, " ");
@@ -82,8 +71,8 @@ export function parseMoment(text: string, { wasLocal = false }: MomentOptions = 
   const fields: Fields | undefined = forms.map((form) => form.exec(word)?.groups).find((groups) => groups !== undefined);
   const iso = fields === undefined ? null : isoOf(fields);
   if (fields === undefined || iso === null) throw notAMoment(text);
-  if (wasLocal && fields["zone"] === undefined && word.includes(":")) mustBeSameHere(iso, text);
-  const timeMs = Date.parse(iso + offsetOf(fields["zone"] ?? "z", text));
+  const isLocal = wasLocal && fields["zone"] === undefined && word.includes(":");
+  const timeMs = Date.parse(isLocal ? iso : iso + offsetOf(fields["zone"] ?? "z", text));
   if (Number.isNaN(timeMs)) throw notAMoment(text);
   return Math.max(0, timeMs);
 }

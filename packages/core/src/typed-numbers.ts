@@ -39,7 +39,10 @@ function bytesOf(size: string, text: string): number {
   const [, number, prefix = "", suffix = ""] = sizePattern.exec(size) ?? [];
   // cfs prints 1,234 MB/s, and nobody means a part of a byte.
   const isPrinted = prefix === "" || /^\d+,\d+ MB\/s$/.test(text.trim());
-  const amount = number === undefined ? Number.NaN : Number(decimalOf(number, text, isPrinted ? "," : null));
+  // Eighths of a unit need three digits, and configurations of release 0.2.0 may have them.
+  const isEighths = /\.(?:125|375|625|875)$/.test(number ?? "");
+  const clearMark = isPrinted ? "," : isEighths ? "." : null;
+  const amount = number === undefined ? Number.NaN : Number(decimalOf(number, text, clearMark));
   if (Number.isNaN(amount)) throw new UsageError(`"${text}" is not a size; expected a number with K, M, G or T, such as 256M or 1.5G`);
   const exponent = prefix === "" ? 0 : "kmgtp".indexOf(prefix.toLowerCase()) + 1;
   const bytes = roundedAboveZero(amount * (suffix.toLowerCase() === "b" ? 1000 : 1024) ** exponent);

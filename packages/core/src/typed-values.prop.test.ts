@@ -52,3 +52,8 @@ test("the numbers that cfs prints read back, within the digits that they show", 
     }),
   );
 });
+
+test("eighths of a unit are a fraction, as in release 0.2.0", () => {
+  expect(parseSize("1.125G")).toBe(1152 << 20);
+  expect(() => parseSize("1.024G")).toThrow("two readings");
+});
