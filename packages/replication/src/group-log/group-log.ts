@@ -412,6 +412,7 @@ export class FileGroupLog implements GroupLog {
         payloads: this.#payloads,
         sink: this.#sink,
         logger: this.#logger,
+        flight: this.#flight,
         isBusy: (group) => this.#busy.has(group),
         whenDurable: (index) => this.#whenDurable(index),
         untilDone: (step) => this.#untilDone(step),
@@ -463,10 +464,7 @@ export class FileGroupLog implements GroupLog {
     return this.#journal.protect();
   }
 
-  /**
-   * What files that wait for their next use take on a drive: counted as free, given back by
-   * `giveBackSpares`.
-   */
+  /** What files that wait for their next use take on a drive. It counts as free. */
   spareBytes(driveId: string): number {
     return this.#journal.spareBytes(driveId);
   }

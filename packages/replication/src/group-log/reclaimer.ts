@@ -17,6 +17,7 @@ import type { GroupUpdate, Payload, PayloadUse } from "../group-log.ts";
 
 import { blockBytes } from "@cfs/storage";
 import type { Journal, JournalFileInfo } from "@cfs/storage";
+import type { Written } from "./record-sink.ts";
 import { Relocation } from "./relocation.ts";
 import type { RelocationParts } from "./relocation.ts";
 
@@ -24,6 +25,8 @@ export interface ReclaimerParts extends RelocationParts {
   readonly journal: Journal;
   readonly logger: Logger;
   readonly whenDurable: (index: number) => Promise<void>;
+  /** The appends that the groups do not show yet. */
+  readonly flight: readonly Written[];
   /** Calls `step` now, and whenever something became durable, until it says that it is done. */
   readonly untilDone: (step: () => boolean) => Promise<void>;
   readonly append: (updates: readonly GroupUpdate[]) => Promise<void>;
@@ -89,7 +92,7 @@ export class Reclaimer {
    * behind the oldest. False when nothing is.
    */
   async #moveBegin(isInUse: PayloadUse): Promise<boolean> {
-    const { journal, isFull, whenDurable } = this.#parts;
+    const { journal, isFull, whenDurable, flight } = this.#parts;
     const files = this.#read().filter(({ fileId }) => fileId < journal.space.currentFileId);
     const [oldest, newest] = [files[0], files.at(-1)];
     if (oldest === undefined || newest === undefined) return false;
@@ -97,8 +100,10 @@ export class Reclaimer {
     // Asked again when the log has grown a little.
     const wasRefused = this.#refusedAtBytes >= 0 && sizeBytes < this.#refusedAtBytes + this.#options.fileBytes / littleShare;
     if (wasRefused && !isFull()) return false;
-    // What is on its way to them is not known to the groups yet.
+    // What is on its way to them is not known to the groups yet. An append can begin there and end
+    // in a later file, and the groups learn of it only then.
     await whenDurable(newest.lastIndex);
+    while (flight.some(({ fileId }) => fileId !== 0 && fileId <= newest.fileId)) await whenDurable(journal.durableIndex + 1);
     for (const last of newest === oldest ? [oldest] : [newest, oldest]) {
       const relocation = Relocation.plan(this.#parts, last.fileId, isInUse, (costBytes) => this.#isWorth(costBytes, files.length));
       if (relocation === null) continue;

@@ -33,6 +33,8 @@ export class Relocation {
   /** What each group has to say: payloads by file. */
   readonly #left: Map<GroupId, Map<number, number[]>> = new Map();
   readonly #placedFileIds: number[] = [];
+  /** The log can go on to another file between two steps. A start needs the places of all steps. */
+  #firstFileId: number | null = null;
   /** What it takes, about. */
   costBytes = 0;
 
@@ -75,6 +77,7 @@ export class Relocation {
    */
   step(currentFileId: number): boolean {
     const { sink, isBusy, groups, payloads } = this.#parts;
+    this.#firstFileId ??= currentFileId;
     for (const [group, files] of this.#left) {
       if (!sink.isDrained) return false;
       if (isBusy(group)) continue;
@@ -83,7 +86,7 @@ export class Relocation {
       this.#left.delete(group);
     }
     if (this.#left.size > 0) return false;
-    payloads.placedAgain(this.#placedFileIds, currentFileId);
+    payloads.placedAgain(this.#placedFileIds, this.#firstFileId);
     return true;
   }
 
