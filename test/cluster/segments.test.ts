@@ -56,7 +56,9 @@ async function replace(cluster: NodeCluster, lost: TestNode): Promise<void> {
   const number = (await cluster.until((nodes) => nodes.some(isGone))).find(isGone)?.number;
   const remove = ["admin", "node", "remove", "--server", by.address, String(number)];
   await cluster.cfsMust(remove);
-  await expect(cluster.cfsMust(remove)).rejects.toThrow("there is no server");
+  // A repeated command follows the rebuild again.
+  expect((await cluster.cfsMust(remove)).stdout).toContain(`server ${number} is removed`);
+  await expect(cluster.cfsMust(remove.with(-1, "99"))).rejects.toThrow("there is no server");
   const added = await cluster.join(by);
   await cluster.until(
     (nodes) => nodes.length === 3 && nodes.some(({ address, role }) => address === added.address && role === "ROLE_VOTES"),
@@ -64,7 +66,6 @@ async function replace(cluster: NodeCluster, lost: TestNode): Promise<void> {
 }
 
 describe.skipIf(reason !== null)("three servers with two drives each", () => {
-  // The short run leaves this to grow.test.ts and troubles/kills.test.ts.
   test("have all synced data while any one of them is gone", { timeout: 170_000 }, async () => {
     await withNodes({}, async (cluster) => {
       const files = new Files();

@@ -7,7 +7,7 @@ import type { EncryptionStatusReply } from "@cfs/api";
 import { queryMount } from "@cfs/mount";
 import { run } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { buildMs, builtRelease } from "../releases/built-release.ts";
 import { whySkipped } from "../settings.ts";
 import { withTierBed } from "../tier/tier-bed.ts";
@@ -108,6 +108,7 @@ describe.skipIf(whySkipped("encrypted drives") !== null)("encrypted drives", { t
       expect([...drillFiles]).toEqual(["CFSSTAT1"]);
       await bed.loseEverything();
       vi.stubEnv("HOME", cluster.base);
+      onTestFinished(() => void vi.unstubAllEnvs());
       await bed.beginRepair("--init", "--force");
       await bed.whenRepaired();
       await cluster.mount();

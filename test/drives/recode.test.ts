@@ -42,7 +42,6 @@ function sumOf(bytes: Uint8Array): string {
   return createHash("sha256").update(bytes).digest("hex");
 }
 
-// The short run leaves this to cluster/grow.test.ts.
 test.skipIf(reason !== null)(
   "what four drives got is 4+2 again, after kill -9 in between, and survives two others",
   { timeout: 170_000 },

@@ -57,7 +57,6 @@ async function scrubAll(run: DrivesRun): Promise<ScrubReport> {
 }
 
 describe.skipIf(reason !== null)("a replaced drive", () => {
-  // The short run leaves this to cli/drives.test.ts.
   test("carries its share: afterwards two others may go", { timeout }, async () => {
     await DrivesRun.with({ replay }, async (run) => {
       const [one, two] = run.pickTwo();

@@ -115,7 +115,6 @@ describe.skipIf(reason !== null || loopReason !== null)("drives that hang under 
 });
 
 describe.skipIf(reason !== null)("a server that starts without two of its drives", () => {
-  // The short run leaves this to the next test.
   test("has everything, takes new data, and has that too when the drives are back", { timeout }, async () => {
     await DrivesRun.with({ replay }, async (run) => {
       const missing = run.pickTwo();

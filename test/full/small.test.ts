@@ -26,7 +26,6 @@ async function journalFiles(cluster: Cluster): Promise<number> {
 }
 
 describe.skipIf(reason !== null)("six tmpfs drives of 300 MiB", () => {
-  // The short run leaves this to full.test.ts.
   test("give as much room in every round of filling, killing and deleting", { timeout: 600_000 }, async () => {
     await withCluster({ driveKind: "tmpfs", driveBytes, replay }, async (cluster) => {
       const mount = await cluster.mount();

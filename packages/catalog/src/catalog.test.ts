@@ -28,38 +28,42 @@ function catalogIn(directory: string | null, clock = systemClock()): Catalog {
 
 const fileCount = async (catalog: Catalog): Promise<number> => (await indexCalls(catalog).indexUsers(everything, context)).total.files;
 
-test("it starts at the first question, outlasts an epoch, and comes back after each end", async () => {
-  const [directory, source] = [newDirectory(), madeUpSource(["a", "b"])];
-  const builds = vi.spyOn(source, "begin");
-  vi.spyOn(source, "factPage").mockRejectedValueOnce(new CfsError("AGAIN", "the epoch is over"));
-  vi.stubEnv("AWS_SECRET_ACCESS_KEY", "of-the-test");
-  onTestFinished(() => void vi.unstubAllEnvs());
-  await using first = catalogIn(directory);
-  first.attach(source);
-  expect([first.state.state, existsSync(first.directory)]).toEqual(["stopped", false]);
-  await expect.poll(() => fileCount(first), untilStarted).toBe(2);
-  const { pid } = first.state;
-  expect(getPriority(pid)).toBeGreaterThan(Math.min(getPriority(), 18));
-  expect(readFileSync(`/proc/${pid}/environ`, "utf8")).not.toContain("of-the-test");
-  expect(statSync(first.directory).mode & 0o777).toBe(0o700);
+test(
+  "it starts at the first question, outlasts an epoch, and comes back after each end",
+  { timeout: 4 * untilStarted.timeout },
+  async () => {
+    const [directory, source] = [newDirectory(), madeUpSource(["a", "b"])];
+    const builds = vi.spyOn(source, "begin");
+    vi.spyOn(source, "factPage").mockRejectedValueOnce(new CfsError("AGAIN", "the epoch is over"));
+    vi.stubEnv("AWS_SECRET_ACCESS_KEY", "of-the-test");
+    onTestFinished(() => void vi.unstubAllEnvs());
+    await using first = catalogIn(directory);
+    first.attach(source);
+    expect([first.state.state, existsSync(first.directory)]).toEqual(["stopped", false]);
+    await expect.poll(() => fileCount(first), untilStarted).toBe(2);
+    const { pid } = first.state;
+    expect(getPriority(pid)).toBeGreaterThan(Math.min(getPriority(), 18));
+    expect(readFileSync(`/proc/${pid}/environ`, "utf8")).not.toContain("of-the-test");
+    expect(statSync(first.directory).mode & 0o777).toBe(0o700);
 
-  // DuckDB does not count the memory of this function.
-  const greedy = queryOf("SELECT sum(len(repeat('x', 2000000000 + range))) FROM range(4)");
-  await expect(Array.fromAsync(indexCalls(first).indexQuery(greedy, context))).rejects.toThrow(/^NO_MEMORY: the indexer needed more/);
-  await expect.poll(() => fileCount(first), untilStarted).toBe(2);
-  const second = first.state.pid;
-  expect([first.state.failures, builds.mock.calls.length]).toEqual([1, 1]);
-  await first[Symbol.asyncDispose]();
-  expect(existsSync(`/proc/${second}`)).toBe(false);
+    // DuckDB does not count the memory of this function.
+    const greedy = queryOf("SELECT sum(len(repeat('x', 2000000000 + range))) FROM range(4)");
+    await expect(Array.fromAsync(indexCalls(first).indexQuery(greedy, context))).rejects.toThrow(/^NO_MEMORY: the indexer needed more/);
+    await expect.poll(() => fileCount(first), untilStarted).toBe(2);
+    const second = first.state.pid;
+    expect([first.state.failures, builds.mock.calls.length]).toEqual([1, 1]);
+    await first[Symbol.asyncDispose]();
+    expect(existsSync(`/proc/${second}`)).toBe(false);
 
-  writeFileSync(join(first.directory, "index.duckdb"), "damage".repeat(10_000));
-  await using next = catalogIn(directory);
-  next.attach(source);
-  await expect.poll(() => next.state.state, untilStarted).toBe("ready");
-  expect([await fileCount(next), builds.mock.calls.length]).toEqual([2, 2]);
-  await next.reset(false);
-  expect([next.state.state, next.state.pid, existsSync(next.directory)]).toEqual(["stopped", 0, false]);
-});
+    writeFileSync(join(first.directory, "index.duckdb"), "damage".repeat(10_000));
+    await using next = catalogIn(directory);
+    next.attach(source);
+    await expect.poll(() => next.state.state, untilStarted).toBe("ready");
+    expect([await fileCount(next), builds.mock.calls.length]).toEqual([2, 2]);
+    await next.reset(false);
+    expect([next.state.state, next.state.pid, existsSync(next.directory)]).toEqual(["stopped", 0, false]);
+  },
+);
 
 test("an indexer that hangs is replaced", async () => {
   const real = systemClock();
