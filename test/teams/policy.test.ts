@@ -36,7 +36,7 @@ test.skipIf(why !== null)("settings take effect, and come back from their export
     const exported = await cfs("policy", "export");
     expect(exported).toContain("/kv:\n  cache.ttl: 90m\n");
     expect(await apply(exported, "--prune")).toBe("nothing to change\n");
-    expect(await apply("{}")).toContain("/kv also has cache.ttl");
+    expect(await apply("/kv: {}")).toContain("/kv also has cache.ttl");
     await apply("{}", "--prune");
     await expect(apply("/kv: { trash: 1d }\n/a: { cache.ttl: 1s }")).rejects.toThrow("/a is not empty");
     expect(JSON.parse(await apply(exported, "--dry-run", "--json"))).toMatchObject({ steps: { length: 6 }, isDryRun: true });
@@ -46,5 +46,24 @@ test.skipIf(why !== null)("settings take effect, and come back from their export
     await cfs("policy", "unset", "/records", "retention");
     expect(await cfs("policy", "export")).toBe(exported);
     await expect.poll(() => cfs("admin", "events"), { timeout: 60_000 }).toContain("set the policy of /records: retention=7y");
+
+    expect(await cfs("policy", "set", "/\\xff", "snapshots.keep=2")).toContain("(was 3): older scheduled snapshots will be deleted");
+    await expect(apply(`${mnt}/a: { trash: 1d }`)).rejects.toThrow("leave out the mount point");
+
+    await rename(join(mnt, "a"), join(mnt, "b"));
+    await mkdir(join(mnt, "a"));
+    await expect(cfs("admin", "trash", "off", "/a")).rejects.toThrow("moved from /a to /b");
+    await expect(cfs("admin", "quota", "remove", "--path", "/a")).rejects.toThrow("moved from /a to /b");
+    await cfs("policy", "set", "/a", "trash=1h");
+    await cfs("admin", "trash", "off", "/a");
+    expect(await cfs("policy", "list", "/b")).toMatch(/quota.bytes=1M.*trash=7d/);
+    await rm(join(mnt, "a"), { recursive: true });
+    await cfs("admin", "trash", "off", "/a");
+    expect(await cfs("policy", "list", "/b")).not.toContain("trash");
+
+    await withNodes({ nodes: 1, drives: 1 }, async ({ nodes }) => {
+      const words = ["policy", "set", join(mnt, "b"), "trash=1d", "--server", nodes[0]?.address ?? ""];
+      await expect(cluster.cfsMust(words)).rejects.toThrow("another cluster");
+    });
   }),
 );

@@ -43,8 +43,10 @@ export interface Setting<Value> {
   readonly isLimit?: true;
   /** It is less than this setting of the same record. */
   readonly below?: SettingName;
-  /** A file of settings never lowers or removes it. */
-  readonly isProtected?: true;
+  /** A file of settings never does this to it, and never removes it. */
+  readonly applyNever?: "shortens" | "lengthens";
+  /** What a lower value deletes. */
+  readonly loss?: string;
 }
 
 export interface Policy {
@@ -89,15 +91,30 @@ export const policyTable: Readonly<Record<PolicyName, Policy>> = {
     inheritance: "nearest",
     rename: "works; the place of the delete counts",
     isPassedOn: true,
-    settings: { trash: { type: milliseconds("1s", "3650d"), help: "keep deleted files for so long" } },
+    settings: {
+      trash: {
+        type: milliseconds("1s", "3650d"),
+        help: "keep deleted files for so long",
+        loss: "files deleted from now on are purged sooner",
+      },
+    },
   },
   retention: {
     title: "retention default",
     inheritance: "nearest",
     rename: "locks what comes in; a locked file cannot be renamed",
     settings: {
-      retention: { type: seconds("1s", "100y", parsePeriod), isProtected: true, help: "lock new files for so long; no lock can be undone" },
-      "retention.after": { type: seconds("1s", "30d"), fallback: 600, help: "how long a file must be unchanged first" },
+      retention: {
+        type: seconds("1s", "100y", parsePeriod),
+        applyNever: "shortens",
+        help: "lock new files for so long; no lock can be undone",
+      },
+      "retention.after": {
+        type: seconds("1s", "30d"),
+        fallback: 600,
+        applyNever: "lengthens",
+        help: "how long a file must be unchanged first",
+      },
     },
   },
   cache: {
@@ -112,9 +129,19 @@ export const policyTable: Readonly<Record<PolicyName, Policy>> = {
       "snapshots.every": "the files of a cache are in no snapshot",
     },
     settings: {
-      "cache.ttl": { type: seconds("1s", "3650d"), isLimit: true, help: "delete a file so long after its last change" },
+      "cache.ttl": {
+        type: seconds("1s", "3650d"),
+        isLimit: true,
+        help: "delete a file so long after its last change",
+        loss: "older files will be deleted",
+      },
       // A smaller size is a number that lacks its unit.
-      "cache.size": { type: bytes("1M"), isLimit: true, help: "above this, delete the files that were not used for longest" },
+      "cache.size": {
+        type: bytes("1M"),
+        isLimit: true,
+        help: "above this, delete the files that were not used for longest",
+        loss: "files will be deleted until the rest fits, the least recently used first",
+      },
     },
   },
   schedule: {
@@ -124,8 +151,18 @@ export const policyTable: Readonly<Record<PolicyName, Policy>> = {
     isPassedOn: true,
     settings: {
       "snapshots.every": { type: milliseconds("1m", "366d"), isNeeded: true, help: "make a snapshot so often" },
-      "snapshots.keep": { type: count("1", "1999"), isNeeded: true, help: "so many of the newest stay, and the others are deleted" },
-      "snapshots.keep-daily": { type: count("0", "1999"), fallback: 0, help: "the first one of each of so many days stays too" },
+      "snapshots.keep": {
+        type: count("1", "1999"),
+        isNeeded: true,
+        help: "so many of the newest stay, and the others are deleted",
+        loss: "older scheduled snapshots will be deleted",
+      },
+      "snapshots.keep-daily": {
+        type: count("0", "1999"),
+        fallback: 0,
+        help: "the first one of each of so many days stays too",
+        loss: "older daily snapshots will be deleted",
+      },
     },
   },
 };

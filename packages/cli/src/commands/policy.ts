@@ -1,16 +1,31 @@
 /** `cfs policy`: one set of verbs for all settings of directories. */
 import type { PolicyDirectory, PolicyStep, PolicyWish } from "@cfs/api";
-import { parseSettings, policyNames, policyTable, settingNamed, settingsOf, settingsUnder, withLiteralBackslashes } from "@cfs/core";
+import {
+  CfsError,
+  parseSettings,
+  policyNames,
+  policyTable,
+  settingNamed,
+  settingsOf,
+  settingsUnder,
+  withLiteralBackslashes,
+} from "@cfs/core";
 import type { Command } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { AdminClient, ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
-import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
+import { clusterPath, clusterPathHelp, pathInMount } from "../input/cluster-path.ts";
 import type { ClusterPath } from "../input/cluster-path.ts";
-import { flag, parsePath } from "../input/parse.ts";
+import { flag, formatServers, parsePath, UsageError } from "../input/parse.ts";
+import type { ServerAddress } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 import type { CommandText } from "./command.ts";
+
+interface PlaceFlags extends ServerFlags {
+  /** False for the default and for CFS_SERVER, which give way to a mount. */
+  readonly isServerTyped: boolean;
+}
 
 interface ApplyFlags extends ServerFlags {
   readonly dryRun?: true;
@@ -29,9 +44,27 @@ function settingsHelp(): string {
   return `\nSettings:\n${lines.join("\n")}`;
 }
 
-async function placeOf(text: string | undefined, flags: ServerFlags): Promise<ClusterPath> {
+async function mustBeOneCluster(ofMount: ServerAddress, typed: ServerAddress, ui: Ui): Promise<void> {
+  const known = formatServers(ofMount).split(",");
+  const named = formatServers(typed);
+  if (named.split(",").every((address) => known.includes(address))) return;
+  // One server can have several names.
+  const idOf = (server: ServerAddress): Promise<string> => withAdmin(server, ui, async (admin) => (await admin.status()).clusterId);
+  if ((await idOf(typed)) === (await idOf(ofMount))) return;
+  const next = "leave out --server, or give a path from the root of the file system";
+  throw new UsageError(`the path is in a mount of ${known[0]}, and --server ${named} is another cluster`, next);
+}
+
+/** A path in a mount is literal. One from the root of the file system is as `list` prints it. */
+async function placeOf(text: string | undefined, flags: PlaceFlags, ui: Ui): Promise<ClusterPath> {
   const { server, path } = await clusterPath(text, flags.server);
+  if (text === undefined || (await pathInMount(parsePath(text))) === null) return { server, path };
+  if (flags.isServerTyped) await mustBeOneCluster(server, flags.server, ui);
   return { server, path: withLiteralBackslashes(path) };
+}
+
+function isWithin(path: string, top: string): boolean {
+  return top === "/" || `${path}/`.startsWith(`${top}/`);
 }
 
 async function allOf<Page, Item>(pages: AsyncIterable<Page>, itemsOf: (page: Page) => readonly Item[]): Promise<Item[]> {
@@ -43,15 +76,17 @@ async function allOf<Page, Item>(pages: AsyncIterable<Page>, itemsOf: (page: Pag
 function printStep({ path, changes }: PolicyStep, ui: Ui): void {
   for (const { name, before, after } of changes) {
     const what = after === "" ? `unset ${name}` : `${name}=${after}`;
-    const meaning = before === "" ? settingNamed(name).help : `was ${before}`;
-    ui.print(`${path}: ${what} ${ui.paint("dim", `(${meaning})`)}`);
+    const { help, loss, type } = settingNamed(name);
+    const isLowered = before !== "" && after !== "" && type.parse(after) < type.parse(before);
+    const meaning = before === "" ? help : `was ${before}`;
+    ui.print(`${path}: ${what} ${ui.paint("dim", `(${meaning})`)}${isLowered && loss ? `: ${loss}` : ""}`);
   }
 }
 
-async function runSet(text: string, words: Omit<PolicyWish, "path">, flags: ServerFlags, ui: Ui): Promise<void> {
+async function runSet(text: string, words: Omit<PolicyWish, "path">, flags: PlaceFlags, ui: Ui): Promise<void> {
   // A wrong word is wrong usage, also without a server.
   parseSettings(words.set);
-  const { server, path } = await placeOf(text, flags);
+  const { server, path } = await placeOf(text, flags, ui);
   const request = { ...words, path, mayShorten: true };
   const { steps } = await insist(() => withAdmin(server, ui, (admin) => admin.policySet(request)));
   ui.result({ steps }, () => {
@@ -60,21 +95,21 @@ async function runSet(text: string, words: Omit<PolicyWish, "path">, flags: Serv
   });
 }
 
-async function runShow(text: string, flags: ServerFlags, ui: Ui): Promise<void> {
-  const { server, path } = await placeOf(text, flags);
+async function runShow(text: string, flags: PlaceFlags, ui: Ui): Promise<void> {
+  const { server, path } = await placeOf(text, flags, ui);
   const reply = await insist(() => withAdmin(server, ui, (admin) => admin.policyShow({ path })));
   const rows = reply.settings.map(({ name, value, from, excluded }) => [name, value, from, excluded && `not here: ${excluded}`]);
   const columns = ["setting", "value", "from", ""];
   ui.result(reply, () => (rows.length === 0 ? ui.print(`no setting holds in ${reply.path}`) : ui.table(columns, rows)));
 }
 
-async function runList(text: string | undefined, flags: ServerFlags, ui: Ui, print: (all: PolicyDirectory[]) => void): Promise<void> {
-  const { server, path } = await placeOf(text, flags);
+async function runList(text: string | undefined, flags: PlaceFlags, ui: Ui, print: (all: PolicyDirectory[]) => void): Promise<void> {
+  const { server, path } = await placeOf(text, flags, ui);
   const directories = await insist(() =>
     withAdmin(server, ui, async (admin) => {
       const { path: top } = await admin.policyShow({ path });
       const all = await allOf(admin.policyList({ limit: 0 }), (page) => page.directories);
-      return all.filter((one) => top === "/" || `${one.path}/`.startsWith(`${top}/`));
+      return all.filter((one) => isWithin(one.path, top));
     }),
   );
   ui.result({ directories }, () => print(directories));
@@ -103,10 +138,19 @@ function pruned(wishes: readonly PolicyWish[], present: readonly PolicyDirectory
   });
 }
 
+/** The usual advice does not fit a file, or a server that has answered before. */
+function failApply(cause: unknown): never {
+  if (!(cause instanceof CfsError)) throw cause;
+  const advised = (text: string, next: string): CfsError => new CfsError(cause.code, text, { cause, details: { next } });
+  if (cause.code === "UNREACHABLE") throw advised("the connection to a server was lost", "when it is back, run the same command again");
+  if (cause.code !== "NOT_FOUND") throw cause;
+  throw advised(cause.text, "a path in the file must exist, and begins at the root of the file system; leave out the mount point");
+}
+
 /** Each step is a call of its own, so the audit log has each change in full. */
-async function apply(admin: AdminClient, wishes: PolicyWish[], { dryRun, prune }: ApplyFlags, ui: Ui): Promise<void> {
+export async function apply(admin: AdminClient, wishes: PolicyWish[], { dryRun, prune }: ApplyFlags, ui: Ui): Promise<void> {
   const exact = pruned(wishes, await insist(() => allOf(admin.policyList({ limit: 0 }), (page) => page.directories)));
-  const steps = await insist(() => allOf(admin.policyPlan({ wishes: prune ? exact : wishes }), (page) => page.steps));
+  const steps = await insist(() => allOf(admin.policyPlan({ wishes: prune ? exact : wishes }), (page) => page.steps)).catch(failApply);
   for (const step of steps) {
     const set = step.changes.filter(({ after }) => after !== "").map(({ name, after }) => `${name}=${after}`);
     const unset = step.changes.filter(({ after }) => after === "").map(({ name }) => name);
@@ -114,13 +158,15 @@ async function apply(admin: AdminClient, wishes: PolicyWish[], { dryRun, prune }
       if (!dryRun) await insist(() => admin.policySet({ path: step.path, set, unset, mayShorten: false }));
     } catch (reason) {
       ui.note(`stopped at ${step.path}; the changes so far stay, and the same command goes on`);
-      throw reason;
+      failApply(reason);
     }
     ui.item("steps", step, () => printStep(step, ui));
   }
   const notInFile = prune ? [] : exact.filter(({ unset }) => unset.length > 0).map(({ path, unset }) => ({ path, names: unset }));
   ui.result({ steps, notInFile, isDryRun: dryRun === true }, () => {
-    for (const { path, names } of notInFile) ui.print(`${path} also has ${names.join(", ")}; --prune removes what the file lacks`);
+    const near = notInFile.filter(({ path }) => wishes.some((wish) => isWithin(path, wish.path)));
+    for (const { path, names } of near) ui.print(`${path} also has ${names.join(", ")}, which the file lacks; see: cfs policy unset`);
+    if (near.length < notInFile.length) ui.print("directories outside the file's trees keep their settings; see: cfs policy list");
     if (steps.length === 0) ui.print("nothing to change");
     else if (dryRun) ui.print("this was a dry run, and nothing was changed");
   });
@@ -132,6 +178,7 @@ export function policyCommand(ui: Ui): Command {
   const group = newCommand({ name: "policy", description, examples: [example] }).addHelpText("after", settingsHelp);
   const verb = (name: string, text: string, ...examples: CommandText["examples"]): Command => {
     const command = newCommand({ name, description: text, examples }).addOption(serverOption());
+    command.hook("preAction", () => void command.setOptionValue("isServerTyped", command.getOptionValueSource("server") === "cli"));
     group.addCommand(command);
     return command;
   };
@@ -140,22 +187,22 @@ export function policyCommand(ui: Ui): Command {
     .argument("<path>", clusterPathHelp)
     .argument("<settings...>", "each is NAME=VALUE")
     .addHelpText("after", settingsHelp)
-    .action((path: string, set: string[], flags: ServerFlags) => runSet(path, { set, unset: [] }, flags, ui));
+    .action((path: string, set: string[], flags: PlaceFlags) => runSet(path, { set, unset: [] }, flags, ui));
   verb("unset", "remove settings of a directory", ["cfs policy unset /projects/a dedupe quota", "quota stands for all of quota.*"])
     .argument("<path>", clusterPathHelp)
     .argument("<names...>", "see: cfs policy set --help")
-    .action((path: string, words: string[], flags: ServerFlags) =>
+    .action((path: string, words: string[], flags: PlaceFlags) =>
       runSet(path, { set: [], unset: words.flatMap(settingsUnder).map(({ name }) => name) }, flags, ui),
     );
   verb("show", "show each setting that holds at a path", ["cfs policy show /projects/a/src", "with the directory that it comes from"])
     .argument("[path]", clusterPathHelp, ".")
-    .action((path: string, flags: ServerFlags) => runShow(path, flags, ui));
+    .action((path: string, flags: PlaceFlags) => runShow(path, flags, ui));
   verb("list", "list the directories that have settings", ["cfs policy list", "all of them"])
     .argument("[path]", belowHelp)
-    .action((path: string | undefined, flags: ServerFlags) => runList(path, flags, ui, (all) => printList(all, ui)));
+    .action((path: string | undefined, flags: PlaceFlags) => runList(path, flags, ui, (all) => printList(all, ui)));
   verb("export", "print the settings as YAML", ["cfs policy export > policies.yaml", "for cfs policy apply"])
     .argument("[path]", belowHelp)
-    .action(async (path: string | undefined, flags: ServerFlags) => {
+    .action(async (path: string | undefined, flags: PlaceFlags) => {
       const { policyLines } = await import("../input/policy-file.ts");
       await runList(path, flags, ui, (all) => ui.printLines(policyLines(all)));
     });

@@ -83,6 +83,8 @@ export function quotaCalls(engine: Engine, policies: Policies): Pick<ServingCall
     },
     quotaList: (request) => listed(engine, request),
     quotaRemove: async ({ target }) => {
+      // A mount may still hold a rename of the directory.
+      await engine.snapshots.flushMounts();
       const quota = await existing(engine, target);
       await policies.inTurn(() => engine.quotas.remove(quota));
       await engine.snapshots.flushMounts();

@@ -79,6 +79,8 @@ export function snapshotCalls(engine: Engine, policies: Policies, tier: Pick<Tie
     },
     scheduleList: async () => ({ schedules: (await schedules.list()).map(scheduleInfo) }),
     scheduleRemove: async ({ path }) => {
+      // A mount may still hold a rename of the directory.
+      await snapshots.flushMounts();
       const report = await scheduleAt(engine, path);
       await policies.remove("schedule", report);
       return { schedule: scheduleInfo(report) };

@@ -8,6 +8,8 @@ import type { Policies } from "../policies/policies.ts";
 import { recordsAt } from "../policies/policy-paths.ts";
 
 async function turnOff(engine: Engine, policies: Policies, path: string): Promise<void> {
+  // A mount may still hold a rename of the directory.
+  await engine.snapshots.flushMounts();
   const meant = await recordsAt(engine, engine.trash.roots, path);
   if (meant.length === 0)
     throw new CfsError("NOT_FOUND", `no trash was set on ${path}`, { details: { next: "see: cfs admin trash show" } });

@@ -5,6 +5,9 @@ import type { Name } from "@cfs/core";
 import { EngineBed } from "@cfs/engine/testing";
 import { beforeAll, expect, test } from "vitest";
 import { Policies } from "./policies.ts";
+import { pathOfSpelling, spelledPath } from "./policy-paths.ts";
+
+const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } };
 
 let bed: EngineBed;
 let policies: Policies;
@@ -99,10 +102,44 @@ test("a plan counts all wishes together, and makes room first", async () => {
 test("the trash of a deleted directory is listed until it is unset", async () => {
   await bed.makeDirectory("f");
   await set("/f trash=1d");
-  const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } };
   await bed.run({ type: "unlink", parent: rootInode, name: "f" as Name, directory: true, ...change });
   expect(await listed()).toContain("/f deleted");
   await set("/f trash");
   expect(await listed()).not.toContain("/f deleted");
   await expect(set("/f trash")).rejects.toMatchObject({ code: "NOT_FOUND" });
+});
+
+test("a file weakens no retention by a cache or a longer wait, but may bring both", async () => {
+  const top = await bed.makeDirectory("r");
+  for (const name of ["cc", "late"]) await bed.makeDirectory(name, top);
+  const file = ["/r retention=1y retention.after=1h", "/r/cc cache.ttl=1s"];
+  expect(await plan(...file)).toEqual(["/r/cc cache.ttl", "/r retention"]);
+  for (const line of file.toReversed()) await set(line, false);
+  expect(await plan(...file)).toEqual([]);
+  await expect(plan("/r/late cache.ttl=1s")).rejects.toThrow("as a cache would");
+  for (const path of ["/r", "/r/late"]) await expect(plan(`${path} retention=1y retention.after=2h`)).rejects.toThrow("never lengthens");
+  expect(await plan("/r retention.after=1m", "/r/cc cache.ttl=2s")).toHaveLength(2);
+  expect(await set("/r/late cache.ttl=1s")).toHaveLength(1);
+});
+
+test("the directory at the path of a deleted one has its schedule and trash at once", async () => {
+  await bed.makeDirectory("g");
+  const line = "/g trash=1d snapshots.every=366d snapshots.keep=600";
+  await set(line);
+  await bed.engine.schedules.step();
+  const before = await shown("/g");
+  await bed.run({ type: "unlink", parent: rootInode, name: "g" as Name, directory: true, ...change });
+  await bed.makeDirectory("g");
+  expect(await shown("/g")).toEqual(before);
+  expect((await listed()).filter((path) => path.startsWith("/g"))).toEqual(["/g"]);
+  expect(await plan(line)).toEqual([]);
+  expect(await plan("/g snapshots.keep=601")).toEqual(["/g snapshots.keep"]);
+  expect(await set("/g trash snapshots.every snapshots.keep")).toHaveLength(2);
+  expect(await shown("/g")).toEqual([]);
+});
+
+test("a character that a terminal would not get is spelled as its bytes", () => {
+  const path = Buffer.from("/é\u202e").toString("latin1");
+  expect(spelledPath(path)).toBe(String.raw`/é\xe2\x80\xae`);
+  expect(pathOfSpelling(spelledPath(path))).toBe(path);
 });

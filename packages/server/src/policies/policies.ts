@@ -17,7 +17,12 @@ import { mustHaveRoom, policyStores, readRecords } from "./policy-stores.ts";
 
 /** Without retention, retention.after has no effect either. */
 const groupOf = (name: string): string => name.replace(/\..*/, "");
-const shownStep = (step: Step): PolicyStep => ({ path: spelledPath(step.directory.path), changes: changesOf(step) });
+
+/** To remove the records of a directory and of the deleted ones before it is one step for users. */
+function shownSteps(steps: readonly Step[]): PolicyStep[] {
+  const byPlace = new Map(steps.map((step) => [`${step.policy} ${step.directory.path}`, step]));
+  return [...byPlace.values()].map((step) => ({ path: spelledPath(step.directory.path), changes: changesOf(step) }));
+}
 
 export class Policies {
   readonly #engine: Engine;
@@ -55,10 +60,7 @@ export class Policies {
 
   async plan(wishes: readonly PolicyWish[]): Promise<PolicyStep[]> {
     await this.#engine.snapshots.flushMounts();
-    const steps = (await PolicyPlan.stepsFor(this.#engine, wishes)).map(shownStep);
-    // One call of `set` removes the records of a directory and of the deleted ones before it.
-    const keyOf = ({ path, changes }: PolicyStep): string => `${changes[0]?.name} ${path}`;
-    return [...new Map(steps.map((step) => [keyOf(step), step])).values()];
+    return shownSteps(await PolicyPlan.stepsFor(this.#engine, wishes));
   }
 
   async set(request: PolicySetRequest): Promise<PolicyStep[]> {
@@ -71,7 +73,7 @@ export class Policies {
     });
     // Each mount has then heard of new quotas, and where new directories belong.
     if (done.length > 0) await this.#engine.snapshots.flushMounts();
-    return done.map(shownStep);
+    return shownSteps(done);
   }
 
   /** With the paths that the directories have now, and sorted by them. */
@@ -81,9 +83,9 @@ export class Policies {
     const tree = new ViewTree(this.#engine.views, live, rootInode);
     const found = new Map<InodeNumber, PolicyDirectory>();
     for (const policy of policyNames) {
-      const records = await policyStores[policy].read(this.#engine);
+      const records = await readRecords(this.#engine, policy);
       const paths = new Set<string>();
-      for (const { root, path: oldPath, settings } of records.toReversed()) {
+      for (const [root, { path: oldPath, settings }] of [...records].reverse()) {
         if (limit > 0 && found.size >= limit && !found.has(root)) continue;
         const now = await tree.pathOfDirectory(root);
         // A deleted directory and its successor, which is newer, both have the record for a while.

@@ -54,7 +54,8 @@ function growthOf({ policy, directory, before, after }: Step): number {
 function rankOf(step: Step): number {
   if (step.after === null) return -2;
   // An inner directory comes before an outer one, whose new period it would seem to shorten.
-  if (settingsOf(step.policy).some(({ isProtected }) => isProtected)) return 1 / step.directory.path.length;
+  // So does a cache, which is refused once a retention holds above it.
+  if (settingsOf(step.policy).some(({ applyNever }) => applyNever)) return 2 + 1 / step.directory.path.length;
   return policyTable[step.policy].excludes ? 2 : Math.sign(growthOf(step));
 }
 
@@ -127,14 +128,19 @@ export class PolicyPlan {
   }
 
   /** A directory without a record of its own has the value of the nearest one above it. */
-  async #mustNotShorten({ policy, directory, after }: Step): Promise<void> {
-    for (const setting of settingsOf(policy).filter(({ isProtected }) => isProtected)) {
-      const records = await this.#recordsOf(policy);
-      const [before = {}] = (await lineOf(this.#engine, directory)).flatMap(({ root }) => records.get(root)?.settings ?? []);
-      if ((after?.[setting.name] ?? 0) >= (before[setting.name] ?? 0)) continue;
-      const has = `${spelledPath(directory.path)} has ${setting.name}=${settingText(setting, before)}`;
+  async #mustNotShorten({ policy, directory, before, after }: Step): Promise<void> {
+    const { title, excludes = {} } = policyTable[policy];
+    const ended = before === null ? Object.keys(excludes).map(settingNamed) : [];
+    for (const setting of [...settingsOf(policy), ...ended].filter(({ applyNever }) => applyNever)) {
+      const records = await this.#recordsOf(setting.policy);
+      const [held] = (await lineOf(this.#engine, directory)).flatMap(({ root }) => records.get(root)?.settings ?? []);
+      if (held === undefined) continue;
+      const growth = Number(after?.[setting.name] ?? 0) - Number(held[setting.name]);
+      if (setting.applyNever === "shortens" ? growth >= 0 : growth <= 0) continue;
+      const has = `${spelledPath(directory.path)} has ${setting.name}=${settingText(setting, held)}`;
+      const how = setting.policy === policy ? "" : `, as a ${title} would`;
       const next = "correct the file; if you mean it, use cfs policy set or unset";
-      throw new CfsError("NOT_PERMITTED", `${has}, and apply never shortens or removes that`, { details: { next } });
+      throw new CfsError("NOT_PERMITTED", `${has}, and apply never ${setting.applyNever} or removes that${how}`, { details: { next } });
     }
   }
 
@@ -165,7 +171,7 @@ export class PolicyPlan {
       }
       if (step.policy !== policy || before !== null || directory.root === rootInode) continue;
       const tree = new ViewTree(this.#engine.views, live, directory.root);
-      for (const { root, settings } of (await this.#recordsOf(excluded.policy)).values()) {
+      for (const [root, { settings }] of await this.#recordsOf(excluded.policy)) {
         const below = isOn(settings) ? await tree.pathOfDirectory(root) : null;
         if (below !== null) refuse(directory.path + below, directory.path);
       }

@@ -1,7 +1,7 @@
 /** Joins each policy of the table of settings with the records that the engine keeps for it. */
-import { CfsError } from "@cfs/core";
+import { CfsError, policyTable } from "@cfs/core";
 import type { ErrorCode, InodeNumber, PolicyName, Settings, SettingsPatch } from "@cfs/core";
-import { agesMax } from "@cfs/engine";
+import { agesMax, successorOf } from "@cfs/engine";
 import type { Directory, Engine } from "@cfs/engine";
 import { keepRootsMax, quotasMax, snapshotsMax, trashRootsMax } from "@cfs/namespace";
 import type { Account, Limit, Quota } from "@cfs/namespace";
@@ -145,8 +145,20 @@ export const policyStores: Readonly<Record<PolicyName, PolicyStore>> = {
   },
 };
 
+/**
+ * By the directory that each holds for. That is not the record's `root` while the engine has yet to
+ * pass it on from a deleted directory.
+ */
 export async function readRecords(engine: Engine, policy: PolicyName): Promise<Map<InodeNumber, PolicyRecord>> {
-  return new Map((await policyStores[policy].read(engine)).map((record) => [record.root, record]));
+  const stored = await policyStores[policy].read(engine);
+  const records = new Map(stored.map((record) => [record.root, record]));
+  for (const record of policyTable[policy].isPassedOn ? stored.toReversed() : []) {
+    const successor = await successorOf(engine.views, record);
+    if (successor === null || records.has(successor)) continue;
+    records.delete(record.root);
+    records.set(successor, record);
+  }
+  return records;
 }
 
 export function mustHaveRoom(policy: PolicyName, records: PolicyRecords): void {
