@@ -9,6 +9,7 @@ import { BaseSequencer } from "vitest/node";
 import type { TestSpecification } from "vitest/node";
 import { EarlyFailures } from "./scripts/early-failures.ts";
 import { TestTimes } from "./scripts/test-times.ts";
+import { youngWorkers } from "./scripts/young-workers.ts";
 
 /** Each product, and the data of releases. `npm test` runs these, and `test:system` the rest. */
 const firstSystemTests = [
@@ -49,7 +50,7 @@ export default defineConfig({
           name: "unit",
           include: ["{packages,native,scripts}/**/*.test.ts"],
           exclude: ["**/node_modules/**", "**/dist/**"],
-          // Loading the modules again for each file would take minutes.
+          pool: youngWorkers,
           isolate: false,
           // Node loads the code. Vite would turn each use of an import into the call of a getter.
           experimental: { viteModuleRunner: false, nodeLoader: false },

@@ -1,4 +1,4 @@
-/** Old files go while appends are on their way and drives fail. A restart has all that was acknowledged. */
+/** Old files go while appends are on their way. A restart has all that was acknowledged. */
 import { CfsError } from "@cfs/core";
 import { FaultyIo, MemoryIo, seededRandom } from "@cfs/storage";
 import type { FaultRule } from "@cfs/storage";
