@@ -34,7 +34,9 @@ process.env["NODE_COMPILE_CACHE"] ??= fileURLToPath(new URL(".toolchain/compile-
 
 class UnitFirst extends BaseSequencer {
   override sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const place = ({ project, moduleId }: TestSpecification): string => `${project.name === "unit" ? 0 : 1} ${moduleId}`;
+    // The longest file would otherwise run alone at the end.
+    const place = ({ project, moduleId }: TestSpecification): string =>
+      moduleId.endsWith("/stored-data.test.ts") ? "" : `${project.name === "unit" ? 0 : 1} ${moduleId}`;
     return Promise.resolve([...files].sort((one, other) => (place(one) < place(other) ? -1 : 1)));
   }
 }
