@@ -1,30 +1,29 @@
 /** Memory comes from the kernel ahead of its use, and goes back although malloc would keep it. */
-import { spawnSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { crc32c } from "./pack.ts";
-import { hugeMemory, populateMemory, trimMemory } from "./memory.ts";
+import { hugeMemory, populateMemory } from "./memory.ts";
 
-test("what was freed between living buffers is given back", async () => {
-  const sizeBytes = 5_000;
-  const buffers = Array.from({ length: 40_000 }, (_, index) => Buffer.alloc(sizeBytes, index));
-  const whole = process.memoryUsage.rss();
-  // One of sixteen lives on, so that no arena can shrink from its end.
-  const kept = buffers.filter((_, index) => index % 16 === 0);
-  buffers.length = 0;
-  await expect
-    .poll(
-      async () => {
-        void Array.from({ length: 2_000 }, () => new ArrayBuffer(100_000));
-        await trimMemory();
-        return whole - process.memoryUsage.rss();
-      },
-      { timeout: 20_000 },
-    )
-    .toBeGreaterThan(80 << 20);
-  expect(
-    kept.every((buffer, index) => buffer[0] === ((index * 16) & 255) && crc32c(buffer) === crc32c(Buffer.alloc(sizeBytes, index * 16))),
-  ).toBe(true);
+const memoryModule = JSON.stringify(new URL("memory.ts", import.meta.url).href);
+
+// In a process of its own: what other tests have left in the heap would hold pages too.
+test("what was freed between living buffers is given back", () => {
+  const program = `
+    const { trimMemory } = await import(${memoryModule});
+    const buffers = Array.from({ length: 40_000 }, (_, index) => Buffer.alloc(5_000, index));
+    // One of sixteen lives on, so that no arena can shrink from its end.
+    const kept = buffers.filter((_, index) => index % 16 === 0);
+    buffers.length = 0;
+    gc();
+    const before = process.memoryUsage.rss();
+    await trimMemory();
+    const givenBytes = before - process.memoryUsage.rss();
+    const isWhole = kept.every((buffer, index) => buffer.equals(Buffer.alloc(5_000, index * 16)));
+    console.log(JSON.stringify({ givenBytes, isWhole }));`;
+  const flags = ["--conditions=cfs-source", "--expose-gc", "--no-concurrent-array-buffer-sweeping"];
+  const { givenBytes, isWhole } = JSON.parse(execFileSync(process.execPath, [...flags, "-e", program], { encoding: "utf8" }));
+  expect(givenBytes).toBeGreaterThan(80 << 20);
+  expect(isWhole).toBe(true);
 });
 
 test.each([
@@ -32,7 +31,7 @@ test.each([
   [48, ""],
 ])("a heap of 32 MiB that may grow to %i MiB gets 64 MiB of living objects: %j", (mebibytes, wanted) => {
   const program = `
-    (await import(${JSON.stringify(new URL("memory.ts", import.meta.url).href)})).letHeapGrow(${mebibytes << 20});
+    (await import(${memoryModule})).letHeapGrow(${mebibytes << 20});
     globalThis.kept = Array.from({ length: 8192 }, () => new Array(1024).fill(0.5));
     console.log("kept");`;
   const node = [process.execPath, "--conditions=cfs-source", "--max-old-space-size=32", "--max-semi-space-size=1", "-e", program];
