@@ -11,18 +11,19 @@ import { EarlyFailures } from "./scripts/early-failures.ts";
 import { TestTimes } from "./scripts/test-times.ts";
 import { youngWorkers } from "./scripts/young-workers.ts";
 
-/** Each product, and the data of releases. `npm test` runs these, and `test:system` the rest. */
+/** Each product. `npm test` runs these, and `test:system` the rest. */
 const firstSystemTests = [
   "test/posix/posix.test.ts",
   "test/cluster/fail-over.test.ts",
   "test/nfs/storage.test.ts",
   "test/volumes/clients.test.ts",
-  "test/pool/drives.test.ts",
+  "test/pool/first-pool.test.ts",
   "test/tier/read-only.test.ts",
   "test/s3/objects.test.ts",
   "test/smb/gateway.test.ts",
-  "test/releases/stored-data.test.ts",
 ];
+/** Both commands run it, and it gives each its part of the archives. */
+const storedData = "test/releases/stored-data.test.ts";
 const part = process.env["CFS_SYSTEM_TESTS"];
 const setupFiles = ["scripts/fixed-seeds.ts", "scripts/child-limits.ts"];
 const conditions = ["cfs-source"];
@@ -36,7 +37,7 @@ class UnitFirst extends BaseSequencer {
   override sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     // The longest file would otherwise run alone at the end.
     const place = ({ project, moduleId }: TestSpecification): string =>
-      moduleId.endsWith("/stored-data.test.ts") ? "" : `${project.name === "unit" ? 0 : 1} ${moduleId}`;
+      moduleId.endsWith(storedData) ? "" : `${project.name === "unit" ? 0 : 1} ${moduleId}`;
     return Promise.resolve([...files].sort((one, other) => (place(one) < place(other) ? -1 : 1)));
   }
 }
@@ -56,7 +57,8 @@ export default defineConfig({
           isolate: false,
           // Node loads the code. Vite would turn each use of an import into the call of a getter.
           experimental: { viteModuleRunner: false, nodeLoader: false },
-          execArgv: ["--conditions=cfs-source", "--disable-warning=ExperimentalWarning"],
+          // Simulations make much short-lived garbage, which a large young generation never copies.
+          execArgv: ["--conditions=cfs-source", "--disable-warning=ExperimentalWarning", "--min-semi-space-size=32"],
           setupFiles,
           expect,
           // The limits only end a hang. Some tests compute for 20 s on a slow and busy machine.
@@ -71,7 +73,7 @@ export default defineConfig({
         environments: { __vitest__: { resolve: { conditions } } },
         test: {
           name: "system",
-          include: part === "first" ? firstSystemTests : [`test/**/*.${part === "bench" ? "bench" : "test"}.ts`],
+          include: part === "first" ? [storedData, ...firstSystemTests] : [`test/**/*.${part === "bench" ? "bench" : "test"}.ts`],
           exclude: part === "rest" ? firstSystemTests : [],
           globalSetup: ["test/machine.ts", "test/bundled-program.ts"],
           setupFiles,

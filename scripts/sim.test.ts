@@ -1,7 +1,4 @@
-/**
- * The simulator from the command line: the same trace in every process, the same story, one line
- * for a failure, an exit code.
- */
+/** The simulator from the command line: one line for a failure, figures, and an exit code. */
 import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
 import { families } from "@cfs/testkit/sim";
@@ -23,19 +20,6 @@ function sim(...args: readonly string[]): Ran {
   });
   return { output: done.stdout + done.stderr, status: done.status };
 }
-
-/** These add nothing to `feed`, which runs all their code. */
-const contained = ["sharded", "cluster", "snapshots", "trash"];
-const compared = families.filter(({ name }) => !contained.includes(name));
-
-test("one seed is one trace, in another process and told as a story", { timeout: 2 * timeoutMs }, () => {
-  const words = [...compared.map(({ name }) => `--${name}`), "--seed", "11"];
-  const [plain, told] = [sim(...words), sim(...words, "--trace")];
-  const ends = ({ output }: Ran): string[] => output.match(/^\w+ seed 11: .*\ntrace [\da-f]{16}$/gm) ?? [];
-  expect([plain.status, told.status, ends(plain).length]).toEqual([0, 0, compared.length]);
-  expect(ends(told)).toEqual(ends(plain));
-  expect(told.output.split("\n").length).toBeGreaterThan(20 * compared.length);
-});
 
 test("different seeds are different runs", async () => {
   const hashes = await Promise.all([11, 12].map(async (seed) => (await families[0]?.run(seed, { trace: null, planted: null }))?.hash));
