@@ -21,6 +21,7 @@ const firstSystemTests = [
   "test/tier/read-only.test.ts",
   "test/s3/objects.test.ts",
   "test/smb/gateway.test.ts",
+  "test/releases/exports.test.ts",
 ];
 /** Both commands run it, and it gives each its part of the archives. */
 const storedData = "test/releases/stored-data.test.ts";
