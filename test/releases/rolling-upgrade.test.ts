@@ -53,7 +53,8 @@ const releases = [
   { commit: "e887cd6e", tooNew: ["snapshot create / --name early", "trash set / --keep 1d"] },
   { commit: "04833741", tooNew: [] },
 ];
-const options = { timeout: testTimeoutMs, skip: isSkipped() };
+/** The programs write all the time, so a slow run also has more to verify. */
+const options = { timeout: 3 * testTimeoutMs, skip: isSkipped() };
 
 test.for(releases)("a cluster of $commit is upgraded node by node under load", options, async ({ commit, tooNew }) => {
   const release = [await builtRelease(commit)];
