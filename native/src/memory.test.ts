@@ -21,7 +21,8 @@ test("what was freed between living buffers is given back", () => {
     const isWhole = kept.every((buffer, index) => buffer.equals(Buffer.alloc(5_000, index * 16)));
     console.log(JSON.stringify({ givenBytes, isWhole }));`;
   const flags = ["--conditions=cfs-source", "--expose-gc", "--no-concurrent-array-buffer-sweeping"];
-  const { givenBytes, isWhole } = JSON.parse(execFileSync(process.execPath, [...flags, "-e", program], { encoding: "utf8" }));
+  const output = execFileSync(process.execPath, [...flags, "-e", program], { encoding: "utf8" });
+  const { givenBytes, isWhole } = JSON.parse(output) as Record<string, unknown>;
   expect(givenBytes).toBeGreaterThan(80 << 20);
   expect(isWhole).toBe(true);
 });
