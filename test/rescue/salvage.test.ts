@@ -83,3 +83,24 @@ test.skipIf(isSkipped)("encrypted drives with snapshots, shared chunks and delta
     expect(await digest(node.data.join())).toBe(before);
   });
 });
+
+test.skipIf(isSkipped)("the end of a journal gives each file its own bytes of a shared entry", { timeout: 400_000 }, async () => {
+  await withNodes({ nodes: 1, drives: 1, serverFlags: ["--shards", "1"] }, async (cluster) => {
+    const [node, to] = [cluster.nodes[0] as TestNode, join(cluster.base, "out")];
+    // A compaction takes the first entries away, so nothing can be replayed.
+    const earlier = await cluster.mount("earlier");
+    for (let count = 0; count < 3_000; count++) writeFileSync(join(earlier.path, "filler"), Buffer.alloc(4_000, count));
+    await earlier.umount();
+    await node.end("SIGTERM");
+    const older = await shell('ls "$1"/journal/0*.log', node.data.join());
+    await cluster.restart(node);
+    const mount = await cluster.mount();
+    const files = Array.from({ length: 60 }, (_, at) => noise(`file ${at}`, 5_000 + at));
+    files.forEach((bytes, at) => writeFileSync(join(mount.path, String(at)), bytes));
+    await mount.umount();
+    await node.end("SIGKILL");
+    await shell('rm -rf "$1/state" $2', node.data.join(), older);
+    await report(["salvage", "--to", to], node.data);
+    expect(files.filter((bytes, at) => !bytes.equals(readFileSync(`${to}/cfs-salvage/pieces/${at}`))).length).toBe(0);
+  });
+});

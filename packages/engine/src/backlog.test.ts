@@ -3,22 +3,24 @@ import { rootInode } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { regionBytes } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
-import { proposalsMax } from "@cfs/replication";
+import { decodeEntries, proposalsMax } from "@cfs/replication";
 import { expect, test } from "vitest";
 import { EngineBed } from "./testing/engine-bed.ts";
 
 const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } } as const;
 const noAttributes = { mode: null, uid: null, gid: null, atime: null, mtime: null, ctime: null, isTouch: false, killSetId: false };
 
-/** Each list gets a session. Returns the most entries that were under way at a time. */
+/** Each list gets a session. Returns the most commands that were under way at a time. */
 async function pendingMaxOf(bed: EngineBed, ...lists: readonly (readonly ClientCommand[])[]): Promise<number> {
   const { driver } = bed.replicas;
   const clients = await Promise.all(lists.map(() => bed.connect()));
   const propose = driver.propose.bind(driver);
   let [pending, pendingMax] = [0, 0];
   driver.propose = (...call) => {
-    pendingMax = Math.max(pendingMax, ++pending);
-    return propose(...call).finally(() => pending--);
+    const count = decodeEntries(call[1]).length;
+    pending += count;
+    pendingMax = Math.max(pendingMax, pending);
+    return propose(...call).finally(() => (pending -= count));
   };
   for (const [at, list] of lists.entries()) list.forEach((command, index) => clients[at]?.submit(index + 1, command, [], null));
   await expect.poll(() => clients.map(({ durableSeq }) => durableSeq)).toEqual(lists.map(({ length }) => length));

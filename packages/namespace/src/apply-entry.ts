@@ -32,6 +32,8 @@ export interface Entry {
    */
   readonly seqCount: number;
   readonly command: Command;
+  /** The writes of a bundle share a payload. Default 0. */
+  readonly payloadOffsetBytes?: number;
 }
 
 /** Index and term of the entry in the log. */
@@ -41,8 +43,8 @@ export interface EntryPlace {
 }
 
 export function applyEntry(state: KvState, entry: Entry, { index, term }: EntryPlace): Outcome {
-  const { clientId, seq, command } = entry;
-  const context = { clientId, payloadIndex: index, term };
+  const { clientId, seq, command, payloadOffsetBytes = 0 } = entry;
+  const context = { clientId, payloadIndex: index, payloadOffsetBytes, term };
   if (clientId === null) return applyHere(state, command, context);
   const session = state.session(clientId);
   if (session === null) return fail("STALE_HANDLE");

@@ -141,7 +141,15 @@ export { removeError } from "./operations/link-unlink.ts";
 export { renameExchange } from "./operations/rename.ts";
 export { segmentVersion as segmentFormat } from "./format/content-format.ts";
 export { tieredVersion as tieredSegmentFormat } from "./format/content-format.ts";
-export { rulesWithKerberos, rulesWithMaintenance, rulesWithShortLease, rulesWithSnapshots } from "./rules-version.ts";
+export {
+  rulesWithKerberos,
+  rulesWithMaintenance,
+  rulesWithBatches,
+  rulesWithBundles,
+  rulesWithFirstPages,
+  rulesWithShortLease,
+  rulesWithSnapshots,
+} from "./rules-version.ts";
 export { ownerOfKey, parseDirentKey, parseVersionKey, regionKey } from "./format/keys.ts";
 export { cloneBytesMax } from "./operations/copy-range.ts";
 export { isVersionNeeded } from "./snapshots/change-snapshots.ts";

@@ -9,7 +9,7 @@
 import { CfsError } from "@cfs/core";
 
 /** This release knows all rules from version 1 up to this one. */
-export const rulesVersionMax: number = 7;
+export const rulesVersionMax: number = 8;
 /** The first version with the S3 tier. */
 export const rulesWithTier: number = 2;
 /** The first version in which a transaction may have several commands. */
@@ -53,6 +53,13 @@ export const rulesWithDrafts: number = 7;
 export const rulesWithFoundArrivals: number = 7;
 /** The first version in which a tenant can get another directory. */
 export const rulesWithMovedTenants: number = 7;
+
+/** The first version in which a leader sends the records that it has changed. */
+export const rulesWithBatches: number = 8;
+/** The first version in which a log entry may have several commands. */
+export const rulesWithBundles: number = 8;
+/** The first version in which all servers list many directories for one request. */
+export const rulesWithFirstPages: number = 8;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

@@ -19,17 +19,18 @@ function append(content: "empty" | "command" | "payload", gate = 5, commit = 4):
 }
 
 test("what a commit needs never waits", () => {
-  const waiting = (gate: number, isForVoter: boolean): string[] =>
+  const waiting = (gate: number, isForVoter: boolean, quorum = [2]): string[] =>
     (["empty", "command", "payload"] as const).filter((one) =>
-      new AppendUrgency().mayWait(append(one, gate), { voters: isForVoter ? [1, 2] : [1], isWakeful: false }),
+      new AppendUrgency().mayWait(append(one, gate), { voters: isForVoter ? [1, 2] : [1], quorum, isWakeful: false }),
     );
   expect(waiting(4, true)).toEqual(["empty"]);
   expect(waiting(5, true)).toEqual(["empty", "payload"]);
+  expect(waiting(4, true, [3])).toEqual(["empty", "command"]);
   expect(waiting(4, false)).toEqual(["empty", "command", "payload"]);
 });
 
 test("a change of the cluster's tables and its commit reach every node at once", () => {
   const urgency = new AppendUrgency();
   const messages = [append("command"), append("empty"), append("empty", 5, 5), append("empty", 6, 6)];
-  expect(messages.map((one) => urgency.mayWait(one, { voters: [1], isWakeful: true }))).toEqual([false, false, false, true]);
+  expect(messages.map((one) => urgency.mayWait(one, { voters: [1], quorum: [], isWakeful: true }))).toEqual([false, false, false, true]);
 });

@@ -2,13 +2,16 @@
  * The command of a log entry as bytes: who asked for what. Version 2.
  *
  * | version u8 | seqCount varint | clientId 16 | seq varint | command … |      (clientId and seq only when seqCount is not 0)
+ *
+ * A bundle has several of them: | 3 u8 | entry of version 2, length first | payloadOffset varint | …
  */
-import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
+import { assert, ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
-import type { Entry } from "@cfs/namespace";
+import type { Entry, Outcome } from "@cfs/namespace";
 import { decodeCommand, writeCommand } from "@cfs/namespace";
 
 const entryVersion = 2;
+const bundleVersion = 3;
 /** One for the process: encoding is synchronous. */
 const shared = new ByteWriter(1024);
 
@@ -35,7 +38,53 @@ export function encodeEntry(entry: Entry): Uint8Array {
   return writer.lend();
 }
 
-export function decodeEntry(bytes: Uint8Array): Entry {
+/** Its memory serves the next bundle of any shard, so that idle shards keep none. */
+let spare: ByteWriter | null = null;
+
+export class BundleWriter {
+  #writer: ByteWriter | null = null;
+
+  get sizeBytes(): number {
+    return this.#writer?.length ?? 0;
+  }
+
+  add(entry: Uint8Array, payloadOffsetBytes: number): void {
+    if (this.#writer === null) {
+      this.#writer = (spare ?? new ByteWriter(1024)).begin().u8(bundleVersion);
+      spare = null;
+    }
+    this.#writer.bytes(entry).varint(payloadOffsetBytes);
+  }
+
+  /** The bytes are borrowed until the next `add` to any bundle. */
+  end(): Uint8Array {
+    assert(this.#writer !== null, "a bundle has a command");
+    spare = this.#writer;
+    this.#writer = null;
+    return spare.lend();
+  }
+}
+
+/** The outcome of a log entry with several commands. */
+export interface BundleOutcome extends Outcome {
+  readonly each?: readonly Outcome[];
+}
+
+/** One for each of `decodeEntries`. */
+export function outcomesOf(outcome: BundleOutcome): readonly Outcome[] {
+  return outcome.each ?? [outcome];
+}
+
+/** The commands of a log entry, in their order. */
+export function decodeEntries(bytes: Uint8Array): Entry[] {
+  if (bytes[0] !== bundleVersion) return [decodeEntry(bytes, 0)];
+  const reader = new ByteReader(bytes.subarray(1), "bundle");
+  const entries = [decodeEntry(reader.bytes(), reader.varint())];
+  while (reader.remaining > 0) entries.push(decodeEntry(reader.bytes(), reader.varint()));
+  return entries;
+}
+
+function decodeEntry(bytes: Uint8Array, payloadOffsetBytes: number): Entry {
   const reader = new ByteReader(bytes, "log entry");
   const version = reader.u8();
   if (version !== entryVersion)
@@ -44,5 +93,5 @@ export function decodeEntry(bytes: Uint8Array): Entry {
   const clientId = seqCount > 0 ? clientIdOf(reader.raw(16)) : null;
   const seq = seqCount > 0 ? reader.varint() : 0;
   if (seqCount > seq) throw new CfsError("CORRUPT", `log entry ${seq} of a session stands for ${seqCount} commands`);
-  return { clientId, seq, seqCount, command: decodeCommand(reader.raw(reader.remaining)) };
+  return { clientId, seq, seqCount, command: decodeCommand(reader.raw(reader.remaining)), payloadOffsetBytes };
 }

@@ -8,7 +8,7 @@
 import type { Command } from "@cfs/namespace";
 import { decodeConfiguration, entryKinds } from "raft-ts";
 import type { Configuration, Entry, LogPosition, SnapshotMeta } from "raft-ts";
-import { decodeEntry } from "./entry-format.ts";
+import { decodeEntries } from "./entry-format.ts";
 import { decodeEnvelope } from "./envelope-format.ts";
 import type { GroupRecord } from "./group-record-format.ts";
 import type { NamespaceMachine } from "./namespace-machine.ts";
@@ -74,8 +74,10 @@ export class GroupRemains {
   }
 
   /** The commands that `replay` could not reach, in their order. */
-  *leftOver(): Generator<LogPosition & { readonly command: Command }> {
+  *leftOver(): Generator<LogPosition & { readonly command: Command; readonly payloadOffsetBytes: number }> {
     for (const { index, term, kind, data } of [...this.#entries.values()].sort((one, other) => one.index - other.index))
-      if (kind === entryKinds.command) yield { index, term, command: decodeEntry(decodeEnvelope(data).command).command };
+      if (kind === entryKinds.command)
+        for (const { command, payloadOffsetBytes = 0 } of decodeEntries(decodeEnvelope(data).command))
+          yield { index, term, command, payloadOffsetBytes };
   }
 }

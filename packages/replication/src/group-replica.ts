@@ -20,7 +20,8 @@ import type { PeerItem } from "./peers.ts";
 import type { MultiRaftListener, MultiRaftOptions, MultiRaftParts } from "./shard-options.ts";
 import { SnapshotStream } from "./snapshot-stream.ts";
 import type { SnapshotBudget } from "./snapshot-stream.ts";
-import type { AppliedCommand, SnapshotWriter, StateMachine } from "./state-machine.ts";
+import type { StateBatch } from "./state-batch-format.ts";
+import type { AppliedCommand, BatchFollower, SnapshotWriter, StateMachine } from "./state-machine.ts";
 import { Waiters } from "./waiters.ts";
 
 /** What one group does in a turn. */
@@ -62,6 +63,7 @@ export class GroupReplica<Result> {
   readonly raft: Raft;
   readonly desk: PayloadDesk;
   readonly waiters: Waiters<Result>;
+  readonly deferred: BatchFollower | undefined;
   readonly #parts: ReplicaParts<Result>;
   readonly #entries: GroupEntries;
   readonly #machine: StateMachine<Result>;
@@ -122,6 +124,18 @@ export class GroupReplica<Result> {
     const options = { ...raft, ...patience, entryBytesMax, id: this.self, applied, floor, commitGate: true };
     this.raft = parts.makeRaft({ storage: this.#storage(), random: parts.driver.random }, options);
     this.desk.advance(this.#appliedIndex);
+    this.deferred = machine.deferred;
+    if (this.deferred !== undefined) this.deferred.onFailed = parts.fail;
+    // Each node reads the state of the wakeful group all the time.
+    if (group !== wakefulGroup) machine.onBatch = (make) => this.#share(make);
+  }
+
+  #share(make: () => StateBatch | null): void {
+    if (this.isClosed || this.#soft.role !== "leader") return;
+    const followers = this.raft.status().progress.filter(({ node, state }) => node !== this.self && state === "replicate");
+    const batch = followers.length === 0 ? null : make();
+    if (batch === null) return;
+    for (const { node } of followers) this.#parts.send(this.group, node, { type: "state", group: this.group, ...batch });
   }
 
   /** CORRUPT when state and log do not fit together. */
@@ -386,8 +400,9 @@ export class GroupReplica<Result> {
       const { command, payload } = decodeEnvelope(data);
       commands.push({ index, term, command, payloadBytes: payload?.sizeBytes ?? null });
     }
-    const results = this.#machine.apply(commands, last.index);
-    assert(results.length === commands.length, "every command has a result");
+    const isDeferred = this.#soft.role === "follower" && this.waiters.isEmpty && this.deferred?.defer(commands, last.index) === true;
+    const results = isDeferred ? [] : this.#machine.apply(commands, last.index);
+    assert(isDeferred || results.length === commands.length, "every command has a result");
     this.#appliedIndex = last.index;
     let at = 0;
     for (const entry of committed) {

@@ -1,7 +1,7 @@
 /** Raft groups on one node: the driver, its log records and ports, and the shard of a namespace. */
 export { ChangedKeys } from "./changed-keys.ts";
 export { RecentTerms } from "./recent-terms.ts";
-export { decodeEntry, encodeEntry } from "./entry-format.ts";
+export { decodeEntries, outcomesOf, encodeEntry } from "./entry-format.ts";
 export { NamespaceMachine } from "./namespace-machine.ts";
 export type { NamespaceMachineParts, StateWatcher } from "./namespace-machine.ts";
 export { readStateHead, stateSpace } from "./shard-store.ts";
@@ -45,3 +45,5 @@ export type { GroupLogOptions } from "./group-log/group-log-options.ts";
 export { FileGroupLog } from "./group-log/group-log.ts";
 export { configurationFormatVersion, messageFormatVersion } from "raft-ts";
 export { ProposalBarrier } from "./proposal-barrier.ts";
+export { decodeWrites } from "./state-batch-format.ts";
+export type { StateBatch } from "./state-batch-format.ts";

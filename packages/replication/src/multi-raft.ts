@@ -29,7 +29,7 @@ import { SnapshotBudget } from "./snapshot-stream.ts";
 import { Ticker } from "./ticker.ts";
 import { Turns } from "./turns.ts";
 import { interruptible, taken } from "./waiters.ts";
-import type { Applied, CallOptions } from "./waiters.ts";
+import type { Applied, CallOptions, ProposeOptions } from "./waiters.ts";
 
 export class MultiRaft<Result> {
   readonly #parts: MultiRaftParts<Result>;
@@ -193,19 +193,22 @@ export class MultiRaft<Result> {
    * Resolves with the state machine's result when the command is applied here. AGAIN: not taken, or not committed; `details.leader` names the
    * leader where it is known. TIMED_OUT: leadership was lost, and the command may still take effect. It copies the command and keeps the payload.
    */
-  propose(group: GroupId, command: Uint8Array, payload: Uint8Array | null = null, options: CallOptions = {}): Promise<Applied<Result>> {
+  propose(group: GroupId, command: Uint8Array, payload: Uint8Array | null = null, options: ProposeOptions = {}): Promise<Applied<Result>> {
     return interruptible(options, () => {
       const replica = this.#ready(group);
       const sizeBytes = payload?.length ?? 0;
       if (sizeBytes > this.#parts.log.dataBytesMax)
         throw new CfsError("TOO_BIG", `a payload of ${sizeBytes} bytes is above ${this.#parts.log.dataBytesMax}, which the log takes`);
-      if (payload !== null && !replica.desk.hasRoom(sizeBytes))
-        throw new CfsError("AGAIN", `group ${group} has too many payloads on their way`);
+      if (payload !== null && options.isAdmitted !== true) this.admit(group, sizeBytes);
       const head = payload === null ? null : { sizeBytes, crc: this.#parts.crc32c(payload) };
       const result = taken(group, replica.raft.propose(encodeEnvelope({ command, payload: head })));
       if (payload !== null) replica.desk.propose({ index: result.index, term: result.term, bytes: payload });
       return this.#proposed(replica, result, command.length + sizeBytes);
     });
+  }
+
+  admit(group: GroupId, payloadBytes: number): void {
+    if (!this.#group(group).desk.hasRoom(payloadBytes)) throw new CfsError("AGAIN", `group ${group} has too many payloads on their way`);
   }
 
   /** False: a proposal with so much payload would be refused with AGAIN for want of room. Without payload, ask with 0. */
@@ -348,6 +351,8 @@ export class MultiRaft<Result> {
       case "held":
         if (this.#isFromOwnTerm(replica, item.term)) desk.heldBy(item.replica, item.index);
         break;
+      case "state":
+        return replica.deferred?.take(item);
       case "trace":
         return item.index > raft.status().lastIndex ? this.#traces.announced(item) : undefined;
       case "want":
@@ -368,7 +373,8 @@ export class MultiRaft<Result> {
 
   #send(group: GroupId, replica: number, item: PeerItem): void {
     const peer = this.#parts.placement.peerOf(group, replica);
-    const facts = { voters: this.#groups.get(group)?.desk.voters ?? [], isWakeful: group === this.#options.wakefulGroup };
+    const desk = this.#groups.get(group)?.desk;
+    const facts = { voters: desk?.voters ?? [], quorum: desk?.quorum ?? [], isWakeful: group === this.#options.wakefulGroup };
     if (peer === null) return;
     if (!this.#traces.isEmpty) for (const trace of this.#traces.before(item)) this.#outbox.put(peer, trace, true);
     this.#outbox.put(peer, item, this.#urgency.mayWait(item, facts));

@@ -4,21 +4,26 @@
  *
  * Invariants: the store always holds the state at one index, whole, and that index; it is never
  * ahead of what is committed, because only committed entries are applied. After a crash the log
- * behind that index is applied again.
+ * behind that index is applied again. Who reads `state` sees all committed entries, also those
+ * that a follower has deferred (deferred-commands.ts).
  */
 import { assert, ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import type { KeySpace, KvKey, KvSnapshot, KvStateOptions, KvWrite, Outcome, SnapshotKv } from "@cfs/namespace";
-import { appliedKey, applyEntry, KvState, mustKnowRules, runOf } from "@cfs/namespace";
+import { appliedKey, applyEntry, KvState, mustKnowRules, rulesWithBatches, runOf } from "@cfs/namespace";
 import type { LogPosition } from "raft-ts";
+import { DeferredCommands } from "./deferred-commands.ts";
 import type { ChangedKeys } from "./changed-keys.ts";
-import { decodeEntry } from "./entry-format.ts";
+import { decodeEntries } from "./entry-format.ts";
+import type { BundleOutcome } from "./entry-format.ts";
 import type { GroupId } from "./group-log.ts";
 import { PayloadTerms } from "./payload-terms.ts";
 import { PayloadWitness } from "./payload-witness.ts";
 import { RecentTerms } from "./recent-terms.ts";
 import { clearSpace, floorWrite, generationAfter, readFloor, readStateHead, stateHeadWrite, stateSpace } from "./shard-store.ts";
 import type { StateHead } from "./shard-store.ts";
+import { encodeWrites } from "./state-batch-format.ts";
+import type { StateBatch } from "./state-batch-format.ts";
 import type { AppliedCommand, SnapshotReader, SnapshotWriter, StateMachine } from "./state-machine.ts";
 import { StateReader, StateRecords } from "./state-stream.ts";
 
@@ -37,6 +42,8 @@ export interface NamespaceMachineParts {
  */
 const storeIntervalMs = 1_000;
 const storeRecordsMax = 1_024;
+/** A long turn counts its changes so often, to keep its batches small enough to send. */
+const entriesPerLook = 8;
 
 /** Follows the state of a shard, to copy it elsewhere. */
 export interface StateWatcher {
@@ -51,7 +58,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   readonly #group: GroupId;
   #head: StateHead;
   #space: KeySpace;
-  /** Null until an empty replica needs it. Most replicas of a large cluster never do. */
+  /** Null until it is needed: in an empty replica, and after a batch of the leader. */
   #state: KvState | null;
   #appliedIndex: number;
   #storedIndex: number;
@@ -66,11 +73,17 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   readonly #opening: Set<Promise<unknown>> = new Set();
   /** They need records that a transaction has locked. */
   readonly #waiting: (() => void)[] = [];
+  /** The records in memory have a part of an entry. That stays so if the entry throws. */
+  #isTorn = false;
   #isClosed = false;
   /** Numbers the transactions that this process begins in the shard, over all epochs of a term. */
   transactionCount = 0;
   watcher: StateWatcher | null = null;
   readonly terms: RecentTerms;
+  readonly deferred: DeferredCommands;
+  /** They keep `state` over waits. While there is one, this replica runs all commands. */
+  readonly users: Set<object> = new Set();
+  onBatch?: (make: () => StateBatch | null) => void;
 
   private constructor(parts: NamespaceMachineParts, group: GroupId, head: StateHead) {
     this.#parts = parts;
@@ -82,6 +95,13 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     this.#state = this.#appliedIndex === 0 ? null : this.#openState();
     this.#payloadTerms = readPayloadTerms(this.#space);
     this.#storedIndex = this.#appliedIndex;
+    this.deferred = new DeferredCommands({
+      clock: parts.clock,
+      stateIndex: () => this.#appliedIndex,
+      isStateInUse: () => this.users.size > 0 || this.watcher !== null || this.isCutting,
+      run: (commands, index) => this.apply(commands, index),
+      store: (writes, index) => this.#storeOfLeader(writes, index),
+    });
   }
 
   /**
@@ -109,8 +129,14 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     return state;
   }
 
-  /** Another object after a snapshot was installed: not to be kept over a wait. */
+  /** Another object after a snapshot or a batch was installed: not to be kept over a wait. */
   get state(): KvState {
+    this.deferred.catchUp();
+    return this.#stateSoFar;
+  }
+
+  /** Without the deferred entries. */
+  get #stateSoFar(): KvState {
     return (this.#state ??= this.#openState());
   }
 
@@ -120,18 +146,25 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   }
 
   get appliedIndex(): number {
-    return this.#appliedIndex;
+    return Math.max(this.#appliedIndex, this.deferred.lastIndex);
   }
 
   apply(commands: readonly AppliedCommand[], appliedIndex: number): readonly Outcome[] {
     assert(!this.#isClosed, "a closed shard applies nothing");
+    const { state } = this;
     let isReleased = false;
-    const outcomes = commands.map(({ index, term, command, payloadBytes }) => {
+    const outcomes = commands.map(({ index, term, command, payloadBytes }, at): BundleOutcome => {
       if (payloadBytes !== null && term !== this.#payloadTerms.lastTerm)
-        this.#payloadTerms.begin(index, term, this.state.usage().journalLiveBytes > 0);
-      const entry = decodeEntry(command);
-      isReleased ||= entry.command.type === "finish";
-      return applyEntry(this.state, entry, { index, term });
+        this.#payloadTerms.begin(index, term, state.usage().journalLiveBytes > 0);
+      this.#isTorn = true;
+      const each = decodeEntries(command).map((entry) => {
+        isReleased ||= entry.command.type === "finish";
+        return applyEntry(state, entry, { index, term });
+      });
+      this.#isTorn = false;
+      this.#appliedIndex = index;
+      if ((at + 1) % entriesPerLook === 0) this.#scheduleStore();
+      return each.length === 1 ? (each[0] as Outcome) : { errno: 0, each };
     });
     this.#appliedIndex = appliedIndex;
     this.#scheduleStore();
@@ -157,7 +190,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   }
 
   #scheduleStore(): void {
-    if (this.state.dirtyCount >= storeRecordsMax) this.store();
+    if (this.#stateSoFar.dirtyCount >= storeRecordsMax) this.store();
     else this.#cancelStore ??= this.#parts.clock.after(storeIntervalMs, () => this.store());
   }
 
@@ -165,9 +198,32 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   store(): void {
     this.#cancelStore?.();
     this.#cancelStore = null;
-    if (this.#storedIndex === this.#appliedIndex || this.#opening.size > 0) return;
-    const batch = this.state.encodeDirty();
+    if (this.#storedIndex === this.#appliedIndex || this.#opening.size > 0 || this.#isTorn) return;
+    const state = this.#stateSoFar;
+    const batch = state.encodeDirty();
     batch.push({ key: appliedKey, value: this.#payloadTerms.write(new ByteWriter(32).varint(this.#appliedIndex)).take() });
+    const span = { afterIndex: this.#storedIndex, index: this.#appliedIndex };
+    this.#write(batch);
+    if ((state.superblock()?.rulesVersion ?? 1) < rulesWithBatches) return;
+    this.onBatch?.(() => {
+      const bytes = encodeWrites(batch);
+      return bytes && { ...span, bytes };
+    });
+  }
+
+  #storeOfLeader(writes: readonly KvWrite[], index: number): void {
+    this.store();
+    assert(this.#storedIndex === this.#appliedIndex, "the store has the state from which the batch was made");
+    const last = writes.at(-1);
+    const applied = { get: (): Uint8Array | null => (last?.key === appliedKey ? last.value : null) };
+    if (readIndex(applied) !== index) throw new CfsError("CORRUPT", `a batch of shard ${this.#group} does not end at entry ${index}`);
+    this.#appliedIndex = index;
+    this.#payloadTerms = readPayloadTerms(applied);
+    this.#state = null;
+    this.#write(writes);
+  }
+
+  #write(batch: readonly KvWrite[]): void {
     this.#parts.changedKeys?.()?.note({ group: this.#group, afterIndex: this.#storedIndex, index: this.#appliedIndex }, batch);
     this.#space.write(batch);
     this.watcher?.stored(batch);
@@ -194,6 +250,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
 
   /** The records at the moment of this call. */
   cut(): { readonly index: number; readonly snapshot: Promise<KvSnapshot> } {
+    this.deferred.catchUp();
     this.store();
     // One that is being opened still holds the store back: then this one is of the same moment.
     const index = this.#storedIndex;
@@ -250,6 +307,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     const old = this.#space;
     const oldWitness = this.#witness;
     this.#witness = null;
+    this.deferred.clear();
     this.#cancelStore?.();
     this.#cancelStore = null;
     this.#head = head;
@@ -268,12 +326,15 @@ export class NamespaceMachine implements StateMachine<Outcome> {
 
   /** Returns the term of the committed entry that has this payload, or 0 when it is not known. */
   payloadTerm(index: number): number {
+    this.deferred.catchUp();
     return this.#payloadTerms.termOf(index);
   }
 
   isPayloadInUse(index: number): boolean {
-    const { state } = this;
-    if (state.logRun(runOf(index)) !== null || this.watcher?.needsPayload(index) === true) return true;
+    // A deferred entry brings a payload of its own, or uses one that is in use already.
+    if (index > this.#appliedIndex && index <= this.deferred.lastIndex) return true;
+    const state = (): KvState => this.#stateSoFar;
+    if (state().logRun(runOf(index)) !== null || this.watcher?.needsPayload(index) === true) return true;
     this.#witness ??= new PayloadWitness({ state, appliedIndex: () => this.#appliedIndex, logger: this.#parts.logger });
     return this.#witness.mayBeUsed(runOf(index));
   }
@@ -282,6 +343,8 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   async close(): Promise<void> {
     if (this.#isClosed) return;
     while (this.#opening.size > 0) await Promise.allSettled(this.#opening);
+    if (this.deferred.failure === null) this.deferred.catchUp();
+    this.deferred.clear();
     this.store();
     this.#isClosed = true;
     this.wake();

@@ -60,6 +60,8 @@ interface Near {
 const queueMax = 256;
 /** Payloads asked for at once. */
 const wantMax = 16;
+/** After a mate was late, all voters get their appends at once for so long. */
+const doubtTicks = 20;
 
 const keyOf = (index: number, term: number): string => `${index}/${term}`;
 
@@ -87,6 +89,9 @@ export class PayloadDesk {
   #isSpreading = false;
   #stuckTicks = 0;
   #stuckAt = 0;
+  /** The end of the log at the last tick. */
+  #dueIndex = 0;
+  #doubtTicksLeft = 0;
   readonly #queues: Map<number, AppendMessage[]> = new Map();
   readonly #loading: Set<string> = new Set();
 
@@ -106,6 +111,15 @@ export class PayloadDesk {
   /** The followers that get payloads while this replica leads. */
   get mates(): readonly number[] {
     return this.#mates;
+  }
+
+  /**
+   * The followers whose answers a commit counts on. The one spare voter of three is among them: it
+   * may be the only survivor of a disaster.
+   */
+  get quorum(): readonly number[] {
+    const { length } = this.#voters;
+    return this.#doubtTicksLeft === 0 && length > 3 && 2 * (this.#mates.length + 1) > length ? this.#mates : this.#voters;
   }
 
   get voters(): readonly number[] {
@@ -263,6 +277,8 @@ export class PayloadDesk {
   /** This replica leads now, from this commit index. */
   lead(voters: readonly number[]): void {
     this.#isLeader = true;
+    // An election often follows a failure.
+    this.#doubtTicksLeft = doubtTicks;
     this.#voters = voters;
     // This node may lack the payloads that passed an earlier gate, so it cannot send them.
     this.#gate = Math.max(this.#committed, this.#passed);
@@ -407,6 +423,7 @@ export class PayloadDesk {
       const isStuck = this.#gate < entries.lastIndex && this.#gate === this.#stuckAt;
       this.#stuckTicks = isStuck ? this.#stuckTicks + 1 : 0;
       this.#stuckAt = this.#gate;
+      this.#watchMates();
       if (this.#stuckTicks >= this.#options.mateTicks) this.#blameMates();
       if (this.#matesAt !== this.#parts.ranks.changeCount) this.#chooseMates();
       this.#flush();
@@ -426,6 +443,12 @@ export class PayloadDesk {
       missing.push({ index, term: entry.term });
     }
     return missing;
+  }
+
+  #watchMates(): void {
+    const isLate = this.#mates.some((mate) => (this.#heldByOthers.get(mate) ?? 0) < this.#dueIndex);
+    this.#doubtTicksLeft = isLate ? doubtTicks : Math.max(0, this.#doubtTicksLeft - 1);
+    this.#dueIndex = this.#parts.entries.lastIndex;
   }
 
   #blameMates(): void {

@@ -12,7 +12,8 @@ import { listLogRuns, listRegions, runOf } from "@cfs/namespace";
 import type { KvState, ListedRegion } from "@cfs/namespace";
 
 export interface PayloadWitnessParts {
-  readonly state: KvState;
+  /** A follower gets another object with each batch. */
+  readonly state: () => KvState;
   readonly appliedIndex: () => number;
   readonly logger: Logger;
 }
@@ -38,7 +39,7 @@ export class PayloadWitness {
 
   /** For a run without counters. The log asks again later. */
   mayBeUsed(run: number): boolean {
-    if (this.#parts.state.usage().journalLiveBytes === 0) return false;
+    if (this.#parts.state().usage().journalLiveBytes === 0) return false;
     if (this.#searching !== null || this.#isClosed) return true;
     const uncountedBytes = this.#runs === null ? null : this.#uncountedBytes(this.#runs);
     if (uncountedBytes === 0) return false;
@@ -50,7 +51,7 @@ export class PayloadWitness {
   }
 
   #uncountedBytes(runs: Set<number>): number {
-    const { state } = this.#parts;
+    const state = this.#parts.state();
     const appliedIndex = this.#parts.appliedIndex();
     if (this.#counted.appliedIndex === appliedIndex) return this.#counted.uncountedBytes;
     for (let run = this.#newestRun; run <= runOf(appliedIndex); run++) runs.add(run);
@@ -67,11 +68,10 @@ export class PayloadWitness {
 
   /** It lists the runs anew, because a repair can give an old one its counters back. */
   async #search(): Promise<void> {
-    const { state, appliedIndex } = this.#parts;
-    const newestRun = runOf(appliedIndex());
+    const newestRun = runOf(this.#parts.appliedIndex());
     const runs = new Set<number>();
     for (let after: number | undefined = -1; after !== undefined;) {
-      const page = await listLogRuns(state, after, recordsPerPage);
+      const page = await listLogRuns(this.#parts.state(), after, recordsPerPage);
       if (this.#isClosed) return;
       for (const { run } of page) runs.add(run);
       after = page[recordsPerPage - 1]?.run;
@@ -84,14 +84,13 @@ export class PayloadWitness {
   }
 
   async #usedRuns(): Promise<Set<number>> {
-    const { state } = this.#parts;
     const runs = new Set<number>();
     for (let after: ListedRegion | null | undefined = null; after !== undefined && !this.#isClosed;) {
-      const page: readonly ListedRegion[] = await listRegions(state, after, recordsPerPage);
+      const page: readonly ListedRegion[] = await listRegions(this.#parts.state(), after, recordsPerPage);
       for (const { source } of page.flatMap(({ region }) => region.extents)) if (source.kind === "log") runs.add(runOf(source.entryIndex));
       after = page[recordsPerPage - 1];
     }
-    state.noteDamage("the counters of the log runs add up to less than the sum of journalLiveBytes");
+    this.#parts.state().noteDamage("the counters of the log runs add up to less than the sum of journalLiveBytes");
     return runs;
   }
 

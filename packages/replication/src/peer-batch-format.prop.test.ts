@@ -30,6 +30,7 @@ const item: fc.Arbitrary<PeerItem> = fc.oneof(
     payloads: fc.array(fc.record({ index, term: index, bytes }), { maxLength: 3 }),
   }),
   fc.record({ type: fc.constant("trace" as const), group, index, context: fc.uint8Array({ minLength: 24, maxLength: 24 }) }),
+  fc.record({ type: fc.constant("state" as const), group, afterIndex: index, index, bytes }),
   fc.record({ type: fc.constant("held" as const), group, replica: index, term: index, index }),
   fc.record({ type: fc.constant("want" as const), group, entries: fc.array(fc.record({ index, term: index }), { maxLength: 3 }) }),
 );

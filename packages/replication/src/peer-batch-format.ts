@@ -7,6 +7,7 @@
  *   3 held      | group | replica | term | index |
  *   4 want      | group | count | each: index, term |
  *   5 trace     | group | index | trace id 16 | span id 8 |
+ *   6 state     | group | afterIndex | index | lengthBytes | records (state-batch-format.ts) |
  *
  * Invariants: a malformed input is CORRUPT, never another exception; what is decoded needs memory in proportion to the input. Bytes of payloads and
  * of snapshot chunks are views of the input, which must not change afterwards; data of entries, which live long, are copied out.
@@ -18,7 +19,7 @@ import type { PeerItem } from "./peers.ts";
 
 export const peerBatchVersion = 1;
 
-const kinds = { raft: 1, payloads: 2, held: 3, want: 4, trace: 5 } as const satisfies Readonly<Record<PeerItem["type"], number>>;
+const kinds = { raft: 1, payloads: 2, held: 3, want: 4, trace: 5, state: 6 } as const satisfies Readonly<Record<PeerItem["type"], number>>;
 
 /** Most batches are heartbeats, which cost less than a new buffer. */
 const writer = new ByteWriter();
@@ -42,6 +43,9 @@ export function encodePeerBatch(batch: readonly PeerItem[]): Uint8Array {
         break;
       case "trace":
         writer.varint(item.index).raw(item.context);
+        break;
+      case "state":
+        writer.varint(item.afterIndex).varint(item.index).bytes(item.bytes);
         break;
       case "want":
         writer.varint(item.entries.length);
@@ -80,6 +84,8 @@ function decodeItem(reader: ByteReader): PeerItem {
       return { type: "held", group, replica: reader.varint(), term: reader.varint(), index: reader.varint() };
     case kinds.trace:
       return { type: "trace", group, index: reader.varint(), context: reader.raw(traceContextBytes) };
+    case kinds.state:
+      return { type: "state", group, afterIndex: reader.varint(), index: reader.varint(), bytes: reader.bytes() };
     case kinds.want:
       return { type: "want", group, entries: list(reader, () => ({ index: reader.varint(), term: reader.varint() })) };
     default:

@@ -6,6 +6,7 @@
  */
 import type { Message } from "raft-ts";
 import type { GroupId, Payload } from "./group-log.ts";
+import type { StateBatch } from "./state-batch-format.ts";
 
 /** Number of a node, which may host one replica of each group: a safe integer from 1. */
 export type PeerId = number;
@@ -26,6 +27,8 @@ export type PeerItem =
   | { readonly type: "held"; readonly group: GroupId; readonly replica: number; readonly term: number; readonly index: number }
   /** Before the append that has a sampled entry. Only with rules version 6. */
   | { readonly type: "trace"; readonly group: GroupId; readonly index: number; readonly context: Uint8Array }
+  /** What the leader has stored. Only with rules version 8. */
+  | ({ readonly type: "state"; readonly group: GroupId } & StateBatch)
   /** Asks for payloads of entries that the sender has without them. */
   | { readonly type: "want"; readonly group: GroupId; readonly entries: readonly { readonly index: number; readonly term: number }[] };
 

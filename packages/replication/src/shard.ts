@@ -5,10 +5,12 @@
  * Invariants: proposals are applied in the order of the calls; what a promise has resolved for is
  * durable, and `state` shows it.
  */
-import { CfsError, pause } from "@cfs/core";
+import { CfsError, currentSpan, pause } from "@cfs/core";
 import type { ClientId, Clock, InodeNumber } from "@cfs/core";
-import { isLocked, payloadKey } from "@cfs/namespace";
+import { isLocked, payloadKey, rulesWithBundles } from "@cfs/namespace";
 import type { Command, KvSnapshot, KvState, Outcome } from "@cfs/namespace";
+import { Bundler } from "./bundler.ts";
+import type { Committed } from "./bundler.ts";
 import { encodeEntry } from "./entry-format.ts";
 import type { GroupId } from "./group-log.ts";
 import type { MultiRaft } from "./multi-raft.ts";
@@ -26,11 +28,7 @@ export interface Proposal {
   readonly payload: Uint8Array | null;
 }
 
-export interface Committed {
-  /** The entry's index in the log of the shard; a payload is read by it. */
-  readonly index: number;
-  readonly outcome: Outcome;
-}
+export type { Committed };
 
 export interface ShardParts {
   readonly driver: MultiRaft<Outcome>;
@@ -72,6 +70,7 @@ export class Shard {
   readonly id: GroupId;
   readonly #parts: ShardParts;
   readonly #options: ShardOptions;
+  readonly #bundler: Bundler;
   #cancelCheckpoint: (() => void) | null = null;
   /** Proposed and not applied yet. */
   #pending = 0;
@@ -86,6 +85,8 @@ export class Shard {
     this.id = id;
     this.#parts = parts;
     this.#options = options;
+    this.#bundler = new Bundler((entry, payload) => parts.driver.propose(id, entry, payload, { isAdmitted: true }));
+    parts.machine.users.add(this);
     const wake = (): void => parts.machine.wake();
     parts.leadership?.over.then(wake, wake);
   }
@@ -178,17 +179,23 @@ export class Shard {
   async proposeAhead(proposal: Proposal): Promise<Committed> {
     this.mustLead();
     if (this.#isClosed) throw new CfsError("IO", "the server is closing");
+    if (proposal.payload !== null) this.#parts.driver.admit(this.id, proposal.payload.length);
     this.#pending++;
     this.#parts.window.enter();
     this.#scheduleCheckpoint();
     try {
-      const { index, result } = await this.#parts.driver.propose(this.id, encodeEntry(proposal), proposal.payload);
-      return { index, outcome: result as Outcome };
+      const entry = encodeEntry(proposal);
+      return await (this.#mayShare(proposal) ? this.#bundler.add(entry, proposal.payload) : this.#bundler.alone(entry, proposal.payload));
     } finally {
       this.#pending--;
       this.#parts.window.leave();
       if (this.#pending === 0) for (const resolve of this.#whenIdle.splice(0)) resolve();
     }
+  }
+
+  /** The server names its own commands by their index, and so does a trace. */
+  #mayShare({ clientId }: Proposal): boolean {
+    return clientId !== null && currentSpan() === null && (this.state.superblock()?.rulesVersion ?? 1) >= rulesWithBundles;
   }
 
   /** A command of the server's own. Resolves with its outcome, whatever it is. */
@@ -285,5 +292,6 @@ export class Shard {
     this.#isClosed = true;
     this.#cancelCheckpoint?.();
     await this.settled();
+    this.#parts.machine.users.delete(this);
   }
 }

@@ -4,8 +4,10 @@
  * Invariants that the machine keeps: `apply` is deterministic and does not wait; the durable state is the state at some applied index, whole;
  * and a snapshot that was staged becomes the state by `activate` or by the next `openMachine` that names its index, never by itself.
  */
+import type { CfsError } from "@cfs/core";
 import type { LogPosition } from "raft-ts";
 import type { GroupId } from "./group-log.ts";
+import type { StateBatch } from "./state-batch-format.ts";
 
 export interface AppliedCommand {
   readonly index: number;
@@ -36,7 +38,19 @@ export interface SnapshotWriter {
   abort(): void;
 }
 
+/** Lets a follower store what the leader has computed, instead of running the commands. */
+export interface BatchFollower {
+  /** True: it stands for `apply`, without results. */
+  defer(commands: readonly AppliedCommand[], appliedIndex: number): boolean;
+  /** Throws CORRUPT for a malformed one, which changes nothing. */
+  take(batch: StateBatch): void;
+  onFailed: (reason: CfsError) => void;
+}
+
 export interface StateMachine<Result> {
+  readonly deferred?: BatchFollower;
+  /** Is called when changes go to the store. `make` gives null when they are too large to send. */
+  onBatch?: (make: () => StateBatch | null) => void;
   /** The last index whose effects the state has. */
   readonly appliedIndex: number;
   /** Of a replica that was released. It outlasts snapshots. */
@@ -45,7 +59,7 @@ export interface StateMachine<Result> {
   readonly terms?: { note(index: number, term: number): void };
   /** The state after them is the state at `appliedIndex`, which counts entries that are no commands too. One result for each. */
   apply(commands: readonly AppliedCommand[], appliedIndex: number): readonly Result[];
-  /** Makes the state durable; resolves with the index it has then, at least the one it had at the call. */
+  /** Makes the state durable; resolves with its index, which lacks only deferred entries. */
   checkpoint(): Promise<number>;
   /** The state as it is now. */
   openSnapshot(): SnapshotReader;

@@ -130,6 +130,11 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
 }
 
+export interface ProposeOptions extends CallOptions {
+  /** Each part of the payload has passed `admit`. Together they may exceed the budget a little. */
+  readonly isAdmitted?: boolean;
+}
+
 /** Waits for what `begin` gives, or until the signal says that nobody wants it any more. What `begin` throws is a rejection. */
 export function interruptible<T>({ signal }: CallOptions, begin: () => Promise<T>): Promise<T> {
   if (signal !== undefined) return orInterrupted(signal, begin);

@@ -15,6 +15,7 @@ const overheadBytes = 64;
 
 function bytesOf(item: PeerItem): number {
   if (item.type === "payloads") return item.payloads.reduce((sum, { bytes }) => sum + bytes.length + overheadBytes, overheadBytes);
+  if (item.type === "state") return item.bytes.length + overheadBytes;
   if (item.type !== "raft") return 16 * overheadBytes;
   const { message } = item;
   if (message.type === "append") return message.entries.reduce((sum, { data }) => sum + data.length + overheadBytes, overheadBytes);

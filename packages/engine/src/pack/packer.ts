@@ -9,7 +9,7 @@
  * A write whose payload cannot be read waits aside, and is tried again later.
  * When it runs: see pack-pace.ts.
  */
-import { allEnded, CfsError, pause } from "@cfs/core";
+import { allEnded, CfsError, pause, slicesOf } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { allExtents, listLogRuns, regionBytes } from "@cfs/namespace";
 import type { ExtentSource, KvState, Swap } from "@cfs/namespace";
@@ -31,6 +31,7 @@ const inParallel = 3;
 /** The writes of one round are in memory together. Only they can be sorted. */
 const roundBytesMax = 32 << 20;
 const roundItemsMax = 8_192;
+const payloadsAtOnce = 512;
 
 export interface PackerParts {
   readonly shards: Pick<Shards, "ofInode" | "list">;
@@ -244,25 +245,32 @@ async function gather(shard: Shard, items: readonly PackItem[]): Promise<Gathere
     const parts = currentParts(shard.state, item);
     if (parts.length > 0) live.push({ item, parts });
   }
-  // Copies of a file make many items of one payload.
-  const indexes = [...new Set(live.map(({ item }) => item.entryIndex))];
+  // Bundles and copies of a file make many items of one payload.
+  const users = Map.groupBy(live, ({ item }) => item.entryIndex);
   const reasons = new Map<number, unknown>();
   const readOne = (index: number): Promise<Uint8Array | undefined> =>
     shard.readPayload(index).catch((reason: unknown) => void reasons.set(index, reason));
-  const payloads = new Map<number, Uint8Array | undefined>();
-  for (let at = 0; at < indexes.length; at += piecesMax) {
-    const some = indexes.slice(at, at + piecesMax);
-    const read = await shard.readPayloads(some).catch(() => Promise.all(some.map(readOne)));
-    some.forEach((index, position) => payloads.set(index, read[position]));
-  }
   const unreadable = new Map<PackItem, unknown>();
   const sources: PackSource[] = [];
-  for (const { item, parts } of live) {
-    const bytes = payloads.get(item.entryIndex);
-    if (bytes === undefined) unreadable.set(item, reasons.get(item.entryIndex));
-    else for (const part of parts) addSource(sources, item, part, bytes);
+  for (const some of slicesOf([...users.keys()], payloadsAtOnce)) {
+    const read = await shard.readPayloads(some).catch(() => Promise.all(some.map(readOne)));
+    for (const [position, index] of some.entries()) {
+      const [bytes, using] = [read[position], users.get(index) ?? []];
+      if (bytes === undefined) for (const { item } of using) unreadable.set(item, reasons.get(index));
+      else addSources(sources, using, bytes);
+    }
   }
   return { sources, unreadable };
+}
+
+/** Small shares of a payload are copied, so that the round does not keep the rest in memory. */
+function addSources(sources: PackSource[], using: readonly LiveItem[], payload: Uint8Array): void {
+  const isSparse = 2 * using.reduce((sum, { item }) => sum + item.lengthBytes, 0) < payload.length;
+  for (const { item, parts } of using)
+    for (const part of parts) {
+      const view = payload.subarray(part.from.payloadOffsetBytes, part.from.payloadOffsetBytes + part.lengthBytes);
+      addSource(sources, item, part, [isSparse ? new Uint8Array(view) : view]);
+    }
 }
 
 /** A snapshot may have parts that the file has lost. What both have is packed once. */
@@ -287,8 +295,7 @@ function currentParts(state: KvState, item: PackItem): LivePart[] {
  * Ranges of one record that lie side by side are one piece, so that chunks are cut across region
  * borders.
  */
-function addSource(sources: PackSource[], { ino }: PackItem, { offsetBytes, lengthBytes, from }: LivePart, bytes: Uint8Array): void {
-  const views = [bytes.subarray(from.payloadOffsetBytes, from.payloadOffsetBytes + lengthBytes)];
+function addSource(sources: PackSource[], { ino }: PackItem, { offsetBytes, lengthBytes, from }: LivePart, views: Uint8Array[]): void {
   const last = sources.at(-1);
   if (last && last.from.entryIndex === from.entryIndex && last.piece.ino === ino && endsAt(last, offsetBytes, from)) {
     const { piece } = last;

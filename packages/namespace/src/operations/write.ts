@@ -109,8 +109,8 @@ function placeExtents(content: ContentState, inode: Inode, offsetBytes: number, 
 
 function extentsOf(command: Write, context: ApplyContext): readonly PlacedExtent[] {
   if (command.source.kind === "extents") return command.source.extents;
-  if (context.payloadIndex === null) return [];
-  return [{ lengthBytes: command.lengthBytes, source: { kind: "log", entryIndex: context.payloadIndex, payloadOffsetBytes: 0 } }];
+  const { payloadIndex: entryIndex, payloadOffsetBytes = 0 } = context;
+  return entryIndex === null ? [] : [{ lengthBytes: command.lengthBytes, source: { kind: "log", entryIndex, payloadOffsetBytes } }];
 }
 
 /** Makes a valid write. The inode has been announced as changing. `old`: its inline data, for an inline write. */

@@ -148,6 +148,8 @@ export interface ApplyContext {
   readonly clientId: ClientId | null;
   /** The index of the log entry that has the payload of a `write` with source "payload" beside it; null without one, and on a client. */
   readonly payloadIndex: number | null;
+  /** Where the bytes of the write begin in that payload. Default 0. */
+  readonly payloadOffsetBytes?: number;
   /** Of the log entry; only a decision about a transaction looks at it. */
   readonly term?: number;
   /** The number of a new inode was found to be free when the transaction was prepared. */

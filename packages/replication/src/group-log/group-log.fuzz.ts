@@ -81,6 +81,7 @@ function batchOf(random: Random): Uint8Array {
     { type: "payloads", group, payloads: [{ index, term, bytes: new Uint8Array(below(random, 30)) }] },
     { type: "raft", group, message, gate: index, held: 0 },
     { type: "want", group, entries: [{ index, term }] },
+    { type: "state", group, afterIndex: index - 1, index, bytes: new Uint8Array(below(random, 30)) },
     { type: "held", group, replica: 3, term, index },
   ]);
   for (let count = 1 + below(random, 3); count > 0; count--) batch[below(random, batch.length)] = below(random, 256);

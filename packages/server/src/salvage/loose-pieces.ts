@@ -138,13 +138,14 @@ class LoosePieces {
 
   async copyJournal(shard: number): Promise<void> {
     const { source } = this.#parts;
-    for (const { command, ...position } of source.leftOver(shard)) {
+    for (const { command, payloadOffsetBytes, ...position } of source.leftOver(shard)) {
       if ((command.type === "makeNode" || command.type === "link") && command.name !== null && nameError(command.name) === null)
         this.#names.set(command.ino, { parent: command.parent, name: command.name });
       if (command.type === "writeSegment") for (const write of command.writes) await this.#copyWrite(write, command.segment);
       if (command.type !== "write") continue;
-      const bytes = command.source.kind === "inline" ? command.source.bytes : await source.readPayload(shard, position);
-      if (bytes !== null) await this.#write(command.ino, command.offsetBytes, [{ atBytes: 0, bytes }]);
+      const payload = command.source.kind === "inline" ? command.source.bytes : await source.readPayload(shard, position);
+      const bytes = payload?.subarray(payloadOffsetBytes, payloadOffsetBytes + command.lengthBytes);
+      if (bytes !== undefined) await this.#write(command.ino, command.offsetBytes, [{ atBytes: 0, bytes }]);
     }
   }
 

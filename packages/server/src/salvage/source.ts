@@ -100,7 +100,7 @@ export class Source {
   }
 
   /** The commands that are newer than the state of the shard. */
-  *leftOver(shard: number): Generator<LogPosition & { readonly command: Command }> {
+  *leftOver(shard: number): Generator<LogPosition & { readonly command: Command; readonly payloadOffsetBytes: number }> {
     const logs = this.nodes.flatMap((node) => node.logs.get(shard) ?? []).sort((one, other) => one.lastIndex - other.lastIndex);
     for (const log of logs) for (const entry of log.leftOver()) if (entry.index > (this.replicas[shard]?.facts.index ?? 0)) yield entry;
   }

@@ -38,6 +38,27 @@ test("three of five voters have a payload, and the group goes on without two of 
   await bed.closeAll();
 });
 
+test("a command wakes three of five voters, and all of them after one was late", async () => {
+  const bed = await ledByFirst({ nodes: 5, driver: { appendWaitMs: 120, quiesceTicks: 0 } });
+  const holders = (index = Infinity): number[] => bed.nodes.filter(({ up }) => up.status(1).lastIndex >= index).map(({ number }) => number);
+  const propose = async () => {
+    const answer = watched(bed.node(1).up.propose(1, text("a=1")));
+    await bed.settle();
+    return answer;
+  };
+  await bed.ticks(25);
+  const first = await propose();
+  expect(holders(first.value?.index)).toEqual([1, 2, 3]);
+  await bed.ticks(2);
+  expect(holders(first.value?.index)).toEqual([1, 2, 3, 4, 5]);
+  bed.isCut = (_, to) => to === 2;
+  const delayed = await propose();
+  await bed.ticks(2);
+  expect(holders(delayed.value?.index)).toEqual([1, 3, 4, 5]);
+  expect(holders((await propose()).value?.index)).toEqual([1, 3, 4, 5]);
+  await bed.closeAll();
+});
+
 test("one group finds a slow node, and the other groups avoid it", async () => {
   const bed = await ledByFirst({}, [1, 2]);
   bed.stall(2);

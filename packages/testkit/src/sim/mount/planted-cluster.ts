@@ -1,4 +1,6 @@
 /** Bugs to plant between the servers of a cluster: proof that the simulator notices them. */
+import { decodeWrites } from "@cfs/replication";
+import type { NamespaceMachine, StateBatch } from "@cfs/replication";
 import type { PushedSegment } from "@cfs/session/server";
 import type { MountRules } from "./mount-rules.ts";
 
@@ -10,6 +12,28 @@ export const plantedClusterBugs: Readonly<Record<string, Partial<MountRules>>> =
       session.submit = (seq, command, payload, release) => submit(seq, command, payload, release, false);
     },
   },
+  /** A follower stores a batch although the one before it was lost. */
+  batchOverGap: takingBatches((take) => {
+    let lost: StateBatch | null = null;
+    return (batch) => {
+      if (lost !== null) take({ ...batch, afterIndex: Math.min(lost.afterIndex, batch.afterIndex) });
+      lost = lost === null ? batch : null;
+    };
+  }),
+  /** A follower stores an old batch over a newer one, as when a former leader is heard late. */
+  batchAgain: takingBatches((take, machine) => {
+    let old: StateBatch | null = null;
+    return (batch) => {
+      take(batch);
+      if (old !== null) machine.space.write(decodeWrites(old.bytes));
+      old = batch;
+    };
+  }),
+  /** A follower takes a batch as the news of a commit, although its log may lack the entries. */
+  batchAheadOfCommit: takingBatches((take, { deferred }) => (batch) => {
+    deferred.lastIndex = Math.max(deferred.lastIndex, batch.index);
+    take(batch);
+  }),
   /** The sweeper counts only the shards of the coordinator. */
   sweepOwnShardsOnly: answering("usedRanges", {}),
   /** The other servers keep the leases of a session that is suspended. */
@@ -46,6 +70,12 @@ export const plantedClusterBugs: Readonly<Record<string, Partial<MountRules>>> =
     },
   },
 };
+
+type TakeBatch = (batch: StateBatch) => void;
+
+function takingBatches(spoil: (take: TakeBatch, machine: NamespaceMachine) => TakeBatch): Partial<MountRules> {
+  return { machine: (machine) => void (machine.deferred.take = spoil(machine.deferred.take.bind(machine.deferred), machine)) };
+}
 
 /** All nodes but the coordinator give this answer to a call. */
 function answering(call: string, wrong: unknown): Partial<MountRules> {

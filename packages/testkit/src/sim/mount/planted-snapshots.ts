@@ -1,7 +1,7 @@
 /** Bugs to plant in snapshots and the trash: proof that the simulator notices them. */
 import { parseRegionKey, setRegionVersion } from "@cfs/namespace";
 import type { KvState } from "@cfs/namespace";
-import { decodeEntry } from "@cfs/replication";
+import { decodeEntries } from "@cfs/replication";
 import type { NamespaceMachine } from "@cfs/replication";
 import type { MountRules } from "./mount-rules.ts";
 
@@ -62,7 +62,8 @@ function hideRestores(state: KvState): () => void {
 export function aroundApply(machine: NamespaceMachine, isSpoiled: (type: string) => boolean, spoil: (state: KvState) => () => void): void {
   const apply = machine.apply.bind(machine);
   machine.apply = (commands, index) => {
-    const undo = commands.every(({ command }) => isSpoiled(decodeEntry(command).command.type)) ? spoil(machine.state) : null;
+    const entries = commands.flatMap(({ command }) => decodeEntries(command));
+    const undo = entries.every(({ command }) => isSpoiled(command.type)) ? spoil(machine.state) : null;
     try {
       return apply(commands, index);
     } finally {

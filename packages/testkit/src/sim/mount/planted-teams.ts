@@ -1,7 +1,7 @@
 /** Bugs to plant in quotas, retention and tenants: proof that the tests here notice them. */
 import { isSlotKey } from "@cfs/core";
 import type { Shards } from "@cfs/engine";
-import { decodeEntry } from "@cfs/replication";
+import { decodeEntries } from "@cfs/replication";
 import type { Sharing } from "@cfs/session/server";
 import type { MountRules } from "./mount-rules.ts";
 import { aroundApply } from "./planted-snapshots.ts";
@@ -46,7 +46,7 @@ export function trustMountTime(): Partial<MountRules> {
     machine: (machine) => {
       const apply = machine.apply.bind(machine);
       machine.apply = (commands, index) => {
-        for (const { command } of commands.map((one) => decodeEntry(one.command)))
+        for (const { command } of commands.flatMap((one) => decodeEntries(one.command)))
           if (command.type === "makeNode") newestSec = Math.max(newestSec, command.time.sec);
         return apply(commands, index);
       };

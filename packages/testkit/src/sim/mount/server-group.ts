@@ -7,6 +7,7 @@ import type { Shard } from "@cfs/replication";
 import type { SegmentStore } from "@cfs/storage";
 import type { Simulation } from "../engine/simulation.ts";
 import { SafetyViolation } from "../violation.ts";
+import { checkEqualCopies } from "./equal-copies.ts";
 import { ServerNode } from "./server-node.ts";
 import type { ServerNodeParts } from "./server-node.ts";
 
@@ -82,6 +83,7 @@ export class ServerGroup {
     assert(engine !== undefined, "a server coordinates");
     const [problem] = await engine.inspection.with(new AbortController().signal, checkShards);
     if (problem !== undefined) throw new SafetyViolation("sound state", `${problem.what} ${problem.id}: ${problem.message}`);
+    await checkEqualCopies(this.list);
     for await (const segment of engine.allShards.segments()) {
       for (const [fragment, { container }] of segment.liveBytes > 0 ? segment.places.entries() : []) {
         if (container === 0) continue;

@@ -16,7 +16,7 @@ import type { EngineParts, Shards } from "@cfs/engine";
 import { rulesVersionMax } from "@cfs/namespace";
 import type { Entry, Outcome } from "@cfs/namespace";
 import { crc32c, packSegmentSync, surveyChunksSync } from "@cfs/native";
-import { decodeEntry, FileGroupLog } from "@cfs/replication";
+import { decodeEntries, FileGroupLog, outcomesOf } from "@cfs/replication";
 import type { NamespaceMachine } from "@cfs/replication";
 import type { Address } from "@cfs/rpc";
 import { Sharing } from "@cfs/session/server";
@@ -190,12 +190,15 @@ export class ServerNode {
 
   #watch(machine: NamespaceMachine, shard: number): void {
     this.#parts.rules.machine(machine);
+    // These copies run all commands. So equal copies show that a replay gives what leaders send.
+    if (this.process.id === 3 && shard % 2 === 1) machine.users.add(this);
     const { onApplied } = this.#parts;
     if (onApplied === undefined) return;
     const apply = machine.apply.bind(machine);
     machine.apply = (commands, index) => {
       const outcomes = apply(commands, index);
-      commands.forEach(({ command }, at) => onApplied(shard, decodeEntry(command), outcomes[at] as Outcome));
+      const each = outcomes.flatMap(outcomesOf);
+      commands.flatMap(({ command }) => decodeEntries(command)).forEach((entry, at) => onApplied(shard, entry, each[at] as Outcome));
       return outcomes;
     };
   }

@@ -7,7 +7,7 @@ import type { ClientId } from "@cfs/core";
 import { checkState, decodeCommands, encodeCommands, rulesVersionMax } from "@cfs/namespace";
 import type { Command, Outcome } from "@cfs/namespace";
 import { firstDifference, OneState, treeRecords } from "@cfs/namespace/testing";
-import { decodeEntry, decodePeerBatch, encodePeerBatch } from "@cfs/replication";
+import { decodeEntries, outcomesOf, decodePeerBatch, encodePeerBatch } from "@cfs/replication";
 import type { AppliedCommand, ShardAccess } from "@cfs/replication";
 
 import { SimNetwork } from "../engine/sim-network.ts";
@@ -104,15 +104,17 @@ export class TransactionCluster implements Patient {
     for (const [at, { index, command: bytes }] of commands.entries()) {
       if (index <= (this.#seen[shard] as number)) continue;
       this.#seen[shard] = index;
-      const { clientId, seq, seqCount, command } = decodeEntry(bytes);
-      const { errno, postponed } = outcomes[at] as Outcome;
-      const seqs = this.#seqs[shard] as Map<ClientId, number>;
-      if (clientId !== null && postponed === undefined && seq - seqCount === (seqs.get(clientId) ?? 0)) {
-        seqs.set(clientId, seq);
-        const carriedOut = command.type === "decide" ? decodeCommands(command.crossing.commands) : [command];
-        if (errno === 0) this.committed.push(...carriedOut.map((one) => ({ clientId, command: one })));
+      const each = outcomesOf(outcomes[at] as Outcome);
+      for (const [place, { clientId, seq, seqCount, command }] of decodeEntries(bytes).entries()) {
+        const { errno, postponed } = each[place] as Outcome;
+        const seqs = this.#seqs[shard] as Map<ClientId, number>;
+        if (clientId !== null && postponed === undefined && seq - seqCount === (seqs.get(clientId) ?? 0)) {
+          seqs.set(clientId, seq);
+          const carriedOut = command.type === "decide" ? decodeCommands(command.crossing.commands) : [command];
+          if (errno === 0) this.committed.push(...carriedOut.map((one) => ({ clientId, command: one })));
+        }
+        this.#options.onEntry?.(node, shard, command);
       }
-      this.#options.onEntry?.(node, shard, command);
     }
   }
 
