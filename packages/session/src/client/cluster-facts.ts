@@ -1,5 +1,5 @@
 /** What a client knows of its cluster, as the server says when it welcomes the client. */
-import { rulesWithTraces } from "@cfs/namespace";
+import { rulesWithFirstPages, rulesWithTraces, shardOf } from "@cfs/namespace";
 import type { Placement } from "@cfs/namespace";
 import type { Welcome } from "./connections.ts";
 import { DarkShards } from "./dark-shards.ts";
@@ -18,5 +18,6 @@ export abstract class ClusterFacts extends SessionQueries {
     this.top = top;
     this.dark.follow(map);
     this.nodesTakeTraces = rulesVersion >= rulesWithTraces;
+    this.serverOf = rulesVersion < rulesWithFirstPages ? null : (ino) => map.servers[shardOf(ino, placement.shardCount)] ?? 0;
   }
 }

@@ -118,6 +118,8 @@ export class Lanes {
 
   /** The request has to wait for a later epoch. */
   needsDark(request: Request): boolean {
+    // One dark directory must not hold up the others. No server gives its page.
+    if (request.kind === "firstPages") return false;
     return !this.dark.isEmpty && this.dark.has(request.kind === "snapshots" ? request.ino : placeOf(request));
   }
 
@@ -280,6 +282,8 @@ function placeOf(request: Request): number {
       return 0;
     case "lock":
       return request.lock.ino;
+    case "firstPages":
+      return request.parents[0] ?? 0;
     case "grant":
       return request.shard;
     case "lease":
@@ -295,7 +299,7 @@ function frameOf(message: ClientMessage): Frame {
 
 /** The vfs knows that no command on its way has changed what it asks for. */
 export function isHeld(request: Request): boolean {
-  if (isUnordered(request)) return true;
+  if (isUnordered(request) || request.kind === "firstPages") return true;
   return (
     request.kind === "view" || request.kind === "snapshots" || ("lease" in request && request.lease !== "read" && request.lease !== "write")
   );

@@ -35,10 +35,21 @@ import type { TrashPage, TrashQuery } from "../format/trash-format.ts";
 import { decodeSnapshotsReply } from "../format/view-format.ts";
 import type { SnapshotEntry } from "../format/view-format.ts";
 import { decodeWatchPage } from "../format/watch-format.ts";
+import { PageRequests } from "./page-requests.ts";
 
 export interface Answer {
   readonly body: Uint8Array;
   readonly payload: Uint8Array;
+}
+
+export interface ListedPage {
+  readonly entries: readonly ListedEntry[];
+  readonly isEnd: boolean;
+}
+
+function listedPageOf(body: Uint8Array): ListedPage {
+  const { entries, isEnd } = decodeDirectoryReply(body);
+  return { entries: entries.map(({ dirent, inode }) => ({ ...dirent, inode })), isEnd };
 }
 
 export abstract class SessionQueries {
@@ -51,6 +62,9 @@ export abstract class SessionQueries {
   quotaNews: QuotaNews | null = null;
   /** Takes back the memory of a received payload. */
   protected readonly give: (buffer: Uint8Array) => void;
+  /** Directories of one server share a request. Null while a server is too old for that. */
+  protected serverOf: ((ino: InodeNumber) => number) | null = () => 0;
+  readonly #pages: PageRequests = new PageRequests((request) => this.ask(request));
 
   constructor(give: (buffer: Uint8Array) => void) {
     this.give = give;
@@ -100,10 +114,15 @@ export abstract class SessionQueries {
     limit: number,
     withInline: boolean,
     lease: RecordLease = "read",
-  ): Promise<{ readonly entries: readonly ListedEntry[]; readonly isEnd: boolean }> {
+  ): Promise<ListedPage> {
     const { body } = await this.ask({ kind: "directory", parent, cookie, limit, withInline, lease });
-    const { entries, isEnd } = decodeDirectoryReply(body);
-    return { entries: entries.map(({ dirent, inode }) => ({ ...dirent, inode })), isEnd };
+    return listedPageOf(body);
+  }
+
+  async fetchFirstPage(parent: InodeNumber, entryCount: number): Promise<ListedPage | null> {
+    if (this.serverOf === null) return this.fetchDirectory(parent, 0, entryCount + 1, false, "held");
+    const body = await this.#pages.pageOf(parent, entryCount, this.serverOf(parent));
+    return body && listedPageOf(body);
   }
 
   async fetchSorted(parent: InodeNumber, query: SortedQuery): Promise<FetchedSortedPage> {

@@ -4,6 +4,8 @@ import type { ByteReader, ByteWriter, InodeNumber, Name, NamesMark, RecordLease,
 import { readCut } from "@cfs/namespace";
 import type { WatchQuery } from "@cfs/namespace";
 import type { AllotmentRequest } from "./allotment-format.ts";
+import { readFirstPagesRequest, writeFirstPagesRequest } from "./first-pages-format.ts";
+import type { FirstPagesRequest } from "./first-pages-format.ts";
 import { readLeases, readLock, writeLeases, writeLock } from "./lease-format.ts";
 import type { LockMessage } from "./lease-format.ts";
 import { readQuotaRequest, writeQuotaRequest } from "./quota-format.ts";
@@ -27,6 +29,7 @@ export interface PlanRequest {
 
 export type Request =
   | AllotmentRequest
+  | FirstPagesRequest
   | QuotaRequest
   | SortedRequest
   /** The server sets `within` itself: an inode outside of this tree counts as gone. */
@@ -82,6 +85,7 @@ const requestKinds = [
   "credit",
   "quotas",
   "sorted",
+  "firstPages",
 ] as const;
 
 interface RecordFlags {
@@ -142,6 +146,8 @@ export function encodeRequest(writer: ByteWriter, request: Request): void {
     case "quotas":
       writeQuotaRequest(writer, request);
       break;
+    case "firstPages":
+      return writeFirstPagesRequest(writer, request);
     case "sorted":
       writeSortedRequest(writer, request);
       break;
@@ -211,6 +217,8 @@ export function decodeRequest(reader: ByteReader, isInView = false): Request {
     case "credit":
     case "quotas":
       return readQuotaRequest(reader, kind);
+    case "firstPages":
+      return readFirstPagesRequest(reader);
     case "sorted":
       return readSortedRequest(reader);
     case "watch":

@@ -20,6 +20,8 @@ function costOfRequest(request: Request): FrameCost {
   switch (request.kind) {
     case "view":
       return costOfRequest(request.request);
+    case "firstPages":
+      return { ...free, operations: Math.max(1, request.parents.length) };
     case "read":
       return transfer(Math.min(request.lengthBytes, lengthBytesMax));
     // A direct write pays before its bytes go to the nodes.

@@ -47,6 +47,7 @@ const requestsWith = (ino: InodeNumber): Request[] => [
   ...(["try", "wait", "test", "delegate"] as const).map((action): Request => ({ kind: "lock", lock: { ...lock, action, ino } })),
   { kind: "xattr", ino, name: "user.x" },
   { kind: "dirent", parent: ino, name, withInline: true, lease: "read" },
+  { kind: "firstPages", parents: [own, ino] },
   { kind: "sorted", parent: ino, from: "", limit: 1, xattrName: "user.x" },
   { kind: "read", ino, ...range },
   { kind: "plan", ino, ...range },

@@ -99,6 +99,9 @@ export class Confinement {
         this.#mustBeInside(request.parent, cut);
         // A name may be a hard link to a file of another tree.
         return { ...request, withInline: false };
+      case "firstPages":
+        for (const parent of request.parents) this.#mustBeInside(parent, cut);
+        return request;
       case "sorted":
         this.#mustBeInside(request.parent, cut);
         return { ...request, within: this.#parts.root };

@@ -154,6 +154,14 @@ export class LinkRules {
 
   /** What may be answered of the request, or why nothing. */
   allowed(request: Request): Request | CfsError {
+    if (request.kind !== "firstPages") return this.#allowed(request);
+    return {
+      ...request,
+      parents: request.parents.filter((parent) => !(this.#allowed({ ...request, parents: [parent] }) instanceof CfsError)),
+    };
+  }
+
+  #allowed(request: Request): Request | CfsError {
     try {
       const confined = this.#confinement?.allowed(request) ?? request;
       return this.#squash?.allowed(confined) ?? confined;

@@ -2,7 +2,7 @@
  * How the answer to a request is sent: now, later, as an error, or not at all when nobody waits.
  */
 import { CfsError } from "@cfs/core";
-import type { GrantedLease } from "@cfs/core";
+import type { ClientId, GrantedLease } from "@cfs/core";
 import { encodeNumbersReply } from "../format/reply-format.ts";
 
 export interface ReplyBody {
@@ -21,6 +21,13 @@ export const noLeases: Leases = Object.freeze([]);
 export interface Wait {
   /** The request was cancelled, or its connection has ended. */
   readonly isOver: boolean;
+}
+
+/** Who gets a reply, and the leases that will go with it. */
+export interface Asker {
+  readonly clientId: ClientId;
+  readonly granted: GrantedLease[];
+  readonly wait: Wait;
 }
 
 /** The result ends the wait, and calls what `begin` has returned. */

@@ -17,7 +17,7 @@ import {
   encodeNumbersReply,
   encodeXattrReply,
 } from "../format/reply-format.ts";
-import type { Inode, KvState, Usage } from "@cfs/namespace";
+import type { Inode, KvState, NamedDirent, Usage } from "@cfs/namespace";
 import type { ListedInode } from "../format/reply-format.ts";
 import type { Request } from "../format/session-format.ts";
 import type { LockMessage } from "../format/lease-format.ts";
@@ -26,6 +26,7 @@ import { encodeSnapshotsReply, isViewed } from "../format/view-format.ts";
 import { encodeWatchPage } from "../format/watch-format.ts";
 import type { LockRequest } from "../locks/lock-table.ts";
 import { honorReservations } from "../locks/reserved-locks.ts";
+import { firstPagesOf } from "./first-pages.ts";
 import { NewNames } from "./new-names.ts";
 import type {
   FilePlanner,
@@ -44,7 +45,7 @@ import type {
 } from "./ports.ts";
 import { answerQuotaRequest } from "./quota-requests.ts";
 import { later, mustBeAwaited, noLeases, sendError, sendNumbers, withWait } from "./replies.ts";
-import type { Leases, ReplyBody, SendReply, Wait } from "./replies.ts";
+import type { Asker, Leases, ReplyBody, SendReply, Wait } from "./replies.ts";
 import { findLog, isInTree, logAt, logOf, openSessionIn } from "./shard-logs.ts";
 import { requestOf } from "./sharing.ts";
 import type { Sharing } from "./sharing.ts";
@@ -130,7 +131,7 @@ export class RequestHandler {
   /** No command that came before has changed what is asked for: the answer waits for none. */
   needsNoOrder(request: Request, clientId: ClientId): boolean {
     if (request.kind === "names" || request.kind === "grant" || request.kind === "view" || request.kind === "snapshots") return true;
-    if (isUnordered(request)) return true;
+    if (isUnordered(request) || request.kind === "firstPages") return true;
     if (!("lease" in request) || request.lease === "read" || request.lease === "write") return false;
     return request.lease !== "held" || this.#parts.sharing.mayRead(clientId, request.kind === "inode" ? request.ino : request.parent);
   }
@@ -153,6 +154,8 @@ export class RequestHandler {
         );
       case "directory":
         return this.#listed(request, clientId, send);
+      case "firstPages":
+        return withWait((wait) => this.#firstPages(request.parents, clientId, send, wait));
       case "sorted":
         return this.#listedInOrder(request, clientId, send);
       case "names":
@@ -328,8 +331,25 @@ export class RequestHandler {
       await unlocked;
       page = await listDirectory(log.state, parent, cookie, count);
     }
-    mustBeAwaited(wait);
     const granted = [...leases];
+    const entries = this.#withInodes(page, withInline, { clientId, granted, wait });
+    return { errno: 0, body: encodeDirectoryReply(entries, page.length < count, withInline), leases: granted };
+  }
+
+  #firstPages(parents: readonly InodeNumber[], clientId: ClientId, send: SendReply, wait: Wait): null {
+    const granted: GrantedLease[] = [];
+    const stateOf = (parent: InodeNumber): KvState | null => {
+      const log = findLog(this.#parts.shards, parent);
+      return log !== null && this.#parts.sharing.mayRead(clientId, parent) && log.whenUnlocked(parent) === null ? log.state : null;
+    };
+    const pages = firstPagesOf({ stateOf, withInodes: (page) => this.#withInodes(page, false, { clientId, granted, wait }) }, parents);
+    const reply = pages.then((body) => ({ errno: 0, body, leases: granted }));
+    later(reply, send, granted);
+    return null;
+  }
+
+  #withInodes(page: readonly NamedDirent[], withInline: boolean, { clientId, granted, wait }: Asker): ListedInode[] {
+    mustBeAwaited(wait);
     const entries: ListedInode[] = [];
     for (const dirent of page) {
       const inode = this.#shown(dirent.ino, withInline, clientId, granted);
@@ -337,7 +357,7 @@ export class RequestHandler {
       if (inode === null && this.#isGone(dirent.ino)) continue;
       entries.push({ dirent, inode });
     }
-    return { errno: 0, body: encodeDirectoryReply(entries, page.length < count, withInline), leases: granted };
+    return entries;
   }
 
   #listedInOrder(request: Request & { kind: "sorted" }, clientId: ClientId, send: SendReply): () => void {

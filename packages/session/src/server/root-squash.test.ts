@@ -50,6 +50,7 @@ test("content that only root may read is not sent, neither alone nor with an ino
   expect(squash.allowed(plan(open))).toMatchObject({ isRestricted: true });
   const listing: Request = { kind: "directory", parent: rootInode, cookie: 0, limit: 10, withInline: true, lease: "read" };
   expect(squash.allowed(listing)).toMatchObject({ withInline: false });
+  expect(() => squash.allowed({ kind: "firstPages", parents: [rootInode, secret] })).toThrow(/^ACCESS_DENIED/);
   expect(() => squash.allowed({ kind: "sorted", parent: rootInode, from: "", limit: 1, xattrName: "user.x" })).toThrow(/^ACCESS_DENIED/);
 });
 

@@ -89,6 +89,9 @@ export class RootSquash {
       case "directory":
         this.#mustBeOpen(cut, request.parent, mayRead);
         return { ...request, withInline: false };
+      case "firstPages":
+        for (const parent of request.parents) this.#mustBeOpen(cut, parent, mayRead);
+        return request;
       case "sorted":
         this.#mustBeOpen(cut, request.parent, mayRead);
         if (request.xattrName.startsWith("user.")) throw new CfsError("ACCESS_DENIED", "a listing brings no attributes of users");

@@ -115,6 +115,10 @@ class SinkRemote implements Remote {
     throw new Error("the sink has no names");
   }
 
+  fetchFirstPage(): Promise<null> {
+    return Promise.resolve(null);
+  }
+
   fetchSorted(): Promise<never> {
     return this.fetchNewNames();
   }

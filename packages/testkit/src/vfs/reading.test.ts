@@ -64,9 +64,9 @@ describe("listings", () => {
     await turn();
     expect(at.calls("directory")).toBe(1);
     await at.list(first?.ino);
-    await expect.poll(() => at.calls("directory")).toBe(41);
+    await expect.poll(() => at.calls("firstPages")).toBe(2);
     for (const { ino } of tops) expect((await at.list((await at.list(ino))[2]?.ino, true))[2]?.name).toBe("file");
-    expect(at.calls("directory")).toBe(41);
+    expect([at.calls("directory"), at.calls("firstPages")]).toEqual([2, 2]);
   });
 
   test("are complete, in cookie order, with attributes, from pages and from memory", async () => {

@@ -96,6 +96,14 @@ export class Fetcher {
     return { question, entries: isSettled ? entries.map((entry) => this.#trueEntry(entry, question)) : entries, isEnd };
   }
 
+  /** A small directory that nobody waits for yet. Null when it cannot be had at once. */
+  async pageAhead(parent: InodeNumber, entryCount: number): Promise<FetchedPage | null> {
+    if (!this.#isUnchanged(parent, "changeSeq")) return this.page(parent, 0, entryCount + 1, false);
+    const question = this.#askSettled();
+    const page = await this.#remote.fetchFirstPage(parent, entryCount);
+    return page && { question, entries: page.entries.map((entry) => this.#trueEntry(entry, question)), isEnd: page.isEnd };
+  }
+
   /** Resolves when the server of the directory has applied its commands up to the result. */
   async #whenApplied(parent: InodeNumber): Promise<number> {
     const { lastSeq } = this.#durability;

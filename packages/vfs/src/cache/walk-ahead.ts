@@ -12,7 +12,7 @@ import type { FetchedPage, Fetcher } from "./fetcher.ts";
 import type { PartialState } from "./partial-state.ts";
 
 export interface WalkAheadParts {
-  readonly fetcher: Pick<Fetcher, "page" | "learnPage">;
+  readonly fetcher: Pick<Fetcher, "pageAhead" | "learnPage">;
   readonly state: Pick<PartialState, "directory">;
   readonly leases: Pick<Leases, "isHeld" | "isContested">;
   readonly clock: Clock;
@@ -80,7 +80,7 @@ export class WalkAhead {
       if (next.entryCount > entriesMax) continue;
       entryCount += next.entryCount;
       if (entryCount > this.#windowEntries || this.#inFlight.size >= batchDirectories) return;
-      if (!next.isAsked && this.#isWanted(next.ino)) this.#inFlight.set(next.ino, this.#fetch(next.ino));
+      if (!next.isAsked && this.#isWanted(next.ino)) this.#inFlight.set(next.ino, this.#fetch(next));
       next.isAsked = true;
     }
   }
@@ -90,10 +90,10 @@ export class WalkAhead {
     return leases.isHeld(ino) && !leases.isContested(ino) && !this.#inFlight.has(ino) && state.directory(ino)?.isComplete !== true;
   }
 
-  async #fetch(ino: InodeNumber): Promise<void> {
+  async #fetch({ ino, entryCount }: Expected): Promise<void> {
     const { fetcher } = this.#parts;
     // After an error the listing asks by itself, and reports what it gets.
-    const page = await fetcher.page(ino, 0, entriesMax, false).catch(() => null);
+    const page = await fetcher.pageAhead(ino, entryCount).catch(() => null);
     this.#inFlight.delete(ino);
     if (page === null || !fetcher.learnPage(ino, page)) return;
     this.learned(ino, page);

@@ -1,0 +1,43 @@
+/**
+ * Answers the request of a walk for many small directories. It waits for no lease and no lock.
+ *
+ * Invariant: all inodes are read, and their leases granted, in the one step before the reply.
+ */
+import type { InodeNumber } from "@cfs/core";
+import { listDirectory } from "@cfs/namespace";
+import type { KvState, NamedDirent } from "@cfs/namespace";
+import { encodeFirstPages, firstPagesEntriesMax } from "../format/first-pages-format.ts";
+import { encodeDirectoryReply } from "../format/reply-format.ts";
+import type { ListedInode } from "../format/reply-format.ts";
+
+export interface FirstPagesParts {
+  /** Null unless the session can list the directory here and now. */
+  readonly stateOf: (parent: InodeNumber) => KvState | null;
+  readonly withInodes: (page: readonly NamedDirent[]) => ListedInode[];
+}
+
+/** With the leases, a reply still fits the head of a frame. */
+const replyBytesMax = 768 << 10;
+
+export async function firstPagesOf({ stateOf, withInodes }: FirstPagesParts, parents: readonly InodeNumber[]): Promise<Uint8Array> {
+  let entriesLeft = firstPagesEntriesMax;
+  const wanted = parents.flatMap((parent) => {
+    const state = stateOf(parent);
+    const entryCount = state?.inode(parent)?.entryCount ?? Infinity;
+    if (state === null || entryCount > entriesLeft) return [];
+    entriesLeft -= entryCount;
+    // One more shows that the page is the last.
+    return [{ parent, state, limit: entryCount + 1 }];
+  });
+  const listed = await Promise.all(wanted.map(async (one) => ({ ...one, page: await listDirectory(one.state, one.parent, 0, one.limit) })));
+  const pages = new Map<InodeNumber, Uint8Array>();
+  let bytesLeft = replyBytesMax;
+  for (const { parent, limit, page } of listed) {
+    if (stateOf(parent) === null) continue;
+    const bytes = encodeDirectoryReply(withInodes(page), page.length < limit, false);
+    bytesLeft -= bytes.length;
+    if (bytesLeft < 0) break;
+    pages.set(parent, bytes);
+  }
+  return encodeFirstPages(pages);
+}
