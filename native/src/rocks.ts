@@ -12,7 +12,7 @@ import { loadAddon } from "./binding.ts";
 interface NativeView {
   get(scratch: Uint8Array, keyBytes: number): number;
   scan(begin: Uint8Array, end: Uint8Array, limit: number): Promise<Buffer>;
-  write(lists: readonly Buffer[]): Promise<void>;
+  write(lists: readonly Buffer[], asTable: boolean): Promise<void>;
   snapshot(): NativeView;
   close(): Promise<void>;
 }
@@ -110,9 +110,10 @@ export class Rocks {
   /**
    * Writes all lists atomically. They are on stable storage when this resolves. After a failed
    * write all later ones fail here, because a RocksDB with assertions would abort the process.
+   * `asTable` flushes the write buffer, and spares the write-ahead log.
    */
-  write(lists: readonly Buffer[]): Promise<void> {
-    return (this.#written = this.#written.then(() => this.#run("write to", () => this.#view.write(lists))));
+  write(lists: readonly Buffer[], asTable = false): Promise<void> {
+    return (this.#written = this.#written.then(() => this.#run("write to", () => this.#view.write(lists, asTable))));
   }
 
   snapshot(): Pick<Rocks, "get" | "scan" | "close"> {

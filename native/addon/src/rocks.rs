@@ -103,9 +103,12 @@ impl RocksView {
 
     /// JavaScript leaves the lists unchanged until the promise settles.
     #[napi(catch_unwind)]
-    pub fn write(&self, lists: Vec<Buffer>) -> Result<AsyncTask<Job<()>>> {
+    pub fn write(&self, lists: Vec<Buffer>, as_table: bool) -> Result<AsyncTask<Job<()>>> {
         let view = self.view()?;
-        Ok(AsyncTask::new(Job { work: Some(Box::new(move |lists| view.database.write(lists.iter().map(AsRef::as_ref)))), inputs: lists }))
+        Ok(AsyncTask::new(Job {
+            work: Some(Box::new(move |lists| view.database.write(lists.iter().map(AsRef::as_ref), as_table))),
+            inputs: lists,
+        }))
     }
 
     #[napi(catch_unwind)]

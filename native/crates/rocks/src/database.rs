@@ -81,8 +81,9 @@ impl Database {
         }
     }
 
-    /// Writes the entries of all lists atomically, and syncs them.
-    pub fn write<'a>(&self, lists: impl Iterator<Item = &'a [u8]>) -> Result<()> {
+    /// Writes the entries of all lists atomically, and syncs them. `as_table` does that by a flush
+    /// instead of the write-ahead log.
+    pub fn write<'a>(&self, lists: impl Iterator<Item = &'a [u8]>, as_table: bool) -> Result<()> {
         // SAFETY: all arguments outlive the calls, and the batch copies keys and values.
         unsafe {
             let batch = self.batch.lock().unwrap_or_else(PoisonError::into_inner);
@@ -96,8 +97,15 @@ impl Database {
                 }
             }
             let options = Owned(rocksdb_writeoptions_create(), rocksdb_writeoptions_destroy);
-            rocksdb_writeoptions_set_sync(options.0, 1);
-            checked(|error| rocksdb_write(self.handle.0, options.0, batch.0, error))
+            rocksdb_writeoptions_set_sync(options.0, u8::from(!as_table));
+            rocksdb_writeoptions_disable_WAL(options.0, as_table.into());
+            checked(|error| rocksdb_write(self.handle.0, options.0, batch.0, error))?;
+            if !as_table {
+                return Ok(());
+            }
+            let options = Owned(rocksdb_flushoptions_create(), rocksdb_flushoptions_destroy);
+            rocksdb_flushoptions_set_wait(options.0, 1);
+            checked(|error| rocksdb_flush(self.handle.0, options.0, error))
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Declarations of rocksdb/c.h. All handles are opaque.
 
-use std::ffi::{c_char, c_void};
+use std::ffi::{c_char, c_int, c_void};
 
 pub type Handle = *mut c_void;
 pub type ErrorOut = *mut *mut c_char;
@@ -17,12 +17,17 @@ unsafe extern "C" {
     pub fn rocksdb_writeoptions_create() -> Handle;
     pub fn rocksdb_writeoptions_destroy(options: Handle);
     pub fn rocksdb_writeoptions_set_sync(options: Handle, is_on: u8);
+    pub fn rocksdb_writeoptions_disable_WAL(options: Handle, is_on: c_int);
     pub fn rocksdb_writebatch_create() -> Handle;
     pub fn rocksdb_writebatch_destroy(batch: Handle);
     pub fn rocksdb_writebatch_clear(batch: Handle);
     pub fn rocksdb_writebatch_put(batch: Handle, key: *const u8, key_bytes: usize, value: *const u8, value_bytes: usize);
     pub fn rocksdb_writebatch_delete(batch: Handle, key: *const u8, key_bytes: usize);
     pub fn rocksdb_write(db: Handle, options: Handle, batch: Handle, error: ErrorOut);
+    pub fn rocksdb_flushoptions_create() -> Handle;
+    pub fn rocksdb_flushoptions_destroy(options: Handle);
+    pub fn rocksdb_flushoptions_set_wait(options: Handle, is_on: u8);
+    pub fn rocksdb_flush(db: Handle, options: Handle, error: ErrorOut);
 
     pub fn rocksdb_create_snapshot(db: Handle) -> Handle;
     pub fn rocksdb_release_snapshot(db: Handle, snapshot: Handle);

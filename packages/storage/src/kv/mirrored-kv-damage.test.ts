@@ -1,4 +1,6 @@
 /** Flipped bits in the files of the state store never change an answer while one copy is intact. */
+import { randomBytes } from "node:crypto";
+import { statSync } from "node:fs";
 import { cp, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -121,11 +123,26 @@ test("a lone copy without its file CURRENT stays as it is", async () => {
   expect(wrongKeys(kv)).toEqual([]);
 });
 
-test("a flipped bit in the length of a MANIFEST record hides no table", async () => {
-  const [source, copy] = [join(root, "flushed"), join(root, "a")];
+test("a large batch is in the files when its write ends, and only once", async () => {
+  const [source, value] = [join(root, "large"), randomBytes(1 << 20)];
+  const engine = await RocksEngine.open(source);
+  await engine.write(encodeBatch(new Map([["key", value]])), { storeId: "node", batchNumber: 1, isComplete: true });
+  await cp(source, join(root, "crashed"), { recursive: true });
+  await engine.close();
+  const large = (await readdir(join(root, "crashed"))).filter((name) => statSync(join(root, "crashed", name)).size >= value.length);
+  expect(large).toEqual([expect.stringMatching(/\.sst$/)]);
+  await using kv = await openOn("crashed");
+  expect(value.equals(kv.get("key"))).toBe(true);
+});
+
+test.each([
+  { count: 23, batchBytes: 10_000 },
+  { count: 4, batchBytes: 40_000 },
+])("a flipped bit in the length of a MANIFEST record hides no batch of $batchBytes bytes", async ({ count, batchBytes }) => {
+  const [source, copy] = [join(root, `flushed-${count}`), join(root, "a")];
   const engine = await RocksEngine.open(source, { writeBufferBytes: 64 << 10 });
-  for (let batchNumber = 1; batchNumber <= 23; batchNumber++) {
-    const batch = encodeBatch(new Map([[`key ${batchNumber}`, Buffer.alloc(10_000)]]));
+  for (let batchNumber = 1; batchNumber <= count; batchNumber++) {
+    const batch = encodeBatch(new Map([[`key ${batchNumber}`, Buffer.alloc(batchBytes)]]));
     await engine.write(batch, { storeId: "node", batchNumber, isComplete: true });
   }
   await engine.close();
@@ -140,6 +157,6 @@ test("a flipped bit in the length of a MANIFEST record hides no table", async ()
       await using kv = await openOn("a");
       return `${(await kv.scan({ begin: "", end: "z", limit: 100 })).length} keys`;
     };
-    expect(await countKeys().catch(String)).toMatch(/^23 keys|CORRUPT/);
+    expect(await countKeys().catch(String)).toMatch(new RegExp(`^${count} keys|CORRUPT`));
   }
 });

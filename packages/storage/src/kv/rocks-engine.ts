@@ -44,10 +44,11 @@ const stampPrefix = `${keyEnd}stamp`;
 export const markerVersion = 3;
 const nothing = new Uint8Array(0);
 const mebibyte = 1024 * 1024;
+const defaultBufferBytes = 2 * mebibyte;
 
 /** Source: include/rocksdb/options.h, advanced_options.h and table.h. */
 function optionString(
-  { cacheBytes = 8 * mebibyte, writeBufferBytes = 2 * mebibyte, isFrozen = false }: EngineOptions,
+  { cacheBytes = 8 * mebibyte, writeBufferBytes = defaultBufferBytes, isFrozen = false }: EngineOptions,
   checksum: string,
 ): string {
   return [
@@ -60,6 +61,10 @@ function optionString(
     "arena_block_size=64K;writable_file_max_buffer_size=64K",
     // Small files and levels: a compaction needs little free space, and open tables little memory.
     "target_file_size_base=2M;max_bytes_for_level_base=10M;level_compaction_dynamic_level_bytes=false;max_open_files=256",
+    // Each compaction of level 0 rewrites level 1, and a table may be half a write buffer.
+    "level0_file_num_compaction_trigger=8",
+    // A flush would take the newest stamp out of the log.
+    "avoid_flush_during_shutdown=true",
     "allow_fallocate=false;max_manifest_file_size=4M;max_file_opening_threads=1;table_cache_numshardbits=0",
     // All copies share the threads. Two drives that hang must leave one of each kind.
     "max_background_flushes=3;max_background_compactions=3",
@@ -84,9 +89,11 @@ async function lastStamp(directory: string, db: Rocks): Promise<number> {
 export class RocksEngine {
   readonly directory: string;
   readonly #db: Rocks;
+  readonly #tableBytesMin: number;
   #stamp: number;
 
-  private constructor(directory: string, db: Rocks, stamp: number) {
+  private constructor(directory: string, db: Rocks, stamp: number, { writeBufferBytes = defaultBufferBytes }: EngineOptions) {
+    this.#tableBytesMin = writeBufferBytes / 2;
     this.directory = directory;
     this.#db = db;
     this.#stamp = stamp;
@@ -106,7 +113,7 @@ export class RocksEngine {
       return Rocks.open(directory, optionString(options, "kxxHash64"), key);
     });
     try {
-      return new RocksEngine(directory, db, await lastStamp(directory, db));
+      return new RocksEngine(directory, db, await lastStamp(directory, db), options);
     } catch (reason) {
       await db.close();
       throw reason;
@@ -132,12 +139,20 @@ export class RocksEngine {
   }
 
   /** All of it or nothing, on stable storage when it resolves. */
-  write(batch: StoredBatch, { storeId, batchNumber, isComplete }: Marker): Promise<void> {
+  async write(batch: StoredBatch, { storeId, batchNumber, isComplete }: Marker): Promise<void> {
     const marker = new ByteWriter().u8(markerVersion).latin1(storeId).i64(batchNumber).u8(Number(isComplete)).take();
+    // It would soon become a table anyway, and the write-ahead log would be a second copy.
+    const asTable = batch.reduce((sum, list) => sum + list.length, 0) >= this.#tableBytesMin;
+    await this.#db.write([...batch, this.#stamped(marker)], asTable);
+    // The log must have the newest stamp, or a forgotten table would go unnoticed.
+    if (asTable) await this.#db.write([this.#stamped(marker)]);
+  }
+
+  #stamped(marker: Uint8Array): Buffer {
     const own = new Map<KvKey, Uint8Array | null>([[markerKey, marker]]);
     own.set(stampKey(this.#stamp), this.#stamp === 0 ? nothing : null);
     own.set(stampKey(++this.#stamp), nothing);
-    return this.#db.write([...batch, encodeRocksWrites(own)]);
+    return encodeRocksWrites(own);
   }
 
   /** Null in a directory that was never written to. */

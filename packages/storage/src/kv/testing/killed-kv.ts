@@ -25,12 +25,14 @@ const kv = await MirroredKv.open({ clock, log: silentLogger }, process.argv.slic
   storeId: "node",
   flushBytes: 100_000,
   flushDelayMs: 2,
+  writeBufferBytes: 64 << 10,
 });
 // The last kill may have left copies behind. Until they are filled again, they hold no state.
 await kv.resynced();
 const last = Number(Buffer.from(kv.get("key 0") ?? []).toString("latin1", 0, 10));
 for (let number = last + 1; ; number++) {
-  const value = Buffer.alloc(200 + (number % 100), String(number).padStart(10, "0"));
+  // Some batches are large enough to pass by the write-ahead log.
+  const value = Buffer.alloc(number % 150 === 0 ? 5_000 : 200 + (number % 100), String(number).padStart(10, "0"));
   kv.write([0, 1, 2, 3, 4, 5, 6, 7].map((key) => ({ key: `key ${key}`, value })).concat([{ key: `once ${number}`, value }]));
   if (number % 50 === 0) {
     await kv.flush({ sync: true });
