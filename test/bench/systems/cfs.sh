@@ -4,6 +4,7 @@
 # SNAPSHOTS=N: N snapshots at the start, and one more at each remount, so that files have versions.
 # FEED=1: the feed is on, and a watcher of an unused path has the servers read all of it.
 # ENCRYPTED=1: all drives are encrypted. UNSUPERVISED=1: mounts have no supervisor.
+# METRICS=1: each of six servers has its metrics on port 9480.
 . "$(dirname "$0")/common.sh"
 cfs=${CFS:-$(cd "$(dirname "$0")/../../.." && pwd)}/cfs
 NODES=${NODES:-6}
@@ -22,10 +23,10 @@ start)
   if [ "$NODES" = 1 ]; then
     serve 1 start $(printf -- "--data $DIR/d%s " 1 2 3 4 5 6) --listen "$address"; wait_for '4+2'
   else
-    serve 1 init --data "$DIR/d1" --listen "$address" --advertise "$address"; wait_for '^cluster'
+    serve 1 init --data "$DIR/d1" --listen "$address" --advertise "$address" ${METRICS:+--http 10.77.0.1:9480}; wait_for '^cluster'
     for n in $(seq 2 "$NODES"); do
       token=$(admin token create --node | grep -o 'cfs-node-[A-Za-z0-9_-]*' | head -1)
-      serve "$n" join --token "$token" --data "$DIR/d$n" --listen "10.77.0.$n:9400" --advertise "10.77.0.$n:9400"
+      serve "$n" join --token "$token" --data "$DIR/d$n" --listen "10.77.0.$n:9400" --advertise "10.77.0.$n:9400" ${METRICS:+--http "10.77.0.$n:9480"}
     done
     wait_for 'may fail now.*2 servers'; sleep 5
   fi
