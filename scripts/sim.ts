@@ -42,7 +42,7 @@ const firstSeeds: Readonly<Record<string, number>> = {
   "dark keepLeasesOverMissedEpoch": 4,
   "full takeTheReserve": 4,
   "mount compactBeyondDurable": 7,
-  "mount forgetClaimedLocks": 30,
+  "mount forgetClaimedLocks": 34,
   "mount giveBeforeClaims": 5,
   "mount keepLeasesOfTheDead": 6,
   "mount keepLocksOfTheDead": 9,
@@ -57,11 +57,12 @@ const firstSeeds: Readonly<Record<string, number>> = {
   "sites cursorBeforeSync": 10,
   "sites echo": 10,
   "sites tieByArrival": 3,
-  "snapshots cutWithoutBarrier": 17,
+  "snapshots cutWithoutBarrier": 42,
   "snapshots mountsHoldNothing": 6,
   "snapshots swapOnlyLive": 4,
   "swim deathByHearsay": 14,
   "swim mixedValue": 12,
+  "tier trustUnansweredUploads": 11,
 };
 
 async function main({ values, asked }: Arguments): Promise<boolean> {

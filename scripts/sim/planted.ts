@@ -18,8 +18,6 @@ export interface PlantedOptions {
 }
 
 interface Row {
-  readonly family: string;
-  readonly bug: string;
   readonly text: string;
   readonly isFound: boolean;
 }
@@ -30,14 +28,16 @@ export async function runPlanted(families: readonly Family[], options: PlantedOp
   const rows: Row[] = [];
   const work = async (): Promise<void> => {
     const thread = new ShareThread();
-    for (let task = wanted.shift(); task !== undefined; task = wanted.shift())
-      rows.push(await hunt(thread, task.family, task.bug, options));
+    for (let task = wanted.shift(); task !== undefined; task = wanted.shift()) {
+      const row = await hunt(thread, task.family, task.bug, options);
+      rows.push(row);
+      // A run takes many minutes, and one that is ended early should still tell something.
+      console.log(row.text);
+    }
     await thread.close();
   };
-  await Promise.all(Array.from({ length: Math.min(options.workerCount, wanted.length) }, work));
-  rows.sort((one, other) => one.family.localeCompare(other.family) || one.bug.localeCompare(other.bug));
   console.log("| family | planted bug | seed | broken promise |\n|---|---|---|---|");
-  for (const { text } of rows) console.log(text);
+  await Promise.all(Array.from({ length: Math.min(options.workerCount, wanted.length) }, work));
   const missed = rows.filter(({ isFound }) => !isFound);
   console.log(`\n${rows.length - missed.length} of ${rows.length} planted bugs were found within ${options.seedsMax} seeds`);
   return missed.length === 0 && rows.length > 0;
@@ -48,5 +48,5 @@ async function hunt(thread: ShareThread, family: Family, bug: string, { seedsMax
   const share = { family: family.name, from, step: 1, end: from + seedsMax, planted: bug, minutes: null, stopsAtFirst: true };
   const { violation } = await thread.run(share, () => {});
   const found = violation === null ? `**missed in ${seedsMax}** | ` : `${violation.seed} | ${violation.promise}`;
-  return { family: family.name, bug, isFound: violation !== null, text: `| ${family.name} | \`${bug}\` | ${found} |` };
+  return { isFound: violation !== null, text: `| ${family.name} | \`${bug}\` | ${found} |` };
 }
