@@ -29,23 +29,28 @@ afterAll(() => {
   rmSync(directory, { recursive: true });
 });
 
-describe.concurrent.each(["http", "https"])("over %s", (scheme) => {
-  async function open(context: TestContext, serve: (request: IncomingMessage, response: ServerResponse) => unknown, limitMs = timeoutMs) {
-    const server = scheme === "http" ? createServer() : createTlsServer({ key: readFileSync(key), cert: readFileSync(cert) });
-    await once(server.on("request", serve).listen(0, "127.0.0.1"), "listening");
-    const endpoint = `${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}`;
-    const credentials = { accessKeyId: "own", secretAccessKey: "own" };
-    const store = await S3Store.open({ url: "s3://bucket", endpoint, region: "here", credentials, timeoutMs: limitMs });
-    context.onTestFinished(() => {
-      store.close();
-      server.close().closeAllConnections();
-    });
-    return { server, store };
-  }
+async function open(
+  scheme: string,
+  context: TestContext,
+  serve: (request: IncomingMessage, response: ServerResponse) => unknown,
+  limitMs = timeoutMs,
+) {
+  const server = scheme === "http" ? createServer() : createTlsServer({ key: readFileSync(key), cert: readFileSync(cert) });
+  await once(server.on("request", serve).listen(0, "127.0.0.1"), "listening");
+  const endpoint = `${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const credentials = { accessKeyId: "own", secretAccessKey: "own" };
+  const store = await S3Store.open({ url: "s3://bucket", endpoint, region: "here", credentials, timeoutMs: limitMs });
+  context.onTestFinished(() => {
+    store.close();
+    server.close().closeAllConnections();
+  });
+  return { server, store };
+}
 
+describe.concurrent.each(["http", "https"])("over %s", (scheme) => {
   test("a slow upload ends, although the kernel hides it for longer than the limit", async (context) => {
     const takenBytes: number[] = [];
-    const { store } = await open(context, async (request, response) => {
+    const { store } = await open(scheme, context, async (request, response) => {
       let bytes = 0;
       for await (const chunk of request as AsyncIterable<Buffer>) {
         bytes += chunk.length;
@@ -58,27 +63,9 @@ describe.concurrent.each(["http", "https"])("over %s", (scheme) => {
     expect(takenBytes).toEqual([3 << 20]);
   });
 
-  test("slow downloads end, also those that wait for a connection", async (context) => {
-    let count = 0;
-    // A hundred handshakes in this process can hold its loop for more than a second.
-    const limitMs = 5_000;
-    const { store } = await open(
-      context,
-      async (_, response) => {
-        const pauseMs = ++count <= 50 ? limitMs / 9 : 0;
-        response.writeHead(200, { "content-length": 12 });
-        for (const letter of "twelve bytes") await sleep(pauseMs, response.write(letter));
-        response.end();
-      },
-      limitMs,
-    );
-    const all = await Promise.all(Array.from({ length: 52 }, () => store.get("a")));
-    expect(new Set(all.map((bytes) => Buffer.from(bytes ?? []).toString()))).toEqual(new Set(["twelve bytes"]));
-  });
-
   test("a store that hangs is given up, and only cheap requests are repeated", async (context) => {
     const seen: string[] = [];
-    const { store } = await open(context, (request, response) => {
+    const { store } = await open(scheme, context, (request, response) => {
       const name = /\/bucket\/([\w-]+)/.exec(request.url ?? "")?.[1] ?? "";
       seen.push(name);
       if (name === "taken") request.resume();
@@ -95,9 +82,30 @@ describe.concurrent.each(["http", "https"])("over %s", (scheme) => {
   });
 
   test("a refusal arrives before the body, and close ends a request", async (context) => {
-    const { server, store } = await open(context, () => store.close());
+    const { server, store } = await open(scheme, context, () => store.close());
     server.on("checkContinue", (_, response) => response.writeHead(403).end("<Error><Code>AccessDenied</Code></Error>"));
     await expect(store.put("a", new Uint8Array(4 << 20))).rejects.toThrow("ACCESS_DENIED");
     await expect(store.get("a")).rejects.toThrow("is closed");
+  });
+});
+
+// The store accepts one connection in each turn of this loop, which the tests above make long.
+describe.each(["http", "https"])("alone over %s", (scheme) => {
+  test("slow downloads end, also those that wait for a connection", async (context) => {
+    let count = 0;
+    const limitMs = 5_000;
+    const { store } = await open(
+      scheme,
+      context,
+      async (_, response) => {
+        const pauseMs = ++count <= 50 ? limitMs / 9 : 0;
+        response.writeHead(200, { "content-length": 12 });
+        for (const letter of "twelve bytes") await sleep(pauseMs, response.write(letter));
+        response.end();
+      },
+      limitMs,
+    );
+    const all = await Promise.all(Array.from({ length: 52 }, () => store.get("a")));
+    expect(new Set(all.map((bytes) => Buffer.from(bytes ?? []).toString()))).toEqual(new Set(["twelve bytes"]));
   });
 });
