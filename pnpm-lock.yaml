@@ -294,6 +294,9 @@ importers:
       '@cfs/namespace':
         specifier: workspace:*
         version: link:../namespace
+      '@cfs/native':
+        specifier: workspace:*
+        version: link:../../native
       '@cfs/replication':
         specifier: workspace:*
         version: link:../replication

@@ -12,6 +12,8 @@ export { listenForDatagrams } from "./datagram.ts";
 export type { Datagram } from "./datagram.ts";
 export { WireSession } from "./wire.ts";
 export type { WireDriver, WireHeaders, WireLoss, WireOptions, WireStream } from "./wire.ts";
+export { NativeAppends } from "./appends.ts";
+export type { AppendsLink, JournalEnd, LentGroup, LoanNews } from "./appends.ts";
 export { DriveThreads } from "./drive-threads.ts";
 export { encodeRocksWrites, Rocks } from "./rocks.ts";
 export { exitAfter, guardExit } from "./exit.ts";

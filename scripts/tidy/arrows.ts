@@ -30,7 +30,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   engine: ["core", "native", "namespace", "storage", "replication", "rpc", "api", "session", "drives"],
   tier: ["core", "native", "object-store", "namespace", "storage", "replication", "rpc", "api", "drives", "engine"],
   catalog: ["core", "namespace", "rpc", "api", "engine"],
-  cluster: ["core", "trust", "membership", "namespace", "storage", "replication", "rpc", "api", "session", "drives", "engine"],
+  cluster: ["core", "native", "trust", "membership", "namespace", "storage", "replication", "rpc", "api", "session", "drives", "engine"],
   server: [
     "core",
     "metrics",

@@ -1,5 +1,6 @@
 //! The thin binding between Node-API and the crates: no rule and no algorithm lives here.
 
+mod appends;
 // Rust calls nothing in the modules with this condition, so a test build would find them unused.
 #[cfg(not(test))]
 mod awake;

@@ -6,7 +6,7 @@
 #![cfg_attr(test, allow(dead_code))]
 
 use crate::fuse::{FuseDeviceBinding, Poll};
-use crate::wire::{WatchedSession, WireBinding};
+use crate::wire::{Tap, WatchedSession, WireBinding};
 use cfs_reads::{Extent, Permit, Reads};
 use napi::bindgen_prelude::*;
 use napi_derive::napi;
@@ -89,7 +89,7 @@ impl FuseReadsBinding {
 
     #[napi]
     pub fn open_link(&self, link: u32, wire: &WireBinding, stream: i32) {
-        self.0.streams.borrow_mut().insert(link, (wire.tap(Rc::clone(&self.0), link, stream), stream));
+        self.0.streams.borrow_mut().insert(link, (wire.tap(Tap::Reads(Rc::clone(&self.0)), link, stream), stream));
         self.0.reads.borrow_mut().open_link(link);
     }
 

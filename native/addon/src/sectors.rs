@@ -73,6 +73,12 @@ impl Xts {
         unsafe { self.run(false, &[(target, bytes.len())], target, file, offset) }
     }
 
+    pub fn encrypt(&self, bytes: &mut [u8], file: u64, offset: u64) -> Result<()> {
+        let target = bytes.as_mut_ptr();
+        // SAFETY: as in `decrypt`.
+        unsafe { self.run(true, &[(target, bytes.len())], target, file, offset) }
+    }
+
     /// # Safety
     /// The target has the length of all sources. It is the only source, or overlaps none.
     unsafe fn run(&self, encrypts: bool, sources: &[(*const u8, usize)], mut target: *mut u8, file: u64, offset: u64) -> Result<()> {

@@ -6,6 +6,7 @@
 // The registration that uses everything here is left out of test builds.
 #![cfg_attr(test, allow(dead_code))]
 
+use crate::appends::Appends;
 use crate::planned::Planned;
 use crate::uv;
 use crate::views::{bytes_of, writable_bytes};
@@ -39,9 +40,15 @@ pub struct WireOptions {
     pub streams_max: u32,
 }
 
+/// Native code that gets the bytes of a stream first.
+pub enum Tap {
+    Reads(Rc<Planned>),
+    Appends(Rc<Appends>),
+}
+
 pub struct WatchedSession {
-    /// The link of planned.rs, and its stream.
-    tap: OnceCell<(Rc<Planned>, u32, i32)>,
+    /// With the number of its link, and its stream.
+    tap: OnceCell<(Tap, u32, i32)>,
     /// An event that JavaScript has to take.
     held: Cell<Option<Event>>,
     scratch: *mut [u8],
@@ -53,18 +60,31 @@ pub struct WatchedSession {
 }
 
 impl WatchedSession {
-    /// The next event that is not for planned.rs.
+    /// The next event that is not for the tap.
     fn pump(&self) -> Option<Event> {
         // SAFETY: JavaScript keeps the scratch in place, and does not run during this call.
         let scratch = &mut unsafe { &mut *self.scratch }[NUMBERS_BYTES..];
+        if let Some(event) = self.held.take() {
+            return Some(event);
+        }
         loop {
-            match (self.held.take().or_else(|| self.with(|session| session.next_event(scratch)))?, self.tap.get()) {
-                (Event::Came { id, scratch_bytes, .. }, Some((planned, link, stream))) if id == *stream => {
+            match (self.with(|session| session.next_event(scratch))?, self.tap.get()) {
+                (Event::Came { id, scratch_bytes, .. }, Some((Tap::Reads(planned), link, stream))) if id == *stream => {
                     if !planned.came(*link, &scratch[..scratch_bytes]) {
                         self.with(|session| session.fail(Failure::Malformed("a reply with blocks is malformed")));
                     }
                 }
-                (Event::Room { .. }, Some((planned, ..))) => planned.send(),
+                (Event::Room { .. }, Some((Tap::Reads(planned), ..))) => planned.send(),
+                (Event::Came { id, target_bytes, scratch_bytes }, Some((Tap::Appends(appends), link, stream))) if id == *stream => {
+                    let scratch_bytes = appends.came(*link, target_bytes, &mut scratch[..scratch_bytes]);
+                    if target_bytes + scratch_bytes > 0 {
+                        return Some(Event::Came { id, target_bytes, scratch_bytes });
+                    }
+                }
+                (event @ Event::Room { .. }, Some((Tap::Appends(appends), link, _))) => {
+                    appends.send(*link);
+                    return Some(event);
+                }
                 (event, _) => return Some(event),
             }
         }
@@ -253,9 +273,9 @@ impl WireBinding {
 }
 
 impl WireBinding {
-    /// The bytes of the stream go to `planned` from now on.
-    pub fn tap(&self, planned: Rc<Planned>, link: u32, stream: i32) -> Weak<WatchedSession> {
-        self.watched.tap.get_or_init(|| (planned, link, stream));
+    /// The bytes of the stream go to the tap from now on.
+    pub fn tap(&self, tap: Tap, link: u32, stream: i32) -> Weak<WatchedSession> {
+        self.watched.tap.get_or_init(|| (tap, link, stream));
         Rc::downgrade(&self.watched)
     }
 

@@ -8,6 +8,7 @@
  * drive is no failure: appends wait.
  */
 import type { CfsError } from "@cfs/core";
+import type { LentGroup, LoanNews, NativeAppends } from "@cfs/native";
 import type { Entry, HardState, SnapshotMeta } from "raft-ts";
 import type { GroupEntries } from "./group-entries.ts";
 
@@ -66,6 +67,9 @@ export interface AppendOptions {
   readonly signal?: AbortSignal;
 }
 
+/** Gets the entries that have become durable during a loan. It must not append. */
+export type LoanListener = (stored: ReadonlyMap<GroupId, readonly Entry[]>, news: LoanNews) => void;
+
 export interface GroupLog {
   /** Every group that the log knows, as it is durable. */
   readonly groups: ReadonlyMap<GroupId, GroupEntries>;
@@ -83,6 +87,9 @@ export interface GroupLog {
   readPayload(group: GroupId, index: number, term?: number): Promise<Uint8Array>;
   /** Those of many entries, in the order asked for: neighbours come with one read. */
   readPayloads(group: GroupId, indexes: readonly number[], terms?: readonly number[]): Promise<readonly Uint8Array[]>;
+  /** Native code continues these groups, until `recall` or the next use of the log. False: not now. */
+  lend?(appends: NativeAppends, groups: readonly LentGroup[], onEnded: LoanListener): boolean;
+  recall?(): void;
   /** Null when there is room for new work; otherwise resolves when there is: back-pressure, asked before a proposal. */
   whenRoom(): Promise<void> | null;
   /** The longest data of an entry, or payload, that it takes. */

@@ -7,7 +7,7 @@
  */
 import { assert, CfsError } from "@cfs/core";
 import { emptyConfiguration, entryKinds, isOlder, noFloor } from "raft-ts";
-import type { Entry, HardState, LogPosition, LogStorage, Raft, Ready, SnapshotMeta, SnapshotSource, SoftState } from "raft-ts";
+import type { Entry, HardState, LogPosition, Raft, Ready, SnapshotMeta, SnapshotSource, SoftState } from "raft-ts";
 import { decodeEnvelope } from "./envelope-format.ts";
 import type { DriverRules } from "./driver-rules.ts";
 import type { GroupEntries } from "./group-entries.ts";
@@ -17,6 +17,7 @@ import { PayloadDesk } from "./payload-desk.ts";
 import type { PayloadBudget } from "./payload-desk.ts";
 import type { PeerRanks } from "./payload-replicas.ts";
 import type { PeerItem } from "./peers.ts";
+import { raftStorage } from "./raft-storage.ts";
 import type { MultiRaftListener, MultiRaftOptions, MultiRaftParts } from "./shard-options.ts";
 import { SnapshotStream } from "./snapshot-stream.ts";
 import type { SnapshotBudget } from "./snapshot-stream.ts";
@@ -83,6 +84,8 @@ export class GroupReplica<Result> {
   /** Payloads written since the last compaction began. */
   #payloadBytes = 0;
   #idleTicks = 0;
+  /** The log has them already, though Raft has yet to hand them out. */
+  #adopted: readonly Entry[] = [];
   /** What is being staged, written, applied or activated, in its order. */
   readonly underWay: Work<Result>[] = [];
   /** Woken meanwhile: to be looked at when that is done. */
@@ -122,7 +125,8 @@ export class GroupReplica<Result> {
     const patience = wakefulGroup !== null && this.group !== wakefulGroup ? { rank: othersRank, readMode: "quorum" as const } : {};
     const { appliedIndex: applied, floor = noFloor } = machine;
     const options = { ...raft, ...patience, entryBytesMax, id: this.self, applied, floor, commitGate: true };
-    this.raft = parts.makeRaft({ storage: this.#storage(), random: parts.driver.random }, options);
+    const storage = raftStorage(entries, applied, () => this.#openSnapshot());
+    this.raft = parts.makeRaft({ storage, random: parts.driver.random }, options);
     this.desk.advance(this.#appliedIndex);
     this.deferred = machine.deferred;
     if (this.deferred !== undefined) this.deferred.onFailed = parts.fail;
@@ -152,25 +156,6 @@ export class GroupReplica<Result> {
     return new GroupReplica(parts, group, entries, machine);
   }
 
-  #storage(): LogStorage {
-    const entries = this.#entries;
-    return {
-      initial: () => {
-        const { hardState, configuration } = entries;
-        return { hardState: { ...hardState, commit: Math.max(hardState.commit, this.#appliedIndex) }, configuration };
-      },
-      get firstIndex() {
-        return entries.firstIndex;
-      },
-      get lastIndex() {
-        return entries.lastIndex;
-      },
-      term: (index) => entries.term(index),
-      entries: (begin, end, bytesMax) => entries.entries(begin, end, bytesMax),
-      snapshot: () => this.#openSnapshot(),
-    };
-  }
-
   get appliedIndex(): number {
     return this.#appliedIndex;
   }
@@ -185,6 +170,21 @@ export class GroupReplica<Result> {
 
   get leader(): number {
     return this.#soft.leader;
+  }
+
+  /** A follower that has stored all it knows, with all payloads, up to an entry of its leader. */
+  get isInStep(): boolean {
+    if (this.isClosed || this.role !== "follower" || this.leader === 0 || this.underWay.length > 0) return false;
+    if (this.raft.hasReady || this.raft.isQuiescent || !this.waiters.isEmpty) return false;
+    const { lastIndex, hardState } = this.#entries;
+    return hardState.term === this.term && this.#entries.term(lastIndex) === this.term && this.desk.heldIndex === lastIndex;
+  }
+
+  /** Raft has just got entries that native code has stored and acknowledged. */
+  adopted(entries: readonly Entry[]): void {
+    assert(this.raft.status().lastIndex === this.#entries.lastIndex, "Raft takes what was acknowledged");
+    this.#adopted = entries;
+    for (const { index } of entries) this.#payloadBytes += this.#entries.payloads.get(index)?.sizeBytes ?? 0;
   }
 
   isPayloadInUse(index: number): boolean {
@@ -263,14 +263,21 @@ export class GroupReplica<Result> {
   collect(): Work<Result> | null {
     const ready = this.raft.ready();
     if (ready !== null) this.#begin(ready);
-    const entries = ready?.entries ?? [];
+    let entries = ready?.entries ?? [];
+    const hasAdopted = this.#adopted.length > 0;
+    if (hasAdopted) {
+      entries = entries.filter((entry, at) => entry !== this.#adopted[at]);
+      this.#adopted = [];
+    }
     if (entries.length > 0) this.desk.cut((entries[0] as Entry).index);
     const payloads = this.desk.payloadsFor(entries);
     const snapshot = this.#snapshotUpdate(ready);
     if (ready === null && payloads.length === 0 && snapshot === null) return null;
     const fresh = ready === null ? null : this.#parts.rules.hardStateToStore(ready);
     const hardState = fresh ?? this.#lazyHardState;
-    const mustWrite = entries.length > 0 || payloads.length > 0 || snapshot !== null || (fresh !== null && ready?.mustSync === true);
+    const { term, vote } = this.#entries.hardState;
+    const isUrgent = fresh !== null && (hasAdopted ? fresh.term !== term || fresh.vote !== vote : ready?.mustSync === true);
+    const mustWrite = entries.length > 0 || payloads.length > 0 || snapshot !== null || isUrgent;
     this.#lazyHardState = mustWrite ? null : hardState;
     const update = { ...noUpdate, group: this.group, hardState: mustWrite ? hardState : null, snapshot, entries, payloads };
     return { replica: this, ready, update, mustWrite, isDurable: false, isTaken: false };

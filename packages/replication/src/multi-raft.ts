@@ -10,7 +10,7 @@
  */
 import { assert, CfsError, SteadyClock, stretchOf } from "@cfs/core";
 import { isSound, Raft } from "raft-ts";
-import type { Configuration, ConfigurationChange, HeartbeatMessage, LogPosition, Message } from "raft-ts";
+import type { Configuration, ConfigurationChange, LogPosition } from "raft-ts";
 import { AppendUrgency } from "./append-urgency.ts";
 import { EntryTraces } from "./entry-traces.ts";
 import { encodeEnvelope } from "./envelope-format.ts";
@@ -20,6 +20,8 @@ import { noUpdate } from "./group-log.ts";
 import type { GroupId } from "./group-log.ts";
 import { GroupReplica } from "./group-replica.ts";
 import type { ReplicaParts } from "./group-replica.ts";
+import { Inbox } from "./inbox.ts";
+import { LentGroups } from "./lent-groups.ts";
 import { Outbox } from "./outbox.ts";
 import { PeerRanks } from "./payload-replicas.ts";
 import type { PeerId, PeerItem } from "./peers.ts";
@@ -36,6 +38,8 @@ export class MultiRaft<Result> {
   readonly #options: MultiRaftOptions;
   readonly #listener: MultiRaftListener;
   readonly #replicaParts: ReplicaParts<Result>;
+  readonly #inbox: Inbox<Result>;
+  readonly #lent: LentGroups<Result>;
   readonly #outbox: Outbox;
   readonly #urgency: AppendUrgency = new AppendUrgency();
   readonly #traces: EntryTraces = new EntryTraces();
@@ -77,9 +81,13 @@ export class MultiRaft<Result> {
       onCollected: (replica) => {
         if (replica.raft.isQuiescent) this.#awake.delete(replica);
       },
+      onIdle: () => this.#lent.lend(),
       onSnapshotStored: () => this.#startReclaim(),
       fail: (reason) => this.#fail(reason),
     });
+    const wake = (replica: GroupReplica<Result>, isHeartbeat?: boolean): void => this.#wake(replica, isHeartbeat);
+    this.#inbox = new Inbox({ logger: parts.logger, traces: this.#traces, turns: this.#turns, ranks: this.#ranks, wake });
+    this.#lent = new LentGroups({ ...parts, take: (from, item) => this.#take(from, item) });
     this.#replicaParts = {
       driver: parts,
       rules: parts.rules ?? standardRules,
@@ -89,7 +97,7 @@ export class MultiRaft<Result> {
       snapshotBudget: new SnapshotBudget(parts.clock, options.snapshotBytesPerSecond),
       payloadBudget: { usedBytes: 0, bytesMax: options.nodePayloadBytesMax },
       send: (group, replica, item) => this.#send(group, replica, item),
-      wake: (replica) => this.#wake(replica),
+      wake,
       fail: (reason) => this.#fail(reason),
       ranks: this.#ranks,
     };
@@ -313,62 +321,19 @@ export class MultiRaft<Result> {
     if (this.#state !== "open") return;
     // A follower's read may be among it.
     this.#payTicks();
-    for (const item of batch) {
-      const replica = this.#groups.get(item.group);
-      if (replica === undefined) this.#listener.onUnknownGroup?.(item.group, from);
-      else if (!replica.isClosed) this.#takeOrDrop(replica, from, item);
-    }
+    for (const item of batch) this.#take(from, item);
     // What waited for this (appends whose payloads enough nodes have now) need not wait for a slow drive here.
     this.#outbox.flush();
   }
 
-  /** What cannot be understood (a peer of another version, perhaps) is lost, and nothing with it. */
-  #takeOrDrop(replica: GroupReplica<Result>, from: PeerId, item: PeerItem): void {
-    try {
-      this.#take(replica, from, item);
-    } catch (reason) {
-      if (!(reason instanceof CfsError) || reason.code !== "CORRUPT") throw reason;
-      this.#parts.logger.warn("a message of a peer was dropped", { group: item.group, from, reason: reason.message });
-      this.#wake(replica);
-    }
-  }
-
-  #take(replica: GroupReplica<Result>, from: PeerId, item: PeerItem): void {
-    const { desk, raft } = replica;
-    switch (item.type) {
-      case "raft": {
-        const { message } = item;
-        if (message.to !== replica.self) return;
-        if (message.type === "append") raft.step(desk.admit(message, item.gate));
-        else raft.step(this.#isLastWords(from, message) ? { ...message, quiesce: false } : message);
-        if (message.type === "appendReply" && item.held > 0 && this.#isFromOwnTerm(replica, message.term))
-          desk.heldBy(message.from, item.held);
-        return this.#wake(replica, message.type === "heartbeat" || message.type === "heartbeatReply");
-      }
-      case "payloads":
-        desk.receive(item.payloads);
-        break;
-      case "held":
-        if (this.#isFromOwnTerm(replica, item.term)) desk.heldBy(item.replica, item.index);
-        break;
-      case "state":
-        return replica.deferred?.take(item);
-      case "trace":
-        return item.index > raft.status().lastIndex ? this.#traces.announced(item) : undefined;
-      case "want":
-        this.#turns.runAside(this.#turns.sendPayloads(replica, from, item.entries));
-        return;
-    }
-    this.#wake(replica);
-  }
-
-  /** A leader went quiet before its node was lost: who fell asleep by that now would not be woken, for the news of the loss came before. */
-  #isLastWords(from: PeerId, message: Message): message is HeartbeatMessage {
-    return message.type === "heartbeat" && message.quiesce && !this.#ranks.isUp(from);
-  }
-
-  #isFromOwnTerm(replica: GroupReplica<Result>, term: number): boolean {
-    return replica.role === "leader" && replica.term === term;
+  #take(from: PeerId, item: PeerItem): void {
+    const replica = this.#groups.get(item.group);
+    if (replica === undefined) return this.#listener.onUnknownGroup?.(item.group, from);
+    if (replica.isClosed) return;
+    this.#lent.recall(replica);
+    this.#inbox.take(replica, from, item);
+    const hasEntries = item.type === "raft" && item.message.type === "append" && item.message.entries.length > 0;
+    if (hasEntries && this.#isSpare(replica)) this.#lent.note(replica);
   }
 
   #send(group: GroupId, replica: number, item: PeerItem): void {
@@ -383,6 +348,7 @@ export class MultiRaft<Result> {
   #group(group: GroupId): GroupReplica<Result> {
     const replica = this.#groups.get(group);
     if (replica === undefined) throw new CfsError("NOT_FOUND", `group ${group} has no replica on this node`);
+    this.#lent.recall(replica);
     return replica;
   }
 
@@ -404,6 +370,7 @@ export class MultiRaft<Result> {
 
   #wake(replica: GroupReplica<Result>, isHeartbeat = false): void {
     if (this.#state !== "open" || replica.isClosed) return;
+    this.#lent.recall(replica);
     if (!isHeartbeat || replica.group !== this.#options.wakefulGroup) this.#ticker.stir();
     if (!replica.raft.isQuiescent) this.#awake.add(replica);
     this.#turns.add(replica);
@@ -433,6 +400,7 @@ export class MultiRaft<Result> {
 
   #tick(leaderTicks: number, otherTicks: number): void {
     const [{ isFull }, stretch] = [this.#parts.log, stretchOf(this.#parts)];
+    if (otherTicks > 0) this.#lent.tick();
     for (const replica of this.#awake) {
       const hasLease = replica.role === "leader" && !this.#isSpare(replica);
       for (let count = hasLease ? leaderTicks : otherTicks; count > 0; count--) replica.tick(stretch);
@@ -454,6 +422,7 @@ export class MultiRaft<Result> {
     if (this.#state !== "open") return;
     this.#state = "broken";
     this.#turns.stop();
+    this.#lent.recall();
     const error = reason instanceof CfsError ? reason : new CfsError("IO", "the shard driver failed", { cause: reason });
     this.#broken = error;
     this.#ticker.stop();
@@ -474,6 +443,7 @@ export class MultiRaft<Result> {
   async #close(): Promise<void> {
     const wasOpen = this.#state === "open";
     this.#state = "closing";
+    this.#lent.recall();
     this.#ticker.stop();
     await this.#turns.close();
     this.#outbox.endWait();

@@ -4,6 +4,7 @@
  * Nothing is assumed of the network but that what arrives is what was sent: batches may be lost, doubled, delayed and reordered; the items of a
  * batch arrive together and in order. Heartbeats of all groups fall into the same turn, so a peer gets them in one batch.
  */
+import type { NativeAppends } from "@cfs/native";
 import type { Message } from "raft-ts";
 import type { GroupId, Payload } from "./group-log.ts";
 import type { StateBatch } from "./state-batch-format.ts";
@@ -33,6 +34,8 @@ export type PeerItem =
   | { readonly type: "want"; readonly group: GroupId; readonly entries: readonly { readonly index: number; readonly term: number }[] };
 
 export interface Peers {
+  /** Takes the appends of lent groups out of the streams. */
+  readonly appends?: NativeAppends | undefined;
   /** Takes a batch, which must not change afterwards. Never throws and never waits: what cannot be sent is lost. */
   send(to: PeerId, batch: readonly PeerItem[]): void;
 }

@@ -27,6 +27,8 @@ export interface TurnParts<Result> {
   readonly onCollected: (replica: GroupReplica<Result>) => void;
   /** The log heard of a snapshot: old files may go. */
   readonly onSnapshotStored: () => void;
+  /** No group has work for a turn. */
+  readonly onIdle: () => void;
   readonly fail: (reason: unknown) => void;
 }
 
@@ -118,9 +120,10 @@ export class Turns<Result> {
       while (!this.#isStopped && (this.#dirty.size > 0 || this.#staged.length > 0)) {
         const works = this.#collect();
         this.#parts.outbox.flush();
-        if (works.length === 0) return;
+        if (works.length === 0) break;
         this.#write(works);
       }
+      if (!this.#isStopped) this.#parts.onIdle();
     } catch (reason) {
       this.#parts.fail(reason);
     }

@@ -15,6 +15,7 @@ import { BlockService, logFileBytes, measureDrives, OwnDrives, payloadPool } fro
 import { firstGroup, openNodeLog, openReplicas } from "@cfs/engine";
 import type { NodeLog, Replicas, Shards, WorkerGuard } from "@cfs/engine";
 import { rulesVersionMax } from "@cfs/namespace";
+import { NativeAppends } from "@cfs/native";
 import { addressOf, limits, NetworkTransport, Relay, serveUnary } from "@cfs/rpc";
 import type { Address, Connection, Handlers, Route, StreamService, TransportChoice, Transport } from "@cfs/rpc";
 import type { AbandonableIo, DriveKeys, MirroredKv } from "@cfs/storage";
@@ -213,7 +214,8 @@ export class Node {
       { clock, pool, choice: parts.choice, security: () => parts.trust()?.security ?? null },
       { closeTimeoutMs: linkCloseTimeoutMs },
     );
-    const links = new PeerLinks({ transport, pool, marks, clock, logger, release: ownVersion() }, () => ({
+    const appends = io.kind === "io_uring" ? new NativeAppends() : undefined;
+    const links = new PeerLinks({ transport, pool, marks, appends, clock, logger, release: ownVersion() }, () => ({
       clusterId,
       number: self,
       address: ownAddress(),

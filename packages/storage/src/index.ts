@@ -49,6 +49,7 @@ export type { StoredRange } from "./segment/stored-range.ts";
 export type { JournalDrive } from "./journal/journal-drives.ts";
 export { headBytesMax, recordHeaderBytes, sectorBytes } from "./journal/journal-format.ts";
 export type { Crc32c } from "./journal/journal-format.ts";
+export type { LentRecord } from "./journal/journal-loan.ts";
 export type { JournalOptions } from "./journal/journal-options.ts";
 export { Journal } from "./journal/journal.ts";
 export { lacksSpace } from "./device/lack-of-space.ts";

@@ -5,7 +5,7 @@
  * | version u8 | clusterId | number varint | address | rulesVersion varint |
  *
  * The receiver answers with one frame, which 0.1.0 and 0.2.0 ignore. Its reader skips further
- * bytes.
+ * bytes. From rules version 8 on, batches with the replies of native code can follow it.
  *
  * | release |
  */

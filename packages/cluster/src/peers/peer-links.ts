@@ -7,6 +7,8 @@
  */
 import { BackOff, CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
+import { rulesWithBatches } from "@cfs/namespace";
+import type { AppendsLink, NativeAppends } from "@cfs/native";
 import { decodePeerBatch } from "@cfs/replication";
 import type { PeerId, PeerItem, Peers } from "@cfs/replication";
 import { addressOf } from "@cfs/rpc";
@@ -24,6 +26,8 @@ export interface PeerLinksParts {
   readonly marks: JournalMarks;
   /** Of this program. Without it, other nodes get no welcome. */
   readonly release?: string;
+  /** It is closed with the links. Without it, all appends go to `onBatch`. */
+  readonly appends?: NativeAppends | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -56,6 +60,8 @@ export class PeerLinks implements Peers {
   readonly #displaced: Set<PeerId> = new Set();
   /** They outlast the streams: a forgotten server may be down too. */
   readonly #releases: Map<PeerId, string> = new Map();
+  /** Their last marks have shown that they do not run on old drives. */
+  readonly #current: Set<PeerId> = new Set();
   #reportedIndex = 0;
   #isClosed = false;
   events: PeerEvents = { onBatch: () => undefined, onLink: () => undefined };
@@ -66,6 +72,10 @@ export class PeerLinks implements Peers {
     this.#self = self;
   }
 
+  get appends(): NativeAppends | undefined {
+    return this.#parts.appends;
+  }
+
   /** Connects to the node, or goes on at its new address. */
   connect(peer: PeerId, address: string): void {
     const before = this.#links.get(peer);
@@ -73,18 +83,23 @@ export class PeerLinks implements Peers {
     if (before !== undefined) this.#retire(before);
     const greeting = (): Uint8Array[] => [encodePeerHello(this.#self()), this.#parts.marks.frameFor(peer)];
     const onLink = (isUp: boolean): void => this.events.onLink(peer, isUp && !this.isDisplaced(peer));
-    const onWelcome = (bytes: Uint8Array): void => this.#welcomed(peer, bytes);
-    this.#links.set(peer, new PeerLink(this.#parts, { address, greeting, onWelcome }, onLink));
+    const onAnswer = (bytes: Uint8Array, isFirst: boolean): void => this.#answered(peer, bytes, isFirst);
+    this.#links.set(peer, new PeerLink(this.#parts, { address, greeting, onAnswer }, onLink));
     this.#findDisplaced();
   }
 
-  /** Only people need the release, so a wrong frame does not cost the stream. */
-  #welcomed(peer: PeerId, bytes: Uint8Array): void {
+  /**
+   * The welcome, and then the replies of native code. Only people need the first, and Raft repeats
+   * the others. So a wrong frame does not cost the stream.
+   */
+  #answered(peer: PeerId, bytes: Uint8Array, isFirst: boolean): void {
+    if (this.#isClosed || this.isDisplaced(peer)) return;
     try {
-      if (!this.isDisplaced(peer)) this.#releases.set(peer, decodePeerWelcome(bytes));
+      if (isFirst) this.#releases.set(peer, decodePeerWelcome(bytes));
+      else if (this.#current.has(peer) && !this.#parts.marks.areDrivesOld) this.events.onBatch(peer, decodePeerBatch(Buffer.from(bytes)));
     } catch (reason) {
       if (!(reason instanceof CfsError)) throw reason;
-      this.#parts.logger.warn("a node has sent an unreadable release", { node: peer, reason: reason.message });
+      this.#parts.logger.warn("a node has sent an unreadable answer", { node: peer, reason: reason.message });
     }
   }
 
@@ -159,6 +174,7 @@ export class PeerLinks implements Peers {
     const { marks } = this.#parts;
     let from: PeerId | null = null;
     let isCurrent = false;
+    const tap = this.#tap(connection);
     this.#incoming.set(connection, null);
     connection.onClosed = () => this.#incoming.delete(connection);
     connection.onFrames = (frames) => {
@@ -167,7 +183,7 @@ export class PeerLinks implements Peers {
           const bytes = this.#take(frame);
           if (this.#isClosed || from === ignored) continue;
           if (from === null) from = this.#greeted(connection, decodePeerHello(bytes));
-          else if (isMarkFrame(bytes)) isCurrent = marks.take(from, bytes);
+          else if (isMarkFrame(bytes)) isCurrent = this.#marked(from, bytes, tap);
           else if (isCurrent && !marks.areDrivesOld) this.events.onBatch(from, decodePeerBatch(bytes));
         }
       } catch (reason) {
@@ -177,6 +193,30 @@ export class PeerLinks implements Peers {
         this.#quietly(connection.close());
       }
     };
+  }
+
+  #tap(connection: Connection): AppendsLink | undefined {
+    const { appends, release, logger } = this.#parts;
+    // The other node takes the first answer for the welcome.
+    const tap = release === undefined ? undefined : appends?.link();
+    try {
+      if (tap !== undefined) connection.handOver?.(tap);
+    } catch (reason) {
+      logger.warn("appends take the slower way through the event loop", { peer: connection.peer, reason: String(reason) });
+    }
+    return tap;
+  }
+
+  /** Returns whether the batches behind this mark count. */
+  #marked(from: PeerId, frame: Uint8Array, tap: AppendsLink | undefined): boolean {
+    const { marks, appends } = this.#parts;
+    const isCurrent = marks.take(from, frame);
+    if (isCurrent) this.#current.add(from);
+    else this.#current.delete(from);
+    // Older releases read no replies on their own stream.
+    tap?.trust(isCurrent && this.rulesVersionOf(from) >= rulesWithBatches ? from : 0);
+    if (marks.areDrivesOld) appends?.close();
+    return isCurrent;
   }
 
   /** Entries and payloads are kept for longer than the frame is there. */
@@ -221,6 +261,7 @@ export class PeerLinks implements Peers {
 
   async close(): Promise<void> {
     this.#isClosed = true;
+    this.appends?.close();
     await Promise.all([...this.#links.values()].map((link) => link.close()));
     await Promise.all([...this.#incoming.keys()].map((connection) => connection.close()));
   }
@@ -231,7 +272,7 @@ class PeerLink {
   readonly address: string;
   readonly #parts: PeerLinksParts;
   readonly #greeting: () => Uint8Array[];
-  readonly #onWelcome: (bytes: Uint8Array) => void;
+  readonly #onAnswer: (bytes: Uint8Array, isFirst: boolean) => void;
   readonly #onLink: (isUp: boolean) => void;
   readonly #stop: AbortController = new AbortController();
   readonly #running: Promise<void>;
@@ -242,13 +283,17 @@ class PeerLink {
 
   constructor(
     parts: PeerLinksParts,
-    { address, greeting, onWelcome }: { address: string; greeting: () => Uint8Array[]; onWelcome: (bytes: Uint8Array) => void },
+    {
+      address,
+      greeting,
+      onAnswer,
+    }: { address: string; greeting: () => Uint8Array[]; onAnswer: (bytes: Uint8Array, isFirst: boolean) => void },
     onLink: (isUp: boolean) => void,
   ) {
     this.address = address;
     this.#parts = parts;
     this.#greeting = greeting;
-    this.#onWelcome = onWelcome;
+    this.#onAnswer = onAnswer;
     this.#onLink = onLink;
     this.#running = this.#run();
   }
@@ -305,8 +350,9 @@ class PeerLink {
     const closed = new Promise<void>((resolve) => {
       connection.onClosed = () => resolve();
     });
+    let count = 0;
     connection.onFrames = (frames) => {
-      for (const { head } of frames) this.#onWelcome(head);
+      for (const { head } of frames) this.#onAnswer(head, count++ === 0);
     };
     for (const head of this.#greeting()) connection.send({ head, payload: [] });
     this.#connection = connection;

@@ -14,29 +14,22 @@
  */
 import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
+import type { LentGroup, NativeAppends } from "@cfs/native";
 import { Journal, type JournalDrive, type JournalFileInfo } from "@cfs/storage";
 import { GroupEntries } from "../group-entries.ts";
 import { noUpdate } from "../group-log.ts";
-import type { GroupId, GroupLog, GroupLogRoom, GroupUpdate, PayloadUse } from "../group-log.ts";
+import type { GroupId, GroupLog, GroupLogRoom, GroupUpdate, LoanListener, PayloadUse } from "../group-log.ts";
 import { decodeGroupRecords, recordOverheadBytes } from "../group-record-format.ts";
 import { GroupReplay } from "../group-replay.ts";
+import { adoptRecords } from "./adopt-records.ts";
 import { reserveBytes } from "./group-log-options.ts";
 import type { FileLogStatistics, GroupLogListener, GroupLogOptions, GroupLogParts } from "./group-log-options.ts";
 import { GroupsUnderWay } from "./groups-under-way.ts";
 import { isOfTerm, PayloadFiles, payloadNotHere } from "./payload-files.ts";
+import { readPayloads } from "./read-payloads.ts";
 import { appendBytesMax, isNews, RecordSink } from "./record-sink.ts";
-import type { Written } from "./record-sink.ts";
+import type { Append } from "./record-sink.ts";
 import { Reclaimer } from "./reclaimer.ts";
-
-/** One append, from the call until it is durable. */
-interface Append extends Written {
-  readonly updates: readonly GroupUpdate[];
-  readonly signal: AbortSignal | null;
-  readonly resolve: () => void;
-  readonly reject: (reason: CfsError) => void;
-  /** Index of its last record in the journal; beyond all while not every record is there. */
-  lastIndex: number;
-}
 
 const notYet = Number.MAX_SAFE_INTEGER;
 
@@ -183,6 +176,7 @@ export class FileGroupLog implements GroupLog {
     return new Promise((resolve, reject) => {
       if (this.#broken !== null) return reject(this.#broken);
       if (this.#closing !== null) return reject(new CfsError("BAD_HANDLE", "the group log is closed"));
+      this.recall();
       this.#waiting.push({ updates, signal, resolve, reject, fileId: 0, payloads: [], lastIndex: notYet });
       signal?.addEventListener("abort", this.#spaceChanged);
       this.#pump();
@@ -365,6 +359,7 @@ export class FileGroupLog implements GroupLog {
   }
 
   async readPayload(group: GroupId, index: number, term = 0): Promise<Uint8Array> {
+    this.recall();
     for (;;) {
       const place = this.groups.get(group)?.payloads.get(index) ?? null;
       if (place === null || !isOfTerm(place.term, term)) throw payloadNotHere(group, index);
@@ -382,26 +377,24 @@ export class FileGroupLog implements GroupLog {
     if (now === null || now.fileId === fileId || this.#closing !== null) throw reason;
   }
 
-  /** File by file, neighbours with one read. */
-  async readPayloads(group: GroupId, indexes: readonly number[], terms: readonly number[] = []): Promise<Uint8Array[]> {
-    const places = this.groups.get(group)?.payloads;
-    const byFile = new Map<number, { at: number; offsetBytes: number; payloadBytes: number }[]>();
-    for (const [at, index] of indexes.entries()) {
-      const row = places?.rowOf(index) ?? -1;
-      if (places === undefined || row === -1 || !isOfTerm(places.termAt(row), terms[at])) throw payloadNotHere(group, index);
-      const wanted = { at, offsetBytes: places.offsetAt(row), payloadBytes: places.sizeAt(row) };
-      const list = byFile.get(places.fileIdAt(row));
-      if (list === undefined) byFile.set(places.fileIdAt(row), [wanted]);
-      else list.push(wanted);
-    }
-    const found: Uint8Array[] = [];
-    const reads = [...byFile].map(async ([fileId, wanted]) => {
-      wanted.sort((a, b) => a.offsetBytes - b.offsetBytes);
-      const read = await this.#journal.readPayloads(fileId, wanted);
-      for (const [at, bytes] of read.entries()) found[(wanted[at] as { at: number }).at] = bytes;
+  readPayloads(group: GroupId, indexes: readonly number[], terms: readonly number[] = []): Promise<Uint8Array[]> {
+    this.recall();
+    return readPayloads(this.#journal, group, this.groups.get(group)?.payloads, indexes, terms);
+  }
+
+  lend(appends: NativeAppends, groups: readonly LentGroup[], onEnded: LoanListener): boolean {
+    const isIdle = this.#flight.length + this.#waiting.length + this.#durableWaiters.length === 0 && this.#relocate === null;
+    if (!isIdle || this.#broken !== null || this.#closing !== null) return false;
+    return this.#journal.lend({
+      reserveBytes: reserveBytes(this.#fileBytes),
+      begin: (end) => appends.begin(end, groups, () => this.recall()),
+      end: (target) => appends.end(target),
+      onEnded: (records, news) => onEnded(adoptRecords(records, this.groups, this.#payloads), news),
     });
-    await Promise.all(reads);
-    return found;
+  }
+
+  recall(): void {
+    this.#journal.recall();
   }
 
   #makeReclaimer(): Reclaimer {

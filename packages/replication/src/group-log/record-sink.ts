@@ -9,6 +9,7 @@
  * does no harm.
  */
 import { assert, ByteWriter } from "@cfs/core";
+import type { CfsError } from "@cfs/core";
 import type { GroupEntries } from "../group-entries.ts";
 import type { GroupUpdate, Payload } from "../group-log.ts";
 import { recordOverheadBytes, writeEntry, writeHardState, writePayloadHead, writeRemoved, writeSnapshot } from "../group-record-format.ts";
@@ -22,6 +23,16 @@ export interface Written {
   fileId: number;
   /** Of each payload: group, index, term, fileId, offsetBytes, sizeBytes. */
   readonly payloads: number[];
+}
+
+/** One append, from the call until it is durable. */
+export interface Append extends Written {
+  readonly updates: readonly GroupUpdate[];
+  readonly signal: AbortSignal | null;
+  readonly resolve: () => void;
+  readonly reject: (reason: CfsError) => void;
+  /** Index of its last record in the journal; beyond all while not every record is there. */
+  lastIndex: number;
 }
 
 interface HeldRecord {

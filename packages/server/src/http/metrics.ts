@@ -162,6 +162,11 @@ export class Metrics {
     this.#set.gauge("cfs_journal_pending_bytes", "Bytes of the journal that are not durable yet", () => journal().pendingBytes);
     this.#set.gauge("cfs_journal_size_bytes", "Size of the journal files in one copy", () => journal().totalBytes);
     this.#set.counter("cfs_journal_entries_total", "Entries appended to the journal", () => journal().appendCount);
+    this.#set.counter(
+      "cfs_journal_native_entries_total",
+      "Entries that a follower has appended in native code",
+      () => journal().nativeCount,
+    );
     this.#set.counter("cfs_journal_written_bytes_total", "Bytes written to the journal in one copy", () => journal().frameBytes);
     this.#set.counter(
       "cfs_journal_repaired_records_total",

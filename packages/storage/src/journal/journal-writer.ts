@@ -8,13 +8,16 @@
  */
 import { assert, CfsError, currentSpan, endWith } from "@cfs/core";
 
-import type { Span } from "@cfs/core";
 import type { DriveState, JournalDrive } from "./journal-drives.ts";
 import type { FileCopy, LogFile } from "./journal-file.ts";
 import { JournalFiles } from "./journal-files.ts";
 import { blockBytes, countFilled, encodeRecord, headBytesMax, recordSpanBytes, roundUp, sealFrame } from "./journal-format.ts";
+import { beginFrame } from "./journal-frame.ts";
+import type { Frame } from "./journal-frame.ts";
+import { JournalLoans } from "./journal-loan.ts";
+import type { EndedLoan, JournalBorrower } from "./journal-loan.ts";
 import type { JournalListener, JournalParts, JournalSettings } from "./journal-options.ts";
-import type { JournalTail, TailChunk } from "./journal-tail.ts";
+import type { JournalTail } from "./journal-tail.ts";
 
 /** Where a record lies. */
 export interface RecordPlace {
@@ -23,24 +26,10 @@ export interface RecordPlace {
   readonly recordOffsetBytes: number;
 }
 
-interface Frame {
-  readonly file: LogFile;
-  readonly chunk: TailChunk;
-  /** Place in the chunk and in the file. */
-  readonly chunkBegin: number;
-  readonly offsetBytes: number;
-  sizeBytes: number;
-  lastIndex: number;
-  submittedMs: number;
-  /** Copies that are still being written; null before the frame is submitted. */
-  outstanding: Set<FileCopy> | null;
-  doneCount: number;
-  /** Of the sampled calls that wait for it. */
-  spans: Set<Span> | null;
-}
-
 export interface WriterCounts {
   appendCount: number;
+  /** The records among them that native code has acknowledged. */
+  nativeCount: number;
   frameCount: number;
   frameBytes: number;
   stallCount: number;
@@ -54,7 +43,7 @@ function isFull({ code }: CfsError): boolean {
 }
 
 export class JournalWriter {
-  readonly counts: WriterCounts = { appendCount: 0, frameCount: 0, frameBytes: 0, stallCount: 0 };
+  readonly counts: WriterCounts = { appendCount: 0, nativeCount: 0, frameCount: 0, frameBytes: 0, stallCount: 0 };
   readonly files: JournalFiles;
   /** Goes into every record; 0 where the owner of the log keeps it. */
   beginIndex = 0;
@@ -62,6 +51,7 @@ export class JournalWriter {
   readonly #settings: JournalSettings;
   readonly #listener: JournalListener;
   readonly #tail: JournalTail;
+  readonly #loans: JournalLoans;
   readonly #flush: () => void;
   #current: LogFile | null = null;
   #mustRoll = false;
@@ -85,6 +75,7 @@ export class JournalWriter {
     this.#settings = settings;
     this.#listener = listener;
     this.#tail = tail;
+    this.#loans = new JournalLoans(tail, parts.crc32c, () => this.recall());
     this.#flush = () => this.#turnEnded();
     this.files = new JournalFiles(parts, settings, {
       onReady: (file) => this.#fileReady(file),
@@ -144,6 +135,7 @@ export class JournalWriter {
   append(head: Uint8Array, payload: readonly Uint8Array[]): RecordPlace {
     if (this.#broken !== null) throw this.#broken;
     assert(!this.#isClosing, "nothing is appended after close");
+    this.recall();
     let payloadBytes = 0;
     for (const view of payload) payloadBytes += view.length;
     const span = recordSpanBytes(head.length, payloadBytes);
@@ -171,6 +163,48 @@ export class JournalWriter {
     return { index, fileId: file.fileId, recordOffsetBytes };
   }
 
+  /** False: the journal has work, or is short of something. */
+  lend(borrower: JournalBorrower): boolean {
+    const { current, files } = this;
+    if (this.#pendingBytes > 0 || this.#mustRoll || this.#isClosing || !this.hasRoom || this.lacksSpace) return false;
+    if (files.isBusy(current) || current.copies.length < Math.max(1, files.requiredCopies)) return false;
+    return this.#loans.begin(borrower, current, this);
+  }
+
+  recall(): void {
+    const loan = this.#loans.end();
+    if (loan === null) return;
+    const { news, records } = loan;
+    this.counts.appendCount += news.lastIndex - this.#lastIndex;
+    this.counts.nativeCount += records.length;
+    this.counts.frameCount += news.writeMs.length;
+    this.counts.frameBytes += news.durableBytes;
+    this.#durableIndex += records.length;
+    this.#lastIndex = news.lastIndex;
+    for (const milliseconds of news.writeMs) this.#listener.onSynced?.(milliseconds);
+    if (news.flight.length > 0) this.#adoptFlight(loan);
+    assert(this.#pendingBytes > 0 || this.#durableIndex === this.#lastIndex, "each lent record is durable or in flight");
+    loan.borrower.onEnded(records, news);
+  }
+
+  /** A write that has failed is made again here, so its error takes the usual way. */
+  #adoptFlight({ file, chunk, copies, news }: EndedLoan): void {
+    const frame = beginFrame(file, chunk);
+    frame.sizeBytes = news.writtenBytes - news.durableBytes;
+    frame.lastIndex = news.lastIndex;
+    chunk.usedBytes += frame.sizeBytes;
+    file.endBytes += frame.sizeBytes;
+    this.#pendingBytes += frame.sizeBytes;
+    const views = this.#launch(frame);
+    for (const copy of file.copies) {
+      const writing = news.flight[copies.indexOf(copy)];
+      assert(writing !== undefined, "a lent file gets no new copy");
+      const rewrite = (): Promise<void> => this.#parts.io.write(copy.file, views, frame.offsetBytes);
+      const written = writing.then((isWritten) => (isWritten ? undefined : rewrite()));
+      this.#follow(written, frame, copy, views, null);
+    }
+  }
+
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
@@ -193,21 +227,8 @@ export class JournalWriter {
     if (this.#mustRoll || this.current.endBytes + span > this.current.header.sizeBytes) this.#roll();
     const file = this.current;
     const chunk = this.#tail.room(file.fileId, file.endBytes, span);
-    chunk.pinCount++;
-    const frame: Frame = {
-      file,
-      chunk,
-      chunkBegin: chunk.usedBytes,
-      offsetBytes: file.endBytes,
-      sizeBytes: 0,
-      lastIndex: 0,
-      submittedMs: 0,
-      outstanding: null,
-      doneCount: 0,
-      spans: null,
-    };
-    this.#frame = frame;
-    return frame;
+    this.#frame = beginFrame(file, chunk);
+    return this.#frame;
   }
 
   /** No record is added any more: the frame is filled up to a whole block. */
@@ -234,15 +255,16 @@ export class JournalWriter {
       if (frame === undefined || this.files.isBusy(frame.file)) return;
       if (frame.file.copies.length < Math.max(1, this.files.requiredCopies)) return this.files.ensure(frame.file);
       this.#queue.shift();
-      this.#submit(frame);
+      const views = this.#launch(frame);
+      for (const copy of [...frame.file.copies]) this.#write(frame, copy, views);
     }
   }
 
-  #submit(frame: Frame): void {
+  /** Counts the frame as in flight to all copies, and returns its bytes. */
+  #launch(frame: Frame): readonly Uint8Array[] {
     const { chunk, file } = frame;
     const view = new Uint8Array(chunk.taken.buffer, chunk.taken.byteOffset + frame.chunkBegin, frame.sizeBytes);
-    const views = [view];
-    const copies = [...file.copies];
+    const { copies } = file;
     frame.outstanding = new Set(copies);
     frame.submittedMs = this.#parts.clock.monotonicMs();
     chunk.writeCount += copies.length;
@@ -250,8 +272,8 @@ export class JournalWriter {
     this.#flight.push(frame);
     this.counts.frameCount++;
     this.counts.frameBytes += frame.sizeBytes;
-    for (const copy of copies) this.#write(frame, copy, views);
     this.#watch();
+    return [view];
   }
 
   /** `again`: what this does once more, for it had no space before. */
@@ -260,6 +282,10 @@ export class JournalWriter {
     if (frame.spans !== null)
       for (const span of frame.spans)
         endWith(span.child("journal write", { drive: copy.state.drive.path, bytes: frame.sizeBytes }), writing);
+    this.#follow(writing, frame, copy, views, again);
+  }
+
+  #follow(writing: Promise<void>, frame: Frame, copy: FileCopy, views: readonly Uint8Array[], again: (() => void) | null): void {
     writing.then(
       () => {
         if (again !== null) this.#fullWrites.delete(again);
@@ -350,6 +376,7 @@ export class JournalWriter {
   }
 
   #driveFailed(drive: JournalDrive, reason: Error, isAsked: boolean): void {
+    this.recall();
     this.#mustRoll = true;
     for (const frame of this.#flight) {
       for (const copy of frame.outstanding ?? []) if (!copy.state.isHealthy) frame.outstanding?.delete(copy);
@@ -401,6 +428,7 @@ export class JournalWriter {
 
   #break(reason: Error): void {
     if (this.#broken !== null) return;
+    this.recall();
     this.#broken = CfsError.from(reason);
     this.#parts.log.error("the journal cannot continue", { reason: reason.message });
     this.#roomWaiters?.reject(this.#broken);
@@ -439,6 +467,7 @@ export class JournalWriter {
 
   /** Waits until what was appended is durable, or the journal is broken; then nothing is appended any more. */
   async close(): Promise<void> {
+    this.recall();
     this.#isClosing = true;
     for (const again of this.#fullWrites) again();
     this.#pump();

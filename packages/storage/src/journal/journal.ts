@@ -17,6 +17,7 @@ import { logName } from "./journal-drives.ts";
 import type { FileCounts, FileParts, LogFile, RecordBytes, WantedRecord } from "./journal-file.ts";
 import { readCopy, readRun, repairCopy, withPages } from "./journal-file.ts";
 import { payloadIn } from "./journal-format.ts";
+import type { JournalBorrower } from "./journal-loan.ts";
 import type { JournalListener, JournalOptions, JournalParts, JournalSettings } from "./journal-options.ts";
 import { settingsOf } from "./journal-options.ts";
 import type { FileChain } from "./journal-recovery.ts";
@@ -58,6 +59,7 @@ export interface JournalStatistics {
   /** Of one copy. */
   readonly totalBytes: number;
   readonly appendCount: number;
+  readonly nativeCount: number;
   readonly frameCount: number;
   readonly frameBytes: number;
   readonly stallCount: number;
@@ -165,6 +167,15 @@ export class Journal {
   /** Sends what was appended now: for callers who have collected what belongs together. */
   flush(): void {
     this.#writer.flush();
+  }
+
+  /** Lets the borrower write at the end, until the next `append` or `recall`. False: not now. */
+  lend(borrower: JournalBorrower): boolean {
+    return this.#writer.lend(borrower);
+  }
+
+  recall(): void {
+    this.#writer.recall();
   }
 
   get space(): JournalSpace {
@@ -333,6 +344,7 @@ export class Journal {
       const had = file.copies.length;
       if (had === 0 || had >= files.wantedCopies || this.#closing !== null || this.#writer.broken !== null) continue;
       file.readerCount++;
+      this.recall();
       files.ensure(file);
       await files.settled(file);
       file.readerCount--;
