@@ -81,3 +81,22 @@ test("a lost session voids its ranges, also one that is on its way", async () =>
   await numbers.refill(0);
   expect(numbers.peek(place("file", rootInode))).toBeGreaterThan(0);
 });
+
+test("a burst of directories in the root waits twice, and each gets a shard of its own", async () => {
+  const { numbers } = opened(1000, { shardCount: 64, isScattered: false });
+  numbers.addSlots(Array.from({ length: 64 }, (_, shard) => fresh(64 + shard)));
+  const shards: number[] = [];
+  let waitCount = 0;
+  while (shards.length < 16) {
+    try {
+      const ino = numbers.peek(place("directory", rootInode));
+      numbers.take(ino);
+      shards.push(shardOf(ino, 64));
+    } catch (reason) {
+      if (!(reason instanceof MustWait)) throw reason;
+      waitCount++;
+      await reason.until();
+    }
+  }
+  expect([waitCount, new Set(shards).size]).toEqual([2, 16]);
+});

@@ -103,8 +103,14 @@ export class InodeNumbers {
 
   #ready(shard: number): ShardNumbers {
     const numbers = this.#of(shard);
-    if (numbers.left === 0) throw new MustWait(() => this.refill(shard));
-    return numbers;
+    if (numbers.left > 0) return numbers;
+    // A program that has caught up with the round makes many directories, and should wait once.
+    const aheadCount = shard !== this.#peekedShard ? 0 : this.#round === null ? 1 : shardsAheadMax;
+    throw new MustWait(() => {
+      const refill = this.refill(shard);
+      this.#askBehind(shard, aheadCount);
+      return refill;
+    });
   }
 
   /** Null when this mount has none in the shard: then the directory goes where its parent is. */
@@ -139,7 +145,11 @@ export class InodeNumbers {
   #advanceRound(shard: number): void {
     const count = (this.#round?.count ?? 0) + 1;
     this.#round = { shard, count };
-    for (let next = shard, ahead = 0; ahead < Math.min(count / 2, shardsAheadMax); ahead++) {
+    this.#askBehind(shard, Math.min(count / 2, shardsAheadMax));
+  }
+
+  #askBehind(shard: number, shardCount: number): void {
+    for (let next = shard, ahead = 0; ahead < shardCount; ahead++) {
       next = shardAfter(next, this.#remote.placement.shardCount);
       if (this.#of(next).left === 0) this.#askAhead(next);
     }
