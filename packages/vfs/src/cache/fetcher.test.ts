@@ -83,7 +83,7 @@ describe("Fetcher", () => {
   });
 
   test.each([
-    ["an rmdir elsewhere does not void", 8, false],
+    ["a dropped record elsewhere does not void", 8, false],
     ["a later change of the file voids", 7, true],
   ])("%s the allocated bytes in an answer", async (_, changed, isAllocatedStale) => {
     const { fetcher, server, state, durability } = world();
@@ -92,7 +92,7 @@ describe("Fetcher", () => {
     state.addInode(file);
     const fetching = fetcher.fetch({ kind: "inode", ino: file.ino, withInline: false });
     state.stampSeq = durability.submit(0, 0);
-    state.removeInode(inode(8, "directory"));
+    state.voidInode(inode(8, "directory").ino, state.stampSeq);
     if (changed === file.ino) state.changeInode(file);
     server.answer(inode(7, "file", { allocatedBytes: 8192 }));
     await fetching;

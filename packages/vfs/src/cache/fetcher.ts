@@ -69,7 +69,7 @@ export class Fetcher {
 
   /** Whether the answer is still true of this inode. */
   mayTake(question: Question, ino: InodeNumber): boolean {
-    return this.#isLeasedSince(question, ino) && this.#state.accepts(question.seq);
+    return this.#isLeasedSince(question, ino) && this.#state.acceptsFor(ino, question.seq);
   }
 
   #isLeasedSince({ epoch, releases }: Question, ino: InodeNumber): boolean {
@@ -170,7 +170,7 @@ export class Fetcher {
 
   /** The cache has all records of the inode that commands on their way have changed. */
   #keepsChanges(ino: InodeNumber): boolean {
-    return this.#leases.isHeld(ino) && this.#state.accepts(this.#durability.durableSeq);
+    return this.#leases.isHeld(ino) && this.#state.acceptsFor(ino, this.#durability.durableSeq);
   }
 
   async #fetchOne(missing: Missing, forChange: boolean): Promise<void> {

@@ -92,7 +92,7 @@ describe("PartialState", () => {
   test("refuses answers from before a directory was removed, or an inode was voided", () => {
     const world = new World();
     world.change(3, (state) => state.removeInode(inode(8, "directory")));
-    expect(world.state.accepts(2)).toBe(false);
+    expect([8, 9].map((ino) => world.state.acceptsFor(ino as InodeNumber, 2))).toEqual([false, true]);
     world.state.voidInode(5 as InodeNumber, 7);
     expect(world.state.accepts(6)).toBe(false);
     expect(world.state.accepts(7)).toBe(true);

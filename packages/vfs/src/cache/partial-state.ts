@@ -136,9 +136,7 @@ export class PartialState implements State {
 
   removeInode(inode: Inode): void {
     this.#inodes.remove(inode.ino, this.stampSeq);
-    if (inode.kind !== "directory") return;
-    this.#names.drop(inode.ino);
-    this.#refuseBefore(this.stampSeq);
+    if (inode.kind === "directory") this.#names.drop(inode.ino);
   }
 
   dirent(parent: InodeNumber, name: Name): Dirent | null {
@@ -162,7 +160,9 @@ export class PartialState implements State {
   setDirent(parent: InodeNumber, name: Name, dirent: Dirent | null): void {
     this.#names.set(parent, name, dirent, this.stampSeq);
     const child = dirent?.kind === "file" ? this.#inodes.peek(dirent.ino) : undefined;
-    if (child !== undefined) [child.parent, child.cookie] = [parent, 0];
+    if (child === undefined) return;
+    child.parent = parent;
+    child.cookie = 0;
   }
 
   xattr(ino: InodeNumber, name: string): Uint8Array | null {
@@ -230,6 +230,15 @@ export class PartialState implements State {
   /** May the answer to what was asked after command `askedSeq` be taken in? */
   accepts(askedSeq: number): boolean {
     return askedSeq >= this.#staleBefore;
+  }
+
+  /**
+   * The same for an answer about one inode. The names of a removed directory are dropped at once,
+   * which concerns no other answer: `rm -r` goes on with the pages that it has asked ahead.
+   */
+  acceptsFor(ino: InodeNumber, askedSeq: number): boolean {
+    const cached = this.#inodes.peek(ino);
+    return this.accepts(askedSeq) && (cached?.inode !== null || cached.seq <= askedSeq);
   }
 
   learnInode(ino: InodeNumber, inode: Inode | null, askedSeq: number): void {
