@@ -14,6 +14,7 @@ import { ClusterWays } from "./cluster-ways.ts";
 import { DirectReads } from "./direct/direct-reads.ts";
 import { DirectWrites } from "./direct/direct-writes.ts";
 import { PackMemory } from "./direct/pack-memory.ts";
+import { ReadCache } from "./direct/read-cache.ts";
 import { keepChanges, replayLeft } from "./kept-files.ts";
 import { OwnCertificate } from "./own-certificate.ts";
 import { PayloadMemory } from "./payload-memory.ts";
@@ -36,6 +37,8 @@ export interface ConnectOptions extends TransportOptions {
   readonly hasDirectWrites?: boolean;
   /** Syncs that arrive in one turn of the event loop share a message. Default false. */
   readonly gathersSyncs?: boolean;
+  /** Memory for the results of small reads. Default: none. */
+  readonly readCacheBytes?: number;
   /** If the process dies, no later client sends its changes: its user repeats the command. */
   readonly isRepeatable?: boolean;
   readonly settings?: CachedVfsSettings;
@@ -128,8 +131,9 @@ export async function connectVfs(
   const writer = new DirectWrites({ remote, memory, packMemory: new PackMemory(), clock, logger, connect: ways.blocks });
   if (options.hasDirectWrites !== false) remote.sender = writer;
   const inherited = tell && { durableSeq: remote.durableSeq, lastSeq: keeping?.kept.lastSeq ?? 0 };
+  const cached = options.readCacheBytes === undefined ? reader : new ReadCache(reader, options.readCacheBytes);
   const vfs = new CachedVfs(
-    { remote, reader, clock, logger, slabs: keeping?.kept, isShared: options.isAlone !== true, ids, handOver, inherited },
+    { remote, reader: cached, clock, logger, slabs: keeping?.kept, isShared: options.isAlone !== true, ids, handOver, inherited },
     options.settings,
   );
   for (const conflict of conflicts) vfs.conflicts.add(conflict);

@@ -158,7 +158,8 @@ export class StoreRegistry {
     const { home, owner } = this.#parts;
     const name = `nfs gateway on port ${this.#config.port} (${this.#config.stateDirectory})`;
     return once(this.#clusters, store, async () => {
-      const connected = owner.adopt(await connectVfs(this.#parts, { server, home, name, gathersSyncs: true }), (opened) => opened.close());
+      const options = { server, home, name, gathersSyncs: true, readCacheBytes: 32 << 20 };
+      const connected = owner.adopt(await connectVfs(this.#parts, options), (opened) => opened.close());
       this.#syncAtStop(connected.vfs);
       return connected;
     });
