@@ -7,7 +7,7 @@ import { describedCommands, flattened, nameOf } from "./package/commands.ts";
 
 const root = join(import.meta.dirname, "..");
 const textOf = (path: string): string => readFileSync(join(root, path), "utf8");
-const program = commandTree();
+const program = await commandTree();
 
 /** The words behind each `cfs` in code, up to the end of its shell command. */
 function callsIn(text: string): string[] {

@@ -13,7 +13,8 @@ export interface Described {
   readonly children: readonly Described[];
 }
 
-type Command = ReturnType<typeof commandTree>;
+const program = await commandTree();
+type Command = typeof program;
 
 function describe(command: Command, path: string): Described {
   const help = command.createHelp();
@@ -39,7 +40,7 @@ function describe(command: Command, path: string): Described {
 }
 
 export function describedCommands(): Described {
-  return describe(commandTree(), "cfs");
+  return describe(program, "cfs");
 }
 
 /** A command and all below it. */

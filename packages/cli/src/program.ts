@@ -7,34 +7,6 @@
  */
 import { oneOf, ownVersion, shownText } from "@cfs/core";
 import { Command, type CommanderError, Help } from "commander";
-import { adminCommand } from "./commands/admin.ts";
-import { benchCommand } from "./commands/bench.ts";
-import { cloneCommand } from "./commands/clone.ts";
-import { conduitCommand } from "./commands/conduit.ts";
-import { doctorCommand } from "./commands/doctor.ts";
-import { duCommand } from "./commands/du.ts";
-import { fsckCommand } from "./commands/fsck.ts";
-import { gatewayCommand } from "./commands/gateway.ts";
-import { infoCommand } from "./commands/info.ts";
-import { mountHelperCommand } from "./commands/mount-helper.ts";
-import { mountCommand } from "./commands/mount.ts";
-import { policyCommand } from "./commands/policy.ts";
-import { poolCommand } from "./commands/pool.ts";
-import { quotaCommand } from "./commands/quota.ts";
-import { repairCommand } from "./commands/repair.ts";
-import { salvageCommand } from "./commands/salvage.ts";
-import { serverCommand } from "./commands/server.ts";
-import { setupCommand } from "./commands/setup.ts";
-import { statusCommand } from "./commands/status.ts";
-import { syncCommand } from "./commands/sync.ts";
-import { topCommand } from "./commands/top.ts";
-import { trashCommand } from "./commands/trash.ts";
-import { umountCommand } from "./commands/umount.ts";
-import { upgradeCommand } from "./commands/upgrade.ts";
-import { versionCommand } from "./commands/version.ts";
-import { volumeCommand } from "./commands/volume.ts";
-import { warmupCommand } from "./commands/warmup.ts";
-import { watchCommand } from "./commands/watch.ts";
 import { describeFailure, exitCodes, type ExitCode, type Failure } from "./exit.ts";
 import { logLevelFlag } from "./input/log-level-option.ts";
 import { flag, UsageError } from "./input/parse.ts";
@@ -49,38 +21,45 @@ export interface Ended {
   exitCode: ExitCode;
 }
 
-const commands: readonly CommandFactory[] = [
-  setupCommand,
-  doctorCommand,
-  serverCommand,
-  mountCommand,
-  umountCommand,
-  gatewayCommand,
-  conduitCommand,
-  statusCommand,
-  infoCommand,
-  topCommand,
-  duCommand,
-  adminCommand,
-  policyCommand,
-  cloneCommand,
-  syncCommand,
-  volumeCommand,
-  poolCommand,
-  fsckCommand,
-  quotaCommand,
-  trashCommand,
-  watchCommand,
-  warmupCommand,
-  repairCommand,
-  salvageCommand,
-  upgradeCommand,
-  benchCommand,
-  versionCommand,
-  mountHelperCommand,
-];
+/** By name. To load all of them takes longer than many commands run. */
+const commands: Readonly<Record<string, () => Promise<CommandFactory>>> = {
+  setup: async () => (await import("./commands/setup.ts")).setupCommand,
+  doctor: async () => (await import("./commands/doctor.ts")).doctorCommand,
+  server: async () => (await import("./commands/server.ts")).serverCommand,
+  mount: async () => (await import("./commands/mount.ts")).mountCommand,
+  umount: async () => (await import("./commands/umount.ts")).umountCommand,
+  gateway: async () => (await import("./commands/gateway.ts")).gatewayCommand,
+  conduit: async () => (await import("./commands/conduit.ts")).conduitCommand,
+  status: async () => (await import("./commands/status.ts")).statusCommand,
+  info: async () => (await import("./commands/info.ts")).infoCommand,
+  top: async () => (await import("./commands/top.ts")).topCommand,
+  du: async () => (await import("./commands/du.ts")).duCommand,
+  admin: async () => (await import("./commands/admin.ts")).adminCommand,
+  policy: async () => (await import("./commands/policy.ts")).policyCommand,
+  clone: async () => (await import("./commands/clone.ts")).cloneCommand,
+  sync: async () => (await import("./commands/sync.ts")).syncCommand,
+  volume: async () => (await import("./commands/volume.ts")).volumeCommand,
+  pool: async () => (await import("./commands/pool.ts")).poolCommand,
+  fsck: async () => (await import("./commands/fsck.ts")).fsckCommand,
+  quota: async () => (await import("./commands/quota.ts")).quotaCommand,
+  trash: async () => (await import("./commands/trash.ts")).trashCommand,
+  watch: async () => (await import("./commands/watch.ts")).watchCommand,
+  warmup: async () => (await import("./commands/warmup.ts")).warmupCommand,
+  repair: async () => (await import("./commands/repair.ts")).repairCommand,
+  salvage: async () => (await import("./commands/salvage.ts")).salvageCommand,
+  upgrade: async () => (await import("./commands/upgrade.ts")).upgradeCommand,
+  bench: async () => (await import("./commands/bench.ts")).benchCommand,
+  version: async () => (await import("./commands/version.ts")).versionCommand,
+  "mount-helper": async () => (await import("./commands/mount-helper.ts")).mountHelperCommand,
+};
 
-function buildProgram(ui: Ui, ended: Ended): Command {
+/** If `word` names a command, the others are only names, which no alias may take. */
+function loadCommands(word: string): Promise<CommandFactory[]> {
+  const isKnown = Object.hasOwn(commands, word);
+  return Promise.all(Object.entries(commands).map(async ([name, load]) => (isKnown && name !== word ? () => new Command(name) : load())));
+}
+
+async function buildProgram(ui: Ui, ended: Ended, word = ""): Promise<Command> {
   const program = new Command("cfs")
     .description("A POSIX file system from drives and machines.")
     .usage("COMMAND [options]")
@@ -91,13 +70,13 @@ function buildProgram(ui: Ui, ended: Ended): Command {
       "after",
       "\nEvery command takes --help (with examples) and --json (one JSON value on stdout).\nExit codes: 0 ok, 1 failed, 2 wrong usage, 3 something is not healthy, 130 interrupted.",
     );
-  for (const make of commands) program.addCommand(make(ui, ended));
+  for (const make of await loadCommands(word)) program.addCommand(make(ui, ended));
   settle(program, ui, program.name());
   return program;
 }
 
 /** All commands with their flags and texts, for manual pages and completions. None of them runs. */
-export function commandTree(): Command {
+export function commandTree(): Promise<Command> {
   const terminal = { write: (): void => undefined, isTerminal: false, columns: 80 };
   const ui = new Ui({ stdout: terminal, stderr: terminal, env: {}, signal: AbortSignal.abort(), nowMs: () => 0 });
   return buildProgram(ui, { exitCode: exitCodes.ok });
@@ -182,7 +161,7 @@ export async function runCli(args: readonly string[], parts: UiParts): Promise<E
   ui.isJson = asksForJson(args);
   const ended: Ended = { exitCode: exitCodes.ok };
   try {
-    const program = buildProgram(ui, ended);
+    const program = await buildProgram(ui, ended, args[0]);
     mustKnow(program, args);
     if (args.length === 0) program.outputHelp();
     else await program.parseAsync([...args], { from: "user" });

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { commandTree, runCli } from "./program.ts";
 import { everyCommand, memoryUi } from "./testing.ts";
 
-const all = everyCommand(commandTree());
+const all = everyCommand(await commandTree());
 const groups = all.filter(({ command }) => command.commands.length > 0 && command.registeredArguments.length === 0);
 
 function meaningOf(group: Command, word: string): string | undefined {

@@ -35,7 +35,7 @@ const types: Readonly<Record<string, Type>> = {
   number: { rows: [["7", " 7\r"]], unclear: "" },
 };
 
-const options = everyCommand(commandTree()).flatMap(({ path, command }) =>
+const options = everyCommand(await commandTree()).flatMap(({ path, command }) =>
   command.options.map((option) => ({
     name: `${path} ${option.long}`,
     help: option.description,
