@@ -1,5 +1,6 @@
 /** `cfs sync` with a real mount and S3 gateway; rsync is the judge. Needs root and /dev/fuse. */
 import { execFile } from "node:child_process";
+import { statSync } from "node:fs";
 import { promisify } from "node:util";
 import { freePort, programArguments } from "@cfs/testkit";
 import { expect, test } from "vitest";
@@ -56,3 +57,49 @@ test.skipIf(whySkipped("cfs sync") !== null)(
     await expect(sync("tree", "back", "--check", "--dry-run")).rejects.toMatchObject({ code: 3 });
   },
 );
+
+test.skipIf(whySkipped("cfs sync") !== null)("the mount lists an unchanged target, and hides no change of it", async () => {
+  await using site = new S3Site();
+  await site.cluster();
+  const http = `127.0.0.1:${await freePort()}`;
+  const copy = `${await site.mount("--http", http, "--allow-other")}/a copy`;
+  const options = { cwd: site.base, env: { ...process.env, HOME: site.base, copy } };
+  const command = [process.execPath, ...programArguments(["sync", "--json", "--delete", "-v", "tree", copy])];
+  const sh = async (script: string) => (await promisify(execFile)("bash", ["-ec", script, "sh", ...command], options)).stdout;
+  const changes = async (script = '"$@"') =>
+    (JSON.parse(await sh(script)) as { changes: { path: string }[] }).changes.map(({ path }) => path).toSorted();
+  const listxattrCount = async () =>
+    Number(/operation="listxattr"} (\d+)$/im.exec(await (await fetch(`http://${http}/metrics`)).text())?.[1]);
+  await sh(`${makeTree}; mkdir -p $'\\xff'/{1..40}; touch $'\\xff'/{1..40}/{1..110}`);
+  await changes();
+  const before = await listxattrCount();
+  expect(await changes()).toEqual([]);
+  expect((await listxattrCount()) - before).toBeLessThan(30);
+
+  await sh(`cd "$copy/many"; chmod 600 3; chown 5 4; chgrp 5 5; touch 6; setfattr -n user.new -v 1 7; setfacl -m u:9:r 8; rm 9; : >extra
+    echo more >>20; touch -r "$OLDPWD/tree/many/20" 20; cd ..; ln -sfn /usr out; setfattr -n user.a -v 1 holes; chmod 700 empty`);
+  const inMany = ["", 20, 3, 4, 5, 6, 7, 8, 9, "extra"].map((name) => `many/${name}`);
+  expect(await changes()).toEqual(["./", "empty/", "holes", ...inMany, "out"]);
+  expect(await sh('rsync -aHAXcin --modify-window=-1 --delete tree/ "$copy"')).toBe("");
+  await sh("ln tree/many/3 tree/many/twin");
+  await changes();
+  expect(await changes()).toEqual([]);
+  const covered = `unshare --mount sh -ec 'mount -t tmpfs none "$copy/empty"; : >"$copy/empty/x"; "$@"' sh "$@"`;
+  expect(await changes(covered)).toEqual(["empty/", "empty/x"]);
+
+  // Another user learns nothing of a directory that the kernel would not let them read.
+  await sh('chmod 755 . "$copy/.."; chmod 711 "$copy/many"');
+  const request = { method: "listTrees", args: { path: "a copy", inode: statSync(copy).ino } };
+  const listedTo = async (uid: number, names: string): Promise<string> => {
+    const script = `const { callMount } = await import("@cfs/mount/calls");
+      const mount = (await import("@cfs/core")).placeOf(process.env.copy).mount;
+      (await import("@cfs/native")).descriptorCalls();
+      process.setuid(${uid});
+      const request = ${JSON.stringify({ ...request, args: { ...request.args, names } })};
+      console.log(JSON.stringify(await callMount(mount, request, new AbortController()).catch(({ code }) => code)));`;
+    return (await promisify(execFile)(process.execPath, ["--conditions=cfs-source", "-e", script], { env: options.env })).stdout;
+  };
+  expect(await listedTo(0, "a/many")).toContain("twin");
+  for (const names of ["", "many/a", "a/many"]) expect((await listedTo(1234, names)).match(/large|twin/g)).toEqual(["large"]);
+  expect(await listedTo(1234, "..")).toContain("INVALID");
+});

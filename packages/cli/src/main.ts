@@ -45,7 +45,7 @@ for (const signal of ["SIGINT", "SIGTERM"] as const) {
 /** Null when the checkout is not set up, which has been reported then. */
 async function loadProgram(): Promise<typeof runCli | null> {
   try {
-    const [program, { guardExit }] = await Promise.all([import("./program.ts"), import("@cfs/mount")]);
+    const [program, { guardExit }] = await Promise.all([import("./program.ts"), import("@cfs/native")]);
     guardExit();
     return program.runCli;
   } catch (reason) {

@@ -103,3 +103,4 @@ export type { PolicyName } from "./setting-table.ts";
 export { parseSettings, patchedSettings, policyNames, settingNamed, settingsOf, settingsUnder, settingText } from "./settings.ts";
 export { withLiteralBackslashes } from "./settings.ts";
 export type { Settings, SettingsPatch } from "./settings.ts";
+export type { TreeListing, TreeRow } from "./tree-listing.ts";

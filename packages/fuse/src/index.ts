@@ -12,3 +12,4 @@ export { deviceOfMount, setReadAhead } from "./readahead.ts";
 export { notifyThreadsMax } from "./invalidate.ts";
 export { forgetInheritedCaches } from "./inherited-caches.ts";
 export { KeptRequests } from "./kept-requests.ts";
+export { typeBitsByKind } from "./protocol.ts";

@@ -10,9 +10,7 @@
  * which nobody else may enter, named by a hash of the mount point. Those of mounts that are gone
  * are removed by the next mount.
  */
-import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
-import { rm } from "node:fs/promises";
+import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import type { Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
@@ -24,6 +22,8 @@ import { isNobodyThere, listenOn } from "@cfs/rpc";
 import { takeOrder } from "./control-orders.ts";
 import type { Order } from "./control-orders.ts";
 import type { MountFlag } from "./mount-flags.ts";
+import { ownerOf, runDirectoriesOf, runDirectory, socketName } from "./socket-paths.ts";
+import type { Phase } from "./socket-paths.ts";
 import { noHistory } from "./supervision.ts";
 import type { WorkerHistory } from "./supervision.ts";
 
@@ -74,58 +74,6 @@ export type MountAnswer =
 
 /** Read once, because an upgrade replaces its file. */
 let version: string | undefined;
-const ownUid = process.getuid?.() ?? 0;
-
-function runDirectory(): string {
-  const base = ownUid === 0 ? "/run" : (process.env["XDG_RUNTIME_DIR"] ?? `/tmp/cfs-${ownUid}`);
-  return `${base}/cfs`;
-}
-
-/** Where the mounts of a user may have their sockets. */
-function runDirectoriesOf(uid: number): string[] {
-  if (uid === 0) return ["/run/cfs"];
-  const usual = [`/run/user/${uid}/cfs`, `/tmp/cfs-${uid}/cfs`];
-  return uid === ownUid ? [...new Set([runDirectory(), ...usual])] : usual;
-}
-
-/**
- * Who listens: the process that mounts until its worker serves, then the worker. So a mount is
- * never without one that answers for it. A supervisor only accepts, which shows that it lives.
- */
-type Phase = "starting" | "serving" | "supervised";
-
-function socketName(mountpoint: string, phase: Phase): string {
-  const name = createHash("sha256").update(mountpoint).digest("hex").slice(0, 24);
-  return name + { starting: ".start.sock", serving: ".sock", supervised: ".held.sock" }[phase];
-}
-
-export function supervisorSocket(mountpoint: string): string {
-  return `${runDirectory()}/${socketName(mountpoint, "supervised")}`;
-}
-
-/** All users may enter it, so it is not root's run directory. */
-const rootCallDirectory = "/run/cfs-calls";
-
-function callSocketName(mountpoint: string): string {
-  return socketName(mountpoint, "serving").replace(/sock$/, "calls");
-}
-
-/** Where a mount may take the calls of users (calls/mount-call.ts). */
-export function callSocketsOf(mount: Pick<MountEntry, "mountpoint" | "options">): string[] {
-  const uid = ownerOf(mount);
-  return (uid === 0 ? [rootCallDirectory] : runDirectoriesOf(uid)).map((directory) => `${directory}/${callSocketName(mount.mountpoint)}`);
-}
-
-/** Where this process takes them. It removes the sockets of mounts that were killed. */
-export async function ownCallSocket(mountpoint: string): Promise<string> {
-  const directory = ownUid === 0 ? rootCallDirectory : runDirectory();
-  for (const name of existsSync(directory) ? readdirSync(directory) : []) {
-    // A mount has its status socket first. That of a dead one is gone by now.
-    const isDead = name.endsWith(".calls") && !existsSync(`${runDirectory()}/${name.replace(/calls$/, "sock")}`);
-    if (isDead) await rm(`${directory}/${name}`, { force: true });
-  }
-  return `${directory}/${callSocketName(mountpoint)}`;
-}
 
 /**
  * Sockets of mounts that are gone; one that answers is left alone, because its mount may be in
@@ -218,11 +166,6 @@ const askTimeoutMs = 1_000;
 const restartMs = 3_000;
 /** People and scripts that ask at once; others are turned away and ask again. */
 const askersMax = 256;
-
-/** The user who mounted, as the kernel has it in the options of a FUSE mount. */
-export function ownerOf({ options }: Pick<MountEntry, "options">): number {
-  return Number(/(?:^|,)user_id=(\d+)/.exec(options)?.[1] ?? 0);
-}
 
 /** Asks the process of a mount. */
 export async function queryMount(mount: Pick<MountEntry, "mountpoint" | "options">): Promise<MountAnswer> {

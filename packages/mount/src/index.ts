@@ -1,8 +1,5 @@
 /** A mount: session with the server, vfs and FUSE; the composition root of `cfs mount`. */
-export { guardExit } from "@cfs/native";
 export { handOverVersion } from "@cfs/vfs";
-export { callMount } from "./calls/call-mount.ts";
-export { encodeNewFiles } from "./calls/new-files-format.ts";
 export { queryMount } from "./control-socket.ts";
 export { isOwnFlag, mountFlags } from "./mount-flags.ts";
 export { cacheModes, mountCfs, unmountCfs } from "./mount.ts";

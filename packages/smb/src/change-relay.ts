@@ -9,7 +9,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { FeedPage, WatchEvent } from "@cfs/client";
 import { BackOff, CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
-import { callMount } from "@cfs/mount";
+import { callMount } from "@cfs/mount/calls";
 import { listenOn } from "@cfs/rpc";
 import { encodeChange } from "./change-format.ts";
 import { connectionsMax } from "./samba-config.ts";

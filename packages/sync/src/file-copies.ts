@@ -5,7 +5,7 @@
  * names may belong to an older backup.
  */
 import { CfsError } from "@cfs/core";
-import { isFile } from "./folder.ts";
+import { isDirectory, isFile } from "./folder.ts";
 import type { Entry, Folder, Piece, WholeFile } from "./folder.ts";
 import { digestOf } from "./pieces.ts";
 import type { Run } from "./run.ts";
@@ -47,6 +47,15 @@ export class FileCopies {
       this.#run.advance(entry.sizeBytes);
     }
     return entries.filter((entry) => !added.has(entry));
+  }
+
+  /** True if `copy` would have nothing to do. Then the entry is counted. */
+  skips({ target }: Pair, from: Entry, there: Entry): boolean {
+    if (this.#run.options.checks || isDirectory(from) || from.linkId !== "" || there.linkId !== "") return false;
+    if (target?.difference(from, there) !== "none") return false;
+    this.#run.result.unchangedCount++;
+    this.#run.advance(from.sizeBytes);
+    return true;
   }
 
   /** The names of one file take their turns. */

@@ -30,6 +30,8 @@ export interface Entry {
   readonly isBare: boolean;
 }
 
+export const noXattrs: Entry["xattrs"] = new Map();
+
 /** Pieces come in order, and what lies between them is zeros. */
 export interface Piece {
   readonly offsetBytes: number;

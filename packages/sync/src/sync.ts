@@ -115,7 +115,8 @@ class TreeWalk {
       else if (takesWhole && there === null && isPlain(from)) {
         batch.push(from);
         if ((sizeBytes += from.sizeBytes) >= batchBytes) await send();
-      } else await fork(source.path + from.name, () => this.#entry(pair, from, there));
+      } else if (there === null || !this.#files.skips(pair, from, there))
+        await fork(source.path + from.name, () => this.#entry(pair, from, there));
     }
     if (batch.length > 0) await send();
   }
@@ -151,6 +152,7 @@ class TreeWalk {
 
   /** False if something stays: what is excluded, and the directories above it. */
   async #remove(folder: Folder, names: readonly string[]): Promise<boolean> {
+    if (names.length === 0) return true;
     let removedCount = 0;
     const remove = async (there: Entry): Promise<void> => {
       if (isDirectory(there)) {

@@ -84,6 +84,7 @@ export class CachedVfs implements GuardedVfs {
   readonly load: LoadMeter;
   readonly permits: ReadPermits;
   readonly quotas: QuotaGate;
+  readonly listing: DirectoryListing;
   readonly sorted: SortedListing;
   readonly swaps: NameSwaps;
   readonly #remote: Remote;
@@ -100,7 +101,6 @@ export class CachedVfs implements GuardedVfs {
   readonly #open: OpenFiles;
   readonly #content: FileContent;
   readonly #ranges: FileRanges;
-  readonly #listing: DirectoryListing;
   readonly #entries: Entries;
   readonly #leases: Leases;
   readonly #forgetting: SlotForgettingParts;
@@ -160,7 +160,7 @@ export class CachedVfs implements GuardedVfs {
     );
     this.#ranges = new FileRanges({ remote, state, commands, attempts, space, content, seals, quotas, locks });
     const walk = new WalkAhead({ fetcher, state, leases, clock }, Math.min(options.cache.inodes, options.cache.names) / 8);
-    this.#listing = new DirectoryListing({ state, fetcher, attempts, references, content, entries, walk });
+    this.listing = new DirectoryListing({ state, fetcher, attempts, references, content, entries, walk });
     fetcher.namePrefetch = new DirectoryPrefetch({ fetcher, state, clock, logger }, namePrefetchOptions(options));
     fetcher.inlinePrefetch = new DirectoryPrefetch({ fetcher, state, clock, logger }, inlinePrefetchOptions(options));
     if (parts.inherited !== undefined) durability.inherit(parts.inherited);
@@ -404,7 +404,7 @@ export class CachedVfs implements GuardedVfs {
   }
 
   readDirectory(handle: number, cookie: number, withAttributes: boolean, take: (entry: DirectoryEntry) => boolean): Awaitable<void> {
-    return this.#listing.read(this.#open.directories.get(handle), cookie, withAttributes, take);
+    return this.listing.read(this.#open.directories.get(handle), cookie, withAttributes, take);
   }
 
   releaseDirectory(handle: number): void {

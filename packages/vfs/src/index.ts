@@ -61,7 +61,7 @@ export type { FoundPlace } from "./quotas/quota-remote.ts";
 export { markedTime, markOf } from "./applier/ctime-marks.ts";
 export type { ChangeTerms } from "./commands/command-runner.ts";
 export type { LiveTree } from "./applier/live-tree.ts";
-export { pagesOf } from "./applier/tree-source.ts";
+export { mayCopy, pagesOf } from "./applier/tree-source.ts";
 export type { TreeEntry, TreeSource } from "./applier/tree-source.ts";
 export { HandOver, handOverAreas, handOverBytes, handOverVersion, mustKnowHandOver } from "./hand-over/hand-over.ts";
 export { decodeOwner, dropUnfinishedHandles, encodeOwner, keptHolders, keptOpenInodes, loseKeptSession } from "./hand-over/kept-handles.ts";

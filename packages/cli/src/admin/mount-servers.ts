@@ -1,7 +1,7 @@
 /** The servers that the mounts of this machine know. A mount learns all of its cluster. */
 import { listCfsMounts } from "@cfs/core";
 import type { MountEntry } from "@cfs/core";
-import { callMount } from "@cfs/mount";
+import { callMount } from "@cfs/mount/calls";
 import { formatAddress, parseServers } from "../input/parse.ts";
 import type { Address, ServerAddress } from "../input/parse.ts";
 

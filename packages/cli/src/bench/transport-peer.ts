@@ -3,7 +3,7 @@
  * without a payload with a fragment, and any other one with an empty frame.
  */
 import { X509Certificate } from "node:crypto";
-import { guardExit } from "@cfs/mount";
+import { guardExit } from "@cfs/native";
 import { CfsError } from "@cfs/core";
 import { type Connection, RpcServer, type ServerSecurity, TransportChoice } from "@cfs/rpc";
 import { benchParts, cpuSeconds, Fragments, type PeerOrder, type PeerReply } from "./transport-parts.ts";

@@ -2,7 +2,7 @@
 import { basename, dirname, join, resolve } from "node:path";
 import type { ApplyProgress, ApplyResult } from "@cfs/client";
 import { formatBytes } from "@cfs/core";
-import { callMount } from "@cfs/mount";
+import { callMount } from "@cfs/mount/calls";
 import type { Command } from "commander";
 import { serverOption } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";

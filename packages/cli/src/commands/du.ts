@@ -2,7 +2,7 @@
 import { resolve } from "node:path";
 import type { FileSums, IndexUsageReply } from "@cfs/api";
 import { formatBytes, formatCount, shownText } from "@cfs/core";
-import { callMount } from "@cfs/mount";
+import { callMount } from "@cfs/mount/calls";
 import type { Command } from "commander";
 import { withAdmin } from "../admin/admin-client.ts";
 import { askIndex, noteAge, withIndexFlags } from "../catalog/ask-index.ts";

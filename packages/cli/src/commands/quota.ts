@@ -1,7 +1,7 @@
 /** `cfs quota`: a user's own quotas. The mount asks for them, so it needs no rights. */
 import { resolve } from "node:path";
 import type { Quota } from "@cfs/api";
-import { callMount } from "@cfs/mount";
+import { callMount } from "@cfs/mount/calls";
 import type { Command } from "commander";
 import { serverOption } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";

@@ -3,8 +3,9 @@ import { setMaxListeners } from "node:events";
 import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { formatBytes, formatCount, formatDuration, readConfigText } from "@cfs/core";
-import { callMount, encodeNewFiles } from "@cfs/mount";
-import type { Shortcut, Side, SyncOptions, SyncResult } from "@cfs/sync";
+import type { TreeListing } from "@cfs/core";
+import { callMount, encodeNewFiles } from "@cfs/mount/calls";
+import type { Lister, Shortcut, Side, SyncOptions, SyncResult } from "@cfs/sync";
 import type { Command } from "commander";
 import { exitCodes } from "../exit.ts";
 import { pathInMount } from "../input/cluster-path.ts";
@@ -51,14 +52,20 @@ function parsePlace(text: string): string {
 /**
  * Whatever the mount does not take goes through the kernel: it may be older, busy or a bind mount.
  */
-async function shortcutTo(target: string, signal: AbortSignal): Promise<Shortcut | null> {
+async function targetSide(target: string, { signal, nowMs }: Ui): Promise<Side> {
+  const { LocalSide } = await import("@cfs/sync");
   const place = await pathInMount(target).catch(() => null);
-  if (place === null || place.mount.options.split(",").includes("ro")) return null;
+  if (place === null || place.mount.options.split(",").includes("ro")) return new LocalSide(target);
   const top = Buffer.from(place.path).toString("latin1");
-  return ({ path, inode }, files) => {
+  const add: Shortcut = ({ path, inode }, files) => {
     const request = { method: "addFiles", args: { inode }, body: encodeNewFiles(`${top}/${path}`, files) };
     return callMount<boolean[]>(place.mount, request, { signal }).catch(() => []);
   };
+  const list: Lister["list"] = ({ path, inode }, names) => {
+    const request = { method: "listTrees", args: { inode, path: `${top}/${path}`, names: names.join("/") } };
+    return callMount<TreeListing[]>(place.mount, request, { signal }).catch(() => []);
+  };
+  return new LocalSide(target, add, { list, nowMs });
 }
 
 /** rsync counts a bare number in KiB, and all other commands of cfs count it in bytes. */
@@ -94,7 +101,7 @@ async function syncWithProgress(source: string, target: string, flags: SyncFlags
   const isExcluded = parseExclusions(await rulesOf(flags.filters, [source, target], ui));
   const bucket = (url: string): Promise<Side> => bucketSide({ url, endpoint: flags.s3Endpoint });
   using from = isBucket(source) ? await bucket(source) : new LocalSide(source);
-  using to = isBucket(target) ? await bucket(target) : new LocalSide(target, await shortcutTo(target, ui.signal));
+  using to = isBucket(target) ? await bucket(target) : await targetSide(target, ui);
   using bar = new Progress(ui, { label: "sync", unit: "bytes", total: null });
   const sleep = (delayMs: number): Promise<void> => delay(delayMs, undefined, { signal: ui.signal });
   // Each file that is under way may wait for its turn.

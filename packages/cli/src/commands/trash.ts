@@ -2,7 +2,7 @@
 import { basename, dirname, join, resolve } from "node:path";
 import { countBetween, formatBytes, formatCount, placeOf, shownMoment, shownText } from "@cfs/core";
 import type { MountEntry } from "@cfs/core";
-import { callMount } from "@cfs/mount";
+import { callMount } from "@cfs/mount/calls";
 import type { Restored, TrashItem, TrashListed, TrashProgress, TrashTotals } from "@cfs/mount";
 import { type Command, Option } from "commander";
 import { serverOption } from "../admin/admin-client.ts";

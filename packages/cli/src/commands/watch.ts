@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 import { linesOfPage } from "@cfs/client";
 import type { FeedLine, FeedPage, WatchEvent } from "@cfs/client";
 import { CfsError, jsonText, shownMoment, shownText, withoutCallNames } from "@cfs/core";
-import { callMount } from "@cfs/mount";
+import { callMount } from "@cfs/mount/calls";
 import type { Command } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";

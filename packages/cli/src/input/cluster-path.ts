@@ -7,7 +7,7 @@ import { realpath } from "node:fs/promises";
 import { join, normalize, relative, resolve } from "node:path";
 import { CfsError, listCfsMounts, placeOf } from "@cfs/core";
 import type { MountEntry } from "@cfs/core";
-import { callMount } from "@cfs/mount";
+import { callMount } from "@cfs/mount/calls";
 import { serversOfMount } from "../admin/mount-servers.ts";
 import { formatServers, parsePath, UsageError } from "./parse.ts";
 import type { ServerAddress } from "./parse.ts";

@@ -3,6 +3,7 @@
  *
  * Invariant: it tells its request only to a process of the user who has mounted.
  * While the supervisor of the mount starts another worker, a call waits, as programs do.
+ * What only a failure needs is loaded late, because it takes longer than most calls.
  */
 import { once } from "node:events";
 import { existsSync } from "node:fs";
@@ -12,8 +13,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as delay } from "node:timers/promises";
 import { CfsError } from "@cfs/core";
 import type { MountEntry } from "@cfs/core";
-import { isNobodyThere } from "@cfs/rpc";
-import { callSocketsOf, ownerOf, queryMount } from "../control-socket.ts";
+import { callSocketsOf, ownerOf } from "../socket-paths.ts";
 import { peerOf } from "./call-access.ts";
 import type { CallReply } from "./mount-call.ts";
 
@@ -100,6 +100,7 @@ async function reachWorker(mount: Mount, signal: AbortSignal): Promise<Socket | 
 }
 
 async function isWorkerComing(mount: Mount, lookCount: number): Promise<boolean> {
+  const { queryMount } = await import("../control-socket.ts");
   const answer = await queryMount(mount);
   // A killed worker leaves its socket, and one that ends with its mount removes it.
   if (answer.kind === "hidden") return lookCount < blindLooksMax && callSocketsOf(mount).some((path) => existsSync(path));
@@ -113,6 +114,7 @@ async function connectTo(path: string, mount: Mount): Promise<Socket | null> {
   try {
     await once(socket, "connect");
   } catch (cause) {
+    const { isNobodyThere } = await import("@cfs/rpc");
     if (isNobodyThere(cause)) return null;
     if ((cause as NodeJS.ErrnoException).code !== "EACCES") throw CfsError.from(cause);
     throw new CfsError("ACCESS_DENIED", `the mount at ${mount.mountpoint} takes commands only from user ${ownerOf(mount)}`, {

@@ -81,7 +81,17 @@ export class CallArguments {
 
   /** The names of a path from the root of the mount. */
   path(key: string): Name[] {
-    const names = Buffer.from(this.text(key)).toString("latin1").split("/");
+    return this.#namesOf(key, Buffer.from(this.text(key)).toString("latin1"));
+  }
+
+  /** The same from a text in which each character is one byte. */
+  bytePath(key: string): Name[] {
+    const text = this.text(key);
+    return /[\u0100-\uffff]/.test(text) ? wrong(key, "a text of bytes") : this.#namesOf(key, text);
+  }
+
+  #namesOf(key: string, path: string): Name[] {
+    const names = path.split("/");
     if (names.some((name) => name === "." || name === ".." || name.includes("\0"))) wrong(key, "a path without . and ..");
     if (names.some((name) => name.length > nameBytesMax)) throw new CfsError("NAME_TOO_LONG", `a name has at most ${nameBytesMax} bytes`);
     return names.filter((name) => name !== "") as Name[];

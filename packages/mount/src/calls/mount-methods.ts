@@ -3,7 +3,7 @@ import { clonePath } from "@cfs/client";
 import type { ConnectedVfs } from "@cfs/client";
 import { CfsError, mountAt } from "@cfs/core";
 import type { Logger } from "@cfs/core";
-import { ownCallSocket } from "../control-socket.ts";
+import { ownCallSocket } from "../socket-paths.ts";
 import { tenantDepth, tenantPrefix } from "../tenant-paths.ts";
 import { trashMethods } from "../trash/trash-methods.ts";
 import { pathOf } from "../trash/user-trash.ts";
@@ -11,6 +11,7 @@ import { addFilesMethod } from "./add-files-method.ts";
 import type { CallAccess } from "./call-access.ts";
 import { serveCalls } from "./call-server.ts";
 import type { CallServer } from "./call-server.ts";
+import { listTreesMethod } from "./list-trees-method.ts";
 import type { CallMethods } from "./mount-call.ts";
 import { quotaMethod } from "./quota-method.ts";
 import { usageMethod } from "./usage-method.ts";
@@ -48,9 +49,11 @@ export async function serveMountCalls(
   const allowsOthers = mountAt(mountpoint)?.options.split(",").includes("allow_other") === true;
   const access = { mountpoint, uid, gid, allowsOthers, ownerUid: process.getuid?.() ?? 0, ids: connected.ids };
   const showsStoredIds = uid === null && gid === null;
+  const depth = tenantDepth(connected.remote.top, mount.subdir);
   const methods = {
     ...mountMethods(connected, mount.readOnly, mount.subdir),
-    ...(showsStoredIds && !mount.readOnly && { addFiles: addFilesMethod(connected, tenantDepth(connected.remote.top, mount.subdir)) }),
+    ...(showsStoredIds && !mount.readOnly && { addFiles: addFilesMethod(connected, depth) }),
+    ...(showsStoredIds && { listTrees: listTreesMethod(connected, depth) }),
   };
   try {
     return await serveCalls(await ownCallSocket(mountpoint), access, methods);

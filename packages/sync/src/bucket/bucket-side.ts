@@ -1,9 +1,7 @@
 /** An s3:// URL as the source or the target of a sync. */
 import { UsageError } from "@cfs/core";
-import { S3Store } from "@cfs/object-store";
 import type { S3StoreOptions } from "@cfs/object-store";
 import type { Folder, Side } from "../folder.ts";
-import { BucketFolder } from "./bucket-folder.ts";
 
 const urlBytesMax = 1000;
 
@@ -14,6 +12,8 @@ export async function bucketSide(options: S3StoreOptions): Promise<Side> {
   const names = rest.filter((name) => name !== "" && name !== ".");
   if (!/^\w[\w.-]*$/.test(bucket) || names.includes(".."))
     throw new UsageError(`"${options.url}" names no bucket; expected s3://BUCKET/PREFIX`);
+  // A sync between directories does not wait for this code.
+  const [{ S3Store }, { BucketFolder }] = await Promise.all([import("@cfs/object-store"), import("./bucket-folder.ts")]);
   const store = await S3Store.open({ ...options, url: `s3://${bucket}` });
   const urls = [bucket, ...names].map((_, index, all) => `s3://${all.slice(0, all.length - index).join("/")}`);
   const Prefix = names.map((name) => `${name}/`).join("");

@@ -3,18 +3,20 @@
  * `rsync -a` gives: the copy is theirs, and keeps its group only if they are a member.
  */
 import { constants, lstatSync } from "node:fs";
+import type { BigIntStats } from "node:fs";
 import { lstat, readlink } from "node:fs/promises";
 import { constants as system } from "node:os";
 import type { CfsError } from "@cfs/core";
 import { FileBatch } from "@cfs/native/files";
-import { hasSameMtime, isDirectory, isFile, isSymlink, textOf } from "../folder.ts";
-import type { Entry } from "../folder.ts";
+import { hasSameMtime, isDirectory, isFile, isSymlink, looksSame, noXattrs, textOf } from "../folder.ts";
+import type { Difference, Entry } from "../folder.ts";
 import { errorOf, mustSucceed } from "./system-errors.ts";
 
 export const ownUid: number = process.geteuid?.() ?? 0;
 const ownGroups: readonly number[] = process.getgroups?.() ?? [];
 const xattrBytesMax: number = 64 << 10;
 const [setUid, setGid] = [0o4000, 0o2000];
+const nothing: Uint8Array = new Uint8Array();
 const second = 1_000_000_000n;
 
 function isAcl(name: string): boolean {
@@ -38,16 +40,14 @@ async function xattrOf(directory: string, name: string, key: string): Promise<st
   return into.toString("latin1", 0, lengthBytes);
 }
 
-async function entryOf(directory: string, name: string, listBytes: number, isRemote: boolean): Promise<Entry> {
-  const path = Buffer.from(`${directory}/${name}`, "latin1");
-  // The list of attributes has brought a local inode into memory, so a thread would only cost time.
-  const stats = isRemote ? await lstat(path, { bigint: true }) : lstatSync(path, { bigint: true });
+function pathOf(directory: string, name: string): string | Buffer {
+  const path = `${directory}/${name}`;
+  return /[\x80-\xff]/.test(name) ? Buffer.from(path, "latin1") : path;
+}
+
+/** Without the target of a link, and without extended attributes. */
+function entryOf(name: string, stats: BigIntStats): Entry {
   const type = { mode: Number(stats.mode) };
-  const xattrs = new Map<string, string>();
-  if (listBytes !== 0 && listBytes !== -system.errno.ENOTSUP) {
-    for (const key of (await xattrOf(directory, name, "")).split("\0").toSorted())
-      if (key !== "" && isCopied(key)) xattrs.set(key, await xattrOf(directory, name, key));
-  }
   const nsec = ((stats.mtimeNs % second) + second) % second;
   return {
     name,
@@ -58,20 +58,49 @@ async function entryOf(directory: string, name: string, listBytes: number, isRem
     mtimeNsec: Number(nsec),
     sizeBytes: isFile(type) ? Number(stats.size) : 0,
     rdev: Number(stats.rdev),
-    target: isSymlink(type) ? await readlink(path, "latin1") : "",
-    xattrs,
+    target: "",
+    xattrs: noXattrs,
     linkId: stats.nlink > 1 && !isDirectory(type) ? `${stats.dev}:${stats.ino}` : "",
     version: versionOf(stats),
     isBare: false,
   };
 }
 
+async function wholeEntryOf(directory: string, name: string, hasXattrs: boolean, known?: Entry): Promise<Entry> {
+  const path = pathOf(directory, name);
+  const entry = known ?? entryOf(name, await lstat(path, { bigint: true }));
+  const xattrs = new Map<string, string>();
+  if (hasXattrs) {
+    for (const key of (await xattrOf(directory, name, "")).split("\0").toSorted())
+      if (key !== "" && isCopied(key)) xattrs.set(key, await xattrOf(directory, name, key));
+  }
+  return { ...entry, xattrs, target: isSymlink(entry) ? await readlink(path, "latin1") : "" };
+}
+
+function failureOf(reason: unknown): CfsError | null {
+  return errorOf(reason).code === "NOT_FOUND" ? null : errorOf(reason, "look at it");
+}
+
 export async function describeAll(directory: string, names: readonly string[], isRemote: boolean): Promise<(Entry | CfsError | null)[]> {
-  const [batch, nothing] = [new FileBatch(), new Uint8Array()];
+  const batch = new FileBatch();
   for (const name of names) batch.getXattr(directory, name, "", nothing);
   const listBytes = await batch.run();
-  const failed = (reason: unknown): CfsError | null => (errorOf(reason).code === "NOT_FOUND" ? null : errorOf(reason, "look at it"));
-  return Promise.all(names.map((name, index) => entryOf(directory, name, listBytes[index] ?? 0, isRemote).catch(failed)));
+  const waits: Promise<unknown>[] = [];
+  const entries = names.map((name, index): Entry | CfsError | null => {
+    const hasXattrs = listBytes[index] !== 0 && listBytes[index] !== -system.errno.ENOTSUP;
+    try {
+      // The batch has brought a local inode into memory, so a thread would only cost time.
+      const known = isRemote ? undefined : entryOf(name, lstatSync(pathOf(directory, name), { bigint: true }));
+      if (known !== undefined && !hasXattrs && !isSymlink(known)) return known;
+      const whole = wholeEntryOf(directory, name, hasXattrs, known).catch(failureOf);
+      waits.push(whole.then((entry) => (entries[index] = entry)));
+      return null;
+    } catch (reason) {
+      return failureOf(reason);
+    }
+  });
+  if (waits.length > 0) await Promise.all(waits);
+  return entries;
 }
 
 /**
@@ -79,7 +108,7 @@ export async function describeAll(directory: string, names: readonly string[], i
  */
 export function wantedOf(from: Entry, presentGid: number): Entry {
   const xattrs = from.xattrs.size === 0 ? from.xattrs : new Map([...from.xattrs].filter(([key]) => isCopied(key)));
-  if (ownUid === 0) return { ...from, xattrs };
+  if (ownUid === 0) return xattrs === from.xattrs ? from : { ...from, xattrs };
   const isMember = ownGroups.includes(from.gid);
   const lost = (from.uid === ownUid ? 0 : setUid) | (isMember ? 0 : setGid);
   return { ...from, xattrs, uid: ownUid, gid: isMember ? from.gid : presentGid, mode: from.mode & ~lost };
@@ -90,10 +119,16 @@ function extraXattrs(wanted: Entry, there: Entry): string[] {
   return [...there.xattrs.keys()].filter((key) => !wanted.xattrs.has(key) && key !== "security.selinux");
 }
 
-export function hasAttributesOf(from: Entry, there: Entry): boolean {
+export function differenceOf(from: Entry, there: Entry): Difference {
+  if (!looksSame(from, there)) return "content";
+  return from.isBare || hasAttributesOf(from, there) ? "none" : "attributes";
+}
+
+function hasAttributesOf(from: Entry, there: Entry): boolean {
   const wanted = wantedOf(from, there.gid);
   const isSame = wanted.uid === there.uid && wanted.gid === there.gid && wanted.mode === there.mode && hasSameMtime(wanted, there);
-  return isSame && extraXattrs(wanted, there).length === 0 && [...wanted.xattrs].every(([key, value]) => there.xattrs.get(key) === value);
+  if (!isSame || wanted.xattrs.size + there.xattrs.size === 0) return isSame;
+  return extraXattrs(wanted, there).length === 0 && [...wanted.xattrs].every(([key, value]) => there.xattrs.get(key) === value);
 }
 
 /**

@@ -4,21 +4,26 @@
  * Invariant: each call begins at the open directory and follows no symbolic link. So a user who
  * changes the tree meanwhile cannot lead a sync of root out of it.
  */
-import { constants } from "node:fs";
-import { mkdir, open, readdir, rename, rmdir, unlink } from "node:fs/promises";
+import { closeSync, constants, openSync } from "node:fs";
+import { chmod, mkdir, open, readdir, rename, rmdir, stat, unlink } from "node:fs/promises";
 import type { FileHandle } from "node:fs/promises";
 import { constants as system } from "node:os";
 import { CfsError } from "@cfs/core";
 import { FileBatch } from "@cfs/native/files";
-import { isDirectory, isFile, looksSame, typeOf } from "../folder.ts";
+import { isDirectory, isFile, typeOf } from "../folder.ts";
 import type { Content, Difference, Entry, Folder, Piece, WholeFile } from "../folder.ts";
 import { changedMeanwhile, pieceBytes } from "../pieces.ts";
-import { describeAll, giveAttributes, hasAttributesOf, ownUid, versionOf, wantedOf } from "./attributes.ts";
+import { describeAll, differenceOf, giveAttributes, ownUid, versionOf, wantedOf } from "./attributes.ts";
 import { draftNamesOf, isOldDraft, writeDraft } from "./drafts.ts";
 import { errorOf, mustSucceed } from "./system-errors.ts";
 
+export interface MountedDirectory {
+  readonly path: string;
+  readonly inode: number;
+}
+
 /** Hands new files to the process of a cfs mount. False for each file that it has not made. */
-export type Shortcut = (directory: { readonly path: string; readonly inode: number }, files: readonly WholeFile[]) => Promise<boolean[]>;
+export type Shortcut = (directory: MountedDirectory, files: readonly WholeFile[]) => Promise<boolean[]>;
 
 export interface LocalTop {
   readonly handle: FileHandle;
@@ -31,17 +36,32 @@ export interface LocalTop {
 /** Each level holds a descriptor. */
 const depthMax = 1000;
 
+type OpenDirectory = Pick<FileHandle, "fd" | "close">;
+
+const directoryFlags: number = constants.O_DIRECTORY | constants.O_NOFOLLOW;
+
+/** For a local inode that is in memory: a thread would only cost time. */
+function openAtOnce(path: Buffer): OpenDirectory {
+  const fd = openSync(path, directoryFlags);
+  let isOpen = true;
+  const close = async (): Promise<void> => {
+    if (isOpen) closeSync(fd);
+    isOpen = false;
+  };
+  return { fd, close };
+}
+
 export class LocalFolder implements Folder {
   readonly path: string;
   readonly addWhole?: (files: readonly WholeFile[]) => Promise<boolean[]>;
   readonly #top: LocalTop;
-  readonly #handle: FileHandle;
+  readonly #handle: OpenDirectory;
   readonly #at: string;
   /** The drafts of release 0.2.0 that the listing has shown. */
   #oldDrafts: ReadonlySet<string> = new Set();
   #opened: Promise<void> | undefined;
 
-  constructor(top: LocalTop, handle: FileHandle, path: string) {
+  constructor(top: LocalTop, handle: OpenDirectory, path: string) {
     this.path = path;
     this.#top = top;
     this.#handle = handle;
@@ -64,9 +84,10 @@ export class LocalFolder implements Folder {
     return describeAll(this.#at, names, this.#top.isRemote);
   }
 
-  async enter(name: string): Promise<Folder> {
+  async enter(name: string): Promise<LocalFolder> {
     if (this.path.split("/").length > depthMax) throw new CfsError("NAME_TOO_LONG", `it is more than ${depthMax} directories deep`);
-    return new LocalFolder(this.#top, await open(this.#pathOf(name), constants.O_DIRECTORY | constants.O_NOFOLLOW), `${this.path}${name}/`);
+    const handle = this.#top.isRemote ? await open(this.#pathOf(name), directoryFlags) : openAtOnce(this.#pathOf(name));
+    return new LocalFolder(this.#top, handle, `${this.path}${name}/`);
   }
 
   async *read({ name, sizeBytes, version }: Entry, fromBytes: number): AsyncGenerator<Piece> {
@@ -99,8 +120,7 @@ export class LocalFolder implements Folder {
   }
 
   difference(from: Entry, there: Entry): Difference {
-    if (!looksSame(from, there)) return "content";
-    return from.isBare || hasAttributesOf(from, there) ? "none" : "attributes";
+    return differenceOf(from, there);
   }
 
   async makeDirectory({ name, isBare }: Entry): Promise<void> {
@@ -162,7 +182,7 @@ export class LocalFolder implements Folder {
 
   async #addWhole(shortcut: Shortcut, files: readonly WholeFile[]): Promise<boolean[]> {
     await this.#allowChanges();
-    const { dev, ino, mode, gid } = await this.#handle.stat();
+    const { dev, ino, mode, gid } = await stat(this.#at);
     if (dev !== this.#top.device) return [];
     const newGid = (mode & 0o2000) === 0 ? (process.getegid?.() ?? 0) : gid;
     return shortcut(
@@ -187,8 +207,8 @@ export class LocalFolder implements Folder {
   /** The copy of a read-only directory is read-only too. It gets its mode back at the end. */
   async #allowChanges(): Promise<void> {
     if (ownUid === 0) return;
-    await (this.#opened ??= this.#handle.stat().then(async ({ uid, mode }) => {
-      if (uid === ownUid && (mode & constants.S_IWUSR) === 0) await this.#handle.chmod(mode | constants.S_IWUSR);
+    await (this.#opened ??= stat(this.#at).then(async ({ uid, mode }) => {
+      if (uid === ownUid && (mode & constants.S_IWUSR) === 0) await chmod(this.#at, mode | constants.S_IWUSR);
     }));
   }
 

@@ -1,11 +1,13 @@
 /** A directory of this machine as the source or the target of a sync. */
 import { constants } from "node:fs";
-import { mkdir, open, realpath, stat, statfs } from "node:fs/promises";
+import { mkdir, open, readFile, realpath, stat, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
 import { CfsError } from "@cfs/core";
 import { FileBatch } from "@cfs/native/files";
 import { byteStringOf } from "../folder.ts";
 import type { Entry, Folder, Side } from "../folder.ts";
+import { listedTop } from "./listed-folder.ts";
+import type { Lister } from "./listed-folder.ts";
 import { LocalFolder } from "./local-folder.ts";
 import type { Shortcut } from "./local-folder.ts";
 import { errorOf, mustSucceed } from "./system-errors.ts";
@@ -19,13 +21,24 @@ async function identityOf(path: string): Promise<string> {
   return `${ino} ${type === fuseType && birthtimeNs !== 0n ? birthtimeNs : dev}`;
 }
 
+/** The process of a mount knows nothing of mounts inside its tree, or of a namespace of users. */
+async function showsStoredTree(location: string): Promise<boolean> {
+  const [mounts = "", ...idMaps] = await Promise.all(
+    ["mountinfo", "uid_map", "gid_map"].map((name) => readFile(`/proc/self/${name}`, "latin1")),
+  );
+  const top = (await realpath(location, "latin1")).replace(/[ \t\n\\]/g, (sign) => `\\${sign.charCodeAt(0).toString(8).padStart(3, "0")}`);
+  return !mounts.includes(` ${top}/`) && idMaps.every((map) => /^\s*0\s+0\s+4294967295\s*$/.test(map));
+}
+
 export class LocalSide implements Side {
   readonly location: string;
   readonly #shortcut: Shortcut | null;
+  readonly #lister: Lister | null;
 
-  constructor(path: string, shortcut: Shortcut | null = null) {
+  constructor(path: string, shortcut: Shortcut | null = null, lister: Lister | null = null) {
     this.location = path;
     this.#shortcut = shortcut;
+    this.#lister = lister;
   }
 
   [Symbol.dispose](): void {
@@ -71,8 +84,14 @@ export class LocalSide implements Side {
   }
 
   async #open(): Promise<Folder> {
-    const [{ dev }, { type }] = await Promise.all([stat(this.location), statfs(this.location)]);
+    const [{ dev, ino }, { type }] = await Promise.all([stat(this.location), statfs(this.location)]);
     const handle = await open(this.location, constants.O_DIRECTORY);
-    return new LocalFolder({ handle, device: dev, shortcut: this.#shortcut, isRemote: type === fuseType || type === nfsType }, handle, "");
+    const folder = new LocalFolder(
+      { handle, device: dev, shortcut: this.#shortcut, isRemote: type === fuseType || type === nfsType },
+      handle,
+      "",
+    );
+    if (this.#lister === null || !(await showsStoredTree(this.location).catch(() => false))) return folder;
+    return listedTop({ ...this.#lister, device: dev }, folder, ino);
   }
 }

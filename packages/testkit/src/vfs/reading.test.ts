@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { rootInode } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import type { InodeNumber, Name } from "@cfs/core";
-import { Mounted, newDirectory, newFile, root, turn } from "./fixture.ts";
+import { Mounted, newDirectory, newFile, root, turn, withTwo } from "./fixture.ts";
 
 async function filled(count: number, bytes = 0): Promise<Mounted> {
   const at = new Mounted();
@@ -68,6 +68,29 @@ describe("listings", () => {
     for (const { ino } of tops) expect((await at.list((await at.list(ino))[2]?.ino, true))[2]?.name).toBe("file");
     expect([at.calls("directory"), at.calls("firstPages")]).toEqual([2, 2]);
   });
+
+  test("of a tree are still fetched together while a program removes it", async () => {
+    const made = new Mounted();
+    for (let index = 0; index < 200; index++) await made.make("file", newFile, await made.make(`top-${index}`, newDirectory));
+    const at = await made.again();
+    for (const { ino, name } of (await at.list()).slice(2)) {
+      for (const entry of (await at.list(ino)).slice(2)) await at.vfs.unlink(ino, entry.name, root);
+      await at.vfs.removeDirectory(rootInode, name, root);
+    }
+    expect(at.calls("directory") + at.calls("firstPages")).toBeLessThan(10);
+  });
+
+  test("of a whole directory have its newest changes, and only the inodes with a lease", () =>
+    withTwo(async (one, other) => {
+      const directory = await one.make("dir", newDirectory);
+      await one.make("own", newFile, directory);
+      const modes = async () => (await one.vfs.listing.whole(directory, 2))?.map(({ name, inode }) => `${name} ${inode?.mode}`).toSorted();
+      expect(await modes()).toEqual([". 493", "own 420"]);
+      await other.change((await other.lookup("own", directory)).attributes.ino, { mode: 0 });
+      expect(await modes()).toEqual([". 493", "own undefined"]);
+      for (const name of ["second", "third"]) await other.make(name, newFile, directory);
+      expect(await modes()).toBeUndefined();
+    }));
 
   test("are complete, in cookie order, with attributes, from pages and from memory", async () => {
     const at = await filled(2500);

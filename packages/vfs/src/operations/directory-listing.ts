@@ -7,7 +7,7 @@
  * flat however large the directory is. A page is used only while the state still accepts what was asked when it was.
  * A page leaves out the group of names that it may hold only a part of, because the cookie of a name depends on the next one.
  */
-import type { InodeNumber } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
 import type { Inode } from "@cfs/namespace";
 import type { CachedName } from "../cache/directory-names.ts";
 import type { FetchedPage, Fetcher } from "../cache/fetcher.ts";
@@ -49,6 +49,12 @@ export interface DirectoryListingParts {
   readonly walk: WalkAhead;
 }
 
+export interface LeasedEntry {
+  readonly name: string;
+  /** Borrowed. Null if this mount has no lease on it. */
+  readonly inode: Inode | null;
+}
+
 type Take = (entry: DirectoryEntry) => boolean;
 
 interface Listing {
@@ -83,9 +89,47 @@ export class DirectoryListing {
   read(directory: DirectoryHandle, cookie: number, withAttributes: boolean, take: Take): Awaitable<void> {
     const listing: Listing = { directory, withAttributes, take, cookie: placeAfter(cookie) };
     // After rewinddir(3) the listing must show the names that are newer than its pages.
-    if (cookie === 0) [directory.held, directory.ahead] = [null, null];
+    if (cookie === 0) {
+      directory.held = null;
+      directory.ahead = null;
+    }
     const coming = cookie === 0 ? this.#walk.listing(directory.ino) : undefined;
     return coming === undefined ? this.#list(listing) : coming.then(() => this.#list(listing));
+  }
+
+  /**
+   * "." and all entries at one moment, without a reference or a new access time. Null if they are
+   * more than `countMax`, or do not stay in the cache.
+   */
+  async whole(ino: InodeNumber, countMax: number): Promise<LeasedEntry[] | null> {
+    await this.#walk.listing(ino);
+    const directory = await this.#attempts.run(() => this.#state.inode(ino));
+    if (directory === null || directory.entryCount > countMax) return null;
+    const known = await this.#attempts.run(() => this.#cachedEntries(ino));
+    if (known?.every(({ inode }) => inode !== null) === true) return known;
+    for (let after = 0; after < Number.MAX_SAFE_INTEGER;) {
+      const { page, upTo } = await this.#fetch(ino, after);
+      if (!this.#fetcher.learnPage(ino, page)) return null;
+      this.#walk.learned(ino, page);
+      after = upTo;
+    }
+    return this.#attempts.run(() => this.#cachedEntries(ino));
+  }
+
+  /** Null unless this mount has a lease on it already. */
+  leasedChild(parent: InodeNumber, name: Name): Awaitable<Inode | null> {
+    return this.#attempts.run(() => {
+      const dirent = this.#state.dirent(parent, name);
+      return dirent && this.#state.leasedInode(dirent.ino);
+    });
+  }
+
+  #cachedEntries(directory: InodeNumber): LeasedEntry[] | null {
+    const entries: LeasedEntry[] = [{ name: ".", inode: this.#state.inode(directory) }];
+    const names = this.#state.directory(directory);
+    if (names?.isComplete !== true) return null;
+    for (const { name, ino } of names.listFrom(0).entries) if (ino !== 0) entries.push({ name, inode: this.#state.leasedInode(ino) });
+    return entries;
   }
 
   #list(listing: Listing): Awaitable<void> {
