@@ -84,6 +84,8 @@ tests:
       - { series: 'cfs_scrub_period_seconds{cluster="fine-CfsScrubOverdue"}', values: 1209600x70 }
       - { series: 'cfs_scrub_age_seconds{cluster="fine-off-CfsScrubOverdue"}', values: 2000000x70 }
       - { series: 'cfs_scrub_period_seconds{cluster="fine-off-CfsScrubOverdue"}', values: 0x70 }
+      - { series: 'cfs_scrub_differing_replicas{cluster="CfsReplicaDiffers"}', values: 1x70 }
+      - { series: 'cfs_scrub_differing_replicas{cluster="fine-CfsReplicaDiffers"}', values: 0x70 }
       - { series: 'cfs_state_contradictions{cluster="CfsStateDamaged"}', values: 1x70 }
       - { series: 'cfs_state_contradictions{cluster="fine-CfsStateDamaged"}', values: 0x70 }
       - { series: 'cfs_available_bytes{cluster="CfsSpaceFull"}', values: 0x70 }
@@ -136,6 +138,7 @@ tests:
           - { labels: '{alertname="CfsRebuildStuck",cluster="CfsRebuildStuck"}', value: 1 }
           - { labels: '{alertname="CfsRepairFailed",cluster="CfsRepairFailed"}', value: 1 }
           - { labels: '{alertname="CfsScrubOverdue",cluster="CfsScrubOverdue"}', value: 1 }
+          - { labels: '{alertname="CfsReplicaDiffers",cluster="CfsReplicaDiffers"}', value: 1 }
           - { labels: '{alertname="CfsStateDamaged",cluster="CfsStateDamaged"}', value: 1 }
           - { labels: '{alertname="CfsSpaceFull",cluster="CfsSpaceFull"}', value: 1 }
           - { labels: '{alertname="CfsSpaceLow",cluster="CfsSpaceLow"}', value: 1 }

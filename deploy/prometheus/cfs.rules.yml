@@ -113,6 +113,12 @@ groups:
         annotations:
           summary: "Records of the state contradict each other. Run cfs fsck --repair."
           runbook_url: file:///usr/share/doc/cfs/operating/drives.md#check-the-data
+      - alert: CfsReplicaDiffers
+        expr: sum by (cluster) (cfs_scrub_differing_replicas) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "The metadata of a server differs from that of others. cfs admin status names it."
+          runbook_url: file:///usr/share/doc/cfs/operating/servers.md#the-metadata-of-a-server-differs
       - alert: CfsSpaceFull
         expr: max by (cluster) (cfs_available_bytes) == 0
         for: 5m

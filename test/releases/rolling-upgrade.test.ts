@@ -82,8 +82,10 @@ test.for(releases)("a cluster of $commit is upgraded node by node under load", o
     for (const words of early) await expect(host.must(words, environment)).rejects.toThrow(/NOT_SUPPORTED/);
     await step("on the way back", first, release);
     // The coordinator goes first, so the service moves most often.
-    for (let left = oldServers(); left.length > 0; left = oldServers())
+    for (let left = oldServers(); left.length > 0; left = oldServers()) {
+      if (left.length === 1) expect(await site.admin("admin", "scrub")).toMatchObject({ findings: [] });
       await step("in an upgrade", left.find((server) => server === site.serving) ?? (left[0] as Server), thisProgram);
+    }
     await site.until("the shards use the new rules", () => hasNewRules(site));
 
     site.program = thisProgram;
@@ -111,7 +113,8 @@ test.for(releases)("a cluster of $commit is upgraded node by node under load", o
     expect(await manifestOf(site, one.path)).toBe(seen);
     expect(await manifestOf(site, resting)).toBe(before);
     // Each of them fails if it finds a problem.
-    for (const command of [["fsck"], ["admin", "scrub"]]) await site.admin(...command);
+    await site.admin("fsck");
+    expect(await site.admin("admin", "scrub")).toMatchObject({ shardsIncomplete: 0, differingReplicas: [] });
 
     await first.end("SIGTERM");
     first.program = release;

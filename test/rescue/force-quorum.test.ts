@@ -73,6 +73,8 @@ test.skipIf(isSkipped)("one server of three gives what it has, and the others st
     expect(await readdir(join(bed.mnt, "d0/.snapshots/kept"))).toEqual(["sub"]);
     await cluster.join(second);
     await cluster.until((nodes) => nodes.filter(({ state, drives }) => state === "NODE_UP" && drives === 2).length === 2);
+    const scrub = async (): Promise<string> => (await cluster.cfs(["admin", "scrub", "--server", second.address])).stdout;
+    await expect.poll(scrub, patiently).toMatch(/the metadata of (\d+) of \1 shards is equal/);
   }),
 );
 

@@ -34,7 +34,7 @@ export interface ShardReport {
   readonly shard: number;
   readonly voters: readonly number[];
   readonly learners: readonly number[];
-  /** Voters that stay, and have caught up. */
+  /** Voters that stay, have caught up, and whose replicas are not known to be wrong. */
   readonly fit: readonly number[];
   /** Its replicas change, and that does not wait for another leader. */
   readonly isMoving: boolean;

@@ -9,6 +9,8 @@ import { CfsError, patient, stretchOf } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import { firstGroup, isPassing, Team } from "@cfs/engine";
 import type { Shards } from "@cfs/engine";
+import { StateHashes } from "@cfs/replication";
+import type { HashCalls } from "@cfs/replication";
 import type { Connection } from "@cfs/rpc";
 import { encodeServerMessage } from "@cfs/session";
 import { Coordinator } from "./coordinator.ts";
@@ -56,7 +58,8 @@ export class Serving<Service extends Served> {
   readonly #spares: SpareReplicas;
   readonly #keptLeases = new KeptLeases();
   readonly #changes: EpochChanges;
-  readonly #calls: EpochCalls;
+  readonly #hashes: StateHashes;
+  readonly #calls: EpochCalls & HashCalls;
   /** Engines of earlier epochs close beside the new one. They can change nothing any more. */
   readonly #closing = new Set<Promise<void>>();
   readonly streams: CallStreams;
@@ -85,7 +88,9 @@ export class Serving<Service extends Served> {
     this.#lobby = new Lobby({ ...parts, hasAnswer: () => this.#knowsWhoServes, answer: (connection) => this.#admit(connection) });
     this.#spares = new SpareReplicas(parts);
     this.#changes = new EpochChanges(parts.clock);
+    this.#hashes = new StateHashes(parts);
     this.#calls = {
+      ...this.#hashes.calls,
       offer: (lostMajority) => this.#offer(lostMajority),
       lead: (owners) => this.#lead(owners),
       serve: (clientIds, mapEpoch) => this.#serve(clientIds, mapEpoch),
@@ -146,7 +151,7 @@ export class Serving<Service extends Served> {
     }
     this.#epoch = epoch;
     if (Object.hasOwn(this.#calls, name))
-      return await (this.#calls[name as keyof EpochCalls] as (...all: readonly unknown[]) => unknown)(...args);
+      return await (this.#calls[name as keyof (EpochCalls & HashCalls)] as (...all: readonly unknown[]) => unknown)(...args);
     return this.#present.team.answer(name, args);
   }
 
@@ -253,6 +258,7 @@ export class Serving<Service extends Served> {
   }
 
   #leave(): void {
+    this.#hashes.endAll();
     const duty = this.#duty;
     if (duty === null) return;
     this.#duty = null;
@@ -325,7 +331,7 @@ export class Serving<Service extends Served> {
     } finally {
       this.#leave();
       this.streams.close();
-      await Promise.all([coordinating, this.#settled, ...this.#closing]);
+      await Promise.all([coordinating, this.#settled, this.#hashes.close(), ...this.#closing]);
     }
   }
 }

@@ -18,6 +18,7 @@ import type { FileGroupLog } from "@cfs/replication";
 import { SessionServer, Sharing } from "@cfs/session/server";
 import type { ConflictReport } from "@cfs/session/server";
 import type { DrivePresence, FragmentDrive, SegmentStore } from "@cfs/storage";
+import type { Comparer } from "./check/comparer.ts";
 import type { ScrubLedger } from "./check/scrub-ledger.ts";
 import { scrubLookMs, scrubResumeMs } from "./check/scrubber.ts";
 import { ReduceSettings } from "./dedupe/reduce-settings.ts";
@@ -117,6 +118,7 @@ export class Engine {
   readonly paths: PathSearch;
   readonly allShards: AllShards;
   readonly scrubLedger: ScrubLedger;
+  readonly comparer: Pick<Comparer, "compareAll">;
   readonly views: Views;
   readonly snapshots: Snapshots;
   readonly schedules: Schedules;
@@ -164,6 +166,7 @@ export class Engine {
     this.reads = work.reads;
     this.allShards = work.allShards;
     this.scrubLedger = work.scrubLedger;
+    this.comparer = work.comparer;
     this.recompressor = work.recompressor;
 
     const sessions = (): SessionServer => this.sessions;

@@ -10,6 +10,7 @@ export { filesIn, heldFiles } from "./check/damaged-files.ts";
 export { fsck } from "./check/fsck.ts";
 export { findPaths, shownName } from "./check/paths.ts";
 export { reportWhile } from "./check/running-report.ts";
+export { differenceTexts } from "./check/replica-verdict.ts";
 export { scrub } from "./check/scrub.ts";
 export type { ScrubFigures } from "./check/scrubber.ts";
 export { DriveTable } from "./drive-table.ts";

@@ -8,6 +8,7 @@ import type { Random, SegmentId } from "@cfs/core";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import { NativePacker } from "@cfs/storage";
 import type { SegmentPacker } from "@cfs/storage";
+import { Comparer } from "./check/comparer.ts";
 import { ScrubLedger } from "./check/scrub-ledger.ts";
 import { Scrubber } from "./check/scrubber.ts";
 import type { ScrubberParts } from "./check/scrubber.ts";
@@ -82,6 +83,7 @@ export interface WorkView {
   readonly repairer: Pick<Repairer, "repaired" | "repairedBytes" | "progress">;
   readonly healer: Pick<Healer, "census">;
   readonly scrubber: Pick<Scrubber, "figures" | "checkedBytes" | "damagedCount">;
+  readonly comparer: Pick<Comparer, "differing">;
   readonly deduper: Pick<Deduper, "bytesExamined" | "bytesShared" | "waitingBytes">;
 }
 
@@ -108,6 +110,7 @@ export class SegmentWork implements WorkView {
   readonly allShards: AllShards;
   readonly scrubLedger: ScrubLedger;
   readonly scrubber: Scrubber;
+  readonly comparer: Comparer;
   readonly deduper: Deduper;
   readonly recompressor: Recompressor;
 
@@ -158,8 +161,9 @@ export class SegmentWork implements WorkView {
 
     this.allShards = new AllShards({ shards, segments: store, repairer });
     this.scrubLedger = new ScrubLedger({ shards, clock, logger });
-    const { allShards, healer, scrubLedger: ledger } = this;
-    const checking = { segments: store, allShards, ledger, repairer, onScrubDamage };
+    this.comparer = new Comparer({ ...parts, others }, scrubPeriodMs);
+    const { allShards, healer, comparer, scrubLedger: ledger } = this;
+    const checking = { segments: store, allShards, ledger, comparer, repairer, onScrubDamage };
     this.scrubber = new Scrubber({ ...checking, figures, healer, others, rates, clock, logger }, scrubPeriodMs);
 
     const isTroubled = (): boolean => others.isAnyAway || healer.progress !== null;

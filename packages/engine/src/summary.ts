@@ -1,4 +1,5 @@
 /** What the engine of one node reports to the coordinator about its shards. Plain data. */
+import type { DifferingReplica } from "@cfs/api";
 import type { Progress } from "@cfs/core";
 import type { KeepSums, TrashSums, Usage } from "@cfs/namespace";
 import type { SessionServer } from "@cfs/session/server";
@@ -68,6 +69,8 @@ export interface Summary {
   readonly retention?: KeepSums & { readonly overdueSec: number };
   /** An older release does not scrub by itself. */
   readonly scrub?: ScrubFigures;
+  /** An older release does not compare replicas. */
+  readonly differingReplicas?: readonly DifferingReplica[];
   readonly contradictions: readonly string[];
   /** An older release does not report them. */
   readonly stoppedWorkers?: readonly { readonly node: number; readonly name: string }[];
@@ -99,6 +102,7 @@ export function summaryOf(parts: SummaryParts): Summary {
     retention: { ...parts.keep.retention.ownSums, overdueSec: parts.keep.defaults.overdueSec },
     problems: repairer.progress.problems.slice(0, problemsMax),
     scrub: scrubber.figures,
+    differingReplicas: parts.work.comparer.differing,
     contradictions: shards.list.flatMap(({ state }) => [...state.damage]),
     stoppedWorkers: [...parts.guard.stopped.keys()].map((name) => ({ node: shards.team.self, name })),
     heldBytes: parts.heldSpace.totalBytes,

@@ -31,6 +31,7 @@ import { write } from "./operations/write.ts";
 import { setXattr } from "./operations/xattr.ts";
 import { changeQuotas } from "./quotas/change-quotas.ts";
 import { changeSnapshots } from "./snapshots/change-snapshots.ts";
+import { compareReplicas } from "./state/comparison.ts";
 import type { ApplyContext, Outcome, State } from "./state/state.ts";
 import { changeTier } from "./tier/change-tier.ts";
 import { decide, finish, forget, prepare } from "./transaction/apply-transaction.ts";
@@ -87,6 +88,8 @@ function applyServerCommand(state: State, command: Exclude<Command, ClientComman
       return dropSegment(state, command);
     case "setScrub":
       return setScrub(state, command);
+    case "compareReplicas":
+      return compareReplicas(state, command);
     case "dropContent":
       return dropContent(state, command);
     case "intendTruncate":

@@ -10,6 +10,7 @@ import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { SetScrub } from "./content/scrub-progress.ts";
 import type { ChangeDedupe } from "./dedupe/dedupe-records.ts";
 import type { ChangeFeed } from "./feed/feed-records.ts";
+import type { CompareReplicas } from "./state/comparison.ts";
 import type { ChangeKeep } from "./keep/keep-records.ts";
 import type { Mend } from "./operations/mend.ts";
 import type { ChangeQuotas } from "./quotas/quota-records.ts";
@@ -372,6 +373,7 @@ export type Command =
   | Relocate
   | DropSegment
   | SetScrub
+  | CompareReplicas
   | DropContent
   | IntendTruncate
   | SetDrive

@@ -3,6 +3,7 @@ export { MemoryKv, scanLimitMax } from "./kv/memory-kv.ts";
 export type { KvEntry, KvKey, KvRange, KvReader, KvSnapshot, KvWrite, OrderedKv, SnapshotKv } from "./kv/ordered-kv.ts";
 export { accessAclName, aclWithIds, defaultAclName } from "./access/acl.ts";
 export type { ShardScrub } from "./content/scrub-progress.ts";
+export type { CompareReplicas, Comparison } from "./state/comparison.ts";
 export { applyCommand } from "./apply.ts";
 export { listAllDirents, parentOf } from "./names/all-dirents.ts";
 export { SortedNames, sortKeyOf } from "./names/sorted-names.ts";
@@ -21,6 +22,7 @@ export {
   rulesVersionMax,
   rulesWithDarkShards,
   rulesWithMovedTenants,
+  rulesWithComparison,
   rulesWithScrub,
   rulesWithSuspension,
   rulesWithTenants,
@@ -30,6 +32,7 @@ export {
 } from "./rules-version.ts";
 export {
   appliedKey,
+  comparisonKey,
   keyAfter,
   kindRange,
   logRunKey,

@@ -56,6 +56,8 @@ export const rulesWithMovedTenants: number = 7;
 
 /** The first version in which a leader sends the records that it has changed. */
 export const rulesWithBatches: number = 8;
+/** The first version in which a scrub compares the replicas of a shard. */
+export const rulesWithComparison: number = 8;
 /** The first version in which a log entry may have several commands. */
 export const rulesWithBundles: number = 8;
 /** The first version in which all servers list many directories for one request. */

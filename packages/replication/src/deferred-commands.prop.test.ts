@@ -115,6 +115,71 @@ test("a deferred command that throws stops the node, and the store stays whole",
   expect(await follower.checkpoint()).toBe(2);
 });
 
+test("a batch whose records are of another entry is dropped, and the node goes on", async () => {
+  const bed = await pair();
+  bed.run({ type: "openSession", clientId: clientOf(1) });
+  bed.leader.store();
+  bed.run({ type: "openSession", clientId: clientOf(2) });
+  bed.commit();
+  const batch = bed.batches[0] as StateBatch;
+  for (const wrong of [{ index: 4 }, { bytes: new Uint8Array(0) }])
+    expect(() => bed.follower.deferred.take({ ...batch, ...wrong })).toThrow("CORRUPT");
+  expect(bed.follower.state.session(clientOf(2))).not.toBeNull();
+});
+
+test("a batch whose commit does not come is not kept", async () => {
+  const bed = await pair();
+  const apply = vi.spyOn(bed.follower, "apply");
+  for (const round of [1, 2]) {
+    bed.run({ type: "openSession", clientId: clientOf(round) });
+    bed.send();
+    bed.clock.advance(3000);
+    bed.commit();
+    expect(apply).toHaveBeenCalledTimes(round);
+  }
+});
+
+test("a follower defers a bounded number of commands", async () => {
+  const bed = await pair();
+  for (let count = 0; count < 9_000; count++) bed.run({ type: "openSession", clientId: clientOf(1) });
+  bed.commit();
+  expect(bed.follower.appliedIndex - (await bed.follower.checkpoint())).toBe(8_192);
+});
+
+test("a snapshot replaces the deferred commands, and batches go on behind it", async () => {
+  const bed = await pair();
+  bed.run({ type: "openSession", clientId: clientOf(1) });
+  bed.commit();
+  bed.run({ type: "closeSession", clientId: clientOf(1) });
+  const reader = bed.leader.openSnapshot();
+  const writer = bed.follower.receiveSnapshot(reader.index);
+  await writer.write(0, (await reader.read(0, 1 << 20)).bytes);
+  await writer.finish();
+  await writer.activate();
+  bed.run({ type: "openSession", clientId: clientOf(2) });
+  bed.commit();
+  expect(bed.follower.state.session(clientOf(1))).toBeNull();
+  bed.send();
+  await bed.follower.close();
+  expect(await recordsOf(bed.follower)).toEqual(await recordsOf(bed.leader));
+});
+
+test("a follower that expects a mark stops at its entry, also inside the span of a batch", async () => {
+  const bed = await pair();
+  bed.run({ type: "openSession", clientId: clientOf(1) });
+  bed.commit();
+  const expected = bed.follower.expectMark(7);
+  bed.run({ type: "compareReplicas", step: { mark: 6 } });
+  bed.run({ type: "openSession", clientId: clientOf(2) });
+  bed.run({ type: "compareReplicas", step: { mark: 7 } });
+  bed.run({ type: "openSession", clientId: clientOf(3) });
+  bed.send();
+  bed.commit();
+  expected.cancel();
+  await using snapshot = await expected.snapshot;
+  expect([1, 2, 3].map((number) => snapshot.get(`C${clientOf(number)}`) !== null)).toEqual([true, true, false]);
+});
+
 test("any bytes are records, or CORRUPT", () => {
   const property = fc.property(fc.uint8Array({ max: 4 }), (bytes) => {
     try {

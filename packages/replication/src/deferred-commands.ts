@@ -19,6 +19,8 @@ export interface DeferredCommandsParts {
   /** Somebody may keep decoded records, so these must not change behind its back. */
   readonly isStateInUse: () => boolean;
   readonly run: (commands: readonly AppliedCommand[], index: number) => void;
+  /** The entry that the records of a batch name, or 0. Throws CORRUPT. */
+  readonly indexAfter: (writes: readonly KvWrite[]) => number;
   readonly store: (writes: readonly KvWrite[], index: number) => void;
 }
 
@@ -63,7 +65,9 @@ export class DeferredCommands implements BatchFollower {
 
   take(batch: StateBatch): void {
     if (batch.afterIndex >= batch.index) throw new CfsError("CORRUPT", `a batch goes from entry ${batch.afterIndex} to ${batch.index}`);
-    this.#early = [...this.#early.slice(1 - earlyBatchesMax), { ...batch, writes: decodeWrites(batch.bytes) }];
+    const writes = decodeWrites(batch.bytes);
+    if (this.#parts.indexAfter(writes) !== batch.index) throw new CfsError("CORRUPT", `a batch does not end at entry ${batch.index}`);
+    this.#early = [...this.#early.slice(1 - earlyBatchesMax), { ...batch, writes }];
     this.#isFed = true;
     this.#work(() => this.#advance());
   }
@@ -87,7 +91,9 @@ export class DeferredCommands implements BatchFollower {
     this.#isWorking = true;
     try {
       step();
-      if (this.lastIndex > this.#parts.stateIndex()) this.#cancelWait ??= this.#parts.clock.after(waitMs, () => this.#giveUp());
+      // A replica that runs the entries of an early batch itself would keep that batch for ever.
+      const isWaiting = this.lastIndex > this.#parts.stateIndex() || this.#early.length > 0;
+      if (isWaiting) this.#cancelWait ??= this.#parts.clock.after(waitMs, () => this.#giveUp());
     } catch (reason) {
       this.failure = reason instanceof CfsError ? reason : new CfsError("IO", "a committed command failed", { cause: reason });
       this.onFailed(this.failure);
@@ -97,6 +103,7 @@ export class DeferredCommands implements BatchFollower {
   }
 
   #giveUp(): void {
+    this.#cancelWait = null;
     this.#isFed = false;
     this.#early = [];
     this.#work(() => this.#runUpTo(this.lastIndex));

@@ -4,6 +4,8 @@ export { RecentTerms } from "./recent-terms.ts";
 export { decodeEntries, outcomesOf, encodeEntry } from "./entry-format.ts";
 export { NamespaceMachine } from "./namespace-machine.ts";
 export type { NamespaceMachineParts, StateWatcher } from "./namespace-machine.ts";
+export { StateHashes } from "./state-hashes.ts";
+export type { HashCalls, HashStep } from "./state-hashes.ts";
 export { readStateHead, stateSpace } from "./shard-store.ts";
 export { proposalsMax, ProposalWindow } from "./proposal-window.ts";
 export { Shard, shardDefaults } from "./shard.ts";

@@ -9,7 +9,7 @@
  */
 import { assert, ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import type { KeySpace, KvKey, KvSnapshot, KvStateOptions, KvWrite, Outcome, SnapshotKv } from "@cfs/namespace";
+import type { Command, KeySpace, KvKey, KvSnapshot, KvStateOptions, KvWrite, Outcome, SnapshotKv } from "@cfs/namespace";
 import { appliedKey, applyEntry, KvState, mustKnowRules, rulesWithBatches, runOf } from "@cfs/namespace";
 import type { LogPosition } from "raft-ts";
 import { DeferredCommands } from "./deferred-commands.ts";
@@ -53,6 +53,13 @@ export interface StateWatcher {
   needsPayload(index: number): boolean;
 }
 
+export interface ExpectedMark {
+  /** The records at the entry of the mark. The caller closes it. */
+  readonly snapshot: Promise<KvSnapshot>;
+  /** Rejects `snapshot`, unless the mark has come. */
+  cancel(): void;
+}
+
 export class NamespaceMachine implements StateMachine<Outcome> {
   readonly #parts: NamespaceMachineParts;
   readonly #group: GroupId;
@@ -71,6 +78,8 @@ export class NamespaceMachine implements StateMachine<Outcome> {
    * their index.
    */
   readonly #opening: Set<Promise<unknown>> = new Set();
+  /** While one is expected, this replica runs all commands, to stop at the entry of the mark. */
+  readonly #marks: Map<number, PromiseWithResolvers<KvSnapshot>> = new Map();
   /** They need records that a transaction has locked. */
   readonly #waiting: (() => void)[] = [];
   /** The records in memory have a part of an entry. That stays so if the entry throws. */
@@ -91,15 +100,16 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     this.terms = new RecentTerms(parts.kv, group);
     this.#head = head;
     this.#space = stateSpace(parts.kv, group, head.generation);
-    this.#appliedIndex = readIndex(this.#space);
+    this.#appliedIndex = appliedIn(this.#space).index;
     this.#state = this.#appliedIndex === 0 ? null : this.#openState();
-    this.#payloadTerms = readPayloadTerms(this.#space);
+    this.#payloadTerms = appliedIn(this.#space).terms;
     this.#storedIndex = this.#appliedIndex;
     this.deferred = new DeferredCommands({
       clock: parts.clock,
       stateIndex: () => this.#appliedIndex,
-      isStateInUse: () => this.users.size > 0 || this.watcher !== null || this.isCutting,
+      isStateInUse: () => this.users.size > 0 || this.#marks.size > 0 || this.watcher !== null || this.isCutting,
       run: (commands, index) => this.apply(commands, index),
+      indexAfter: (writes) => appliedAfter(writes).index,
       store: (writes, index) => this.#storeOfLeader(writes, index),
     });
   }
@@ -114,7 +124,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     const { staged } = head;
     if (staged === null) return new NamespaceMachine(parts, group, head);
     const isNewer =
-      staged.index === snapshotIndex && (snapshotIndex === 0 || readIndex(stateSpace(kv, group, head.generation)) < snapshotIndex);
+      staged.index === snapshotIndex && (snapshotIndex === 0 || appliedIn(stateSpace(kv, group, head.generation)).index < snapshotIndex);
     const now = { generation: isNewer ? staged.generation : head.generation, staged: null };
     await clearSpace(stateSpace(kv, group, isNewer ? head.generation : staged.generation));
     // The head comes last, so the next start goes on after a crash.
@@ -157,12 +167,14 @@ export class NamespaceMachine implements StateMachine<Outcome> {
       if (payloadBytes !== null && term !== this.#payloadTerms.lastTerm)
         this.#payloadTerms.begin(index, term, state.usage().journalLiveBytes > 0);
       this.#isTorn = true;
-      const each = decodeEntries(command).map((entry) => {
+      const entries = decodeEntries(command);
+      const each = entries.map((entry) => {
         isReleased ||= entry.command.type === "finish";
         return applyEntry(state, entry, { index, term });
       });
       this.#isTorn = false;
       this.#appliedIndex = index;
+      if (this.#marks.size > 0) for (const entry of entries) this.#cutIfMark(entry.command);
       if ((at + 1) % entriesPerLook === 0) this.#scheduleStore();
       return each.length === 1 ? (each[0] as Outcome) : { errno: 0, each };
     });
@@ -214,11 +226,8 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   #storeOfLeader(writes: readonly KvWrite[], index: number): void {
     this.store();
     assert(this.#storedIndex === this.#appliedIndex, "the store has the state from which the batch was made");
-    const last = writes.at(-1);
-    const applied = { get: (): Uint8Array | null => (last?.key === appliedKey ? last.value : null) };
-    if (readIndex(applied) !== index) throw new CfsError("CORRUPT", `a batch of shard ${this.#group} does not end at entry ${index}`);
     this.#appliedIndex = index;
-    this.#payloadTerms = readPayloadTerms(applied);
+    this.#payloadTerms = appliedAfter(writes).terms;
     this.#state = null;
     this.#write(writes);
   }
@@ -260,6 +269,40 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     });
     this.#opening.add(snapshot);
     return { index, snapshot };
+  }
+
+  /** For a mark that is not proposed yet. Any other one, as in a replay, costs nothing. */
+  expectMark(mark: number): ExpectedMark {
+    const expected = Promise.withResolvers<KvSnapshot>();
+    expected.promise.catch(() => undefined); // The caller may wait for it later.
+    this.#marks.set(mark, expected);
+    const cancel = (): void => {
+      this.#marks.delete(mark);
+      expected.reject(new CfsError("INTERRUPTED", "nobody waits for the mark any more"));
+    };
+    return { snapshot: expected.promise, cancel };
+  }
+
+  #cutIfMark(command: Command): void {
+    if (command.type !== "compareReplicas" || !("mark" in command.step)) return;
+    this.#marks.get(command.step.mark)?.resolve(this.#cutExactly());
+    this.#marks.delete(command.step.mark);
+  }
+
+  async #cutExactly(): Promise<KvSnapshot> {
+    if (this.isCutting) throw new CfsError("BUSY", "the replica opens a snapshot of an earlier entry");
+    const space = this.#space;
+    const snapshot = await this.cut().snapshot;
+    if (space === this.#space) return snapshot;
+    // The records of the former state are being deleted.
+    await snapshot.close();
+    throw replaced();
+  }
+
+  /** The log of this state will not bring them. */
+  #dropMarks(): void {
+    for (const { reject } of this.#marks.values()) reject(replaced());
+    this.#marks.clear();
   }
 
   /** The records that have changed up to the cut at `index`. Null when they are not known. */
@@ -307,14 +350,15 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     const old = this.#space;
     const oldWitness = this.#witness;
     this.#witness = null;
+    this.#dropMarks();
     this.deferred.clear();
     this.#cancelStore?.();
     this.#cancelStore = null;
     this.#head = head;
     this.#space = space;
     this.#state = this.#openState();
-    this.#appliedIndex = readIndex(space);
-    this.#payloadTerms = readPayloadTerms(space);
+    this.#appliedIndex = appliedIn(space).index;
+    this.#payloadTerms = appliedIn(space).terms;
     this.#storedIndex = this.#appliedIndex;
     if (this.#appliedIndex !== index)
       throw new CfsError("CORRUPT", `a snapshot of shard ${this.#group} for entry ${index} is of entry ${this.#appliedIndex}`);
@@ -342,6 +386,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   /** The state goes to the store; the store is closed by its owner. */
   async close(): Promise<void> {
     if (this.#isClosed) return;
+    this.#dropMarks();
     while (this.#opening.size > 0) await Promise.allSettled(this.#opening);
     if (this.deferred.failure === null) this.deferred.catchUp();
     this.deferred.clear();
@@ -353,16 +398,28 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   }
 }
 
-function readIndex(space: Pick<KvSnapshot, "get">): number {
-  const bytes = space.get(appliedKey);
-  return bytes === null ? 0 : new ByteReader(bytes, "applied index").varint();
+function replaced(): CfsError {
+  return new CfsError("BUSY", "the state of the replica was replaced or closed");
 }
 
-/** The terms follow the applied index in its record. */
-function readPayloadTerms(space: Pick<KvSnapshot, "get">): PayloadTerms {
-  const bytes = space.get(appliedKey);
-  if (bytes === null) return new PayloadTerms();
+/** What the record of the applied index says. */
+interface AppliedRecord {
+  readonly index: number;
+  readonly terms: PayloadTerms;
+}
+
+function decodeApplied(bytes: Uint8Array | null): AppliedRecord {
+  if (bytes === null) return { index: 0, terms: new PayloadTerms() };
   const reader = new ByteReader(bytes, "applied index");
-  reader.varint();
-  return PayloadTerms.read(reader);
+  return { index: reader.varint(), terms: PayloadTerms.read(reader) };
+}
+
+function appliedIn(space: KeySpace): AppliedRecord {
+  return decodeApplied(space.get(appliedKey));
+}
+
+/** It is the last record of a batch. */
+function appliedAfter(writes: readonly KvWrite[]): AppliedRecord {
+  const last = writes.at(-1);
+  return decodeApplied(last?.key === appliedKey ? last.value : null);
 }

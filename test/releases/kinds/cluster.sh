@@ -60,4 +60,5 @@ check() {
   as_client second volume certificates run/second --token "$(cat unused.token)"
   { as_client third volume certificates run/third --token "$(cat used.token)" 2>&1 || true; } | grep KEY_REJECTED
   cfs fsck "${servers[@]}"
+  cfs admin scrub "${servers[@]}" | grep "4 of 4 shards is equal"
 }

@@ -11,8 +11,12 @@ import { tierCalls } from "./tier-calls.ts";
 
 const forced = (force: boolean): string => (force ? ", by force" : "");
 
-function scrubFindings({ bytesChecked, fragmentsBad: badCount, fragmentsRepaired: repairedCount }: ScrubProgress): Findings {
-  const found = badCount === 0 ? "no damage" : `${formatCount(badCount)} damaged fragments; ${formatCount(repairedCount)} are repaired`;
+function scrubFindings({ bytesChecked, fragmentsBad, fragmentsRepaired: repairedCount, differingReplicas }: ScrubProgress): Findings {
+  const badCount = fragmentsBad + differingReplicas.length;
+  const replicas = differingReplicas.length === 0 ? [] : ["metadata that differs between servers"];
+  const fragments =
+    fragmentsBad === 0 ? [] : [`${formatCount(fragmentsBad)} damaged fragments; ${formatCount(repairedCount)} are repaired`];
+  const found = [...replicas, ...fragments].join(", and ") || "no damage";
   return { badCount, repairedCount, text: `checked ${formatBytes(bytesChecked)}, and found ${found}` };
 }
 

@@ -115,7 +115,18 @@ function adminHandlers(observed: Observed): Handlers<Served> {
 
 function scrubProgress(at: number, isDone: boolean): ScrubProgress {
   const findings = at === 1 ? ["fragment 3 of segment 7: bad checksum"] : [];
-  return { bytesChecked: at, bytesTotal: 100, fragmentsChecked: at, fragmentsBad: 0, fragmentsRepaired: 0, findings, isDone };
+  return {
+    bytesChecked: at,
+    bytesTotal: 100,
+    fragmentsChecked: at,
+    fragmentsBad: 0,
+    fragmentsRepaired: 0,
+    shardsCompared: 0,
+    shardsIncomplete: 0,
+    differingReplicas: [],
+    findings,
+    isDone,
+  };
 }
 
 function fsckProgress(phase: string): FsckProgress {

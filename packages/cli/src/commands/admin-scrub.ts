@@ -1,6 +1,6 @@
 /**
  * `cfs admin scrub`: the server reads and verifies every fragment, repairs what is wrong, and names
- * the files concerned. Ctrl-C stops it.
+ * the files concerned. It compares the metadata of the servers too. Ctrl-C stops it.
  */
 import type { ScrubProgress } from "@cfs/api";
 import { formatBytes, formatCount, shownText } from "@cfs/core";
@@ -16,6 +16,18 @@ import { newCommand } from "./command.ts";
 interface ScrubFlags extends ServerFlags {
   readonly drive?: string;
   readonly rate?: number;
+}
+
+type Compared = Pick<ScrubProgress, "shardsCompared" | "shardsIncomplete" | "differingReplicas">;
+
+function printComparison({ shardsCompared, shardsIncomplete, differingReplicas }: Compared, ui: Ui): void {
+  const share = (count: number): string => `${formatCount(count)} of ${formatCount(shardsCompared + shardsIncomplete)} shards`;
+  const differingCount = new Set(differingReplicas.map(({ shard }) => shard)).size;
+  if (differingCount > 0) ui.print(`the metadata of ${share(differingCount)} differs between servers`);
+  else if (shardsCompared > 0) ui.print(`the metadata of ${share(shardsCompared)} is equal on all their servers`);
+  if (shardsIncomplete === 0) return;
+  const cause = "one is down, is behind, or runs an older release; see: cfs admin node list";
+  ui.print(`the metadata of ${share(shardsIncomplete)} was not compared on all their servers: ${cause}`);
 }
 
 /** True when everything is right now: nothing was wrong, or all of it is repaired. */
@@ -42,12 +54,15 @@ export async function runScrub({ server, drive, rate }: ScrubFlags, ui: Ui): Pro
       fragmentsBad: 0,
       fragmentsRepaired: 0,
     };
-    ui.result({ bytesChecked, fragmentsChecked, fragmentsBad, fragmentsRepaired, findings }, () => {
+    const { shardsCompared = 0, shardsIncomplete = 0, differingReplicas = [] } = last ?? {};
+    const compared = { shardsCompared, shardsIncomplete, differingReplicas };
+    ui.result({ bytesChecked, fragmentsChecked, fragmentsBad, fragmentsRepaired, ...compared, findings }, () => {
       ui.print(
         `${formatCount(fragmentsChecked)} fragments (${formatBytes(bytesChecked)}) read: ${fragmentsBad === 0 ? "all are correct" : `${formatCount(fragmentsBad)} wrong or missing, ${formatCount(fragmentsRepaired)} repaired`}`,
       );
+      printComparison(compared, ui);
     });
-    return fragmentsBad === fragmentsRepaired;
+    return fragmentsBad === fragmentsRepaired && differingReplicas.length === 0;
   });
 }
 
@@ -56,7 +71,7 @@ export function adminScrubCommand(ui: Ui, ended: Ended): Command {
     name: "scrub",
     description: "read and verify all data, repair it, and name damaged files",
     examples: [
-      ["cfs admin scrub", "the exit code is 3 if some data could not be repaired"],
+      ["cfs admin scrub", "the exit code is 3 if some data could not be repaired, or differs"],
       ["cfs admin scrub --rate 50M", "at most 50 MiB per second"],
       ["cfs admin scrub --drive 3f2a91bc", "only the data on one drive"],
     ],

@@ -17,7 +17,7 @@ import { areVotersSpread, chooseVoters, metadataNodes, nextSteps, planGroups } f
 import type { GroupGoal } from "./replica-plan.ts";
 
 export interface ReplicaKeeperParts {
-  readonly replicas: Pick<Replicas, "driver" | "handOver" | "machine" | "map" | "self">;
+  readonly replicas: Pick<Replicas, "driver" | "handOver" | "inMaintenance" | "machine" | "map" | "self">;
   readonly groups: readonly GroupId[];
   /** Null before the coordinator has sent one. */
   readonly beat: () => Beat | null;
@@ -74,7 +74,7 @@ export class ReplicaKeeper {
     const [{ map }, beat] = [this.#parts.replicas, this.#parts.beat()];
     if (map === null || beat === null) return;
     const basis = basisOf(map.mapEpoch, beat);
-    const facts = `${basis}/${map.rulesVersion}`;
+    const facts = `${basis}/${map.rulesVersion}/${this.#parts.groups.map((group) => this.#outvotedIn(group)).join(";")}`;
     if (facts !== this.#settledFor) this.#settledFor = (await this.#move(map, beat, basis)) ? facts : "";
     await this.#packExposed();
   }
@@ -106,14 +106,26 @@ export class ReplicaKeeper {
       if (isMoving) changes.push([group, isFirst && areOthersMoving() ? { ...goal, voters } : goal]);
       const fit = this.#caughtUp(status).filter((node) => chosen.includes(node) && voters.includes(node));
       isBehind ||= fit.length < chosen.filter(this.#isUp).length;
-      return { shard: group - 1, voters: votersOf(status), learners, fit, isMoving, floor: isMoving ? null : since };
+      const sound = fit.filter((node) => !this.#outvotedIn(group).includes(node));
+      return { shard: group - 1, voters: votersOf(status), learners, fit: sound, isMoving, floor: isMoving ? null : since };
     });
     this.#report = { basis, shards };
-    const mustLeave = groups[0] === firstGroup && !this.#isOk(self);
-    if (mustLeave && (await replicas.handOver(shards[0]?.voters.filter((node) => this.#isUp(node) && this.#isOk(node)) ?? [])))
-      return false;
+    const mustLeave = groups[0] === firstGroup && (!this.#isOk(self) || this.#outvotedIn(firstGroup).includes(self));
+    if (mustLeave && (await replicas.handOver(this.#heirs(shards[0]?.voters ?? [])))) return false;
     await Promise.all(changes.slice(0, copiesMax).map(([group, goal]) => this.#change(group, goal)));
     return changes.length === 0 && !isBehind && !mustLeave;
+  }
+
+  /** A scrub has found their replicas wrong. Their batches would spread that. */
+  #outvotedIn(group: GroupId): readonly number[] {
+    const comparison = this.#parts.replicas.machine(group).state.comparison();
+    return comparison?.hasMajority === true ? comparison.differing : [];
+  }
+
+  /** Any other voter would give the first shard away again. */
+  #heirs(voters: readonly number[]): readonly number[] {
+    const unfit = [...this.#outvotedIn(firstGroup), ...this.#parts.replicas.inMaintenance];
+    return voters.filter((node) => this.#isUp(node) && this.#isOk(node) && !unfit.includes(node));
   }
 
   #caughtUp({ id, progress, commit }: GroupStatus): readonly number[] {

@@ -1,6 +1,6 @@
 /**
  * Scrub: reads and verifies every fragment of every segment, parity too, repairs what is wrong, and
- * names the files concerned.
+ * names the files concerned. It also compares the replicas of all shards (comparer.ts).
  *
  * Fragments come and go while it runs: one that is wrong counts only if the segment still names
  * that place when it is looked at again. `bytesPerSecondMax` holds it back, so that work in the
@@ -22,14 +22,20 @@ import { fragmentBlockBytes } from "@cfs/storage";
 import type { Damage } from "@cfs/storage";
 import type { Overview } from "../overview.ts";
 import { AbsentDrives } from "./absent-drives.ts";
+import type { ComparedShards, Comparer } from "./comparer.ts";
 import { filesIn, furtherFiles, heldFiles } from "./damaged-files.ts";
 import type { CheckedFiles } from "./damaged-files.ts";
+import { differenceTexts } from "./replica-verdict.ts";
 import { reportWhile } from "./running-report.ts";
 import type { ScrubLedger } from "./scrub-ledger.ts";
 import { verifyFragment } from "./verify-fragment.ts";
 
 export interface ScrubParts {
-  readonly engine: CheckedFiles & { readonly overview: Pick<Overview, "usage">; readonly scrubLedger: ScrubLedger };
+  readonly engine: CheckedFiles & {
+    readonly overview: Pick<Overview, "usage">;
+    readonly scrubLedger: ScrubLedger;
+    readonly comparer: Pick<Comparer, "compareAll">;
+  };
   readonly drives: { readonly members: readonly NamedMember[]; noteDamage(damage: Damage): void };
   readonly clock: Clock;
   readonly logger: Logger;
@@ -65,6 +71,7 @@ class ScrubRun {
   readonly #beganMs: number | undefined;
   #wasNodeAway = false;
   #cursor: ScrubRequest["cursor"];
+  #compared: ComparedShards = { shardsCompared: 0, shardsIncomplete: 0, differingReplicas: [] };
   bytesChecked = 0;
   bytesTotal = 0;
   fragmentsChecked = 0;
@@ -94,6 +101,7 @@ class ScrubRun {
       fragmentsChecked,
       fragmentsBad,
       fragmentsRepaired,
+      ...this.#compared,
       findings,
       isDone,
       ...(this.#cursor && { cursor: this.#cursor }),
@@ -128,7 +136,9 @@ class ScrubRun {
       dueMs = clock.monotonicMs() + cursorMs;
     }
     await Promise.all(working);
+    if (this.#drive === null) this.#compared = await engine.comparer.compareAll(this.#request.bytesPerSecondMax, signal);
     await this.#repair(signal);
+    this.#findings.push(...differenceTexts(this.#compared.differingReplicas).map(({ text, advice }) => `${text}; ${advice}`));
     if (this.#drive === null && !this.#wasNodeAway && this.#beganMs !== undefined) await engine.scrubLedger.allScrubbed(this.#beganMs);
     logger.info("the scrub has finished", {
       fragments: this.fragmentsChecked,

@@ -31,9 +31,9 @@ async function bedWithData(segmentCount: number): Promise<EngineBed> {
 async function epoch({ engine, work }: EngineBed, clock: HurriedClock, everyMs = periodMs) {
   const scrubLedger = new ScrubLedger({ shards: engine.shards, clock, logger: silentLogger });
   const { allShards, figures, others, rates, segments } = engine;
-  const { healer, repairer } = work;
+  const { comparer, healer, repairer } = work;
   const onScrubDamage = vi.fn<(found: object) => void>();
-  const parts = { allShards, figures, healer, others, rates, repairer, segments, ledger: scrubLedger };
+  const parts = { allShards, comparer, figures, healer, others, rates, repairer, segments, ledger: scrubLedger };
   const scrubber = new Scrubber({ ...parts, onScrubDamage, clock, logger: silentLogger }, everyMs);
   await scrubber.step();
   await scrubber.step();
@@ -118,7 +118,7 @@ test("with the scrub off the age grows, and only a manual scrub of all drives re
   await scrubber.step();
   expect([scrubber.checkedBytes, scrubber.figures.isOverdue]).toEqual([0, false]);
   const { allShards, inspection, overview, segments, snapshots, views } = bed.engine;
-  const engine = { allShards, inspection, overview, segments, snapshots, views, scrubLedger };
+  const engine = { allShards, inspection, overview, segments, snapshots, views, scrubLedger, comparer: bed.engine.comparer };
   const parts = { engine, drives: { members: [], noteDamage: () => undefined }, clock: systemClock(), logger: silentLogger };
   const ageAfter = async (drive: number | null, more: Partial<Parameters<typeof scrub>[1]> = {}): Promise<number> => {
     await Array.fromAsync(scrub(parts, { driveId: "", bytesPerSecondMax: 0, ...more }, drive, new AbortController().signal));

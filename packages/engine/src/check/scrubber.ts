@@ -19,6 +19,7 @@ import type { Rates } from "../rates/rates.ts";
 import type { Healer } from "../repair/healer.ts";
 import { RateLimit } from "../repair/rate-limit.ts";
 import type { Repairer } from "../repair/repairer.ts";
+import type { Comparer } from "./comparer.ts";
 import { keepsScrub } from "./scrub-ledger.ts";
 import type { ScrubLedger } from "./scrub-ledger.ts";
 import { verifyFragment } from "./verify-fragment.ts";
@@ -26,6 +27,7 @@ import type { FragmentSource } from "./verify-fragment.ts";
 
 export interface ScrubberParts extends FragmentSource {
   readonly ledger: ScrubLedger;
+  readonly comparer: Pick<Comparer, "lateAgeMs">;
   readonly repairer: Pick<Repairer, "drain">;
   readonly rates: Pick<Rates, "inBackground">;
   /** The scrub yields to the work of mounts, to a rebuild, and while a node is away. */
@@ -97,7 +99,7 @@ export class Scrubber {
     const { ledger } = this.#parts;
     const { nowMs } = ledger;
     const all = ledger.shards.map((shard) => ledger.of(shard));
-    const ageMs = Math.max(0, ...all.map(({ checkedMs }) => nowMs - checkedMs));
+    const ageMs = Math.max(this.#parts.comparer.lateAgeMs, ...all.map(({ checkedMs }) => nowMs - checkedMs));
     return {
       periodMs: this.#periodMs,
       ageMs,

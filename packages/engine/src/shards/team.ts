@@ -159,7 +159,11 @@ export class Team {
   }
 
   #call(node: number, name: string, args: readonly unknown[]): Promise<unknown> {
-    if (node === this.self) return this.answer(name, args);
+    return node === this.self ? this.answer(name, args) : this.callNode(node, name, args);
+  }
+
+  /** For calls that any node answers, also one that serves no shard. They are not repeated. */
+  callNode(node: number, name: string, args: readonly unknown[]): Promise<unknown> {
     return new Promise((resolve, reject) => {
       this.mustLast();
       this.#waiting.add(reject);

@@ -33,7 +33,7 @@ export interface Features {
 type Named<Name extends string> = Readonly<Record<Name, Worker>>;
 type HistoryWorkers = Named<"retention" | "caches" | "feed" | "trash" | "scheduler" | "versions" | "trimmer">;
 type TreeWorkers = Named<"deduper" | "recompressor" | "savings" | "quotas" | "trees">;
-type RepairWorkers = Named<"scrubber" | "repairer" | "healer">;
+type RepairWorkers = Named<"scrubber" | "comparer" | "repairer" | "healer">;
 type SpaceWorkers = Named<"sweeper" | "reclaimer" | "defragmenter" | "compactor" | "references" | "packer">;
 export type EngineWorkers = HistoryWorkers & TreeWorkers & RepairWorkers & SpaceWorkers;
 type Add = (name: string, plan: Omit<WorkerPlan, "name">) => Worker;
@@ -133,7 +133,7 @@ function addTreeWorkers(add: Add, { team, savings, quotas, trees }: Features, { 
   };
 }
 
-function addRepairWorkers(add: Add, { scrubber, repairer, healer }: SegmentWork, scrubLookMs: number): RepairWorkers {
+function addRepairWorkers(add: Add, { scrubber, comparer, repairer, healer }: SegmentWork, scrubLookMs: number): RepairWorkers {
   return {
     scrubber: add("scrubber", {
       task: "reads and verifies all data once in a period",
@@ -142,6 +142,13 @@ function addRepairWorkers(add: Add, { scrubber, repairer, healer }: SegmentWork,
       step: () => scrubber.step(),
       progress: () => ({ doneBytes: scrubber.checkedBytes, remainingBytes: scrubber.remainingBytes }),
       close: async () => scrubber.close(),
+    }),
+    comparer: add("comparer", {
+      task: "compares the replicas of each shard once in a period",
+      needsAllShards: false,
+      intervalMs: scrubLookMs,
+      step: () => comparer.step(),
+      close: async () => comparer.close(),
     }),
     repairer: add("repairer", {
       task: "rebuilds and moves fragments",

@@ -4,13 +4,14 @@
  * system-format.ts (drive, node).
  */
 import type { ByteReader, ByteWriter } from "@cfs/core";
-import type { ClientCommand, Command, Format, Publish, Relocate, WriteSegment } from "../commands.ts";
+import type { ClientCommand, Command, Format, IntendTruncate, Publish, Relocate, WriteSegment } from "../commands.ts";
 import { readSetScrub, writeSetScrub } from "../content/scrub-progress.ts";
 import { readChangeDedupe, writeChangeDedupe } from "../dedupe/dedupe-format.ts";
 import { readChangeFeed, writeChangeFeed } from "../feed/feed-format.ts";
 import { readChangeKeep, writeChangeKeep } from "../keep/keep-format.ts";
 import { readChangeQuotas, writeChangeQuotas } from "../quotas/quota-format.ts";
 import { readChangeSnapshots, writeChangeSnapshots } from "../snapshots/snapshot-format.ts";
+import { readCompareReplicas, writeCompareReplicas } from "../state/comparison.ts";
 import { readChangeTier, writeChangeTier } from "../tier/tier-format.ts";
 import {
   readCrossing,
@@ -64,6 +65,7 @@ const typeNumbers = {
   changeTrees: 70,
   changeQuotas: 71,
   setScrub: 80,
+  compareReplicas: 81,
   changeDedupe: 86,
   changeKeep: 90,
 } as const;
@@ -101,6 +103,12 @@ function writeRelocate(writer: ByteWriter, command: Relocate): void {
 
 function readRelocate(reader: ByteReader): Relocate {
   return { type: "relocate", segment: readSegmentId(reader), fragment: reader.u8(), from: readPlace(reader), to: readPlace(reader) };
+}
+
+function readIntendTruncate(reader: ByteReader): IntendTruncate {
+  const ino = readInodeNumber(reader);
+  const coded = reader.varint();
+  return { type: "intendTruncate", ino, sizeBytes: coded === 0 ? null : coded - 1 };
 }
 
 function writeFormat(writer: ByteWriter, command: Format): void {
@@ -158,6 +166,8 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
       return void writer.varint(command.segment);
     case "setScrub":
       return writeSetScrub(writer, command);
+    case "compareReplicas":
+      return writeCompareReplicas(writer, command);
     case "dropContent":
       return void writer.varint(command.ino).varint(command.regionsMax);
     case "intendTruncate":
@@ -237,13 +247,12 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       return { type: "dropSegment", segment: readSegmentId(reader) };
     case typeNumbers.setScrub:
       return readSetScrub(reader);
+    case typeNumbers.compareReplicas:
+      return readCompareReplicas(reader);
     case typeNumbers.dropContent:
       return { type: "dropContent", ino: readInodeNumber(reader), regionsMax: reader.varint() };
-    case typeNumbers.intendTruncate: {
-      const ino = readInodeNumber(reader);
-      const coded = reader.varint();
-      return { type: "intendTruncate", ino, sizeBytes: coded === 0 ? null : coded - 1 };
-    }
+    case typeNumbers.intendTruncate:
+      return readIntendTruncate(reader);
     case typeNumbers.setDrive:
       return { type: "setDrive", drive: readDrive(reader) };
     case setDriveOfOneNode:

@@ -26,7 +26,7 @@
  *     q|0|kind1|id8        usage of an account            q|1|kind1|id8  its quota
  *     q|2                  the number of quotas           q|3            the count for owners
  *     y|0, y|1             retention: settings, sums      y|2, y|3 + due8|ino8  locked, waiting files
- *     c              progress of the scrub
+ *     c                    progress of the scrub          d              comparison of the replicas
  *
  * Invariant: one letter per kind of record, never used for another; every char code is 0 to 255.
  */
@@ -82,6 +82,7 @@ export const tierKey: KvKey = "Q";
 export const tierStampsKey: KvKey = "Qs";
 export const trustKey: KvKey = "K";
 export const scrubKey: KvKey = "c";
+export const comparisonKey: KvKey = "d";
 /** Reserved for the driver: how far the log is applied, written in the same batch as the records. */
 export const appliedKey: KvKey = "A";
 

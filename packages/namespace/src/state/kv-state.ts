@@ -32,6 +32,7 @@ import { TrashState } from "../trash/trash-state.ts";
 import { TreeState } from "../trees/tree-state.ts";
 import { emptyTrustBook } from "../trust/trust-format.ts";
 import type { TrustBook } from "../trust/trust-records.ts";
+import type { Comparison } from "./comparison.ts";
 import type { DirentCache } from "./dirent-cache.ts";
 import * as keys from "../format/keys.ts";
 import type { ScanParts } from "./kv-scan.ts";
@@ -326,6 +327,14 @@ export class KvState implements State, ContentState {
 
   setScrub(scrub: ShardScrub | null): void {
     this.#records.scrubs.set(keys.scrubKey, scrub);
+  }
+
+  comparison(): Comparison | null {
+    return this.#records.comparisons.get(keys.comparisonKey);
+  }
+
+  setComparison(comparison: Comparison): void {
+    this.#records.comparisons.set(keys.comparisonKey, comparison);
   }
 
   logRun(run: number): LogRunUse | null {

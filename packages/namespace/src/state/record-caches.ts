@@ -11,6 +11,8 @@ import { decodeBook, encodeBook } from "../transaction/transaction-format.ts";
 import type { TransactionBook } from "../transaction/transactions.ts";
 import { decodeTrustBook, encodeTrustBook } from "../trust/trust-format.ts";
 import type { TrustBook } from "../trust/trust-records.ts";
+import { comparisonCodec } from "./comparison.ts";
+import type { Comparison } from "./comparison.ts";
 import { DirentCache } from "./dirent-cache.ts";
 import type { CacheCapacity } from "./generations.ts";
 import { RecordCache } from "./record-cache.ts";
@@ -58,6 +60,7 @@ export type RecordCaches = {
   readonly superblocks: RecordCache<KvKey, Superblock>;
   readonly usages: RecordCache<KvKey, Usage>;
   readonly scrubs: RecordCache<KvKey, ShardScrub>;
+  readonly comparisons: RecordCache<KvKey, Comparison>;
   readonly books: RecordCache<KvKey, TransactionBook>;
   readonly trust: RecordCache<KvKey, TrustBook>;
   readonly audit: RecordCache<KvKey, Uint8Array>;
@@ -98,6 +101,7 @@ export function recordCaches(kv: OrderedKv, max: KvStateOptions): RecordCaches {
     superblocks: new RecordCache(kv, { keyOf: sameKey, encode: system.encodeSuperblock, decode: system.decodeSuperblock }, loneCapacity),
     usages: new RecordCache(kv, { keyOf: sameKey, encode: system.encodeUsage, decode: system.decodeUsage }, loneCapacity),
     scrubs: new RecordCache(kv, { keyOf: sameKey, ...scrubCodec }, loneCapacity),
+    comparisons: new RecordCache(kv, { keyOf: sameKey, ...comparisonCodec }, loneCapacity),
     books: new RecordCache(kv, { keyOf: sameKey, encode: encodeBook, decode: decodeBook }, loneCapacity),
     trust: new RecordCache(kv, { keyOf: sameKey, encode: encodeTrustBook, decode: decodeTrustBook }, loneCapacity),
     audit: new RecordCache(kv, { keyOf: sameKey, ...bytesKind }, max.xattrs),

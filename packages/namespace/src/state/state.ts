@@ -9,6 +9,7 @@ import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { ShardScrub } from "../content/scrub-progress.ts";
 import type { DedupeState } from "../dedupe/dedupe-state.ts";
 import type { FeedState } from "../feed/feed-state.ts";
+import type { Comparison } from "./comparison.ts";
 import type { KeepState } from "../keep/keep-state.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
 import type { QuotaState } from "../quotas/quota-state.ts";
@@ -122,6 +123,7 @@ export interface ContentState {
   /** Lists or unlists a segment as dead or thin, for the compactor. */
   setCandidate(id: SegmentId, isCandidate: boolean): void;
   setScrub(scrub: ShardScrub | null): void;
+  setComparison(comparison: Comparison): void;
   logRun(run: number): LogRunUse | null;
   setLogRun(run: number, use: LogRunUse | null): void;
 

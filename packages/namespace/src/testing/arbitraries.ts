@@ -373,6 +373,10 @@ export const commands: Arbitrary<Command> = fc.oneof(
     type: fc.constant("setScrub" as const),
     scrub: fc.option(fc.record({ checkedMs: safe, isScrubbed: fc.boolean(), passed: segmentIds, beganMs: safe })),
   }),
+  fc.record({
+    type: fc.constant("compareReplicas" as const),
+    step: fc.oneof(fc.record({ mark: safe }), fc.record({ comparedMs: safe, hasMajority: fc.boolean(), differing: fc.array(safe) })),
+  }),
   fc.record({ type: fc.constant("dropSegment" as const), segment: segmentIds }),
   fc.record({ type: fc.constant("dropContent" as const), ino: inodeNumbers, regionsMax: safe }),
   fc.record({

@@ -6,9 +6,10 @@
  * should be, or something waits for an operator. Notes say what is by design and still worth
  * knowing; they do not make a node unhealthy.
  */
-import type { Client, Drive, DriveEncryption, Reason } from "@cfs/api";
+import type { Client, DifferingReplica, Drive, DriveEncryption, Reason } from "@cfs/api";
 import { formatBytes, formatDuration, mountName } from "@cfs/core";
 import { driveName } from "@cfs/drives";
+import { differenceTexts } from "@cfs/engine";
 import type { ScrubFigures } from "@cfs/engine";
 import { clusterNotes, clusterWarnings, releaseReasons } from "./cluster-health.ts";
 import type { ClusterFacts } from "./cluster-health.ts";
@@ -49,6 +50,7 @@ export interface HealthFacts extends ClusterFacts {
   readonly stoppedWorkers?: readonly { readonly node: number; readonly name: string }[];
   /** Of each server that serves. */
   readonly scrubs?: readonly Pick<ScrubFigures, "ageMs" | "isOverdue">[];
+  readonly differingReplicas?: readonly DifferingReplica[];
   readonly repairQueued: number;
   /** Segments that were written to fewer drives and wait to be re-encoded. */
   readonly reencodeWaiting: number;
@@ -132,6 +134,8 @@ function criticalOf(facts: HealthFacts): Reason[] {
     found.push(reason("reserve-used", text, { subject: path, advice: "remove files of other programs, or delete files on the mount" }));
   }
   found.push(...ofLines("repair-failed", facts.repairProblems, "more fragments could not be repaired"));
+  for (const { node, text, advice } of differenceTexts(facts.differingReplicas ?? []))
+    found.push(reason("replica-differs", text, { subject: node, advice }));
   if (facts.damage.length > 0) {
     const text = "records of the state contradict each other, so the server keeps all data that may be in use";
     found.push(reason("state-damaged", text, { advice: "repair them: cfs fsck --repair" }));

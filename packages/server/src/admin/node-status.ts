@@ -164,6 +164,7 @@ export class NodeStatus {
       tierWarnings: this.tier?.warnings ?? [],
       stoppedWorkers: summaries.flatMap(({ stoppedWorkers = [] }) => stoppedWorkers),
       scrubs: summaries.flatMap(({ scrub }) => scrub ?? []),
+      differingReplicas: summaries.flatMap(({ differingReplicas = [] }) => differingReplicas),
       repairQueued: counts.repairQueued,
       reencodeWaiting: counts.reencodeWaiting,
       unplacedFragments: engine.overview.census.unplacedFragments,

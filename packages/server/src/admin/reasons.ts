@@ -30,6 +30,7 @@ export type ReasonCode =
   | "repair-failed" | "state-damaged" | "no-coordinator" | "server-down" | "server-behind" | "server-silent" | "drive-lost"
   | "drive-suspect" | "drive-full" | "space-low" | "data-degraded" | "data-at-risk" | "no-spare-server" | "no-redundancy"
   | "scrub-overdue"
+  | "replica-differs"
   | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "tier" | "schedule"
   | "lock-overdue" | "cache-too-large" | "tenant-full" | "tenant-no-quota" | "partly-encrypted"
   | "server-overloaded" | "mixed-releases" | "upgrade-unfinished"
@@ -96,6 +97,7 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "reserve-used": { level: "critical", page: full, command: drives, story: lasting("% has its reserve again") },
   "repair-failed": { level: "critical", page: check, command: scrub, story: lasting("no repair fails any more") },
   "state-damaged": { level: "critical", page: check, command: "cfs fsck --repair", story: lasting("no contradiction in the state is known any more") },
+  "replica-differs": { level: "critical", page: "servers.md#the-metadata-of-a-server-differs", command: scrub, story: sudden("no metadata of server % is known to differ any more") },
   "no-coordinator": { level: "warning", page: down, command: nodes },
   "server-down": { level: "warning", page: down, command: nodes, story: sudden(serverEnd) },
   "server-behind": { level: "warning", page: down, command: nodes },

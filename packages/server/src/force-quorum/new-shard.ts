@@ -1,7 +1,18 @@
 /** One shard of the repaired cluster, in a scratch store. It needs nothing from any old log. */
 import { assert, ByteWriter, silentLogger, systemClock } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
-import { appliedKey, entriesPerRun, grantAfter, keyAfter, KvState, listRegions, payloadKey, regionBytes, runOf } from "@cfs/namespace";
+import {
+  appliedKey,
+  entriesPerRun,
+  grantAfter,
+  comparisonKey,
+  keyAfter,
+  KvState,
+  listRegions,
+  payloadKey,
+  regionBytes,
+  runOf,
+} from "@cfs/namespace";
 import type { KeySpace, ListedRegion, Segment, SnapshotKv, Superblock, Swap } from "@cfs/namespace";
 import { NamespaceMachine, stateSpace } from "@cfs/replication";
 import { recordPages, smallCaches } from "@cfs/tier/recovery";
@@ -47,7 +58,8 @@ export class NewShard {
       const writes = writesOf(await source.records({ shard: this.number, begin }));
       const last = writes.at(-1);
       if (last === undefined) break;
-      this.space.write(writes.filter(({ key }) => !key.startsWith("C")));
+      // All replicas begin anew, so no difference between them is left.
+      this.space.write(writes.filter(({ key }) => !key.startsWith("C") && key !== comparisonKey));
       progress.doneBytes += writes.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0);
       begin = keyAfter(last.key);
       await this.#store.whenRoom?.();

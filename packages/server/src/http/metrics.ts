@@ -209,7 +209,8 @@ export class Metrics {
   }
 
   #addScrub(): void {
-    const { scrubber } = this.#engine.work;
+    const { scrubber, comparer } = this.#engine.work;
+    this.#set.gauge("cfs_scrub_differing_replicas", "Replicas that are unlike the others of their shard", () => comparer.differing.length);
     this.#set.gauge("cfs_scrub_age_seconds", "Age of the oldest data that was not checked", () => scrubber.figures.ageMs / 1000);
     this.#set.gauge(
       "cfs_scrub_period_seconds",

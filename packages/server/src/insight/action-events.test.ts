@@ -61,7 +61,7 @@ test.each<[Name, object, string]>([
 });
 
 test("a check names its findings", () => {
-  const reply = { bytesChecked: 1_024, fragmentsBad: 3_000, fragmentsRepaired: 2 };
+  const reply = { bytesChecked: 1_024, fragmentsBad: 3_000, fragmentsRepaired: 2, differingReplicas: [] };
   const event = actionEvent({ who: "x", call: adminCalls.scrub as Audited, request: {}, reply }, 1);
   expect(event).toMatchObject({ kind: "scrub", level: "critical", text: expect.stringContaining("3,000 damaged") as string });
 });

@@ -60,10 +60,10 @@ const politeMs = 30_000;
 /** So long may a cut keep deleted data on full drives. */
 const holdMs = 60_000;
 /**
- * The audit of the cluster, the keys of the tier, payloads, which follow their extents, and the
- * events of the feed. Of the trust book only a part goes.
+ * The audit of the cluster, the keys of the tier, payloads, which follow their extents, the
+ * events of the feed, and the comparison of the replicas. Of the trust book only a part goes.
  */
-const unshippedKinds = "VQLW";
+const unshippedKinds = "VQLWd";
 
 export class Shipper {
   readonly #tier: TierContext;
