@@ -5,7 +5,7 @@ import { assert, CfsError, silentLogger } from "@cfs/core";
 import type { Clock, Random } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import { FileGroupLog, MultiRaft, multiRaftDefaults } from "@cfs/replication";
-import type { DriverRules, GroupLogOptions, MultiRaftListener, MultiRaftOptions, PeerItem } from "@cfs/replication";
+import type { DriverRules, GroupLogOptions, MultiRaftListener, MultiRaftOptions, PeerItem, StateMachine } from "@cfs/replication";
 import { crc32cTable, MemoryIo, seededRandom } from "@cfs/storage";
 import type { Io } from "@cfs/storage";
 import type { Configuration } from "raft-ts";
@@ -18,6 +18,8 @@ export interface BedOptions {
   readonly log?: Partial<GroupLogOptions>;
   readonly rules?: DriverRules;
   readonly listener?: MultiRaftListener;
+  /** For a bed with one group. Default: a `TestMachine`. */
+  readonly openMachine?: (node: number, clock: Clock, snapshotIndex: number) => Promise<StateMachine<string>>;
   /** Wraps the drives of a node. */
   readonly wrapIo?: (io: Io, node: number) => Io;
 }
@@ -176,6 +178,7 @@ export class ShardBed {
         },
         placement: { self: () => number, peerOf: (_, replica) => replica },
         openMachine: async (group, snapshotIndex) => {
+          if (this.#options.openMachine) return this.#options.openMachine(number, this.#clockOf(number, isAlive), snapshotIndex);
           const disk = node.disks.get(group) ?? new MachineDisk();
           node.disks.set(group, disk);
           const machine = new TestMachine(disk, snapshotIndex, isAlive, () => new Promise((resolve) => this.#soon(resolve)));
