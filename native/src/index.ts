@@ -16,6 +16,7 @@ export { NativeAppends } from "./appends.ts";
 export type { AppendsLink, JournalEnd, LentGroup, LoanNews } from "./appends.ts";
 export { DriveThreads } from "./drive-threads.ts";
 export { encodeRocksWrites, Rocks } from "./rocks.ts";
+export type { RocksWriteOptions, ValueRule, ValueUsage } from "./rocks.ts";
 export { exitAfter, guardExit } from "./exit.ts";
 export { hugeMemory, letHeapGrow, populateMemory, trimMemory } from "./memory.ts";
 export { SharedMemory } from "./shared-memory.ts";

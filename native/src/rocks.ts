@@ -9,10 +9,39 @@ import { CfsError } from "@cfs/core";
 import type { ErrorCode } from "@cfs/core";
 import { loadAddon } from "./binding.ts";
 
+/** Which values lie in value files: the large ones whose key has this byte at this offset. */
+export interface ValueRule {
+  readonly keyOffset: number;
+  readonly keyByte: number;
+  readonly valueBytesMin: number;
+}
+
+export interface ValueUsage {
+  readonly liveBytes: number;
+  /** A collection can free these. */
+  readonly deadBytes: number;
+  /** Files without a living value. The next write that becomes a table removes them. */
+  readonly emptyBytes: number;
+}
+
+export interface RocksWriteOptions {
+  /** A write with so many bytes for the tables is flushed, and spares the write-ahead log. */
+  readonly tableBytesMin: number;
+  /** The first rule that a database gets stays for its life. */
+  readonly rule?: ValueRule | null;
+  /** The write also moves the living values out of one value file, if they have space. */
+  readonly mustCollect?: boolean;
+}
+
+interface Written extends ValueUsage {
+  readonly isTable: boolean;
+}
+
 interface NativeView {
   get(scratch: Uint8Array, keyBytes: number): number;
   scan(begin: Uint8Array, end: Uint8Array, limit: number): Promise<Buffer>;
-  write(lists: readonly Buffer[], asTable: boolean): Promise<void>;
+  write(lists: readonly Buffer[], tableBytesMin: number, rule: ValueRule | null, mustCollect: boolean): Promise<Written>;
+  hasValueRule(): boolean;
   snapshot(): NativeView;
   close(): Promise<void>;
 }
@@ -50,7 +79,7 @@ export class Rocks {
   readonly #snapshots: Set<Rocks> = new Set();
   readonly #running: Set<Promise<unknown>> = new Set();
   readonly #origin: Rocks | null;
-  #written: Promise<void> = Promise.resolve();
+  #written: Promise<unknown> = Promise.resolve();
   #closed: Promise<void> | null = null;
 
   private constructor(path: string, view: NativeView, origin: Rocks | null) {
@@ -110,10 +139,19 @@ export class Rocks {
   /**
    * Writes all lists atomically. They are on stable storage when this resolves. After a failed
    * write all later ones fail here, because a RocksDB with assertions would abort the process.
-   * `asTable` flushes the write buffer, and spares the write-ahead log.
    */
-  write(lists: readonly Buffer[], asTable = false): Promise<void> {
-    return (this.#written = this.#written.then(() => this.#run("write to", () => this.#view.write(lists, asTable))));
+  write(lists: readonly Buffer[], { tableBytesMin, rule = null, mustCollect = false }: RocksWriteOptions): Promise<Written> {
+    const written = this.#written.then(() => this.#run("write to", () => this.#view.write(lists, tableBytesMin, rule, mustCollect)));
+    this.#written = written;
+    return written;
+  }
+
+  hasValueRule(): boolean {
+    return this.#view.hasValueRule();
+  }
+
+  get hasSnapshot(): boolean {
+    return this.#snapshots.size > 0;
   }
 
   snapshot(): Pick<Rocks, "get" | "scan" | "close"> {

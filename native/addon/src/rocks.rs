@@ -4,7 +4,7 @@
 #![cfg_attr(test, allow(dead_code))]
 
 use crate::views::writable_bytes;
-use cfs_rocks::{Database, Encryption, View};
+use cfs_rocks::{Database, Encryption, ValueRule, View, WriteOptions, Written};
 use napi::bindgen_prelude::{AsyncTask, Buffer, ToNapiValue, TypeName, Unknown};
 use napi::{Env, Error, JsValue, Result, Task};
 use napi_derive::napi;
@@ -64,6 +64,21 @@ pub fn rocks_destroy(path: String) -> AsyncTask<Job<()>> {
     job(move || Database::destroy(&path))
 }
 
+#[napi(object)]
+pub struct RocksValueRule {
+    pub key_offset: u32,
+    pub key_byte: u8,
+    pub value_bytes_min: u32,
+}
+
+#[napi(object)]
+pub struct RocksWritten {
+    pub is_table: bool,
+    pub live_bytes: f64,
+    pub dead_bytes: f64,
+    pub empty_bytes: f64,
+}
+
 #[napi]
 pub struct RocksView {
     /// napi borrows the object as long as a task runs, so `close` cannot take `&mut self`.
@@ -103,12 +118,31 @@ impl RocksView {
 
     /// JavaScript leaves the lists unchanged until the promise settles.
     #[napi(catch_unwind)]
-    pub fn write(&self, lists: Vec<Buffer>, as_table: bool) -> Result<AsyncTask<Job<()>>> {
+    pub fn write(
+        &self,
+        lists: Vec<Buffer>,
+        table_bytes_min: u32,
+        rule: Option<RocksValueRule>,
+        must_collect: bool,
+    ) -> Result<AsyncTask<Job<RocksWritten>>> {
         let view = self.view()?;
-        Ok(AsyncTask::new(Job {
-            work: Some(Box::new(move |lists| view.database.write(lists.iter().map(AsRef::as_ref), as_table))),
-            inputs: lists,
-        }))
+        let rule = rule.map(|RocksValueRule { key_offset, key_byte, value_bytes_min }| ValueRule { key_offset, key_byte, value_bytes_min });
+        let options = WriteOptions { table_bytes_min: table_bytes_min as usize, rule, must_collect };
+        let work = move |lists: &[Buffer]| {
+            let Written { is_table, usage } = view.database.write(lists.iter().map(AsRef::as_ref), &options)?;
+            Ok(RocksWritten {
+                is_table,
+                live_bytes: usage.live_bytes as f64,
+                dead_bytes: usage.dead_bytes as f64,
+                empty_bytes: usage.empty_bytes as f64,
+            })
+        };
+        Ok(AsyncTask::new(Job { work: Some(Box::new(work)), inputs: lists }))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn has_value_rule(&self) -> Result<bool> {
+        Ok(self.view()?.database.has_value_rule())
     }
 
     #[napi(catch_unwind)]

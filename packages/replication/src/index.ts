@@ -6,7 +6,7 @@ export { NamespaceMachine } from "./namespace-machine.ts";
 export type { NamespaceMachineParts, StateWatcher } from "./namespace-machine.ts";
 export { StateHashes } from "./state-hashes.ts";
 export type { HashCalls, HashStep } from "./state-hashes.ts";
-export { readStateHead, stateSpace } from "./shard-store.ts";
+export { readStateHead, statePrefix, stateSpace } from "./shard-store.ts";
 export { proposalsMax, ProposalWindow } from "./proposal-window.ts";
 export { Shard, shardDefaults } from "./shard.ts";
 export type { Committed, Proposal, ShardOptions, ShardParts } from "./shard.ts";

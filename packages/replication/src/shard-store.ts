@@ -35,12 +35,17 @@ export function shardKey(letter: string, group: GroupId): KvKey {
   return letter + String.fromCharCode(group >>> 8, group & 0xff);
 }
 
-/** The key space of one generation of a shard's state. */
-export function stateSpace(kv: SnapshotKv, group: GroupId, generation: number): KeySpace {
-  return new KeySpace(kv, shardKey("s", group) + String.fromCharCode(generation));
+/** All keys of one generation of a shard's state begin with this. */
+export function statePrefix(group: GroupId, generation: number): KvKey {
+  return shardKey("s", group) + String.fromCharCode(generation);
 }
 
-export function readStateHead(kv: SnapshotKv, group: GroupId): StateHead {
+/** The key space of one generation of a shard's state. */
+export function stateSpace(kv: SnapshotKv, group: GroupId, generation: number): KeySpace {
+  return new KeySpace(kv, statePrefix(group, generation));
+}
+
+export function readStateHead(kv: Pick<SnapshotKv, "get">, group: GroupId): StateHead {
   const bytes = kv.get(shardKey("m", group));
   if (bytes === null) return { generation: 0, staged: null };
   const reader = new ByteReader(bytes, `head of the state of shard ${group}`);

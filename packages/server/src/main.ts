@@ -31,6 +31,7 @@ import type { NodeOptions, NodeParts } from "./node.ts";
 import { openOrJoin } from "./open-or-join.ts";
 import { connectionsOfThisProcess, spareFilesOfThisProcess } from "./process-limits.ts";
 import { serveHttp } from "./serve-http.ts";
+import { smallFileRule } from "./small-file-rule.ts";
 import { StartTimes } from "./start-times.ts";
 import { endAtDefects, openWorkerGuard } from "./stopped-workers.ts";
 import { withKeySecrets } from "./trust/key-secrets.ts";
@@ -299,7 +300,7 @@ export async function openState(
       },
       onResync: (directory, entries, isDone) => logger.info("filling a copy of the state", { directory, entries, isDone }),
     },
-    { storeId: drives.nodeId, cacheBytes: stateCacheBytes, keyOf: (directory) => keys.stateKeyOf(directory) },
+    { storeId: drives.nodeId, cacheBytes: stateCacheBytes, keyOf: (directory) => keys.stateKeyOf(directory), valueRuleOf: smallFileRule },
   ).catch((cause: unknown) => {
     if (!lacksSpace(cause)) throw cause;
     const { code, text } = CfsError.from(cause);

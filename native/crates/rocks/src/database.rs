@@ -1,12 +1,16 @@
 //! Safe owners of the handles. A database closes when its last view and scan are dropped.
 
 use crate::Result;
-use crate::encryption::Encryption;
+use crate::encryption::{Encryption, random_bytes};
 use crate::entries::{push_field, take_entry};
 use crate::ffi::*;
+use crate::value_files::{Pin, ValueFile, ValueFiles};
+use crate::value_format::{Pointer, Tag, ValueRule, account_key, rule_key};
+use crate::value_writer::{Tables, ValueUsage, ValueWriter};
+use std::borrow::Cow;
 use std::ffi::{CStr, CString};
 use std::ptr::null_mut;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 /// A handle, and the function that frees it.
 struct Owned(Handle, unsafe extern "C" fn(Handle));
@@ -51,67 +55,176 @@ unsafe fn bytes_of(handle: &Owned, get: unsafe extern "C" fn(Handle, *mut usize)
 
 pub struct Database {
     handle: Owned,
-    /// All writes use this one, because a new batch would have to grow again.
-    batch: Mutex<Owned>,
+    writer: Mutex<Writer>,
+    newest: Owned,
+    files: Arc<ValueFiles>,
+    /// Empty while all values are in the tables.
+    rule: OnceLock<(Tag, ValueRule)>,
     /// Fields are dropped in their order, so it outlives the handle.
     _env: Option<Owned>,
+}
+
+struct Writer {
+    /// All writes use this one, because a new batch would have to grow again.
+    batch: Owned,
+    /// The first write makes it, so a database that is only read removes no value file.
+    values: Option<ValueWriter>,
+}
+
+pub struct WriteOptions {
+    /// A batch with so many bytes for the tables is flushed, and spares the write-ahead log.
+    pub table_bytes_min: usize,
+    /// The first rule that a database gets stays for its life.
+    pub rule: Option<ValueRule>,
+    /// The batch also empties one value file.
+    pub must_collect: bool,
+}
+
+pub struct Written {
+    pub is_table: bool,
+    pub usage: ValueUsage,
+}
+
+struct Batch<'a> {
+    database: &'a Database,
+    handle: &'a Owned,
+}
+
+impl Tables for Batch<'_> {
+    fn pointer(&self, key: &[u8]) -> Result<Option<Pointer>> {
+        Ok(self.database.record(&self.database.newest, key, |record| self.database.pointer(key, record))?.flatten())
+    }
+
+    fn set(&self, key: &[u8], value: Option<&[u8]>) {
+        // SAFETY: the writer is locked, and the batch copies keys and values.
+        unsafe {
+            match value {
+                Some(value) => rocksdb_writebatch_put(self.handle.0, key.as_ptr(), key.len(), value.as_ptr(), value.len()),
+                None => rocksdb_writebatch_delete(self.handle.0, key.as_ptr(), key.len()),
+            }
+        }
+    }
+}
+
+impl Batch<'_> {
+    fn fill<'a>(&self, lists: impl Iterator<Item = &'a [u8]>, values: &mut Option<ValueWriter>, must_collect: bool) -> Result<()> {
+        if must_collect && let Some(values) = values {
+            values.collect(self)?;
+        }
+        for mut list in lists {
+            while !list.is_empty() {
+                let (key, value) = take_entry(&mut list).ok_or("Invalid argument: a batch ends inside an entry")?;
+                match values {
+                    Some(values) => values.set(self, key, value)?,
+                    None => self.set(key, value),
+                }
+            }
+        }
+        values.as_mut().map_or(Ok(()), |values| values.finish(self))
+    }
+
+    /// Returns whether it became a table.
+    fn commit(&self, table_bytes_min: usize) -> Result<bool> {
+        let database = self.database.handle.0;
+        // SAFETY: all arguments outlive the calls.
+        unsafe {
+            let is_table = bytes_of(self.handle, rocksdb_writebatch_data).len() >= table_bytes_min;
+            let options = Owned(rocksdb_writeoptions_create(), rocksdb_writeoptions_destroy);
+            rocksdb_writeoptions_set_sync(options.0, u8::from(!is_table));
+            rocksdb_writeoptions_disable_WAL(options.0, is_table.into());
+            checked(|error| rocksdb_write(database, options.0, self.handle.0, error))?;
+            if is_table {
+                let options = Owned(rocksdb_flushoptions_create(), rocksdb_flushoptions_destroy);
+                rocksdb_flushoptions_set_wait(options.0, 1);
+                checked(|error| rocksdb_flush(database, options.0, error))?;
+            }
+            Ok(is_table)
+        }
+    }
 }
 
 impl Database {
     /// `options` is an option string of RocksDB: `name=value;name=value`.
     pub fn open(path: &str, options: &str, encryption: Option<(Encryption, [u8; 32])>) -> Result<Self> {
+        let files = Arc::new(ValueFiles::new(path, encryption.as_ref().map(|(library, key)| library.cipher(*key))));
         let (path, text) = (c_string(path)?, c_string(options)?);
         // SAFETY: all arguments outlive the calls, and the database copies its options.
-        unsafe {
+        let mut database = unsafe {
             let [base, options] = [(); 2].map(|()| Owned(rocksdb_options_create(), rocksdb_options_destroy));
             checked(|error| rocksdb_get_options_from_string(base.0, text.as_ptr(), options.0, error))?;
             let _env = encryption.map(|(library, key)| Owned((library.encrypt_files)(options.0, &key), library.destroy_env));
             let handle = Owned(checked(|error| rocksdb_open(options.0, path.as_ptr(), error))?, rocksdb_close);
-            Ok(Self { handle, batch: Mutex::new(Owned(rocksdb_writebatch_create(), rocksdb_writebatch_destroy)), _env })
+            let writer = Mutex::new(Writer { batch: Owned(rocksdb_writebatch_create(), rocksdb_writebatch_destroy), values: None });
+            Self { handle, writer, newest: read_options(null_mut()), files, rule: OnceLock::new(), _env }
+        };
+        if let Some(rule) = database.record(&database.newest, &rule_key(), ValueRule::decode)? {
+            database.rule = rule.ok_or("Corruption: the rule of the value files is damaged")?.into();
         }
+        Ok(database)
     }
 
     /// Removes the files of a database that nobody has open.
     pub fn destroy(path: &str) -> Result<()> {
-        let path = c_string(path)?;
+        let name = c_string(path)?;
         // SAFETY: all arguments outlive the call.
         unsafe {
             let options = Owned(rocksdb_options_create(), rocksdb_options_destroy);
-            checked(|error| rocksdb_destroy_db(options.0, path.as_ptr(), error))
+            checked(|error| rocksdb_destroy_db(options.0, name.as_ptr(), error))?;
+        }
+        ValueFiles::new(path, None).remove_all()
+    }
+
+    pub fn has_value_rule(&self) -> bool {
+        self.rule.get().is_some()
+    }
+
+    /// Writes the entries of all lists atomically, and syncs them. No write may follow a failed
+    /// one.
+    pub fn write<'a>(self: &Arc<Self>, lists: impl Iterator<Item = &'a [u8]>, options: &WriteOptions) -> Result<Written> {
+        let Writer { batch, values } = &mut *self.writer.lock().unwrap_or_else(PoisonError::into_inner);
+        // SAFETY: the writer is locked.
+        unsafe { rocksdb_writebatch_clear(batch.0) };
+        let batch = Batch { database: self, handle: batch };
+        if let Some(rule) = options.rule.filter(|_| !self.has_value_rule()) {
+            let tag = random_bytes()?;
+            batch.set(&rule_key(), Some(&rule.encode(&tag)));
+            self.rule.get_or_init(|| (tag, rule));
+        }
+        if let Some(&rule) = self.rule.get().filter(|_| values.is_none()) {
+            let accounts = Arc::new(View::newest(Arc::clone(self))).scan(account_key(0), account_key(u64::MAX)).run(u32::MAX)?;
+            *values = Some(ValueWriter::new(Arc::clone(&self.files), rule, &accounts)?);
+        }
+        batch.fill(lists, values, options.must_collect).inspect_err(|_| values.iter_mut().for_each(ValueWriter::abandon))?;
+        let is_table = batch.commit(options.table_bytes_min)?;
+        if is_table && let Some(values) = values {
+            values.remove_empty();
+        }
+        Ok(Written { is_table, usage: values.as_ref().map(ValueWriter::usage).unwrap_or_default() })
+    }
+
+    /// Lends what the tables have to `take`: a value or a pointer.
+    fn record<T>(&self, options: &Owned, key: &[u8], take: impl FnOnce(&[u8]) -> T) -> Result<Option<T>> {
+        // SAFETY: all arguments outlive the call, and the value is used while it is pinned.
+        unsafe {
+            let found = checked(|error| rocksdb_get_pinned(self.handle.0, options.0, key.as_ptr(), key.len(), error))?;
+            Ok((!found.is_null()).then(|| take(bytes_of(&Owned(found, rocksdb_pinnableslice_destroy), rocksdb_pinnableslice_value))))
         }
     }
 
-    /// Writes the entries of all lists atomically, and syncs them. `as_table` does that by a flush
-    /// instead of the write-ahead log.
-    pub fn write<'a>(&self, lists: impl Iterator<Item = &'a [u8]>, as_table: bool) -> Result<()> {
-        // SAFETY: all arguments outlive the calls, and the batch copies keys and values.
-        unsafe {
-            let batch = self.batch.lock().unwrap_or_else(PoisonError::into_inner);
-            rocksdb_writebatch_clear(batch.0);
-            for mut list in lists {
-                while !list.is_empty() {
-                    match take_entry(&mut list).ok_or("Invalid argument: a batch ends inside an entry")? {
-                        (key, Some(value)) => rocksdb_writebatch_put(batch.0, key.as_ptr(), key.len(), value.as_ptr(), value.len()),
-                        (key, None) => rocksdb_writebatch_delete(batch.0, key.as_ptr(), key.len()),
-                    }
-                }
-            }
-            let options = Owned(rocksdb_writeoptions_create(), rocksdb_writeoptions_destroy);
-            rocksdb_writeoptions_set_sync(options.0, u8::from(!as_table));
-            rocksdb_writeoptions_disable_WAL(options.0, as_table.into());
-            checked(|error| rocksdb_write(self.handle.0, options.0, batch.0, error))?;
-            if !as_table {
-                return Ok(());
-            }
-            let options = Owned(rocksdb_flushoptions_create(), rocksdb_flushoptions_destroy);
-            rocksdb_flushoptions_set_wait(options.0, 1);
-            checked(|error| rocksdb_flush(self.handle.0, options.0, error))
-        }
+    fn pointer(&self, key: &[u8], record: &[u8]) -> Option<Pointer> {
+        let (tag, _) = self.rule.get().filter(|(_, rule)| rule.covers(key))?;
+        Pointer::decode(record, tag)
+    }
+
+    fn value<'a>(&self, key: &[u8], record: &'a [u8], last: &mut Option<ValueFile>) -> Result<Cow<'a, [u8]>> {
+        self.pointer(key, record).map_or(Ok(Cow::Borrowed(record)), |pointer| self.files.read(&pointer, last).map(Cow::Owned))
     }
 }
 
 /// Reads the newest content of a database, or a snapshot of it.
 pub struct View {
+    /// It goes before the database, so it removes no file of one that is opened later.
+    _pin: Option<Pin>,
     pub database: Arc<Database>,
     /// Null for the newest content.
     snapshot: Handle,
@@ -137,21 +250,23 @@ fn read_options(snapshot: Handle) -> Owned {
 
 impl View {
     pub fn newest(database: Arc<Database>) -> Self {
-        Self { database, snapshot: null_mut(), options: read_options(null_mut()) }
+        Self { _pin: None, database, snapshot: null_mut(), options: read_options(null_mut()) }
     }
 
     pub fn snapshot(database: Arc<Database>) -> Self {
         // SAFETY: the database is open as long as this view holds it.
-        let snapshot = unsafe { rocksdb_create_snapshot(database.handle.0) };
-        Self { database, snapshot, options: read_options(snapshot) }
+        let (snapshot, pin) = database.files.pin(|| unsafe { rocksdb_create_snapshot(database.handle.0) });
+        Self { _pin: Some(pin), database, snapshot, options: read_options(snapshot) }
     }
 
     /// Lends the value to `take`. None: the key does not exist.
-    pub fn get<T>(&self, key: &[u8], take: impl FnOnce(&[u8]) -> T) -> Result<Option<T>> {
-        // SAFETY: all arguments outlive the call, and the value is used while it is pinned.
-        unsafe {
-            let found = checked(|error| rocksdb_get_pinned(self.database.handle.0, self.options.0, key.as_ptr(), key.len(), error))?;
-            Ok((!found.is_null()).then(|| take(bytes_of(&Owned(found, rocksdb_pinnableslice_destroy), rocksdb_pinnableslice_value))))
+    pub fn get<T>(&self, key: &[u8], mut take: impl FnMut(&[u8]) -> T) -> Result<Option<T>> {
+        let database = &self.database;
+        let found = database.record(&self.options, key, |record| database.value(key, record, &mut None).map(|value| take(&value)))?;
+        match found {
+            // A write may have removed the file since the pointer was read. A snapshot keeps it.
+            Some(Err(_)) if self.snapshot.is_null() => Self::snapshot(Arc::clone(database)).get(key, take),
+            found => found.transpose(),
         }
     }
 
@@ -159,11 +274,11 @@ impl View {
     pub fn scan(self: Arc<Self>, begin: Vec<u8>, end: Vec<u8>) -> Scan {
         let options = read_options(self.snapshot);
         // SAFETY: the scan keeps the bound, the options and the view longer than the iterator.
-        let iterator = unsafe {
+        let (iterator, pin) = self.database.files.pin(|| unsafe {
             rocksdb_readoptions_set_iterate_upper_bound(options.0, end.as_ptr(), end.len());
             Owned(rocksdb_create_iterator(self.database.handle.0, options.0), rocksdb_iter_destroy)
-        };
-        Scan { iterator, begin, _kept: (options, end, self) }
+        });
+        Scan { iterator, begin, _kept: (options, end, pin), view: self }
     }
 }
 
@@ -180,7 +295,8 @@ impl Drop for View {
 pub struct Scan {
     iterator: Owned,
     begin: Vec<u8>,
-    _kept: (Owned, Vec<u8>, Arc<View>),
+    _kept: (Owned, Vec<u8>, Pin),
+    view: Arc<View>,
 }
 
 impl Scan {
@@ -188,12 +304,14 @@ impl Scan {
     pub fn run(self, limit: u32) -> Result<Vec<u8>> {
         let iterator = &self.iterator;
         let mut list = Vec::new();
+        let mut last_file = None;
         // SAFETY: only a valid iterator is read or moved, and its bytes are copied before it moves.
         unsafe {
             rocksdb_iter_seek(iterator.0, self.begin.as_ptr(), self.begin.len());
             for left in (0..limit).rev().take_while(|_| rocksdb_iter_valid(iterator.0) != 0) {
-                push_field(&mut list, bytes_of(iterator, rocksdb_iter_key));
-                push_field(&mut list, bytes_of(iterator, rocksdb_iter_value));
+                let key = bytes_of(iterator, rocksdb_iter_key);
+                push_field(&mut list, key);
+                push_field(&mut list, &self.view.database.value(key, bytes_of(iterator, rocksdb_iter_value), &mut last_file)?);
                 if left > 0 {
                     rocksdb_iter_next(iterator.0);
                 }

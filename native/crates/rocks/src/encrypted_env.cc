@@ -202,4 +202,13 @@ extern "C" Env* cfs_encrypt_files(Options* options, const unsigned char* key) {
 
 extern "C" void cfs_destroy_env(Env* env) { delete env; }
 
+// For value files, which have the same format. It works in place.
+extern "C" bool cfs_apply_cipher(const unsigned char* key, const char* header, uint64_t offset, char* bytes, size_t count) {
+  Stream stream;
+  std::memcpy(stream.key.data(), key, stream.key.size());
+  std::memcpy(stream.header, header, kHeaderBytes);
+  Slice slice(bytes, count);
+  return stream.Apply(offset, &slice, bytes).ok();
+}
+
 #endif

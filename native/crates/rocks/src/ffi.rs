@@ -23,6 +23,7 @@ unsafe extern "C" {
     pub fn rocksdb_writebatch_clear(batch: Handle);
     pub fn rocksdb_writebatch_put(batch: Handle, key: *const u8, key_bytes: usize, value: *const u8, value_bytes: usize);
     pub fn rocksdb_writebatch_delete(batch: Handle, key: *const u8, key_bytes: usize);
+    pub fn rocksdb_writebatch_data(batch: Handle, size_bytes: *mut usize) -> *const u8;
     pub fn rocksdb_write(db: Handle, options: Handle, batch: Handle, error: ErrorOut);
     pub fn rocksdb_flushoptions_create() -> Handle;
     pub fn rocksdb_flushoptions_destroy(options: Handle);

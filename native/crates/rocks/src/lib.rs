@@ -1,14 +1,20 @@
 //! The few calls of RocksDB that the state store needs. Reads verify the checksum of every block.
 //!
 //! Batches and pages of scans are lists of entries (entries.rs), so one call moves many records.
+//! Large values can lie in files beside the tables, where no compaction rewrites them.
 //! Errors are the texts of RocksDB, which begin with their kind: "Corruption:", "IO error:".
 
 mod database;
 mod encryption;
 mod entries;
 mod ffi;
+mod value_files;
+mod value_format;
+mod value_writer;
 
-pub use database::{Database, Scan, View};
+pub use database::{Database, Scan, View, WriteOptions, Written};
 pub use encryption::Encryption;
+pub use value_format::ValueRule;
+pub use value_writer::ValueUsage;
 
 pub type Result<T> = std::result::Result<T, String>;

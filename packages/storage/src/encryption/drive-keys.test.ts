@@ -82,9 +82,11 @@ async function plainDrive(): Promise<string> {
   const { statePath } = await Drive.format({ ...machine, io: ring }, path, owner);
   for (const name of [container, journal, "journal/spare-00.log", "audit.log.tmp"]) writeFileSync(join(path, name), content);
   writeFileSync(join(path, "audit.log"), `${secret}\n`);
-  // The first value ends up in a table, and the second one in the log.
-  for (const key of ["a", "b"]) {
-    const engine = await RocksEngine.open(statePath);
+  // The first value ends up in a table, the second one in a value file, and the third in the log.
+  for (const key of ["a", "b", "c"]) {
+    const engine = await RocksEngine.open(statePath, {
+      valueRuleOf: () => ({ keyOffset: 0, keyByte: "b".charCodeAt(0), valueBytesMin: 1 }),
+    });
     await engine.write(encodeBatch(new Map([[key, Buffer.from(secret)]])), { storeId: "s", batchNumber: 1, isComplete: true });
     await engine.close();
   }
@@ -105,7 +107,7 @@ function leaks(path: string): string[] {
 
 test("a conversion that stops at any step loses nothing, and the next one leaves nothing plain", async () => {
   const [plain, path] = [await plainDrive(), join(base, "drive")];
-  expect(leaks(plain)).toHaveLength(7);
+  expect(leaks(plain)).toHaveLength(8);
   for (let nth = 1, isDone = false; !isDone; nth++) {
     cpSync(plain, path, { recursive: true });
     const faulty = new FaultyIo({ io: ring }, [{ on: "any", nth, fail: "IO" }]);
@@ -119,7 +121,7 @@ test("a conversion that stops at any step loses nothing, and the next one leaves
       await keys.driveOf(path).convert(1);
     }
     const engine = await RocksEngine.open(join(path, "state/kv"), { keyOf: (directory) => keys.stateKeyOf(directory) });
-    expect((await engine.scan("a", "c", 9)).map(({ value }) => Buffer.from(value).toString())).toEqual([secret, secret]);
+    expect((await engine.scan("a", "d", 9)).map(({ value }) => Buffer.from(value).toString())).toEqual([secret, secret, secret]);
     await engine.close();
     expect(keys.openText(join(path, "audit.log"), readFileSync(join(path, "audit.log"), "utf8"))).toBe(`${secret}\n`);
     expect([leaks(path), existsSync(join(path, "unconverted"))]).toEqual([[], false]);

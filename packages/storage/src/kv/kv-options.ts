@@ -27,7 +27,7 @@ export interface MirroredKvListener {
   onResync(directory: string, entryCount: number, isDone: boolean): void;
 }
 
-export interface MirroredKvOptions extends Pick<EngineOptions, "keyOf"> {
+export interface MirroredKvOptions extends Pick<EngineOptions, "keyOf" | "valueRuleOf"> {
   /** Whose state it is, the node's id: a directory with another one is refused. */
   readonly storeId: string;
   /** Default 8 MiB. Only the member that is read fills its cache. */
@@ -57,6 +57,7 @@ export function optionsOf(options: MirroredKvOptions): KvSettings {
     pendingBytesMax: 4 * mebibyte,
     stallMs: 10_000,
     keyOf: () => undefined,
+    valueRuleOf: () => null,
     ...options,
   };
 }

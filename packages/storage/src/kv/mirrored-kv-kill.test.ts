@@ -45,6 +45,8 @@ async function stateOf(directory: string): Promise<number> {
   const text = String(number).padStart(10, "0");
   for (let key = 0; key < 8; key++) expect(Buffer.from(kv.get(`key ${key}`) ?? []).toString("latin1", 0, 10)).toBe(text);
   expect(kv.get(`once ${number}`)).not.toBeNull();
+  // Half of these lie in value files.
+  expect(await kv.scan({ begin: "once", end: "p", limit: 10_000 })).toHaveLength(Math.min(number, 10_000));
   expect(kv.get(`once ${number + 1}`)).toBeNull();
   await kv.close();
   return number;

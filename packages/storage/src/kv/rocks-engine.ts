@@ -8,10 +8,14 @@
  * replays the log with the newest marker. So each write adds a numbered stamp and deletes the one
  * before it, and stamp 0 stays. After a gap, stamp 0 is missing or a third stamp is left.
  */
-import { mkdir, readdir } from "node:fs/promises";
+import { mkdir, readdir, statfs } from "node:fs/promises";
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { KvEntry, KvKey } from "@cfs/namespace";
 import { encodeRocksWrites, Rocks } from "@cfs/native";
+import type { RocksWriteOptions, ValueRule, ValueUsage } from "@cfs/native";
+
+import { ValueCollector } from "./value-collector.ts";
+import type { DriveSpace } from "./value-collector.ts";
 
 export interface Marker {
   /** Whose state this is: two directories with different ones never belong together. */
@@ -33,6 +37,11 @@ export interface EngineOptions {
   readonly isFrozen?: boolean;
   /** The key that encrypts a directory. Default: none. */
   readonly keyOf?: (directory: string) => Buffer | undefined;
+  /**
+   * Asked before each write, until it gives a rule. Releases that know only format 3 cannot open
+   * the copy from then on. Default: all values stay in the tables.
+   */
+  readonly valueRuleOf?: (copy: Pick<RocksEngine, "get">) => ValueRule | null;
 }
 
 export type EngineSnapshot = ReturnType<Rocks["snapshot"]>;
@@ -41,7 +50,12 @@ export type EngineSnapshot = ReturnType<Rocks["snapshot"]>;
 export const keyEnd: KvKey = "\xff".repeat(32);
 const markerKey = `${keyEnd}marker`;
 const stampPrefix = `${keyEnd}stamp`;
-export const markerVersion = 3;
+export const markerVersion = 4;
+const versionWithoutValueFiles = 3;
+/** Tables and value files. A database never changes one that it has found. */
+export const dataFilePattern: RegExp = /^\d+\.(?:sst|values)$/;
+/** The other files that a database needs. */
+export const logFilePattern: RegExp = /^(?:CURRENT|MANIFEST-\d+|\d+\.log)$/;
 const nothing = new Uint8Array(0);
 const mebibyte = 1024 * 1024;
 const defaultBufferBytes = 2 * mebibyte;
@@ -86,17 +100,37 @@ async function lastStamp(directory: string, db: Rocks): Promise<number> {
   return last;
 }
 
+async function spaceOf(directory: string): Promise<DriveSpace> {
+  const { bavail, blocks, bsize } = await statfs(directory);
+  return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
+}
+
 export class RocksEngine {
   readonly directory: string;
   readonly #db: Rocks;
   readonly #tableBytesMin: number;
+  readonly #valueRuleOf: EngineOptions["valueRuleOf"];
+  readonly #collector: ValueCollector;
+  #hasValueRule: boolean;
+  #usage: ValueUsage = { liveBytes: 0, deadBytes: 0, emptyBytes: 0 };
   #stamp: number;
 
-  private constructor(directory: string, db: Rocks, stamp: number, { writeBufferBytes = defaultBufferBytes }: EngineOptions) {
+  private constructor(directory: string, db: Rocks, stamp: number, { writeBufferBytes = defaultBufferBytes, valueRuleOf }: EngineOptions) {
+    // Such a batch would soon become a table anyway, and the write-ahead log would be a second
+    // copy.
     this.#tableBytesMin = writeBufferBytes / 2;
     this.directory = directory;
     this.#db = db;
     this.#stamp = stamp;
+    this.#valueRuleOf = valueRuleOf;
+    this.#hasValueRule = db.hasValueRule();
+    this.#collector = new ValueCollector({
+      usage: () => this.#usage,
+      space: () => spaceOf(directory),
+      hasSnapshot: () => db.hasSnapshot,
+      collect: () => this.#write([], { mustCollect: true }),
+      removeEmpty: () => this.#write([], { tableBytesMin: 0 }),
+    });
   }
 
   /** Makes the directory if it is missing. BUSY when it is in use, CORRUPT when it is damaged. */
@@ -105,7 +139,7 @@ export class RocksEngine {
     await mkdir(directory, { recursive: true });
     const names = await readdir(directory);
     // RocksDB would begin a new database there, and delete the tables.
-    if (!names.includes("CURRENT") && names.some((name) => name.endsWith(".sst")))
+    if (!names.includes("CURRENT") && names.some((name) => dataFilePattern.test(name)))
       throw new CfsError("CORRUPT", `the database ${directory} has tables, but its file CURRENT is missing`);
     const db = await Rocks.open(directory, optionString(options, "kXXH3"), key).catch((reason: unknown) => {
       // RocksDB before 6.27 rejects that option, before it touches the directory.
@@ -125,7 +159,12 @@ export class RocksEngine {
   }
 
   snapshot(): EngineSnapshot {
-    return this.#db.snapshot();
+    const snapshot = this.#db.snapshot();
+    return {
+      get: (key) => snapshot.get(key),
+      scan: (...range) => snapshot.scan(...range),
+      close: () => snapshot.close().then(() => this.#collector.wake()),
+    };
   }
 
   /** Null when there is none. CORRUPT when a block that could hold the key is damaged. */
@@ -140,16 +179,29 @@ export class RocksEngine {
 
   /** All of it or nothing, on stable storage when it resolves. */
   async write(batch: StoredBatch, { storeId, batchNumber, isComplete }: Marker): Promise<void> {
-    const marker = new ByteWriter().u8(markerVersion).latin1(storeId).i64(batchNumber).u8(Number(isComplete)).take();
-    // It would soon become a table anyway, and the write-ahead log would be a second copy.
-    const asTable = batch.reduce((sum, list) => sum + list.length, 0) >= this.#tableBytesMin;
-    await this.#db.write([...batch, this.#stamped(marker)], asTable);
-    // The log must have the newest stamp, or a forgotten table would go unnoticed.
-    if (asTable) await this.#db.write([this.#stamped(marker)]);
+    const rule = this.#hasValueRule ? null : (this.#valueRuleOf?.(this) ?? null);
+    this.#hasValueRule ||= rule !== null;
+    const version = this.#hasValueRule ? markerVersion : versionWithoutValueFiles;
+    const marker = new ByteWriter().u8(version).latin1(storeId).i64(batchNumber).u8(Number(isComplete)).take();
+    await this.#write([...batch, encodeRocksWrites(new Map([[markerKey, marker]]))], { rule });
+    this.#collector.wake();
   }
 
-  #stamped(marker: Uint8Array): Buffer {
-    const own = new Map<KvKey, Uint8Array | null>([[markerKey, marker]]);
+  async #write(lists: StoredBatch, options: Partial<RocksWriteOptions>): Promise<void> {
+    const tableBytesMin = this.#tableBytesMin;
+    const written = await this.#db.write([...lists, this.#nextStamp()], { tableBytesMin, ...options });
+    this.#usage = written;
+    // The log must have the newest stamp, or a forgotten table would go unnoticed.
+    if (written.isTable) await this.#db.write([this.#nextStamp()], { tableBytesMin });
+  }
+
+  /** Resolves when the value files have no more garbage than their drive tolerates. */
+  collected(): Promise<void> {
+    return this.#collector.settled();
+  }
+
+  #nextStamp(): Buffer {
+    const own = new Map<KvKey, Uint8Array | null>();
     own.set(stampKey(this.#stamp), this.#stamp === 0 ? nothing : null);
     own.set(stampKey(++this.#stamp), nothing);
     return encodeRocksWrites(own);
@@ -161,17 +213,21 @@ export class RocksEngine {
     if (bytes === null) return null;
     const reader = new ByteReader(bytes, `the marker of ${this.directory}`);
     const version = reader.u8();
-    if (version !== markerVersion) {
+    if (version !== markerVersion && version !== versionWithoutValueFiles) {
       const found = `the state store ${this.directory} has format ${version}`;
-      throw new CfsError("NOT_SUPPORTED", `${found}, this cfs reads ${markerVersion}; start the cfs that wrote it`);
+      throw new CfsError(
+        "NOT_SUPPORTED",
+        `${found}, this cfs reads ${versionWithoutValueFiles} and ${markerVersion}; start the cfs that wrote it`,
+      );
     }
     const marker = { storeId: reader.latin1(), batchNumber: reader.i64(), isComplete: reader.u8() === 1 };
     reader.end();
     return marker;
   }
 
-  close(): Promise<void> {
-    return this.#db.close();
+  async close(): Promise<void> {
+    await this.#collector.close();
+    await this.#db.close();
   }
 }
 

@@ -11,9 +11,10 @@ import { CfsError } from "@cfs/core";
 
 import { fromNodeError } from "../device/node-error.ts";
 import type { Engine } from "./kv-options.ts";
+import { dataFilePattern, logFilePattern } from "./rocks-engine.ts";
 
 const standbyOf = (directory: string): string => `${directory}-standby`;
-const contentPattern = /^(?:CURRENT|MANIFEST-\d+|\d+\.(?:sst|log))$/;
+const isContent = (name: string): boolean => dataFilePattern.test(name) || logFilePattern.test(name);
 
 /** A kill can leave one behind. What cannot be removed now goes with the next call. */
 export function removeStandby(directory: string): Promise<void> {
@@ -31,7 +32,7 @@ export async function openStandby(directory: string, batchNumber: number, open: 
   try {
     await removeStandby(directory);
     await mkdir(path, { mode: 0o700 });
-    for (const name of await readdir(directory)) if (contentPattern.test(name)) await link(join(directory, name), join(path, name));
+    for (const name of await readdir(directory)) if (isContent(name)) await link(join(directory, name), join(path, name));
     engine = await open(path);
     if ((engine.marker()?.batchNumber ?? 0) < batchNumber) throw new CfsError("IO", `${path} lacks the last writes`);
     const write = (): Promise<void> => Promise.reject(new CfsError("NO_SPACE", `${directory} was not opened again`));

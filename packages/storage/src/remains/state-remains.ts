@@ -2,22 +2,23 @@
  * The newest state that the drives of a node still have.
  *
  * RocksDB writes when it opens a directory. So it gets a scratch directory with copies of the small
- * files, and symbolic links to the tables, which it never changes. An encrypted state stays so.
+ * files, and symbolic links to the tables and value files, which it never changes. An encrypted
+ * state stays so.
  */
 import { copyFile, mkdir, readdir, symlink } from "node:fs/promises";
 import { CfsError } from "@cfs/core";
 import type { KvEntry, KvKey, KvRange, KvReader } from "@cfs/namespace";
 import { fromNodeError } from "../device/node-error.ts";
 import { lacksSpace } from "../device/lack-of-space.ts";
-import { RocksEngine } from "../kv/rocks-engine.ts";
+import { dataFilePattern, logFilePattern, RocksEngine } from "../kv/rocks-engine.ts";
 import type { DriveRemains } from "./drive-remains.ts";
 
 async function openCopy({ directory, key }: DriveRemains["states"][number], scratch: string): Promise<RocksEngine> {
   await mkdir(scratch, { recursive: true, mode: 0o700 });
   for (const name of await readdir(directory)) {
     const [from, to] = [`${directory}/${name}`, `${scratch}/${name}`];
-    if (name.endsWith(".sst")) await symlink(from, to).catch(() => copyFile(from, to));
-    else if (/^(?:CURRENT|MANIFEST-\d+|\d+\.log)$/.test(name)) await copyFile(from, to);
+    if (dataFilePattern.test(name)) await symlink(from, to).catch(() => copyFile(from, to));
+    else if (logFilePattern.test(name)) await copyFile(from, to);
   }
   return RocksEngine.open(scratch, { isFrozen: true, keyOf: () => key });
 }

@@ -26,6 +26,7 @@ const kv = await MirroredKv.open({ clock, log: silentLogger }, process.argv.slic
   flushBytes: 100_000,
   flushDelayMs: 2,
   writeBufferBytes: 64 << 10,
+  valueRuleOf: () => ({ keyOffset: 4, keyByte: " ".charCodeAt(0), valueBytesMin: 250 }),
 });
 // The last kill may have left copies behind. Until they are filled again, they hold no state.
 await kv.resynced();
