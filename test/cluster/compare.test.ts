@@ -14,6 +14,10 @@ const equal = { code: 0, shardsCompared: 4, shardsIncomplete: 0, differingReplic
 /** Directories near the root go to all shards. */
 const directories = [".", ...Array.from({ length: 40 }, (_, at) => `d${at}`)];
 
+async function scrubOften(node: TestNode): Promise<void> {
+  node.flags = ["--scrub-every", "3s"];
+}
+
 async function scrub(operator: Operator): Promise<ScrubProgress & { readonly code: number | null }> {
   const { code, stdout, stderr } = await operator.cfs("admin scrub --json");
   expect([0, 3], stdout + stderr).toContain(code);
@@ -32,14 +36,18 @@ async function readSmallFiles({ cluster }: Operator): Promise<string[]> {
   return [...new Set(await Promise.all(directories.map((directory) => readFile(join(path, directory, "small"), "utf8"))))];
 }
 
-async function changeSmallFiles(stopped: TestNode, shards: readonly number[]): Promise<void> {
+/** All servers stop, because a snapshot would replace the replicas of one that fell behind. */
+async function changeSmallFiles({ cluster }: Operator, wrong: TestNode, shards: readonly number[]): Promise<void> {
   const script = join(import.meta.dirname, "../../packages/server/src/force-quorum/testing/change-small-files.ts");
-  expect(await run(process.execPath, scriptArguments(script, [...stopped.data, ...shards.map(String)]))).toMatchObject({ code: 0 });
+  await Promise.all(cluster.nodes.map((node) => node.end("SIGTERM")));
+  const words = scriptArguments(script, [...wrong.data, ...shards.map(String)]);
+  expect(await run(process.execPath, words, { timeoutMs: 90_000 })).toMatchObject({ code: 0 });
+  await Promise.all(cluster.nodes.map((node) => cluster.restart(node)));
 }
 
 test("equal replicas raise no alarm under load, or while servers fail and return", options, async () => {
   // The fourth server serves no shard, and has a replica of the first one.
-  await Operator.with({ nodes: 4, drives: 1, serverFlags: ["--shards", "4", "--scrub-every", "2s"] }, async (operator) => {
+  await Operator.with({ nodes: 4, drives: 1, prepare: scrubOften }, async (operator) => {
     const { cluster, mount } = operator;
     await writeSmallFiles(operator);
     const stop = new AbortController();
@@ -75,9 +83,7 @@ test("a scrub names a server whose replicas differ, it stops leading them, and t
     await operator.write("large", 2);
     await operator.settled();
     expect(await scrub(operator)).toMatchObject(equal);
-    await wrong.end("SIGTERM");
-    await changeSmallFiles(wrong, [0, 1, 2, 3]);
-    await cluster.restart(wrong);
+    await changeSmallFiles(operator, wrong, [0, 1, 2, 3]);
     await operator.settled();
     // The worst case: the wrong server coordinates.
     for (const { number } of [second, third]) await operator.cfs(`admin maintenance start ${number} --for 1h --force`);
@@ -108,18 +114,13 @@ test("a scrub names a server whose replicas differ, it stops leading them, and t
 });
 
 test("the automatic scrub finds a replica that differs, also in a shard without fragments", options, async () => {
-  await Operator.with({ nodes: 3, drives: 1, serverFlags: ["--shards", "4", "--scrub-every", "3s"] }, async (operator) => {
+  await Operator.with({ nodes: 3, drives: 1, prepare: scrubOften }, async (operator) => {
     await writeSmallFiles(operator);
     expect(await scrub(operator)).toMatchObject(equal);
-    const flip = async (): Promise<void> => {
-      await operator.node(2).end("SIGTERM");
-      await changeSmallFiles(operator.node(2), [2]);
-      await operator.cluster.restart(operator.node(2));
-    };
-    await flip();
+    await changeSmallFiles(operator, operator.node(2), [2]);
     await operator.until(/the metadata of shard 2 on server 2 differs/);
     await expect.poll(() => operator.must("admin events"), patience).toContain("the metadata of shard 2 on server 2 differs");
-    await flip();
+    await changeSmallFiles(operator, operator.node(2), [2]);
     await operator.settled();
   });
 });
