@@ -16,6 +16,7 @@ import type { FileCopy } from "./journal-file.ts";
 import { LogFile, readFully, withPages } from "./journal-file.ts";
 import { blockBytes, encodeHeader, roundUp } from "./journal-format.ts";
 import type { JournalParts, JournalSettings } from "./journal-options.ts";
+import { RecordSizes } from "./record-sizes.ts";
 
 /**
  * The first file of a run where there are too few spares, and a file where drives are short of
@@ -56,6 +57,7 @@ export class JournalFiles {
   readonly #spaceWaiters: Set<() => void> = new Set();
   /** Files that no drive had space for when it was tried last. */
   readonly #lacking: Set<LogFile> = new Set();
+  readonly #recordSizes: RecordSizes;
   #current: LogFile | null = null;
   #next: LogFile | null = null;
   #nextId = 1;
@@ -68,6 +70,7 @@ export class JournalFiles {
     this.#settings = settings;
     this.#listener = listener;
     this.drives = new JournalDrives(parts.io, parts.random, { fileBytes: settings.fileBytes });
+    this.#recordSizes = new RecordSizes(parts.clock, () => this.#leaveUnfilled());
   }
 
   /** Copies that something must have before it is acknowledged. */
@@ -125,6 +128,20 @@ export class JournalFiles {
     return Math.min(fileBytes, Math.max(roundUp(fileBytes / hastyShare, blockBytes), leastBytes));
   }
 
+  /** The size of a file for large records. Like any that is not full-sized, it gets no zeros. */
+  get #unfilledBytes(): number {
+    return Math.max(this.#hastyBytes, this.#settings.fileBytes - blockBytes);
+  }
+
+  #isUnfilled(file: LogFile | null): file is LogFile {
+    return file?.header.sizeBytes === this.#unfilledBytes;
+  }
+
+  /** The writer leaves a file that is not full-sized when it hears that the next one is ready. */
+  #leaveUnfilled(): void {
+    if (this.#isUnfilled(this.#current) && this.#next !== null && this.isNextReady) this.#listener.onReady(this.#next);
+  }
+
   /**
    * The file that follows, which may still be in the making; and begins to make the one after it.
    */
@@ -136,6 +153,8 @@ export class JournalFiles {
     this.files.set(file.fileId, file);
     this.#current = file;
     this.#next = null;
+    // With several copies, files are used again, so few of them need new zeros.
+    this.#recordSizes.watch(this.wantedCopies === 1 ? file : null);
     this.#prepareNext();
     return file;
   }
@@ -145,7 +164,8 @@ export class JournalFiles {
    * for.
    */
   #prepareNext(): void {
-    if (this.#next === null && this.#current !== null && !this.#tasks.has(this.#current) && !this.#isClosing) this.#next = this.#begin();
+    if (this.#next !== null || this.#current === null || this.#tasks.has(this.#current) || this.#isClosing) return;
+    this.#next = this.#begin(this.#recordSizes.decideOnZeros() ? this.#settings.fileBytes : this.#unfilledBytes);
   }
 
   #begin(sizeBytes: number = this.#settings.fileBytes): LogFile {
@@ -196,7 +216,9 @@ export class JournalFiles {
     this.#tasks.delete(file);
     if (this.#isClosing) return;
     if (this.#again.delete(file)) return this.ensure(file);
-    this.#listener.onReady(file);
+    // Large records stay in their file until it is full.
+    const current = this.#current;
+    this.#listener.onReady(this.#recordSizes.areLarge && this.#isUnfilled(current) ? current : file);
     this.#prepareNext();
   }
 
@@ -451,6 +473,7 @@ export class JournalFiles {
 
   async close(): Promise<void> {
     this.#isClosing = true;
+    this.#recordSizes.watch(null);
     this.#wakeSpaceWaiters();
     while (this.#tasks.size > 0) await Promise.all(this.#tasks.values());
     const files = [...this.files.values(), ...(this.#next === null ? [] : [this.#next])];

@@ -1,0 +1,34 @@
+/** A journal with one copy fills its files with zeros only while its records are small. */
+import { expect, test } from "vitest";
+
+import { appendOne, bedWith, durable, openOn, quiet, replayAll } from "./testing/journal-bed.ts";
+
+const fileBytes = 4 << 20;
+const options = { fileBytes, chunkBytes: 1 << 20, cacheBytes: 2 << 20 };
+
+test.each([
+  { driveCount: 1, sizeBytes: fileBytes - 4096 },
+  { driveCount: 2, sizeBytes: fileBytes },
+])(
+  "on $driveCount drives large records get files of $sizeBytes bytes, and small ones soon a full one",
+  async ({ driveCount, sizeBytes }) => {
+    const bed = await bedWith({ driveCount });
+    const journal = await openOn(bed, options);
+    const append = async (count: number, payloadBytes: number): Promise<void> => {
+      await quiet(200);
+      for (let at = 0; at < count; at++) appendOne(journal, payloadBytes);
+      await durable(journal, bed, journal.lastIndex);
+      bed.clock.advance(100);
+    };
+    for (let round = 0; round < 26; round++) await append(1, 500_000);
+    expect(journal.files().map((file) => file.sizeBytes)).toEqual([expect.any(Number), fileBytes, fileBytes, sizeBytes, sizeBytes]);
+    for (let round = 0; round < 3; round++) await append(300, 100);
+    expect(journal.files()).toHaveLength(5);
+    for (let round = 0; round < 4; round++) await append(300, 100);
+    expect(journal.files().at(-1)?.sizeBytes).toBe(fileBytes);
+    await journal.close();
+    const again = await openOn(bed, options);
+    expect(await replayAll(again)).toHaveLength(26 + 2100);
+    await again.close();
+  },
+);
