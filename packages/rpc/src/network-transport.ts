@@ -146,8 +146,7 @@ export class NetworkTransport implements Transport {
   async #connectLocally(address: Address, options: ConnectOptions, isCluster: boolean): Promise<Connection | null> {
     options.signal?.throwIfAborted();
     // Native appends read HTTP/2 only. So a cluster on one machine takes the same way as any other.
-    const hasAppends = isCluster && options.service === "Raft";
-    const name = this.#isLocalPreferred && !hasAppends ? localConnectName(address) : null;
+    const name = this.#isLocalPreferred && options.service !== "Raft" ? localConnectName(address) : null;
     const fd = name === null ? -1 : localConnect(name);
     if (fd < 0) return null;
     if (isCluster && !isSameUser(fd)) {
