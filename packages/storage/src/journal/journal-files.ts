@@ -57,7 +57,7 @@ export class JournalFiles {
   readonly #spaceWaiters: Set<() => void> = new Set();
   /** Files that no drive had space for when it was tried last. */
   readonly #lacking: Set<LogFile> = new Set();
-  readonly #recordSizes: RecordSizes;
+  readonly recordSizes: RecordSizes;
   #current: LogFile | null = null;
   #next: LogFile | null = null;
   #nextId = 1;
@@ -70,7 +70,7 @@ export class JournalFiles {
     this.#settings = settings;
     this.#listener = listener;
     this.drives = new JournalDrives(parts.io, parts.random, { fileBytes: settings.fileBytes });
-    this.#recordSizes = new RecordSizes(parts.clock, () => this.#leaveUnfilled());
+    this.recordSizes = new RecordSizes(parts.clock, () => this.#leaveUnfilled());
   }
 
   /** Copies that something must have before it is acknowledged. */
@@ -154,7 +154,7 @@ export class JournalFiles {
     this.#current = file;
     this.#next = null;
     // With several copies, files are used again, so few of them need new zeros.
-    this.#recordSizes.watch(this.wantedCopies === 1 ? file : null);
+    this.recordSizes.watch(this.wantedCopies === 1 ? file : null);
     this.#prepareNext();
     return file;
   }
@@ -165,7 +165,7 @@ export class JournalFiles {
    */
   #prepareNext(): void {
     if (this.#next !== null || this.#current === null || this.#tasks.has(this.#current) || this.#isClosing) return;
-    this.#next = this.#begin(this.#recordSizes.decideOnZeros() ? this.#settings.fileBytes : this.#unfilledBytes);
+    this.#next = this.#begin(this.recordSizes.decideOnZeros() ? this.#settings.fileBytes : this.#unfilledBytes);
   }
 
   #begin(sizeBytes: number = this.#settings.fileBytes): LogFile {
@@ -218,7 +218,7 @@ export class JournalFiles {
     if (this.#again.delete(file)) return this.ensure(file);
     // Large records stay in their file until it is full.
     const current = this.#current;
-    this.#listener.onReady(this.#recordSizes.areLarge && this.#isUnfilled(current) ? current : file);
+    this.#listener.onReady(this.recordSizes.areLarge && this.#isUnfilled(current) ? current : file);
     this.#prepareNext();
   }
 
@@ -473,7 +473,7 @@ export class JournalFiles {
 
   async close(): Promise<void> {
     this.#isClosing = true;
-    this.#recordSizes.watch(null);
+    this.recordSizes.watch(null);
     this.#wakeSpaceWaiters();
     while (this.#tasks.size > 0) await Promise.all(this.#tasks.values());
     const files = [...this.files.values(), ...(this.#next === null ? [] : [this.#next])];

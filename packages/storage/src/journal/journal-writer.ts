@@ -182,6 +182,7 @@ export class JournalWriter {
     this.#durableIndex += records.length;
     this.#lastIndex = news.lastIndex;
     for (const milliseconds of news.writeMs) this.#listener.onSynced?.(milliseconds);
+    this.files.recordSizes.wake();
     if (news.flight.length > 0) this.#adoptFlight(loan);
     assert(this.#pendingBytes > 0 || this.#durableIndex === this.#lastIndex, "each lent record is durable or in flight");
     loan.borrower.onEnded(records, news);
@@ -270,6 +271,7 @@ export class JournalWriter {
     chunk.writeCount += copies.length;
     file.sentBytes = frame.offsetBytes + frame.sizeBytes;
     this.#flight.push(frame);
+    this.files.recordSizes.wake();
     this.counts.frameCount++;
     this.counts.frameBytes += frame.sizeBytes;
     this.#watch();

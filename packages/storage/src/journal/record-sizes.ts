@@ -41,9 +41,10 @@ export class RecordSizes {
   watch(file: LogFile | null): void {
     this.#look();
     this.#cancel?.();
+    this.#cancel = null;
     this.#file = file;
     this.#begin = { count: 0, bytes: 0 };
-    if (file !== null) return this.#lookLater();
+    if (file !== null) return;
     this.#smallRun = Infinity;
     this.#filesSinceLarge = Infinity;
   }
@@ -55,9 +56,11 @@ export class RecordSizes {
     return !this.areLarge && this.#filesSinceLarge !== 2;
   }
 
-  #lookLater(): void {
-    this.#cancel = this.#clock.after(lookMs, () => {
-      this.#lookLater();
+  /** The file has grown. An idle journal has no timer. */
+  wake(): void {
+    if (this.#file === null) return;
+    this.#cancel ??= this.#clock.after(lookMs, () => {
+      this.#cancel = null;
       this.#look();
       if (!this.areLarge) this.#onSmall();
     });
