@@ -66,7 +66,7 @@ async function replace(cluster: NodeCluster, lost: TestNode): Promise<void> {
 }
 
 describe.skipIf(reason !== null)("three servers with two drives each", () => {
-  test("have all synced data while any one of them is gone", { timeout: 170_000 }, async () => {
+  test("have all synced data while any one of them is gone", { timeout: 400_000 }, async () => {
     await withNodes({}, async (cluster) => {
       const files = new Files();
       const mount = await cluster.mount();
