@@ -179,7 +179,8 @@ test("these runs notice the planted bugs", patient, async () => {
   const fillSeveral = async (): Promise<void> => {
     for (let seed = 1; seed <= 5; seed++) await fillThroughFaults(seed, chownKeepsCharge());
   };
-  await expect(fillSeveral()).rejects.toThrow(/sound state/);
+  // It strikes where a replica runs a chown alone, which may be only on a follower.
+  await expect(fillSeveral()).rejects.toThrow(/sound state|equal copies: .* has "q/);
   await expect(spendDuringFailOver(1, creditOutlivesEpoch())).rejects.toThrow(/a quota holds/);
   await expect(lockAgainstWrongClock(1, trustMountTime())).rejects.toThrow(/a lock holds/);
 });
