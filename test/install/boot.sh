@@ -47,11 +47,10 @@ done <"$folder/disks.txt"
 mkdir -p old
 pivot_root . old
 umount -l /old
-# All machines and users share the compiled code, which is most of the cost of a start.
-mkdir -p /var/cache/cfs
-for place in /var/cache/cfs /opt/cfs/.toolchain/compile-cache; do
-  if [ -d $place ]; then mount --bind /var/cache/compiled $place; fi
-done
+# All machines and users share the compiled code, which is most of the cost of a start. Services do
+# not: systemd changes the owner of their cache, and fails if another machine renames a file there.
+place=/opt/cfs/.toolchain/compile-cache
+if [ -d $place ]; then mount --bind /var/cache/compiled $place; fi
 mount --make-rshared /
 echo ready
 exec >/dev/null 2>&1
