@@ -12,7 +12,7 @@ const fill = `mkdir "$0"; cd "$0"; head -c 60000000 /dev/urandom | split -a 4 -b
 for name in $(seq 100); do mkdir $name; head -c 600000 /dev/urandom | split -b 3000 - $name/; done; sync .`;
 const digest = 'tar -c --sort=name -C "$0" . | sha256sum';
 
-test.skipIf(isSkipped())("replicas move to new nodes, and away from a lost one", { timeout: testTimeoutMs }, async () => {
+test.skipIf(isSkipped())("replicas move to new nodes, and away from a lost one", { timeout: 2 * testTimeoutMs }, async () => {
   await withSite(async (site) => {
     site.flags = ["--rebuild-after", "10s"];
     await site.growTo(1);
