@@ -189,7 +189,7 @@ async function stopServices(): Promise<void> {
 
 process.chdir(homedir());
 for (const name of ["d1", "d2", "d3", "a", "mnt"]) mkdirSync(name);
-for (const line of [...(await commandsOf(checkout, () => cfs("version"))), ...grpcOf(checkout), ...(await exportsOf(checkout))])
+for (const line of [...(await commandsOf(checkout, () => cfs("--help"))), ...grpcOf(checkout), ...(await exportsOf(checkout))])
   lines.add(line);
 try {
   await server();

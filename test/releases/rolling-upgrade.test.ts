@@ -118,6 +118,6 @@ test.for(releases)("a cluster of $commit is upgraded node by node under load", o
 
     await first.end("SIGTERM");
     first.program = release;
-    await expect(first.start()).rejects.toThrow("the file system uses rules version");
+    await expect(first.start()).rejects.toThrow("has format 4, this cfs reads 3; start the cfs that wrote it");
   });
 });
