@@ -17,8 +17,8 @@ const driveBytes = 300 << 20;
 const shareMin = 0.75;
 const roundShareMin = 0.95;
 const rounds = 2;
-/** Files in use, the next one, and at most two spares on each drive. */
-const journalFilesMax = 6 * 2 + 12;
+/** Files in use, the next one, and at most three spares on each drive. */
+const journalFilesMax = 6 * 3 + 12;
 
 async function journalFiles(cluster: Cluster): Promise<number> {
   const names = await Promise.all(cluster.drives.map(({ path }) => readdir(join(path, "journal"))));

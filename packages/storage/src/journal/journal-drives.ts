@@ -34,11 +34,17 @@ export interface DriveState {
   readonly onDropped: Set<() => void>;
 }
 
+interface FileShape {
+  readonly sizeBytes: number;
+  /** Otherwise its blocks are only allotted. */
+  readonly hasZeros: boolean;
+}
+
 const logPattern = /^(\d{10})\.log$/;
 const sparePattern = /^(?:spare|blank)-[0-9a-f]{8}\.log$/;
 const fillingPattern = /^filling-[0-9a-f]{8}\.tmp$/;
 /** A drive keeps at most this many spares; more are deleted, and all of them when its space is needed for something else. */
-const sparesMax = 2;
+const sparesMax = 3;
 /** Zeros that are written at once. */
 const fillBytes = 1024 * 1024;
 
@@ -135,11 +141,11 @@ export class JournalDrives {
 
   /**
    * Opens a file whose every block exists, writes `header` into its first block and gives it the name of `fileId`; when this returns, all of
-   * that is durable on the drive. Smaller than a full file means in haste: its blocks are allotted and not zero-filled, unless a spare is there.
+   * that is durable on the drive. `shape` counts only where no spare is there.
    */
-  async create(state: DriveState, fileId: number, header: Uint8Array, sizeBytes: number): Promise<{ file: IoFile; path: string }> {
+  async create(state: DriveState, fileId: number, header: Uint8Array, shape: FileShape): Promise<{ file: IoFile; path: string }> {
     if (this.#scans.has(state)) await this.#scans.get(state);
-    const spare = state.spares.pop() ?? (await this.#make(state, sizeBytes));
+    const spare = state.spares.pop() ?? (await this.#make(state, shape));
     const file = await this.#io.open(spare, openDurable);
     const block = await this.#io.pool.takeOrWait(blockBytes);
     try {
@@ -161,8 +167,7 @@ export class JournalDrives {
     return `${prefix}-${Buffer.from(this.#random.bytes(new Uint8Array(4))).toString("hex")}${suffix}`;
   }
 
-  async #make(state: DriveState, sizeBytes: number): Promise<string> {
-    const { fileBytes } = this.#options;
+  async #make(state: DriveState, { sizeBytes, hasZeros }: FileShape): Promise<string> {
     // On a drive that is nearly full the other half is for the state, which could not go on without.
     const freeBytes = await this.#io.freeBytes(state.directory);
     if (freeBytes < sizeBytes * 2)
@@ -171,7 +176,7 @@ export class JournalDrives {
     const file = await this.#io.open(filling, { ...openPlain, direct: true, create: true, exclusive: true });
     try {
       await this.#io.allocate(file, 0, sizeBytes);
-      if (sizeBytes === fileBytes) await this.#zero(file);
+      if (hasZeros) await this.#zero(file);
       await this.#io.syncData(file);
     } catch (cause) {
       const reason = new CfsError(CfsError.from(cause).code, `cannot make a journal file of ${sizeBytes} bytes in ${state.directory}`, {

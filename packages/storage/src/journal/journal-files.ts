@@ -153,8 +153,7 @@ export class JournalFiles {
     this.files.set(file.fileId, file);
     this.#current = file;
     this.#next = null;
-    // With several copies, files are used again, so few of them need new zeros.
-    this.recordSizes.watch(this.wantedCopies === 1 ? file : null);
+    this.recordSizes.watch(file);
     this.#prepareNext();
     return file;
   }
@@ -165,7 +164,8 @@ export class JournalFiles {
    */
   #prepareNext(): void {
     if (this.#next !== null || this.#current === null || this.#tasks.has(this.#current) || this.#isClosing) return;
-    this.#next = this.#begin(this.recordSizes.decideOnZeros() ? this.#settings.fileBytes : this.#unfilledBytes);
+    // With several copies, files are used again, so they keep their full size.
+    this.#next = this.#begin(this.wantedCopies !== 1 || this.recordSizes.decideOnZeros() ? this.#settings.fileBytes : this.#unfilledBytes);
   }
 
   #begin(sizeBytes: number = this.#settings.fileBytes): LogFile {
@@ -310,7 +310,9 @@ export class JournalFiles {
   async #addCopy(file: LogFile, state: DriveState, header: Uint8Array): Promise<boolean> {
     let copy: FileCopy | null = null;
     try {
-      const made = await this.drives.create(state, file.fileId, header, file.header.sizeBytes);
+      const { sizeBytes } = file.header;
+      const hasZeros = sizeBytes === this.#settings.fileBytes && (this.wantedCopies === 1 || !this.recordSizes.areLarge);
+      const made = await this.drives.create(state, file.fileId, header, { sizeBytes, hasZeros });
       copy = { state, file: made.file, path: made.path };
       if (file.sentBytes > blockBytes) await this.#fillCopy(file, copy);
       if (!state.isHealthy) throw new CfsError("IO", `${state.drive.path} is no longer in use`);

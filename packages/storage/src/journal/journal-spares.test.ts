@@ -26,9 +26,9 @@ test("a start removes spares that are too many, and those of another size", asyn
     [16, 64, 16, 64, 64, 64, 128].map((size) => size * kibibyte),
   );
   const journal = await openOn(bed);
-  // Two were kept; the first file of the run is made of one of them.
-  expect(await spares(bed)).toHaveLength(1);
-  expect(journal.spareBytes(bed.drives[0]?.driveId ?? "")).toBe(64 * kibibyte);
+  // Three were kept; the first file of the run is made of one of them.
+  expect(await spares(bed)).toHaveLength(2);
+  expect(journal.spareBytes(bed.drives[0]?.driveId ?? "")).toBe(128 * kibibyte);
   await journal.close();
 });
 

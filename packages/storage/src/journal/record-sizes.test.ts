@@ -1,5 +1,5 @@
-/** A journal with one copy fills its files with zeros only while its records are small. */
-import { expect, test } from "vitest";
+/** A journal fills its files with zeros only while its records are small. */
+import { expect, test, vi } from "vitest";
 
 import { appendOne, bedWith, durable, openOn, quiet, replayAll } from "./testing/journal-bed.ts";
 
@@ -32,3 +32,18 @@ test.each([
     await again.close();
   },
 );
+
+test("several copies get large records without zeros before them", async () => {
+  const bed = await bedWith({ driveCount: 2 });
+  const journal = await openOn(bed, options);
+  const write = vi.spyOn(bed.memory, "write");
+  for (let round = 0; round < 40; round++) {
+    if (round === 24) write.mockClear();
+    await quiet(200);
+    appendOne(journal, 500_000);
+    await durable(journal, bed, journal.lastIndex);
+  }
+  const writtenBytes = write.mock.calls.flatMap(([, pieces]) => pieces).reduce((sum, { length }) => sum + length, 0);
+  expect(writtenBytes / (16 * 500_000)).toBeCloseTo(2, 1);
+  await journal.close();
+});
