@@ -58,14 +58,16 @@ const deleted = 0xffff_ffff;
 let scratch = Buffer.allocUnsafeSlow(16_384);
 
 /** Encodes writes for `Rocks.write` (crates/rocks/src/entries.rs). A null value deletes. */
-export function encodeRocksWrites(writes: ReadonlyMap<string, Uint8Array | null>): Buffer {
+export function encodeRocksWrites(writes: readonly { readonly key: string; readonly value: Uint8Array | null }[]): Buffer {
   let sizeBytes = 0;
-  writes.forEach((value, key) => (sizeBytes += 8 + key.length + (value?.length ?? 0)));
+  writes.forEach(({ key, value }) => (sizeBytes += 8 + key.length + (value?.length ?? 0)));
   const list = Buffer.allocUnsafe(sizeBytes);
   let at = 0;
-  writes.forEach((value, key) => {
+  writes.forEach(({ key, value }) => {
     at = list.writeUInt32LE(key.length, at);
-    at = list.writeUInt32LE(value?.length ?? deleted, at + list.write(key, at, "latin1"));
+    // Keys are short, and a call of `write` costs more than this loop.
+    for (let index = 0; index < key.length; index++) list[at++] = key.charCodeAt(index);
+    at = list.writeUInt32LE(value?.length ?? deleted, at);
     if (value !== null) list.set(value, at);
     at += value?.length ?? 0;
   });

@@ -87,7 +87,7 @@ async function plainDrive(): Promise<string> {
     const engine = await RocksEngine.open(statePath, {
       valueRuleOf: () => ({ keyOffset: 0, keyByte: "b".charCodeAt(0), valueBytesMin: 1 }),
     });
-    await engine.write(encodeBatch(new Map([[key, Buffer.from(secret)]])), { storeId: "s", batchNumber: 1, isComplete: true });
+    await engine.write(encodeBatch([{ key, value: Buffer.from(secret) }]), { storeId: "s", batchNumber: 1, isComplete: true });
     await engine.close();
   }
   return path;

@@ -126,7 +126,7 @@ test("a lone copy without its file CURRENT stays as it is", async () => {
 test("a large batch is in the files when its write ends, and only once", async () => {
   const [source, value] = [join(root, "large"), randomBytes(1 << 20)];
   const engine = await RocksEngine.open(source);
-  await engine.write(encodeBatch(new Map([["key", value]])), { storeId: "node", batchNumber: 1, isComplete: true });
+  await engine.write(encodeBatch([{ key: "key", value }]), { storeId: "node", batchNumber: 1, isComplete: true });
   await cp(source, join(root, "crashed"), { recursive: true });
   await engine.close();
   const large = (await readdir(join(root, "crashed"))).filter((name) => statSync(join(root, "crashed", name)).size >= value.length);
@@ -142,7 +142,7 @@ test.each([
   const [source, copy] = [join(root, `flushed-${count}`), join(root, "a")];
   const engine = await RocksEngine.open(source, { writeBufferBytes: 64 << 10 });
   for (let batchNumber = 1; batchNumber <= count; batchNumber++) {
-    const batch = encodeBatch(new Map([[`key ${batchNumber}`, Buffer.alloc(batchBytes)]]));
+    const batch = encodeBatch([{ key: `key ${batchNumber}`, value: Buffer.alloc(batchBytes) }]);
     await engine.write(batch, { storeId: "node", batchNumber, isComplete: true });
   }
   await engine.close();

@@ -291,15 +291,15 @@ export class MirroredKv implements SnapshotKv {
       const taken = this.#pending.take();
       if (taken === null) return;
       const marker = { storeId: this.#options.storeId, batchNumber: this.#batchNumber + 1, isComplete: true };
-      await this.#writeAll(taken.values, marker);
+      await this.#writeAll(taken.writes, marker);
       this.#batchNumber = marker.batchNumber;
       this.#flushedSequence = taken.sequence;
       this.#pending.done(taken);
     });
   }
 
-  async #writeAll(values: ReadonlyMap<KvKey, Uint8Array | null>, marker: Marker): Promise<void> {
-    const batch = encodeBatch(values);
+  async #writeAll(writes: readonly KvWrite[], marker: Marker): Promise<void> {
+    const batch = encodeBatch(writes);
     const parts: WriteWhenSpaceParts<Member> = {
       ...this.#parts,
       stallMs: this.#options.stallMs,
@@ -470,7 +470,7 @@ export class MirroredKv implements SnapshotKv {
     const entries = await this.#fromAny((engine) => engine.scan(begin, keyEnd, resyncEntries));
     const isComplete = entries.length < resyncEntries;
     const marker = { storeId: this.#options.storeId, batchNumber: this.#batchNumber, isComplete };
-    const batch = encodeBatch(new Map(entries.map(({ key, value }) => [key, value])));
+    const batch = encodeBatch(entries);
     await member.engine.write(batch, marker);
     member.isComplete = isComplete;
     return entries;

@@ -9,13 +9,14 @@ import { assert, Fifo } from "@cfs/core";
 
 interface Batch {
   readonly sequence: number;
+  readonly sizeBytes: number;
   readonly writes: readonly KvWrite[];
 }
 
 /** What goes into the engine as one atomic write. */
 export interface TakenWrites {
-  /** Newest value per key; null deletes. */
-  readonly values: ReadonlyMap<KvKey, Uint8Array | null>;
+  /** In their order, so the last one of a key counts. */
+  readonly writes: readonly KvWrite[];
   /** The last batch that is in it. */
   readonly sequence: number;
 }
@@ -33,6 +34,8 @@ const entryBytes = 64;
 
 export class PendingWrites {
   readonly #newest: Map<KvKey, Newest> = new Map();
+  /** They join `#newest` when somebody reads. A follower stores most batches without that. */
+  readonly #unread: Fifo<Batch> = new Fifo();
   readonly #batches: Fifo<Batch> = new Fifo();
   #sequence = 0;
   #sizeBytes = 0;
@@ -48,33 +51,34 @@ export class PendingWrites {
   }
 
   get entryCount(): number {
-    return this.#newest.size;
+    return this.#read().size;
   }
 
   write(writes: readonly KvWrite[]): void {
-    const sequence = ++this.#sequence;
-    for (const { key, value } of writes) {
-      const newest = this.#newest.get(key);
-      if (newest === undefined) {
-        this.#newest.set(key, { value, sequence });
-      } else {
-        newest.value = value;
-        newest.sequence = sequence;
-      }
-      this.#sizeBytes += entryBytes + key.length + (value?.length ?? 0);
+    const sizeBytes = writes.reduce((sum, { key, value }) => sum + entryBytes + key.length + (value?.length ?? 0), 0);
+    const batch = { sequence: ++this.#sequence, writes, sizeBytes };
+    this.#sizeBytes += sizeBytes;
+    this.#batches.push(batch);
+    this.#unread.push(batch);
+  }
+
+  #read(): ReadonlyMap<KvKey, Newest> {
+    for (let batch = this.#unread.first; batch !== undefined; batch = this.#unread.first) {
+      for (const { key, value } of batch.writes) this.#newest.set(key, { value, sequence: batch.sequence });
+      this.#unread.shift();
     }
-    this.#batches.push({ sequence, writes });
+    return this.#newest;
   }
 
   /** Undefined when nothing is pending for the key; null when it is deleted. */
   get(key: KvKey): Uint8Array | null | undefined {
-    return this.#newest.get(key)?.value;
+    return this.#read().get(key)?.value;
   }
 
   /** Pending entries of the range in order, with the deleted ones as null. */
   range(range: KvRange): { key: KvKey; value: Uint8Array | null }[] {
     const found: { key: KvKey; value: Uint8Array | null }[] = [];
-    for (const [key, { value }] of this.#newest) if (key >= range.begin && key < range.end) found.push({ key, value });
+    for (const [key, { value }] of this.#read()) if (key >= range.begin && key < range.end) found.push({ key, value });
     return found.sort((a, b) => (a.key < b.key ? -1 : 1));
   }
 
@@ -85,25 +89,26 @@ export class PendingWrites {
   /** What may go, as one write: whole batches until they have `takenBytesMax`; null when that is nothing. */
   take(): TakenWrites | null {
     if (!this.hasTakeable()) return null;
-    const values = new Map<KvKey, Uint8Array | null>();
+    const writes: KvWrite[] = [];
     const leastBytes = this.#sizeBytes - takenBytesMax;
     let last: Batch | null = null;
     for (let batch = this.#batches.first; batch !== undefined; batch = this.#batches.first) {
       if (last !== null && this.#sizeBytes <= leastBytes) break;
-      for (const { key, value } of batch.writes) {
-        values.set(key, value);
-        this.#sizeBytes -= entryBytes + key.length + (value?.length ?? 0);
-      }
+      for (const write of batch.writes) writes.push(write);
+      this.#sizeBytes -= batch.sizeBytes;
       last = batch;
       this.#batches.shift();
     }
     assert(last !== null, "something was taken");
-    return { values, sequence: last.sequence };
+    return { writes, sequence: last.sequence };
   }
 
   /** The engine holds it: keys that nothing newer was written to go. */
   done(taken: TakenWrites): void {
-    for (const key of taken.values.keys()) {
+    while ((this.#unread.first?.sequence ?? Infinity) <= taken.sequence) this.#unread.shift();
+    const lastRead = (this.#unread.first?.sequence ?? this.#sequence + 1) - 1;
+    if (lastRead <= taken.sequence) return this.#newest.clear();
+    for (const { key } of taken.writes) {
       const newest = this.#newest.get(key);
       if (newest !== undefined && newest.sequence <= taken.sequence) this.#newest.delete(key);
     }

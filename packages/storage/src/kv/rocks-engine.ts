@@ -10,7 +10,7 @@
  */
 import { mkdir, readdir, statfs } from "node:fs/promises";
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
-import type { KvEntry, KvKey } from "@cfs/namespace";
+import type { KvEntry, KvKey, KvWrite } from "@cfs/namespace";
 import { encodeRocksWrites, Rocks } from "@cfs/native";
 import type { RocksWriteOptions, ValueRule, ValueUsage } from "@cfs/native";
 
@@ -183,7 +183,7 @@ export class RocksEngine {
     this.#hasValueRule ||= rule !== null;
     const version = this.#hasValueRule ? markerVersion : versionWithoutValueFiles;
     const marker = new ByteWriter().u8(version).latin1(storeId).i64(batchNumber).u8(Number(isComplete)).take();
-    await this.#write([...batch, encodeRocksWrites(new Map([[markerKey, marker]]))], { rule });
+    await this.#write([...batch, encodeRocksWrites([{ key: markerKey, value: marker }])], { rule });
     this.#collector.wake();
   }
 
@@ -201,10 +201,8 @@ export class RocksEngine {
   }
 
   #nextStamp(): Buffer {
-    const own = new Map<KvKey, Uint8Array | null>();
-    own.set(stampKey(this.#stamp), this.#stamp === 0 ? nothing : null);
-    own.set(stampKey(++this.#stamp), nothing);
-    return encodeRocksWrites(own);
+    const before = { key: stampKey(this.#stamp), value: this.#stamp === 0 ? nothing : null };
+    return encodeRocksWrites([before, { key: stampKey(++this.#stamp), value: nothing }]);
   }
 
   /** Null in a directory that was never written to. */
@@ -232,6 +230,6 @@ export class RocksEngine {
 }
 
 /** Encodes a batch once for all copies. A null value deletes. */
-export function encodeBatch(values: ReadonlyMap<KvKey, Uint8Array | null>): StoredBatch {
-  return [encodeRocksWrites(values)];
+export function encodeBatch(writes: readonly KvWrite[]): StoredBatch {
+  return [encodeRocksWrites(writes)];
 }

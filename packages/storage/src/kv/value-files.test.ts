@@ -38,7 +38,11 @@ async function reopen(options: EngineOptions = withRule): Promise<void> {
 }
 
 async function write(entries: readonly (readonly [string, Buffer | null])[]): Promise<void> {
-  await engine.write(encodeBatch(new Map(entries)), { storeId: "node", batchNumber: 1, isComplete: true });
+  await engine.write(encodeBatch([...entries].map(([key, value]) => ({ key, value }))), {
+    storeId: "node",
+    batchNumber: 1,
+    isComplete: true,
+  });
   for (const [key, value] of entries) {
     if (value === null) expected.delete(key);
     else expected.set(key, value);
