@@ -8,12 +8,15 @@ import { assert } from "./assert.ts";
 import { CfsError } from "./errors.ts";
 
 const loopBytesMax = 96;
+const copiedBytesMax = 16 << 10;
 const safeMax = Number.MAX_SAFE_INTEGER;
 
 /** Grows as it is written; `take()` gives the bytes and starts anew. One writer may be reused for many records. */
 export class ByteWriter {
   #bytes: Buffer;
   #length = 0;
+  /** While `gather` runs: what comes before the bytes in the writer. */
+  #pieces: Uint8Array[] | null = null;
 
   constructor(initialBytes = 256) {
     this.#bytes = Buffer.allocUnsafeSlow(initialBytes);
@@ -89,7 +92,24 @@ export class ByteWriter {
 
   /** varint length, then the bytes. */
   bytes(bytes: Uint8Array): this {
-    return this.varint(bytes.length).raw(bytes);
+    this.varint(bytes.length);
+    if (this.#pieces === null || bytes.length <= copiedBytesMax) return this.raw(bytes);
+    this.#pieces.push(this.take(), bytes);
+    return this;
+  }
+
+  /** What `write` writes, in pieces. Large arguments of `bytes` are among them without a copy. */
+  gather(write: () => void): Uint8Array[] {
+    const pieces: Uint8Array[] = [];
+    this.#pieces = pieces;
+    try {
+      this.begin();
+      write();
+      if (this.#length > 0) pieces.push(this.take());
+      return pieces;
+    } finally {
+      this.#pieces = null;
+    }
   }
 
   /** varint length, then one byte per char code (0 to 255): for names. */

@@ -46,16 +46,27 @@ function plain(value: unknown): unknown {
 test("a batch is read as it was written", () => {
   fc.assert(
     fc.property(fc.array(item, { maxLength: 8 }), (batch) => {
-      expect(plain(decodePeerBatch(encodePeerBatch(batch)))).toEqual(plain(batch));
+      expect(plain(decodePeerBatch(Buffer.concat(encodePeerBatch(batch))))).toEqual(plain(batch));
     }),
   );
+});
+
+test("large records leave without a copy, and payloads with one", () => {
+  const bytes = Buffer.alloc(20_000, "records");
+  const batch = [
+    { type: "state", group: 2, afterIndex: 1, index: 3, bytes },
+    { type: "payloads", group: 2, payloads: [{ index: 4, term: 1, bytes }] },
+  ] as const;
+  const pieces = encodePeerBatch(batch);
+  expect(pieces.map((piece) => piece === bytes)).toEqual([false, true, false]);
+  expect(plain(decodePeerBatch(Buffer.concat(pieces)))).toEqual(plain(batch));
 });
 
 test("a batch that was cut, changed or made up is CORRUPT or a batch, and nothing else happens", () => {
   let refused = 0;
   fc.assert(
     fc.property(fc.array(item, { maxLength: 4 }), fc.nat(), fc.nat(255), fc.boolean(), (batch, place, value, isCut) => {
-      const encoded = Buffer.from(encodePeerBatch(batch));
+      const encoded = Buffer.concat(encodePeerBatch(batch));
       const at = place % encoded.length;
       const input = isCut ? encoded.subarray(0, at) : encoded;
       if (!isCut) input[at] = value;

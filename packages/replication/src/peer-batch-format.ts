@@ -24,8 +24,13 @@ const kinds = { raft: 1, payloads: 2, held: 3, want: 4, trace: 5, state: 6 } as 
 /** Most batches are heartbeats, which cost less than a new buffer. */
 const writer = new ByteWriter();
 
-export function encodePeerBatch(batch: readonly PeerItem[]): Uint8Array {
-  writer.begin().u8(peerBatchVersion);
+/** Large entries and batches never change, so all followers get the same memory. Payloads are copied. */
+export function encodePeerBatch(batch: readonly PeerItem[]): Uint8Array[] {
+  return writer.gather(() => writeItems(batch));
+}
+
+function writeItems(batch: readonly PeerItem[]): void {
+  writer.u8(peerBatchVersion);
   for (const item of batch) {
     writer.u8(kinds[item.type]).varint(item.group);
     switch (item.type) {
@@ -36,7 +41,7 @@ export function encodePeerBatch(batch: readonly PeerItem[]): Uint8Array {
         break;
       case "payloads":
         writer.varint(item.payloads.length);
-        for (const { index, term, bytes } of item.payloads) writer.varint(index).varint(term).bytes(bytes);
+        for (const { index, term, bytes } of item.payloads) writer.varint(index).varint(term).varint(bytes.length).raw(bytes);
         break;
       case "held":
         writer.varint(item.replica).varint(item.term).varint(item.index);
@@ -52,7 +57,6 @@ export function encodePeerBatch(batch: readonly PeerItem[]): Uint8Array {
         for (const { index, term } of item.entries) writer.varint(index).varint(term);
     }
   }
-  return writer.take();
 }
 
 export function decodePeerBatch(bytes: Uint8Array): PeerItem[] {

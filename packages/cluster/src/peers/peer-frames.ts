@@ -29,8 +29,9 @@ function divided(item: PeerItem): readonly PeerItem[] {
 }
 
 function frameOf(items: readonly PeerItem[]): Frame {
-  const bytes = encodePeerBatch(items);
-  return bytes.length <= headBytesMax ? { head: bytes, payload: [] } : { head: new Uint8Array(0), payload: [bytes] };
+  const pieces = encodePeerBatch(items);
+  const head = pieces[0] as Uint8Array;
+  return pieces.length === 1 && head.length <= headBytesMax ? { head, payload: [] } : { head: new Uint8Array(0), payload: pieces };
 }
 
 export function framesOf(batch: readonly PeerItem[]): readonly Frame[] {

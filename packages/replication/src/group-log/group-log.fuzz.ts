@@ -77,13 +77,15 @@ function batchOf(random: Random): Uint8Array {
   const [group, index, term] = [1 + below(random, 300), 1 + below(random, 2 ** 40), 1 + below(random, 2 ** 20)];
   const entries = [{ term, index: index + 1, kind: 1 as const, data: new Uint8Array(below(random, 30)) }];
   const message = { type: "append" as const, from: 1, to: 2, term, prevIndex: index, prevTerm: term, commit: index, entries };
-  const batch = encodePeerBatch([
-    { type: "payloads", group, payloads: [{ index, term, bytes: new Uint8Array(below(random, 30)) }] },
-    { type: "raft", group, message, gate: index, held: 0 },
-    { type: "want", group, entries: [{ index, term }] },
-    { type: "state", group, afterIndex: index - 1, index, bytes: new Uint8Array(below(random, 30)) },
-    { type: "held", group, replica: 3, term, index },
-  ]);
+  const batch = Buffer.concat(
+    encodePeerBatch([
+      { type: "payloads", group, payloads: [{ index, term, bytes: new Uint8Array(below(random, 30)) }] },
+      { type: "raft", group, message, gate: index, held: 0 },
+      { type: "want", group, entries: [{ index, term }] },
+      { type: "state", group, afterIndex: index - 1, index, bytes: new Uint8Array(below(random, 30)) },
+      { type: "held", group, replica: 3, term, index },
+    ]),
+  );
   for (let count = 1 + below(random, 3); count > 0; count--) batch[below(random, batch.length)] = below(random, 256);
   return random.next() < 0.3 ? batch.subarray(0, below(random, batch.length)) : batch;
 }

@@ -29,7 +29,7 @@ const detectorPeriodUs = 1_000_000;
 const machinesMax = 20;
 /** Batches as bytes, as between real machines. */
 function throughCodec(batch: Batch): () => Batch {
-  const bytes = encodePeerBatch(batch);
+  const bytes = Buffer.concat(encodePeerBatch(batch));
   return () => decodePeerBatch(bytes);
 }
 

@@ -40,7 +40,7 @@ interface Committed {
 
 /** Batches as bytes, as between real machines. */
 function throughCodec(batch: Batch): () => Batch {
-  const bytes = encodePeerBatch(batch);
+  const bytes = Buffer.concat(encodePeerBatch(batch));
   return () => decodePeerBatch(bytes);
 }
 
