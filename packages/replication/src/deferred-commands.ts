@@ -72,6 +72,10 @@ export class DeferredCommands implements BatchFollower {
     this.#work(() => this.#advance());
   }
 
+  coveredIndex(index: number): number {
+    return this.#early.findLast((batch) => batch.index <= index)?.index ?? 0;
+  }
+
   /** Afterwards the state has all committed entries. */
   catchUp(): void {
     if (!this.#isWorking && this.lastIndex > this.#parts.stateIndex()) this.#work(() => this.#runUpTo(this.lastIndex));

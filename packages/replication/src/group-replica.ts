@@ -13,12 +13,14 @@ import type { DriverRules } from "./driver-rules.ts";
 import type { GroupEntries } from "./group-entries.ts";
 import { noUpdate } from "./group-log.ts";
 import type { GroupId, GroupUpdate } from "./group-log.ts";
+import { LogCompaction } from "./log-compaction.ts";
 import { PayloadDesk } from "./payload-desk.ts";
 import type { PayloadBudget } from "./payload-desk.ts";
 import type { PeerRanks } from "./payload-replicas.ts";
 import type { PeerItem } from "./peers.ts";
 import { raftStorage } from "./raft-storage.ts";
 import type { MultiRaftListener, MultiRaftOptions, MultiRaftParts } from "./shard-options.ts";
+import { bytesUpTo, isUnfinished, promptCheckpoint, skippableIndex, skipping } from "./skipped-entries.ts";
 import { SnapshotStream } from "./snapshot-stream.ts";
 import type { SnapshotBudget } from "./snapshot-stream.ts";
 import type { StateBatch } from "./state-batch-format.ts";
@@ -29,7 +31,7 @@ import { Waiters } from "./waiters.ts";
 export interface Work<Result> {
   readonly replica: GroupReplica<Result>;
   readonly ready: Ready | null;
-  readonly update: GroupUpdate;
+  update: GroupUpdate;
   /** False when nothing must be durable before the turn goes on. */
   readonly mustWrite: boolean;
   /** What had to be written is. */
@@ -57,6 +59,8 @@ export interface ReplicaParts<Result> {
 const othersRank = 2;
 /** This is time for two elections. */
 const forsakenTicks = 100;
+/** Each of so few voters may be the only survivor of a disaster, and keeps its whole log for that. */
+const unskippedVotersMax = 3;
 
 export class GroupReplica<Result> {
   readonly group: GroupId;
@@ -76,13 +80,7 @@ export class GroupReplica<Result> {
   #incoming: SnapshotWriter | null = null;
   /** The state is being replaced. */
   #isActivating = false;
-  #compaction: SnapshotMeta | null = null;
-  #checkpoint: Promise<void> | null = null;
-  /** Not looked at again before the log has grown to this. */
-  #compactAtBytes: number;
-  #compactAtEntries: number;
-  /** Payloads written since the last compaction began. */
-  #payloadBytes = 0;
+  readonly #compaction: LogCompaction;
   #idleTicks = 0;
   /** The log has them already, though Raft has yet to hand them out. */
   #adopted: readonly Entry[] = [];
@@ -99,9 +97,16 @@ export class GroupReplica<Result> {
     this.#entries = entries;
     this.#machine = machine;
     this.#appliedIndex = machine.appliedIndex;
-    this.#compactAtBytes = parts.options.compactBytes;
-    this.#compactAtEntries = parts.options.compactEntries;
+    this.#compaction = new LogCompaction({
+      ...parts,
+      replica: this,
+      entries,
+      machine,
+      log: parts.driver.log,
+      wake: () => parts.wake(this),
+    });
     this.waiters = new Waiters(parts.rules, parts.options.readTicks);
+    const lateBytes = group === parts.options.wakefulGroup ? Infinity : parts.options.skipBytes / 32;
     this.desk = new PayloadDesk(
       {
         group,
@@ -116,7 +121,7 @@ export class GroupReplica<Result> {
         ranks: parts.ranks,
         peerOf: (replica) => parts.driver.placement.peerOf(group, replica),
       },
-      { nearBytesMax: parts.options.payloadBytesMax, mateTicks: parts.options.mateTicks },
+      { nearBytesMax: parts.options.payloadBytesMax, mateTicks: parts.options.mateTicks, lateBytes },
     );
     const { dataBytesMax } = parts.driver.log;
     const entryBytesMax = Math.min(parts.options.raft.entryBytesMax ?? dataBytesMax, dataBytesMax);
@@ -142,12 +147,19 @@ export class GroupReplica<Result> {
     for (const { node } of followers) this.#parts.send(this.group, node, { type: "state", group: this.group, ...batch });
   }
 
+  /** Sends the batch of all applied entries now, so that spare voters can skip those. */
+  shareNow(): void {
+    if (!this.isClosed && this.role === "leader" && this.desk.voters.length > unskippedVotersMax) this.#machine.store?.();
+  }
+
   /** CORRUPT when state and log do not fit together. */
   static async open<Result>(parts: ReplicaParts<Result>, group: GroupId): Promise<GroupReplica<Result>> {
     const entries = parts.driver.log.groups.get(group);
     assert(entries !== undefined, "a group that is opened is in the log");
     const machine = await parts.driver.openMachine(group, entries.snapshot.index);
     const { appliedIndex } = machine;
+    if (isUnfinished(machine.skip ?? null, entries, appliedIndex))
+      await parts.driver.log.append([skipping({ ...noUpdate, group }, entries, appliedIndex)]);
     if (appliedIndex < entries.snapshot.index || appliedIndex > entries.lastIndex) {
       await machine.close();
       const log = `its log has ${entries.firstIndex} to ${entries.lastIndex}`;
@@ -184,7 +196,7 @@ export class GroupReplica<Result> {
   adopted(entries: readonly Entry[]): void {
     assert(this.raft.status().lastIndex === this.#entries.lastIndex, "Raft takes what was acknowledged");
     this.#adopted = entries;
-    for (const { index } of entries) this.#payloadBytes += this.#entries.payloads.get(index)?.sizeBytes ?? 0;
+    for (const { index } of entries) this.#compaction.payloadBytes += this.#entries.payloads.get(index)?.sizeBytes ?? 0;
   }
 
   isPayloadInUse(index: number): boolean {
@@ -326,8 +338,7 @@ export class GroupReplica<Result> {
 
   #snapshotUpdate(ready: Ready | null): GroupUpdate["snapshot"] {
     const { rules } = this.#parts;
-    const compaction = this.#compaction;
-    this.#compaction = null;
+    const compaction = this.#compaction.take();
     if (ready !== null && ready.snapshot !== null) {
       return rules.storesSnapshot("installed") ? { how: "installed", meta: ready.snapshot } : null;
     }
@@ -335,8 +346,26 @@ export class GroupReplica<Result> {
     return rules.storesSnapshot("compacted") ? { how: "compacted", meta: compaction } : null;
   }
 
+  /** What the store must have before the log is written; null when that is nothing. */
+  stage(work: Work<Result>): Promise<void> | null {
+    const { ready, update } = work;
+    if (ready === null) return null;
+    if (ready.snapshotChunks.length > 0) return this.#stageSnapshot(ready);
+    const { options, driver } = this.#parts;
+    if (this.role !== "follower" || this.deferred === undefined || this.underWay.length > 1) return null;
+    const index = this.deferred.coveredIndex(skippableIndex(this.#entries, ready, update));
+    if (bytesUpTo(update.entries, index) < options.skipBytes / 2 || driver.log.room !== "enough") return null;
+    return this.#voters().length > unskippedVotersMax ? this.#skip(work, ready.committed, index) : null;
+  }
+
+  async #skip(work: Work<Result>, committed: readonly Entry[], index: number): Promise<void> {
+    this.#machine.beginSkip?.({ afterIndex: this.#entries.lastIndex, index, term: this.#entries.hardState.term });
+    this.#apply(committed.filter((entry) => entry.index > this.#appliedIndex && entry.index <= index));
+    work.update = skipping(work.update, this.#entries, await promptCheckpoint(this.#machine, this.#parts.driver.clock));
+  }
+
   /** Stores parts of an incoming snapshot; when it is whole, it is durable but not in force. */
-  async stage(ready: Ready): Promise<void> {
+  async #stageSnapshot(ready: Ready): Promise<void> {
     for (const chunk of ready.snapshotChunks) {
       if (chunk.offset === 0) {
         this.#incoming?.abort();
@@ -353,7 +382,7 @@ export class GroupReplica<Result> {
     assert(this.#incoming !== null, "what is activated was staged");
     this.#isActivating = true;
     // The state that it makes durable is about to be another.
-    await this.#checkpoint;
+    await this.#compaction.running;
     await this.#incoming.activate();
     this.#incoming = null;
     this.#isActivating = false;
@@ -365,7 +394,7 @@ export class GroupReplica<Result> {
 
   /** Everything of the work is durable: what had to wait for that is sent. */
   send({ ready, update }: Work<Result>): void {
-    for (const { bytes } of update.payloads) this.#payloadBytes += bytes.length;
+    for (const { bytes } of update.payloads) this.#compaction.payloadBytes += bytes.length;
     this.desk.advance(ready?.committed.at(-1)?.index ?? this.#appliedIndex);
     if (update.snapshot?.how === "compacted") this.#parts.listener.onCompacted?.(this.group, update.snapshot.meta);
     if (ready !== null && this.#parts.rules.messagesWait()) for (const message of ready.messages) this.desk.send(message);
@@ -394,7 +423,7 @@ export class GroupReplica<Result> {
       for (const context of ready.readsRefused) this.waiters.readRefused(context);
       this.#openGate();
     }
-    this.#compactWhenLarge();
+    if (this.#compaction.isDue) this.compact();
   }
 
   #apply(committed: readonly Entry[]): void {
@@ -421,51 +450,11 @@ export class GroupReplica<Result> {
 
   /** Entries in memory that will not go by a checkpoint which is under way. */
   get keptBytes(): number {
-    return this.#checkpoint === null ? this.#entries.sizeBytes : 0;
+    return this.#compaction.running === null ? this.#entries.sizeBytes : 0;
   }
 
-  #compactWhenLarge(): void {
-    const { lastIndex, firstIndex, sizeBytes } = this.#entries;
-    const isLarge = sizeBytes > this.#compactAtBytes || lastIndex - firstIndex >= this.#compactAtEntries;
-    if (isLarge || this.#payloadBytes >= this.#parts.options.compactPayloadBytes) this.compact();
-  }
-
-  /** Makes the state durable and lets the log before it go, aside from the turns. */
   compact(): void {
-    if (this.#checkpoint !== null || this.isClosed || this.#isActivating || this.#appliedIndex === this.#entries.snapshot.index) return;
-    this.#checkpoint = this.#compactNow()
-      .catch((reason: unknown) => this.#parts.fail(CfsError.from(reason)))
-      .finally(() => {
-        this.#checkpoint = null;
-      });
-  }
-
-  async #compactNow(): Promise<void> {
-    this.#payloadBytes = 0;
-    const durableIndex = await this.#machine.checkpoint();
-    if (this.isClosed) return;
-    const { compactBytes, compactEntries, compactFactorMax } = this.#parts.options;
-    const entries = this.#entries;
-    const count = entries.lastIndex - entries.snapshot.index;
-    const isFar = entries.sizeBytes > compactFactorMax * compactBytes || count > compactFactorMax * compactEntries;
-    const allowed = isFar ? durableIndex : Math.min(durableIndex, this.raft.compactableIndex());
-    const index = this.#parts.rules.compactIndex(allowed, this.#appliedIndex);
-    const isMoving = index > entries.snapshot.index && index <= entries.lastIndex;
-    if (isMoving) await this.#letGo({ index, term: entries.term(index) as number, configuration: this.raft.configurationAt(index) });
-    this.#compactAtBytes = isMoving ? compactBytes : entries.sizeBytes + compactBytes / 4;
-    this.#compactAtEntries = isMoving ? compactEntries : count + compactEntries / 4;
-  }
-
-  /** With the next write; while writes wait for room, before them: room may come of it. */
-  async #letGo(meta: SnapshotMeta): Promise<void> {
-    const { driver, rules, listener } = this.#parts;
-    const isAhead = driver.log.room === "none" && rules.storesSnapshot("compacted") && (await driver.log.compact(this.group, meta));
-    if (isAhead) {
-      listener.onCompacted?.(this.group, meta);
-    } else {
-      this.#compaction = meta;
-      this.#parts.wake(this);
-    }
+    if (!this.isClosed && !this.#isActivating && this.#appliedIndex !== this.#entries.snapshot.index) this.#compaction.start();
   }
 
   /** What is not durable yet but would spare the next start some work. */
@@ -490,7 +479,7 @@ export class GroupReplica<Result> {
     this.isClosed = true;
     this.waiters.fail(reason);
     this.desk.close();
-    await this.#checkpoint;
+    await this.#compaction.running;
     this.#incoming?.abort();
     await this.#machine.close();
   }

@@ -60,7 +60,10 @@ export class MultiRaft<Result> {
     this.#parts = parts;
     this.#options = options;
     this.#listener = listener;
-    this.#outbox = new Outbox(parts, options.appendWaitMs);
+    const onLate = (group: GroupId, sizeBytes: number): void => {
+      if (sizeBytes >= options.skipBytes && this.#state === "open") this.#groups.get(group)?.shareNow();
+    };
+    this.#outbox = new Outbox({ peers: parts.peers, clock: parts.clock, onLate }, options.appendWaitMs);
     this.#ticker = new Ticker(
       {
         clock: parts.clock,

@@ -20,11 +20,21 @@ import type { GroupId } from "./group-log.ts";
 import { PayloadTerms } from "./payload-terms.ts";
 import { PayloadWitness } from "./payload-witness.ts";
 import { RecentTerms } from "./recent-terms.ts";
-import { clearSpace, floorWrite, generationAfter, readFloor, readStateHead, stateHeadWrite, stateSpace } from "./shard-store.ts";
+import {
+  clearSpace,
+  floorWrite,
+  generationAfter,
+  readFloor,
+  readSkip,
+  readStateHead,
+  skipWrite,
+  stateHeadWrite,
+  stateSpace,
+} from "./shard-store.ts";
 import type { StateHead } from "./shard-store.ts";
 import { encodeWrites } from "./state-batch-format.ts";
 import type { StateBatch } from "./state-batch-format.ts";
-import type { AppliedCommand, SnapshotReader, SnapshotWriter, StateMachine } from "./state-machine.ts";
+import type { AppliedCommand, Skip, SnapshotReader, SnapshotWriter, StateMachine } from "./state-machine.ts";
 import { StateReader, StateRecords } from "./state-stream.ts";
 
 export interface NamespaceMachineParts {
@@ -334,6 +344,14 @@ export class NamespaceMachine implements StateMachine<Outcome> {
       activate: () => this.#activate({ generation, staged: null }, space, index),
       abort: () => undefined,
     };
+  }
+
+  get skip(): Skip | null {
+    return readSkip(this.#parts.kv, this.#group);
+  }
+
+  beginSkip(skip: Skip): void {
+    this.#parts.kv.write([skipWrite(this.#group, skip)]);
   }
 
   get floor(): LogPosition {

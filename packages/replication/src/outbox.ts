@@ -9,10 +9,13 @@ import type { Clock } from "@cfs/core";
 import type { AppendMessage } from "raft-ts";
 import type { GroupId } from "./group-log.ts";
 import type { PeerId, PeerItem, Peers } from "./peers.ts";
+import { bytesUpTo } from "./skipped-entries.ts";
 
 export interface OutboxParts {
   readonly peers: Peers;
   readonly clock: Pick<Clock, "after">;
+  /** Appends with so many bytes of committed entries are about to leave. It may `put` items. */
+  readonly onLate?: (group: GroupId, sizeBytes: number) => void;
 }
 
 type AppendItem = Extract<PeerItem, { readonly type: "raft" }> & { readonly message: AppendMessage };
@@ -72,10 +75,21 @@ export class Outbox {
   flush(): void {
     if (this.#due.size === 0) return;
     for (const to of this.#due) {
+      this.#tellLate(this.#batches.get(to) as Batch);
       this.#parts.peers.send(to, this.#batches.get(to)?.items ?? []);
       this.#batches.delete(to);
+      this.#due.delete(to);
     }
-    this.#due.clear();
+  }
+
+  #tellLate({ items, appends }: Batch): void {
+    if (appends.size === 0) return;
+    let sizes: Map<GroupId, number> | undefined;
+    for (const item of items) {
+      const sizeBytes = isAppend(item) ? bytesUpTo(item.message.entries, appends.get(item.group)?.message.commit ?? 0) : 0;
+      if (sizeBytes > 0) (sizes ??= new Map()).set(item.group, sizeBytes + (sizes.get(item.group) ?? 0));
+    }
+    sizes?.forEach((sizeBytes, group) => this.#parts.onLate?.(group, sizeBytes));
   }
 
   /** Sends what waits, and leaves no timer. */

@@ -19,6 +19,7 @@ import type { GroupId, Payload } from "./group-log.ts";
 import { payloadCopies } from "./payload-replicas.ts";
 import type { PeerRanks } from "./payload-replicas.ts";
 import type { PeerId, PeerItem } from "./peers.ts";
+import { bytesUpTo } from "./skipped-entries.ts";
 
 export interface PayloadDeskParts {
   readonly group: GroupId;
@@ -43,6 +44,8 @@ export interface PayloadDeskOptions {
   readonly nearBytesMax: number;
   /** A mate that does not answer for so many ticks is not the mate any more. */
   readonly mateTicks: number;
+  /** An append with so many bytes goes to a spare voter after its commit, so that it can be skipped. */
+  readonly lateBytes: number;
 }
 
 export interface PayloadBudget {
@@ -89,8 +92,9 @@ export class PayloadDesk {
   #isSpreading = false;
   #stuckTicks = 0;
   #stuckAt = 0;
-  /** The end of the log at the last tick. */
+  /** The end of the log at the last tick, and at the one before it. */
   #dueIndex = 0;
+  #overdueIndex = 0;
   #doubtTicksLeft = 0;
   readonly #queues: Map<number, AppendMessage[]> = new Map();
   readonly #loading: Set<string> = new Set();
@@ -248,6 +252,7 @@ export class PayloadDesk {
     if (!this.#isLeader) return;
     this.#gate = Math.max(this.#gate, committed);
     this.#moveGate();
+    this.#flush();
   }
 
   #count(): void {
@@ -360,12 +365,21 @@ export class PayloadDesk {
   #flush(): void {
     for (const queue of this.#queues.values()) {
       let sent = 0;
-      while (sent < queue.length && this.#trySend(queue[sent] as AppendMessage)) sent++;
-      queue.splice(0, sent);
+      for (const message of queue) {
+        if (!this.#trySend(this.#isLeader && message.commit < this.#committed ? { ...message, commit: this.#committed } : message)) break;
+        sent++;
+      }
+      if (sent > 0) queue.splice(0, sent);
     }
   }
 
+  #awaitsCommit({ to, prevIndex, entries }: AppendMessage): boolean {
+    if (prevIndex + entries.length <= Math.max(this.#committed, this.#overdueIndex)) return false;
+    return this.#voters.includes(to) && !this.quorum.includes(to) && bytesUpTo(entries, Infinity) >= this.#options.lateBytes;
+  }
+
   #trySend(message: AppendMessage): boolean {
+    if (this.#isLeader && this.#awaitsCommit(message)) return false;
     const wanting = message.entries.filter((entry) => entry.index > this.#gate && hasPayload(entry));
     if (wanting.length > 0) {
       if (!(this.#isSpreading ? this.#voters : this.#mates).includes(message.to)) return false;
@@ -448,6 +462,7 @@ export class PayloadDesk {
   #watchMates(): void {
     const isLate = this.#mates.some((mate) => (this.#heldByOthers.get(mate) ?? 0) < this.#dueIndex);
     this.#doubtTicksLeft = isLate ? doubtTicks : Math.max(0, this.#doubtTicksLeft - 1);
+    this.#overdueIndex = this.#dueIndex;
     this.#dueIndex = this.#parts.entries.lastIndex;
   }
 

@@ -30,6 +30,8 @@ export interface MultiRaftOptions {
   readonly tickMs: number;
   /** An append that no commit needs waits so long for the next message to its node. Default 0. */
   readonly appendWaitMs: number;
+  /** Committed entries of so many bytes leave with their batch. A follower skips from half of that. Default 64 KiB. */
+  readonly skipBytes: number;
   /** For every group; `id`, `applied` and `commitGate` are the driver's. */
   readonly raft: Partial<Omit<RaftOptions, "id" | "applied" | "commitGate">>;
   /** A leader with nothing to do for so many ticks sends its group to sleep; 0: never. Default 20. */
@@ -63,6 +65,7 @@ export interface MultiRaftOptions {
 export const multiRaftDefaults: MultiRaftOptions = {
   tickMs: 100,
   appendWaitMs: 0,
+  skipBytes: 64 << 10,
   raft: {},
   quiesceTicks: 20,
   wakefulGroup: null,

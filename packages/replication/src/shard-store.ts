@@ -4,6 +4,7 @@
  * | "s" | shard u16 | generation u8 | key of a record |        a state; a snapshot from another replica comes in beside the state in force
  * | "m" | shard u16 |  →  | version u8 | generation u8 | isStaged u8 | stagedGeneration u8 | stagedIndex varint |
  * | "f" | shard u16 |  →  | version u8 | index varint | term varint |        the floor of a replica that was released
+ * | "k" | shard u16 |  →  | version u8 | afterIndex varint | index varint | term varint |        the last skip
  *
  * Invariant: the record "m" names the one generation that counts; what lies in others is garbage,
  * and is removed.
@@ -14,6 +15,7 @@ import type { KvKey, KvWrite, SnapshotKv } from "@cfs/namespace";
 import { noFloor } from "raft-ts";
 import type { LogPosition } from "raft-ts";
 import type { GroupId } from "./group-log.ts";
+import type { Skip } from "./state-machine.ts";
 
 const version = 1;
 const generations = 256;
@@ -81,6 +83,18 @@ export function readFloor(kv: SnapshotKv, group: GroupId): LogPosition {
 
 export function floorWrite(group: GroupId, { index, term }: LogPosition): KvWrite {
   return { key: shardKey("f", group), value: new ByteWriter(24).u8(version).varint(index).varint(term).take() };
+}
+
+export function readSkip(kv: SnapshotKv, group: GroupId): Skip | null {
+  const bytes = kv.get(shardKey("k", group));
+  if (bytes === null) return null;
+  const reader = new ByteReader(bytes, `skip of shard ${group}`);
+  if (reader.u8() !== version) throw new CfsError("CORRUPT", `the skip of shard ${group} has an unknown version`);
+  return { afterIndex: reader.varint(), index: reader.varint(), term: reader.varint() };
+}
+
+export function skipWrite(group: GroupId, { afterIndex, index, term }: Skip): KvWrite {
+  return { key: shardKey("k", group), value: new ByteWriter(32).u8(version).varint(afterIndex).varint(index).varint(term).take() };
 }
 
 export function generationAfter(generation: number): number {

@@ -44,13 +44,26 @@ export interface BatchFollower {
   defer(commands: readonly AppliedCommand[], appliedIndex: number): boolean;
   /** Throws CORRUPT for a malformed one, which changes nothing. */
   take(batch: StateBatch): void;
+  /** Where the last batch ends that waits for entries up to `index`; 0 without one. */
+  coveredIndex(index: number): number;
   onFailed: (reason: CfsError) => void;
+}
+
+/** Committed commands of one term, which the state gets before the log. */
+export interface Skip extends LogPosition {
+  readonly afterIndex: number;
 }
 
 export interface StateMachine<Result> {
   readonly deferred?: BatchFollower;
   /** Is called when changes go to the store. `make` gives null when they are too large to send. */
   onBatch?: (make: () => StateBatch | null) => void;
+  /** Hands the changes to the store now. */
+  store?(): void;
+  /** A machine with `deferred` has it. The skip is durable no later than what is applied next. */
+  beginSkip?(skip: Skip): void;
+  /** The last one that was begun. */
+  readonly skip?: Skip | null;
   /** The last index whose effects the state has. */
   readonly appliedIndex: number;
   /** Of a replica that was released. It outlasts snapshots. */

@@ -143,14 +143,15 @@ export class Turns<Result> {
       replica.underWay.push(work);
       for (const { data } of work.update.entries) sizeBytes += data.length;
       for (const { bytes } of work.update.payloads) sizeBytes += bytes.length;
-      if (work.ready !== null && work.ready.snapshotChunks.length > 0) this.runAside(this.#stage(work));
-      else works.push(work);
+      const staging = replica.stage(work);
+      if (staging === null) works.push(work);
+      else this.runAside(this.#writeAfter(staging, work));
     }
     return works;
   }
 
-  async #stage(work: Work<Result>): Promise<void> {
-    if (work.ready !== null) await work.replica.stage(work.ready);
+  async #writeAfter(staging: Promise<void>, work: Work<Result>): Promise<void> {
+    await staging;
     if (work.replica.isClosed) return;
     this.#staged.push(work);
     this.schedule();

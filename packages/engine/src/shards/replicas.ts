@@ -342,6 +342,7 @@ function openDriver(
       compactBytes,
       // Longer than a tick, so that most appends leave with a heartbeat.
       appendWaitMs: 120,
+      skipBytes: compactBytes / 128,
       nodeCompactBytes: compactBytes,
       compactEntries,
       payloadBytesMax,

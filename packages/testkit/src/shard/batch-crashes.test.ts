@@ -86,8 +86,9 @@ function createFiles(shard: Shard, files: readonly number[]): Promise<Committed[
 }
 
 /** Node 1 leads, and the others expect its batches. */
-async function start(nodes: Nodes): Promise<{ readonly bed: ShardBed; readonly shard: Shard }> {
-  const bed = await ShardBed.start({ driver: { quiesceTicks: 0 }, openMachine: (...what) => nodes.open(...what) });
+async function start(nodes: Nodes, count = 3): Promise<{ readonly bed: ShardBed; readonly shard: Shard }> {
+  const driver = count === 3 ? {} : { appendWaitMs: 120, skipBytes: 32 };
+  const bed = await ShardBed.start({ nodes: count, driver: { ...driver, quiesceTicks: 0 }, openMachine: (...what) => nodes.open(...what) });
   await bed.createGroup(1);
   bed.node(1).up.campaign(1);
   await bed.settle();
@@ -98,7 +99,7 @@ async function start(nodes: Nodes): Promise<{ readonly bed: ShardBed; readonly s
     { type: "openSession", clientId },
     { type: "grantInodes", clientId, count: 8 },
   ];
-  await Promise.all([...commands.map((command) => shard.commit(command, command.type)), bed.ticks(15)]);
+  await Promise.all([...commands.map((command) => shard.commit(command, command.type)), bed.ticks(25)]);
   nodes.runners.clear();
   return { bed, shard };
 }
@@ -136,8 +137,13 @@ async function crashAfter(stepCount: number, victims: readonly number[]): Promis
   const wasAnswered = first.value !== null;
   expect([...nodes.runners].filter((node) => node !== 1)).toEqual([]);
   if (stepCount === steps.length) expect(await nodes.machines.get(3)?.checkpoint()).toBe(shard.appliedIndex);
+  await crashAndCheck(bed, nodes, victims, wasAnswered);
+  return stepCount < steps.length;
+}
 
+async function crashAndCheck(bed: ShardBed, nodes: Nodes, victims: readonly number[], wasAnswered: boolean): Promise<void> {
   for (const node of victims) bed.crash(node);
+  for (const node of victims) bed.release(node);
   if (victims.length === 1) await bed.elect(1);
   for (const node of victims) await bed.boot(node);
   const leader = nodes.shardOn(bed, await bed.elect(1));
@@ -147,7 +153,6 @@ async function crashAfter(stepCount: number, victims: readonly number[]): Promis
   expect(again.value?.filter(({ outcome }) => outcome.errno !== 0)).toEqual([]);
   await checkReplicas(bed, nodes, leader);
   await bed.closeAll();
-  return stepCount < steps.length;
 }
 
 test.each([
@@ -159,4 +164,67 @@ test.each([
   let stepCount = 0;
   while (await crashAfter(stepCount, victims)) stepCount++;
   expect(stepCount).toBeGreaterThan(20);
+});
+
+/** Node 1 of five has committed a bundle, which is yet to leave for the spare voters 4 and 5. */
+async function beforeSkip() {
+  const nodes = new Nodes();
+  const { bed, shard } = await start(nodes, 5);
+  await Promise.all([createFiles(shard, [0, 1]), bed.settle()]);
+  const logOf = (node: number) => bed.node(node).log?.groups.get(1) ?? expect.unreachable();
+  return { nodes, bed, shard, logOf, index: shard.appliedIndex, store: nodes.stores.get(4) ?? expect.unreachable() };
+}
+
+test.each([[[1]], [[4]], [[1, 2, 3, 4, 5]]])("spare voters skip a committed bundle, and have it after a crash of %j", async (victims) => {
+  const { nodes, bed, logOf, index } = await beforeSkip();
+  await bed.ticks(2);
+  expect([1, 2, 3, 4, 5].filter((node) => logOf(node).at(index) === null)).toEqual([4, 5]);
+  expect(logOf(4).lastIndex).toBe(index);
+  await crashAndCheck(bed, nodes, victims, true);
+});
+
+test("a start completes a skip of which the log knows nothing, with the newest configuration", async () => {
+  const { nodes, bed, shard, logOf } = await beforeSkip();
+  await Promise.all([
+    bed.node(1).up.changeConfiguration(1, { type: "change", steps: [{ type: "addLearner", node: 6 }], transition: "auto" }),
+    bed.ticks(15),
+  ]);
+  await Promise.all([createFiles(shard, [2]), bed.settle()]);
+  bed.stall(4);
+  await bed.ticks(2);
+  expect(logOf(4).lastIndex).toBe(shard.appliedIndex - 1);
+  bed.crash(4);
+  bed.release(4);
+  await bed.boot(4);
+  expect(logOf(4).snapshot).toMatchObject({ index: shard.appliedIndex, configuration: { learners: [6] } });
+  await crashAndCheck(bed, nodes, [1], true);
+});
+
+test.each([1, 5])("a store that hangs for %i ticks of a skip loses nothing, and the log then takes the entries", async (ticks) => {
+  const { nodes, bed, logOf, index, store } = await beforeSkip();
+  store.flush = () => Promise.withResolvers<void>().promise;
+  await bed.ticks(ticks);
+  expect(nodes.machines.get(4)?.appliedIndex).toBe(index);
+  expect(logOf(4).at(index) !== null).toBe(ticks === 5);
+  await crashAndCheck(bed, nodes, [4], true);
+});
+
+test("a state that is ahead of its log outside a skip does not open", async () => {
+  const { nodes, bed, index, store } = await beforeSkip();
+  await bed.ticks(2);
+  nodes.machines.get(4)?.apply([], index + 1);
+  nodes.machines.get(4)?.store();
+  await store.flush();
+  bed.crash(4);
+  await expect(bed.boot(4)).rejects.toThrow("one of them was lost");
+});
+
+test("a large command reaches the spare voters when the others do not answer", async () => {
+  const { bed, shard } = await beforeSkip();
+  await bed.ticks(2);
+  bed.isCut = (_, to) => to === 2 || to === 3;
+  const granted = watched(shard.commit({ type: "grantInodes", clientId, count: 8 }, "grant"));
+  await bed.settle();
+  await bed.ticks(2);
+  expect(granted.value).not.toBeNull();
 });
