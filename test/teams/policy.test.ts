@@ -50,6 +50,11 @@ test.skipIf(why !== null)("settings take effect, and come back from their export
     expect(await cfs("policy", "set", "/\\xff", "snapshots.keep=2")).toContain("(was 3): older scheduled snapshots will be deleted");
     await expect(apply(`${mnt}/a: { trash: 1d }`)).rejects.toThrow("leave out the mount point");
 
+    const setAge = async (): Promise<string> => (await cluster.cfsMust(["policy", "set", "/a/src", "compress.after=1h", ...server])).stderr;
+    expect(await setAge()).toContain("also set compress=zstd");
+    await cfs("policy", "set", "/a", "compress=zstd");
+    expect(await setAge()).not.toContain("zstd");
+
     await rename(join(mnt, "a"), join(mnt, "b"));
     await mkdir(join(mnt, "a"));
     await expect(cfs("admin", "trash", "off", "/a")).rejects.toThrow("moved from /a to /b");

@@ -83,9 +83,16 @@ function printStep({ path, changes }: PolicyStep, ui: Ui): void {
   }
 }
 
+/** It is no error: a directory below may have zstd, or this one may get it later. */
+async function warnOfIdleAge(server: ServerAddress, path: string, ui: Ui): Promise<void> {
+  const { settings } = await insist(() => withAdmin(server, ui, (admin) => admin.policyShow({ path })));
+  if (settings.some(({ name, value }) => name === "compress" && value === "zstd")) return;
+  ui.note("cfs: warning: compress.after has an effect only with zstd, which this directory lacks; also set compress=zstd");
+}
+
 async function runSet(text: string, words: Omit<PolicyWish, "path">, flags: PlaceFlags, ui: Ui): Promise<void> {
   // A wrong word is wrong usage, also without a server.
-  parseSettings(words.set);
+  const given = parseSettings(words.set);
   const { server, path } = await placeOf(text, flags, ui);
   const request = { ...words, path, mayShorten: true };
   const { steps } = await insist(() => withAdmin(server, ui, (admin) => admin.policySet(request)));
@@ -93,6 +100,7 @@ async function runSet(text: string, words: Omit<PolicyWish, "path">, flags: Plac
     for (const step of steps) printStep(step, ui);
     if (steps.length === 0) ui.print(`nothing to change on ${path} itself; for what it inherits, see: cfs policy show`);
   });
+  if ("compress.after" in given) await warnOfIdleAge(server, path, ui);
 }
 
 async function runShow(text: string, flags: PlaceFlags, ui: Ui): Promise<void> {
