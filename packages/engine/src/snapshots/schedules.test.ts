@@ -140,9 +140,10 @@ test("a schedule follows a rename; without its directory it warns, and deletes n
   expect(bed.all.at(-1)).toMatchObject({ name: "auto-new-2027-01-01-020000", path: "/ne w\xff" });
   bed.names.delete(data);
   expect(await bed.run(100)).toEqual(before);
-  expect(bed.schedules.warnings).toEqual([expect.stringContaining("schedule of /data fails: its directory has been deleted")]);
-  bed.names.set(inodeNumber(6, 0), "data");
-  await bed.schedules.set({ ...hourly, root: inodeNumber(6, 0), path: "/data" });
+  expect(bed.schedules.warnings).toEqual([expect.stringContaining("schedule of /ne w\\xff fails: its directory has been deleted")]);
+  expect(await bed.schedules.list()).toMatchObject([{ path: "/ne w\xff" }]);
+  bed.names.set(inodeNumber(6, 0), "ne w\xff");
+  await bed.schedules.set({ ...hourly, root: inodeNumber(6, 0), path: "/ne w\xff" });
   expect([bed.schedules.warnings, bed.records.size]).toEqual([[], 1]);
   expect(await bed.run(5)).toEqual(expect.arrayContaining(before));
   await bed.schedules.remove(inodeNumber(6, 0));

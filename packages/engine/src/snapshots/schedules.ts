@@ -5,7 +5,7 @@
 import { CfsError, isDefect, nameByTime, rootInode, Serial } from "@cfs/core";
 import type { Clock, InodeNumber, Logger } from "@cfs/core";
 import { live, snapshotsMax } from "@cfs/namespace";
-import type { Schedule, SnapshotChange } from "@cfs/namespace";
+import type { Schedule, Snapshot, SnapshotChange } from "@cfs/namespace";
 import { shownName } from "../check/paths.ts";
 import { expiredOf, isDue, madeBy, replacedNext } from "./schedule-plan.ts";
 import type { Snapshots } from "./snapshots.ts";
@@ -35,12 +35,17 @@ const retryMs = 30_000;
 /** Of the directory's name, in the name of a snapshot. */
 const labelChars = 40;
 
+/** A deleted directory is listed with this path, and a new one there takes its schedule. */
+function lastPathOf(schedule: Schedule, snapshots: readonly Snapshot[]): string {
+  return madeBy(schedule, snapshots).at(-1)?.path ?? schedule.path;
+}
+
 export class Schedules {
   readonly #parts: SchedulesParts;
   readonly #turns = new Serial();
   /** Only this object changes the records, so it reads them once. */
   #known: readonly Schedule[] | null = null;
-  readonly #failures = new Map<InodeNumber, { readonly text: string; readonly retryAtMs: number }>();
+  readonly #failures = new Map<InodeNumber, { readonly path: string; readonly text: string; readonly retryAtMs: number }>();
   /** So a snapshot that somebody deletes does not come back at once. */
   readonly #madeMs = new Map<InodeNumber, number>();
   #isClosed = false;
@@ -59,10 +64,7 @@ export class Schedules {
   }
 
   get warnings(): string[] {
-    return (this.#known ?? []).flatMap(({ root, path }) => {
-      const text = this.#failures.get(root)?.text;
-      return text === undefined ? [] : [`the snapshot schedule of ${shownName(path)} fails: ${text}`];
-    });
+    return [...this.#failures.values()].map(({ path, text }) => `the snapshot schedule of ${shownName(path)} fails: ${text}`);
   }
 
   /** Null if the directory has been deleted. */
@@ -71,7 +73,7 @@ export class Schedules {
     return path === "" ? "/" : path;
   }
 
-  /** With the paths that the directories have now, or else had when the schedule was set. */
+  /** With the paths that the directories have now, or else had last. */
   async list(): Promise<ScheduleReport[]> {
     const reports: ScheduleReport[] = [];
     for (const schedule of await this.#all()) reports.push(await this.#report(schedule));
@@ -80,7 +82,7 @@ export class Schedules {
 
   async #report(schedule: Schedule): Promise<ScheduleReport> {
     const own = madeBy(schedule, await this.#parts.snapshots.list());
-    const path = (await this.#pathAt(live, schedule.root)) ?? schedule.path;
+    const path = (await this.#pathAt(live, schedule.root)) ?? lastPathOf(schedule, own);
     const failure = this.#failures.get(schedule.root)?.text ?? "";
     return { ...schedule, path, snapshotCount: own.length, lastMs: own.at(-1)?.timeMs ?? 0, failure };
   }
@@ -113,19 +115,21 @@ export class Schedules {
   }
 
   async #attempt(root: InodeNumber): Promise<void> {
-    const { clock, logger } = this.#parts;
+    const { snapshots, clock, logger } = this.#parts;
     const schedule = (await this.#all()).find((one) => one.root === root);
     const failure = this.#failures.get(root);
     if (schedule === undefined || clock.monotonicMs() < (failure?.retryAtMs ?? -Infinity)) return;
+    let { path } = schedule;
     try {
+      path = lastPathOf(schedule, await snapshots.list());
       await this.#run(schedule);
       this.#failures.delete(root);
     } catch (reason) {
       if (isDefect(reason)) throw reason;
       const { text: what, details } = CfsError.from(reason);
       const text = details["next"] === undefined ? what : `${what}; ${String(details["next"])}`;
-      if (text !== failure?.text && !this.#isClosed) logger.warn("a schedule failed", { path: shownName(schedule.path), reason: text });
-      this.#failures.set(root, { text, retryAtMs: clock.monotonicMs() + retryMs });
+      if (text !== failure?.text && !this.#isClosed) logger.warn("a schedule failed", { path: shownName(path), reason: text });
+      this.#failures.set(root, { path, text, retryAtMs: clock.monotonicMs() + retryMs });
     }
   }
 
@@ -143,7 +147,7 @@ export class Schedules {
   /** The snapshots of the deleted directory stay: they may be the only copy of its files. */
   async #passOn(schedule: Schedule): Promise<boolean> {
     const { snapshots, views, logger } = this.#parts;
-    const path = madeBy(schedule, await snapshots.list()).at(-1)?.path ?? schedule.path;
+    const path = lastPathOf(schedule, await snapshots.list());
     const root = await successorOf(views, { root: schedule.root, path });
     if (root === null) return false;
     if (!(await this.#all()).some((one) => one.root === root)) await this.#change(root, { ...schedule, root, path });
