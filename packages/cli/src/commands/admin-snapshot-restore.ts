@@ -19,10 +19,10 @@ import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
 import { confirm } from "../input/confirm.ts";
 import { flag, formatServers, UsageError } from "../input/parse.ts";
 import type { ServerAddress } from "../input/parse.ts";
-import { CopyBars, entriesText, reportProblems } from "../output/copy-report.ts";
+import { entriesText, reportProblems } from "../output/copy-report.ts";
 import type { Ui } from "../output/output.ts";
+import { PhaseBars } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
-import { PhaseBars } from "../tier/tier-progress.ts";
 import { newCommand } from "./command.ts";
 
 interface RestoreFlags extends ServerFlags {
@@ -115,7 +115,7 @@ async function apply(server: ServerAddress, snapshot: SnapshotInfo, to: string |
   let result: ApplyResult;
   try {
     if (!connected.mayBeRoot) throw new CfsError("ACCESS_DENIED", "your certificate lacks the grant root, which a restore needs");
-    using bars = new CopyBars(ui);
+    using bars = new PhaseBars(ui);
     const place = to === null ? { keepPresent: keep } : { to: namesOf(to) };
     const onProgress = (step: ApplyProgress): void => {
       hasBegun = true;

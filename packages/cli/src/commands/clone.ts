@@ -8,8 +8,9 @@ import { serverOption } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { clusterPathHelp, localPath, notInMount, pathInMount } from "../input/cluster-path.ts";
 import { UsageError } from "../input/parse.ts";
-import { CopyBars, entriesText, reportProblems } from "../output/copy-report.ts";
+import { entriesText, reportProblems } from "../output/copy-report.ts";
 import type { Ui } from "../output/output.ts";
+import { PhaseBars } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
 
@@ -21,10 +22,10 @@ async function runClone(source: string, target: string, ui: Ui, ended: Ended): P
   if (above?.mount.mountpoint !== from.mount.mountpoint)
     throw new UsageError(`${target} is not inside the mount ${from.mount.mountpoint}`, "a clone stays in one mount; use cp -a");
   const args = { source: from.path, target: join(above.path, basename(resolve(target))) };
-  const bars = new CopyBars(ui);
+  const bars = new PhaseBars(ui);
   const listener = { signal: ui.signal, onProgress: (progress: ApplyProgress) => bars.update(progress) };
   const result = await callMount<ApplyResult, ApplyProgress>(from.mount, { method: "clone", args }, listener).finally(() => {
-    bars[Symbol.dispose]();
+    bars.clear();
     if (ui.signal.aborted) ui.note("the clone is not complete; the same command goes on with it");
   });
   reportProblems(result, ui, ended);

@@ -8,7 +8,7 @@ import type { Command } from "commander";
 import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
 import { exitCodes } from "../exit.ts";
 import type { Ui } from "../output/output.ts";
-import { Progress } from "../output/progress.ts";
+import { PhaseBars } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
 
@@ -21,24 +21,15 @@ export async function runFsck({ server, repair }: FsckFlags, ui: Ui): Promise<bo
   return withAdmin(server, ui, async (admin) => {
     const findings: string[] = [];
     let last: FsckProgress | null = null;
-    let progress: Progress | null = null;
-    let phase = "";
-    try {
-      for await (const step of admin.fsck({ repair: repair ?? false })) {
-        last = step;
-        if (step.phase !== phase || progress === null) {
-          progress?.end();
-          ({ phase } = step);
-          progress = new Progress(ui, { label: phase, unit: "items", total: step.itemsTotal === 0 ? null : step.itemsTotal });
-        }
-        progress.update(step.itemsChecked);
-        if (step.findings.length > 0) progress.end();
-        for (const finding of step.findings) ui.print(`${ui.paint("yellow", "!")} ${shownText(finding)}`);
-        findings.push(...step.findings);
-      }
-    } finally {
-      progress?.end();
+    using bars = new PhaseBars(ui);
+    for await (const step of admin.fsck({ repair: repair ?? false })) {
+      last = step;
+      bars.update({ phase: step.phase, doneCount: step.itemsChecked, totalCount: step.itemsTotal || null });
+      if (step.findings.length > 0) bars.clear();
+      for (const finding of step.findings) ui.print(`${ui.paint("yellow", "!")} ${shownText(finding)}`);
+      findings.push(...step.findings);
     }
+    bars.clear();
     const { problemsFound, problemsRepaired } = last ?? { problemsFound: 0, problemsRepaired: 0 };
     ui.result({ problemsFound, problemsRepaired, findings, isClean: problemsFound === problemsRepaired }, () => {
       if (problemsFound === 0) ui.print("clean: all names, records and counters agree; only cfs admin scrub reads the file data");

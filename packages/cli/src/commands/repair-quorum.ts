@@ -11,8 +11,8 @@ import { confirm } from "../input/confirm.ts";
 import { formatAddress, parseAddress, repeatedFlag, UsageError } from "../input/parse.ts";
 import { countsText, printFinding } from "../output/findings.ts";
 import type { Ui } from "../output/output.ts";
+import { PhaseBars } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
-import { PhaseBars } from "../tier/tier-progress.ts";
 import { serverOptions, sizeThreadPool } from "./server.ts";
 import type { ServerStartFlags } from "./server.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { memoryUi } from "../testing.ts";
-import { Progress, rateOf, renderProgress } from "./progress.ts";
+import { PhaseBars, Progress, rateOf, renderProgress } from "./progress.ts";
 
 const scrub = { label: "scrub", unit: "bytes", total: 1024 ** 3 } as const;
 
@@ -55,4 +55,12 @@ test("elsewhere a line appears every ten seconds, and none with --json", () => {
   json.ui.isJson = true;
   new Progress(json.ui, scrub).update(1);
   expect(json.errText()).toBe("");
+});
+
+test("each phase has its own bar, of items or of bytes", () => {
+  const ui = memoryUi({ isTerminal: true });
+  using bars = new PhaseBars(ui.ui);
+  bars.update({ phase: "copying", doneCount: 1, totalCount: 4 });
+  bars.update({ phase: "reading", doneBytes: 1024 ** 3, totalBytes: 0 });
+  expect(ui.errText()).toMatch(/copying .* 1 of 4[^]*reading +1.00 GiB/);
 });

@@ -96,3 +96,39 @@ export class Progress {
     this.end();
   }
 }
+
+/** How far a phase is. A total of 0 bytes is unknown, as is a count of null. */
+type PhaseStep =
+  | { readonly phase: string; readonly doneBytes: number; readonly totalBytes: number }
+  | { readonly phase: string; readonly doneCount: number; readonly totalCount: number | null };
+
+/** One bar for each phase. */
+export class PhaseBars {
+  readonly #ui: Ui;
+  #bar: Progress | null = null;
+  #phase = "";
+
+  constructor(ui: Ui) {
+    this.#ui = ui;
+  }
+
+  update(step: PhaseStep): void {
+    const isBytes = "doneBytes" in step;
+    if (step.phase !== this.#phase) {
+      this.clear();
+      this.#phase = step.phase;
+      this.#bar = new Progress(this.#ui, { label: step.phase, unit: isBytes ? "bytes" : "items", total: isBytes ? null : step.totalCount });
+    }
+    if (isBytes) this.#bar?.update(step.doneBytes, step.totalBytes || null);
+    else this.#bar?.update(step.doneCount);
+  }
+
+  /** Makes room for a line. The next update draws the bar again. */
+  clear(): void {
+    this.#bar?.end();
+  }
+
+  [Symbol.dispose](): void {
+    this.clear();
+  }
+}

@@ -6,35 +6,8 @@ import type { AdminClient } from "../admin/admin-client.ts";
 import { exitCodes } from "../exit.ts";
 import type { ServerAddress } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
-import { Progress } from "../output/progress.ts";
+import { PhaseBars } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
-
-export class PhaseBars {
-  readonly #ui: Ui;
-  #bar: Progress | null = null;
-  #phase = "";
-
-  constructor(ui: Ui) {
-    this.#ui = ui;
-  }
-
-  update({ phase, doneBytes, totalBytes }: TierProgress): void {
-    if (phase !== this.#phase) {
-      this.#bar?.end();
-      [this.#phase, this.#bar] = [phase, new Progress(this.#ui, { label: phase, unit: "bytes", total: totalBytes })];
-    }
-    this.#bar?.update(doneBytes, totalBytes || null);
-  }
-
-  /** Makes room for a line. The next update draws the bar again. */
-  clear(): void {
-    this.#bar?.end();
-  }
-
-  [Symbol.dispose](): void {
-    this.clear();
-  }
-}
 
 export interface TierWork {
   readonly steps: (admin: AdminClient) => AsyncIterable<TierProgress>;
