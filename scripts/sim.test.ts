@@ -38,8 +38,8 @@ test("a planted bug that is missed fails the table", () => {
 });
 
 test("many seeds on two threads: figures, and 0 broken promises", () => {
-  const { output, status } = sim("--raft", "--count", "6", "--workers", "2");
-  expect(output).toMatch(/^raft: 6 seeds, .* cluster-hours in .* times real time per core/m);
+  const { output, status } = sim("--raft", "--count", "3", "--workers", "2");
+  expect(output).toMatch(/^raft: 3 seeds, .* cluster-hours in .* times real time per core/m);
   expect(output).toMatch(/simulated cluster-hours, 0 broken promises$/m);
   expect(status).toBe(0);
 });

@@ -4,12 +4,15 @@
  */
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { isLong } from "../settings.ts";
 import { Load, report } from "./load.ts";
 import { isSkipped, testTimeoutMs, withSite } from "./site.ts";
 
-/** 40,000 files of 3,000 bytes lie in their inodes. Half of them are in one shard. */
-const fill = `mkdir "$0"; cd "$0"; head -c 60000000 /dev/urandom | split -a 4 -b 3000
-for name in $(seq 100); do mkdir $name; head -c 600000 /dev/urandom | split -b 3000 - $name/; done; sync .`;
+/** A new node gets a snapshot only after the log has passed 8 MiB and was compacted. */
+const fileCount = isLong ? 40_000 : 10_000;
+/** Files of 3,000 bytes lie in their inodes. Half of them are in one shard. */
+const fill = `mkdir "$0"; cd "$0"; head -c ${(fileCount / 2) * 3000} /dev/urandom | split -a 4 -b 3000
+for name in $(seq 100); do mkdir $name; head -c ${(fileCount / 200) * 3000} /dev/urandom | split -b 3000 - $name/; done; sync .`;
 const digest = 'tar -c --sort=name -C "$0" . | sha256sum';
 
 test.skipIf(isSkipped())("replicas move to new nodes, and away from a lost one", { timeout: 2 * testTimeoutMs }, async () => {

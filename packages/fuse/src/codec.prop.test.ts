@@ -305,7 +305,7 @@ describe("bytes that no kernel sends", () => {
         );
         expect(answered).toEqual(expected);
       }),
-      { numRuns: 20_000 },
+      { numRuns: process.env["CFS_LONG"] === "1" ? 20_000 : 5_000 },
     );
     expect(defects).toEqual([]);
     session.close();

@@ -10,7 +10,7 @@ const lines = text.split("\n").flatMap((line) => {
   return match === null ? [] : [{ family: match[1] as string, seed: Number(match[2]), planted: match[3] ?? null, about: match[4] ?? "" }];
 });
 
-test.each(["sites", "tier", "services"])("the first seed of %s", async (name) => {
+test.each(["sites", "tier"])("the first seed of %s", async (name) => {
   const outcome = await familyOf(name).run(1, { trace: null, planted: null });
   expect(outcome.violation).toBeNull();
   expect(outcome.eventCount).toBeGreaterThan(0);

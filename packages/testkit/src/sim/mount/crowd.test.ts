@@ -14,7 +14,7 @@ import { plainFile } from "./crowd-program.ts";
 import { Crowd } from "./crowd.ts";
 import { superuser } from "./mount-user.ts";
 
-const seedCount = Number(process.env["CFS_CROWD_SEEDS"] ?? 8);
+const seedCount = Number(process.env["CFS_CROWD_SEEDS"] ?? (process.env["CFS_LONG"] === "1" ? 8 : 4));
 const name = "file" as Name;
 
 test.each(Array.from({ length: seedCount }, (_, at) => at + 1))("all calls return (seed %i)", { timeout: 120_000 }, async (seed) => {

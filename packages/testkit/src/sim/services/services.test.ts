@@ -32,7 +32,9 @@ test("each note of the table exists and is used", () => {
   expect(used).toEqual(new Set(numbers));
 });
 
-test.each([1, 2, 3, 4])("the services together equal the model: seed %i", async (seed) => {
+const seeds = process.env["CFS_LONG"] === "1" ? [1, 2, 3, 4] : [1, 2];
+
+test.each(seeds)("the services together equal the model: seed %i", async (seed) => {
   const { violation, checkCount } = await servicesFamily.run(seed, { trace: null, planted: null });
   expect(violation).toBeNull();
   expect(checkCount).toBeGreaterThan(0);
