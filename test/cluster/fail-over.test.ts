@@ -148,7 +148,7 @@ describe.skipIf(reason !== null)("three servers", () => {
   });
 
   test("one that serves and stands still says nothing old when it goes on", { timeout: 300_000 }, async () => {
-    await withNodes({}, async (cluster) => {
+    await withNodes({ serverFlags: ["--shards", "16"] }, async (cluster) => {
       const stopped = await cluster.serving();
       const mount = await cluster.mount("mnt", stopped);
       const path = join(mount.path, "f");

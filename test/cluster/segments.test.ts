@@ -67,7 +67,7 @@ async function replace(cluster: NodeCluster, lost: TestNode): Promise<void> {
 
 describe.skipIf(reason !== null)("three servers with two drives each", () => {
   test("have all synced data while any one of them is gone", { timeout: 400_000 }, async () => {
-    await withNodes({}, async (cluster) => {
+    await withNodes({ serverFlags: ["--shards", "16"] }, async (cluster) => {
       const files = new Files();
       const mount = await cluster.mount();
       await files.write(mount.path, "all");

@@ -122,7 +122,7 @@ test.skipIf(reason !== null)(
   "a watcher gets each event once, and a webhook at least once, when the coordinator dies",
   { timeout: 240_000 },
   () =>
-    withNodes({}, async (cluster) => {
+    withNodes({ serverFlags: ["--shards", "16"] }, async (cluster) => {
       const env = cluster.environment;
       using receiver = await startReceiver();
       const { path } = await cluster.mount();

@@ -115,7 +115,9 @@ describe.skipIf(whySkipped("the packages") !== null)("the packages", { timeout }
   );
 
   test("lintian finds no error, and no fault in a manual page", async () => {
-    expect(await must("lintian", "--allow-root", "--fail-on", "error", fileOf(".deb"))).not.toMatch(/^E:|groff|whatis/m);
+    // The spelling check reads each string of Node and the libraries, and never reports an error.
+    const flags = ["--allow-root", "--fail-on", "error", "--dont-check-part", "binaries/spelling"];
+    expect(await must("lintian", ...flags, fileOf(".deb"))).not.toMatch(/^E:|groff|whatis/m);
   });
 
   test("the RPM package installs a program that runs, and its removal leaves the configuration", async () => {

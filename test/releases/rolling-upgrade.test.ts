@@ -4,6 +4,7 @@
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { Load, report } from "../troubles/load.ts";
 import { thisProgram } from "../troubles/server.ts";
@@ -41,7 +42,8 @@ function isOk(site: Site, program: readonly string[]): Promise<boolean> {
   const { host, environment } = site.servers[0] as Server;
   return host.must([...program, "admin", "status"], environment).then(
     () => true,
-    () => false,
+    // Each look starts a program, which takes the processor from the servers.
+    () => setTimeout(1_000, false),
   );
 }
 
