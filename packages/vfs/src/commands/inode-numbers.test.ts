@@ -82,12 +82,11 @@ test("a lost session voids its ranges, also one that is on its way", async () =>
   expect(numbers.peek(place("file", rootInode))).toBeGreaterThan(0);
 });
 
-test("a burst of directories in the root waits twice, and each gets a shard of its own", async () => {
-  const { numbers } = opened(1000, { shardCount: 64, isScattered: false });
-  numbers.addSlots(Array.from({ length: 64 }, (_, shard) => fresh(64 + shard)));
+/** Makes directories in the root. No answer of a server comes unless it waits. */
+async function burst(numbers: InodeNumbers, count: number): Promise<{ readonly waitCount: number; readonly shards: number[] }> {
   const shards: number[] = [];
   let waitCount = 0;
-  while (shards.length < 16) {
+  while (shards.length < count) {
     try {
       const ino = numbers.peek(place("directory", rootInode));
       numbers.take(ino);
@@ -98,5 +97,26 @@ test("a burst of directories in the root waits twice, and each gets a shard of i
       await reason.until();
     }
   }
+  return { waitCount, shards };
+}
+
+function withManyShards(): InodeNumbers {
+  const { numbers } = opened(1000, { shardCount: 64, isScattered: false });
+  numbers.addSlots(Array.from({ length: 64 }, (_, shard) => fresh(64 + shard)));
+  return numbers;
+}
+
+test("a burst of directories in the root waits twice, and each gets a shard of its own", async () => {
+  const { waitCount, shards } = await burst(withManyShards(), 16);
   expect([waitCount, new Set(shards).size]).toEqual([2, 16]);
+});
+
+test("a longer burst waits no more, shares its shards evenly, and takes new ones when they come", async () => {
+  const numbers = withManyShards();
+  const { waitCount, shards } = await burst(numbers, 190);
+  expect(waitCount).toBe(2);
+  const shares = Map.groupBy(shards, (shard) => shard);
+  expect(Array.from(shares.values(), ({ length }) => length)).toEqual(Array.from({ length: 19 }, () => 10));
+  const later = await burst(numbers, 8);
+  expect([later.waitCount, later.shards.filter((shard) => shares.has(shard))]).toEqual([0, []]);
 });

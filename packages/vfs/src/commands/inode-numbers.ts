@@ -9,7 +9,8 @@
  *
  * The first range of a shard costs a commit, which mkdir would wait for. So only the first
  * directory that is spread goes to the shard of its name. The others follow in a round over all
- * shards, whose ranges are asked for ahead.
+ * shards, whose ranges are asked for ahead. A program that is faster than these answers uses the
+ * earlier shards of the round again, once they are many enough to share its load.
  */
 import { inodeNumber, shardKeyOf } from "@cfs/core";
 import type { GrantedLease, InodeNumber, Logger, Name } from "@cfs/core";
@@ -48,6 +49,8 @@ export interface NewPlace {
 
 /** Ranges are asked ahead for half as many shards as directories were spread, up to so many. */
 const shardsAheadMax = 16;
+/** So many directories wait for a shard of their own: each may be the top of a large tree. */
+const ownShardsMin = 16;
 
 export class InodeNumbers {
   readonly #remote: Remote;
@@ -56,6 +59,8 @@ export class InodeNumbers {
   #shards: Map<number, ShardNumbers> = new Map();
   /** Where the last directory that was spread has gone, and how many there were. */
   #round: { readonly shard: number; readonly count: number } | null = null;
+  /** The shards that the round has passed. The one that was used longest ago comes first. */
+  readonly #passed: Set<number> = new Set();
   /** The shard of the round that the last `peek` has tried; null if it has tried none. */
   #peekedShard: number | null = null;
 
@@ -77,7 +82,7 @@ export class InodeNumbers {
     this.#peekedShard = null;
     if (kind === "directory" || isAway) {
       const shard = wanted ?? this.#shardFor(place, home);
-      const numbers = this.#ready(wanted === null && this.#remote.dark?.has(shard) === true ? home : shard);
+      const numbers = this.#ready(wanted === null && this.#isDark(shard) ? home : shard);
       const slot = this.#freshSlot(numbers) ?? (isAway ? shardKeyOf(beside) : null);
       if (slot !== null) return nextOf(numbers, slot);
     }
@@ -97,8 +102,32 @@ export class InodeNumbers {
     const directory = { ino: parent, parent: above() };
     if (isScattered || !isSpread(directory, name)) return shardOfNewDirectory(directory, name, placement);
     const last = this.#round?.shard;
-    this.#peekedShard = last === undefined ? shardOfNewDirectory(directory, name, placement) : shardAfter(last, shardCount);
-    return this.#peekedShard;
+    const next = last === undefined ? shardOfNewDirectory(directory, name, placement) : shardAfter(last, shardCount);
+    const standIn = this.#standInFor(next);
+    if (standIn === null) this.#peekedShard = next;
+    return standIn ?? next;
+  }
+
+  /** An earlier shard of the round, while the numbers of the next one are on their way. */
+  #standInFor(next: number): number | null {
+    if (this.#of(next).left > 0 || this.#isDark(next) || this.#passed.size < ownShardsMin) return null;
+    for (const shard of this.#passed) {
+      if (this.#of(shard).left === 0 || this.#isDark(shard)) continue;
+      // The first request may have failed.
+      this.#askAhead(next);
+      this.#pass(shard);
+      return shard;
+    }
+    return null;
+  }
+
+  #pass(shard: number): void {
+    this.#passed.delete(shard);
+    this.#passed.add(shard);
+  }
+
+  #isDark(shard: number): boolean {
+    return this.#remote.dark?.has(shard) === true;
   }
 
   #ready(shard: number): ShardNumbers {
@@ -145,6 +174,7 @@ export class InodeNumbers {
   #advanceRound(shard: number): void {
     const count = (this.#round?.count ?? 0) + 1;
     this.#round = { shard, count };
+    this.#pass(shard);
     this.#askBehind(shard, Math.min(count / 2, shardsAheadMax));
   }
 
@@ -171,6 +201,7 @@ export class InodeNumbers {
   /** The ranges of a lost session are void. */
   reset(): void {
     this.#shards = new Map();
+    this.#passed.clear();
   }
 
   #of(shard: number): ShardNumbers {
