@@ -311,8 +311,9 @@ export class Leases {
       const before = this.#held.get(lease.key)?.mode;
       const outcome = this.#held.grant(lease);
       if (outcome === "doubtful") this.#recalls.refuse(lease);
-      if (outcome === "taken" && before !== lease.mode && this.#history.has(lease.key))
-        this.#turns.begin(lease.key, before === undefined ? "usual" : "upgrade");
+      if (outcome !== "taken" || before === lease.mode || !this.#history.has(lease.key)) continue;
+      const firstKind = lease.mode === "read" ? "reading" : "usual";
+      this.#turns.begin(lease.key, before === undefined ? firstKind : "upgrade");
     }
     for (const { operation, key, mode, isPinned } of this.#waiting) {
       if (this.#held.covering(key, mode) === undefined || this.#recalls.inTheWay(key, null).some(({ isUnderWay }) => isUnderWay)) continue;

@@ -2,11 +2,12 @@
 import { ManualClock } from "@cfs/core/testing";
 import { expect, test } from "vitest";
 import { Turns } from "./turns.ts";
+import type { TurnKind } from "./turns.ts";
 
 const key = 65_540;
 
 /** `step` runs once in each millisecond of the turn. */
-function lengthOf(kind: "usual" | "upgrade", step: (turns: Turns, atMs: number) => void): number {
+function lengthOf(kind: TurnKind, step: (turns: Turns, atMs: number) => void): number {
   const clock = new ManualClock();
   const turns = new Turns(clock);
   turns.begin(key, kind);
@@ -24,6 +25,12 @@ test("a turn is short after an upgrade, and long for a stream", () => {
     turns.wrote(key, lengthBytes);
   };
   expect([lengthOf("upgrade", write(100)), lengthOf("usual", write(100)), lengthOf("usual", write(1 << 20))]).toEqual([15, 50, 400]);
+});
+
+test("a reader may pause for longer the longer it has read, and a writer may not", () => {
+  const useUntil = (endMs: number) => (turns: Turns, atMs: number) => (atMs <= endMs ? turns.use(key) : undefined);
+  expect([0, 3, 20, 45].map((endMs) => lengthOf("reading", useUntil(endMs)))).toEqual([4, 10, 36, 50]);
+  expect(lengthOf("usual", useUntil(20))).toBe(24);
 });
 
 test("a mount that waits for a fetch is not idle, but its turn ends", () => {

@@ -9,15 +9,24 @@ interface Length {
   readonly turnMs: number;
   /** The turn ends after such a pause. */
   readonly idleMs: number;
+  /** The pause may be longer by the time that the turn was used, up to so much. */
+  readonly graceMsMax?: number;
 }
 
 const lengths = {
   usual: { turnMs: 50, idleMs: 4 },
+  /**
+   * On a busy machine a reader pauses while it waits for a core. If that ended its turn, it would
+   * wait for the turns of all other readers, and the writer would too.
+   */
+  reading: { turnMs: 50, idleMs: 4, graceMsMax: 12 },
   /** A mount that could read already may now write. Often many readers wait for this one. */
   upgrade: { turnMs: 15, idleMs: 4 },
   /** The next mount waits until all data of the turn is stored, and stores nothing meanwhile. */
   stream: { turnMs: 400, idleMs: 40 },
 } as const satisfies Record<string, Length>;
+
+export type TurnKind = "usual" | "reading" | "upgrade";
 
 /** A turn that has written so much is that of a stream. */
 const streamBytes = 1 << 20;
@@ -40,7 +49,7 @@ export class Turns {
     this.#clock = clock;
   }
 
-  begin(key: LeaseKey, kind: "usual" | "upgrade" = "usual"): void {
+  begin(key: LeaseKey, kind: TurnKind = "usual"): void {
     const nowMs = this.#clock.monotonicMs();
     this.#byKey.set(key, { length: lengths[kind], beginMs: nowMs, usedMs: nowMs, writtenBytes: 0 });
   }
@@ -78,7 +87,8 @@ export class Turns {
     const { length, beginMs } = turn;
     const nowMs = this.#clock.monotonicMs();
     const usedMs = this.#fetchCount > 0 ? nowMs : Math.max(turn.usedMs, this.#fetchedMs);
-    const leftMs = Math.max(0, Math.min(beginMs + length.turnMs, usedMs + length.idleMs) - nowMs);
+    const idleMs = length.idleMs + Math.min(usedMs - beginMs, length.graceMsMax ?? 0);
+    const leftMs = Math.max(0, Math.min(beginMs + length.turnMs, usedMs + idleMs) - nowMs);
     if (leftMs === 0) this.#byKey.delete(key);
     return leftMs;
   }
