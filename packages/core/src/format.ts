@@ -23,7 +23,9 @@ function threeDigits(value: number): string {
 
 /** 12,345,678 whatever the locale of the terminal. */
 export function formatCount(count: number): string {
-  return Math.round(count).toLocaleString("en-US");
+  const whole = Math.round(count);
+  // The first use of a locale loads the tables of all, which takes a tenth of a short command.
+  return Number.isSafeInteger(whole) ? String(whole).replace(/\B(?=(?:\d{3})+$)/g, ",") : whole.toLocaleString("en-US");
 }
 
 /** Decimal megabytes per second, as drives and networks are quoted: 1,234 MB/s. */

@@ -25,5 +25,6 @@ export function parseExclusions(texts: readonly string[]): Exclusions {
   const rules: { readonly matches: Matcher; readonly excludes: boolean }[] = texts
     .slice(texts.lastIndexOf("!") + 1)
     .map((text) => ({ matches: parsePattern(text.replace(/^[-+] /, "")), excludes: !text.startsWith("+ ") }));
+  if (rules.length === 0) return () => false;
   return (path, isDirectory) => rules.find(({ matches }) => matches(path, isDirectory))?.excludes ?? false;
 }

@@ -97,7 +97,8 @@ class TreeWalk {
     run.mustGoOn();
     const entries = await this.#included(source, names);
     const known = entries.map(({ name }) => name).filter((name) => present.has(name));
-    const found = new Map((await target?.describe(known))?.map((there, index) => [known[index], there]));
+    const found = (await target?.describe(known)) ?? [];
+    let foundCount = 0;
     const takesWhole = !run.options.isDryRun && source.readWhole !== undefined && target?.addWhole !== undefined;
     const batch: Entry[] = [];
     let sizeBytes = 0;
@@ -110,7 +111,7 @@ class TreeWalk {
       });
     };
     for (const from of entries) {
-      const there = found.get(from.name) ?? null;
+      const there = known[foundCount] === from.name ? (found[foundCount++] ?? null) : null;
       if (there instanceof CfsError) run.report(source.path + from.name, there);
       else if (takesWhole && there === null && isPlain(from)) {
         batch.push(from);

@@ -27,7 +27,7 @@ export function draftNamesOf({ name, version }: Entry): { readonly draft: string
 }
 
 export function isOldDraft(name: string): boolean {
-  return /^\.cfs-sync-[\da-f]{24}$/.test(name);
+  return name.startsWith(".cfs-") && /^\.cfs-sync-[\da-f]{24}$/.test(name);
 }
 
 export function isOwnDraft(name: string): boolean {
