@@ -63,7 +63,7 @@ interface Near {
 const queueMax = 256;
 /** Payloads asked for at once. */
 const wantMax = 16;
-/** After a mate was late, all voters get their appends at once for so long. */
+/** After a mate was late, all voters get their appends at once for up to so long. */
 const doubtTicks = 20;
 
 const keyOf = (index: number, term: number): string => `${index}/${term}`;
@@ -461,7 +461,8 @@ export class PayloadDesk {
 
   #watchMates(): void {
     const isLate = this.#mates.some((mate) => (this.#heldByOthers.get(mate) ?? 0) < this.#dueIndex);
-    this.#doubtTicksLeft = isLate ? doubtTicks : Math.max(0, this.#doubtTicksLeft - 1);
+    // One late tick is common under load, as after a garbage collection of either node.
+    this.#doubtTicksLeft = isLate ? Math.min(doubtTicks, 2 * this.#doubtTicksLeft + 1) : Math.max(0, this.#doubtTicksLeft - 1);
     this.#overdueIndex = this.#dueIndex;
     this.#dueIndex = this.#parts.entries.lastIndex;
   }
