@@ -43,10 +43,13 @@ function plain(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, plain(field)]));
 }
 
-test("a batch is read as it was written", () => {
+test("a batch is read as it was written, and outlasts its frame", () => {
   fc.assert(
     fc.property(fc.array(item, { maxLength: 8 }), (batch) => {
-      expect(plain(decodePeerBatch(Buffer.concat(encodePeerBatch(batch))))).toEqual(plain(batch));
+      const frame = Buffer.concat(encodePeerBatch(batch));
+      const decoded = decodePeerBatch(frame);
+      frame.fill(0xff);
+      expect(plain(decoded)).toEqual(plain(batch));
     }),
   );
 });

@@ -9,8 +9,8 @@
  *   5 trace     | group | index | trace id 16 | span id 8 |
  *   6 state     | group | afterIndex | index | lengthBytes | records (state-batch-format.ts) |
  *
- * Invariants: a malformed input is CORRUPT, never another exception; what is decoded needs memory in proportion to the input. Bytes of payloads and
- * of snapshot chunks are views of the input, which must not change afterwards; data of entries, which live long, are copied out.
+ * Invariants: a malformed input is CORRUPT, never another exception; what is decoded needs memory in proportion to the input. It keeps no
+ * view of the input.
  */
 import { assert, ByteReader, ByteWriter, CfsError, traceContextBytes } from "@cfs/core";
 import { readMessage, writeMessage } from "./group-types.ts";
@@ -76,20 +76,20 @@ function decodeItem(reader: ByteReader): PeerItem {
     case kinds.raft: {
       const gate = reader.varint();
       const held = reader.varint();
-      return { type: "raft", group, gate, held, message: ownEntries(readMessage(reader)) };
+      return { type: "raft", group, gate, held, message: withOwnBytes(readMessage(reader)) };
     }
     case kinds.payloads:
       return {
         type: "payloads",
         group,
-        payloads: list(reader, () => ({ index: reader.varint(), term: reader.varint(), bytes: reader.bytes() })),
+        payloads: list(reader, () => ({ index: reader.varint(), term: reader.varint(), bytes: Buffer.from(reader.bytes()) })),
       };
     case kinds.held:
       return { type: "held", group, replica: reader.varint(), term: reader.varint(), index: reader.varint() };
     case kinds.trace:
-      return { type: "trace", group, index: reader.varint(), context: reader.raw(traceContextBytes) };
+      return { type: "trace", group, index: reader.varint(), context: Buffer.from(reader.raw(traceContextBytes)) };
     case kinds.state:
-      return { type: "state", group, afterIndex: reader.varint(), index: reader.varint(), bytes: reader.bytes() };
+      return { type: "state", group, afterIndex: reader.varint(), index: reader.varint(), bytes: Buffer.from(reader.bytes()) };
     case kinds.want:
       return { type: "want", group, entries: list(reader, () => ({ index: reader.varint(), term: reader.varint() })) };
     default:
@@ -104,7 +104,8 @@ function list<T>(reader: ByteReader, read: () => T): T[] {
   return Array.from({ length: count }, read);
 }
 
-function ownEntries(message: Message): Message {
+function withOwnBytes(message: Message): Message {
+  if (message.type === "snapshot") return { ...message, data: Buffer.from(message.data) };
   if (message.type !== "append" || message.entries.length === 0) return message;
   return { ...message, entries: message.entries.map((entry) => ({ ...entry, data: new Uint8Array(entry.data) })) };
 }

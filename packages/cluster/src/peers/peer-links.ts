@@ -12,7 +12,7 @@ import type { AppendsLink, NativeAppends } from "@cfs/native";
 import { decodePeerBatch } from "@cfs/replication";
 import type { PeerId, PeerItem, Peers } from "@cfs/replication";
 import { addressOf } from "@cfs/rpc";
-import type { Connection, Frame, PayloadPool, ReceivedFrame, Transport } from "@cfs/rpc";
+import type { Connection, Frame, PayloadPool, Transport } from "@cfs/rpc";
 import { isMarkFrame } from "./journal-mark-format.ts";
 import type { JournalMarks } from "./journal-marks.ts";
 import { framesOf } from "./peer-frames.ts";
@@ -179,8 +179,8 @@ export class PeerLinks implements Peers {
     connection.onClosed = () => this.#incoming.delete(connection);
     connection.onFrames = (frames) => {
       try {
-        for (const frame of frames) {
-          const bytes = this.#take(frame);
+        for (const { head, payload } of frames) {
+          const bytes = payload.length === 0 ? head : payload;
           if (this.#isClosed || from === ignored) continue;
           if (from === null) from = this.#greeted(connection, decodePeerHello(bytes));
           else if (isMarkFrame(bytes)) isCurrent = this.#marked(from, bytes, tap);
@@ -191,6 +191,8 @@ export class PeerLinks implements Peers {
         if (error.code !== "CORRUPT" && error.code !== "INVALID") throw reason;
         this.#parts.logger.warn("closing the stream of another node", { peer: connection.peer, from: from ?? 0, reason: error.message });
         this.#quietly(connection.close());
+      } finally {
+        for (const { payload } of frames) if (payload.length > 0) this.#parts.pool.release(payload);
       }
     };
   }
@@ -217,14 +219,6 @@ export class PeerLinks implements Peers {
     tap?.trust(isCurrent && this.rulesVersionOf(from) >= rulesWithBatches ? from : 0);
     if (marks.areDrivesOld) appends?.close();
     return isCurrent;
-  }
-
-  /** Entries and payloads are kept for longer than the frame is there. */
-  #take({ head, payload }: ReceivedFrame): Uint8Array {
-    if (payload.length === 0) return Buffer.from(head);
-    const bytes = Buffer.from(payload);
-    this.#parts.pool.release(payload);
-    return bytes;
   }
 
   #greeted(connection: Connection, hello: PeerHello): PeerId {
