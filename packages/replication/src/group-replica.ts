@@ -299,6 +299,7 @@ export class GroupReplica<Result> {
     if (ready.softState !== null) this.#roleChanged(ready.softState);
     else if (ready.entries.some(({ kind }) => kind === entryKinds.configuration)) this.desk.setVoters(this.#voters());
     if (ready.entries.length > 0 || ready.committed.length > 0) this.#idleTicks = 0;
+    if (ready.hardState !== null) this.desk.announce(ready.hardState.commit);
     for (const message of ready.earlyMessages) this.desk.send(message);
     if (!this.#parts.rules.messagesWait()) for (const message of ready.messages) this.desk.send(message);
     if (!this.#parts.rules.applyWaits()) return this.#apply(ready.committed);

@@ -79,6 +79,8 @@ export class PayloadDesk {
   /** While leading. */
   #gate = 0;
   #committed = 0;
+  /** Ahead of `#committed` while the log is written. */
+  #announced = 0;
   /** Entries of this log up to here passed some leader's gate. */
   #passed = 0;
   /** What the leader of the term said of its gate, and how far this log is known to match its own. */
@@ -252,6 +254,11 @@ export class PayloadDesk {
     if (!this.#isLeader) return;
     this.#gate = Math.max(this.#gate, committed);
     this.#moveGate();
+  }
+
+  /** Raft has committed so far. The appends that waited for that must leave before their batch. */
+  announce(commitIndex: number): void {
+    this.#announced = commitIndex;
     this.#flush();
   }
 
@@ -366,7 +373,7 @@ export class PayloadDesk {
     for (const queue of this.#queues.values()) {
       let sent = 0;
       for (const message of queue) {
-        if (!this.#trySend(this.#isLeader && message.commit < this.#committed ? { ...message, commit: this.#committed } : message)) break;
+        if (!this.#trySend(this.#isLeader && message.commit < this.#announced ? { ...message, commit: this.#announced } : message)) break;
         sent++;
       }
       if (sent > 0) queue.splice(0, sent);
@@ -374,7 +381,7 @@ export class PayloadDesk {
   }
 
   #awaitsCommit({ to, prevIndex, entries }: AppendMessage): boolean {
-    if (prevIndex + entries.length <= Math.max(this.#committed, this.#overdueIndex)) return false;
+    if (prevIndex + entries.length <= Math.max(this.#announced, this.#overdueIndex)) return false;
     return this.#voters.includes(to) && !this.quorum.includes(to) && bytesUpTo(entries, Infinity) >= this.#options.lateBytes;
   }
 
