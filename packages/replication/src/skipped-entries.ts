@@ -15,7 +15,9 @@ import type { Skip, StateMachine } from "./state-machine.ts";
 /** The leader may need this follower, so a slow or full store must not hold back its answer. */
 const storeWaitMs = 200;
 
-/** The last entry that may be applied before the log has it; 0 when the update needs the usual way. */
+/**
+ * The last entry that may be applied before the log has it; 0 when the update needs the usual way.
+ */
 export function skippableIndex(log: GroupEntries, ready: Ready, { entries, payloads }: GroupUpdate): number {
   const { term } = log.hardState;
   const isPlain = ready.softState === null && ready.snapshot === null && ready.snapshotChunks.length === 0 && payloads.length === 0;
