@@ -16,6 +16,11 @@ const retryMs = 500;
 
 export function lastingScrub(clock: Clock, scrub: Scrub): Scrub {
   return async function* (request, context) {
+    // A call is forwarded only once, so this node could not reach the next coordinator.
+    if (context.isForwarded) {
+      yield* scrub(request, context);
+      return;
+    }
     let [{ cursor }, hasBegun] = [request, false];
     for (let failureCount = 0; ; await pause(clock, retryMs)) {
       try {
@@ -26,6 +31,7 @@ export function lastingScrub(clock: Clock, scrub: Scrub): Scrub {
         }
         return;
       } catch (reason) {
+        hasBegun ||= isPassing(reason);
         const mayPass = isPassing(reason) || (hasBegun && CfsError.from(reason).code === "UNREACHABLE");
         if (!mayPass || context.signal.aborted || ++failureCount === failuresMax) throw reason;
       }
