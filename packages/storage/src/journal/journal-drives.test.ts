@@ -15,7 +15,8 @@ test("no file is begun on a new drive before its leftovers are deleted", async (
   };
   const drives = new JournalDrives(io as unknown as Io, undefined as never, { fileBytes: 8192 });
   const adding = drives.add({ driveId: "a", path: "/a" });
-  for (const state of drives.states) await expect(drives.create(state, 1, new Uint8Array(), 8192)).rejects.toThrow("bytes free");
+  for (const state of drives.states)
+    await expect(drives.create(state, 1, new Uint8Array(), { sizeBytes: 8192, hasZeros: true })).rejects.toThrow("bytes free");
   await adding;
   expect(calls.slice(-2)).toEqual(["unlink", "freeBytes"]);
 });
