@@ -63,6 +63,7 @@ export {
   sealFragment,
   segmentPiecesMax,
   segmentRawBytesMax,
+  wideRawBytesMax,
   verifyBlocks,
   verifyJobs,
 } from "./pack.ts";

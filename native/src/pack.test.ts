@@ -132,7 +132,7 @@ describe("packing", () => {
     await refused([{ ...good, phase: 4096 }]);
     await refused([{ ...good, phase: -1 }]);
     await refused([{ ...good, origin: new Uint8Array(65) }]);
-    await refused([piece(new Uint8Array(segmentRawBytesMax + 1))]);
+    await refused([piece(new Uint8Array(4 * segmentRawBytesMax + 1))]);
     await refused(Array.from({ length: segmentPiecesMax + 1 }, () => good));
     await refused([good], { dataCount: 0 });
     await refused([good], { parityCount: 9 });

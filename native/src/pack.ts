@@ -19,10 +19,12 @@ export const fragmentHeaderBytes = 4096;
 export const fragmentBlockBytes = 4096;
 /** Where the block CRCs (little-endian words) begin in a header page. */
 export const fragmentCrcsOffset = 128;
-/** Raw bytes, pieces, and bytes of one piece's origin in a segment, at most. */
+/** Raw bytes, pieces, and bytes of one piece's origin in a segment of new data, at most. */
 export const segmentRawBytesMax: number = 2 * 1024 * 1024;
 export const segmentPiecesMax = 1024;
 export const pieceOriginBytesMax = 64;
+/** Raw bytes in a segment of resting data, at most. Whoever copies one has it in memory. */
+export const wideRawBytesMax = (dataCount: number): number => Math.min(dataCount * segmentRawBytesMax, 33 << 20);
 /**
  * Each pack borrows about 5 MiB of the caller and may wait for a pool thread: more at a time only
  * wait.

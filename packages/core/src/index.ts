@@ -104,3 +104,5 @@ export { parseSettings, patchedSettings, policyNames, settingNamed, settingsOf, 
 export { withLiteralBackslashes } from "./settings.ts";
 export type { Settings, SettingsPatch } from "./settings.ts";
 export type { TreeListing, TreeRow } from "./tree-listing.ts";
+export { codeText, compareDriveClasses, parseDriveClass, placementType, redundancyType } from "./storage-settings.ts";
+export type { Code, Placement, Redundancy, StorageSetting } from "./storage-settings.ts";

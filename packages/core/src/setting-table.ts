@@ -4,9 +4,11 @@
  */
 import { bytes, choice, count, milliseconds, onOrOff, seconds } from "./setting-types.ts";
 import type { SettingType } from "./setting-types.ts";
+import { placementType, redundancyType } from "./storage-settings.ts";
+import type { Placement, Redundancy } from "./storage-settings.ts";
 import { parsePeriod } from "./typed-durations.ts";
 
-export type PolicyName = "quota" | "reduction" | "trash" | "retention" | "cache" | "schedule";
+export type PolicyName = "quota" | "reduction" | "storage" | "trash" | "retention" | "cache" | "schedule";
 
 /** The type of a setting in the table names its unit. */
 export interface SettingValues {
@@ -18,6 +20,9 @@ export interface SettingValues {
   dedupe: boolean;
   compress: "lz4" | "zstd";
   "compress.after": number;
+  redundancy: Redundancy;
+  "redundancy.after": number;
+  placement: Placement;
   trash: number;
   retention: number;
   "retention.after": number;
@@ -84,6 +89,16 @@ export const policyTable: Readonly<Record<PolicyName, Policy>> = {
       dedupe: { type: onOrOff, off: false, help: "store equal chunks once" },
       compress: { type: choice(["lz4", "zstd"]), off: "lz4", help: "zstd recompresses old data" },
       "compress.after": { type: seconds("0", "3650d"), help: "the age at which data gets zstd; 1d without it" },
+    },
+  },
+  storage: {
+    title: "storage setting",
+    inheritance: "nearest",
+    rename: "works; the data follows in the background",
+    settings: {
+      redundancy: { type: redundancyType, help: "the code of data that has rested" },
+      "redundancy.after": { type: seconds("1s", "3650d"), help: "how long data rests first; without it 1h for auto, else 10s" },
+      placement: { type: placementType, help: "the drives for new data, and for files that were not used for AGE" },
     },
   },
   trash: {

@@ -44,6 +44,8 @@ export interface DriveTableOptions {
 
 /** Some file systems change their size a little all the time: weights go in steps of 9 %. */
 const weightStepsPerDoubling = 8;
+/** A drive is nearly full when no more than this share is free, beside its reserve. */
+const tightShare = 0.08;
 
 /** An idle node asks about so many others in a second, but each one at least every ten seconds. */
 const askedPerSecond = 16;
@@ -119,8 +121,14 @@ export class DriveTable {
   #spend(index: number, bytes: number): void {
     const space = this.#spaces.get(index);
     if (space === undefined || this.isFull(index)) return;
+    const wasTight = this.#isTight(index);
     this.#spaces.set(index, { ...space, freeBytes: space.freeBytes - bytes });
-    if (this.isFull(index)) this.plan();
+    if (this.isFull(index) || wasTight !== this.#isTight(index)) this.plan();
+  }
+
+  #isTight(index: number): boolean {
+    const space = this.#spaces.get(index);
+    return space !== undefined && space.freeBytes <= space.reserveBytes + space.totalBytes * tightShare;
   }
 
   /** Only its reserve is free. */
@@ -166,12 +174,15 @@ export class DriveTable {
     const domains = failureDomains(nodes);
     const givenUp = new Set(this.others.list.filter(({ isGivenUp }) => isGivenUp).map(({ node }) => node));
     const present = this.records.filter(({ state }) => state !== "removed");
+    const hasClasses = new Set(present.map(({ driveClass }) => driveClass)).size > 1;
     this.segments.setTable(
-      present.map(({ index, id, node, state }) => ({
+      present.map(({ index, id, node, state, driveClass }) => ({
         index,
         node,
         domain: domains.get(node),
         weight: 2 ** (Math.round(Math.log2(this.#spaces.get(index)?.totalBytes ?? 1) * weightStepsPerDoubling) / weightStepsPerDoubling),
+        driveClass,
+        isTight: hasClasses && this.#isTight(index),
         isFull: this.isFull(index),
         isAvoided: this.isFull(index) || this.suspects.has(id) || nodes[node - 1]?.maintenanceUntilSec !== undefined,
         isLeaving: state === "draining" || nodes[node - 1]?.state === "draining",

@@ -21,6 +21,8 @@ import type { DrivePresence, FragmentDrive, SegmentStore } from "@cfs/storage";
 import type { Comparer } from "./check/comparer.ts";
 import type { ScrubLedger } from "./check/scrub-ledger.ts";
 import { scrubLookMs, scrubResumeMs } from "./check/scrubber.ts";
+import type { Goals } from "./classes/goals.ts";
+import { StorageSettings } from "./classes/storage-settings.ts";
 import { ReduceSettings } from "./dedupe/reduce-settings.ts";
 import { DriveTable } from "./drive-table.ts";
 import type { DriveTableOptions } from "./drive-table.ts";
@@ -130,6 +132,8 @@ export class Engine {
   readonly trees: Trees;
   readonly quotas: Quotas;
   readonly rates: Rates;
+  readonly storage: StorageSettings;
+  readonly goals: Goals;
   readonly reduction: ReduceSettings;
   readonly recompressor: Pick<Recompressor, "work" | "restart" | "bytesMoved">;
   readonly savings: SavingsCounts;
@@ -183,6 +187,8 @@ export class Engine {
     this.trees = new Trees({ shards, views, snapshots, leases: this.keep.leases });
     this.quotas = new Quotas({ shards, trees: this.trees, views, snapshots, sharing, sessions, clock, logger });
     this.reduction = new ReduceSettings({ shards, trees: this.trees, views });
+    this.goals = work.goals;
+    this.storage = new StorageSettings({ shards, store: table.segments, goals: work.goals, trees: this.trees, views });
     this.savings = new SavingsCounts({ shards, views, clock });
     this.diffs = new Diffs({ shards, views, clock });
     this.schedules = this.#openSchedules();

@@ -38,7 +38,7 @@ export async function formatOrCheck({ shards, drives, clock }: FormatParts, opti
     if (isMade) throw new CfsError("CORRUPT", `shard ${shard} of ${shardCount} has lost its state`);
     const refusal = "the new file system could not be created";
     await Promise.all([
-      one.commit({ type: "format", clusterId, shard, shardCount, drives: table, uid, gid, time }, refusal),
+      one.commit({ type: "format", clusterId, shard, shardCount, drives: table, uid, gid, time, isAuto: true }, refusal),
       // A new file system has no node of an older release.
       one.commit({ type: "raiseRules", version: rulesVersionMax }, refusal),
     ]);

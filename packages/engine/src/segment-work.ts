@@ -12,6 +12,8 @@ import { Comparer } from "./check/comparer.ts";
 import { ScrubLedger } from "./check/scrub-ledger.ts";
 import { Scrubber } from "./check/scrubber.ts";
 import type { ScrubberParts } from "./check/scrubber.ts";
+import { Goals } from "./classes/goals.ts";
+import { Mover } from "./classes/mover.ts";
 import { Deduper } from "./dedupe/deduper.ts";
 import type { DriveTable, DriveTableParts } from "./drive-table.ts";
 import { PackQueue } from "./pack/pack-queue.ts";
@@ -61,7 +63,7 @@ export interface EpochPorts extends Pick<ReclaimerParts, "heirOf" | "isHeld"> {
   readonly rates: Pick<Rates, "inBackground">;
   readonly availableBytes: () => number;
   readonly healerCount: () => number;
-  readonly workers: () => Readonly<Record<"packer" | "repairer" | "compactor" | "defragmenter", Worker>>;
+  readonly workers: () => Readonly<Record<"packer" | "repairer" | "compactor" | "defragmenter" | "mover", Worker>>;
 }
 
 export interface SegmentWorkOptions {
@@ -74,22 +76,25 @@ export interface SegmentWorkOptions {
   readonly defragmenter?: DefragmenterOptions | undefined;
 }
 
-/** Figures, and a way to hurry the packer. */
+/** Figures, and ways to hurry the packer and the compactor. */
 export interface WorkView {
   readonly packQueue: Pick<PackQueue, "bytes" | "length">;
   readonly packer: Pick<Packer, "segmentsPacked" | "hurry">;
-  readonly compactor: Pick<Compactor, "segmentsCompacted" | "narrow">;
+  readonly compactor: Pick<Compactor, "segmentsCompacted" | "narrow" | "compact">;
   readonly reclaimer: Pick<Reclaimer, "segmentsDropped">;
   readonly repairer: Pick<Repairer, "repaired" | "repairedBytes" | "progress">;
   readonly healer: Pick<Healer, "census">;
   readonly scrubber: Pick<Scrubber, "figures" | "checkedBytes" | "damagedCount">;
   readonly comparer: Pick<Comparer, "differing">;
+  readonly mover: Pick<Mover, "figures">;
   readonly deduper: Pick<Deduper, "bytesExamined" | "bytesShared" | "waitingBytes">;
 }
 
 /** Segment numbers that a crash may have used without logging them. */
 const segmentGap = 4_096;
 const rebuildBytesPerSecondDefault = 200 << 20;
+/** Of that rate: what each serving node moves to other codes and classes. */
+const moveShare = 1 / 4;
 
 export class SegmentWork implements WorkView {
   readonly #parts: SegmentWorkParts & EpochPorts;
@@ -113,6 +118,8 @@ export class SegmentWork implements WorkView {
   readonly comparer: Comparer;
   readonly deduper: Deduper;
   readonly recompressor: Recompressor;
+  readonly goals: Goals;
+  readonly mover: Mover;
 
   constructor(parts: SegmentWorkParts & EpochPorts, options: SegmentWorkOptions) {
     const { clusterId, scrubPeriodMs, rebuildBytesPerSecond = rebuildBytesPerSecondDefault } = options;
@@ -126,7 +133,8 @@ export class SegmentWork implements WorkView {
     this.reads = new ReadPath({ shards, store, packer, pool, onLocated: (...found) => this.defragmenter.located(...found) });
     const isNodeAway = (): boolean => others.isAnyAway && parts.replicas.voters.length > 1;
     const unnamed = new UnnamedSegments(shards, clock);
-    const writing = { store, unnamed, nextSegment: segmentNumbers(shards) };
+    const goals = (this.goals = new Goals({ shards, store, clock }));
+    const writing = { store, goals, unnamed, nextSegment: segmentNumbers(shards) };
     this.writer = new SegmentWriter({ ...writing, packer, pool, isNodeAway });
     this.pushed = new PushedSegments({ ...parts, ...parts.directReads, ...writing, inbox: parts.own.inbox });
     this.packQueue = new PackQueue(shards.count);
@@ -136,19 +144,11 @@ export class SegmentWork implements WorkView {
     this.packer = new Packer({ queue, worker: () => workers().packer, writer, shards, logBytes, availableBytes, clock, logger });
 
     const moving = { shards, store, rate: this.#rate, rates, clock, logger };
-    this.compactor = new Compactor({ ...moving, reads, writer, walk, availableBytes });
+    this.compactor = new Compactor({ ...moving, goals, reads, writer, walk, availableBytes });
     this.repairer = new Repairer({ ...moving, worker: () => workers().repairer, rebuild: (...what) => this.#rebuild(...what) });
     const { compactor, repairer } = this;
-    this.healer = new Healer({
-      shards,
-      store,
-      unnamed,
-      repairer,
-      startRepairs: () => workers().repairer.start(0),
-      compactor,
-      clock,
-      logger,
-    });
+    const startRepairs = (): void => workers().repairer.start(0);
+    this.healer = new Healer({ shards, store, unnamed, repairer, startRepairs, compactor, clock, logger });
     this.sweeper = new Sweeper({ shards, store, logger });
     this.versionSweeper = new VersionSweeper(shards);
     this.reclaimer = new Reclaimer({
@@ -167,10 +167,13 @@ export class SegmentWork implements WorkView {
     this.scrubber = new Scrubber({ ...checking, figures, healer, others, rates, clock, logger }, scrubPeriodMs);
 
     const isTroubled = (): boolean => others.isAnyAway || healer.progress !== null;
-    const rewriting = { shards, store, reads, writer, compactor, isTroubled, clock };
+    const rewriting = { shards, store, reads, writer, goals, compactor, isTroubled, clock };
     this.defragmenter = new Defragmenter({ ...rewriting, worker: () => workers().defragmenter }, options.defragmenter);
     this.deduper = new Deduper({ ...rewriting, packer, figures, logger });
     this.recompressor = new Recompressor({ ...rewriting, packer, rates, walk, deduper: this.deduper, logger });
+    const rate = new RateLimit(clock, () => rebuildBytesPerSecond * moveShare);
+    const [hasOwnCodes, isStopped] = [() => healer.census.hasOwnCodes || writer.hasOwnCodes, () => workers().mover.isStopped];
+    this.mover = new Mover({ ...rewriting, references: walk, rate, hasOwnCodes, isStopped, logger });
   }
 
   async #rebuild(segment: Segment, fragment: number, to: number): Promise<FragmentPlace | null> {
@@ -194,6 +197,7 @@ export class SegmentWork implements WorkView {
   /** Nothing waits for the rate any more. Each part closes with its worker. */
   close(): void {
     this.#rate.close();
+    this.mover.close();
   }
 }
 

@@ -4,6 +4,7 @@ import type { Progress } from "@cfs/core";
 import type { KeepSums, TrashSums, Usage } from "@cfs/namespace";
 import type { SessionServer } from "@cfs/session/server";
 import type { ScrubFigures } from "./check/scrubber.ts";
+import type { MoverFigures } from "./classes/mover.ts";
 import type { DriveTable } from "./drive-table.ts";
 import type { Keep } from "./keep/keep.ts";
 import type { CensusResult } from "./repair/census.ts";
@@ -71,6 +72,8 @@ export interface Summary {
   readonly scrub?: ScrubFigures;
   /** An older release does not compare replicas. */
   readonly differingReplicas?: readonly DifferingReplica[];
+  /** An older release has no mover. */
+  readonly mover?: MoverFigures & { readonly progress: Progress | null };
   readonly contradictions: readonly string[];
   /** An older release does not report them. */
   readonly stoppedWorkers?: readonly { readonly node: number; readonly name: string }[];
@@ -101,6 +104,7 @@ export function summaryOf(parts: SummaryParts): Summary {
     trash: { ...sumOfTrash(shards.list.map(trashSumsOf)), earlyBytes: parts.trashPurger.earlyBytes },
     retention: { ...parts.keep.retention.ownSums, overdueSec: parts.keep.defaults.overdueSec },
     problems: repairer.progress.problems.slice(0, problemsMax),
+    mover: { ...parts.work.mover.figures, progress: parts.work.mover.progress },
     scrub: scrubber.figures,
     differingReplicas: parts.work.comparer.differing,
     contradictions: shards.list.flatMap(({ state }) => [...state.damage]),

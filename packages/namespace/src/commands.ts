@@ -235,6 +235,8 @@ export interface NewSegment {
   readonly places: readonly FragmentPlace[];
   /** Without references: the extents that follow in the same command count them. */
   readonly chunks: readonly ChunkShape[];
+  /** Only with `rulesWithClasses`. */
+  readonly hasOwnCode?: true;
 }
 
 /**
@@ -323,6 +325,8 @@ export interface Format {
   /** 1 to `shardCountMax`. */
   readonly shardCount: number;
   readonly drives: readonly DriveRecord[];
+  /** As in the superblock. */
+  readonly isAuto?: true;
   readonly uid: number;
   readonly gid: number;
   readonly time: Moment;

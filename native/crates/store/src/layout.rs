@@ -10,7 +10,7 @@ use crate::header::BLOCK_BYTES;
 use crate::table::table_bytes;
 use cfs_reduce::CHUNK_MIN_BYTES;
 
-/// Raw bytes of one segment.
+/// Raw bytes of one segment, for each of its data fragments.
 pub const SEGMENT_RAW_MAX_BYTES: usize = 2 << 20;
 /// Pieces of one segment: keeps the table below a tenth of it. Smaller writes than 2 KiB belong in the next segment.
 pub const PIECES_MAX: usize = 1024;

@@ -77,7 +77,7 @@ enum Source<'a> {
 impl Packer {
     pub fn pack(&mut self, pieces: &[Piece<'_>], options: &PackOptions, out: &mut [u8]) -> Result<Packed, Error> {
         let code = Code::new(options.data_count, options.parity_count)?;
-        check_pieces(pieces)?;
+        check_pieces(pieces, options.data_count)?;
         let Packer { compressor, gathered, compressed } = self;
         gather(pieces, gathered);
         let mut reducer = Reducer { compressor, compressed, used: 0, codec: options.codec, is_hashed: options.is_hashed, base: None };
@@ -124,11 +124,15 @@ impl Packer {
         let sums = write_payloads(&code, &extents, &mut fragments)?;
         let packed = Packed { fragment_bytes, segment_bytes, table_bytes: encoded.len(), table };
         write_headers(options, &packed, hash(&encoded), &sums, &mut fragments)?;
+        // Each thread has a packer, and wide segments are rare.
+        if self.compressed.len() > 2 * SEGMENT_RAW_MAX_BYTES {
+            self.compressed = Vec::new();
+        }
         Ok(packed)
     }
 }
 
-fn check_pieces(pieces: &[Piece<'_>]) -> Result<(), Error> {
+fn check_pieces(pieces: &[Piece<'_>], data_count: usize) -> Result<(), Error> {
     if pieces.is_empty() || pieces.len() > PIECES_MAX {
         return Err(Error::Invalid(format!("{} pieces in a segment; 1 to {PIECES_MAX} fit", pieces.len())));
     }
@@ -144,8 +148,8 @@ fn check_pieces(pieces: &[Piece<'_>]) -> Result<(), Error> {
             )));
         }
     }
-    if total > SEGMENT_RAW_MAX_BYTES {
-        return Err(Error::Invalid(format!("{total} bytes in a segment of {SEGMENT_RAW_MAX_BYTES}")));
+    if total > data_count * SEGMENT_RAW_MAX_BYTES {
+        return Err(Error::Invalid(format!("{total} bytes in a segment of {data_count} times {SEGMENT_RAW_MAX_BYTES}")));
     }
     Ok(())
 }
@@ -163,6 +167,8 @@ fn gather(pieces: &[Piece<'_>], gathered: &mut Vec<u8>) {
 struct Base<'a> {
     raw: &'a [u8],
     sketch: Sketch,
+    /// Where it begins among the compressed chunks.
+    at: usize,
 }
 
 struct Reducer<'a, 'raw> {
@@ -180,7 +186,9 @@ impl<'a> Reducer<'_, 'a> {
     fn compress(&mut self, chunk: &[u8], sketch: &Sketch) -> Result<(Codec, usize), Error> {
         let (out, spare) = self.compressed[self.used..].split_at_mut(compress_bound(CHUNK_MAX_BYTES));
         let alone = self.compressor.compress(self.codec, chunk, out)?.unwrap_or((Codec::None, chunk.len()));
-        let Some(base) = self.base.filter(|base| are_similar(&base.sketch, sketch)) else { return Ok(alone) };
+        // One read gets a delta and its base with all between them, also in a wide segment.
+        let near = self.base.filter(|base| self.used - base.at < SEGMENT_RAW_MAX_BYTES);
+        let Some(base) = near.filter(|base| are_similar(&base.sketch, sketch)) else { return Ok(alone) };
         // A reader of a delta unpacks two chunks, so it has to save a quarter.
         match self.compressor.compress_delta(chunk, base.raw, spare)? {
             Some(delta_bytes) if 4 * delta_bytes <= 3 * alone.1 => {
@@ -207,7 +215,7 @@ impl<'a> Reducer<'_, 'a> {
             let (codec, stored_bytes) = self.compress(chunk, &sketch)?;
             if codec != Codec::Delta {
                 // The record of the segment joins the raw chunks of a piece, and readers take the base from there.
-                self.base = (codec != Codec::None || chunk.len() == raw.len()).then_some(Base { raw: chunk, sketch });
+                self.base = (codec != Codec::None || chunk.len() == raw.len()).then_some(Base { raw: chunk, sketch, at: self.used });
             }
             let entry = ChunkEntry {
                 hash: if self.is_hashed { hash(chunk) } else { NO_HASH },

@@ -9,6 +9,7 @@ import type { Logger } from "@cfs/core";
 import { regionBytes } from "@cfs/namespace";
 import type { Fingerprint, KvState, QueuedFile } from "@cfs/namespace";
 import type { SegmentPacker } from "@cfs/storage";
+import type { Goals } from "../classes/goals.ts";
 import type { ReadPath } from "../read/read-path.ts";
 import { hasRoomForUsers } from "../reclaim/back-references.ts";
 import type { ChunkSource } from "../reclaim/moves.ts";
@@ -18,6 +19,7 @@ import type { FileWindow } from "./file-windows.ts";
 
 export interface ChunkFinderParts {
   readonly reads: Pick<ReadPath, "readChunks">;
+  readonly goals: Pick<Goals, "parityOf">;
   readonly packer: Pick<SegmentPacker, "survey">;
   /** Then a read that fails says nothing about the data. */
   readonly isTroubled: () => boolean;
@@ -82,14 +84,14 @@ export class ChunkFinder {
     return found;
   }
 
-  /** A live chunk on the drives with these bytes, and with no less parity than they have now. */
+  /** A live chunk on the drives with these bytes, and with no less parity than their files need. */
   async storedCopy(state: KvState, { fingerprint, bytes, uses }: FoundChunk): Promise<ChunkSource | null> {
     const id = state.dedupe.lookUp(fingerprint);
     const segment = id !== null && state.dedupe.isAlive(id) ? state.segment(id.segment) : null;
     if (id === null || segment === null || segment.places.length === 0 || !hasRoomForUsers(segment, id.chunkIndex)) return null;
     const chunk = segment.chunks[id.chunkIndex];
     if (chunk?.rawBytes !== bytes.length || chunk.fingerprint?.tenant !== fingerprint.tenant) return null;
-    if (uses.some(({ references }) => references.some(({ source }) => (state.segment(source.segment)?.m ?? 0) > segment.m))) return null;
+    if (this.#parts.goals.parityOf(uses.flatMap(({ references }) => references)) > segment.m) return null;
     const source = { kind: "chunk", ...id, rawOffsetBytes: 0 } as const;
     const [use] = uses;
     const stored = await this.#read({ ...use, references: [{ ...use, source }] });

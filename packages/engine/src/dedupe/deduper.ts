@@ -120,7 +120,7 @@ export class Deduper {
 
   /** False if the queue has ended without a file that is ready. */
   async #batch(shard: Shard): Promise<boolean> {
-    const { compactor, store, clock } = this.#parts;
+    const { compactor, goals, clock } = this.#parts;
     const { state } = shard;
     const place = this.#places.get(shard) ?? { after: 0, quiet: new QuietFiles() };
     this.#places.set(shard, place);
@@ -130,7 +130,7 @@ export class Deduper {
     const files = page.filter(({ arrival }) => arrival <= lastQuiet);
     if (files.length === 0) return place.after !== 0;
     return compactor.inTurn(async () => {
-      const room = { sizeBytes: batchBytesMax, extentCount: batchExtentsMax, parityCount: store.layout?.m ?? -1 };
+      const room = { sizeBytes: batchBytesMax, extentCount: batchExtentsMax, canCopy: goals.canCopy.bind(goals) };
       const windows: FileWindow[] = [];
       for (const file of files) {
         const window = windowOf(state, file, room);
@@ -174,7 +174,8 @@ export class Deduper {
   async #store(shard: Shard, load: readonly FoundChunk[]): Promise<void> {
     this.#parts.shards.team.mustLast();
     const pieces = load.map(({ bytes, uses: [{ ino, offsetBytes, lengthBytes }] }) => ({ views: [bytes], ino, offsetBytes, lengthBytes }));
-    const { segment, extents } = await this.#parts.writer.write(pieces, { isHashed: true });
+    const references = load.flatMap(({ uses }) => uses.flatMap((use) => use.references));
+    const { segment, extents } = await this.#parts.writer.write(pieces, { isHashed: true, ...this.#parts.goals.forCopyOf(references) });
     // The packer finds no border inside a chunk. If it did, the parts would only match nothing.
     const fingerprints = load.flatMap(({ fingerprint }, at) => extents[at]?.map(() => fingerprint) ?? []);
     const swaps = load.flatMap((chunk, at) => swapsTo(chunk, extents[at] ?? []));

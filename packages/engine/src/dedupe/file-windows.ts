@@ -6,7 +6,7 @@
  * its content, and not on how it was written.
  */
 import { visitExtents } from "@cfs/namespace";
-import type { Fingerprint, KvState, QueuedFile } from "@cfs/namespace";
+import type { Fingerprint, KvState, QueuedFile, Segment } from "@cfs/namespace";
 import type { Reference } from "../reclaim/moves.ts";
 import type { Stretch } from "../reclaim/stretches.ts";
 
@@ -24,8 +24,7 @@ export interface FileWindow {
 export interface WindowLimits {
   readonly sizeBytes: number;
   readonly extentCount: number;
-  /** Of new segments. */
-  readonly parityCount: number;
+  readonly canCopy: (segment: Segment) => boolean;
 }
 
 /** Null: the file has to wait, for the packer or for drives that give its copy as much parity. */
@@ -52,7 +51,7 @@ export function windowOf(state: KvState, file: QueuedFile, limits: WindowLimits)
     last.references.push({ ino, offsetBytes, lengthBytes, source });
     last.lengthBytes += lengthBytes;
     window.sizeBytes += lengthBytes;
-    mustWait = segment.m > limits.parityCount;
+    mustWait = !limits.canCopy(segment);
     return !mustWait;
   });
   return mustWait ? null : window;

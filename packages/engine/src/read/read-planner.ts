@@ -46,14 +46,21 @@ export class ReadPlanner {
     if (!inode) throw new CfsError("STALE_HANDLE", `inode ${ino} no longer exists`);
     if (!inode.hasExtents) return [];
     const planBytes = Math.min(wantedBytes, planBytesMax);
-    // A segment of a sequential write can reach beyond both ends of the range.
-    const covered = isRestricted
-      ? coveredBytes(locate(state.content, inode, Math.max(0, offsetBytes - segmentRawBytesMax), planBytes + 2 * segmentRawBytesMax))
-      : null;
+    // A segment of a sequential write can reach beyond both ends of the range, by its own length.
+    let covered = { marginBytes: 0, bytes: new Map<SegmentId, number[]>() };
+    const isOnlyOfFile = ({ id, chunks }: Segment): boolean => {
+      const lengthBytes = chunks.reduce((sum, { rawBytes }) => sum + rawBytes, 0);
+      const marginBytes = Math.max(segmentRawBytesMax, lengthBytes);
+      if (marginBytes > covered.marginBytes) {
+        const around = locate(state.content, inode, Math.max(0, offsetBytes - marginBytes), planBytes + 2 * marginBytes);
+        covered = { marginBytes, bytes: coveredBytes(around) };
+      }
+      return chunks.every(({ rawBytes }, at) => covered.bytes.get(id)?.[at] === rawBytes);
+    };
     const planned = new Map<SegmentId, PlannedSegment | null>();
     const open = (record: Segment): PlannedSegment | null => {
       if (!planned.has(record.id) && planned.size < segmentsMax) {
-        const isAllowed = covered === null || record.chunks.every(({ rawBytes }, at) => covered.get(record.id)?.[at] === rawBytes);
+        const isAllowed = !isRestricted || isOnlyOfFile(record);
         planned.set(record.id, isAllowed ? this.#segment(record) : null);
       }
       return planned.get(record.id) ?? null;

@@ -16,20 +16,20 @@ import { CfsError, Serial } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, SegmentId } from "@cfs/core";
 import { allExtents } from "@cfs/namespace";
 import type { KvState, Segment } from "@cfs/namespace";
-import { decodeOrigin, isCold, readSegmentTable } from "@cfs/storage";
-import type { SegmentStore, SegmentTable } from "@cfs/storage";
+import { decodeOrigin, readSegmentTable } from "@cfs/storage";
+import type { SegmentStore, SegmentTable, Target } from "@cfs/storage";
+import type { Goals } from "../classes/goals.ts";
 import type { Rates } from "../rates/rates.ts";
 import type { ReadPath } from "../read/read-path.ts";
 import { NarrowSegments } from "../repair/narrow-segments.ts";
 import type { RateLimit } from "../repair/rate-limit.ts";
 import type { Shards } from "../shards/shards.ts";
-import type { Piece, SegmentWriter } from "../write/segment-writer.ts";
-import { pieceOverheadBytes } from "../write/segment-writer.ts";
+import type { SegmentWriter } from "../write/segment-writer.ts";
 import { referencesByIndex } from "./back-references.ts";
-import { joinReferences, planPieces, swapsOf } from "./moves.ts";
 import type { MovedPiece, Reference } from "./moves.ts";
 import type { ReferenceWalk } from "./reference-walk.ts";
 import { RestingSegments } from "./resting-segments.ts";
+import { SegmentCopy } from "./segment-copy.ts";
 
 /** Of one call: they bound how long the caller waits. */
 const segmentsMax = 8;
@@ -41,15 +41,13 @@ const freeBytesMin = 256 << 20;
 const freeShareMin = 0.1;
 /** A segment whose copy has failed is tried again after this time. */
 const retryMs = 5_000;
-/** Of one new segment. */
-const piecesMax = 1024;
-const referencesMax = 4096;
 
 export interface CompactorParts {
   readonly shards: Pick<Shards, "ofSegment" | "usage" | "team">;
   readonly store: SegmentStore;
   readonly reads: ReadPath;
   readonly writer: SegmentWriter;
+  readonly goals: Goals;
   readonly walk: ReferenceWalk;
   readonly rate: Pick<RateLimit, "take" | "isClosed">;
   readonly rates: Pick<Rates, "inBackground">;
@@ -58,17 +56,6 @@ export interface CompactorParts {
   readonly clock: Clock;
   readonly logger: Logger;
 }
-
-/** What goes into the next segment, all of it from one shard. */
-interface Load {
-  /** Null: it gets LZ4. Else zstd and deltas, which never join the data of two owners. */
-  readonly coldOwner: number | string | null;
-  readonly pieces: { readonly piece: MovedPiece; readonly bytes: Uint8Array }[];
-  sizeBytes: number;
-  references: number;
-}
-
-const emptyLoad = (coldOwner: Load["coldOwner"] = null): Load => ({ coldOwner, pieces: [], sizeBytes: 0, references: 0 });
 
 /** About what one turn has under way at a time. */
 const turnLoadBytes = 4 << 20;
@@ -93,10 +80,14 @@ export class Compactor {
 
   /** Whether the next segment may be re-encoded. The loss of a node must not fill the others. */
   get hasSpace(): boolean {
-    const { shards, store, availableBytes } = this.#parts;
+    const { layout, targets } = this.#parts.store.planner;
     const [next] = this.narrow.take(1);
-    const { layout } = store;
-    const isGrowing = next !== undefined && layout !== null && layout.m / layout.k > next.m / next.k;
+    return this.hasSpaceFor(next, next?.hasOwnCode ? targets.resting({ redundancy: next }) : layout);
+  }
+
+  hasSpaceFor(old: Target | undefined, layout: Target | null): boolean {
+    const { shards, availableBytes } = this.#parts;
+    const isGrowing = old !== undefined && layout !== null && layout.m / layout.k > old.m / old.k;
     return availableBytes() >= Math.max(freeBytesMin, isGrowing ? shards.usage().segmentLiveBytes * freeShareMin : 0);
   }
 
@@ -135,6 +126,7 @@ export class Compactor {
     const begin = async (): Promise<Result> => {
       // Turns that have waited beyond the end of the epoch could commit nothing.
       shards.team.mustLast();
+      await this.#parts.goals.refresh();
       return await work();
     };
     return this.#runs.run(() => rates.inBackground(turnLoadBytes, begin));
@@ -142,7 +134,7 @@ export class Compactor {
 
   async #compact(segments: readonly Segment[], begun: SegmentId[]): Promise<number> {
     const movedBefore = this.bytesMoved;
-    let load = emptyLoad();
+    const copy = this.newCopy();
     let count = 0;
     for (const segment of segments) {
       if (count >= segmentsMax) break;
@@ -150,17 +142,13 @@ export class Compactor {
       count++;
       const references = await this.referencesOf(segment);
       if (references === "later") continue;
-      this.#resting.add(segment.id);
+      const chunks = byChunk(references).map((group) => ({ references: group, goal: this.#parts.goals.of(segment, group) }));
+      this.#resting.add(segment.id, chunks.some(({ goal }) => goal.target === null) ? retryMs : undefined);
       begun.push(segment.id);
-      const coldOwner = this.#coldOwnerOf(segment, references);
-      if (!this.#isTogether(load, segment.id) || coldOwner !== load.coldOwner) {
-        await this.#flush(load);
-        load = emptyLoad(coldOwner);
-      }
-      for (const group of byChunk(references)) load = await this.#add(load, group);
+      await copy.add(segment, chunks);
       if (references.length > 0) this.segmentsCompacted++;
     }
-    await this.#flush(load);
+    await copy.flush();
     return this.bytesMoved - movedBefore;
   }
 
@@ -169,30 +157,30 @@ export class Compactor {
    */
   moveCold<Chunk>(tenant: number, chunks: readonly Chunk[], find: (chunk: Chunk) => Promise<readonly Reference[]>): Promise<void> {
     return this.inTurn(async () => {
-      let load = emptyLoad(tenant);
+      const { shards, goals } = this.#parts;
+      const copy = this.newCopy();
       for (const chunk of chunks) {
         const references = await find(chunk);
-        if (references.length > 0) load = await this.#add(load, references);
+        const id = references[0]?.source.segment;
+        const segment = id === undefined ? null : shards.ofSegment(id).state.segment(id);
+        if (segment !== null) await copy.add(segment, [{ references, goal: goals.of(segment, references) }], tenant);
       }
-      await this.#flush(load);
+      await copy.flush();
     });
   }
 
-  /**
-   * Cold data stays cold. Its owner is its tenant, or the segment itself if all its files are gone.
-   */
-  #coldOwnerOf(segment: Segment, references: readonly Reference[]): Load["coldOwner"] {
-    const { state } = this.#parts.shards.ofSegment(segment.id);
-    // Before the first setting, some server may be unable to read deltas.
-    if (!isCold(segment) || !state.dedupe.wasEverSet) return null;
-    const user = references.find(({ ino }) => state.inode(ino) !== null);
-    return user === undefined ? `segment ${segment.id}` : state.trees.reductionOf(state.inode(user.ino)?.tree).tenant;
+  newCopy(onMoved: (piece: MovedPiece) => unknown = (piece) => this.#count(piece)): SegmentCopy {
+    return new SegmentCopy({ ...this.#parts, onMoved });
   }
 
-  #isTogether({ pieces }: Load, id: SegmentId): boolean {
-    const { shards } = this.#parts;
-    const [first] = pieces;
-    return first === undefined || shards.ofSegment(first.piece.segment) === shards.ofSegment(id);
+  #count({ segment, lengthBytes }: MovedPiece): void {
+    this.bytesMoved += lengthBytes;
+    if (this.narrow.has(segment)) this.bytesReencoded += lengthBytes;
+  }
+
+  /** Another worker copies the segment over several turns, between which it looks thin. */
+  leaveAlone(id: SegmentId): void {
+    this.#resting.add(id, retryMs);
   }
 
   /** All references as far as they are known; empty when nothing can be done for a while. */
@@ -238,79 +226,6 @@ export class Compactor {
       }
     }
     return found;
-  }
-
-  /** Takes the pieces of one chunk in; what is full meanwhile goes to a segment of its own. */
-  async #add(before: Load, references: readonly Reference[]): Promise<Load> {
-    this.#parts.shards.team.mustLast();
-    let load = before;
-    const pieces = planPieces(joinReferences(references));
-    const chunk = await this.#readPieces(pieces).catch((reason: unknown) => {
-      // A mount may have packed a chunk that does not unpack. It must not hold up other data.
-      if (CfsError.from(reason).code !== "CORRUPT") throw reason;
-      this.#parts.logger.warn("a damaged chunk stays in its segment", {
-        ino: references[0]?.ino ?? 0,
-        reason: CfsError.from(reason).message,
-      });
-      return null;
-    });
-    if (chunk === null) return load;
-    for (const [index, piece] of pieces.entries()) {
-      const sizeBytes = piece.lengthBytes + pieceOverheadBytes;
-      const isFull =
-        load.sizeBytes + sizeBytes > this.#parts.writer.rawBytesMax ||
-        load.pieces.length >= piecesMax ||
-        load.references + piece.references.length > referencesMax;
-      if (isFull && load.pieces.length > 0) {
-        await this.#flush(load);
-        load = emptyLoad(load.coldOwner);
-      }
-      load.pieces.push({ piece, bytes: chunk[index] as Uint8Array });
-      load.sizeBytes += sizeBytes;
-      load.references += piece.references.length;
-    }
-    return load;
-  }
-
-  /**
-   * Copies, so that no buffer of the pool is held while others are waited for; a chunk is read once
-   * for all its pieces.
-   */
-  async #readPieces(pieces: readonly MovedPiece[]): Promise<Uint8Array[]> {
-    const first = pieces[0] as MovedPiece;
-    const last = pieces.at(-1) as MovedPiece;
-    const { segment, chunkIndex, rawOffsetBytes } = first;
-    const lengthBytes = last.rawOffsetBytes + last.lengthBytes - rawOffsetBytes;
-    const range = await this.#parts.reads.readChunk({ kind: "chunk", segment, chunkIndex, rawOffsetBytes }, lengthBytes);
-    try {
-      const bytes = Buffer.concat(range.parts);
-      return pieces.map((piece) => {
-        const begin = piece.rawOffsetBytes - rawOffsetBytes;
-        return Uint8Array.prototype.slice.call(bytes, begin, begin + piece.lengthBytes);
-      });
-    } finally {
-      range.release();
-    }
-  }
-
-  /** Writes a segment and lets all references point at it. */
-  async #flush({ pieces, coldOwner }: Load): Promise<void> {
-    const [first] = pieces;
-    if (first === undefined) return;
-    const { writer, shards } = this.#parts;
-    // Nothing can interrupt the packing, and zstd takes seconds on a loaded machine.
-    shards.team.mustLast();
-    const shard = shards.ofSegment(first.piece.segment);
-    const stored = await writer.write(
-      pieces.map(({ piece: { lengthBytes, origin }, bytes }): Piece => ({ views: [bytes], lengthBytes, ...origin })),
-      { isHashed: true, isCold: coldOwner !== null },
-    );
-    const swaps = pieces.flatMap(({ piece }, index) => swapsOf(piece, stored.extents[index] ?? []));
-    await shard.commit({ type: "publish", segment: stored.segment, swaps }, `the state rejected segment ${stored.segment.id}`);
-    for (const { piece } of pieces) {
-      this.bytesMoved += piece.lengthBytes;
-      if (this.narrow.has(piece.segment)) this.bytesReencoded += piece.lengthBytes;
-    }
   }
 
   close(): Promise<void> {

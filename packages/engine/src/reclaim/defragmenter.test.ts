@@ -36,7 +36,18 @@ function manual(bed: EngineBed, changes: Partial<DefragmenterParts> = {}) {
   const { writer, compactor } = bed.work;
   const clock = new ManualClock();
   const worker = () => ({ start: () => undefined, isClosed: false });
-  const defragmenter = new Defragmenter({ shards, store, reads, writer, compactor, worker, isTroubled: () => false, clock, ...changes });
+  const defragmenter = new Defragmenter({
+    shards,
+    store,
+    reads,
+    writer,
+    goals: bed.work.goals,
+    compactor,
+    worker,
+    isTroubled: () => false,
+    clock,
+    ...changes,
+  });
   vi.spyOn(bed.work.defragmenter, "located").mockImplementation((...found) => defragmenter.located(...found));
   vi.spyOn(bed.work.defragmenter, "applied").mockImplementation((command) => defragmenter.applied(command));
   const finish = async (): Promise<void> => {

@@ -154,10 +154,10 @@ export class Defragmenter {
    * copy would have less parity.
    */
   #movable(id: SegmentId): Segment | null {
-    const { shards, store } = this.#parts;
+    const { shards, goals } = this.#parts;
     const segment = shards.segment(id);
     if (segment === null || segment.isShared || segment.isIndexed || isCold(segment)) return null;
-    return segment.places.length > 0 && segment.m <= (store.layout?.m ?? -1) ? segment : null;
+    return segment.places.length > 0 && goals.canCopy(segment) ? segment : null;
   }
 
   /** Copies, so that no buffer of the pool is held while others are waited for. */
@@ -170,9 +170,10 @@ export class Defragmenter {
 
   async #publish(ino: InodeNumber, load: readonly { readonly stretch: Stretch; readonly piece: Piece }[]): Promise<void> {
     if (load.length === 0) return;
-    const { writer, shards } = this.#parts;
+    const { writer, goals, shards } = this.#parts;
     const pieces = load.map(({ piece }) => piece);
-    const { segment, extents } = await writer.write(pieces, { isHashed: true });
+    const references = load.flatMap(({ stretch }) => stretch.references);
+    const { segment, extents } = await writer.write(pieces, { isHashed: true, ...goals.forCopyOf(references) });
     const swaps = load.flatMap(({ stretch }, at) => swapsOfStretch(stretch, extents[at] ?? []));
     await shards.ofInode(ino).commit({ type: "publish", segment, swaps }, `the state rejected segment ${segment.id}`);
     this.bytesMoved += bytesOf(pieces);

@@ -18,7 +18,7 @@ import type { ChunkSource, MovedPiece, Reference } from "../reclaim/moves.ts";
 import type { Rewriting } from "../reclaim/rewriting.ts";
 import { pieceOverheadBytes } from "../write/segment-writer.ts";
 
-export interface ColdBatchParts extends Pick<Rewriting, "shards" | "reads" | "writer" | "compactor"> {
+export interface ColdBatchParts extends Pick<Rewriting, "shards" | "reads" | "writer" | "goals" | "compactor"> {
   readonly rates: Pick<Rates, "inBackground">;
   readonly packer: Pick<SegmentPacker, "survey" | "tryCold">;
   readonly state: KvState;
@@ -51,6 +51,7 @@ const deltaGainShare = 1 / 2;
 /** Of each segment, zstd is tried on so many chunks. */
 const trialChunks = 4;
 const loadChunksMax = 256;
+const wideLoadTimes = 16;
 const turnBytes = 2 << 20;
 /** About 100 bytes each. */
 const keptReferencesMax = 131_072;
@@ -192,11 +193,17 @@ export class ColdBatch {
 
   /** False if it had to yield before the end. */
   async store(onMoved: (rawBytes: number) => void): Promise<boolean> {
-    const { writer, compactor, state, mustYield } = this.#parts;
+    const { writer, goals, compactor, state, mustYield } = this.#parts;
     // Sorting a large batch into families blocks the event loop.
     if (mustYield()) return false;
     const members = this.#paying();
-    const limits = { bytesMax: writer.rawBytesMax - loadChunksMax * pieceOverheadBytes, countMax: loadChunksMax };
+    // In a wide code, the headers and the padding of a small load would use up what zstd saves.
+    const isWide = members.some(({ segment }) => {
+      const [files] = this.#references.get(segment.id)?.values() ?? [];
+      return files !== undefined && goals.of(segment, files).isResting;
+    });
+    const times = isWide ? wideLoadTimes : 1;
+    const limits = { bytesMax: times * (writer.rawBytesMax - loadChunksMax * pieceOverheadBytes), countMax: times * loadChunksMax };
     for (const [tenant, families] of ColdBatch.#families(members)) {
       for (const load of loadsOf(families, limits)) {
         if (mustYield()) return false;

@@ -22,8 +22,8 @@ function edited(bytes: Buffer, version: number): Buffer {
   return copy;
 }
 
-function portsOf({ engine: { shards, segments, rates }, work: { reads, writer, compactor, deduper, references } }: EngineBed) {
-  return { shards, store: segments, rates, reads, writer, compactor, deduper, walk: references, isTroubled: () => false };
+function portsOf({ engine: { shards, segments, rates }, work: { reads, writer, goals, compactor, deduper, references } }: EngineBed) {
+  return { shards, store: segments, rates, reads, writer, goals, compactor, deduper, walk: references, isTroubled: () => false };
 }
 
 /** The test has the clock and the steps. Its time begins at the ctime of all files of the bed. */

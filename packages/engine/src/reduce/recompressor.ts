@@ -164,8 +164,8 @@ export class Recompressor {
 
   /** A copy must not have less parity. */
   async #referencesOf(segment: Segment): Promise<readonly Reference[] | "later"> {
-    const { store, compactor } = this.#parts;
-    return segment.m > (store.layout?.m ?? -1) ? "later" : await compactor.referencesOf(segment);
+    const { goals, compactor } = this.#parts;
+    return goals.canCopy(segment) ? await compactor.referencesOf(segment) : "later";
   }
 
   /** Goes on from the cursor to the first segment that is too young. */

@@ -52,6 +52,7 @@ export class Census {
   unplacedFragments = 0;
   /** A drive that goes has fragments of segments that are about to be deleted. */
   isWaitingForDeletes = false;
+  hasOwnCodes = false;
 
   constructor(planner: Planner, isBalancing: boolean) {
     this.planner = planner;
@@ -81,6 +82,7 @@ export class Census {
   add(segment: Segment): boolean {
     const { places, fragmentBytes, liveBytes } = segment;
     this.segmentCount++;
+    this.hasOwnCodes ||= segment.hasOwnCode === true;
     if (places.length === 0) {
       if (segment.copy === undefined) this.unreadableBytes += liveBytes;
       return false;
@@ -92,7 +94,7 @@ export class Census {
     this.isWaitingForDeletes ||= liveBytes === 0 && places.some(({ drive }) => this.planner.isGoing(drive));
     if (liveBytes === 0 || !this.#addRisk(segment)) return false;
     const { planner } = this;
-    for (const { to } of planner.isUnfit(segment) ? [] : planner.moves(segment, this.isBalancing)) {
+    for (const { to } of planner.repairs(segment, this.isBalancing)) {
       if (to === null) this.unplacedFragments++;
       else this.moveBytes += fragmentBytes;
     }

@@ -141,8 +141,8 @@ export class Repairer {
   /** Returns how many were queued. The compactor takes the segments that no move can help. */
   #addMisplaced(segment: Segment): number {
     const { planner } = this.#parts.store;
-    if (segment.liveBytes === 0 || segment.places.length === 0 || planner.isUnfit(segment)) return 0;
-    const moves = planner.moves(segment, this.isBalancing).filter(({ to }) => to !== null);
+    if (segment.liveBytes === 0 || segment.places.length === 0) return 0;
+    const moves = planner.repairs(segment, this.isBalancing).filter(({ to }) => to !== null);
     if (moves.length === 0 || planner.tolerance(segment).drives < 0) return 0;
     for (const { fragment } of moves) this.add(segment.id, fragment, false);
     return moves.length;

@@ -26,6 +26,7 @@ const clusterId = "00112233445566778899aabbccddeeff";
 /** Small drives have small log files, which begin as zeros in memory. */
 const driveBytes = 2 ** 28;
 const address = { host: "server", port: 1 };
+const driveIdOf = (index: number): string => (index < 10 ? `${index}`.repeat(32) : `${index}`.padEnd(32, "f"));
 
 export interface EngineBedOptions extends Pick<EngineOptions, "defragmenter"> {
   /** Default: 6. */
@@ -76,7 +77,7 @@ export class EngineBed implements AsyncDisposable {
     const paths = Array.from({ length: driveCount }, (_, index) => `/d${index}`);
     for (const path of paths) for (const folder of [path, `${path}/journal`, `${path}/segments`]) await io.makeDirectory(folder);
     const drives = await Promise.all(
-      paths.map(async (path, index) => ({ driveId: `${index}`.repeat(32), path, ballast: await Ballast.open(io, path) })),
+      paths.map(async (path, index) => ({ driveId: driveIdOf(index), path, ballast: await Ballast.open(io, path) })),
     );
     const store = new MemoryKv();
     const measure = async () => drives.map(({ driveId }, device) => ({ driveId, device, totalBytes: driveBytes, freeBytes: driveBytes }));
@@ -234,7 +235,7 @@ export class EngineBed implements AsyncDisposable {
   /** Writes something else over the header of a fragment. */
   async damage(place: FragmentPlace): Promise<void> {
     const page = await this.io.pool.takeOrWait(4096);
-    await this.#node.own.containers.get(`${place.drive}`.repeat(32))?.write(place, page.fill(1));
+    await this.#node.own.containers.get(driveIdOf(place.drive))?.write(place, page.fill(1));
     this.io.pool.give(page);
   }
 

@@ -6,7 +6,7 @@
  * any shard, there was none at its start, and every inode has its tree.
  */
 import { CfsError, rootInode, Serial } from "@cfs/core";
-import type { InodeNumber } from "@cfs/core";
+import type { InodeNumber, StorageSetting } from "@cfs/core";
 import { live, rulesWithSnapshots, treeItemsMax, treesMax } from "@cfs/namespace";
 import type { ReduceSetting, Tree, TreeChange, Amount, TreeUse } from "@cfs/namespace";
 import type { ServerLeases } from "../keep/server-leases.ts";
@@ -132,6 +132,11 @@ export class Trees {
   /** As `make`. The setting replaces that of the directory, and an empty one removes it. */
   setReduce(root: InodeNumber, path: string, reduce: ReduceSetting): Promise<void> {
     return this.#make(root, ({ reduce: _old, ...tree }) => ({ ...tree, path, ...(Object.keys(reduce).length > 0 && { reduce }) }));
+  }
+
+  /** As `setReduce`. */
+  setStorage(root: InodeNumber, path: string, storage: StorageSetting): Promise<void> {
+    return this.#make(root, ({ storage: _old, ...tree }) => ({ ...tree, path, ...(Object.keys(storage).length > 0 && { storage }) }));
   }
 
   async #make(root: InodeNumber, changed: (tree: Tree) => Tree): Promise<void> {
@@ -262,7 +267,7 @@ export class Trees {
     const { root } = next.value;
     if (table.get(root)?.uses.length !== 0 || (await this.#all.treeOf(root)) !== null) return;
     // A restore gives the setting to the directory that it makes again.
-    if (table.get(root)?.reduce !== undefined && (await this.#parts.snapshots.canRestore(root))) return;
+    if ((table.get(root)?.reduce ?? table.get(root)?.storage) !== undefined && (await this.#parts.snapshots.canRestore(root))) return;
     if ((await this.#all.usage([root])).inodes === 0 && this.nestedIn(root).length === 1) await this.#change([], [root]);
   }
 }

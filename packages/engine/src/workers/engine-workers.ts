@@ -32,7 +32,7 @@ export interface Features {
 
 type Named<Name extends string> = Readonly<Record<Name, Worker>>;
 type HistoryWorkers = Named<"retention" | "caches" | "feed" | "trash" | "scheduler" | "versions" | "trimmer">;
-type TreeWorkers = Named<"deduper" | "recompressor" | "savings" | "quotas" | "trees">;
+type TreeWorkers = Named<"mover" | "deduper" | "recompressor" | "savings" | "quotas" | "trees">;
 type RepairWorkers = Named<"scrubber" | "comparer" | "repairer" | "healer">;
 type SpaceWorkers = Named<"sweeper" | "reclaimer" | "defragmenter" | "compactor" | "references" | "packer">;
 export type EngineWorkers = HistoryWorkers & TreeWorkers & RepairWorkers & SpaceWorkers;
@@ -96,8 +96,15 @@ function addHistoryWorkers(add: Add, features: Features, { versionSweeper }: Seg
   };
 }
 
-function addTreeWorkers(add: Add, { team, savings, quotas, trees }: Features, { deduper, recompressor }: SegmentWork): TreeWorkers {
+function addTreeWorkers(add: Add, { team, savings, quotas, trees }: Features, { mover, deduper, recompressor }: SegmentWork): TreeWorkers {
   return {
+    mover: add("mover", {
+      task: "gives resting data the code and the class of its directory",
+      intervalMs: 1_000,
+      step: () => mover.step(),
+      progress: () => ({ doneBytes: mover.figures.movedBytes, remainingBytes: mover.figures.dueBytes }),
+      walk: mover.walk,
+    }),
     deduper: add("deduper", {
       task: "stores equal chunks only once",
       intervalMs: 500,

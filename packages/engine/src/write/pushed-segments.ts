@@ -15,7 +15,7 @@ import type { ExpectedSegment, FragmentDigest, FragmentDrive } from "@cfs/storag
 import { describeSegment } from "./segment-writer.ts";
 import type { SegmentWriterParts } from "./segment-writer.ts";
 
-export interface PushedSegmentsParts extends Pick<SegmentWriterParts, "store" | "unnamed" | "nextSegment"> {
+export interface PushedSegmentsParts extends Pick<SegmentWriterParts, "store" | "goals" | "unnamed" | "nextSegment"> {
   readonly inbox: FragmentInbox;
   /** Where mounts reach a node; null if that is not known. */
   readonly addressOf: (node: number) => string | null;
@@ -36,11 +36,12 @@ export class PushedSegments implements MountSegments {
   }
 
   allot(ino: InodeNumber, rawBytes: number): AllottedSegment {
-    const { store, nextSegment, addressOf, random } = this.#parts;
+    const { store, goals, nextSegment, addressOf, random } = this.#parts;
     const { layout } = store;
-    if (layout === null || layout.k + layout.m > growthMax * layout.k) throw unfit();
+    const target = goals.fresh([{ ino }]);
+    if (layout === null || target.hasOwnCode || layout.k + layout.m > growthMax * layout.k) throw unfit();
     const segment = nextSegment(ino);
-    const drives = (store.planner.choose(layout, segment) ?? []).flatMap((index) => store.drive(index) ?? []);
+    const drives = (store.planner.choose(target, segment) ?? []).flatMap((index) => store.drive(index) ?? []);
     const addresses = drives.flatMap(({ node }) => addressOf(node) ?? []);
     const secrets = Buffer.allocUnsafe(2 * secretBytes);
     random.bytes(secrets);

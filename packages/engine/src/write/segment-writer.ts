@@ -10,7 +10,8 @@ import { assert, CfsError } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
 import type { NewSegment } from "@cfs/namespace";
 import type { SegmentPiece, StoredSegment } from "@cfs/session/server";
-import type { BufferPool, PackedChunk, SegmentPacker, SegmentStore } from "@cfs/storage";
+import type { BufferPool, PackedChunk, SegmentPacker, SegmentStore, Target } from "@cfs/storage";
+import type { Goals } from "../classes/goals.ts";
 import type { UnnamedSegments } from "./unnamed-segments.ts";
 
 /** Raw bytes that go into one segment at most; its chunk table comes on top. */
@@ -34,12 +35,15 @@ export type PieceExtent = StoredSegment["extents"][number][number];
 interface Effort {
   readonly isHashed?: boolean;
   readonly isCold?: boolean;
+  /** For a copy of stored data: exactly this code, with all its fragments, or the write fails. */
+  readonly target?: Target;
 }
 
 export interface SegmentWriterParts {
   readonly packer: SegmentPacker;
   readonly store: SegmentStore;
   readonly pool: BufferPool;
+  readonly goals: Pick<Goals, "fresh">;
   readonly unnamed: Pick<UnnamedSegments, "add" | "delete">;
   /** Allots a segment number that was never used, of the shard that has the inode. */
   readonly nextSegment: (ino: InodeNumber) => SegmentId;
@@ -49,6 +53,8 @@ export interface SegmentWriterParts {
 
 export class SegmentWriter {
   readonly #parts: SegmentWriterParts;
+  /** It has written a segment with an own code. */
+  hasOwnCodes = false;
 
   constructor(parts: SegmentWriterParts) {
     this.#parts = parts;
@@ -87,29 +93,47 @@ export class SegmentWriter {
     }
   }
 
-  async #write(pieces: readonly Piece[], mayGiveUp: boolean, effort: Effort): Promise<StoredSegment> {
-    const { packer, store, pool, nextSegment } = this.#parts;
+  async #write(pieces: readonly Piece[], mayGiveUp: boolean, { target, ...effort }: Effort): Promise<StoredSegment> {
+    const { packer, store, pool, goals, nextSegment } = this.#parts;
     const { layout: usual, fullLayout } = store.planner;
     if (usual === null || fullLayout === null) throw new CfsError("IO", "no drive is healthy");
     // Pieces that were collected before a drive became slow can be too many for the layout without
     // it. They wait for that drive.
     const needsAll = (usual.k !== fullLayout.k || usual.m !== fullLayout.m) && !packer.fits(pieces, usual);
-    const layout = needsAll ? fullLayout : usual;
+    const wanted = target ?? goals.fresh(pieces);
+    const isUsual = target === undefined && !wanted.hasOwnCode;
+    const layout: Target = isUsual && needsAll ? fullLayout : wanted;
+    const { k, m } = layout;
+    const isLarge = !isUsual && !packer.fits(pieces, layout);
     const [first] = pieces;
     assert(first !== undefined, "a segment has a piece");
     const id = nextSegment(first.ino);
-    const packed = await packer.pack(pieces, { id, generation: 1, ...layout, isHashed: false, ...effort });
+    const packed = await packer.pack(pieces, { id, generation: 1, k, m, isLarge, isHashed: false, ...effort });
     this.#parts.unnamed.add(id);
     try {
-      const places = await store.write(id, layout.k, layout.m, packed.fragmentBytes, packed.fragments, mayGiveUp && !needsAll);
+      const places = await store.write(id, layout, packed.fragmentBytes, packed.fragments, mayGiveUp && isUsual && !needsAll);
       const { fragmentBytes, segmentBytes, chunks } = packed;
-      return describeSegment({ id, ...layout, fragmentBytes, segmentBytes, places }, chunks, pieces.length);
+      const segment = { id, k, m, fragmentBytes, segmentBytes, places, ...(layout.hasOwnCode && { hasOwnCode: true as const }) };
+      this.hasOwnCodes ||= layout.hasOwnCode === true;
+      if (!isUsual) await this.#mustBeWhole(segment);
+      return describeSegment(segment, chunks, pieces.length);
     } catch (reason) {
       this.#parts.unnamed.delete(id);
       throw reason;
     } finally {
-      pool.give(packed.fragments);
+      if (!isLarge) pool.give(packed.fragments);
     }
+  }
+
+  /** A drive can fill or fail during the write, and its spare can lie beside another fragment. */
+  async #mustBeWhole(segment: Omit<NewSegment, "chunks">): Promise<void> {
+    const { store } = this.#parts;
+    const { id, k, m, places, fragmentBytes, hasOwnCode } = segment;
+    const { writable, targets } = store.planner;
+    const drives = writable.filter(({ index }) => places.some(({ drive, container }) => drive === index && container !== 0));
+    if ((hasOwnCode ? targets.unitCount(drives) : drives.length) === k + m) return;
+    await Promise.allSettled(places.map((place) => store.free(place, fragmentBytes)));
+    throw new CfsError("UNREACHABLE", `segment ${id}: fewer than ${k + m} ${targets.unit}s have taken a fragment of ${k}+${m}`);
   }
 }
 

@@ -97,6 +97,7 @@ export function addSegment(state: State, content: ContentState, added: NewSegmen
   const isShared = !hasOneHomeEach(references);
   const plain: Segment = { id, generation: 1, k, m, fragmentBytes, segmentBytes, places, chunks, liveBytes: 0, isShared };
   const segment: Segment = areOfCaches(state, references) ? { ...plain, isOfCache: true } : plain;
+  if (added.hasOwnCode) segment.hasOwnCode = true;
   content.setSegment(id, segment);
   content.setCandidate(id, true);
   countSegment(content, segment, 1);

@@ -74,6 +74,8 @@ const setDriveOfOneNode = 40;
 const formatOfOneNode = 50;
 /** As that, without a word on shards: there is one. */
 const formatOfOneShard = 41;
+/** As `format`, with `isAuto`. */
+const formatWithAuto = 54;
 
 function writeWriteSegment(writer: ByteWriter, command: WriteSegment): void {
   writeNewSegment(writer, command.segment);
@@ -123,8 +125,9 @@ function readFormat(reader: ByteReader, type: number): Format {
   const hasShards = type !== formatOfOneShard;
   const shard = hasShards ? reader.varint() : 0;
   const shardCount = hasShards ? reader.varint() : 1;
-  const drives = readList(reader, reader.varint(), type === typeNumbers.format ? readDrive : readLoneDrive);
-  return { type: "format", clusterId, shard, shardCount, drives, uid: readId(reader), gid: readId(reader), time: readMoment(reader) };
+  const drives = readList(reader, reader.varint(), type >= typeNumbers.format ? readDrive : readLoneDrive);
+  const [uid, gid, time] = [readId(reader), readId(reader), readMoment(reader)];
+  return { type: "format", clusterId, shard, shardCount, drives, uid, gid, time, ...(type === formatWithAuto && { isAuto: true }) };
 }
 
 type TransactionStep = ServerCommand & { readonly type: "prepare" | "decide" | "finish" | "forget" };
@@ -146,7 +149,7 @@ function writeTransactionStep(writer: ByteWriter, command: TransactionStep): voi
 }
 
 export function writeServerCommand(writer: ByteWriter, command: ServerCommand): void {
-  writer.u8(typeNumbers[command.type]);
+  writer.u8(command.type === "format" && command.isAuto ? formatWithAuto : typeNumbers[command.type]);
   switch (command.type) {
     case "openSession":
     case "closeSession":
@@ -281,6 +284,7 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       return readChangeTrees(reader);
     case formatOfOneShard:
     case formatOfOneNode:
+    case formatWithAuto:
     case typeNumbers.format:
       return readFormat(reader, type);
     case typeNumbers.mend:

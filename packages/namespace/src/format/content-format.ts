@@ -11,7 +11,7 @@
  *              version 2 has nothing more: the file has bitmaps
  *     bitmap   | 256 bytes, the lowest bit first |
  *     segment  | id v | generation v | k 1 | m 1 | fragmentBytes v | segmentBytes v | k+m places | chunk count v | chunks | liveBytes v |
- *              | 1 isShared + 2 isOfCache + 4 isIndexed, from version 3 on |
+ *              | 1 isShared + 2 isOfCache + 4 isIndexed + 8 hasOwnCode, from version 3 on |
  *              if it is indexed, for each chunk | 0 | or | 1 | tenant v | hash v |
  *              version 4 has | isEvicted 1 | before the places, and | hasCopy 1 | copy | at its end
  *     copy     | blob | offset v | tableBytes v |
@@ -213,7 +213,9 @@ export function encodeSegment(segment: Segment): Uint8Array {
   for (const place of segment.places) writePlace(shared, place);
   shared.varint(segment.chunks.length);
   for (const chunk of segment.chunks) writeChunkShape(shared, chunk).varint(chunk.refs).varint(chunk.extentBytes);
-  shared.varint(segment.liveBytes).u8(Number(segment.isShared) + (segment.isOfCache ? 2 : 0) + (segment.isIndexed ? 4 : 0));
+  shared
+    .varint(segment.liveBytes)
+    .u8(Number(segment.isShared) + (segment.isOfCache ? 2 : 0) + (segment.isIndexed ? 4 : 0) + (segment.hasOwnCode ? 8 : 0));
   for (const { fingerprint } of segment.isIndexed ? segment.chunks : []) {
     shared.u8(Number(fingerprint !== undefined));
     if (fingerprint !== undefined) writeFingerprint(shared, fingerprint);
@@ -236,7 +238,7 @@ export function decodeSegment(bytes: Uint8Array): Segment {
   const chunks = readList(reader, reader.varint(), () => readChunk(reader, found));
   const liveBytes = reader.varint();
   const flags = found < 3 ? 1 : reader.u8();
-  if (flags > 7) corrupt("a segment has unknown flags");
+  if (flags > 15) corrupt("a segment has unknown flags");
   const isShared = (flags & 1) !== 0;
   const isIndexed = (flags & 4) !== 0;
   if (isIndexed) for (const chunk of chunks) if (readMark(reader)) chunk.fingerprint = readFingerprint(reader);
@@ -245,6 +247,7 @@ export function decodeSegment(bytes: Uint8Array): Segment {
   const plain = { id, generation, k, m, fragmentBytes, segmentBytes, places, chunks, liveBytes, isShared };
   const segment: Segment = (flags & 2) === 0 ? plain : { ...plain, isOfCache: true };
   if (isIndexed) segment.isIndexed = true;
+  if ((flags & 8) !== 0) segment.hasOwnCode = true;
   return copy === null ? segment : { ...segment, copy };
 }
 

@@ -13,8 +13,22 @@ import {
 } from "./content-format.ts";
 import { corrupt, readInodeNumber } from "./record-format.ts";
 
+type CodeOfSegment = Pick<NewSegment, "k" | "m" | "hasOwnCode">;
+
+/** In the byte of m. */
+const ownCodeFlag = 0x80;
+
+export function writeCode(writer: ByteWriter, { k, m, hasOwnCode }: CodeOfSegment): ByteWriter {
+  return writer.u8(k).u8(m | (hasOwnCode ? ownCodeFlag : 0));
+}
+
+export function readCode(reader: ByteReader): CodeOfSegment {
+  const [k, m] = [reader.u8(), reader.u8()];
+  return m < ownCodeFlag ? { k, m } : { k, m: m - ownCodeFlag, hasOwnCode: true };
+}
+
 export function writeNewSegment(writer: ByteWriter, segment: NewSegment): void {
-  writer.varint(segment.id).u8(segment.k).u8(segment.m).varint(segment.fragmentBytes).varint(segment.segmentBytes);
+  writeCode(writer.varint(segment.id), segment).varint(segment.fragmentBytes).varint(segment.segmentBytes);
   writer.varint(segment.places.length);
   for (const place of segment.places) writePlace(writer, place);
   writer.varint(segment.chunks.length);
@@ -24,8 +38,7 @@ export function writeNewSegment(writer: ByteWriter, segment: NewSegment): void {
 
 export function readNewSegment(reader: ByteReader): NewSegment {
   const id = readSegmentId(reader);
-  const k = reader.u8();
-  const m = reader.u8();
+  const code = readCode(reader);
   const fragmentBytes = reader.varint();
   const segmentBytes = reader.varint();
   const places = readList(reader, reader.varint(), readPlace);
@@ -34,7 +47,7 @@ export function readNewSegment(reader: ByteReader): NewSegment {
     if (reader.varint() !== 0) corrupt("a new segment has references");
     return shape;
   });
-  return { id, k, m, fragmentBytes, segmentBytes, places, chunks };
+  return { id, ...code, fragmentBytes, segmentBytes, places, chunks };
 }
 
 export function writeSwap(writer: ByteWriter, swap: Swap): void {

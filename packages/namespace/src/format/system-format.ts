@@ -4,14 +4,15 @@
  * Every record begins with its version: 1 for usage, 2 for sessions, 4 for the superblock. Before
  * version 2 the superblock has no shards, and the session no failures. Before version 3 there is
  * one node, which is not in the table. Before version 4 the rules version is 1. A suspended session
- * has version 3, and its suspension at the end. v = varint.
+ * has version 3, and its suspension at the end. A superblock with `isAuto` has version 5.
+ * v = varint.
  *
  *     session     | clientId | seq v | count v | begin v, end v | … | count v | seq v, errno v | …
  *     suspension  | sinceSec v | host | mountpoint | count + 1 v, or 0 for all files | kind 1: 0 fcntl, 1 flock, ino v | …
  *     superblock  | formatVersion v | clusterId | shard v | shardCount v | nextInodeCount v | nextSegment v | mapEpoch v |
  *                 | node count v | nodes | drive count v | drives | rulesVersion v |
  *     node        | number v | id | address | state 1 | label count v | labels |
- *     drive       | index v | id | state 1 | node v |
+ *     drive       | index v | id | state 1, + 128 with a class | node v | class |
  *     usage       | inodes | allocatedBytes | segmentLiveBytes | segmentStoredBytes | fragmentBytes | segments | journalLiveBytes | reservedBytes |   all v
  */
 import { ByteReader, ByteWriter } from "@cfs/core";
@@ -23,6 +24,7 @@ const version = 1;
 const versionWithMore = 2;
 const versionWithNodes = 3;
 const versionWithRules = 4;
+const versionWithAuto = 5;
 const versionWithSuspension = 3;
 const lockKinds = ["range", "whole"] as const;
 const shared = new ByteWriter(1024);
@@ -31,6 +33,7 @@ const driveStates: readonly DriveState[] = ["ok", "failed", "draining", "removed
 const nodeStates: readonly NodeState[] = ["ok", "removed", "draining"];
 /** In the state of a node: the end of its maintenance follows the labels. */
 const maintenanceFlag = 0x80;
+const classFlag = 0x80;
 /** Of drives in records of before there were several. */
 const onlyNode = 1;
 
@@ -87,11 +90,15 @@ export function decodeSession(bytes: Uint8Array): Session {
 }
 
 export function writeDrive(writer: ByteWriter, drive: DriveRecord): void {
-  writer.varint(drive.index).utf8(drive.id).u8(driveStates.indexOf(drive.state)).varint(drive.node);
+  writer.varint(drive.index).utf8(drive.id);
+  writer.u8(driveStates.indexOf(drive.state) | (drive.driveClass === undefined ? 0 : classFlag)).varint(drive.node);
+  if (drive.driveClass !== undefined) writer.utf8(drive.driveClass);
 }
 
 export function readDrive(reader: ByteReader): DriveRecord {
-  return { ...readLoneDrive(reader), node: reader.varint() };
+  const [index, id, code, node] = [reader.varint(), reader.utf8(), reader.u8(), reader.varint()];
+  const state = driveStates[code & ~classFlag] ?? corrupt("the state of a drive is out of range");
+  return { index, id, node, state, ...((code & classFlag) !== 0 && { driveClass: reader.utf8() }) };
 }
 
 /** As it was written before there were several nodes. */
@@ -117,7 +124,7 @@ export function readNode(reader: ByteReader): NodeRecord {
 
 export function encodeSuperblock(superblock: Superblock): Uint8Array {
   shared
-    .u8(versionWithRules)
+    .u8(superblock.isAuto ? versionWithAuto : versionWithRules)
     .varint(superblock.formatVersion)
     .utf8(superblock.clusterId)
     .varint(superblock.shard)
@@ -133,7 +140,7 @@ export function encodeSuperblock(superblock: Superblock): Uint8Array {
 }
 
 export function decodeSuperblock(bytes: Uint8Array): Superblock {
-  const { reader, found } = begin(bytes, "the superblock", versionWithRules);
+  const { reader, found } = begin(bytes, "the superblock", versionWithAuto);
   const hasShards = found >= versionWithMore;
   const hasNodes = found >= versionWithNodes;
   const formatVersion = reader.varint();
@@ -148,7 +155,8 @@ export function decodeSuperblock(bytes: Uint8Array): Superblock {
   const drives = readList(reader, reader.varint(), hasNodes ? readDrive : readLoneDrive);
   const rulesVersion = found >= versionWithRules ? reader.varint() : 1;
   reader.end();
-  return { formatVersion, rulesVersion, clusterId, shard, shardCount, nextInodeCount, nextSegment, mapEpoch, nodes, drives };
+  const superblock = { formatVersion, rulesVersion, clusterId, shard, shardCount, nextInodeCount, nextSegment, mapEpoch, nodes, drives };
+  return found === versionWithAuto ? { ...superblock, isAuto: true } : superblock;
 }
 
 export function encodeUsage(usage: Usage): Uint8Array {

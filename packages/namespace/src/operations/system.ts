@@ -47,6 +47,7 @@ export function format(state: State, command: Format): Outcome {
     mapEpoch: 1,
     nodes: [],
     drives,
+    ...(command.isAuto && { isAuto: true }),
   });
   if (shard !== shardOf(rootInode, shardCount)) return done;
   const { uid, gid, time } = command;

@@ -179,6 +179,8 @@ export interface Segment {
   isIndexed?: true;
   /** All its data was that of caches when it was made. */
   readonly isOfCache?: true;
+  /** A setting has chosen its code. It has at most one fragment in each failure domain. */
+  hasOwnCode?: true;
   /** Present when the store has confirmed an upload. */
   readonly copy?: BlobCopy;
 }
@@ -238,6 +240,8 @@ export interface DriveRecord {
   /** Number of the node that has it. */
   readonly node: number;
   state: DriveState;
+  /** Such as "ssd". Only with `rulesWithClasses`. */
+  readonly driveClass?: string;
 }
 
 /** A node that is draining still runs, and gives its data and its votes to the others. */
@@ -275,6 +279,8 @@ export interface Superblock {
   /** By number: the first is number 1. */
   nodes: NodeRecord[];
   drives: DriveRecord[];
+  /** The default redundancy is `auto`. File systems of older releases keep the usual layout. */
+  readonly isAuto?: true;
 }
 
 /** Sums over the whole state, changed in the same command as what they count. */

@@ -135,7 +135,7 @@ const chunks: Arbitrary<ChunkRecord> = fc.record({ ...chunkShape, refs: safe, ex
 export const newSegments: Arbitrary<NewSegment> = fc.record({
   id: segmentIds,
   k: fc.nat(255),
-  m: fc.nat(255),
+  m: fc.nat(127),
   fragmentBytes: safe,
   segmentBytes: safe,
   places: fc.array(places, { maxLength: 8 }),

@@ -24,7 +24,13 @@ const tree = {
   isCounted: fc.boolean(),
 };
 const reduce = fc.record({ dedupe: fc.boolean(), compress: fc.constantFrom(...compressions), afterSec: fc.nat() }, { requiredKeys: [] });
-export const trees: Arbitrary<object> = fc.oneof(fc.record(tree), fc.record({ ...tree, reduce }));
+const driveClass = fc.string({ minLength: 1 });
+const code = fc.record({ k: fc.integer({ min: 1, max: 32 }), m: fc.nat(8) });
+const placement = fc.record({ driveClass, old: fc.record({ driveClass, afterSec: fc.nat() }) }, { requiredKeys: ["driveClass"] });
+const storage = fc.record({ redundancy: fc.oneof(fc.constant("auto"), code), restSec: fc.nat(), placement }, { requiredKeys: [] });
+export const trees: Arbitrary<object> = fc.oneof(
+  ...[{}, { reduce }, { storage }, { reduce, storage }].map((more) => fc.record({ ...tree, ...more })),
+);
 
 const treeChanges = fc.oneof(
   fc.record({ kind: fc.constant("table"), number: safe, trees: fc.array(trees), dropped: inos }),

@@ -24,7 +24,7 @@ export type TierChange =
   | {
       readonly kind: "recall";
       readonly segment: SegmentId;
-      readonly fragments: Pick<Segment, "generation" | "k" | "m" | "fragmentBytes" | "places">;
+      readonly fragments: Pick<Segment, "generation" | "k" | "m" | "hasOwnCode" | "fragmentBytes" | "places">;
     };
 
 export interface ChangeTier {
@@ -65,5 +65,6 @@ function changed(segment: Segment, change: SegmentChange): Segment | null {
   const { generation, k, m, fragmentBytes, places } = change.fragments;
   const isWhole = places.length === k + m && k * fragmentBytes >= segment.segmentBytes;
   const isDue = isEvicted && segment.liveBytes > 0 && generation === segment.generation + 1;
-  return isWhole && isDue ? { ...segment, ...change.fragments, places: [...places] } : null;
+  const { hasOwnCode: _old, ...kept } = segment;
+  return isWhole && isDue ? { ...kept, ...change.fragments, places: [...places] } : null;
 }

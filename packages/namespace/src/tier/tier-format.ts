@@ -8,6 +8,7 @@
  */
 import type { ByteReader, ByteWriter } from "@cfs/core";
 import { readCopy, readList, readPlace, readSegmentId, writeCopy, writePlace } from "../format/content-format.ts";
+import { readCode, writeCode } from "../format/publish-format.ts";
 import { corrupt } from "../format/record-format.ts";
 import type { ChangeTier, TierChange } from "./change-tier.ts";
 
@@ -29,8 +30,9 @@ function writeChange(writer: ByteWriter, change: TierChange): void {
     case "evict":
       return void writer.u8(3).varint(change.segment).latin1(change.blob);
     case "recall": {
-      const { generation, k, m, fragmentBytes, places } = change.fragments;
-      writer.u8(4).varint(change.segment).varint(generation).u8(k).u8(m).varint(fragmentBytes).varint(places.length);
+      const { generation, fragmentBytes, places } = change.fragments;
+      writer.u8(4).varint(change.segment).varint(generation);
+      writeCode(writer, change.fragments).varint(fragmentBytes).varint(places.length);
       return places.forEach((place) => writePlace(writer, place));
     }
   }
@@ -54,7 +56,7 @@ function readChange(reader: ByteReader): TierChange {
       return { kind: "evict", segment: readSegmentId(reader), blob: reader.latin1() };
     case 4: {
       const segment = readSegmentId(reader);
-      const shape = { generation: reader.varint(), k: reader.u8(), m: reader.u8(), fragmentBytes: reader.varint() };
+      const shape = { generation: reader.varint(), ...readCode(reader), fragmentBytes: reader.varint() };
       return { kind: "recall", segment, fragments: { ...shape, places: readList(reader, reader.varint(), readPlace) } };
     }
     case 5:

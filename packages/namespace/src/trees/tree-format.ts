@@ -6,10 +6,13 @@
  *     tree      | version 1 | root v | outer v | path | one bit for each use v |
  *               | 1 is counted + 2 has a setting | dedupe 1 | compress 1 | afterSec v |
  *               The last three are the setting: each is its value + 1, or 0 if it is inherited.
+ *               With the flag 4, storage follows.
+ *     storage   | 0 inherited, 1 auto, or k + 1 | m 1 | restSec + 1 v | class | old class |
+ *               | afterSec v |   A class that is absent is empty.
  *     command   | kind 1 | directory v | adopt: tree v, count v, ino v … | advance: walk |
  *               | kind 1 | number v | count v | tree … | count v | dropped root v … |
  */
-import type { ByteReader, ByteWriter, InodeNumber } from "@cfs/core";
+import type { ByteReader, ByteWriter, InodeNumber, StorageSetting } from "@cfs/core";
 import { readUpTo, recordCodec } from "../format/record-codec.ts";
 import type { RecordCodec } from "../format/record-codec.ts";
 import { corrupt, readInodeNumber } from "../format/record-format.ts";
@@ -33,24 +36,42 @@ function readSetting(reader: ByteReader): ReduceSetting {
   };
 }
 
-function writeTree(writer: ByteWriter, { root, outer, path, uses, isCounted, reduce }: Tree): void {
+function writeStorage(writer: ByteWriter, { redundancy, restSec = -1, placement }: StorageSetting): void {
+  const { k, m } = typeof redundancy === "object" ? redundancy : { k: redundancy === "auto" ? 0 : -1, m: 0 };
+  writer.u8(k + 1).u8(m);
+  writer.varint(restSec + 1).utf8(placement?.driveClass ?? "");
+  writer.utf8(placement?.old?.driveClass ?? "").varint(placement?.old?.afterSec ?? 0);
+}
+
+function readStorage(reader: ByteReader): StorageSetting {
+  const [k, m, restSec, driveClass] = [reader.u8() - 1, reader.u8(), reader.varint() - 1, reader.utf8()];
+  const old = { driveClass: reader.utf8(), afterSec: reader.varint() };
+  return {
+    ...(k >= 0 && { redundancy: k === 0 ? "auto" : { k, m } }),
+    ...(restSec >= 0 && { restSec }),
+    ...(driveClass !== "" && { placement: { driveClass, ...(old.driveClass !== "" && { old }) } }),
+  };
+}
+
+function writeTree(writer: ByteWriter, { root, outer, path, uses, isCounted, reduce, storage }: Tree): void {
   const useBits = treeUses.reduce((bits, use, at) => (uses.includes(use) ? bits | (1 << at) : bits), 0);
   writer
     .varint(root)
     .varint(outer)
     .latin1(path)
     .varint(useBits)
-    .u8(Number(isCounted) + (reduce === undefined ? 0 : 2));
+    .u8(Number(isCounted) + (reduce === undefined ? 0 : 2) + (storage === undefined ? 0 : 4));
   if (reduce !== undefined) writeSetting(writer, reduce);
+  if (storage !== undefined) writeStorage(writer, storage);
 }
 
 function readTree(reader: ByteReader): Tree {
   const [root, outer, path, useBits] = [readInodeNumber(reader), reader.varint() as InodeNumber | 0, reader.latin1(), reader.varint()];
   if (useBits >= 1 << treeUses.length) corrupt("a tree has an unknown use");
   const flags = reader.u8();
-  if (flags > 3) corrupt("a tree has unknown flags");
+  if (flags > 7) corrupt("a tree has unknown flags");
   const tree = { root, outer, path, uses: treeUses.filter((_, at) => (useBits & (1 << at)) !== 0), isCounted: (flags & 1) !== 0 };
-  return flags < 2 ? tree : { ...tree, reduce: readSetting(reader) };
+  return { ...tree, ...((flags & 2) !== 0 && { reduce: readSetting(reader) }), ...((flags & 4) !== 0 && { storage: readStorage(reader) }) };
 }
 
 export const treeCodec: RecordCodec<Tree> = recordCodec("a tree", writeTree, readTree);

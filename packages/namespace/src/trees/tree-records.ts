@@ -4,7 +4,7 @@
  * The number of a tree is that of its top directory. Invariant: what a directory holds has its
  * tree, or is a top, or is a file with several names, or the directory has a walk.
  */
-import type { InodeNumber } from "@cfs/core";
+import type { InodeNumber, StorageSetting } from "@cfs/core";
 
 /** Inodes in one command: they bound the time of a turn. */
 export const treeItemsMax = 256;
@@ -51,6 +51,8 @@ export interface Tree {
   readonly isCounted: boolean;
   /** This is no use, so links and renames may cross it. */
   readonly reduce?: ReduceSetting;
+  /** No use either. Only with `rulesWithClasses`. */
+  readonly storage?: StorageSetting;
 }
 
 export interface TableChange {

@@ -1,5 +1,5 @@
 /** The part of a shard's state that trees add: the table and the walks. */
-import type { InodeNumber } from "@cfs/core";
+import type { InodeNumber, StorageSetting } from "@cfs/core";
 import * as keys from "../format/keys.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
 import type { CacheCapacity } from "../state/generations.ts";
@@ -70,6 +70,13 @@ export class TreeState {
     }
     const { dedupe, compress, afterSec } = { ...reduceDefaults, ...setting };
     return { isDeduped: dedupe, compress, afterSec, home: dedupe ? home : 0, tenant };
+  }
+
+  storageOf(tree: InodeNumber | 0 | undefined): StorageSetting {
+    let setting: StorageSetting = {};
+    for (let at = this.get(tree), depth = 0; at !== null && depth < nestingMax; at = this.get(at.outer), depth++)
+      if (at.storage !== undefined) setting = { ...at.storage, ...setting };
+    return setting;
   }
 
   /** By number; fewer than `limit` only at the end. */

@@ -68,13 +68,14 @@ export class NewShard {
   }
 
   /** For a shard of which nothing is left. */
-  create({ clusterId, shardCount, rulesVersion }: Superblock): void {
+  create({ clusterId, shardCount, rulesVersion, isAuto }: Superblock): void {
     applyOffline(this.state, {
       type: "format",
       clusterId,
       shard: this.number,
       shardCount,
       drives: [],
+      ...(isAuto && { isAuto }),
       uid: 0,
       gid: 0,
       time: { sec: 0, nsec: 0 },

@@ -21,7 +21,7 @@ import { directoryAt, isDeleted, ViewTree } from "@cfs/engine";
 import type { Directory, Engine } from "@cfs/engine";
 import { live } from "@cfs/namespace";
 import { lineOf, pathOfSpelling, spelledPath } from "./policy-paths.ts";
-import { mustHaveRoom, policyStores, readRecords } from "./policy-stores.ts";
+import { mustHaveRoom, policyStores, readRecords, storageOf } from "./policy-stores.ts";
 import type { PolicyRecord } from "./policy-stores.ts";
 
 export interface Step {
@@ -53,6 +53,8 @@ function growthOf({ policy, directory, before, after }: Step): number {
 /** What makes room or ends a contradiction comes first. */
 function rankOf(step: Step): number {
   if (step.after === null) return -2;
+  // An outer directory comes first, because inner ones are checked with what they inherit.
+  if (step.policy === "storage") return 1 - 1 / step.directory.path.length;
   // An inner directory comes before an outer one, whose new period it would seem to shorten.
   // So does a cache, which is refused once a retention holds above it.
   if (settingsOf(step.policy).some(({ applyNever }) => applyNever)) return 2 + 1 / step.directory.path.length;
@@ -154,6 +156,20 @@ export class PolicyPlan {
       await this.#mustAgree(step);
     }
     await policyStores[policy].check?.(this.#engine, directory, after !== null);
+    if (policy === "storage") await this.#mustBeStorable(step);
+  }
+
+  /**
+   * A code and a class can come from different directories. What a step means for those below it
+   * is left to the status, or a file could not change both in any order.
+   */
+  async #mustBeStorable({ directory, given }: Step): Promise<void> {
+    if (!given.redundancy && !given.placement) return;
+    const records = await this.#recordsOf("storage");
+    const line = (await lineOf(this.#engine, directory)).map(({ root }) => storageOf(records.get(root)?.settings ?? {}));
+    const why = this.#engine.storage.shortage(Object.assign({}, ...line.reverse()));
+    const next = "choose a narrower code or another class, or add drives; see: cfs admin drive list";
+    if (why !== null) throw new CfsError("INVALID", `${spelledPath(directory.path)}: ${why}`, { details: { next } });
   }
 
   /** Only a new contradiction counts. `cfs admin` accepts some, and their export must apply. */

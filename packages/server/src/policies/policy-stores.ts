@@ -1,6 +1,6 @@
 /** Joins each policy of the table of settings with the records that the engine keeps for it. */
 import { CfsError, policyTable } from "@cfs/core";
-import type { ErrorCode, InodeNumber, PolicyName, Settings, SettingsPatch } from "@cfs/core";
+import type { ErrorCode, InodeNumber, PolicyName, Settings, SettingsPatch, StorageSetting } from "@cfs/core";
 import { agesMax, successorOf } from "@cfs/engine";
 import type { Directory, Engine } from "@cfs/engine";
 import { keepRootsMax, quotasMax, snapshotsMax, trashRootsMax } from "@cfs/namespace";
@@ -56,6 +56,10 @@ export function quotaOf({ kind, id }: Account, old: Quota | null, settings: Sett
   return { kind, id, bytes, inodes, graceSec: settings["quota.grace"] ?? 0 };
 }
 
+export function storageOf({ redundancy, "redundancy.after": restSec, placement }: Settings): StorageSetting {
+  return { ...(redundancy && { redundancy }), ...(restSec !== undefined && { restSec }), ...(placement && { placement }) };
+}
+
 export const policyStores: Readonly<Record<PolicyName, PolicyStore>> = {
   quota: {
     room: roomFor(quotasMax, "quotas"),
@@ -86,6 +90,18 @@ export const policyStores: Readonly<Record<PolicyName, PolicyStore>> = {
       if (given.compress === "zstd") await recompressor.restart();
     },
     remove: ({ reduction }, { root, path }) => reduction.set(root, path, {}),
+  },
+  storage: {
+    room: roomFor(10_000, "directories with a redundancy or a placement"),
+    read: async ({ storage }) =>
+      (await storage.list()).map(({ root, path, own: { redundancy, restSec, placement } }) => ({
+        root,
+        path,
+        settings: { redundancy, "redundancy.after": restSec, placement },
+      })),
+    write: ({ storage }, { root, path }, settings) => storage.set(root, path, storageOf(settings)),
+    remove: ({ storage }, { root, path }) => storage.set(root, path, {}),
+    check: async ({ storage }) => storage.mustBeSupported(),
   },
   trash: {
     room: roomFor(trashRootsMax, "directories with a trash"),

@@ -88,7 +88,7 @@ test("a segment that is being written goes on with the other drives", async () =
   for (const drive of drives) store.addDrive(drive);
   faulty.setRules([{ on: "write", path: "/d2/**", fail: "slow" }]);
   const fragments = io.pool.take(4 * (fragmentBytes + 4096));
-  const writing = store.write(7, 2, 2, fragmentBytes, fragments);
+  const writing = store.write(7, { k: 2, m: 2 }, fragmentBytes, fragments);
   await expect.poll(() => faulty.faultCount).toBe(1);
   store.removeDrive(2);
   io.abandon("/d2", gone);

@@ -36,7 +36,7 @@ test("a full drive is told as full, is not counted as failed, and leaves no cont
   const failed: number[] = [];
   store.onDriveFailed = (drive) => failed.push(drive);
   store.addDrive(await LocalDrive.open(containers, { index: 0, node: 1, term: 1 }));
-  await expect(store.write(7, 1, 0, fragmentBytes, io.pool.take(fragmentBytes + 4096))).rejects.toThrow(
+  await expect(store.write(7, { k: 1, m: 0 }, fragmentBytes, io.pool.take(fragmentBytes + 4096))).rejects.toThrow(
     /NO_SPACE: segment 7: 1 of 1 .*1 drives are full/,
   );
   expect(failed).toEqual([]);

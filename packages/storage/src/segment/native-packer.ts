@@ -57,8 +57,9 @@ export class NativePacker implements SegmentPacker {
     const native = nativePieces(pieces);
     const outBytes = packOutputBytes(native, target.k, target.m);
     // A drive can have been lost since the caller collected the pieces.
-    if (outBytes > bufferBytesMax) throw new CfsError("IO", `the data does not fit one segment of ${target.k}+${target.m}`);
-    const out = await this.#pool.takeOrWait(outBytes);
+    if (outBytes > bufferBytesMax && !target.isLarge)
+      throw new CfsError("IO", `the data does not fit one segment of ${target.k}+${target.m}`);
+    const out = target.isLarge ? Buffer.allocUnsafeSlow(outBytes) : await this.#pool.takeOrWait(outBytes);
     try {
       const packed = await this.#pack(native, {
         dataCount: target.k,
@@ -77,7 +78,7 @@ export class NativePacker implements SegmentPacker {
       }
       return { fragmentBytes: packed.fragmentBytes, segmentBytes: packed.segmentBytes, fragments: out, chunks };
     } catch (reason) {
-      this.#pool.give(out);
+      if (!target.isLarge) this.#pool.give(out);
       throw reason;
     }
   }

@@ -90,7 +90,7 @@ export function fragmentsPerNode(drives: readonly PlacedDrive[], width: number):
   return fragmentsPer(({ node }) => node, drives, width);
 }
 
-function fragmentsPer(unitOf: (drive: PlacedDrive) => unknown, drives: readonly PlacedDrive[], width: number): number {
+export function fragmentsPer(unitOf: (drive: PlacedDrive) => unknown, drives: readonly PlacedDrive[], width: number): number {
   const counts = new Map<unknown, number>();
   for (const drive of drives) {
     const unit = unitOf(drive);
@@ -104,7 +104,7 @@ function fragmentsPer(unitOf: (drive: PlacedDrive) => unknown, drives: readonly 
 }
 
 /** More than the fragments of any segment. */
-const loadsMax = 16;
+const loadsMax = 64;
 const avoidedCost = loadsMax * loadsMax;
 const riskCost = 2 * avoidedCost;
 

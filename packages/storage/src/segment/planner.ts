@@ -7,19 +7,20 @@
 import type { DrivePresence } from "./fragment-drive.ts";
 import { chooseDrives, chooseSpare, costOf, domainOf, isAsSafe, layoutOver, riskOf, safetyOf } from "./placement.ts";
 import type { Layout, PlacedDrive } from "./placement.ts";
+import { Targets } from "./targets.ts";
+import type { ClassedDrive, Target } from "./targets.ts";
 
-export interface PlannedDrive extends PlacedDrive {
+export interface PlannedDrive extends ClassedDrive {
   readonly presence: DrivePresence;
   /** The drive takes no new fragments, and gives away those that it has. */
   readonly isLeaving: boolean;
-  /** Only its reserve is free. The journal needs that, so no fragment moves there. */
-  readonly isFull?: boolean;
   /** The drive works, or somebody is expected to bring it back or to replace it. */
   readonly isExpected: boolean;
 }
 
 export interface PlannedSegment extends Layout {
   readonly id: number;
+  readonly hasOwnCode?: true;
   /** Container 0 is the place of a fragment that was never written. */
   readonly places: readonly { readonly drive: number; readonly container: number }[];
 }
@@ -39,6 +40,9 @@ export interface Tolerance {
 
 type Verdict = "stays" | "narrow" | "unfit";
 
+/** The fragments of a segment that one node or domain may have. */
+const shareOf = ({ m, hasOwnCode }: Pick<Target, "m" | "hasOwnCode">): number => (hasOwnCode ? 1 : m);
+
 export class Planner {
   readonly #byIndex: ReadonlyMap<number, PlannedDrive>;
   readonly #expected: readonly PlannedDrive[];
@@ -53,6 +57,7 @@ export class Planner {
   readonly layout: Layout | null;
   /** The layout if no drive were avoided. */
   readonly fullLayout: Layout | null;
+  readonly targets: Targets;
 
   /** `memberCount`: the drives that there should be, missing ones too. */
   constructor(drives: readonly PlannedDrive[], memberCount: number) {
@@ -65,26 +70,39 @@ export class Planner {
     this.preferred = isAsSafe(good, this.writable, memberCount) ? good : this.writable;
     this.layout = layoutOver(this.preferred, memberCount);
     this.fullLayout = layoutOver(this.writable, memberCount);
+    const { writable, preferred, layout } = this;
+    this.targets = new Targets({ members: drives.filter(({ isLeaving }) => !isLeaving), writable, preferred, layout });
   }
 
   /** The drives of a new segment; null when there are too few. */
-  choose({ k, m }: Layout, segment: number): number[] | null {
-    const isUsual = k === this.layout?.k && m === this.layout.m;
+  choose(target: Target, segment: number): number[] | null {
+    const { k, m } = target;
+    const isUsual = !target.hasOwnCode && k === this.layout?.k && m === this.layout.m;
     // In another layout, the preferred drives alone may put too many fragments on one node.
-    return chooseDrives(isUsual ? this.preferred : this.writable, k + m, segment, m);
+    return chooseDrives(this.targets.drivesOfClass(target) ?? (isUsual ? this.preferred : this.writable), k + m, segment, shareOf(target));
+  }
+
+  /** The class that all drives of the segment have. */
+  classOf({ places }: Pick<PlannedSegment, "places">): string | undefined {
+    return commonClass(places.flatMap(({ drive }) => this.#byIndex.get(drive) ?? []));
+  }
+
+  /** A segment stays in its class, unless another drive is safer or its own ones are avoided. */
+  #bestOf(free: readonly PlannedDrive[], taken: readonly PlannedDrive[], id: number, share: number): PlacedDrive | null {
+    const best = chooseSpare(free, taken, id, share);
+    const name = this.targets.classes.length > 1 ? commonClass(taken) : undefined;
+    if (best === null || name === undefined) return best;
+    const ofClass = free.filter(({ driveClass, isAvoided }) => driveClass === name && (!isAvoided || best.isAvoided));
+    const near = chooseSpare(ofClass, taken, id, share);
+    const isAsGood = near !== null && riskOf(near, taken, share) <= riskOf(best, taken, share);
+    return isAsGood && crowdOf([...taken, near]) <= crowdOf([...taken, best]) ? near : best;
   }
 
   /** One more drive for a segment that has fragments on `taken`; it is none of `tried`. */
-  spare({ id, m }: Pick<PlannedSegment, "id" | "m">, taken: readonly number[], tried: ReadonlySet<number>): number | null {
+  spare(segment: Pick<PlannedSegment, "id" | "m" | "hasOwnCode">, taken: readonly number[], tried: ReadonlySet<number>): number | null {
     const free = this.writable.filter(({ index }) => !tried.has(index));
-    return (
-      chooseSpare(
-        free,
-        taken.flatMap((index) => this.#byIndex.get(index) ?? []),
-        id,
-        m,
-      )?.index ?? null
-    );
+    const others = taken.flatMap((index) => this.#byIndex.get(index) ?? []);
+    return this.#bestOf(free, others, segment.id, shareOf(segment))?.index ?? null;
   }
 
   /**
@@ -92,14 +110,14 @@ export class Planner {
    * none. With `isBalancing` a fragment also moves to where a new segment would have it.
    */
   target(segment: PlannedSegment, fragment: number, isBalancing = false): number | null {
-    const { id, m, places } = segment;
+    const [{ id, places }, m] = [segment, shareOf(segment)];
     const others = places.filter((_, at) => at !== fragment).map(({ drive }) => drive);
     const staying = others.flatMap((index) => this.#byIndex.get(index) ?? []).filter((one) => one.presence !== "lost" && !one.isLeaving);
     const free = this.writable.filter(
       ({ index, isFull }) => !others.includes(index) && (isFull !== true || index === places[fragment]?.drive),
     );
     const own = this.#byIndex.get(places[fragment]?.drive ?? -1);
-    const best = chooseSpare(free, staying, id, m);
+    const best = this.#bestOf(free, staying, id, m);
     if (best === null) return null;
     if (own?.presence !== "here" || others.includes(own.index) || places[fragment]?.container === 0) return best.index;
     if (own.isLeaving) {
@@ -113,9 +131,24 @@ export class Planner {
     if ((this.#isAnyAway || this.mustReencode(segment)) && riskOf(best, staying, m) >= riskOf(own, staying, m)) return own.index;
     const ownCost = costOf({ ...own, isAvoided: false }, staying, m);
     if (best.isAvoided !== true && costOf(best, staying, m) < ownCost) return best.index;
-    const ideal = isBalancing ? (this.choose(segment, id) ?? []) : [];
+    const ideal = isBalancing ? (this.#balanced(segment) ?? []) : [];
     if (ideal.length === 0 || ideal.includes(own.index)) return own.index;
     return free.find((one) => ideal.includes(one.index) && costOf(one, staying, m) <= ownCost)?.index ?? own.index;
+  }
+
+  #balanced(segment: PlannedSegment): number[] | null {
+    const target = { ...segment, driveClass: this.targets.classes.length > 1 ? this.classOf(segment) : undefined };
+    return target.driveClass !== undefined && this.targets.drivesOfClass(target) === null ? null : this.choose(target, segment.id);
+  }
+
+  /**
+   * The moves that are worth their work. An unfit segment gets another layout instead. That takes
+   * long for a wide one, so its lost fragments are rebuilt first where there is a drive for them.
+   */
+  repairs(segment: PlannedSegment, isBalancing = false): Move[] {
+    if (!this.isUnfit(segment)) return this.moves(segment, isBalancing);
+    const isLost = ({ fragment }: Move): boolean => this.#byIndex.get(segment.places[fragment]?.drive ?? -1)?.presence !== "here";
+    return segment.hasOwnCode ? this.moves(segment).filter((move) => move.to !== null && isLost(move)) : [];
   }
 
   /**
@@ -154,11 +187,16 @@ export class Planner {
   }
 
   /** Spares a census the search through all drives: none costs less than the load of its domain. */
-  #isCheapest(own: PlannedDrive, { places, m }: PlannedSegment): boolean {
+  #isCheapest(own: PlannedDrive, segment: PlannedSegment): boolean {
+    const [{ places }, m] = [segment, shareOf(segment)];
     const others = places.flatMap(({ drive }) => this.#byIndex.get(drive) ?? []);
     const staying = others.filter((one) => one !== own && one.presence !== "lost" && !one.isLeaving);
     const cost = costOf({ ...own, isAvoided: false }, staying, m);
-    return cost === 0 || this.#domains.every((domain) => staying.filter((one) => domainOf(one) === domain).length >= cost);
+    return (
+      cost === 0 ||
+      (this.targets.unit === "drive" && staying.every(({ node }) => node === own.node)) ||
+      this.#domains.every((domain) => staying.filter((one) => domainOf(one) === domain).length >= cost)
+    );
   }
 
   #mustGo({ places }: PlannedSegment, fragment: number): boolean {
@@ -169,7 +207,7 @@ export class Planner {
   }
 
   /** No move can make segments of this layout as safe as new ones are, so they get a new layout. */
-  isUnfit(old: Layout): boolean {
+  isUnfit(old: Target): boolean {
     return this.#verdict(old) === "unfit";
   }
 
@@ -177,21 +215,22 @@ export class Planner {
    * Whether the data of a segment is stored again in the present layout. While drives are away,
    * this happens only if the data gets safer: otherwise it would move again when they are back.
    */
-  mustReencode(old: Layout): boolean {
+  mustReencode(old: Target): boolean {
     return this.#verdict(old) !== "stays";
   }
 
-  #verdict(old: Layout): Verdict {
-    const key = `${old.k}+${old.m}`;
+  #verdict(old: Target): Verdict {
+    const key = `${old.k}+${old.m} ${old.hasOwnCode}`;
     const verdict = this.#verdicts.get(key) ?? this.#judge(old);
     this.#verdicts.set(key, verdict);
     return verdict;
   }
 
-  #judge(old: Layout): Verdict {
+  #judge(old: Target): Verdict {
     const { layout } = this;
     const final = layoutOver(this.#expected);
     if (layout === null || final === null) return "stays";
+    if (old.hasOwnCode) return !this.#isAnyAway && this.targets.unitCount(this.writable) < old.k + old.m ? "unfit" : "stays";
     const gain = safetyOf(this.preferred, layout) - safetyOf(this.#expected, old);
     if (gain !== 0) return gain > 0 && layout.m >= final.m ? "unfit" : "stays";
     const isFinal = layout.k === final.k && layout.m === final.m;
@@ -216,4 +255,16 @@ export class Planner {
     };
     return { drives: by(({ index }) => index), nodes: by(({ node }) => node), domains: by(domainOf) };
   }
+}
+
+function commonClass(drives: readonly PlannedDrive[]): string | undefined {
+  const name = drives[0]?.driveClass;
+  return drives.every(({ driveClass }) => driveClass === name) ? name : undefined;
+}
+
+/** The most drives in one node, and the most in one domain, together. */
+function crowdOf(drives: readonly PlacedDrive[]): number {
+  const most = (unitOf: (drive: PlacedDrive) => unknown): number =>
+    Math.max(...Array.from(Map.groupBy(drives, unitOf).values(), ({ length }) => length));
+  return most(({ node }) => node) + most(domainOf);
 }

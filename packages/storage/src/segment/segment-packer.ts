@@ -36,6 +36,8 @@ export interface PackTarget {
   readonly isHashed?: boolean;
   /** Default: false, which is LZ4. True: zstd, and deltas between similar neighbours. */
   readonly isCold?: boolean;
+  /** Default: false. True: the fragments lie outside the pool, and can be more than `fits`. */
+  readonly isLarge?: boolean;
 }
 
 export interface SegmentPacker {

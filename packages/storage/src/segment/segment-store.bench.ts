@@ -60,7 +60,7 @@ async function measure(what: string, bytesEach: number, step: () => Promise<unkn
 
 let places: Segment["places"] = [];
 await measure("write a segment", bytes.length, async () => {
-  places = await store.write(1, layout.k, layout.m, fragmentBytes, packed.fragments);
+  places = await store.write(1, layout, fragmentBytes, packed.fragments);
 });
 const segment: Segment = {
   id: 1 as SegmentId,

@@ -12,6 +12,7 @@ import type { Clock, Logger } from "@cfs/core";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import type { BufferPool } from "../device/buffer-pool.ts";
 import { lacksSpace } from "../device/lack-of-space.ts";
+import { ByteBudget } from "./byte-budget.ts";
 import type { FragmentDrive } from "./fragment-drive.ts";
 import type { FragmentCodec } from "./fragment-codec.ts";
 import { FragmentReader } from "./fragment-reader.ts";
@@ -22,6 +23,7 @@ import { SlowWrites } from "./slow-writes.ts";
 import type { FragmentWrite } from "./slow-writes.ts";
 import { StoreDrives } from "./store-drives.ts";
 import type { StoredRange } from "./stored-range.ts";
+import type { Target } from "./targets.ts";
 
 export interface Damage {
   readonly segment: Segment;
@@ -52,6 +54,7 @@ export class SegmentStore extends StoreDrives {
   readonly #parts: SegmentStoreParts;
   readonly #reader: FragmentReader<Segment>;
   readonly #slowWrites: SlowWrites | null;
+  readonly #copies = new ByteBudget(6 << 20);
   readonly counts: SegmentStoreCounts = {
     fragmentsWritten: 0,
     bytesWritten: 0,
@@ -113,15 +116,15 @@ export class SegmentStore extends StoreDrives {
    */
   async write(
     id: number,
-    k: number,
-    m: number,
+    wanted: Target,
     fragmentBytes: number,
     fragments: Uint8Array | Uint8Array[],
     mayGiveUp = false,
   ): Promise<FragmentPlace[]> {
+    const { k, m } = wanted;
     const sizeBytes = fragmentBytes + blockBytes;
     assert(fragments.length >= (k + m) * (Array.isArray(fragments) ? 1 : sizeBytes), "all fragments are there");
-    const chosen = this.planner.choose({ k, m }, id);
+    const chosen = this.planner.choose(wanted, id);
     if (!chosen) throw new CfsError("IO", `${k}+${m} needs ${k + m} drives, ${this.driveIndexes.length} are healthy`);
     const tried = new Set(chosen);
     const writes = chosen.map((drive, index): FragmentWrite => ({
@@ -133,18 +136,20 @@ export class SegmentStore extends StoreDrives {
     let fullDrives = 0;
     const placing = writes.map(async (write, index): Promise<FragmentPlace> => {
       while (write.target !== null) {
-        const written = await this.#writeOne(write.target, write.bytes);
+        const written = await (this.#isPooled(write.bytes)
+          ? this.#writeOne(write.target, write.bytes)
+          : this.#writeCopy(write.target, write.bytes));
         if (written.place !== null) return written.place;
         if (written.isFull) fullDrives++;
         write.target = null;
         const targets = writes.map(({ target }) => target);
-        if (!write.isGivenUp) write.target = this.takeSpare({ id, m }, targets, tried);
+        if (!write.isGivenUp) write.target = this.takeSpare({ ...wanted, id }, targets, tried);
       }
       missing++;
       // Container 0 never exists: the place of a fragment that was never written.
       return { drive: chosen[index] as number, container: 0, offsetBytes: 0 };
     });
-    const slowWrites = mayGiveUp && this.hasSeveralNodes ? this.#slowWrites : null;
+    const slowWrites = mayGiveUp && this.hasSeveralNodes && writes.every(({ bytes }) => this.#isPooled(bytes)) ? this.#slowWrites : null;
     const places = await (slowWrites?.watch(writes, placing) ?? Promise.all(placing));
     if (missing > Math.max(0, m - 1) && missing > 0) {
       const why = fullDrives > 0 ? `; ${fullDrives} drives are full` : "";
@@ -153,6 +158,20 @@ export class SegmentStore extends StoreDrives {
     this.counts.fragmentsWritten += k + m - missing;
     this.counts.bytesWritten += (k + m - missing) * sizeBytes;
     return places;
+  }
+
+  #isPooled({ buffer }: Uint8Array): boolean {
+    return buffer === this.#parts.pool.memory;
+  }
+
+  /** Drives take only memory of the pool, and a wide segment would use up most of that. */
+  #writeCopy(target: FragmentDrive, bytes: Uint8Array): Promise<{ place: FragmentPlace | null; isFull: boolean }> {
+    const { pool } = this.#parts;
+    return this.#copies.run(bytes.length, async () => {
+      const copy = await pool.takeOrWait(bytes.length);
+      copy.set(bytes);
+      return await this.#writeOne(target, copy).finally(() => pool.give(copy));
+    });
   }
 
   /** Where the bytes are on stable storage; null when they are not. */

@@ -130,7 +130,7 @@ export class StoreDrives {
 
   /** Another drive for a fragment of a new segment. It is added to `tried`. */
   takeSpare(
-    segment: Pick<PlannedSegment, "id" | "m">,
+    segment: Pick<PlannedSegment, "id" | "m" | "hasOwnCode">,
     others: readonly (FragmentDrive | null)[],
     tried: Set<number>,
   ): FragmentDrive | null {

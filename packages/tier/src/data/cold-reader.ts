@@ -27,7 +27,7 @@ const aheadSegmentsMax = 32;
 /** The kernel sends the reads of a sequence a little out of order. */
 const disorderBytes = 8 << 20;
 const sequencesMax = 32;
-/** Buffers of the pool that new fragments may hold. */
+/** Of the segments that are being stored. */
 const storeBytesMax = 7 << 20;
 const storesMax = 64;
 

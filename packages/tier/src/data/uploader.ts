@@ -38,6 +38,8 @@ interface Line {
   last: { readonly atMs: number; readonly sizeBytes: number };
 }
 
+const readBytesMax = 3 << 20;
+
 export class Uploader {
   readonly #tier: TierContext;
   readonly #turns = new Serial();
@@ -128,10 +130,17 @@ export class Uploader {
       const tableBytes = await engine.segments.tableBytes(segment);
       if (segment.places.length === 0 && segment.copy !== undefined)
         return blob.add(segment, tableBytes, [await bucket.readSegment(segment, segment.copy)]);
-      const range = await engine.segments.read(segment, 0, segment.segmentBytes);
       using stack = new DisposableStack();
-      stack.defer(() => range.release());
-      return blob.add(segment, tableBytes, range.parts);
+      const parts: Uint8Array[] = [];
+      // Wide segments would use up the pool, so only their last part stays there.
+      for (let at = 0; at < segment.segmentBytes; at += readBytesMax) {
+        const range = await engine.segments.read(segment, at, Math.min(readBytesMax, segment.segmentBytes - at));
+        const isLast = at + readBytesMax >= segment.segmentBytes;
+        parts.push(...(isLast ? range.parts : [Buffer.concat(range.parts)]));
+        if (isLast) stack.defer(() => range.release());
+        else range.release();
+      }
+      return blob.add(segment, tableBytes, parts);
     } catch (reason) {
       this.#tier.mustBeOpen();
       const { code, message } = CfsError.from(reason);

@@ -1,0 +1,91 @@
+/** Codes and classes for the shapes of clusters, and where their fragments go. */
+import { codeText } from "@cfs/core";
+import { expect, test } from "vitest";
+import { seededRandom } from "../device/seeded-random.ts";
+import { Planner } from "./planner.ts";
+
+function cluster(nodeCount, classes, change = (_drive) => ({})) {
+  const drives = Array.from({ length: nodeCount * classes.length }, (_, index) => {
+    const [node, driveClass] = [1 + Math.floor(index / classes.length), classes[index % classes.length]];
+    const drive = { index, node, driveClass, presence: "here", isLeaving: false, isExpected: true };
+    return { ...drive, ...change(drive) };
+  });
+  return new Planner(drives, drives.length);
+}
+
+const shown = (target) => `${codeText(target)} ${target.driveClass ?? "all"}`;
+const stored = (planner, target, id) => ({ ...target, id, places: planner.choose(target, id).map((drive) => ({ drive, container: 1 })) });
+const full = { isFull: true, isAvoided: true };
+const wide = { k: 8, m: 2 };
+
+test.each(Object.entries({ 3: "2+1", 7: "4+2", 8: "5+2", 11: "8+2", 12: "8+2", 13: "9+3", 20: "16+3", 100: "16+3" }))(
+  "auto on %s servers, or drives of one, is %s",
+  (count, code) => {
+    for (const { targets } of [cluster(Number(count), ["hdd"]), cluster(1, Array(Number(count)).fill("hdd"))])
+      expect(codeText(targets.ideal({ redundancy: "auto" }))).toBe(code);
+  },
+);
+
+test("racks count, and not their servers", () => {
+  const { targets } = cluster(30, ["hdd"], ({ node }) => ({ domain: `rack=${node % 3}` }));
+  expect(codeText(targets.ideal({ redundancy: "auto" }))).toBe("4+2");
+  expect(targets.shortage({ redundancy: wide })).toBe("8+2 needs 10 failure domains, and the cluster has 3");
+  expect(targets.shortage({ redundancy: { k: 4, m: 2 } })).toBeNull();
+});
+
+test("a class that is too small or unknown is named, and takes no data", () => {
+  const { targets } = cluster(11, ["hdd", "hdd"], ({ index }) => (index < 6 ? { driveClass: "ssd" } : {}));
+  expect(targets.shortage({ driveClass: "ssd" })).toBe("4+2 needs 6 servers, and the class ssd has 3");
+  expect(targets.shortage({ driveClass: "tape" })).toBe("no drive has the class tape, only ssd or hdd");
+  expect(shown(targets.fresh({ driveClass: "ssd" }))).toBe("4+2 hdd");
+});
+
+test("new data is narrow, and has the parity of a code that was set by hand", () => {
+  const { targets } = cluster(20, ["hdd"]);
+  const codes = ["auto", wide, { k: 16, m: 3 }, { k: 1, m: 1 }, { k: 1, m: 3 }].map((redundancy) =>
+    codeText(targets.fresh({ redundancy })),
+  );
+  expect(codes).toEqual(["4+2", "4+2", "4+3", "4+2", "copies:4"]);
+});
+
+test("a full class spills in both directions, and the fastest one keeps room while it can", () => {
+  const where = (ssd, hdd, driveClass) =>
+    shown(cluster(6, ["ssd", "hdd"], (drive) => (drive.driveClass === "ssd" ? ssd : hdd)).targets.fresh({ driveClass }));
+  expect(where({}, { isTight: true }, "hdd")).toBe("4+2 hdd");
+  expect(where({ isTight: true }, {}, "ssd")).toBe("4+2 hdd");
+  expect(where({}, full, "hdd")).toBe("4+2 ssd");
+  expect(where({ isTight: true }, full, "ssd")).toBe("4+2 all");
+});
+
+test("a drain never puts two fragments of a wide code on one server: it narrows the code", () => {
+  const segment = stored(cluster(10, ["hdd", "hdd"]), { ...wide, hasOwnCode: true }, 1);
+  const planner = cluster(10, ["hdd", "hdd"], ({ node }) => ({ isLeaving: node === 3 }));
+  expect([planner.isUnfit(segment), planner.repairs(segment)]).toEqual([true, []]);
+  expect(codeText(planner.targets.resting({ redundancy: wide }))).toBe("7+2");
+});
+
+test("in random clusters a segment survives what its code says, lies still, and is rebuilt in its class", () => {
+  const random = seededRandom(51);
+  const below = (count) => random.bytes(new Uint8Array(1))[0] % count;
+  for (let id = 1; id <= 300; id++) {
+    const [nodeCount, rackCount] = [2 + below(24), 2 + below(30)];
+    const hasSsd = Array.from({ length: nodeCount + 1 }, () => below(4) > 0);
+    const shape = ({ node }) => ({ domain: `rack=${node % rackCount}`, ...(!hasSsd[node] && { driveClass: "hdd" }) });
+    const classes = ["ssd", "ssd", "ssd", "hdd", "hdd", "hdd"];
+    const planner = cluster(nodeCount, classes, shape);
+    const redundancy = id % 2 === 0 ? "auto" : { k: 1 + below(10), m: 1 + below(4) };
+    const wish = { redundancy, driveClass: classes[below(6)] };
+    const target = planner.targets.resting(wish);
+    expect(target, `${id}`).toEqual(planner.targets.ideal(wish));
+    const segment = stored(planner, target, id);
+    expect(planner.tolerance(segment).domains, `${id}`).toBe(planner.targets.lossesOf(target));
+    expect([planner.mustReencode(segment), planner.moves(segment)], `${id}`).toEqual([false, []]);
+    const after = cluster(nodeCount, classes, (drive) => ({
+      ...shape(drive),
+      ...(drive.index === segment.places[0].drive && { presence: "lost" }),
+    }));
+    for (const { fragment, to } of after.repairs(segment)) segment.places[fragment] = { drive: to, container: 1 };
+    expect(after.tolerance(segment).domains, `${id}`).toBe(planner.targets.lossesOf(target));
+    if (target.driveClass !== undefined) expect(after.classOf(segment), `${id}`).toBe(target.driveClass);
+  }
+});

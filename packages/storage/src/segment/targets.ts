@@ -1,0 +1,199 @@
+/**
+ * Turns what a directory wishes into a code and a class that the drives can store. Pure
+ * (docs/adr/0079-wide-codes.md).
+ *
+ * A unit is what can be lost as one: a failure domain, or a drive of a single server. An own code
+ * has one fragment in each unit. The usual layout may have more. Invariant: a class takes a segment
+ * only if it stores it as safely as all drives together would.
+ */
+import { codeText, compareDriveClasses } from "@cfs/core";
+import type { Redundancy } from "@cfs/core";
+import { domainOf, fragmentsPer, layoutOver } from "./placement.ts";
+import type { Layout, PlacedDrive } from "./placement.ts";
+
+export interface Target extends Layout {
+  readonly hasOwnCode?: true;
+  /** Without one, all drives take the segment. */
+  readonly driveClass?: string | undefined;
+}
+
+export interface Wish {
+  /** Without one: the usual layout. */
+  readonly redundancy?: Redundancy | undefined;
+  readonly driveClass?: string | undefined;
+}
+
+export interface ClassedDrive extends PlacedDrive {
+  readonly driveClass?: string | undefined;
+  /** Only its reserve is free. The journal needs that, so no fragment moves there. */
+  readonly isFull?: boolean;
+  /** Nearly full. The fastest class keeps the rest for journal and state as long as it can. */
+  readonly isTight?: boolean;
+}
+
+/** The drives that are meant to stay, and those of them that work now. */
+export interface TargetDrives {
+  readonly members: readonly ClassedDrive[];
+  readonly writable: readonly ClassedDrive[];
+  /** The usual layout as it is written now, and its drives. */
+  readonly layout: Layout | null;
+  readonly preferred: readonly ClassedDrive[];
+}
+
+/** A write waits for all fragments, so new data has no more data fragments than this. */
+const newDataCountMax = 4;
+const noParity: Layout = { k: 1, m: 0 };
+
+/** The widest code that leaves one unit for rebuilds. Null: none is wider than 4+2. */
+export function autoCode(unitCount: number): Layout | null {
+  const width = unitCount - 1;
+  if (width >= 9 + 3) return { k: Math.min(16, width - 3), m: 3 };
+  return width > 4 + 2 ? { k: Math.min(8, width - 2), m: 2 } : null;
+}
+
+export function isSameCode(one: Layout, other: Layout): boolean {
+  return one.k === other.k && one.m === other.m;
+}
+
+const own = ({ k, m }: Layout): Target => ({ k, m, hasOwnCode: true });
+
+export class Targets {
+  readonly #drives: TargetDrives;
+  readonly #unitOf: (drive: PlacedDrive) => unknown;
+  /** The usual layout when all members work. */
+  readonly #usual: Layout;
+  /** Settings and classes bound it. */
+  readonly #known = new Map<string, Target>();
+  readonly unit: "drive" | "server" | "failure domain";
+  /** The fastest is the first. */
+  readonly classes: readonly string[];
+  readonly largestClass: string | undefined;
+
+  constructor(drives: TargetDrives) {
+    const { members } = drives;
+    this.#drives = drives;
+    this.#usual = layoutOver(members) ?? noParity;
+    const [nodeCount, domainCount] = [new Set(members.map(({ node }) => node)).size, new Set(members.map(domainOf)).size];
+    this.unit = nodeCount < 2 ? "drive" : domainCount < 2 || domainCount === nodeCount ? "server" : "failure domain";
+    this.#unitOf = this.unit === "failure domain" ? domainOf : ({ index, node }) => (nodeCount < 2 ? index : node);
+    this.classes = [...new Set(members.flatMap(({ driveClass }) => driveClass ?? []))].sort(compareDriveClasses);
+    const sizeOf = (name: string): number => ofClass(members, name).reduce((sum, { weight = 1 }) => sum + weight, 0);
+    this.largestClass = this.classes.toSorted((one, other) => sizeOf(one) - sizeOf(other)).at(-1);
+  }
+
+  unitCount(drives: readonly PlacedDrive[]): number {
+    return new Set(drives.map(this.#unitOf)).size;
+  }
+
+  /** How many units a whole segment survives. */
+  lossesOf({ k, m, hasOwnCode }: Target): number {
+    return hasOwnCode ? m : Math.floor(m / fragmentsPer(this.#unitOf, this.#drives.members, k + m));
+  }
+
+  /** Where resting data belongs when all members work and have room. */
+  ideal(wish: Wish): Target {
+    return this.#cached("ideal", wish, () => {
+      const { members } = this.#drives;
+      for (const driveClass of this.#classesFor(wish)) {
+        const code = this.#ownCode(wish, ofClass(members, driveClass)) ?? this.#usual;
+        if (this.#holds(ofClass(members, driveClass), code, members)) return { ...code, driveClass };
+      }
+      return this.#narrowed(this.#ownCode(wish, members), members, this.#usual);
+    });
+  }
+
+  /** Where resting data can go now. It has `parityMin` if the drives allow that at all. */
+  resting(wish: Wish, parityMin = 0): Target {
+    return this.#cached(`resting ${parityMin}`, wish, () => {
+      const { members, writable, preferred, layout } = this.#drives;
+      const usual = layout ?? noParity;
+      for (const driveClass of this.#classesFor(wish)) {
+        const roomy = this.#roomy(driveClass);
+        const codes = [ofClass(members, driveClass), roomy].map((drives) => this.#ownCode(wish, drives) ?? usual);
+        const code = codes.find((one) => one.m >= parityMin && this.#holds(roomy, one, preferred));
+        if (code !== undefined) return { ...code, driveClass };
+      }
+      const left = writable.filter(({ isFull }) => isFull !== true);
+      const code = this.#ownCode(wish, left);
+      return this.#narrowed((code ?? this.#usual).m < parityMin ? { k: (code ?? usual).k, m: parityMin } : code, left, usual);
+    });
+  }
+
+  /** New data has the usual layout, unless that survives less than a code that was set by hand. */
+  fresh(wish: Wish, parityMin = 0): Target {
+    return this.#cached(`fresh ${parityMin}`, wish, () => {
+      const { redundancy, driveClass } = wish;
+      const code = redundancy === "auto" ? null : this.#ownCode(wish, []);
+      const isSafer = code !== null && code.m > this.lossesOf(this.#usual);
+      if (!isSafer && parityMin <= this.#usual.m) return this.resting({ driveClass });
+      const [k, m] = [Math.min(newDataCountMax, code?.k ?? newDataCountMax), Math.max(parityMin, code?.m ?? 0)];
+      return this.resting({ redundancy: { k, m }, driveClass });
+    });
+  }
+
+  /** The drives among which a segment of this target is spread; null if its class cannot. */
+  drivesOfClass(target: Target): readonly ClassedDrive[] | null {
+    if (target.driveClass === undefined) return null;
+    const roomy = this.#roomy(target.driveClass);
+    return this.#holds(roomy, target, this.#drives.preferred) ? roomy : null;
+  }
+
+  /** Why the members cannot store data as wished, with the numbers; null if they can. */
+  shortage(wish: Wish): string | null {
+    const { driveClass } = wish;
+    const { members } = this.#drives;
+    const drives = ofClass(members, driveClass);
+    if (driveClass !== undefined && drives.length === 0)
+      return `no drive has the class ${driveClass}${this.classes.length > 0 ? `, only ${this.classes.join(" or ")}` : ""}`;
+    const code: Target = this.#ownCode(wish, drives) ?? this.#usual;
+    if (this.#holds(drives, code, members)) return null;
+    const [width, who] = [code.k + code.m, driveClass === undefined ? "the cluster" : `the class ${driveClass}`];
+    const most = code.hasOwnCode ? 1 : fragmentsPer(this.#unitOf, members, width);
+    if (most === 1) return `${codeText(code)} needs ${width} ${this.unit}s, and ${who} has ${this.unitCount(drives)}`;
+    const has = `${drives.length} in ${this.unitCount(drives)}`;
+    return `${codeText(code)} needs ${width} drives, spread evenly over ${Math.ceil(width / most)} ${this.unit}s, and ${who} has ${has}`;
+  }
+
+  #cached(kind: string, { redundancy, driveClass }: Wish, find: () => Target): Target {
+    const key = `${kind} ${typeof redundancy === "object" ? codeText(redundancy) : redundancy} ${driveClass ?? ""}`;
+    let target = this.#known.get(key);
+    if (target === undefined) this.#known.set(key, (target = find()));
+    return target;
+  }
+
+  /** The order in which data spills: to slower classes, to faster ones, and over all drives. */
+  #classesFor({ driveClass }: Wish): (string | undefined)[] {
+    const at = driveClass === undefined || this.classes.length < 2 ? -1 : this.classes.indexOf(driveClass);
+    return at < 0 ? [undefined] : [...this.classes.slice(at), ...this.classes.slice(0, at).reverse(), undefined];
+  }
+
+  #roomy(driveClass: string | undefined): readonly ClassedDrive[] {
+    const keepsRoom = driveClass !== undefined && driveClass === this.classes[0];
+    return ofClass(this.#drives.writable, driveClass).filter(({ isAvoided, isTight }) => !isAvoided && !(keepsRoom && isTight));
+  }
+
+  #ownCode({ redundancy }: Wish, drives: readonly PlacedDrive[]): Target | null {
+    const code = redundancy === "auto" ? autoCode(this.unitCount(drives)) : redundancy;
+    return code && !isSameCode(code, this.#usual) ? own(code) : null;
+  }
+
+  #holds(some: readonly PlacedDrive[], { k, m, hasOwnCode }: Target, all: readonly PlacedDrive[]): boolean {
+    if (hasOwnCode) return this.unitCount(some) >= k + m;
+    const units = [domainOf, ({ node }: PlacedDrive) => node];
+    return some.length >= k + m && units.every((unitOf) => fragmentsPer(unitOf, some, k + m) <= fragmentsPer(unitOf, all, k + m));
+  }
+
+  /** Too few units cost data fragments first, and parity last. */
+  #narrowed(code: Layout | null, drives: readonly PlacedDrive[], usual: Layout): Target {
+    if (code === null) return usual;
+    const unitCount = this.unitCount(drives);
+    if (unitCount >= code.k + code.m) return own(code);
+    const m = Math.min(code.m, unitCount - 1);
+    const k = unitCount - m;
+    return m <= this.lossesOf(usual) && k <= usual.k ? usual : own({ k, m });
+  }
+}
+
+function ofClass(drives: readonly ClassedDrive[], name: string | undefined): readonly ClassedDrive[] {
+  return name === undefined ? drives : drives.filter(({ driveClass }) => driveClass === name);
+}
