@@ -21,7 +21,7 @@ test.each([
 
 test("each printed amount reads back exactly", () => {
   const values = [0, 1, 59, 1_001, 86_400, 31_536_000, 31_622_400, 2 ** 30 + 1, 1e12, Number.MAX_SAFE_INTEGER];
-  for (const { type } of all.filter((one) => /\d /.test(one.type.range) || one.type.range.includes(" to ")))
+  for (const { type } of all.filter((one) => /^\d/.test(one.type.range)))
     for (const value of values.filter((one) => type.has(one))) expect(type.parse(type.format(value))).toBe(value);
 });
 

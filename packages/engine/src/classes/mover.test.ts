@@ -1,6 +1,7 @@
 /** Codes and classes on a real engine, judged by its segments and the content of all files. */
 import { randomBytes } from "node:crypto";
 import { CfsError, codeText, rootInode, silentLogger } from "@cfs/core";
+import type { InodeNumber, StorageSetting } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import { expect, test, vi } from "vitest";
 import { RateLimit } from "../repair/rate-limit.ts";
@@ -15,7 +16,7 @@ const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec:
 const [wide, safer, twoCopies] = [{ redundancy: { k: 8, m: 2 } }, { redundancy: { k: 8, m: 3 } }, { redundancy: { k: 1, m: 1 } }];
 
 /** The test has the clock and the steps. Its time begins at the ctime of all files of the bed. */
-async function start(driveCount, ssdCount = 0) {
+async function start(driveCount: number, ssdCount = 0) {
   const bed = await EngineBed.start({ driveCount });
   const { engine, work } = bed;
   const { shards, segments: store } = engine;
@@ -31,12 +32,12 @@ async function start(driveCount, ssdCount = 0) {
   const mover = new Mover({ shards, store, goals, compactor, references, rate, clock, logger: silentLogger, ...claims });
   const live = async () => (await bed.segments()).filter(({ liveBytes }) => liveBytes > 0);
   const codes = async () => [...new Set((await live()).map((one) => `${codeText(one)} ${store.planner.classOf(one)}`))].sort().join();
-  const set = async (root, setting) => {
+  const set = async (root: InodeNumber, setting: StorageSetting) => {
     await engine.storage.set(root, "/", setting);
     await engine.trees.whenCounted(root);
     return root;
   };
-  const after = async (sec) => {
+  const after = async (sec: number) => {
     clock.advance(sec * 1000);
     await mover.step();
     return codes();
@@ -49,7 +50,7 @@ async function start(driveCount, ssdCount = 0) {
     }
     return ino;
   };
-  const directory = async (name, setting) => set(await bed.makeDirectory(name), setting);
+  const directory = async (name: string, setting: StorageSetting) => set(await bed.makeDirectory(name), setting);
   const end = async () => {
     await using _ = bed;
     expect(await bed.check()).toEqual([]);

@@ -159,13 +159,15 @@ test.each(["examines", "moves"])("the end of the epoch stops a batch that %s its
   await expect.poll(() => engine.reduction.pending(), soon).toMatchObject({ files: 0, isSearching: false });
   const packer = new NativePacker(io.pool, "0".repeat(32));
   const worker = new Recompressor({ ...portsOf(cold.bed), packer, clock: new ManualClock(), logger: silentLogger });
-  const readChunk = engine.reads.readChunk.bind(engine.reads);
+  const [readChunk, readChunks] = [engine.reads.readChunk.bind(engine.reads), engine.reads.readChunks.bind(engine.reads)];
   let lateReadCount = 0;
-  vi.spyOn(engine.reads, "readChunk").mockImplementation((...what) => {
+  const noted = <Read>(read: Read): Read => {
     if (engine.shards.team.isOver) lateReadCount++;
     if (stage === "examines" || worker.waitingBytes > 0) engine.shards.team.end();
-    return readChunk(...what);
-  });
+    return read;
+  };
+  vi.spyOn(engine.reads, "readChunk").mockImplementation((...what) => noted(readChunk)(...what));
+  vi.spyOn(engine.reads, "readChunks").mockImplementation((...what) => noted(readChunks)(...what));
   const write = vi.spyOn(cold.bed.work.writer, "write");
   await expect(async () => {
     for (let count = 0; count < 100; count++) await worker.step();

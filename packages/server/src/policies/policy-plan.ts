@@ -167,7 +167,7 @@ export class PolicyPlan {
     if (!given.redundancy && !given.placement) return;
     const records = await this.#recordsOf("storage");
     const line = (await lineOf(this.#engine, directory)).map(({ root }) => storageOf(records.get(root)?.settings ?? {}));
-    const why = this.#engine.storage.shortage(Object.assign({}, ...line.reverse()));
+    const why = this.#engine.storage.shortage(line.reduce((inner, outer) => Object.assign(outer, inner), {}));
     const next = "choose a narrower code or another class, or add drives; see: cfs admin drive list";
     if (why !== null) throw new CfsError("INVALID", `${spelledPath(directory.path)}: ${why}`, { details: { next } });
   }

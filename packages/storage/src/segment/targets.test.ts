@@ -3,8 +3,10 @@ import { codeText } from "@cfs/core";
 import { expect, test } from "vitest";
 import { seededRandom } from "../device/seeded-random.ts";
 import { Planner } from "./planner.ts";
+import type { PlannedDrive } from "./planner.ts";
+import type { Target } from "./targets.ts";
 
-function cluster(nodeCount, classes, change = (_drive) => ({})) {
+function cluster(nodeCount: number, classes: string[], change = (_drive: PlannedDrive) => ({})) {
   const drives = Array.from({ length: nodeCount * classes.length }, (_, index) => {
     const [node, driveClass] = [1 + Math.floor(index / classes.length), classes[index % classes.length]];
     const drive = { index, node, driveClass, presence: "here", isLeaving: false, isExpected: true };
@@ -13,15 +15,25 @@ function cluster(nodeCount, classes, change = (_drive) => ({})) {
   return new Planner(drives, drives.length);
 }
 
-const shown = (target) => `${codeText(target)} ${target.driveClass ?? "all"}`;
-const stored = (planner, target, id) => ({ ...target, id, places: planner.choose(target, id).map((drive) => ({ drive, container: 1 })) });
+const shown = (target: Target) => `${codeText(target)} ${target.driveClass ?? "all"}`;
+const stored = (planner: Planner, target: Target, id: number) => ({
+  ...target,
+  id,
+  places: planner.choose(target, id).map((drive) => ({ drive, container: 1 })),
+});
 const full = { isFull: true, isAvoided: true };
 const wide = { k: 8, m: 2 };
 
 test.each(Object.entries({ 3: "2+1", 7: "4+2", 8: "5+2", 11: "8+2", 12: "8+2", 13: "9+3", 20: "16+3", 100: "16+3" }))(
   "auto on %s servers, or drives of one, is %s",
   (count, code) => {
-    for (const { targets } of [cluster(Number(count), ["hdd"]), cluster(1, Array(Number(count)).fill("hdd"))])
+    for (const { targets } of [
+      cluster(Number(count), ["hdd"]),
+      cluster(
+        1,
+        Array.from({ length: Number(count) }, () => "hdd"),
+      ),
+    ])
       expect(codeText(targets.ideal({ redundancy: "auto" }))).toBe(code);
   },
 );
@@ -49,7 +61,7 @@ test("new data is narrow, and has the parity of a code that was set by hand", ()
 });
 
 test("a full class spills in both directions, and the fastest one keeps room while it can", () => {
-  const where = (ssd, hdd, driveClass) =>
+  const where = (ssd: object, hdd: object, driveClass: string) =>
     shown(cluster(6, ["ssd", "hdd"], (drive) => (drive.driveClass === "ssd" ? ssd : hdd)).targets.fresh({ driveClass }));
   expect(where({}, { isTight: true }, "hdd")).toBe("4+2 hdd");
   expect(where({ isTight: true }, {}, "ssd")).toBe("4+2 hdd");
@@ -66,11 +78,11 @@ test("a drain never puts two fragments of a wide code on one server: it narrows 
 
 test("in random clusters a segment survives what its code says, lies still, and is rebuilt in its class", () => {
   const random = seededRandom(51);
-  const below = (count) => random.bytes(new Uint8Array(1))[0] % count;
+  const below = (count: number) => random.bytes(new Uint8Array(1))[0] % count;
   for (let id = 1; id <= 300; id++) {
     const [nodeCount, rackCount] = [2 + below(24), 2 + below(30)];
     const hasSsd = Array.from({ length: nodeCount + 1 }, () => below(4) > 0);
-    const shape = ({ node }) => ({ domain: `rack=${node % rackCount}`, ...(!hasSsd[node] && { driveClass: "hdd" }) });
+    const shape = ({ node }: PlannedDrive) => ({ domain: `rack=${node % rackCount}`, ...(!hasSsd[node] && { driveClass: "hdd" }) });
     const classes = ["ssd", "ssd", "ssd", "hdd", "hdd", "hdd"];
     const planner = cluster(nodeCount, classes, shape);
     const redundancy = id % 2 === 0 ? "auto" : { k: 1 + below(10), m: 1 + below(4) };
