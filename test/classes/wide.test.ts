@@ -44,6 +44,10 @@ test.skipIf(isSkipped)(
       await coordinator.end("SIGKILL");
       await cluster.restart(coordinator);
       await untilAllHave(bed, "8+2");
+      await mkdir(join(bed.mnt, "safe"));
+      await bed.must("policy", "set", "/safe", "redundancy=8+3", "redundancy.after=1h");
+      await bed.write("safe/new", randomBytes(8 << 20));
+      expect(await codesOf(bed, "safe/new")).toBe("4+3");
       await bed.fsck();
 
       for (const node of cluster.nodes.slice(-2)) await node.end("SIGKILL");

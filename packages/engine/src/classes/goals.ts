@@ -8,6 +8,7 @@ import { CfsError, rootInode } from "@cfs/core";
 import type { Clock, InodeNumber, StorageSetting } from "@cfs/core";
 import { rulesWithClasses } from "@cfs/namespace";
 import type { Inode, KvState, Segment } from "@cfs/namespace";
+import { crc32c } from "@cfs/native";
 import { isSameCode } from "@cfs/storage";
 import type { SegmentStore, Target, Wish } from "@cfs/storage";
 import type { Reference } from "../reclaim/moves.ts";
@@ -51,11 +52,12 @@ const savingMin = 0.02;
 const cutsMax = 32;
 
 const costOf = ({ k, m }: Target): number => (k + m) / k;
+const treeOf = (inode: Inode | null): InodeNumber | 0 | null => inode && (inode.tree ?? 0);
 
 export class Goals {
   readonly #parts: GoalsParts;
   /** From the table of trees: the different settings in force. */
-  #table = { number: 0, isCounted: true, settings: [] as readonly StorageSetting[] };
+  #table = { number: 0, stamp: 0, isCounted: true, settings: [] as readonly StorageSetting[] };
   readonly ages: SegmentAges = new SegmentAges();
 
   constructor(parts: GoalsParts) {
@@ -70,9 +72,10 @@ export class Goals {
       const trees = [...(await tableOf(state)).values()].filter(({ storage }) => storage !== undefined);
       const settings = trees.map(({ root }) => this.settingOf(state, root));
       const distinct = new Map(settings.map((one) => [JSON.stringify(one), one]));
-      this.#table = { number, isCounted: trees.every(({ isCounted }) => isCounted), settings: [...distinct.values()] };
+      const stamp = crc32c(Buffer.from(JSON.stringify([trees.map(({ root, isCounted }) => [root, isCounted]), settings])));
+      this.#table = { number, stamp, isCounted: trees.every(({ isCounted }) => isCounted), settings: [...distinct.values()] };
     }
-    return this.#table.number;
+    return this.#table.stamp;
   }
 
   /** All data belongs in the usual layout, on any drive. */
@@ -100,11 +103,20 @@ export class Goals {
   fresh(files: readonly { readonly ino: InodeNumber }[], parityMin = 0): Target {
     const { shards, store } = this.#parts;
     const { state } = shards.ofInode(files[0]?.ino ?? rootInode);
-    const trees = state.trees.number === 0 ? [undefined] : new Set(files.map(({ ino }) => state.inode(ino)?.tree));
+    const { targets } = store.planner;
+    const trees = new Set(state.trees.number === 0 ? [0 as const] : files.map(({ ino }) => treeOf(state.inode(ino))));
     // Servers of older releases cannot read the record of a segment with an own code.
     const parity = (shards.map?.rulesVersion ?? 1) < rulesWithClasses ? 0 : parityMin;
-    const all = Array.from(trees, (tree) => store.planner.targets.fresh(this.wishOf(this.settingOf(state, tree), false), parity));
-    return all.reduce((best, one) => (this.#compare(one, best) > 0 ? one : best));
+    const safestOf = (settings: readonly StorageSetting[]): Target =>
+      settings
+        .map((one) => targets.fresh(this.wishOf(one, false), parity))
+        .reduce((best, one) => (this.#compare(one, best) > 0 ? one : best));
+    const settings = Array.from(trees, (tree) => this.settingOf(state, tree ?? 0));
+    if (!trees.has(null)) return safestOf(settings);
+    // A large write can overtake the create of its file, which may lie below any setting.
+    const safest = safestOf([...settings, ...this.#table.settings]);
+    const cheaper = targets.fresh({ driveClass: safest.driveClass }, safest.m);
+    return cheaper.hasOwnCode ? cheaper : safest;
   }
 
   /** Whether the drives can give a copy of the segment's data as much parity as it has. */

@@ -101,6 +101,13 @@ test("new data has the parity of its setting before it has rested", async () => 
   expect(await t.after(10)).toBe("8+3 hdd,copies:4 hdd");
 });
 
+test("a write that overtakes the create of its file gets the most parity of all settings", async () => {
+  await using t = await start(11);
+  await t.directory("a", { redundancy: { k: 1, m: 3 } });
+  const known = await t.bed.create();
+  expect([known, known + 65_536].map((ino) => codeText(t.engine.goals.fresh([{ ino }])))).toEqual(["4+2", "4+3"]);
+});
+
 test.each(["clone", "link"])("a %s in a directory with less parity takes none away", async (how) => {
   await using t = await start(11);
   const [ino, scratch] = [await t.put(await t.directory("a", safer)), await t.directory("b", twoCopies)];

@@ -169,7 +169,7 @@ export class Mover {
 
   async #move(segment: Segment, survey: Survey, copy: SegmentCopy): Promise<Goal["verdict"] | "later"> {
     const { compactor, goals, store, logger } = this.#parts;
-    if (store.planner.tolerance(segment).drives < 0) return "blocked";
+    if (store.planner.tolerance(segment).drives < 0 || !compactor.hasSpaceFor(segment, null)) return "blocked";
     const references = await compactor.referencesOf(segment);
     if (references === "later") return "later";
     if (references.length === 0) return segment.liveBytes > 0 ? "blocked" : "stays";

@@ -4,12 +4,13 @@ import type { InodeNumber, StorageSetting } from "@cfs/core";
 import { live, rulesWithClasses } from "@cfs/namespace";
 import type { SegmentStore, Target } from "@cfs/storage";
 import type { Shards } from "../shards/shards.ts";
+import type { CallsOf } from "../shards/team.ts";
 import type { Views } from "../snapshots/views.ts";
 import type { Trees } from "../trees/trees.ts";
 import type { Goals } from "./goals.ts";
 
 export interface StorageSettingsParts {
-  readonly shards: Pick<Shards, "first">;
+  readonly shards: Pick<Shards, "first" | "team">;
   readonly store: Pick<SegmentStore, "planner">;
   readonly goals: Goals;
   readonly trees: Trees;
@@ -23,11 +24,17 @@ export interface StoredDirectory {
   readonly own: StorageSetting;
 }
 
+interface StorageCalls {
+  storageRefresh(): Promise<number>;
+}
+
 export class StorageSettings {
   readonly #parts: StorageSettingsParts;
+  readonly #callsOf: CallsOf<StorageCalls>;
 
   constructor(parts: StorageSettingsParts) {
     this.#parts = parts;
+    this.#callsOf = parts.shards.team.offer<StorageCalls>({ storageRefresh: () => parts.goals.refresh() });
   }
 
   /** Older servers cannot read such a line, nor the segments that follow from it. */
@@ -42,6 +49,7 @@ export class StorageSettings {
   async set(root: InodeNumber, path: string, setting: StorageSetting): Promise<void> {
     this.mustBeSupported();
     await this.#parts.trees.setStorage(root, path, setting);
+    await this.#callsOf.everywhere((calls) => calls.storageRefresh());
   }
 
   /** Also directories that have been deleted. */

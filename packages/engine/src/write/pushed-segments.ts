@@ -11,7 +11,7 @@ import { pushWaitMs, RemoteDrive } from "@cfs/drives";
 import type { FragmentInbox, Receipt, StoreOrder } from "@cfs/drives";
 import type { AllottedSegment, MountSegments, PushedSegment } from "@cfs/session/server";
 import { checkedTable, checkParity, decodeOrigin, fragmentBlockBytes, whenStragglersAreLate } from "@cfs/storage";
-import type { ExpectedSegment, FragmentDigest, FragmentDrive } from "@cfs/storage";
+import type { ExpectedSegment, FragmentDigest, FragmentDrive, Target } from "@cfs/storage";
 import { describeSegment } from "./segment-writer.ts";
 import type { SegmentWriterParts } from "./segment-writer.ts";
 
@@ -25,8 +25,8 @@ export interface PushedSegmentsParts extends Pick<SegmentWriterParts, "store" | 
 }
 
 const secretBytes = 16;
-/** A mount sends at most so many bytes for each byte of a file. That allows 3+2, and not 2+2. */
-const growthMax = 1.7;
+/** A mount sends at most so many bytes for each byte of a file. That allows 4+3, and not 2+2. */
+const growthMax = 1.75;
 
 export class PushedSegments implements MountSegments {
   readonly #parts: PushedSegmentsParts;
@@ -37,9 +37,9 @@ export class PushedSegments implements MountSegments {
 
   allot(ino: InodeNumber, rawBytes: number): AllottedSegment {
     const { store, goals, nextSegment, addressOf, random } = this.#parts;
-    const { layout } = store;
     const target = goals.fresh([{ ino }]);
-    if (layout === null || target.hasOwnCode || layout.k + layout.m > growthMax * layout.k) throw unfit();
+    const layout = { k: target.k, m: target.m };
+    if (layout.k + layout.m > growthMax * layout.k) throw unfit();
     const segment = nextSegment(ino);
     const drives = (store.planner.choose(target, segment) ?? []).flatMap((index) => store.drive(index) ?? []);
     const addresses = drives.flatMap(({ node }) => addressOf(node) ?? []);
@@ -49,10 +49,10 @@ export class PushedSegments implements MountSegments {
     const expected = { segment, ...layout, rawBytes, seed: secrets.subarray(secretBytes) };
     const places = drives.map(({ index }) => ({ drive: index, container: 1 }));
     if (addresses.length < layout.k + layout.m || store.planner.tolerance({ id: segment, ...layout, places }).nodes < 1) throw unfit();
-    return { token, segment, ...layout, addresses, store: () => this.#store(token, expected, drives) };
+    return { token, segment, ...layout, addresses, store: () => this.#store(token, expected, drives, target) };
   }
 
-  async #store(token: string, expected: ExpectedSegment, drives: readonly FragmentDrive[]): Promise<PushedSegment> {
+  async #store(token: string, expected: ExpectedSegment, drives: readonly FragmentDrive[], { hasOwnCode }: Target): Promise<PushedSegment> {
     const { store, unnamed } = this.#parts;
     const id = expected.segment as SegmentId;
     // A drain that has begun since the allotment knows nothing of this segment.
@@ -79,7 +79,7 @@ export class PushedSegments implements MountSegments {
       const segment = { id, k: expected.k, m: expected.m, fragmentBytes, segmentBytes, places: receipts.map(({ place }) => place) };
       store.counts.fragmentsWritten += drives.length;
       store.counts.bytesWritten += drives.length * (fragmentBytes + fragmentBlockBytes);
-      return { ...describeSegment(segment, chunks, pieces.length), origins, free };
+      return { ...describeSegment({ ...segment, ...(hasOwnCode && { hasOwnCode }) }, chunks, pieces.length), origins, free };
     } catch (reason) {
       free();
       throw reason;

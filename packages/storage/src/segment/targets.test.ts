@@ -69,6 +69,10 @@ test("a full class spills in both directions, and the fastest one keeps room whi
   expect(where({ isTight: true }, full, "ssd")).toBe("4+2 all");
 });
 
+test("on a full file system, a compaction keeps the code", () => {
+  expect(codeText(cluster(20, ["hdd"], () => full).targets.resting({ redundancy: "auto" }, 3))).toBe("16+3");
+});
+
 test("a drain never puts two fragments of a wide code on one server: it narrows the code", () => {
   const segment = stored(cluster(10, ["hdd", "hdd"]), { ...wide, hasOwnCode: true }, 1);
   const planner = cluster(10, ["hdd", "hdd"], ({ node }) => ({ isLeaving: node === 3 }));

@@ -113,7 +113,9 @@ export class Targets {
         const code = codes.find((one) => one.m >= parityMin && this.#holds(roomy, one, preferred));
         if (code !== undefined) return { ...code, driveClass };
       }
-      const left = writable.filter(({ isFull }) => isFull !== true);
+      const withRoom = writable.filter(({ isFull }) => isFull !== true);
+      // On a full file system, compaction needs the reserve to make room.
+      const left = withRoom.length < usual.k + usual.m ? writable : withRoom;
       const code = this.#ownCode(wish, left);
       return this.#narrowed((code ?? this.#usual).m < parityMin ? { k: (code ?? usual).k, m: parityMin } : code, left, usual);
     });
