@@ -11,7 +11,7 @@ import type { SegmentId } from "@cfs/core";
 import { payloadPool, RemoteNode } from "@cfs/drives";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import { crc32c } from "@cfs/native";
-import { LocalDrive, nativeCodec, SegmentStore } from "@cfs/storage";
+import { isWide, LocalDrive, nativeCodec, SegmentStore } from "@cfs/storage";
 import type { FragmentDrive } from "@cfs/storage";
 import type { DriveTableParts } from "../drive-table.ts";
 
@@ -53,7 +53,8 @@ export class Rebuilder {
         new CfsError("INVALID", `a segment of ${places.length} fragments, ${k} of them data, has no fragment ${fragment} to rebuild`),
       );
     this.#idle.start();
-    return (this.#lanes[this.#begunCount++ % inParallel] as Serial).run(() => {
+    const lane = this.#begunCount++ % inParallel;
+    return (this.#lanes[isWide({ ...request, m: places.length - k }) ? 0 : lane] as Serial).run(() => {
       signal?.throwIfAborted();
       return this.#rebuild(request);
     });

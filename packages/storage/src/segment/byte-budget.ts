@@ -4,6 +4,11 @@
  */
 import { Fifo } from "@cfs/core";
 
+/** What a buffer of this length takes of a pool. */
+export function pooledBytes(lengthBytes: number): number {
+  return 2 ** (32 - Math.clz32(lengthBytes - 1));
+}
+
 export class ByteBudget {
   readonly #bytesMax: number;
   readonly #waiting: Fifo<{ readonly costBytes: number; readonly begin: () => void }> = new Fifo();

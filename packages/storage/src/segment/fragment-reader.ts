@@ -7,10 +7,10 @@
  * from such. Every buffer goes back to the source, also that of a read which ends after its hedge.
  */
 import { assert, CfsError } from "@cfs/core";
-import { ByteBudget } from "./byte-budget.ts";
+import { ByteBudget, pooledBytes } from "./byte-budget.ts";
 import type { FragmentCodec } from "./fragment-codec.ts";
 import { FragmentHeaders } from "./fragment-headers.ts";
-import { blockBytes } from "./fragment-source.ts";
+import { blockBytes, isWide } from "./fragment-source.ts";
 import type { FragmentSource, ReadSegment } from "./fragment-source.ts";
 import type { ReadPace } from "./read-pace.ts";
 import { joinRanges } from "./stored-range.ts";
@@ -36,10 +36,16 @@ export interface FragmentReaderParts<Segment> {
 
 /** A rebuild holds buffers while it waits for more. Too many at once would block the pool. */
 const rebuildBytesMax = 12 << 20;
+/** A wide segment is rebuilt in slices. One slice of all other fragments takes at most so much. */
+const slicesBytesMax = 5 << 20;
+/** Above this, a late source of a wide segment causes no further reads. */
+const strayBytesMax = 4 << 20;
 
 export class FragmentReader<Segment extends ReadSegment> {
   readonly #parts: FragmentReaderParts<Segment>;
   readonly #rebuilds = new ByteBudget(rebuildBytesMax);
+  /** Held by reads that their rebuild has left behind. */
+  #strayBytes = 0;
   readonly headers: FragmentHeaders<Segment>;
   /** Reads that were rebuilt because their drive was slow. */
   hedgedCount = 0;
@@ -168,28 +174,44 @@ export class FragmentReader<Segment extends ReadSegment> {
     const { source, codec } = this.#parts;
     const { id, k, m } = blocks.segment;
     const lengthBytes = blocks.blockCount * blockBytes;
-    return this.#rebuilds.run((k + 1) * lengthBytes, async () => {
-      const present = await this.#gather(blocks);
-      const buffers = present.filter((buffer) => buffer !== null);
-      try {
-        if (buffers.length < k)
-          throw new CfsError("IO", `segment ${id}: only ${buffers.length} of the ${k} fragments that are needed can be read`, { cause });
-        const target = await source.take(lengthBytes);
-        codec.rebuild(k, m, present, blocks.index, target);
-        return target;
-      } finally {
-        for (const buffer of buffers) source.give(buffer);
+    const isSliced = isWide(blocks.segment);
+    const sliceBytes = isSliced ? Math.min(lengthBytes, pooledBytes(slicesBytesMax / (k + m - 1) + 1) / 2) : lengthBytes;
+    const costBytes = isSliced ? (k + m - 1) * pooledBytes(sliceBytes) + pooledBytes(lengthBytes) : (k + 1) * lengthBytes;
+    return this.#rebuilds.run(costBytes, async () => {
+      const failed = new Set<number>();
+      let target: Uint8Array | undefined;
+      for (let at = 0; ; at += sliceBytes) {
+        const end = Math.min(at + sliceBytes, lengthBytes);
+        const slice = { ...blocks, firstBlock: blocks.firstBlock + at / blockBytes, blockCount: (end - at) / blockBytes };
+        const present = await this.#gather(slice, failed);
+        const buffers = present.filter((buffer) => buffer !== null);
+        try {
+          if (buffers.length < k)
+            throw new CfsError("IO", `segment ${id}: only ${buffers.length} of the ${k} fragments that are needed can be read`, { cause });
+          target ??= await source.take(lengthBytes);
+          codec.rebuild(k, m, present, blocks.index, target.subarray(at, end));
+          if (end === lengthBytes) return target;
+        } catch (reason) {
+          if (target !== undefined) source.give(target);
+          throw reason;
+        } finally {
+          for (const buffer of buffers) source.give(buffer);
+        }
       }
     });
   }
 
-  /** The first k other fragments that answer, by index; fewer if no more can be read. */
-  #gather(blocks: Blocks<Segment>): Promise<(Uint8Array | null)[]> {
+  /**
+   * The first k other fragments that answer, by index; fewer if no more can be read. It asks those
+   * in `failed` last, and adds to them.
+   */
+  #gather(blocks: Blocks<Segment>, failed: Set<number>): Promise<(Uint8Array | null)[]> {
     const { k, places } = blocks.segment;
     const pace = this.#parts.pace();
     const { promise, resolve } = Promise.withResolvers<(Uint8Array | null)[]>();
     const present = places.map((): Uint8Array | null => null);
-    const candidates = this.#others(blocks);
+    const candidates = this.#others(blocks).sort((one, other) => Number(failed.has(one.index)) - Number(failed.has(other.index)));
+    const readBytes = pooledBytes(blocks.blockCount * blockBytes);
     const open = new Map<Blocks<Segment>, Promise<unknown>>();
     let late: readonly Blocks<Segment>[] = [];
     let missing = k;
@@ -205,19 +227,24 @@ export class FragmentReader<Segment extends ReadSegment> {
       }
       if (missing > 0 && open.size > 0) return;
       cancel?.();
+      this.#strayBytes += open.size * readBytes;
       for (const [one, reading] of open) if (late.includes(one)) pace?.overtaken(driveOf(one), reading);
       resolve(present);
     };
     const ended = (one: Blocks<Segment>, buffer: Uint8Array | null): void => {
       open.delete(one);
-      if (missing === 0) return buffer === null ? undefined : this.#parts.source.give(buffer);
+      if (missing === 0) {
+        this.#strayBytes -= readBytes;
+        return buffer === null ? undefined : this.#parts.source.give(buffer);
+      }
       present[one.index] = buffer;
-      if (buffer !== null) missing--;
+      if (buffer === null) failed.add(one.index);
+      else missing--;
       begin(buffer === null ? 1 : 0);
     };
     const cancel = pace?.clock.after(pace.patienceMs, () => {
       late = [...open.keys()];
-      begin(candidates.length);
+      if (this.#strayBytes < strayBytesMax || !isWide(blocks.segment)) begin(candidates.length);
     });
     begin(k);
     return promise;

@@ -14,6 +14,11 @@ export interface ReadSegment {
   readonly places: readonly { readonly drive: number }[];
 }
 
+/** Wider or larger than new data: the pool has no room for k whole fragments of several such. */
+export function isWide({ k, m, fragmentBytes }: Pick<ReadSegment, "k" | "m" | "fragmentBytes">): boolean {
+  return k > 4 || (k + m) * fragmentBytes > 4 << 20;
+}
+
 export interface FragmentSource<Segment> {
   /** `give` also accepts a part of a buffer. Then a header can come together with its blocks. */
   readonly takesParts?: boolean;

@@ -12,9 +12,9 @@ import type { Clock, Logger } from "@cfs/core";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import type { BufferPool } from "../device/buffer-pool.ts";
 import { lacksSpace } from "../device/lack-of-space.ts";
-import { ByteBudget } from "./byte-budget.ts";
+import { ByteBudget, pooledBytes } from "./byte-budget.ts";
 import type { FragmentDrive } from "./fragment-drive.ts";
-import type { FragmentCodec } from "./fragment-codec.ts";
+import type { FragmentCodec, FragmentHeader } from "./fragment-codec.ts";
 import { FragmentReader } from "./fragment-reader.ts";
 import { blockBytes } from "./fragment-source.ts";
 import type { FragmentSource } from "./fragment-source.ts";
@@ -55,6 +55,8 @@ export class SegmentStore extends StoreDrives {
   readonly #reader: FragmentReader<Segment>;
   readonly #slowWrites: SlowWrites | null;
   readonly #copies = new ByteBudget(6 << 20);
+  readonly #repairs = new ByteBudget(8 << 20);
+  readonly #checks = new ByteBudget(12 << 20);
   readonly counts: SegmentStoreCounts = {
     fragmentsWritten: 0,
     bytesWritten: 0,
@@ -231,7 +233,11 @@ export class SegmentStore extends StoreDrives {
    * its place changes. Resolves with the new place once it is on stable storage; null when there is
    * no such drive.
    */
-  async repair(segment: Segment, index: number, to: number | null = this.planner.target(segment, index)): Promise<FragmentPlace | null> {
+  repair(segment: Segment, index: number, to: number | null = this.planner.target(segment, index)): Promise<FragmentPlace | null> {
+    return this.#repairs.run(2 * pooledBytes(segment.fragmentBytes + blockBytes), () => this.#repair(segment, index, to));
+  }
+
+  async #repair(segment: Segment, index: number, to: number | null): Promise<FragmentPlace | null> {
     const { drive: own, container } = segment.places[index] as FragmentPlace;
     const target = this.drive(to ?? -1);
     if (target === null) return null;
@@ -273,11 +279,18 @@ export class SegmentStore extends StoreDrives {
 
   /**
    * Reads a whole fragment, header and payload, from its own drive and verifies it; throws what is
-   * wrong.
+   * wrong. `use` borrows the verified payload.
    */
-  async checkFragment(segment: Segment, index: number): Promise<void> {
-    await this.checkHeader(segment, index);
-    this.#parts.pool.give(await this.#reader.readOwn({ segment, index, firstBlock: 0, blockCount: segment.fragmentBytes / blockBytes }));
+  async checkFragment(segment: Segment, index: number, use?: (payload: Uint8Array, header: FragmentHeader) => void): Promise<void> {
+    const header = await this.#reader.headers.load(segment, index);
+    await this.#checks.run(pooledBytes(segment.fragmentBytes), async () => {
+      const payload = await this.#reader.readOwn({ segment, index, firstBlock: 0, blockCount: segment.fragmentBytes / blockBytes });
+      try {
+        use?.(payload, header);
+      } finally {
+        this.#parts.pool.give(payload);
+      }
+    });
   }
 
   /** Bytes of the segment's chunk table: any of its headers says so. */
