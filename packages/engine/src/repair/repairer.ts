@@ -1,6 +1,6 @@
 /**
  * Repairs fragments: those that a read or a scrub found wrong, and all those of a drive that is
- * gone. The most exposed go first.
+ * gone. Segments with the least parity left go first.
  *
  * A repaired fragment is published by one `relocate` command that holds only when the segment still
  * names the old place; a segment that went away meanwhile is left alone and the new fragment freed.
@@ -11,7 +11,7 @@
  * that is free: two fragments on one drive are lost together. Where that is so already, the second
  * one moves.
  */
-import { CfsError, pause } from "@cfs/core";
+import { CfsError, pause, Serial } from "@cfs/core";
 import type { Clock, Logger, SegmentId } from "@cfs/core";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import type { SegmentStore } from "@cfs/storage";
@@ -19,8 +19,9 @@ import type { Rates } from "../rates/rates.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Worker } from "../workers/worker.ts";
 import type { RateLimit } from "./rate-limit.ts";
+import { keyOf, RepairQueue, wholeRank } from "./repair-queue.ts";
+import type { RepairTask as Task } from "./repair-queue.ts";
 
-const queueMax = 65_536;
 const attemptsMax = 3;
 /** For each node that takes fragments, and for all of them. */
 const inParallelPerNode = 4;
@@ -53,25 +54,16 @@ export interface RepairerParts {
   readonly logger: Logger;
 }
 
-interface Task {
-  readonly segment: SegmentId;
-  readonly fragment: number;
-  /** Its bytes are wrong. Otherwise only its place is, and that can change while it waits. */
-  isDamaged: boolean;
-  attempts: number;
-}
-
 export class Repairer {
   readonly #parts: RepairerParts;
-  /** Fragments of segments that miss more than one first, in order of arrival otherwise. */
-  readonly #urgent = new Map<string, Task>();
-  readonly #queue = new Map<string, Task>();
+  readonly #queue: RepairQueue;
+  readonly #scans = new Serial();
   readonly #problems = new Map<string, RepairProblem>();
   /** The fragment of each segment that a worker has. */
   readonly #underWay = new Map<SegmentId, { readonly fragment: number; readonly beganMs: number }>();
-  #idle: (() => void)[] = [];
+  /** They wait for the end of any repair. */
+  #waiting: (() => void)[] = [];
   #isClosed = false;
-  #isRescanNeeded = false;
   /** Cancels the timers that free old places. */
   readonly #frees = new Set<() => void>();
   /** Fragments also move to where a new segment would have them. */
@@ -79,7 +71,8 @@ export class Repairer {
   repaired = 0;
   repairedBytes = 0;
 
-  constructor(parts: RepairerParts) {
+  constructor(parts: RepairerParts, queueMax = 65_536) {
+    this.#queue = new RepairQueue(queueMax);
     this.#parts = parts;
     parts.store.onDamage = ({ segment, fragment, reason }) => {
       // A drive or a node that is gone is dealt with as a whole.
@@ -89,7 +82,7 @@ export class Repairer {
 
   get progress(): RepairProgress {
     return {
-      queued: this.#urgent.size + this.#queue.size + this.#underWay.size,
+      queued: this.#queue.count() + this.#underWay.size,
       repaired: this.repaired,
       repairedBytes: this.repairedBytes,
       problems: [...this.#problems.values()],
@@ -102,39 +95,60 @@ export class Repairer {
   }
 
   add(segment: SegmentId, fragment: number, isDamaged = true): void {
-    const key = keyOf(segment, fragment);
-    const known = this.#queue.get(key) ?? this.#urgent.get(key);
-    if (known !== undefined) known.isDamaged ||= isDamaged;
-    if (this.#isClosed || this.#parts.worker().isStopped || known !== undefined || this.#problems.has(key)) return;
-    if (this.#underWay.get(segment)?.fragment === fragment) return;
-    if (this.#queue.size + this.#urgent.size >= queueMax) {
-      this.#isRescanNeeded = true;
-      return;
-    }
-    const record = this.#parts.shards.segment(segment);
-    if (!record) return;
-    const missing = record.places.filter(({ drive }) => !this.#parts.store.isHere(drive)).length;
-    (missing > 1 ? this.#urgent : this.#queue).set(key, { segment, fragment, isDamaged, attempts: 0 });
+    const task = { segment, fragment, isDamaged, attempts: 0 };
+    if (this.#isClosed || this.#parts.worker().isStopped || this.#problems.has(keyOf(task))) return;
+    if (this.#underWay.get(segment)?.fragment === fragment || !this.#parts.shards.segment(segment)) return;
+    this.#queue.add(task, this.#rankOf(task));
     this.#work();
   }
+
+  readonly #rankOf = ({ segment, fragment, isDamaged }: Task): number => {
+    const { shards, store } = this.#parts;
+    const { m = 0, places = [] } = shards.segment(segment) ?? {};
+    const lost = places.filter(({ drive, container }, at) => container === 0 || !store.isHere(drive) || (isDamaged && at === fragment));
+    return lost.length === 0 ? wholeRank : Math.max(0, m - lost.length);
+  };
 
   /**
    * Queues every fragment that lies on a drive that is lost, that leaves, or that holds another
    * fragment of the segment, and those of which a node has too many, segment by segment; resolves
    * when all are queued. What lies on a node that is only away stays there.
    */
-  async addMissing(): Promise<number> {
-    const { shards } = this.#parts;
-    this.#problems.clear();
-    let found = 0;
-    do {
-      this.#isRescanNeeded = false;
-      for await (const segment of shards.segments()) {
-        if (this.#isClosed) break;
-        found += this.#addMisplaced(segment);
-        if (this.#queue.size + this.#urgent.size > queueMax / 2) await this.drain();
+  addMissing(): Promise<number> {
+    return this.#scans.run(async () => {
+      const { store } = this.#parts;
+      this.#problems.clear();
+      let { planner } = store;
+      const found = await this.#scan(-1);
+      while (!this.#isClosed && Number.isFinite(this.#queue.droppedRank)) {
+        // A further loss may have put other segments in front.
+        const rank = planner === store.planner ? this.#queue.droppedRank : -1;
+        ({ planner } = store);
+        await this.#scan(rank);
       }
-    } while (this.#isRescanNeeded && !this.#isClosed);
+      return found;
+    });
+  }
+
+  /**
+   * Walks all segments, and waits for room so that no task up to `rank` is dropped. With -1 it
+   * never waits, and so finds the most urgent ones wherever they are.
+   */
+  async #scan(rank: number): Promise<number> {
+    const { shards, store } = this.#parts;
+    const [{ planner }, queue] = [store, this.#queue];
+    let found = 0;
+    queue.droppedRank = Number.POSITIVE_INFINITY;
+    for await (const segment of shards.segments()) {
+      while (queue.isCrowded(rank) && this.#underWay.size > 0) {
+        await this.#nextEnd();
+        if (store.planner === planner) continue;
+        queue.droppedRank = Math.min(queue.droppedRank, rank);
+        return found;
+      }
+      if (this.#isClosed) break;
+      found += this.#addMisplaced(segment);
+    }
     return found;
   }
 
@@ -178,35 +192,24 @@ export class Repairer {
   #work(): void {
     const inParallel = Math.min(inParallelMax, inParallelPerNode * this.#parts.store.nodeCount);
     while (this.#underWay.size < inParallel && !this.#isClosed) {
-      const next = this.#nextOf(this.#urgent) ?? this.#nextOf(this.#queue);
-      if (!next) return;
-      const [key, task] = next;
-      this.#urgent.delete(key);
-      this.#queue.delete(key);
+      const task = this.#queue.take(({ segment }) => !this.#underWay.has(segment), this.#rankOf);
+      if (task === null) return;
       this.#underWay.set(task.segment, { fragment: task.fragment, beganMs: this.#parts.clock.monotonicMs() });
       this.#parts
         .worker()
-        .run(() => this.#run(key, task))
+        .run(() => this.#run(task))
         .finally(() => this.#ended(task))
         .catch((reason: unknown) => this.#parts.logger.error("repairing failed", { reason: CfsError.from(reason).message }));
     }
   }
 
-  /**
-   * The first task whose segment no worker has: at most `inParallelMax` segments are passed over.
-   */
-  #nextOf(tasks: ReadonlyMap<string, Task>): readonly [string, Task] | null {
-    for (const entry of tasks) if (!this.#underWay.has(entry[1].segment)) return entry;
-    return null;
-  }
-
   #ended({ segment }: Task): void {
     this.#underWay.delete(segment);
     this.#work();
-    if (this.#underWay.size === 0) for (const resolve of this.#idle.splice(0)) resolve();
+    for (const resolve of this.#waiting.splice(0)) resolve();
   }
 
-  async #run(key: string, task: Task): Promise<void> {
+  async #run(task: Task): Promise<void> {
     try {
       await this.#repair(task);
     } catch (reason) {
@@ -214,11 +217,15 @@ export class Repairer {
       task.attempts++;
       if (task.attempts < attemptsMax) {
         await pause(this.#parts.clock, 200 * task.attempts);
-        this.#queue.set(key, task);
+        this.#queue.add(task, this.#rankOf(task));
         return;
       }
       this.#parts.worker().noteFailure(error);
-      this.#problems.set(key, { segment: task.segment, fragment: task.fragment, reason: error.message.slice(error.code.length + 2) });
+      this.#problems.set(keyOf(task), {
+        segment: task.segment,
+        fragment: task.fragment,
+        reason: error.message.slice(error.code.length + 2),
+      });
       this.#parts.logger.error("a fragment could not be repaired", {
         segment: task.segment,
         fragment: task.fragment,
@@ -276,24 +283,19 @@ export class Repairer {
     this.#frees.add(cancel);
   }
 
-  #whenIdle(): Promise<void> {
-    return new Promise((resolve) => this.#idle.push(resolve));
+  #nextEnd(): Promise<void> {
+    return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
   /** Resolves when nothing is queued or under way. */
   async drain(): Promise<void> {
-    while (this.#underWay.size > 0 && !this.#isClosed) await this.#whenIdle();
+    while (this.#underWay.size > 0 && !this.#isClosed) await this.#nextEnd();
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const cancel of this.#frees) cancel();
-    this.#urgent.clear();
     this.#queue.clear();
-    if (this.#underWay.size > 0) await this.#whenIdle();
+    while (this.#underWay.size > 0) await this.#nextEnd();
   }
-}
-
-function keyOf(segment: SegmentId, fragment: number): string {
-  return `${segment}/${fragment}`;
 }
