@@ -37,6 +37,7 @@ export type {
   FuseUnmountOptions,
 } from "./fuse.ts";
 export {
+  addWeighted,
   blake3,
   chunkCodec,
   crc32c,

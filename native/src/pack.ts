@@ -170,6 +170,7 @@ interface PackAddon {
   packOutputBytes(rawBytes: number, pieceCount: number, originBytes: number, dataCount: number, parityCount: number): number;
   encodeParity(parityCount: number, data: readonly Uint8Array[], parity: Uint8Array): void;
   rebuild(dataCount: number, parityCount: number, present: readonly (Uint8Array | null)[], want: Uint32Array, out: Uint8Array): void;
+  addWeighted(input: Uint8Array, weight: number, sum: Uint8Array): void;
   encodeFragmentHeader(header: NativeFragmentHeader, crcs: Uint32Array, page: Uint8Array): void;
   decodeFragmentHeader(page: Uint8Array): NativeFragmentHeader;
   sealFragment(header: NativeFragmentHeader, payload: Uint8Array, page: Uint8Array): void;
@@ -325,6 +326,15 @@ export function rebuild(request: RebuildRequest, out: Uint8Array): void {
     addon().rebuild(request.dataCount, request.parityCount, request.present, Uint32Array.from(request.want), out);
   } catch (reason) {
     throw nativeError(reason, `rebuilding fragments ${request.want.join(", ")} of ${request.dataCount}+${request.parityCount}`);
+  }
+}
+
+/** Adds `weight` (0 to 255) times `input` to `sum`, in the field of the code. */
+export function addWeighted(input: Uint8Array, weight: number, sum: Uint8Array): void {
+  try {
+    addon().addWeighted(input, weight, sum);
+  } catch (reason) {
+    throw nativeError(reason, "adding to a partial sum");
   }
 }
 

@@ -345,6 +345,20 @@ pub fn rebuild(data_count: u32, parity_count: u32, present: Array, want: &[u32],
     code.rebuild(&inputs, &want, &mut outputs).map_err(|error| refusal(error.into()))
 }
 
+/// Adds `weight` times `input` to `sum`, in the field of the code.
+#[napi(catch_unwind)]
+pub fn add_weighted(input: &[u8], weight: u8, sum: Target<'_, u8>) -> Result<()> {
+    const STEP_BYTES: usize = 1 << 20;
+    let sum = sum.beside([input.into()])?;
+    if sum.len() != input.len() {
+        return Err(invalid(format!("a sum of {} bytes for an input of {}", sum.len(), input.len())));
+    }
+    for (sum, input) in sum.chunks_mut(STEP_BYTES).zip(input.chunks(STEP_BYTES)) {
+        cfs_erasure::add_weighted(sum, weight, input);
+    }
+    Ok(())
+}
+
 /// Writes the header page for given block CRCs.
 #[napi(catch_unwind)]
 pub fn encode_fragment_header(header: NativeFragmentHeader, crcs: &[u32], page: Target<'_, u8>) -> Result<()> {

@@ -233,6 +233,7 @@ export class Node {
       log: log.log,
       own,
       relayed: () => relayed(),
+      addressOf: (other) => node.#addressOf(other),
       connectDrives: (other, signal) => node.#connect(other, signal, "Drives"),
     });
     stack.defer(() => upkeep.close());

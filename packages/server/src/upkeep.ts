@@ -2,8 +2,9 @@
  * The work on drives that every node does, whether it serves or not, and the service "Maintenance"
  * by which the coordinator asks for it.
  */
+import { maintenanceService } from "@cfs/api";
 import type { MaintenanceService } from "@cfs/api";
-import { DriveSet, OwnEncryption, OwnReport } from "@cfs/drives";
+import { DriveSet, NodeCalls, OwnEncryption, OwnReport } from "@cfs/drives";
 import type { EngineParts } from "@cfs/engine";
 import { Rebuilder } from "@cfs/engine";
 import type { FileGroupLog } from "@cfs/replication";
@@ -13,6 +14,7 @@ import type { NodeParts } from "./node.ts";
 export interface UpkeepParts extends NodeParts, Pick<EngineParts, "own" | "connectDrives"> {
   readonly log: FileGroupLog;
   readonly relayed: () => readonly RelayReport[];
+  readonly addressOf: (node: number) => string | null;
 }
 
 export interface Upkeep {
@@ -20,9 +22,12 @@ export interface Upkeep {
   readonly ownReport: OwnReport;
   readonly encryption: OwnEncryption;
   readonly rebuilder: Rebuilder;
-  readonly handlers: Pick<Handlers<MaintenanceService>, "report" | "openDrive" | "rebuild" | "rotateKey" | "convertContainer">;
+  readonly handlers: Pick<Handlers<MaintenanceService>, "report" | "openDrive" | "rebuild" | "sum" | "rotateKey" | "convertContainer">;
   close(): Promise<void>;
 }
+
+/** A helper gives up a source after 8 s, and the whole rebuild has 30 s. */
+const sumTimeoutMs = 12_000;
 
 export async function openUpkeep(parts: UpkeepParts): Promise<Upkeep> {
   const { clusterId, nodeId, node, list: open, unusable } = parts.drives;
@@ -48,7 +53,13 @@ export async function openUpkeep(parts: UpkeepParts): Promise<Upkeep> {
     encryption,
     isAuthorityLocked: () => parts.trust()?.cluster.isUnlocked === false,
   });
-  const rebuilder = new Rebuilder({ ...parts, clusterId, self: node });
+  const calls = new NodeCalls({ ...parts, security: () => parts.trust()?.security ?? null });
+  const rebuilder = new Rebuilder({
+    ...parts,
+    clusterId,
+    self: node,
+    sumAt: (helper, request) => calls.call(helper, maintenanceService.sum, request, sumTimeoutMs),
+  });
   return {
     driveSet,
     ownReport,
@@ -60,8 +71,10 @@ export async function openUpkeep(parts: UpkeepParts): Promise<Upkeep> {
       rotateKey: () => encryption.rotate(),
       convertContainer: (request) => encryption.convert(request),
       rebuild: (request, { signal }) => parts.guard.run("repairer", () => rebuilder.rebuild(request, signal)),
+      sum: (request, { signal }) => parts.guard.run("repairer", () => rebuilder.sum(request, signal)),
     },
     async close() {
+      await calls.close();
       await rebuilder.close();
       await driveSet.close();
     },

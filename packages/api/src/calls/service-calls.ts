@@ -34,6 +34,7 @@ const maintenanceCalls: Calls<MaintenanceService> = {
   rotateKey: { role: "node" },
   convertContainer: { role: "node" },
   rebuild: { role: "node" },
+  sum: { role: "node" },
   history: { role: "node" },
   traffic: { role: "node" },
   mountTraffic: { role: "node" },

@@ -100,7 +100,7 @@ export class EngineBed implements AsyncDisposable {
     const own = await OwnDrives.open({ io, log, drives, measure, clock, logger }, clusterId, () => undefined);
     const directReads = { tickets: new Tickets({ clock, secret: () => null }), addressOf: (node: number) => `node:${node}` };
     const { connectDrives = connectNowhere } = options;
-    const rebuilder = new Rebuilder({ io, own, connectDrives, clock, logger, clusterId, self: 1 });
+    const rebuilder = new Rebuilder({ io, own, connectDrives, clock, logger, clusterId, self: 1, sumAt: connectNowhere });
     const rebuildAt: EngineParts["rebuildAt"] = (_node, request) => rebuilder.rebuild(request);
     const shards = await openAllShards({ replicas, clock, random, logger });
     const engine = await Engine.open(

@@ -23,7 +23,7 @@ export interface NodeMetricsParts {
   readonly relay: Pick<Relay, "reports" | "relayedBytes">;
   readonly upkeep: {
     readonly driveSet: Pick<DriveSet, "silentMs">;
-    readonly rebuilder: { readonly rebuiltBytes: number };
+    readonly rebuilder: { readonly rebuiltBytes: number; readonly summedBytes: number };
     readonly encryption: Pick<OwnEncryption, "drives">;
   };
   readonly index: () => IndexState;
@@ -45,6 +45,11 @@ export class NodeMetrics {
       "cfs_rebuilt_here_bytes_total",
       "Bytes of fragments that this server has rebuilt or fetched for its own drives",
       () => parts.upkeep.rebuilder.rebuiltBytes,
+    );
+    set.counter(
+      "cfs_rebuild_sums_bytes_total",
+      "Bytes of partial sums that this server has computed for the rebuilds of others",
+      () => parts.upkeep.rebuilder.summedBytes,
     );
     set.counter("cfs_kerberos_refusals_total", "Tickets that were refused, by reason", () =>
       Object.entries(parts.kerberosRefusals()).map(([reason, count]) => [{ reason }, count]),

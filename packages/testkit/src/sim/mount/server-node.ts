@@ -175,7 +175,12 @@ export class ServerNode {
       connectDrives: (node, signal) => wires.connect(process, node, "Drives", signal),
       rebuildAt: (node, request) => this.#call(node, (other) => other.#rebuilder?.rebuild(request)),
     };
-    this.#rebuilder = new Rebuilder({ ...parts, clusterId, self });
+    this.#rebuilder = new Rebuilder({
+      ...parts,
+      clusterId,
+      self,
+      sumAt: (node, request) => this.#call(node, (other) => other.#rebuilder?.sum(request)),
+    });
     const serving = await this.#takePart(parts, links);
     const blocks = new BlockService({
       containers: own.containers,
