@@ -24,6 +24,7 @@ import { prefer, replaceLeaders, spreadLeaders } from "./replicas/leader-plan.ts
 import type { ShardChoice } from "./replicas/leader-plan.ts";
 import { ReplicaOverview } from "./replicas/replica-overview.ts";
 import { chooseVoters, metadataNodesMax } from "./replicas/replica-plan.ts";
+import { VoterCount } from "./replicas/voter-count.ts";
 import { Rest } from "./rest.ts";
 import { lostMajority } from "./serving-calls.ts";
 
@@ -81,6 +82,7 @@ export class Coordinator {
   readonly #parts: CoordinatorParts;
   readonly #rests = new Map<number, Rest>();
   readonly #darkWatch: DarkWatch;
+  readonly #voterCount: VoterCount;
   readonly #runs: Periodic;
   readonly #beats: Periodic;
   #round: Round | null = null;
@@ -99,6 +101,7 @@ export class Coordinator {
   constructor(parts: CoordinatorParts) {
     this.#parts = parts;
     this.#darkWatch = new DarkWatch(parts);
+    this.#voterCount = new VoterCount(parts);
     this.#runs = new Periodic(parts, { intervalMs: 0, failure: "coordinating the nodes failed" }, () => this.#run());
     this.#beats = new Periodic(parts, { intervalMs: beatMs, failure: "asking the nodes failed" }, () => this.#beat());
   }
@@ -106,6 +109,11 @@ export class Coordinator {
   /** Null between two epochs, and on other nodes. */
   get overview(): ReplicaOverview | null {
     return this.#round?.overview ?? null;
+  }
+
+  /** Of each shard, if the cluster has the nodes for them. */
+  get voterCountMax(): number {
+    return this.#voterCount.current();
   }
 
   /** All nodes of the epoch take mounts. */
@@ -329,8 +337,9 @@ export class Coordinator {
   #view(): Omit<Beat, "shares"> {
     const { replicas, isUp, isLost } = this.#parts;
     const { nodes = [] } = replicas.map ?? {};
-    const voters = chooseVoters({ nodes, voters: replicas.voters, leader: replicas.self, isUp, isLost });
-    return { up: this.#up, lost: nodes.map(({ number }) => number).filter(isLost), voters };
+    const { voterCountMax } = this;
+    const voters = chooseVoters({ nodes, voters: replicas.voters, leader: replicas.self, isUp, isLost, voterCountMax });
+    return { up: this.#up, lost: nodes.map(({ number }) => number).filter(isLost), voters, ...(voterCountMax > 5 && { voterCountMax }) };
   }
 
   #beat(): void | "done" {
@@ -443,6 +452,6 @@ export class Coordinator {
     this.#isClosed = true;
     this.#round?.ended.resolve("this node stops");
     this.#parts.replicas.endWaits();
-    await Promise.all([this.#beats.close(), this.#runs.close()]);
+    await Promise.all([this.#beats.close(), this.#runs.close(), this.#voterCount.close()]);
   }
 }

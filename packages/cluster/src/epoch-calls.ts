@@ -25,6 +25,8 @@ export interface Beat {
   readonly lost: readonly number[];
   /** The nodes that should vote in the first shard. */
   readonly voters: readonly number[];
+  /** Of each shard. Absent for five, which is all that older releases know. */
+  readonly voterCountMax?: number;
   /** By node, for `cfs admin node list`. */
   readonly shares: Readonly<Record<number, { readonly replicas: number; readonly leads: number }>>;
 }
@@ -86,6 +88,6 @@ export interface EpochCalls {
   beat(beat: Beat | null, releases: readonly Release[], delayMs?: number): Pulse;
 }
 
-export function basisOf(mapEpoch: number, { up, lost, voters }: Omit<Beat, "shares">): string {
-  return [mapEpoch, up, lost, voters].join("/");
+export function basisOf(mapEpoch: number, { up, lost, voters, voterCountMax }: Omit<Beat, "shares">): string {
+  return [mapEpoch, up, lost, voters, ...(voterCountMax === undefined ? [] : [voterCountMax])].join("/");
 }

@@ -86,10 +86,11 @@ export class ReplicaKeeper {
     const everybody = nodes.filter(({ state }) => state !== "removed").map(({ number }) => number);
     // When hundreds of nodes join at once, they must not all get a copy of each shard.
     const few = everybody.filter((node, at) => at < 8 || this.#isUp(node));
-    const view = { nodes, leader: self, isUp: this.#isUp, isLost: (node: number) => beat.lost.includes(node) };
+    const { voterCountMax } = beat;
+    const view = { nodes, voterCountMax, leader: self, isUp: this.#isUp, isLost: (node: number) => beat.lost.includes(node) };
     const wanted = metadataNodes(nodes, view.isLost);
     // A leader of an older release would move the voters back.
-    const planned = rulesVersion >= rulesWithDarkShards ? planGroups(nodes, shardCount) : [];
+    const planned = rulesVersion >= rulesWithDarkShards ? planGroups(nodes, shardCount, voterCountMax) : [];
     const changes: (readonly [GroupId, GroupGoal])[] = [];
     let isBehind = false;
     const shards = groups.map((group): ShardReport => {

@@ -23,6 +23,8 @@ export interface ClusterView {
   readonly wanted?: ReadonlySet<number>;
   /** The group of the shard. Default: all nodes are one. */
   readonly group?: VoterGroup | undefined;
+  /** Five or seven (voter-count.ts). Default: five. */
+  readonly voterCountMax?: number | undefined;
 }
 
 /** Each mount connects to so many nodes, and the loss of each one ends an epoch. */
@@ -42,9 +44,9 @@ export function metadataNodes(nodes: readonly NodeRecord[], isLost: (node: numbe
 }
 
 /** By shard. A node that is lost keeps its seat, so its return restores the old voters. */
-export function planGroups(nodes: readonly NodeRecord[], shardCount: number): readonly (VoterGroup | undefined)[] {
+export function planGroups(nodes: readonly NodeRecord[], shardCount: number, seatCount = 5): readonly (VoterGroup | undefined)[] {
   const seated = metadataNodes(nodes, () => false);
-  return groupsOfShards(voterGroups(nodes, seated, metadataNodesMax), shardCount);
+  return groupsOfShards(voterGroups(nodes, seated, metadataNodesMax, seatCount), shardCount, seatCount);
 }
 
 /** Whether each shard has voters of its own. */
@@ -53,12 +55,16 @@ export function areVotersSpread(nodes: readonly NodeRecord[]): boolean {
 }
 
 /** Returns the nodes that should vote. A voter stays as long as no other node can replace it. */
-export function chooseVoters({ nodes, voters, leader, isUp, isLost, wanted, group }: ClusterView, shard = 0): readonly number[] {
+export function chooseVoters(
+  { nodes, voters, leader, isUp, isLost, wanted, group, voterCountMax = 5 }: ClusterView,
+  shard = 0,
+): readonly number[] {
   const isFit = ({ number, state }: NodeRecord): boolean => state === "ok" && !isLost(number) && wanted?.has(number) !== false;
   const candidates = new Set(nodes.filter((node) => voters.includes(node.number) || (isFit(node) && isUp(node.number))));
   // Two voters are worse than one, because each needs the other.
   if (candidates.size < 3) return voters;
-  const count = [...candidates].filter(({ state }) => state === "ok").length >= 5 ? 5 : 3;
+  const okCount = [...candidates].filter(({ state }) => state === "ok").length;
+  const count = [voterCountMax, 5].find((one) => okCount >= one) ?? 3;
   const domains = failureDomains(nodes);
   const domainOf = ({ number }: NodeRecord): string | number => domains.get(number) ?? number;
   const chosen: NodeRecord[] = [];

@@ -1,5 +1,5 @@
 /**
- * Divides the metadata nodes into groups of about five, and gives each shard to one of them
+ * Divides the metadata nodes into groups of about five or seven, and gives each shard to one
  * (docs/adr/0060-dark-shards.md). Pure.
  *
  * Invariant: the groups follow from the table of nodes alone, so all leaders agree on them. That
@@ -14,8 +14,6 @@ export interface VoterGroup {
   readonly members: readonly number[];
 }
 
-const seatCount = 5;
-
 /** For rendezvous hashing. */
 export function rankOf(key: number, place: number): number {
   let value = Math.imul(key, 0x9e37_79b1) ^ Math.imul(place, 0x7feb_352d);
@@ -25,10 +23,15 @@ export function rankOf(key: number, place: number): number {
 }
 
 /** `wanted`: the metadata nodes, with those that are down. */
-export function voterGroups(nodes: readonly NodeRecord[], wanted: ReadonlySet<number>, nodesMax: number): readonly VoterGroup[] {
+export function voterGroups(
+  nodes: readonly NodeRecord[],
+  wanted: ReadonlySet<number>,
+  nodesMax: number,
+  seatCount: number,
+): readonly VoterGroup[] {
   const domains = failureDomains(nodes.map((node) => ({ ...node, state: "ok" })));
   const domainOf = (node: number): string | number => domains.get(node) ?? node;
-  // The domains take turns, so five neighbours in this row are as far apart as they can be.
+  // The domains take turns, so neighbours in this row are as far apart as they can be.
   const row = [...Map.groupBy(nodes, ({ number }) => domainOf(number)).values()]
     .flatMap((own) => own.map(({ number }, turn) => ({ number, turn })))
     .toSorted((one, other) => one.turn - other.turn)
@@ -52,7 +55,7 @@ export function voterGroups(nodes: readonly NodeRecord[], wanted: ReadonlySet<nu
  * Returns the group of each shard. Each seat gets about the same number of shards, because a leader
  * can give a shard only to a node of its group.
  */
-export function groupsOfShards(groups: readonly VoterGroup[], shardCount: number): readonly (VoterGroup | undefined)[] {
+export function groupsOfShards(groups: readonly VoterGroup[], shardCount: number, seatCount: number): readonly (VoterGroup | undefined)[] {
   const seatsOf = ({ members }: VoterGroup): number => Math.max(seatCount, members.length);
   const share = shardCount / groups.reduce((sum, group) => sum + seatsOf(group), 0);
   const rooms = groups.map((group) => ({ group, left: share * seatsOf(group) }));

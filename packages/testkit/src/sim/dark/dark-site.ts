@@ -1,6 +1,6 @@
 /**
- * 10 to 15 simulated servers, which form two or three groups, and four mounts. The second group can
- * lose its majority while the first shard keeps its own.
+ * Four mounts, and by default 10 to 12 simulated servers in two groups of five voters. The second
+ * group can lose its majority while the first shard keeps its own.
  */
 import { isDeepStrictEqual } from "node:util";
 import { assert, silentLogger } from "@cfs/core";
@@ -37,10 +37,15 @@ export class DarkSite {
   readonly #mounts: readonly MountNode[];
   #nameCount = 0;
 
-  constructor(sim: Simulation, rules: MountRules) {
+  constructor(sim: Simulation, rules: MountRules, serverCount?: number) {
     const { random } = (this.sim = sim);
     const placement = { shardCount: 8, isScattered: false };
-    const plan = { ...drawMountPlan(random), serverCount: random.between(10, 15), placement, sessionKeepMs: 86_400_000 };
+    const plan = {
+      ...drawMountPlan(random),
+      serverCount: serverCount ?? Math.min(12, random.between(10, 15)),
+      placement,
+      sessionKeepMs: 86_400_000,
+    };
     const wires = (this.wires = new SimWires(sim, random.fork("wires"), null));
     wires.delayMeanUs = random.pick([100, 1_000]);
     const logger = (who: number): Logger => {

@@ -321,11 +321,12 @@ class MountRun {
     }
   }
 
-  /** Three voters of a shard are away for so long that an epoch begins without it. */
+  /** Most voters of a shard are away for so long that an epoch begins without it. */
   #loseMajority(): void {
     const shards = this.#servers.shardVoters;
     if (shards.length === 0 || this.#servers.engine?.shards.team.isWhole !== true) return;
-    const side = this.#random.pick(shards).slice(-3);
+    const voters = this.#random.pick(shards);
+    const side = voters.slice(voters.length === 7 ? -4 : -3);
     this.#setApart((one, other) => side.includes(one) !== side.includes(other));
     this.#sim.queue.schedule(this.#random.between(8, 20) * 1e6, () => this.#phase === "trouble" && this.#setApart(() => false));
   }

@@ -66,8 +66,9 @@ export class ServerGroup {
     const fitCount = nodes.filter(({ state }) => state === "ok").length;
     const { owners } = engine.shards.team;
     const loadOf = (node: number | undefined): number => owners.filter((owner) => owner === node).length;
+    const countMax = this.#coordinator?.serving?.coordinator.voterCountMax ?? 5;
     for (const { shard, voters } of overview.shards) {
-      if (voters.length !== (fitCount < 5 ? 3 : 5) || voters.some((node) => nodes[node - 1]?.state !== "ok"))
+      if (voters.length !== (fitCount < 5 ? 3 : fitCount < 7 ? 5 : countMax) || voters.some((node) => nodes[node - 1]?.state !== "ok"))
         return `shard ${shard} has the voters ${voters.join()}`;
       if (shard > 0 && voters.some((node) => loadOf(node) + 1 < loadOf(owners[shard]))) return `the leaders are ${owners.join()}`;
     }
