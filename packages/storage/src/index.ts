@@ -12,6 +12,7 @@ export { seededRandom } from "./device/seeded-random.ts";
 
 export { Containers } from "./segment/containers.ts";
 export type { DrivePresence, FragmentDrive } from "./segment/fragment-drive.ts";
+export type { FragmentHeader } from "./segment/fragment-codec.ts";
 export { LocalDrive } from "./segment/local-drive.ts";
 export { NodeContainers } from "./segment/node-containers.ts";
 export { domainOf, isAsSafe, layoutOver, safety, safetyOf } from "./segment/placement.ts";
@@ -21,8 +22,8 @@ export type { Tolerance } from "./segment/planner.ts";
 export type { TableDrive } from "./segment/store-drives.ts";
 export type { PackedChunk, SegmentPacker } from "./segment/segment-packer.ts";
 export { SegmentStore } from "./segment/segment-store.ts";
-export { blockBytes as fragmentBlockBytes } from "./segment/fragment-source.ts";
-export { ByteBudget } from "./segment/byte-budget.ts";
+export { blockBytes as fragmentBlockBytes, isWide } from "./segment/fragment-source.ts";
+export { ByteBudget, pooledBytes } from "./segment/byte-budget.ts";
 export { cutViews } from "./segment/stored-range.ts";
 export { Estimator } from "./reduce/estimator.ts";
 export { familiesOf, loadsOf } from "./reduce/families.ts";
