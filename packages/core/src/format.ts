@@ -2,6 +2,8 @@
  * Numbers as people read them: sizes in binary units, rates, durations, counts. Machine output
  * (`--json`) never passes through here.
  */
+import type { Progress } from "./progress.ts";
+
 const binaryUnits = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"] as const;
 
 /** Three significant digits: 0 B, 4.00 KiB, 12.3 MiB, 512 GiB. */
@@ -53,6 +55,12 @@ export function formatDuration(seconds: number): string {
   const years = Math.floor((days + 1) / 365.25);
   const restDays = days - Math.ceil(years * 365.25);
   return restDays > 0 ? `${years} y ${restDays} d` : `${years} y`;
+}
+
+/** 1.00 GiB of 4.00 GiB at 50.0 MiB/s, about 1 min 01 s left. */
+export function paceText({ doneBytes, totalBytes, bytesPerSecond, remainingMs }: Omit<Progress, "remainingBytes">): string {
+  const pace = ` at ${formatBytes(bytesPerSecond)}/s, about ${formatDuration((remainingMs ?? 0) / 1000)} left`;
+  return `${formatBytes(doneBytes)} of ${formatBytes(totalBytes)}${bytesPerSecond === 0 ? "" : pace}`;
 }
 
 /** A moment for people. It is in UTC, as in the names of snapshots. */

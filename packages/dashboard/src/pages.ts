@@ -1,6 +1,7 @@
 /** The pages with their panels. A new panel is a file in panels/, and its name in this list. */
 import type { FunctionComponent } from "preact";
 import { AccessKeysPanel } from "./panels/access-keys.tsx";
+import { ClassesPanel } from "./panels/classes.tsx";
 import { EncryptionPanel } from "./panels/encryption.tsx";
 import { EventsPanel, RecentEventsPanel } from "./panels/events.tsx";
 import { CachesPanel, RetentionPanel } from "./panels/keep.tsx";
@@ -53,7 +54,12 @@ export const pages: readonly Page[] = [
     ],
   },
   { path: "servers", title: "Servers", icon: "servers", panels: [MovesPanel, ServersPanel, ScrubPanel, WorkersPanel, EncryptionPanel] },
-  { path: "space", title: "Space", icon: "space", panels: [TrendPanel, SpacePartsPanel, ReducePanel, QuotasPanel, TierPanel, CachesPanel] },
+  {
+    path: "space",
+    title: "Space",
+    icon: "space",
+    panels: [TrendPanel, SpacePartsPanel, ClassesPanel, ReducePanel, QuotasPanel, TierPanel, CachesPanel],
+  },
   { path: "usage", title: "Usage", icon: "usage", panels: [PathPanel, TreeMapPanel, UsersPanel, AgesPanel, SqlPanel] },
   {
     path: "mounts",

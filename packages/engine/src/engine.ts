@@ -31,6 +31,8 @@ import { formatOrCheck } from "./format.ts";
 import { Inspection } from "./inspection.ts";
 import { Keep } from "./keep/keep.ts";
 import type { OperationFigures } from "./operation-figures.ts";
+import { DataCost } from "./layout/data-cost.ts";
+import { StorageOutlook } from "./layout/storage-outlook.ts";
 import { Overview } from "./overview.ts";
 import { pathEntriesMax, PathSearch } from "./path-search.ts";
 import { Rates } from "./rates/rates.ts";
@@ -110,6 +112,8 @@ export class Engine {
   readonly sharing: Sharing;
   readonly figures: OperationFigures;
   readonly overview: Overview;
+  readonly cost: DataCost;
+  readonly outlook: StorageOutlook;
   readonly workers: Workers;
   readonly work: WorkView;
   /** Null without an S3 tier. */
@@ -198,6 +202,8 @@ export class Engine {
     const summary = (): Summary =>
       summaryOf({ shards, table, work, trashPurger, keep, inspection, sessions: sessions(), heldSpace, guard });
     this.overview = new Overview({ ...built, shards, healer: work.healer, repairer: work.repairer, summary, clock, logger });
+    this.cost = new DataCost(this);
+    this.outlook = new StorageOutlook(this, clock);
     const features = { team: shards.team, keep, feed, trash, trashPurger, schedules, snapshots, heldSpace, savings, quotas, trees };
     this.#own = addEngineWorkers(this.workers, features, work, scrubLookMs(options.scrubPeriodMs));
     this.sessions = this.#openSessions(options.sessionKeepMs);

@@ -9,6 +9,7 @@ import type { Clock, ErrorCode, Logger, Progress } from "@cfs/core";
 import type { Capacity } from "@cfs/drives";
 import type { FragmentPlace, Usage } from "@cfs/namespace";
 import type { Damage } from "@cfs/storage";
+import type { MoverFigures } from "./classes/mover.ts";
 import type { DriveTable } from "./drive-table.ts";
 import { Census } from "./repair/census.ts";
 import type { Healer } from "./repair/healer.ts";
@@ -164,6 +165,19 @@ export class Overview {
 
   get counts(): Counts {
     return sumOf(this.summaries.map(({ counts }) => counts));
+  }
+
+  get mover(): NonNullable<Summary["mover"]> {
+    const all = this.summaries.flatMap(({ mover }) => mover ?? []);
+    const sum = (name: keyof MoverFigures): number => all.reduce((bytes, one) => bytes + one[name], 0);
+    const working = all.flatMap(({ progress }) => progress ?? []);
+    return {
+      waitingBytes: sum("waitingBytes"),
+      dueBytes: sum("dueBytes"),
+      blockedBytes: sum("blockedBytes"),
+      movedBytes: sum("movedBytes"),
+      progress: working.length === 0 ? null : jointProgress(working),
+    };
   }
 
   get census(): Census {

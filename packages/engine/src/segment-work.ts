@@ -92,7 +92,7 @@ export interface WorkView {
 
 /** Segment numbers that a crash may have used without logging them. */
 const segmentGap = 4_096;
-const rebuildBytesPerSecondDefault = 200 << 20;
+export const rebuildBytesPerSecondDefault: number = 200 << 20;
 /** Of that rate: what each serving node moves to other codes and classes. */
 const moveShare = 1 / 4;
 

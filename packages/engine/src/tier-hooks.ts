@@ -2,6 +2,7 @@
 import type { Capacity } from "@cfs/drives";
 import type { Segment } from "@cfs/namespace";
 import type { FileReader, Space } from "@cfs/session/server";
+import type { DataCost } from "./layout/data-cost.ts";
 
 export interface TierHooks extends FileReader {
   /** A set that is being uploaded still uses the segment. */
@@ -15,17 +16,30 @@ export interface TierHooks extends FileReader {
   whenAcknowledgeable(): Promise<void> | null;
 }
 
+interface SpaceOwner {
+  readonly tier: TierHooks | null;
+  readonly cost: DataCost;
+}
+
 /** The free space as mounts see it. */
 export class SessionSpace implements Space {
   readonly #capacity: Capacity;
-  readonly #engine: { readonly tier: TierHooks | null };
+  readonly #engine: SpaceOwner;
 
-  constructor(capacity: Capacity, engine: { readonly tier: TierHooks | null }) {
+  constructor(capacity: Capacity, engine: SpaceOwner) {
     this.#capacity = capacity;
     this.#engine = engine;
   }
 
   get availableBytes(): number {
+    return Math.floor(this.#usualBytes / this.#engine.cost.writeFactor);
+  }
+
+  get restingBytes(): number {
+    return Math.floor(this.#usualBytes * this.#engine.cost.restingFactor);
+  }
+
+  get #usualBytes(): number {
     return Math.max(this.#capacity.availableBytes, this.#engine.tier?.creditBytes() ?? 0);
   }
 
@@ -34,7 +48,7 @@ export class SessionSpace implements Space {
   }
 
   get report(): Space["report"] {
-    return this.#capacity.report;
+    return this.#engine.cost;
   }
 
   get isVague(): boolean {
@@ -46,7 +60,7 @@ export class SessionSpace implements Space {
   }
 
   spend(bytes: number): void {
-    this.#capacity.spend(bytes);
+    this.#capacity.spend(Math.ceil(bytes * this.#engine.cost.writeFactor));
   }
 
   whenAcknowledgeable(): Promise<void> | null {

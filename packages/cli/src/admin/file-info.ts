@@ -3,6 +3,7 @@ import type { FileInfoReply, Losses } from "@cfs/api";
 import { counted, formatBytes, formatCount, mountName } from "@cfs/core";
 import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
+import { toMoveLines } from "./storage-tables.ts";
 
 function lossesText({ drives, servers, domains }: Losses, domainLabel: string): string {
   const kinds = [[drives, "drive"], [servers, "server"], ...(domainLabel === "" ? [] : [[domains, domainLabel] as const])] as const;
@@ -41,6 +42,20 @@ function placeLines({ bytes, layouts, segmentCount, type }: FileInfoReply): stri
   return lines.length === 0 ? ["no data"] : lines;
 }
 
+function storageFacts({ storage, type, bytes }: FileInfoReply): (readonly [title: string, lines: readonly string[]])[] {
+  if (storage === null || (type !== "directory" && storage.codes.length + bytes.journalBytes === 0)) return [];
+  const named = (code: string, driveClass: string): string => (driveClass === "" ? code : `${code} on ${driveClass}`);
+  const codes = storage.codes.map(
+    ({ code, driveClass, storedBytes, rawBytes }) =>
+      `${named(code, driveClass)}: ${formatBytes(storedBytes)} stored, ${formatBytes(rawBytes)} raw`,
+  );
+  return [
+    ["codes", codes],
+    ["at rest", [named(storage.restingCode, storage.restingClass)]],
+    ["to move", toMoveLines(storage.toMove)],
+  ];
+}
+
 function factsOf(info: FileInfoReply, ui: Ui): (readonly [title: string, lines: readonly string[]])[] {
   const { bytes, replicas } = info;
   const size = info.type === "directory" ? counted(info.entries, "name") : `${formatBytes(info.sizeBytes)}, ${counted(info.links, "link")}`;
@@ -61,6 +76,7 @@ function factsOf(info: FileInfoReply, ui: Ui): (readonly [title: string, lines: 
     ["examined", isWhole(info) ? [] : [`only ${range}${rest}`]],
     ["lies", placeLines(info)],
     ["stored", bytes.compressedBytes > 0 ? [stored] : []],
+    ...storageFacts(info),
     ["shares", shared],
     [`shard ${info.shard}`, servers],
     ["unsent", info.unflushed.map((mount) => `the mount ${mountName(mount)} is silent, and may have changes`)],

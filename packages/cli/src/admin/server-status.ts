@@ -4,7 +4,7 @@
  */
 import { mayFailOf } from "@cfs/api";
 import type { Client, Drive, DriveState, Node, NodeRole, StatusReply } from "@cfs/api";
-import { counted, formatBytes, formatCount, formatDuration, releasesOf, serverReleasesText, shownText } from "@cfs/core";
+import { codeText, counted, formatBytes, formatCount, formatDuration, releasesOf, serverReleasesText, shownText } from "@cfs/core";
 import type { HealthLevel, NodeDetails } from "@cfs/server";
 import { clientName, clientState, printWaits } from "../mount/mount-waits.ts";
 import { right } from "../output/output.ts";
@@ -12,6 +12,7 @@ import type { Style, Ui } from "../output/output.ts";
 import { scrubText } from "../output/scrub-text.ts";
 import { lagText } from "../tier/tier-status.ts";
 import { printDarkPaths } from "./dark-paths.ts";
+import { codesText } from "./storage-tables.ts";
 
 /** What a server from before clusters reports under other names. */
 interface FirstDetails {
@@ -195,6 +196,13 @@ export function reductionRows({ reduction }: NodeDetails): [string, string][] {
   return [["reduction", `${formatBytes(logicalBytes)} of file data take ${formatBytes(storedBytes)} before parity, ${ratio} to 1`]];
 }
 
+/** Null without a healthy drive. */
+export function layoutText({ layout, codes }: NodeDetails): string | null {
+  if (layout === null) return null;
+  const isUsual = codes === undefined || (codes.newCode === codeText(layout) && codes.restingCode === codes.newCode);
+  return isUsual ? `new data is stored ${layout.k}+${layout.m}` : codesText(codes);
+}
+
 export function scrubRows({ scrub }: NodeDetails): [string, string][] {
   return scrub === undefined ? [] : [["scrub", scrubText(scrub)]];
 }
@@ -207,13 +215,13 @@ function snapshotRows({ snapshots }: NodeDetails): string[][] {
 }
 
 function rows(status: StatusReply, details: NodeDetails): string[][] {
-  const { journal, packing, segments, repair, reencode, reads, layout, memory, io } = details;
+  const { journal, packing, segments, repair, reencode, reads, memory, io } = details;
   return [
     ["cluster", `${status.clusterId}, ${counted(details.shards, "shard")}`],
     ["node", `${status.nodeId}, cfs ${status.version}, ${uptimeText(status)}`],
     ["files", `${formatCount(details.inodes)} inodes; free space for ${formatBytes(status.availableBytes)} of user data`],
     ...snapshotRows(details),
-    ["redundancy", layout === null ? "none: no healthy drive" : `new data is stored ${layout.k}+${layout.m}`],
+    ["redundancy", layoutText(details) ?? "none: no healthy drive"],
     ...trashRows(details),
     ...reductionRows(details),
     ...scrubRows(details),

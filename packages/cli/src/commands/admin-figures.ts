@@ -3,6 +3,7 @@ import type { FiguresReply, SpaceReply } from "@cfs/api";
 import { formatBytes, formatCount, formatLatency, shownMoment } from "@cfs/core";
 import type { Command } from "commander";
 import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
+import { printStorage } from "../admin/storage-tables.ts";
 import { flag, parseSince } from "../input/parse.ts";
 import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
@@ -10,7 +11,7 @@ import { newCommand } from "./command.ts";
 
 const sinceMsDefault = 30_000;
 
-function printSpace({ totalBytes, parts, bucketBytes, bucketOnlyBytes, samples, trend }: SpaceReply, ui: Ui): void {
+function printSpace({ totalBytes, parts, bucketBytes, bucketOnlyBytes, samples, trend, storage }: SpaceReply, ui: Ui): void {
   const share = (bytes: number): string => `${((100 * bytes) / Math.max(1, totalBytes)).toFixed(1)} %`;
   const inBucket = `in the S3 tier; ${formatBytes(bucketOnlyBytes)} of file data are only there`;
   ui.table(
@@ -23,7 +24,10 @@ function printSpace({ totalBytes, parts, bucketBytes, bucketOnlyBytes, samples, 
   );
   const { usedBytes = 0, availableBytes = 0 } = samples.at(-1) ?? {};
   ui.print();
+  if (storage !== null) printStorage(storage, ui);
   ui.print(`file data: ${formatBytes(usedBytes)} used, ${formatBytes(availableBytes)} free; ${trend.text}`);
+  if (storage !== null && storage.writableBytes < availableBytes)
+    ui.print(`at least ${formatBytes(storage.writableBytes)} fit at once, because new data can cost more than resting data`);
 }
 
 export function adminSpaceCommand(ui: Ui): Command {
@@ -32,6 +36,7 @@ export function adminSpaceCommand(ui: Ui): Command {
     description: "show where each byte is, the trend, and when the cluster will be full",
     examples: [
       ["cfs admin space", "files, snapshots, trash, parity and the rest"],
+      ["cfs admin space --json | jq .storage", "codes, classes, and what is still to move"],
       ["cfs admin space --json | jq .samples", "the used space of up to a year"],
     ],
   }).action(async ({ server }: ServerFlags) => {

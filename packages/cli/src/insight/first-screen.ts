@@ -7,7 +7,7 @@ import { verdictOf } from "@cfs/api";
 import type { Reason, StatusReply, Verdict } from "@cfs/api";
 import { counted, formatBytes, formatCount, releasesOf } from "@cfs/core";
 import { printDarkPaths } from "../admin/dark-paths.ts";
-import { detailsOf, driveWord, reductionRows, scrubRows, styleByLevel, uptimeText } from "../admin/server-status.ts";
+import { detailsOf, driveWord, layoutText, reductionRows, scrubRows, styleByLevel, uptimeText } from "../admin/server-status.ts";
 import type { Ui } from "../output/output.ts";
 import { lagText } from "../tier/tier-status.ts";
 
@@ -55,9 +55,10 @@ function tally(words: readonly string[]): string {
 }
 
 function rowsOf(status: StatusReply, { mayFail }: Verdict): (readonly [string, string] | false)[] {
-  const { nodes, layout, inodes, sessions, tier, snapshots, trash } = detailsOf(status);
+  const { nodes, inodes, sessions, tier, snapshots, trash } = detailsOf(status);
   const { usedBytes, availableBytes, waits, trend } = status;
   const share = Math.floor((100 * usedBytes) / Math.max(1, usedBytes + availableBytes));
+  const layout = layoutText(detailsOf(status));
   const away = sessions.length - status.connections;
   const waiting = waits.length === 0 ? "" : `; ${counted(waits.length, "request")} held up by others, see: cfs admin client list`;
   const held = [
@@ -71,10 +72,7 @@ function rowsOf(status: StatusReply, { mayFail }: Verdict): (readonly [string, s
     ["cluster", status.clusterId],
     mayFail !== null && ["may fail now", mayFail.text],
     ["servers", `${servers}; cfs ${releases}, ${uptimeText(status)}`],
-    [
-      "drives",
-      tally(status.drives.map(({ state }) => driveWord(state))) + (layout === null ? "" : `; new data is stored ${layout.k}+${layout.m}`),
-    ],
+    ["drives", tally(status.drives.map(({ state }) => driveWord(state))) + (layout === null ? "" : `; ${layout}`)],
     ["space", `${formatBytes(usedBytes)} used (${share} %), ${formatBytes(availableBytes)} free; ${counted(inodes, "inode")}`],
     trend !== null && trend.state !== "unknown" && ["trend", trend.text],
     ...reductionRows(detailsOf(status)),

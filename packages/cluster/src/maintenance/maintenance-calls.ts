@@ -17,7 +17,7 @@ import type { ClusterNodes } from "./cluster-nodes.ts";
 import { riskOfStopping } from "./stop-risk.ts";
 
 export interface MaintenanceParts {
-  readonly engine: Pick<Engine, "table" | "overview" | "others" | "shards">;
+  readonly engine: Pick<Engine, "table" | "overview" | "outlook" | "others" | "shards">;
   readonly replicas: Pick<Replicas, "inMaintenance" | "map" | "voters">;
   readonly keeper: Pick<ReplicaOverview, "hasExposedPayloads" | "shards">;
   readonly nodes: Pick<ClusterNodes, "lagging">;
@@ -64,7 +64,7 @@ async function settledRisk(parts: MaintenanceParts, number: number): Promise<str
     engine.shards.team.mustLast();
     if (clock.monotonicMs() > untilMs) return "the last writes may not have all their copies yet";
   }
-  await engine.overview.current();
+  await Promise.all([engine.overview.current(), engine.outlook.refresh()]);
   return riskOf(parts, [number, ...replicas.inMaintenance]);
 }
 
@@ -74,7 +74,7 @@ function riskOf({ engine, replicas, keeper, nodes: { lagging }, isUp }: Maintena
   const facts = {
     voterSets: [replicas.voters, ...keeper.shards.map(({ voters }) => voters)],
     isWorking: (node: number) => isUp(node) && !lagging.includes(node),
-    tolerance: census.tolerance ?? census.planner.newTolerance,
+    tolerance: engine.outlook.toleranceOf(census),
     domainOf: (node: number) => domains.get(node),
   };
   return riskOfStopping(facts, stopping.filter(isUp));

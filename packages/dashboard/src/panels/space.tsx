@@ -19,7 +19,7 @@ const spans = [
   [Infinity, "All"],
 ] as const;
 
-const useSpace = (): Answer<SpaceReply> => useCall("space", {}, { everyMs: 5_000 });
+export const useSpace = (): Answer<SpaceReply> => useCall("space", {}, { everyMs: 5_000 });
 
 function partColumns(totalBytes: number): Column<SpacePart>[] {
   return [

@@ -10,7 +10,7 @@
  * left. Measured every second; in between, what is written is taken off.
  */
 import { Periodic } from "@cfs/core";
-import type { Clock, Logger } from "@cfs/core";
+import type { Clock, Code, Logger } from "@cfs/core";
 import { domainOf, isAsSafe, layoutOver, safety, safetyOf } from "@cfs/storage";
 import type { PlacedDrive } from "@cfs/storage";
 
@@ -132,7 +132,7 @@ export function computeCapacity(spaces: readonly DriveRoom[]): CapacityReport {
   };
 }
 
-interface Free extends PlacedDrive {
+export interface Free extends PlacedDrive {
   readonly bytes: number;
 }
 
@@ -142,7 +142,7 @@ const fullNodesMax = 2;
 /**
  * A cluster goes on without its fullest nodes, in a narrower layout, as long as that is as safe.
  */
-function bestUserBytes(all: readonly Free[]): number {
+export function bestUserBytes(all: readonly Free[]): number {
   let best = userBytes(all, all.length);
   let rest = all.filter(({ bytes }) => bytes > 0).toSorted((one, other) => one.bytes - other.bytes);
   for (let without = 0; without <= fullNodesMax; without++) {
@@ -156,10 +156,6 @@ function bestUserBytes(all: readonly Free[]): number {
 /**
  * User bytes that fit when each segment needs k+m different drives, and a node takes only its share
  * of them: bound by the sum, and by the fullest when every drive or node is needed.
- *
- * For n segments with fragments of one byte, a drive takes min(free, n), and a node as much as its
- * drives do, but at most `most` * n. The largest n for which all nodes together take k+m times n is
- * found from above: where the sum is a + b * n, no n past a / (k+m-b) fits.
  */
 function userBytes(free: readonly Free[], memberCount: number): number {
   const layout = layoutOver(free, memberCount);
@@ -169,6 +165,16 @@ function userBytes(free: readonly Free[], memberCount: number): number {
   const most = level >= safety.node ? layout.m : width;
   // A failure domain counts as one node.
   const nodes = [...Map.groupBy(free, (drive) => (level === safety.domain ? domainOf(drive) : drive.node)).values()];
+  return stripeBytes(nodes, layout, most);
+}
+
+/**
+ * For n segments with fragments of one byte, a drive takes min(free, n), and a node as much as its
+ * drives do, but at most `most` * n. The largest n for which all nodes together take k+m times n is
+ * found from above: where the sum is a + b * n, no n past a / (k+m-b) fits.
+ */
+export function stripeBytes(nodes: readonly (readonly Free[])[], layout: Code, most: number): number {
+  const width = layout.k + layout.m;
   for (let count = Number.POSITIVE_INFINITY; ;) {
     let [fixed, perSegment] = [0, 0];
     for (const node of nodes) {

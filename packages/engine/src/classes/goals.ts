@@ -75,6 +75,11 @@ export class Goals {
     return this.#table.number;
   }
 
+  /** The different settings in force, as of the last `refresh`. */
+  get settings(): readonly StorageSetting[] {
+    return this.#table.settings;
+  }
+
   /** All data belongs in the usual layout, on any drive. */
   get arePlain(): boolean {
     const { shards, store } = this.#parts;

@@ -4,12 +4,14 @@
  * Invariant: the work has a limit whatever the size of the file, and others get their turn in it.
  * So a file that changes meanwhile shows each region as it was at some moment of the call.
  */
-import { CfsError, pause } from "@cfs/core";
+import type { FileStorage } from "@cfs/api";
+import { CfsError, codeText, pause } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { extentsNotIn, regionBytes, shardOf, versionsOfRegion } from "@cfs/namespace";
 import type { Extent, Inode, KvState } from "@cfs/namespace";
 import { Planner } from "@cfs/storage";
 import type { SegmentStore } from "@cfs/storage";
+import type { Goals } from "../classes/goals.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
 import { LayoutTally } from "./layout-tally.ts";
@@ -30,6 +32,8 @@ export interface FileLayout extends TalliedLayout {
   readonly endBytes: number;
   /** Null if the snapshot does not have the file. */
   readonly snapshotBytes: number | null;
+  /** An older release does not report it. */
+  readonly storage?: FileStorage;
 }
 
 interface LayoutCalls {
@@ -38,7 +42,8 @@ interface LayoutCalls {
 
 export interface FileLayoutsParts {
   readonly shards: Shards;
-  readonly segments: Pick<SegmentStore, "table">;
+  readonly segments: Pick<SegmentStore, "table" | "planner">;
+  readonly goals: Goals;
 }
 
 /** Holes cost nothing, so these are 16 GiB of data. */
@@ -106,7 +111,16 @@ export class FileLayouts {
       beginBytes: first * regionBytes,
       endBytes: Math.min(contentBytes, next * regionBytes),
       snapshotBytes,
+      storage: await this.#storageOf(ino, state, tally),
     };
+  }
+
+  async #storageOf(ino: InodeNumber, state: KvState, tally: LayoutTally): Promise<FileStorage> {
+    const { goals, segments } = this.#parts;
+    await goals.refresh();
+    const final = segments.planner.targets.ideal(goals.wishOf(goals.settingOf(state, state.inode(ino)?.tree), true));
+    const toMove = tally.toMove((segment) => goals.of(segment, [{ ino }]));
+    return { codes: tally.codes(segments.planner), toMove, restingCode: codeText(final), restingClass: final.driveClass ?? "" };
   }
 }
 

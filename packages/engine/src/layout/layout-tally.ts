@@ -2,10 +2,12 @@
  * Adds up where the extents of one file lie, and which losses their segments survive. It judges
  * them with the planner of the cluster's own census, so the two cannot disagree. Pure.
  */
-import type { FileBytes } from "@cfs/api";
+import type { BytesToMove, FileBytes, FileCode } from "@cfs/api";
+import { codeText } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import type { Extent, Segment } from "@cfs/namespace";
 import type { Planner, Tolerance } from "@cfs/storage";
+import type { Goal } from "../classes/goals.ts";
 
 export interface ShownSegment extends Pick<Segment, "id" | "k" | "m"> {
   readonly offsetBytes: number;
@@ -80,6 +82,37 @@ export class LayoutTally {
   addKept({ source, lengthBytes }: Extent): void {
     const chunk = source.kind === "chunk" ? this.#uses.get(source.segment)?.chunks.get(source.chunkIndex) : undefined;
     if (chunk !== undefined) chunk.keptBytes += lengthBytes;
+  }
+
+  codes(planner: Pick<Planner, "classOf">): FileCode[] {
+    const rows = new Map<string, FileCode>();
+    for (const use of this.#uses.values()) {
+      const { segment } = use;
+      if (segment.places.length === 0) continue;
+      const [code, driveClass, { compressedBytes }] = [codeText(segment), planner.classOf(segment) ?? "", sizesOf(use)];
+      const { storedBytes = 0, rawBytes = 0 } = rows.get(`${code} ${driveClass}`) ?? {};
+      const fragmentBytes = segment.places.length * Math.ceil(compressedBytes / segment.k);
+      rows.set(`${code} ${driveClass}`, {
+        code,
+        driveClass,
+        storedBytes: storedBytes + compressedBytes,
+        rawBytes: rawBytes + fragmentBytes,
+      });
+    }
+    return [...rows.values()];
+  }
+
+  toMove(goalOf: (segment: Segment) => Goal): BytesToMove {
+    const bytes = { stays: 0, waits: 0, moves: 0, blocked: 0 };
+    for (const use of this.#uses.values()) {
+      const { places, isShared, hasOwnCode, m } = use.segment;
+      if (places.length === 0) continue;
+      const { verdict, target } = goalOf(use.segment);
+      // Another file with a safer setting may keep it where it is.
+      const mayStay = isShared && target !== null && target.m < m + Number(hasOwnCode === true);
+      bytes[mayStay ? "stays" : verdict] += sizesOf(use).lengthBytes;
+    }
+    return { waitingBytes: bytes.waits, dueBytes: bytes.moves, blockedBytes: bytes.blocked };
   }
 
   result(planner: Pick<Planner, "tolerance">): TalliedLayout {

@@ -38,7 +38,7 @@ const freeBytesMin = 256 << 20;
 /**
  * A layout with more parity takes no more space once less than this share of the data would fit.
  */
-const freeShareMin = 0.1;
+export const freeShareMin = 0.1;
 /** A segment whose copy has failed is tried again after this time. */
 const retryMs = 5_000;
 

@@ -2,12 +2,26 @@
  * The result of one walk over all segments: where the data lies, which losses it survives, and how
  * much of it has to move. It counts the records, and trusts no counter of a worker. Pure.
  */
+import type { Code } from "@cfs/core";
+import { fragmentHeaderBytes } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import type { Planner, Tolerance } from "@cfs/storage";
+import { lowerOf } from "../layout/layout-tally.ts";
 
 export interface DriveLoad {
   fragments: number;
   bytes: number;
+}
+
+/** The segments of one code on one class that files use. */
+export interface CodeLoad extends Code {
+  readonly hasOwnCode: boolean;
+  /** Empty if their drives have several classes, or none. */
+  readonly driveClass: string;
+  segmentCount: number;
+  storedBytes: number;
+  rawBytes: number;
+  tolerance: Tolerance;
 }
 
 const censusSums = [
@@ -26,6 +40,8 @@ export interface CensusResult {
   readonly sums: Readonly<Record<string, number>>;
   readonly tolerance: Tolerance | null;
   readonly loads: readonly (readonly [drive: number, DriveLoad])[];
+  /** An older release does not report them. */
+  readonly codes?: readonly CodeLoad[];
 }
 
 export class Census {
@@ -33,6 +49,7 @@ export class Census {
   readonly planner: Planner;
   readonly isBalancing: boolean;
   readonly #loads = new Map<number, DriveLoad>();
+  readonly #codes = new Map<string, CodeLoad>();
   segmentCount = 0;
   /** Of the segment that survives least; null without data. */
   tolerance: Tolerance | null = null;
@@ -64,12 +81,22 @@ export class Census {
     return this.#loads.get(drive) ?? { fragments: 0, bytes: 0 };
   }
 
+  get codes(): readonly Readonly<CodeLoad>[] {
+    return [...this.#codes.values()];
+  }
+
   get result(): CensusResult {
-    return { sums: Object.fromEntries(censusSums.map((name) => [name, this[name]])), tolerance: this.tolerance, loads: [...this.#loads] };
+    return {
+      sums: Object.fromEntries(censusSums.map((name) => [name, this[name]])),
+      tolerance: this.tolerance,
+      loads: [...this.#loads],
+      codes: this.codes,
+    };
   }
 
   /** Adds the census of other shards. */
-  merge({ sums, tolerance, loads }: CensusResult): void {
+  merge({ sums, tolerance, loads, codes = [] }: CensusResult): void {
+    for (const load of codes) this.#addCode(load);
     for (const name of censusSums) this[name] += sums[name] ?? 0;
     if (tolerance !== null) this.#lower(tolerance);
     for (const [drive, load] of loads) {
@@ -103,6 +130,17 @@ export class Census {
     return true;
   }
 
+  #addCode(load: CodeLoad): void {
+    const key = `${load.k} ${load.m} ${load.hasOwnCode} ${load.driveClass}`;
+    const known = this.#codes.get(key);
+    this.hasOwnCodes ||= load.hasOwnCode;
+    if (known === undefined) return void this.#codes.set(key, { ...load });
+    known.segmentCount += load.segmentCount;
+    known.storedBytes += load.storedBytes;
+    known.rawBytes += load.rawBytes;
+    known.tolerance = lowerOf(known.tolerance, load.tolerance);
+  }
+
   #lower(own: Tolerance): void {
     const { drives, nodes, domains } = this.tolerance ?? own;
     this.tolerance = { drives: Math.min(drives, own.drives), nodes: Math.min(nodes, own.nodes), domains: Math.min(domains, own.domains) };
@@ -110,9 +148,11 @@ export class Census {
 
   /** Returns whether the segment can be read. */
   #addRisk(segment: Segment): boolean {
-    const { liveBytes } = segment;
+    const { k, m, hasOwnCode = false, liveBytes, fragmentBytes } = segment;
     const own = this.planner.tolerance(segment);
     this.#lower(own);
+    const [driveClass, rawBytes] = [this.planner.classOf(segment) ?? "", (k + m) * (fragmentBytes + fragmentHeaderBytes)];
+    this.#addCode({ k, m, hasOwnCode, driveClass, segmentCount: 1, storedBytes: liveBytes, rawBytes, tolerance: own });
     if (own.drives < 0) this.unreadableBytes += liveBytes;
     else if (own.drives < segment.m) this.degradedBytes += liveBytes;
     if (own.nodes === 0) this.nodeRiskBytes += liveBytes;

@@ -4,7 +4,7 @@
  */
 import type { Reason } from "@cfs/api";
 import type { DrainDetails } from "@cfs/cluster";
-import { formatBytes, formatDuration, releasesOf, serverReleasesText } from "@cfs/core";
+import { formatBytes, formatDuration, paceText, releasesOf, serverReleasesText } from "@cfs/core";
 import type { RelayReport } from "@cfs/rpc";
 import type { NodeDetails } from "./details.ts";
 import { reason } from "./reasons.ts";
@@ -172,15 +172,8 @@ export function clusterNotes(facts: ClusterFacts): Reason[] {
   const { healing, drains, protection, spareVoters, isShortOfSpace } = facts;
   const found = [...drains.map(drainReason), ...facts.servers.flatMap(maintenanceReasons), ...detourReasons(facts)];
   if (healing !== null) {
-    const { doneBytes, remainingBytes, bytesPerSecond, remainingMs } = healing;
-    const pace = remainingMs === null ? "" : ` at ${formatBytes(bytesPerSecond)}/s, about ${formatDuration(remainingMs / 1000)} left`;
     const what = protection.degradedBytes > 0 ? "rebuilt on" : "moved to";
-    found.push(
-      reason(
-        "healing",
-        `data is being ${what} other drives: ${formatBytes(doneBytes)} of ${formatBytes(doneBytes + remainingBytes)}${pace}`,
-      ),
-    );
+    found.push(reason("healing", `data is being ${what} other drives: ${paceText(healing)}`));
   }
   if (isShortOfSpace)
     found.push(

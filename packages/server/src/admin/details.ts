@@ -73,6 +73,8 @@ export interface NodeDetails {
   readonly space: SpaceReport;
   /** k data and m parity fragments of new segments; null without a healthy drive. */
   readonly layout: { readonly k: number; readonly m: number } | null;
+  /** By the setting of the root directory. An older release does not report them. */
+  readonly codes?: { readonly newCode: string; readonly restingCode: string };
   readonly journal: {
     /** Entries of the logs of all shards, all of them applied and durable. */
     readonly appliedIndex: number;

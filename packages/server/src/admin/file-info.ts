@@ -149,6 +149,7 @@ export async function fileInfo(parts: FileInfoParts, request: FileInfoRequest): 
     },
     ...placesOf(parts, layout, readable),
     layouts: layout.layouts,
+    storage: layout.storage ?? null,
     segmentCount: layout.segmentCount,
     snapshot: snapshotBytes === null ? "" : (snapshot?.name ?? ""),
     unflushed: unflushed.map(({ clientId, host, mountpoint }) => ({ clientId, host, mountpoint })),

@@ -46,6 +46,7 @@ export interface HealthFacts extends ClusterFacts {
   readonly tenants?: readonly TenantFigures[];
   readonly darkReasons?: readonly Reason[];
   readonly siteReasons?: readonly Reason[];
+  readonly storageReasons?: readonly Reason[];
   readonly tierWarnings?: readonly string[];
   readonly stoppedWorkers?: readonly { readonly node: number; readonly name: string }[];
   /** Of each server that serves. */
@@ -265,5 +266,13 @@ export function healthOf(all: readonly Reason[]): Health {
 }
 
 export function judgeHealth(facts: HealthFacts): Health {
-  return healthOf([...criticalOf(facts), ...warningsOf(facts), ...releaseReasons(facts), ...notesOf(facts), ...(facts.siteReasons ?? [])]);
+  const { siteReasons = [], storageReasons = [] } = facts;
+  return healthOf([
+    ...criticalOf(facts),
+    ...warningsOf(facts),
+    ...releaseReasons(facts),
+    ...notesOf(facts),
+    ...siteReasons,
+    ...storageReasons,
+  ]);
 }

@@ -3,10 +3,10 @@
  * figures of drives and nodes, and otherwise answers with the last ones.
  */
 import { mayFailOf } from "@cfs/api";
-import type { Client, SpaceSample, StatusReply, TierStatus, Verdict } from "@cfs/api";
+import type { Client, SpaceSample, StatusReply, StorageReport, TierStatus, Verdict } from "@cfs/api";
 import type { Beat, ClusterDrives, ClusterNodes, NodeReports, ReplicaOverview } from "@cfs/cluster";
 import type { Clock, Logger } from "@cfs/core";
-import { waitAtMost } from "@cfs/core";
+import { CfsError, waitAtMost } from "@cfs/core";
 import { explainSpace } from "@cfs/drives";
 import type { DriveSet, MeasuredSpace, OwnReport, SpaceReport } from "@cfs/drives";
 import type { Engine, Replicas, ScrubFigures } from "@cfs/engine";
@@ -24,6 +24,7 @@ import { withOldFields } from "./old-fields.ts";
 import { nodesOf } from "./own-calls.ts";
 import { latencyWarnings } from "./rate-calls.ts";
 import type { Sight } from "./reasons.ts";
+import { domainLabelOf, rootCodes, storageReasons, storageReport } from "./storage-report.ts";
 import { tenantFigures } from "./tenant-health.ts";
 
 export interface NodeStatusParts {
@@ -77,7 +78,6 @@ export class NodeStatus {
   async report(): Promise<Omit<StatusReply, "waits" | "trend">> {
     await this.refresh();
     const { engine, drives } = this.#parts;
-    const { report } = engine.capacity;
     const usage = engine.overview.usage;
     const health = this.health();
     return {
@@ -85,7 +85,7 @@ export class NodeStatus {
       nodeId: this.#options.nodeId,
       version: this.#options.version,
       uptimeMs: this.uptimeMs,
-      capacityBytes: usage.segmentLiveBytes + usage.journalLiveBytes + report.freeBytes,
+      capacityBytes: usage.segmentLiveBytes + usage.journalLiveBytes + engine.cost.freeBytes,
       ...this.fileSpace,
       atRiskBytes: usage.journalLiveBytes,
       connections: engine.sessions.sessions.filter(({ isConnected }) => isConnected).length,
@@ -97,11 +97,11 @@ export class NodeStatus {
   }
 
   get fileSpace(): Omit<SpaceSample, "timeMs"> {
-    const { overview, capacity } = this.#parts.engine;
+    const { overview, cost } = this.#parts.engine;
     const { segmentLiveBytes, journalLiveBytes, reservedBytes } = overview.usage;
     return {
       usedBytes: segmentLiveBytes + journalLiveBytes + reservedBytes,
-      availableBytes: Math.max(0, Math.floor(capacity.availableBytes)),
+      availableBytes: cost.availableBytes,
     };
   }
 
@@ -109,6 +109,10 @@ export class NodeStatus {
     await this.refresh();
     const { overview, capacity } = this.#parts.engine;
     return explainSpace(overview.usage, capacity.report, this.#measured);
+  }
+
+  get storage(): StorageReport {
+    return { ...storageReport(this.#parts.engine), mayFail: mayFailOf(this.protection, this.nodes.length) };
   }
 
   /** It measures nothing, so a dashboard may ask every second. */
@@ -125,7 +129,11 @@ export class NodeStatus {
 
   /** For the history. */
   sight(): Sight {
-    const { engine, drives, nodes } = this.#parts;
+    const { engine, drives, nodes, logger } = this.#parts;
+    // The history looks all the time, which also keeps the metrics up to date.
+    engine.outlook
+      .refresh()
+      .catch((reason: unknown) => logger.debug("the settings were not read", { reason: CfsError.from(reason).message }));
     const scene = { servers: this.#servers, drives: drives.members, drains: nodes.drains, mounts: engine.sessions.sessions };
     return { reasons: this.health().reasons, scene, isCurrent: engine.overview.isCurrent, space: this.fileSpace };
   }
@@ -161,6 +169,7 @@ export class NodeStatus {
       tenants: tenantFigures(engine),
       darkReasons: this.#dark.reasons,
       siteReasons: this.#parts.sites.reasons,
+      storageReasons: storageReasons(engine),
       tierWarnings: this.tier?.warnings ?? [],
       stoppedWorkers: summaries.flatMap(({ stoppedWorkers = [] }) => stoppedWorkers),
       scrubs: summaries.flatMap(({ scrub }) => scrub ?? []),
@@ -296,7 +305,7 @@ export class NodeStatus {
     const { unreadableBytes, degradedBytes, nodeRiskBytes, domainRiskBytes } = census;
     // Nobody knows what the data of a dark shard survives.
     const { isWhole } = engine.shards.team;
-    const data = isWhole ? (census.tolerance ?? census.planner.newTolerance) : { drives: 0, nodes: 0, domains: 0 };
+    const data = isWhole ? engine.outlook.toleranceOf(census) : { drives: 0, nodes: 0, domains: 0 };
     const exposedLogBytes = engine.table.nodes.length > 1 && keeper.hasExposedPayloads ? engine.overview.usage.journalLiveBytes : 0;
     const log = exposedLogBytes > 0 ? { nodes: 0, domains: 0 } : nodes.spareVoters;
     return {
@@ -304,7 +313,7 @@ export class NodeStatus {
       drives: Math.max(0, data.drives),
       nodes: Math.max(0, Math.min(data.nodes, log.nodes)),
       domains: Math.max(0, Math.min(data.domains, log.domains)),
-      domainLabel: engine.segments.table.find(({ domain }) => domain !== undefined)?.domain?.split("=")[0] ?? null,
+      domainLabel: domainLabelOf(engine),
       unreadableBytes,
       degradedBytes,
       nodeRiskBytes,
@@ -334,6 +343,7 @@ export class NodeStatus {
       health: { level: health.level, notes: health.notes },
       space: explainSpace(usage, engine.capacity.report, this.#measured),
       layout: segments.layout,
+      codes: rootCodes(engine),
       journal: this.#journal(),
       packing: { waitingBytes: counts.packBytes, waitingWrites: counts.packWrites, segmentsPacked: counts.packed },
       segments: {
@@ -414,7 +424,7 @@ export class NodeStatus {
     await waitAtMost(
       clock,
       measureWaitMs,
-      Promise.allSettled([...asked, this.#dark.search(), engine.capacity.refresh(), engine.overview.current()]),
+      Promise.allSettled([...asked, this.#dark.search(), engine.outlook.refresh(), engine.capacity.refresh(), engine.overview.current()]),
     );
   }
 }

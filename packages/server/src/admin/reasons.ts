@@ -31,6 +31,7 @@ export type ReasonCode =
   | "drive-suspect" | "drive-full" | "space-low" | "data-degraded" | "data-at-risk" | "no-spare-server" | "no-redundancy"
   | "scrub-overdue"
   | "replica-differs"
+  | "setting-unmet" | "class-full" | "moving" | "move-blocked" | "auto-saves"
   | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "tier" | "schedule"
   | "lock-overdue" | "cache-too-large" | "tenant-full" | "tenant-no-quota" | "partly-encrypted"
   | "server-overloaded" | "mixed-releases" | "upgrade-unfinished"
@@ -84,6 +85,7 @@ function mountEnd(subject: string, { mounts }: Scene): string | null {
 const [nodes, drives, add, scrub] = ["cfs admin node list", "cfs admin drive list", "cfs admin drive add DIR", "cfs admin scrub"];
 const [down, mayFail, out] = ["servers.md#a-server-is-down", "servers.md#what-may-fail", "servers.md#take-a-server-out"];
 const [fails, full, check] = ["drives.md#when-a-drive-fails", "drives.md#full-drives", "drives.md#check-the-data"];
+const codes = "space.md#what-the-status-says";
 const redundancy = "drives.md#redundancy";
 
 const kinds: Readonly<Record<ReasonCode, Kind>> = {
@@ -125,6 +127,11 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "latency-missed": { level: "warning", page: "rates.md#latency-targets", command: "cfs admin rate list", story: lasting("no latency target is missed any more") },
   "lock-overdue": { level: "warning", page: "retention.md#a-default-for-new-files", command: "cfs admin retention list", story: lasting("no file is overdue for its lock any more") },
   "cache-too-large": { level: "warning", page: "caches.md#when-files-go", command: "cfs admin cache list", story: lasting("no cache is too large any more") },
+  "setting-unmet": { level: "warning", page: codes, command: "cfs policy list", story: lasting("% has no unmet setting any more") },
+  "class-full": { level: "note", page: codes, command: "cfs admin space", story: lasting("the class % does not spill any more") },
+  "moving": { level: "note", page: codes, command: "cfs admin space" },
+  "move-blocked": { level: "note", page: codes, command: "cfs admin space" },
+  "auto-saves": { level: "note", page: codes, command: "cfs policy set / redundancy=auto" },
   "site-stopped": { level: "warning", page: "sites.md#when-something-fails", command: "cfs admin site status", story: lasting("no failure holds up the replication of % any more") },
   "site-lag": { level: "warning", page: "sites.md#watch-it", command: "cfs admin site status" },
   "site-conflicts": { level: "warning", page: "sites.md#conflicts", command: "cfs admin site conflicts" },

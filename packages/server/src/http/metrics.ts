@@ -20,6 +20,7 @@ import type { SiteHost } from "../sites/site-host.ts";
 import { addSiteMetrics } from "../sites/site-info.ts";
 import { addKeepMetrics } from "./keep-metrics.ts";
 import { addReduceMetrics } from "./reduce-metrics.ts";
+import { addStorageMetrics } from "./storage-metrics.ts";
 
 export interface ClusterParts {
   readonly drives: ClusterDrives;
@@ -48,6 +49,7 @@ export class Metrics {
     addReduceMetrics(this.#set, engine);
     if (cluster === null) return;
     this.#addSpace();
+    addStorageMetrics(this.#set, engine);
     this.#addDrives(cluster);
     this.#addTrash(cluster);
     addKeepMetrics(this.#set, engine, cluster.status);
@@ -190,7 +192,7 @@ export class Metrics {
   }
 
   #addSpace(): void {
-    const { overview, capacity } = this.#engine;
+    const { overview, capacity, cost } = this.#engine;
     const usage = (): Usage => overview.usage;
     this.#set.gauge("cfs_inodes_count", "Inodes: files, directories and others", () => usage().inodes);
     this.#set.gauge("cfs_segments_count", "Segments", () => usage().segments);
@@ -200,9 +202,9 @@ export class Metrics {
     this.#set.gauge(
       "cfs_capacity_bytes",
       "User data that the drives can hold",
-      () => capacity.report.freeBytes + usage().segmentLiveBytes + usage().journalLiveBytes,
+      () => cost.freeBytes + usage().segmentLiveBytes + usage().journalLiveBytes,
     );
-    this.#set.gauge("cfs_available_bytes", "User data that still fits", () => capacity.availableBytes);
+    this.#set.gauge("cfs_available_bytes", "User data that still fits", () => cost.availableBytes);
     this.#set.gauge("cfs_raw_size_bytes", "Size of the file systems below the drives", () => capacity.report.rawTotalBytes);
     this.#set.gauge("cfs_raw_free_bytes", "Free space of the file systems below the drives", () => capacity.report.rawFreeBytes);
     this.#set.gauge("cfs_reserve_bytes", "Free space for deletes, compaction and repair only", () => capacity.report.reserveBytes);

@@ -50,6 +50,7 @@ async function space(status: NodeStatus, chronicle: Chronicle): Promise<SpaceRep
     bucketOnlyBytes,
     samples: [...older, now],
     trend: spaceTrend(older, now),
+    storage: status.storage,
   };
 }
 

@@ -29,7 +29,7 @@ export function spaceParts(space: SpaceReport, held: HeldBytes): SpacePart[] {
     ["snapshots", snapshots, "data that only snapshots hold"],
     ["trash", trash, "the share of the files in the trash"],
     ["garbage", garbage, "deleted data that waits for compaction"],
-    ["parity", onDrives - data, "parity and checksums"],
+    ["parity", onDrives - data, "parity, copies and checksums"],
     ["journal", space.journalBytes, "all copies of the journal, with the newest small writes"],
     ["metadata", space.stateBytes, "all copies of names and attributes, with files of up to 4 KiB"],
     ["other", space.otherBytes, "files of other programs, and data that was just deleted"],

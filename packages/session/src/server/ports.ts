@@ -112,6 +112,8 @@ export interface OtherServers {
 export interface Space {
   /** Before the reserve is touched. */
   readonly availableBytes: number;
+  /** What statfs shows instead: it fits once it has its resting code. */
+  readonly restingBytes?: number;
   readonly report: { readonly freeBytes: number };
   /** So little is left that only `refresh` tells how much. */
   readonly isVague: boolean;

@@ -8,7 +8,7 @@ export function statisticsNumbers(usages: readonly Usage[], space: Space): numbe
   const sum = (count: (usage: Usage) => number): number => usages.reduce((total, usage) => total + count(usage), 0);
   const reservedBytes = sum((usage) => usage.reservedBytes);
   const inodes = sum((usage) => usage.inodes);
-  const { availableBytes } = space;
+  const availableBytes = space.restingBytes ?? space.availableBytes;
   const freeBytes = Math.max(0, space.report.freeBytes - reservedBytes);
   const usedBytes = sum((usage) => usage.segmentLiveBytes + usage.journalLiveBytes) + reservedBytes;
   const inodesFree = 2 ** 37 - inodes;

@@ -5,7 +5,8 @@ import type { Space } from "./ports.ts";
 const blockBytes = 4096;
 
 /** In the order of FileSystemStatistics. The mount narrows them to the quotas. */
-export function tenantStatistics(own: Amount, { availableBytes }: Pick<Space, "availableBytes">): number[] {
+export function tenantStatistics(own: Amount, space: Pick<Space, "availableBytes" | "restingBytes">): number[] {
+  const availableBytes = space.restingBytes ?? space.availableBytes;
   const [blocksFree, inodesFree] = [Math.floor(availableBytes / blockBytes), Math.floor(availableBytes / 1024)];
   return [blockBytes, Math.ceil(own.bytes / blockBytes) + blocksFree, blocksFree, blocksFree, own.inodes + inodesFree, inodesFree, 255];
 }

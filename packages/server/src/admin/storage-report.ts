@@ -1,0 +1,98 @@
+/** What the status, `cfs admin space` and the metrics say of codes and classes. */
+import { mayFailOf } from "@cfs/api";
+import type { ClassSpace, Reason, StorageReport, StoredCode } from "@cfs/api";
+import { codeText, compareDriveClasses, formatBytes, paceText } from "@cfs/core";
+import { rawCostOf } from "@cfs/drives";
+import { lowerOf, shownName } from "@cfs/engine";
+import type { Engine } from "@cfs/engine";
+import { rulesWithClasses } from "@cfs/namespace";
+import { reason } from "./reasons.ts";
+
+export function domainLabelOf({ segments }: Engine): string | null {
+  return segments.table.find(({ domain }) => domain !== undefined)?.domain?.split("=")[0] ?? null;
+}
+
+export function storedCodes(engine: Engine): StoredCode[] {
+  const groups = Map.groupBy(engine.overview.census.codes, (load) => `${codeText(load)} ${load.driveClass}`);
+  const rows = Array.from(groups, ([key, loads]) => {
+    const [code = "", driveClass = ""] = key.split(" ");
+    const sum = (name: "storedBytes" | "rawBytes" | "segmentCount"): number => loads.reduce((all, load) => all + load[name], 0);
+    const { drives, nodes, domains } = loads.map(({ tolerance }) => tolerance).reduce((one, other) => lowerOf(one, other));
+    const spare = { drives: Math.max(0, drives), nodes: Math.max(0, nodes), domains: Math.max(0, domains) };
+    const survives = mayFailOf({ ...spare, domainLabel: domainLabelOf(engine) }, engine.table.nodes.length);
+    return { code, driveClass, storedBytes: sum("storedBytes"), rawBytes: sum("rawBytes"), segmentCount: sum("segmentCount"), survives };
+  });
+  return rows.sort((one, other) => other.storedBytes - one.storedBytes);
+}
+
+export function classSpaces({ segments, capacity, overview: { census }, outlook: { spills } }: Engine): ClassSpace[] {
+  const rooms = new Map(capacity.report.drives.map((room) => [room.drive, room]));
+  const rows = Array.from(
+    Map.groupBy(segments.table, ({ driveClass }) => driveClass ?? ""),
+    ([name, drives]) => {
+      const measured = drives.flatMap(({ index }) => rooms.get(index) ?? []);
+      return {
+        name,
+        driveCount: drives.length,
+        totalBytes: measured.reduce((sum, { totalBytes }) => sum + totalBytes, 0),
+        freeBytes: measured.reduce((sum, { freeBytes, reserveBytes }) => sum + Math.max(0, freeBytes - reserveBytes), 0),
+        fragmentBytes: drives.reduce((sum, { index }) => sum + census.loadOf(index).bytes, 0),
+        isSpilling: spills.some(({ driveClass }) => driveClass === name),
+      };
+    },
+  );
+  return rows.sort((one, other) => compareDriveClasses(one.name, other.name));
+}
+
+/** The codes of a directory without a setting of its own. */
+export function rootCodes({ cost: { rootSetting }, goals, storage, segments }: Engine): Pick<StorageReport, "newCode" | "restingCode"> {
+  const fresh = segments.planner.targets.fresh(goals.wishOf(rootSetting, false));
+  const final = storage.finalTarget(rootSetting);
+  return { newCode: codeText(fresh), restingCode: codeText(final.hasOwnCode ? final : fresh) };
+}
+
+export function storageReport(engine: Engine): Omit<StorageReport, "mayFail"> {
+  const { overview, shards, capacity, cost } = engine;
+  const { progress, waitingBytes, dueBytes, blockedBytes } = overview.mover;
+  const { doneBytes = 0, bytesPerSecond = 0 } = progress ?? {};
+  return {
+    ...rootCodes(engine),
+    codes: storedCodes(engine),
+    isPartial: !shards.team.isWhole || overview.summaries.some(({ census }) => census.codes === undefined),
+    classes: classSpaces(engine),
+    toMove: { waitingBytes, dueBytes, blockedBytes },
+    progress: progress && { doneBytes, totalBytes: progress.totalBytes, bytesPerSecond, remainingMs: progress.remainingMs ?? 0 },
+    writableBytes: Math.floor(capacity.availableBytes / cost.writeFactor),
+  };
+}
+
+function autoReasons({ cost: { rootSetting }, storage, shards, overview }: Engine): Reason[] {
+  if (rootSetting.redundancy !== undefined || (shards.map?.rulesVersion ?? 1) < rulesWithClasses) return [];
+  const [usual, auto] = [storage.finalTarget({}), storage.finalTarget({ ...rootSetting, redundancy: "auto" })];
+  if (!auto.hasOwnCode) return [];
+  const share = 1 - rawCostOf(auto) / rawCostOf(usual);
+  const bytes = share * overview.census.codes.reduce((sum, { hasOwnCode, rawBytes }) => sum + (hasOwnCode ? 0 : rawBytes), 0);
+  const text = `${codeText(auto)} would save ${Math.round(100 * share)} % of the space of resting data, up to ${formatBytes(bytes)} now`;
+  return [reason("auto-saves", text, { advice: `choose it: cfs policy set / redundancy=auto, or keep redundancy=${codeText(usual)}` })];
+}
+
+export function storageReasons(engine: Engine): Reason[] {
+  const { unmet, spills } = engine.outlook;
+  const { progress, blockedBytes } = engine.overview.mover;
+  const found = unmet.map(({ path, why }) =>
+    reason("setting-unmet", `the setting of ${shownName(path)} is not met: ${why}`, {
+      subject: shownName(path).slice(-60),
+      advice: "writes go on with what the drives allow; add drives or servers, or change the setting",
+    }),
+  );
+  for (const { driveClass: subject, to } of engine.capacity.availableBytes > 0 ? spills : []) {
+    const text = `the class ${subject} is full, and its data spills to ${to ?? "the other drives"}`;
+    found.push(reason("class-full", text, { subject, advice: "add drives of this class, or place less data on it" }));
+  }
+  if (progress !== null) found.push(reason("moving", `data moves to its code and class: ${paceText(progress)}`));
+  if (blockedBytes > 0) {
+    const text = `${formatBytes(blockedBytes)} of file data cannot move to their code and class`;
+    found.push(reason("move-blocked", text, { advice: "the drives that they need are full or missing" }));
+  }
+  return [...found, ...autoReasons(engine)];
+}
