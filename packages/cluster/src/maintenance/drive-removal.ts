@@ -1,8 +1,10 @@
 /**
  * Whether drives may go: the others must store all data as safely, or somebody accepts less. Pure.
  */
-import { CfsError, formatBytes } from "@cfs/core";
-import type { CapacityReport } from "@cfs/drives";
+import { CfsError, codeText, counted, formatBytes } from "@cfs/core";
+import { bytesInCode, rawCostOf, targetsOver } from "@cfs/drives";
+import type { CapacityReport, FreeDrive } from "@cfs/drives";
+import { freeShareMin } from "@cfs/engine";
 import type { Census } from "@cfs/engine";
 import { layoutOver, safety, safetyOf } from "@cfs/storage";
 import type { SegmentStore, TableDrive } from "@cfs/storage";
@@ -25,9 +27,34 @@ export function whyNeeded({ table, census, spaces }: RemovalFacts, goes: (drive:
   if (level < safetyOf(now, before))
     return `data would not survive the loss of ${level < safety.node ? "a server" : "a failure domain"} any more`;
   const heldBytes = table.reduce((sum, drive) => sum + (goes(drive) || drive.isLeaving ? census.loadOf(drive.index).bytes : 0), 0);
-  const staying = spaces.filter(({ drive }) => left.some(({ index }) => index === drive));
-  const freeBytes = staying.reduce((sum, space) => sum + Math.max(0, space.freeBytes - space.reserveBytes), 0);
-  return heldBytes > freeBytes ? `${formatBytes(heldBytes)} have to move, and the other drives have ${formatBytes(freeBytes)} free` : null;
+  const free = new Map(spaces.map(({ drive, freeBytes, reserveBytes }) => [drive, Math.max(0, freeBytes - reserveBytes)]));
+  const staying = left.map((drive) => ({ ...drive, bytes: free.get(drive.index) ?? 0 }));
+  const freeBytes = staying.reduce((sum, { bytes }) => sum + bytes, 0);
+  if (heldBytes > freeBytes) return `${formatBytes(heldBytes)} have to move, and the other drives have ${formatBytes(freeBytes)} free`;
+  return whyCodesNeed(census, staying, freeBytes - heldBytes);
+}
+
+/** An own code needs a unit for each fragment. With fewer it gets narrower, which costs space. */
+function whyCodesNeed(census: Census, staying: readonly FreeDrive[], spareBytes: number): string | null {
+  const targets = targetsOver(staying);
+  const remaining = counted(targets.unitCount(staying), targets.unit);
+  const emptied = staying.map((drive) => ({ ...drive, bytes: drive.bytes + census.loadOf(drive.index).bytes }));
+  let growthBytes = 0;
+  for (const load of census.codes.filter(({ hasOwnCode }) => hasOwnCode)) {
+    const code = targets.ideal({ redundancy: load });
+    const stored = `${formatBytes(load.storedBytes)} are stored ${codeText(load)}`;
+    if (targets.lossesOf(code) < load.m)
+      return `${stored} to survive ${counted(load.m, "loss", "losses")}, and only ${remaining} would remain`;
+    const fitBytes = bytesInCode(emptied, code, targets.unit);
+    if (fitBytes < load.storedBytes)
+      return `${stored}, and the remaining ${remaining} can hold ${formatBytes(fitBytes)} as ${codeText(code)}`;
+    growthBytes += Math.max(0, load.storedBytes * (rawCostOf(code) - rawCostOf(load)));
+  }
+  // The compactor stops when less is free than a share of the data that its node serves.
+  const servedBytes = census.codes.reduce((sum, { storedBytes }) => sum + storedBytes, 0) / new Set(staying.map(({ node }) => node)).size;
+  const neededBytes = growthBytes + servedBytes * freeShareMin * rawCostOf(targets.ideal({}));
+  if (growthBytes === 0 || neededBytes <= spareBytes) return null;
+  return `narrower codes for ${remaining} need ${formatBytes(neededBytes)} more, and ${formatBytes(spareBytes)} would be free`;
 }
 
 /** What was removed can never come back. So nothing lost is removed while data may depend on it. */
