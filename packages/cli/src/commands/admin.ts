@@ -20,6 +20,7 @@ import { adminKeyCommand } from "./admin-key.ts";
 import { adminMaintenanceCommand } from "./admin-maintenance.ts";
 import { adminNodeCommand } from "./admin-node.ts";
 import { adminFindCommand, adminQueryCommand, adminStaleCommand } from "./admin-query.ts";
+import { adminPlanCommand } from "./admin-plan.ts";
 import { adminPrincipalCommand } from "./admin-principal.ts";
 import { adminQuotaCommand } from "./admin-quota.ts";
 import { adminRateCommand } from "./admin-rate.ts";
@@ -69,7 +70,7 @@ function adminShutdownCommand(ui: Ui): Command {
     .action(async (flags: ShutdownFlags) => runShutdown(flags, ui));
 }
 
-/** Each command below `admin` asks a server. One that has the flag passes it on to its own. */
+/** For the commands that ask a server. One that has the flag passes it on to its own. */
 function addServerOption(command: Command): void {
   if (command.options.some(({ long }) => long === "--server")) return;
   if (command.commands.length === 0) command.addOption(serverOption());
@@ -125,5 +126,5 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminAuditCommand(ui, ended))
     .addCommand(adminShutdownCommand(ui));
   addServerOption(admin);
-  return admin;
+  return admin.addCommand(adminPlanCommand(ui));
 }

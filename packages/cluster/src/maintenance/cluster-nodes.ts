@@ -14,6 +14,7 @@ import type { NodeBook } from "../node-book.ts";
 import type { ReplicaOverview } from "../replicas/replica-overview.ts";
 import { mustBeReadable, whyNeeded } from "./drive-removal.ts";
 import type { NodeReports } from "./node-reports.ts";
+import { spareUnitsOf } from "./stop-risk.ts";
 
 export interface DrainDetails {
   readonly node: number;
@@ -78,9 +79,7 @@ export class ClusterNodes {
     const { lagging } = this;
     const spareOf = (voters: readonly number[], unitOf: (node: number) => unknown): number => {
       const up = voters.filter((node) => isUp(node) && !lagging.includes(node));
-      const sizes = [...Map.groupBy(up, unitOf).values()].map(({ length }) => length).toSorted((one, other) => other - one);
-      let left = up.length;
-      return sizes.findIndex((size) => (left -= size) <= voters.length / 2);
+      return spareUnitsOf(up, voters.length, unitOf);
     };
     const by = (unitOf: (node: number) => unknown): number => Math.min(...this.#voterSets.map((voters) => spareOf(voters, unitOf)));
     return { nodes: by((node) => node), domains: by((node) => domains.get(node) ?? node) };

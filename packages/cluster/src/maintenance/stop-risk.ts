@@ -11,6 +11,13 @@ export interface StopFacts {
   readonly domainOf: (node: number) => string | undefined;
 }
 
+/** How many units can be lost while the voters that are `up` stay a majority. */
+export function spareUnitsOf(up: readonly number[], voterCount: number, unitOf: (node: number) => unknown): number {
+  const sizes = [...Map.groupBy(up, unitOf).values()].map(({ length }) => length).toSorted((one, other) => other - one);
+  let left = up.length;
+  return sizes.findIndex((size) => (left -= size) <= voterCount / 2);
+}
+
 function named(nodes: readonly number[]): string {
   return `server${nodes.length === 1 ? "" : "s"} ${nodes.toSorted((one, other) => one - other).join(", ")}`;
 }
