@@ -36,6 +36,9 @@ export interface DescriptorCalls {
    * F_OFD_GETLK or F_OFD_SETLK. `fields` has the kind, start and length, which a test overwrites.
    */
   fdLock(fd: number, isTest: boolean, fields: BigInt64Array): number;
+  /** F_SET_RW_HINT and F_GET_RW_HINT. */
+  fdSetWriteHint(fd: number, hint: number): number;
+  fdWriteHint(fd: number): number;
   /** lseek(2). */
   fdSeek(fd: number, offsetBytes: number, whence: number): number;
   /** fallocate(2). */

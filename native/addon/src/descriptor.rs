@@ -153,6 +153,23 @@ pub fn fd_lock(fd: i32, is_test: bool, mut fields: BigInt64Array) -> i32 {
 }
 
 #[napi]
+pub fn fd_set_write_hint(fd: i32, hint: u32) -> i32 {
+    const F_SET_RW_HINT: i32 = 1036;
+    let hint = u64::from(hint);
+    // SAFETY: the kernel reads 8 bytes.
+    outcome(unsafe { libc::fcntl(fd, F_SET_RW_HINT, &raw const hint) })
+}
+
+#[napi]
+pub fn fd_write_hint(fd: i32) -> i32 {
+    const F_GET_RW_HINT: i32 = 1035;
+    let mut hint = 0u64;
+    // SAFETY: the kernel writes 8 bytes.
+    let result = outcome(unsafe { libc::fcntl(fd, F_GET_RW_HINT, &raw mut hint) });
+    if result < 0 { result } else { hint as i32 }
+}
+
+#[napi]
 pub fn fd_seek(fd: i32, offset: i64, whence: i32) -> i64 {
     // SAFETY: the call takes no pointers.
     let place = unsafe { libc::lseek(fd, offset, whence) };

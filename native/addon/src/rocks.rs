@@ -45,11 +45,11 @@ fn closed() -> Error {
 pub fn rocks_open(path: String, options: String, library: String, key: Option<Buffer>) -> AsyncTask<Job<RocksView>> {
     let key = key.map(|key| <[u8; 32]>::try_from(&*key));
     job(move || {
-        let encryption = match key {
-            Some(key) => Some((Encryption::load(&library)?, key.map_err(|_| "a key of AES-256 has 32 bytes")?)),
-            None => None,
+        let env = match key {
+            Some(key) => Some((Encryption::load(&library)?, Some(key.map_err(|_| "a key of AES-256 has 32 bytes")?))),
+            None => Encryption::load(&library).ok().map(|library| (library, None)),
         };
-        Ok(RocksView { view: Some(Arc::new(View::newest(Arc::new(Database::open(&path, &options, encryption)?)))).into() })
+        Ok(RocksView { view: Some(Arc::new(View::newest(Arc::new(Database::open(&path, &options, env)?)))).into() })
     })
 }
 

@@ -145,14 +145,18 @@ impl Batch<'_> {
 
 impl Database {
     /// `options` is an option string of RocksDB: `name=value;name=value`.
-    pub fn open(path: &str, options: &str, encryption: Option<(Encryption, [u8; 32])>) -> Result<Self> {
-        let files = Arc::new(ValueFiles::new(path, encryption.as_ref().map(|(library, key)| library.cipher(*key))));
+    /// With the library, files get hints of lifetime. With a key too, they are encrypted.
+    pub fn open(path: &str, options: &str, env: Option<(Encryption, Option<[u8; 32]>)>) -> Result<Self> {
+        let files = Arc::new(ValueFiles::new(path, env.as_ref().and_then(|(library, key)| key.map(|key| library.cipher(key)))));
         let (path, text) = (c_string(path)?, c_string(options)?);
         // SAFETY: all arguments outlive the calls, and the database copies its options.
         let mut database = unsafe {
             let [base, options] = [(); 2].map(|()| Owned(rocksdb_options_create(), rocksdb_options_destroy));
             checked(|error| rocksdb_get_options_from_string(base.0, text.as_ptr(), options.0, error))?;
-            let _env = encryption.map(|(library, key)| Owned((library.encrypt_files)(options.0, &key), library.destroy_env));
+            let _env = env.map(|(library, key)| match key {
+                Some(key) => Owned((library.encrypt_files)(options.0, &key), library.destroy_env),
+                None => Owned((library.hint_files)(options.0), library.destroy_env),
+            });
             let handle = Owned(checked(|error| rocksdb_open(options.0, path.as_ptr(), error))?, rocksdb_close);
             let writer = Mutex::new(Writer { batch: Owned(rocksdb_writebatch_create(), rocksdb_writebatch_destroy), values: None });
             Self { handle, writer, newest: read_options(null_mut()), files, rule: OnceLock::new(), _env }

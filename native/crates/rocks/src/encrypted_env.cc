@@ -1,4 +1,5 @@
 // An Env of RocksDB that encrypts its files. The C interface of RocksDB cannot make one.
+// It also gives them a hint of lifetime. A second Env does only that.
 //
 //   file: | "CFSSTAT1" 8 | random first counter 16 | content in AES-256-CTR |
 //
@@ -15,6 +16,9 @@
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
 #include <rocksdb/options.h>
+
+#include <fcntl.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -136,10 +140,26 @@ FileOptions Buffered(FileOptions options) {
 
 IOStatus WrittenOnce() { return IOStatus::NotSupported("an encrypted file is written once"); }
 
+// RocksDB 7.8 passes its own hints in 4 bytes. The kernel reads 8, and mostly refuses them.
+struct HintedFiles : FileSystemWrapper {
+  HintedFiles() : FileSystemWrapper(FileSystem::Default()) {}
+  const char* Name() const override { return "CfsHintedFiles"; }
+
+  IOStatus NewWritableFile(const string& path, const FileOptions& options, unique_ptr<FSWritableFile>* result, IODebugContext* debug) override {
+    IOStatus status = target()->NewWritableFile(path, options, result, debug);
+    int fd = status.ok() ? open(path.c_str(), O_RDONLY | O_CLOEXEC) : -1;
+    if (fd < 0) return status;
+    uint64_t hint = path.ends_with(".log") ? RWH_WRITE_LIFE_SHORT : RWH_WRITE_LIFE_MEDIUM;
+    fcntl(fd, F_SET_RW_HINT, &hint);
+    close(fd);
+    return status;
+  }
+};
+
 struct EncryptedFiles : FileSystemWrapper {
   Key key;
 
-  EncryptedFiles() : FileSystemWrapper(FileSystem::Default()) {}
+  EncryptedFiles() : FileSystemWrapper(std::make_shared<HintedFiles>()) {}
   const char* Name() const override { return "CfsEncryptedFiles"; }
 
   IOStatus NewSequentialFile(const string& path, const FileOptions& options, unique_ptr<FSSequentialFile>* result, IODebugContext* debug) override {
@@ -199,6 +219,8 @@ extern "C" Env* cfs_encrypt_files(Options* options, const unsigned char* key) {
   std::memcpy(files->key.data(), key, files->key.size());
   return options->env = NewCompositeEnv(files).release();
 }
+
+extern "C" Env* cfs_hint_files(Options* options) { return options->env = NewCompositeEnv(std::make_shared<HintedFiles>()).release(); }
 
 extern "C" void cfs_destroy_env(Env* env) { delete env; }
 

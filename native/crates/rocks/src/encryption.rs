@@ -6,6 +6,7 @@ use std::ffi::{CStr, CString};
 use std::mem::transmute;
 
 type EncryptFiles = unsafe extern "C" fn(options: Handle, key: *const [u8; 32]) -> Handle;
+type HintFiles = unsafe extern "C" fn(options: Handle) -> Handle;
 type DestroyEnv = unsafe extern "C" fn(env: Handle);
 type ApplyCipher = unsafe extern "C" fn(key: *const [u8; 32], header: *const Header, offset: u64, bytes: *mut u8, count: usize) -> bool;
 
@@ -15,6 +16,7 @@ pub type Header = [u8; HEADER_BYTES];
 
 pub struct Encryption {
     pub(crate) encrypt_files: EncryptFiles,
+    pub(crate) hint_files: HintFiles,
     pub(crate) destroy_env: DestroyEnv,
     apply_cipher: ApplyCipher,
 }
@@ -28,13 +30,14 @@ impl Encryption {
             if library.is_null() {
                 return Err(CStr::from_ptr(libc::dlerror()).to_string_lossy().into_owned());
             }
-            let [encrypt, destroy, apply] =
-                [c"cfs_encrypt_files", c"cfs_destroy_env", c"cfs_apply_cipher"].map(|name| libc::dlsym(library, name.as_ptr()));
-            if encrypt.is_null() || destroy.is_null() || apply.is_null() {
+            let [encrypt, hint, destroy, apply] = [c"cfs_encrypt_files", c"cfs_hint_files", c"cfs_destroy_env", c"cfs_apply_cipher"]
+                .map(|name| libc::dlsym(library, name.as_ptr()));
+            if encrypt.is_null() || hint.is_null() || destroy.is_null() || apply.is_null() {
                 return Err("it was built with a RocksDB before version 7".to_owned());
             }
             Ok(Self {
                 encrypt_files: transmute::<Handle, EncryptFiles>(encrypt),
+                hint_files: transmute::<Handle, HintFiles>(hint),
                 destroy_env: transmute::<Handle, DestroyEnv>(destroy),
                 apply_cipher: transmute::<Handle, ApplyCipher>(apply),
             })

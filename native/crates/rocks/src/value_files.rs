@@ -9,11 +9,20 @@ use crate::value_format::Pointer;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
+use std::os::fd::AsRawFd;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 const SUFFIX: &str = ".values";
+
+/// The same hint as tables get. A kernel may refuse it without harm.
+fn hint_lifetime(file: &File) {
+    const F_SET_RW_HINT: i32 = 1036;
+    let medium = 3u64;
+    // SAFETY: the kernel reads 8 bytes.
+    unsafe { libc::fcntl(file.as_raw_fd(), F_SET_RW_HINT, &raw const medium) };
+}
 
 /// In the words of RocksDB. A file that is missing or too short is damage.
 fn named<T>(path: &Path, result: io::Result<T>) -> Result<T> {
@@ -115,6 +124,7 @@ impl ValueFiles {
         drop(readers);
         let path = self.path(number);
         let file = named(&path, File::options().write(true).create_new(true).mode(0o600).open(&path))?;
+        hint_lifetime(&file);
         let mut made = ValueFile { number, path, file, cipher: None };
         if let Some(cipher) = self.cipher {
             let header = Cipher::new_header()?;

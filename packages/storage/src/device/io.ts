@@ -22,6 +22,9 @@ export const blockBytes = 4096;
 /** Bytes of one read or write at most. */
 export const transferBytesMax: number = 1 << 30;
 
+/** RWH_WRITE_LIFE_SHORT, LONG and EXTREME. MEDIUM is for the state, which RocksDB writes. */
+export const writeHints = { journal: 2, newData: 4, oldData: 5 } as const;
+
 export interface OpenOptions {
   /** O_DIRECT: past the page cache; views lie in the pool, and offsets, lengths and addresses are multiples of blockBytes. */
   readonly direct: boolean;
@@ -32,6 +35,8 @@ export interface OpenOptions {
   /** With create: EXISTS where the file is there already. */
   readonly exclusive: boolean;
   readonly readOnly: boolean;
+  /** An SSD that keeps data of one lifetime together has less to copy when it erases. */
+  readonly lifetime?: keyof typeof writeHints;
 }
 
 export interface IoFile {
@@ -88,8 +93,8 @@ export interface Io {
 /** How a file is opened unless said otherwise: buffered, for reading and writing, must exist. */
 export const openPlain: OpenOptions = { direct: false, dataSync: false, create: false, exclusive: false, readOnly: false };
 
-/** For journals and segments: direct and durable. */
-export const openDurable: OpenOptions = { ...openPlain, direct: true, dataSync: true };
+/** For journals: direct and durable. */
+export const openDurable: OpenOptions = { ...openPlain, direct: true, dataSync: true, lifetime: "journal" };
 
 export function lengthOf(views: readonly Uint8Array[]): number {
   let sum = 0;

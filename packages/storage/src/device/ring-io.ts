@@ -10,6 +10,7 @@
  */
 import { assert, CfsError } from "@cfs/core";
 import {
+  descriptorCalls,
   isPageMemory,
   openRing,
   ringCompletionWords,
@@ -24,7 +25,7 @@ import type { Ring, RingEngine } from "@cfs/native";
 import { BufferPool } from "./buffer-pool.ts";
 import * as controlPlane from "./control-plane.ts";
 import { DeviceTurns } from "./device-turns.ts";
-import { blockBytes, lengthOf, transferBytesMax } from "./io.ts";
+import { blockBytes, lengthOf, transferBytesMax, writeHints } from "./io.ts";
 import type { Io, IoFile, OpenOptions } from "./io.ts";
 
 export interface RingIoOptions {
@@ -146,6 +147,8 @@ export class RingIo implements Io {
       await controlPlane.closePath(path, file.fd);
       this.#checkOpen(`open ${path}`);
     }
+    // A kernel may refuse the hint without harm.
+    if (options.lifetime !== undefined) descriptorCalls().fdSetWriteHint(file.fd, writeHints[options.lifetime]);
     this.#files.add(file);
     return file;
   }
