@@ -14,6 +14,7 @@ interface Binding {
   recall(driveId: Uint8Array, container: number, loan: number): void;
   takeNews(): { readonly links: readonly number[]; readonly loans: readonly number[]; readonly failure?: string };
   takeReads(): Float64Array;
+  takeCounts(driveId: Uint8Array): [number, number];
   close(): void;
 }
 
@@ -66,6 +67,11 @@ export class DriveThreads implements WireDriver {
   /** Bytes and milliseconds of each read since the last call, in turns. */
   takeReads(): Float64Array {
     return this.#binding.takeReads();
+  }
+
+  /** The reads of a drive since the last call. A slow one took as long as a seek. */
+  takeCounts(driveId: string): [quickCount: number, slowCount: number] {
+    return this.#binding.takeCounts(Buffer.from(driveId, "latin1"));
   }
 
   /** Close the sessions and recall the files first. It does not wait for a drive that hangs. */

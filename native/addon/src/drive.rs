@@ -103,6 +103,11 @@ impl DriveBinding {
     }
 
     #[napi]
+    pub fn take_counts(&self, drive_id: &[u8]) -> Vec<u32> {
+        self.with(|service| service.take_counts(drive_id)).to_vec()
+    }
+
+    #[napi]
     pub fn close(&self) {
         Watched::close(&*self.watched);
     }

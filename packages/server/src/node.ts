@@ -148,6 +148,7 @@ export class Node {
     this.#replicas = replicas;
     this.#insight = this.#openInsight();
     this.#sites = new SiteHost({ ...parts, replicas, record: (event) => this.#insight.chronicle.record(event) });
+    own.containers.classOf = (driveId) => replicas.map?.drives.find(({ id }) => id === driveId)?.driveClass;
     const blockParts = { containers: own.containers, inbox: own.inbox, tickets: parts.tickets, meter: this.#insight.blockMeter };
     this.#blocks = new BlockService({ ...blockParts, threads: parts.blockThreads, pool: parts.io.pool, logger });
     this.#serving = new Serving({

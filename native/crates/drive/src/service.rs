@@ -108,6 +108,11 @@ impl Service {
         self.reports.take_reads()
     }
 
+    /// The quick and the slow reads of a drive since the last call.
+    pub fn take_counts(&self, drive_id: &[u8]) -> [u32; 2] {
+        self.tables.read().unwrap_or_else(PoisonError::into_inner).take_counts(drive_id)
+    }
+
     fn tables(&self) -> RwLockWriteGuard<'_, Tables> {
         self.tables.write().unwrap_or_else(PoisonError::into_inner)
     }

@@ -8,24 +8,34 @@ use crate::request::{self, Key, Permit};
 use std::collections::BTreeMap;
 use std::os::fd::RawFd;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::SystemTime;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::time::{Duration, SystemTime};
 
 /// Decrypts bytes that were read at an offset, and says whether that has worked.
 pub type Decrypt = Box<dyn Fn(&mut [u8], u64) -> bool + Send + Sync>;
+
+/// The reads of one drive that were quick, and those that took as long as a seek.
+type ReadCounts = Arc<[AtomicU32; 2]>;
 
 pub struct Loan {
     pub fd: RawFd,
     /// None: the container is plain.
     pub decrypt: Option<Decrypt>,
     number: u32,
+    counts: ReadCounts,
     is_recalled: AtomicBool,
     reports: Arc<Reports>,
 }
 
 impl Loan {
     pub fn new(fd: RawFd, number: u32, decrypt: Option<Decrypt>, reports: Arc<Reports>) -> Self {
-        Self { fd, decrypt, number, is_recalled: AtomicBool::new(false), reports }
+        Self { fd, decrypt, number, counts: Arc::default(), is_recalled: AtomicBool::new(false), reports }
+    }
+
+    /// The limit is that of disk-use.ts: 2 ms, and the bytes at 500 MB/s.
+    pub fn count_read(&self, length: usize, took: Duration) {
+        let is_slow = took >= Duration::from_nanos(2_000_000 + 2 * length as u64);
+        self.counts[usize::from(is_slow)].fetch_add(1, Ordering::Relaxed);
     }
 
     pub fn is_recalled(&self) -> bool {
@@ -54,8 +64,18 @@ impl Tables {
         Some((permit, loan))
     }
 
+    /// All loans of a drive share them.
+    fn counts(&self, drive_id: &[u8]) -> Option<&ReadCounts> {
+        Some(&self.drives.get(drive_id)?.values().next()?.counts)
+    }
+
+    pub fn take_counts(&self, drive_id: &[u8]) -> [u32; 2] {
+        self.counts(drive_id).map(|counts| counts.each_ref().map(|count| count.swap(0, Ordering::Relaxed))).unwrap_or_default()
+    }
+
     /// Returns the loan that the container had before.
-    pub fn lend(&mut self, drive_id: &[u8], container: u64, loan: Loan) -> Option<Arc<Loan>> {
+    pub fn lend(&mut self, drive_id: &[u8], container: u64, mut loan: Loan) -> Option<Arc<Loan>> {
+        loan.counts = self.counts(drive_id).cloned().unwrap_or_default();
         self.drives.entry(drive_id.to_vec()).or_default().insert(container, Arc::new(loan)).inspect(mark_recalled)
     }
 

@@ -152,10 +152,11 @@ impl Worker {
             let [slot, result] = [0, 1].map(|word| self.driver.arena().completion(2 * index + word));
             let (mut read, loan) = self.flights[slot as usize].take().expect("a completion belongs to a read in flight");
             self.free_slots.push(slot as usize);
-            if read.request.is_none() {
+            let Some(request) = &read.request else {
                 self.given_up_count -= 1;
                 continue;
-            }
+            };
+            loan.count_read(read.length, request.came.elapsed());
             due.entry(read.link).or_default();
             if let Some(served) = self.links.get_mut(&read.link) {
                 // SAFETY: the read has ended.

@@ -9,7 +9,7 @@ import { CfsError, currentSpan, Fifo, Periodic, spanning, stretchOf, withTrace }
 import type { Clock, Logger } from "@cfs/core";
 import type { Connection, ReceivedFrame } from "@cfs/rpc";
 import type { BufferPool } from "@cfs/storage";
-import { decodeReply, drivesVersion, encodeRequest } from "../service/drives-format.ts";
+import { backgroundIdMin, decodeReply, drivesVersion, encodeRequest } from "../service/drives-format.ts";
 import type { Checksum, DriveReply, DriveRequest } from "../service/drives-format.ts";
 
 export interface NodeLinkParts {
@@ -180,7 +180,13 @@ export class NodeLink {
    * Sends a request; `take` makes of the answer what the caller wants. `costBytes`: the bulk of
    * both directions. Rejects with what the other node says, or UNREACHABLE.
    */
-  request<T>(request: DriveRequest, payload: Uint8Array | null, costBytes: number, take: (answer: NodeAnswer) => T): Promise<T> {
+  request<T>(
+    request: DriveRequest,
+    payload: Uint8Array | null,
+    costBytes: number,
+    take: (answer: NodeAnswer) => T,
+    isBackground = false,
+  ): Promise<T> {
     if (!this.#isOpen) return Promise.reject(this.#unreachable("does not answer"));
     const span = currentSpan()?.child(`remote ${request.kind}`, { peer_node: this.#options.node, bytes: costBytes }, true);
     const answered = new Promise<T>((resolve, reject) => {
@@ -192,7 +198,7 @@ export class NodeLink {
           reject(CfsError.from(reason));
         }
       };
-      this.#begin(request, payload, costBytes, takeAnswer, reject, span?.context);
+      this.#begin(request, payload, costBytes, takeAnswer, reject, span?.context, isBackground);
     });
     return spanning(span, answered);
   }
@@ -204,9 +210,10 @@ export class NodeLink {
     take: Pending["take"],
     reject: Pending["reject"],
     context: Uint8Array | null = null,
+    isBackground = false,
   ): void {
     const { requestTicks: ticksLeft } = this.#options;
-    const id = this.#nextId++;
+    const id = this.#nextId++ + (isBackground ? backgroundIdMin : 0);
     const pending = {
       id,
       request,

@@ -44,10 +44,11 @@ export class RemoteDrive implements FragmentDrive {
     this.presence = isNew ? "lost" : "away";
   }
 
-  async store(fragment: Uint8Array): Promise<FragmentPlace> {
+  async store(fragment: Uint8Array, isBackground = false): Promise<FragmentPlace> {
     const { link, crc32c } = this.#parts;
     const { driveId, index: drive } = this;
-    const reply = await link.request({ kind: "store", driveId, crc: crc32c(fragment) }, fragment, fragment.length, replyOf("stored"));
+    const request = { kind: "store", driveId, crc: crc32c(fragment) } as const;
+    const reply = await link.request(request, fragment, fragment.length, replyOf("stored"), isBackground);
     this.unusedBytes = reply.unusedBytes;
     return { drive, container: reply.container, offsetBytes: reply.offsetBytes };
   }
@@ -64,15 +65,16 @@ export class RemoteDrive implements FragmentDrive {
     this.#parts.link.withdraw(fragment);
   }
 
-  read({ container, offsetBytes: at }: FragmentPlace, offsetBytes: number, target: Uint8Array): Promise<void> {
+  read({ container, offsetBytes: at }: FragmentPlace, offsetBytes: number, target: Uint8Array, isBackground = false): Promise<void> {
     const { driveId } = this;
     const lengthBytes = target.length;
     const request = { kind: "read", driveId, container, offsetBytes: at + offsetBytes, lengthBytes } as const;
-    return this.#parts.link.request(request, null, lengthBytes, ({ reply, payload }) => {
+    const take = ({ reply, payload }: NodeAnswer): void => {
       if (reply.kind !== "bytes" || payload.length !== lengthBytes)
         throw new CfsError("CORRUPT", `${payload.length} bytes came for ${lengthBytes} of a fragment`);
       target.set(payload);
-    });
+    };
+    return this.#parts.link.request(request, null, lengthBytes, take, isBackground);
   }
 
   async free({ container, offsetBytes }: FragmentPlace, sizeBytes: number): Promise<void> {

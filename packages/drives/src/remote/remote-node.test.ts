@@ -4,7 +4,7 @@ import { ManualClock } from "@cfs/core/testing";
 import { crc32c } from "@cfs/native";
 import type { Connection, MemoryTransport } from "@cfs/rpc";
 import type { FragmentDrive } from "@cfs/storage";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { decodeRequest, encodeReply } from "../service/drives-format.ts";
 import type { DriveRequest } from "../service/drives-format.ts";
 import { clusterId, driveIds, NodeBed } from "../testing/node-bed.ts";
@@ -233,4 +233,12 @@ test("a payload of the log comes from the node that has it", async () => {
   await expect(payloads.read(3, 18, 1)).rejects.toMatchObject({ code: "NOT_FOUND" });
   await other.kill();
   await expect(payloads.read(3, 17, 1)).rejects.toMatchObject(unreachable);
+});
+
+test("the node of a drive learns which requests are background work", async () => {
+  await using bed = await NodeBed.start();
+  const [drive, page] = [firstDrive(await bed.serve({ tickMs })), bed.io.pool.take(4096)];
+  const spies = (["store", "read"] as const).map((name) => vi.spyOn(bed.containers.get(driveIds[0]) ?? expect.unreachable(), name));
+  for (const isBackground of [true, false]) await drive.read(await drive.store(page, isBackground), 0, page, isBackground);
+  expect(spies.flatMap(({ mock }) => mock.calls.map((call) => call.at(-1)))).toEqual([true, false, true, false]);
 });

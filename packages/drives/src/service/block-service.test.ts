@@ -55,6 +55,8 @@ describe.each<BlockBedKind>(["memory", "no io_uring", ...threadCounts])("block s
       Array(3).fill("right"),
     );
     expect(bed.loopCount).toBe(hasThreads ? 1 : 3);
+    const counts = [1, 2].map(() => bed.containers.takeThreadReads("d").reduce((quick, slow) => quick + slow));
+    expect(counts).toEqual([hasThreads ? 2 : 0, 0]);
     expect(bed.threads.description).toContain(hasThreads ? `by ${kind} drive thread` : "on the event loop");
     expect(bed.threads.slowIo).toMatch(hasThreads ? /^$/ : kind === "memory" ? /^no / : /^no io_uring/);
     await expect.poll(() => bed.meteredBytes, patiently).toBe(16_384);

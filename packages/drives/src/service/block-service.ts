@@ -27,7 +27,7 @@ export interface BlockServiceParts {
   readonly meter?: BlockMeter;
   /** Missing: all reads are answered here. */
   readonly threads?: BlockThreads;
-  readonly containers: Pick<NodeContainers, "get">;
+  readonly containers: Pick<NodeContainers, "get" | "takeThreadReads">;
   readonly tickets: Pick<Tickets, "check">;
   readonly inbox: Pick<FragmentInbox, "put">;
   readonly pool: BufferPool;
@@ -52,7 +52,9 @@ export class BlockService {
   constructor(parts: BlockServiceParts) {
     this.#parts = parts;
     const { threads, meter } = parts;
-    if (threads !== undefined) threads.onRead = (bytes, tookMs) => meter?.onRead(bytes, meter.nowMs() - tookMs);
+    if (threads === undefined) return;
+    parts.containers.takeThreadReads = (driveId) => threads.takeCounts(driveId);
+    threads.onRead = (bytes, tookMs) => meter?.onRead(bytes, meter.nowMs() - tookMs);
   }
 
   /** The listener closes the connection when the node stops. */

@@ -83,6 +83,11 @@ export class BlockThreads {
     if (threads !== null) file.lend?.((fd, cipher) => threads.lend(driveId, container, fd, cipher));
   }
 
+  /** The quick and the slow reads of a drive since the last call. */
+  takeCounts(driveId: string): readonly [number, number] {
+    return this.#threads?.takeCounts(driveId) ?? [0, 0];
+  }
+
   #meter(): void {
     this.#cancelMeter = null;
     const reads = this.#threads?.takeReads() ?? [];

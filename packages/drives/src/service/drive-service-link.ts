@@ -6,7 +6,7 @@ import type { Connection, ReceivedFrame } from "@cfs/rpc";
 import { fragmentBlockBytes as blockBytes } from "@cfs/storage";
 import type { Containers } from "@cfs/storage";
 import type { DriveServiceParts } from "./drive-service.ts";
-import { containersPerReply, decodeRequest, drivesVersion, encodeReply } from "./drives-format.ts";
+import { backgroundIdMin, containersPerReply, decodeRequest, drivesVersion, encodeReply } from "./drives-format.ts";
 import type { DriveReply, DriveRequest, StoredPlace } from "./drives-format.ts";
 
 /** Payload and replies of requests that run at once. */
@@ -111,7 +111,7 @@ export class DriveServiceLink {
   async #run(task: Task): Promise<void> {
     let answer: Answer;
     try {
-      answer = await (tracing.tracer === null ? this.#answer(task.request, task.payload) : this.#answerTraced(task));
+      answer = await (tracing.tracer === null ? this.#answer(task) : this.#answerTraced(task));
     } catch (reason) {
       answer = failed(reason);
     } finally {
@@ -141,23 +141,23 @@ export class DriveServiceLink {
     }
   }
 
-  #answerTraced({ request, payload, span }: Task): Promise<Answer> {
+  #answerTraced(task: Task): Promise<Answer> {
     return spanning(
-      span,
-      withinSpan(span, () => this.#answer(request, payload)),
+      task.span,
+      withinSpan(task.span, () => this.#answer(task)),
     );
   }
 
-  async #answer(request: QueuedRequest, payload: Uint8Array): Promise<Answer> {
+  async #answer({ id, request, payload }: Task): Promise<Answer> {
     switch (request.kind) {
       case "hello":
         return this.#greet(request);
       case "ping":
         return this.#serving();
       case "store":
-        return this.#store(request, payload);
+        return this.#store(request, payload, id >= backgroundIdMin);
       case "read":
-        return this.#read(request);
+        return this.#read(request, id >= backgroundIdMin);
       case "free": {
         const { container, offsetBytes, sizeBytes } = request;
         mustBeBlocks(offsetBytes, sizeBytes, Number.MAX_SAFE_INTEGER);
@@ -212,7 +212,7 @@ export class DriveServiceLink {
     return containers;
   }
 
-  async #store({ driveId, crc }: DriveRequest & { readonly kind: "store" }, payload: Uint8Array): Promise<Answer> {
+  async #store({ driveId, crc }: DriveRequest & { readonly kind: "store" }, payload: Uint8Array, isBackground: boolean): Promise<Answer> {
     const { crc32c, pool } = this.#parts;
     mustBeBlocks(0, payload.length);
     if (crc32c(payload) !== crc) throw new CfsError("CORRUPT", "a fragment was changed on its way");
@@ -221,7 +221,7 @@ export class DriveServiceLink {
     const copy = payload.buffer === pool.memory ? null : await pool.takeOrWait(payload.length);
     copy?.set(payload);
     try {
-      return { reply: { kind: "stored", ...(await this.#write(driveId, copy ?? payload)) } };
+      return { reply: { kind: "stored", ...(await this.#write(driveId, copy ?? payload, isBackground)) } };
     } finally {
       if (copy !== null) pool.give(copy);
     }
@@ -237,10 +237,10 @@ export class DriveServiceLink {
     );
   }
 
-  async #write(driveId: string, fragment: Uint8Array): Promise<StoredPlace> {
+  async #write(driveId: string, fragment: Uint8Array, isBackground = false): Promise<StoredPlace> {
     const containers = await this.#containers(driveId);
     try {
-      return { ...(await containers.store(fragment, this.#servedTerm)), unusedBytes: containers.unusedBytes };
+      return { ...(await containers.store(fragment, this.#servedTerm, isBackground)), unusedBytes: containers.unusedBytes };
     } catch (reason) {
       const error = CfsError.from(reason);
       if (!notTheDrive.has(error.code)) this.#parts.onDriveFailed(driveId, error);
@@ -248,13 +248,16 @@ export class DriveServiceLink {
     }
   }
 
-  async #read({ driveId, container, offsetBytes, lengthBytes }: DriveRequest & { readonly kind: "read" }): Promise<Answer> {
+  async #read(
+    { driveId, container, offsetBytes, lengthBytes }: DriveRequest & { readonly kind: "read" },
+    isBackground: boolean,
+  ): Promise<Answer> {
     mustBeBlocks(offsetBytes, lengthBytes);
     const { pool } = this.#parts;
     const containers = await this.#containers(driveId);
     const payload = await pool.takeOrWait(lengthBytes);
     try {
-      await containers.read({ container, offsetBytes }, 0, payload);
+      await containers.read({ container, offsetBytes }, 0, payload, isBackground);
     } catch (reason) {
       pool.give(payload);
       throw reason;

@@ -14,6 +14,12 @@ import type { Receipt, StoreOrder } from "./fragment-inbox.ts";
 
 export const drivesVersion = 4;
 
+/**
+ * Requests of background work have ids from here on. A node of 0.2.0 rejects an unknown field, but
+ * answers any id.
+ */
+export const backgroundIdMin: number = 2 ** 52;
+
 /** A reply lists so many containers, unless it is the last one. */
 export const containersPerReply = 131_072;
 

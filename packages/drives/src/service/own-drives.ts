@@ -45,7 +45,7 @@ export class OwnDrives {
     clusterId: string,
     onFailed: (id: string, reason: CfsError) => void,
   ) {
-    this.containers = new NodeContainers(io, spareFiles);
+    this.containers = new NodeContainers(io, spareFiles, clock);
     const { containers } = this;
     const prepared = new PreparedSpace({ containers, log: log.log, drives, logFileBytes: log.fileBytes, logger });
     this.space = new NodeSpace({ measure, prepared });

@@ -56,11 +56,16 @@ interface Run {
 
 export class ReadPath {
   readonly #parts: ReadPathParts;
-  readonly #budget = new ByteBudget(busyBytesMax);
+  readonly #budget: ByteBudget;
   readonly #scattered: ScatteredReads;
+  /** Reads chunks for background work, which yields to users and has budgets of its own. */
+  readonly #background: ReadPath;
 
-  constructor(parts: ReadPathParts) {
+  constructor(parts: ReadPathParts, isBackground = false) {
+    const read: SegmentStore["read"] = (segment, offsetBytes, lengthBytes) => parts.store.read(segment, offsetBytes, lengthBytes, true);
     this.#parts = parts;
+    this.#budget = new ByteBudget(isBackground ? busyBytesMax / 4 : busyBytesMax);
+    this.#background = isBackground ? this : new ReadPath({ ...parts, store: { read } }, true);
     this.#scattered = new ScatteredReads({
       store: parts.store,
       budget: this.#budget,
@@ -93,12 +98,13 @@ export class ReadPath {
 
   /** A range of one chunk, whoever points at it. */
   readChunk(source: ExtentSource & { readonly kind: "chunk" }, lengthBytes: number): Promise<FileRange> {
-    return this.#fetch(this.#runs([{ offsetBytes: 0, lengthBytes, source }]), null);
+    return this.#background.#fetch(this.#runs([{ offsetBytes: 0, lengthBytes, source }]), null);
   }
 
   /** Exactly these ranges of chunks, one after the other, whatever the file has by now. */
   readChunks(ino: InodeNumber, pieces: readonly Piece[]): Promise<FileRange> {
-    return this.#isScattered(pieces) ? this.#fetchScattered(pieces, ino) : this.#fetch(this.#runs(pieces), ino);
+    const background = this.#background;
+    return this.#isScattered(pieces) ? background.#fetchScattered(pieces, ino) : background.#fetch(this.#runs(pieces), ino);
   }
 
   #lookUp(ino: InodeNumber, offsetBytes: number, lengthBytes: number, cut: number): FileRange | Piece[] {

@@ -154,7 +154,7 @@ export class SegmentCopy {
     const isExact = isResting || target.hasOwnCode === true || target.driveClass !== undefined;
     const stored = await writer.write(
       pieces.map(({ piece: { lengthBytes, origin }, bytes }): Piece => ({ views: [bytes], lengthBytes, ...origin })),
-      { isHashed: true, isCold: coldOwner !== null, ...(isExact && { target }) },
+      { isHashed: true, isBackground: true, isCold: coldOwner !== null, ...(isExact && { target }) },
     );
     const swaps = pieces.flatMap(({ piece }, index) => swapsOf(piece, stored.extents[index] ?? []));
     const { id } = stored.segment;

@@ -35,6 +35,8 @@ export type PieceExtent = StoredSegment["extents"][number][number];
 interface Effort {
   readonly isHashed?: boolean;
   readonly isCold?: boolean;
+  /** It yields to users on hard disks, and lies with old data. */
+  readonly isBackground?: boolean;
   /** For a copy of stored data: exactly this code, with all its fragments, or the write fails. */
   readonly target?: Target;
 }
@@ -93,7 +95,7 @@ export class SegmentWriter {
     }
   }
 
-  async #write(pieces: readonly Piece[], mayGiveUp: boolean, { target, ...effort }: Effort): Promise<StoredSegment> {
+  async #write(pieces: readonly Piece[], mayGiveUp: boolean, { target, isBackground, ...effort }: Effort): Promise<StoredSegment> {
     const { packer, store, pool, goals, nextSegment } = this.#parts;
     const { layout: usual, fullLayout } = store.planner;
     if (usual === null || fullLayout === null) throw new CfsError("IO", "no drive is healthy");
@@ -111,7 +113,7 @@ export class SegmentWriter {
     const packed = await packer.pack(pieces, { id, generation: 1, k, m, isLarge, isHashed: false, ...effort });
     this.#parts.unnamed.add(id);
     try {
-      const places = await store.write(id, layout, packed.fragmentBytes, packed.fragments, mayGiveUp && isUsual && !needsAll);
+      const places = await store.write(id, layout, packed.fragmentBytes, packed.fragments, mayGiveUp && isUsual && !needsAll, isBackground);
       const { fragmentBytes, segmentBytes, chunks } = packed;
       const segment = { id, k, m, fragmentBytes, segmentBytes, places, ...(layout.hasOwnCode && { hasOwnCode: true as const }) };
       this.hasOwnCodes ||= layout.hasOwnCode === true;

@@ -11,7 +11,7 @@ import type { SegmentTable } from "./table-format.ts";
 
 export async function readSegmentTable(store: SegmentStore, segment: Segment): Promise<SegmentTable> {
   const tableBytes = await store.tableBytes(segment);
-  const range = await store.read(segment, segment.segmentBytes - tableBytes, tableBytes);
+  const range = await store.read(segment, segment.segmentBytes - tableBytes, tableBytes, true);
   try {
     return decodeSegmentTable(Buffer.concat(range.parts), crc32c);
   } finally {

@@ -198,3 +198,14 @@ test("drives share the spare descriptors, and writes and reads close only the ol
   expect(closed()).toEqual([2, 3, 4, 6, 7, 8, 9, 10, 11, 12]);
   expect(closes).toHaveBeenCalledTimes(11);
 });
+
+test.each([
+  [8 << 10, [1, 2, 1, 2], 126],
+  [100, [1, 1, 1, 1], 2],
+])("new and old data share a container only where space is short: %i MiB", async (freeMib, numbers, unusedMib) => {
+  vi.spyOn(io, "freeBytes").mockResolvedValue(freeMib * 2 ** 20);
+  await containers.beginTerm(1);
+  const found = [];
+  for (const isOld of [false, true, false, true]) found.push((await containers.store(io.pool.take(fragmentBytes), 1, isOld)).container);
+  expect([found, containers.unusedBytes]).toEqual([numbers, unusedMib << 20]);
+});

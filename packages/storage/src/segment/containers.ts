@@ -10,6 +10,9 @@
  * what the last one holds behind its last known fragment is not known; its unused tail is given
  * back.
  *
+ * What background work stores has lived for a while, and will live long. It fills containers of its
+ * own, with another hint of lifetime, and users never wait behind it.
+ *
  * Terms: whoever changes fragments does so for a serving node, in its term (serving-term.ts). A
  * later term ends the earlier ones: when `beginTerm` resolves, nothing of an earlier term is under
  * way, and all that it stored lies in containers below `firstOfTerm`.
@@ -17,6 +20,8 @@
 import { dirname } from "node:path";
 import { assert, CfsError, ChurnMap, currentSpan, spanning } from "@cfs/core";
 import type { FragmentPlace } from "@cfs/namespace";
+import type { DiskQueue } from "../device/disk-queue.ts";
+import { openPlain } from "../device/io.ts";
 import type { Io, IoFile } from "../device/io.ts";
 import { lacksSpace } from "../device/lack-of-space.ts";
 import { readServingTerm, writeServingTerm } from "./serving-term.ts";
@@ -55,6 +60,16 @@ interface Run {
   readonly stored: Promise<ContainerPlace>;
 }
 
+/** The writes of one lifetime. */
+interface Lane {
+  readonly lifetime: "newData" | "oldData";
+  current: Current | null;
+  /** Of runs that have no place yet. */
+  unplacedBytes: number;
+  gathering: Run | null;
+  lastWrite: Promise<unknown>;
+}
+
 /**
  * Holds the fragments of a batch of a mount. Even the smallest fragments, of two blocks, stay below
  * the views that one write can take.
@@ -65,12 +80,9 @@ export class Containers {
   readonly #io: Io;
   readonly #directory: string;
   #nextNumber: number;
-  #current: Current | null = null;
-  /** Of runs that have no place yet. */
-  #unplacedBytes = 0;
-  #gathering: Run | null = null;
-  #lastWrite: Promise<unknown> = Promise.resolve();
-  #allocating: Promise<void> = Promise.resolve();
+  readonly #new = newLane("newData");
+  readonly #old = newLane("oldData");
+  #allocating: Promise<unknown> = Promise.resolve();
   /** Insertion order is use order: the first is the least recently used. */
   readonly #files = new Map<number, Promise<IoFile>>();
   readonly #users = new ChurnMap<number, number>();
@@ -96,6 +108,8 @@ export class Containers {
   onFull: (() => Promise<boolean>) | null = null;
   /** How many more files this drive may keep open. Drive threads only read open containers. */
   spareFiles: () => number = () => 0;
+  /** Without it, background work does not yield. */
+  queue: DiskQueue | null = null;
 
   private constructor(io: Io, directory: string, nextNumber: number, served: ServingTerm, isTermInDoubt: boolean) {
     this.#isTermInDoubt = isTermInDoubt;
@@ -139,14 +153,24 @@ export class Containers {
 
   async #begin(term: number): Promise<void> {
     if (term !== this.#term) throw this.#staleTerm(term);
-    await Promise.allSettled(this.#changes);
-    const last = this.#current;
-    this.#current = null;
+    await this.#endChanges();
+    const last = this.#takeCurrent();
     const firstContainer = this.#isTermInDoubt ? this.#served.firstContainer : this.#nextNumber;
     const served: ServingTerm = { term, firstContainer, block: this.#served.block === 0 ? 1 : 0 };
     await writeServingTerm(this.#io, this.#directory, served, this.#served.term === 0);
     this.#served = served;
-    if (last) await this.#giveBackTail(last);
+    for (const one of last) await this.#giveBackTail(one);
+  }
+
+  #endChanges(): Promise<unknown> {
+    const ended = Promise.allSettled(this.#changes);
+    return this.queue?.hurry(ended) ?? ended;
+  }
+
+  #takeCurrent(): Current[] {
+    const taken = [this.#new.current, this.#old.current].filter((one) => one !== null);
+    this.#new.current = this.#old.current = null;
+    return taken;
   }
 
   #staleTerm(term: number): CfsError {
@@ -172,71 +196,91 @@ export class Containers {
   }
 
   /** Writes a fragment to the next free place. It is on stable storage when this resolves. */
-  store(fragment: Uint8Array, term: number): Promise<ContainerPlace> {
+  store(fragment: Uint8Array, term: number, isBackground = false): Promise<ContainerPlace> {
     const span = currentSpan()?.child("drive write", { drive: dirname(this.#directory), bytes: fragment.length });
     const storing = this.#change(term, () => {
-      const gathering = this.#gathering;
-      this.#unplacedBytes += fragment.length;
-      const fits = gathering !== null && gathering.sizeBytes + fragment.length <= runBytesMax && this.#unplacedBytes <= this.unusedBytes;
-      const run = fits ? gathering : this.#beginRun();
+      const lane = isBackground ? this.#old : this.#new;
+      const { gathering } = lane;
+      lane.unplacedBytes += fragment.length;
+      const fits = gathering !== null && gathering.sizeBytes + fragment.length <= runBytesMax && lane.unplacedBytes <= unusedOf(lane);
+      const run = fits ? gathering : this.#beginRun(lane);
       const atBytes = run.sizeBytes;
       run.fragments.push(fragment);
       run.sizeBytes += fragment.length;
       return run.stored.then(({ container, offsetBytes }) => ({ container, offsetBytes: offsetBytes + atBytes }));
     });
-    return spanning(span, storing);
+    return spanning(span, this.queue?.use.watch(storing, 0, !isBackground) ?? storing);
   }
 
   /** A run grows until the run before it is written. */
-  #beginRun(): Run {
-    const written = this.#lastWrite.then(async () => {
-      if (this.#gathering === run) this.#gathering = null;
-      const place = await this.#allocateOrMakeSpace(run.sizeBytes).finally(() => (this.#unplacedBytes -= run.sizeBytes));
-      await this.write(place, ...run.fragments);
+  #beginRun(lane: Lane): Run {
+    const queue = lane === this.#old ? this.queue : null;
+    const dueMs = queue?.dueMs ?? 0;
+    const written = lane.lastWrite.then(async () => {
+      if (lane.gathering === run) lane.gathering = null;
+      const place = await this.#allocateOrMakeSpace(run.sizeBytes, lane).finally(() => (lane.unplacedBytes -= run.sizeBytes));
+      if (queue === null) await this.write(place, ...run.fragments);
+      else await this.#use(place.container, (file) => this.#storeQueued(queue, file, place, run, dueMs));
       return place;
     });
-    const run: Run = { fragments: [], sizeBytes: 0, stored: written.then((place) => this.sync().then(() => place)) };
-    this.#lastWrite = written.catch(() => undefined);
-    return (this.#gathering = run);
+    const run: Run = { fragments: [], sizeBytes: 0, stored: queue ? written : written.then((place) => this.sync().then(() => place)) };
+    lane.lastWrite = written.catch(() => undefined);
+    return (lane.gathering = run);
   }
 
-  async #allocateOrMakeSpace(sizeBytes: number): Promise<ContainerPlace> {
+  /** Its sync has a turn of its own. Until then, the syncs of users leave the container out. */
+  async #storeQueued(queue: DiskQueue, file: IoFile, place: ContainerPlace, run: Run, dueMs: number): Promise<void> {
+    await queue.write(file, run.fragments, place.offsetBytes, dueMs);
+    await queue.run(file, place.offsetBytes + run.sizeBytes, dueMs, () => {
+      this.#unsynced.add(place.container);
+      return this.sync();
+    });
+  }
+
+  async #allocateOrMakeSpace(sizeBytes: number, lane: Lane): Promise<ContainerPlace> {
     try {
-      return await this.allocate(sizeBytes);
+      return await this.allocate(sizeBytes, lane);
     } catch (reason) {
       if (!lacksSpace(reason) || !(await this.onFull?.())) throw reason;
-      return this.allocate(sizeBytes);
+      return this.allocate(sizeBytes, lane);
     }
   }
 
   /** Set aside on the drive for fragments that are still to come. */
   get unusedBytes(): number {
-    return this.#current === null ? 0 : this.#current.sizeBytes - this.#current.usedBytes;
+    return unusedOf(this.#new) + unusedOf(this.#old);
   }
 
   /**
    * The next free place for `sizeBytes` bytes (a multiple of 4096, at most a container). Places are
    * handed out in order.
    */
-  async allocate(sizeBytes: number): Promise<ContainerPlace> {
+  async allocate(sizeBytes: number, lane: Lane = this.#new): Promise<ContainerPlace> {
     assert(sizeBytes % pageBytes === 0 && sizeBytes > 0 && sizeBytes <= containerBytes, "a fragment fits a container");
-    const previous = this.#allocating;
-    let place: ContainerPlace | null = null;
-    const turn = previous.then(async () => {
-      if (!this.#current || this.#current.usedBytes + sizeBytes > this.#current.sizeBytes) await this.#beginContainer(sizeBytes);
-      const current = this.#current as unknown as Current;
-      place = { container: current.number, offsetBytes: current.usedBytes };
+    const turn = this.#allocating.then(async () => {
+      if (unusedOf(lane) < sizeBytes) await this.#changeContainer(sizeBytes, lane);
+      const current = lane.current as Current;
       current.usedBytes += sizeBytes;
+      return { container: current.number, offsetBytes: current.usedBytes - sizeBytes };
     });
     this.#allocating = turn.catch(() => undefined);
-    await turn;
-    return place as unknown as ContainerPlace;
+    return await turn;
   }
 
-  async #beginContainer(neededBytes: number): Promise<void> {
+  /** Prepared space counts as free for all data. So on a nearly full drive the lanes share it. */
+  async #changeContainer(neededBytes: number, lane: Lane): Promise<void> {
+    const [last, other] = [lane.current, lane === this.#new ? this.#old : this.#new];
+    const isShared = unusedOf(other) >= neededBytes && (await this.#io.freeBytes(this.#directory)) * freeShareMax < containerBytes;
+    if (isShared) [lane.current, other.current] = [other.current, null];
+    else await this.#beginContainer(neededBytes, lane);
+    if (last) await this.#giveBackTail(last);
+    this.#evict();
+  }
+
+  async #beginContainer(neededBytes: number, lane: Lane): Promise<void> {
     const number = this.#nextNumber++;
     const path = `${this.#directory}/${containerName(number)}`;
-    const file = await this.#io.open(path, { direct: true, dataSync: false, create: true, exclusive: true, readOnly: false });
+    const file = await this.#io.open(path, { ...openPlain, direct: true, create: true, exclusive: true, lifetime: lane.lifetime });
     let sizeBytes = 0;
     try {
       sizeBytes = await this.#preallocate(file, neededBytes);
@@ -246,11 +290,8 @@ export class Containers {
       await this.#io.unlink(path);
       throw reason;
     }
-    const last = this.#current;
-    this.#current = { number, file, sizeBytes, usedBytes: 0 };
+    lane.current = { number, file, sizeBytes, usedBytes: 0 };
     this.#files.set(number, Promise.resolve(file));
-    if (last) await this.#giveBackTail(last);
-    this.#evict();
   }
 
   /**
@@ -287,9 +328,13 @@ export class Containers {
   /**
    * Reads `target.length` bytes at `offsetBytes` of the fragment's place; a short read is CORRUPT.
    */
-  async read(place: ContainerPlace, offsetBytes: number, target: Uint8Array): Promise<void> {
+  async read(place: ContainerPlace, offsetBytes: number, target: Uint8Array, isBackground = false): Promise<void> {
     const span = currentSpan()?.child("drive read", { drive: dirname(this.#directory), bytes: target.length });
-    const reading = this.#use(place.container, (file) => this.#io.read(file, target, place.offsetBytes + offsetBytes));
+    const reading = this.#use(place.container, (file) => {
+      if (isBackground && this.queue !== null) return this.queue.read(file, target, place.offsetBytes + offsetBytes);
+      const request = this.#io.read(file, target, place.offsetBytes + offsetBytes);
+      return this.queue?.use.watch(request, target.length, true) ?? request;
+    });
     const count = await spanning(span, reading);
     if (count < target.length) {
       throw new CfsError(
@@ -383,7 +428,8 @@ export class Containers {
     const filesMax = ownFilesMax + Math.min(this.spareFiles(), spareFilesMax);
     for (const [container, file] of this.#files) {
       if (this.#files.size <= filesMax) return;
-      if (this.#users.has(container) || container === this.#current?.number || this.#unsynced.has(container)) continue;
+      const isCurrent = container === this.#new.current?.number || container === this.#old.current?.number;
+      if (this.#users.has(container) || isCurrent || this.#unsynced.has(container)) continue;
       this.#files.delete(container);
       void file.then((open) => this.#io.close(open)).catch(() => undefined);
     }
@@ -409,10 +455,9 @@ export class Containers {
   }
 
   async close(): Promise<void> {
-    await Promise.allSettled(this.#changes);
+    await this.#endChanges();
     await this.#allocating;
-    if (this.#current) await this.#giveBackTail(this.#current).catch(() => undefined);
-    this.#current = null;
+    for (const one of this.#takeCurrent()) await this.#giveBackTail(one).catch(() => undefined);
     const files = [...this.#files.values()];
     this.#files.clear();
     for (const file of files) {
@@ -424,6 +469,14 @@ export class Containers {
       }
     }
   }
+}
+
+function newLane(lifetime: Lane["lifetime"]): Lane {
+  return { lifetime, current: null, unplacedBytes: 0, gathering: null, lastWrite: Promise.resolve() };
+}
+
+function unusedOf({ current }: Lane): number {
+  return current === null ? 0 : current.sizeBytes - current.usedBytes;
 }
 
 async function listContainers(io: Io, directory: string): Promise<number[]> {

@@ -5,6 +5,7 @@
  * used twice; a change that the serving node of an earlier term asks for is rejected with
  * STALE_HANDLE. Errors of the way to another node are UNREACHABLE: they say nothing about the
  * drive.
+ * With `isBackground` no user waits: a hard disk may delay the request, and stored data is old.
  * Implementations: LocalDrive, and RemoteDrive of the server. One conformance suite runs on both.
  */
 import type { FragmentPlace } from "@cfs/namespace";
@@ -24,7 +25,7 @@ export interface FragmentDrive {
   /** Set aside on the drive for fragments that are still to come. */
   readonly unusedBytes: number;
   /** Borrows the bytes until it settles. Their length is a multiple of 4096. */
-  store(fragment: Uint8Array): Promise<FragmentPlace>;
+  store(fragment: Uint8Array, isBackground?: boolean): Promise<FragmentPlace>;
   /**
    * Ends the borrowing of a fragment whose `store` has not settled. It may still be stored. A drive
    * without this method needs the bytes to the end.
@@ -33,7 +34,7 @@ export interface FragmentDrive {
   /**
    * Fills `target` from this offset inside the fragment; CORRUPT where the container ends early.
    */
-  read(place: FragmentPlace, offsetBytes: number, target: Uint8Array): Promise<void>;
+  read(place: FragmentPlace, offsetBytes: number, target: Uint8Array, isBackground?: boolean): Promise<void>;
   /** Gives the space back. Harmless when it is gone already. */
   free(place: FragmentPlace, sizeBytes: number): Promise<void>;
   /** The containers from before this term: nothing is stored there any more. */

@@ -99,7 +99,7 @@ export class FragmentReader<Segment extends ReadSegment> {
       else resolve(buffer);
       isSettled = true;
     };
-    const cancel = pace.clock.after(pace.patienceMs, () => {
+    const cancel = pace.clock.after(pace.patienceMsOf(driveOf(blocks)), () => {
       if (!this.#canHedge(blocks)) return;
       this.hedgedCount++;
       const hedged = (buffer: Uint8Array): void => {
@@ -111,7 +111,7 @@ export class FragmentReader<Segment extends ReadSegment> {
     });
     const came = (buffer: Uint8Array): void => {
       cancel();
-      if (!isSettled) pace.observe(pace.clock.monotonicMs() - beganMs);
+      if (!isSettled) pace.observe(pace.clock.monotonicMs() - beganMs, driveOf(blocks));
       offer(buffer);
     };
     const failed = async (reason: unknown): Promise<void> => {

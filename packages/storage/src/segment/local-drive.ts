@@ -36,13 +36,13 @@ export class LocalDrive implements FragmentDrive {
     return this.containers.unusedBytes;
   }
 
-  async store(fragment: Uint8Array): Promise<FragmentPlace> {
-    const { container, offsetBytes } = await this.containers.store(fragment, this.#term);
+  async store(fragment: Uint8Array, isBackground = false): Promise<FragmentPlace> {
+    const { container, offsetBytes } = await this.containers.store(fragment, this.#term, isBackground);
     return { drive: this.index, container, offsetBytes };
   }
 
-  read(place: FragmentPlace, offsetBytes: number, target: Uint8Array): Promise<void> {
-    return this.containers.read(place, offsetBytes, target);
+  read(place: FragmentPlace, offsetBytes: number, target: Uint8Array, isBackground = false): Promise<void> {
+    return this.containers.read(place, offsetBytes, target, isBackground);
   }
 
   free(place: FragmentPlace, sizeBytes: number): Promise<void> {

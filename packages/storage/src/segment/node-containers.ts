@@ -5,18 +5,28 @@
  * afar. So they belong to neither, and are closed with the drive.
  */
 import { CfsError } from "@cfs/core";
+import { DiskQueue } from "../device/disk-queue.ts";
+import type { DiskUseParts } from "../device/disk-use.ts";
 import type { Io } from "../device/io.ts";
 import { Containers } from "./containers.ts";
 
 export class NodeContainers {
   readonly #io: Io;
   readonly #spareFiles: number;
+  readonly #clock: DiskUseParts["clock"] | undefined;
   readonly #byDrive: Map<string, Containers> = new Map();
   /** Asked when a drive is full: true when it has found space there. */
   onFull: ((driveId: string) => Promise<boolean>) | null = null;
+  /** See `DiskUseParts`. */
+  classOf: (driveId: string) => string | undefined = () => undefined;
+  takeThreadReads: (driveId: string) => readonly [number, number] = () => [0, 0];
 
-  /** `spareFiles`: descriptors that the drives share, beyond those that each one has. */
-  constructor(io: Io, spareFiles = 0) {
+  /**
+   * `spareFiles`: descriptors that the drives share, beyond those that each one has. With a clock,
+   * background work yields to users on hard disks.
+   */
+  constructor(io: Io, spareFiles = 0, clock?: DiskUseParts["clock"]) {
+    this.#clock = clock;
     this.#io = io;
     this.#spareFiles = spareFiles;
   }
@@ -27,6 +37,8 @@ export class NodeContainers {
     const containers = await Containers.open(this.#io, directory);
     containers.onFull = async () => (await this.onFull?.(driveId)) ?? false;
     containers.spareFiles = () => Math.floor(this.#spareFiles / Math.max(1, this.#byDrive.size));
+    const [driveClass, takeThreadReads] = [() => this.classOf(driveId), () => this.takeThreadReads(driveId)];
+    if (this.#clock !== undefined) containers.queue = new DiskQueue(this.#io, { clock: this.#clock, driveClass, takeThreadReads });
     this.#byDrive.set(driveId, containers);
     return containers;
   }

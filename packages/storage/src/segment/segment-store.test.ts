@@ -122,7 +122,7 @@ class Node {
       ...layout,
     });
     const places = await this.store
-      .write(id, layout.k, layout.m, packed.fragmentBytes, packed.fragments, mayGiveUp)
+      .write(id, layout, packed.fragmentBytes, packed.fragments, mayGiveUp)
       .finally(() => this.io.pool.give(packed.fragments));
     const chunks = packed.chunks.map(({ storedOffsetBytes, storedBytes, rawBytes, codec }) => ({
       storedOffsetBytes,

@@ -52,7 +52,9 @@ export interface SegmentStoreCounts {
 
 export class SegmentStore extends StoreDrives {
   readonly #parts: SegmentStoreParts;
+  /** For background work. Users have their own, so they never wait for its headers or budget. */
   readonly #reader: FragmentReader<Segment>;
+  readonly #userReader: FragmentReader<Segment>;
   readonly #slowWrites: SlowWrites | null;
   readonly #copies = new ByteBudget(6 << 20);
   readonly counts: SegmentStoreCounts = {
@@ -72,18 +74,27 @@ export class SegmentStore extends StoreDrives {
   constructor(parts: SegmentStoreParts) {
     super();
     this.#parts = parts;
-    const { pool, clock } = parts;
+    const { clock } = parts;
     const pace = clock === undefined ? null : new ReadPace(clock);
+    // A disk delays background reads on purpose.
+    this.#reader = this.#newReader(true, () => (this.hasSeveralNodes && this.disks.size === 0 ? pace : null));
+    this.#userReader = this.#newReader(false, () => (this.hasSeveralNodes ? pace : null));
+    this.#slowWrites = clock === undefined ? null : new SlowWrites({ ...parts, clock, drives: this });
+  }
+
+  #newReader(isBackground: boolean, pace: () => ReadPace | null): FragmentReader<Segment> {
+    const { pool } = this.#parts;
     const source: FragmentSource<Segment> = {
       isHere: ({ places }, index) => this.isHere((places[index] as FragmentPlace).drive),
-      fetch: ({ places }, index, offsetBytes, lengthBytes) => this.#fetch(places[index] as FragmentPlace, offsetBytes, lengthBytes),
+      fetch: ({ places }, index, offsetBytes, lengthBytes) =>
+        this.#fetch(places[index] as FragmentPlace, offsetBytes, lengthBytes, isBackground),
       take: (lengthBytes) => pool.takeOrWait(lengthBytes),
       give: (buffer) => pool.give(buffer),
     };
-    this.#reader = new FragmentReader({
-      ...parts,
+    return new FragmentReader({
+      ...this.#parts,
       source,
-      pace: () => (this.hasSeveralNodes ? pace : null),
+      pace,
       onUnreadable: (segment, fragment, reason) => {
         // An interrupted delete leaves an unused segment without some fragments, which is no
         // damage. A node that rebuilds a fragment does not know the chunks and their use.
@@ -93,12 +104,11 @@ export class SegmentStore extends StoreDrives {
         this.onDamage?.({ segment, fragment, reason });
       },
     });
-    this.#slowWrites = clock === undefined ? null : new SlowWrites({ ...parts, clock, drives: this });
   }
 
   /** Reads that were rebuilt because their drive was slow. */
   get hedgedReads(): number {
-    return this.#reader.hedgedCount;
+    return this.#reader.hedgedCount + this.#userReader.hedgedCount;
   }
 
   /** Tests whether slow drives are fast again. To be called about every second. */
@@ -120,6 +130,7 @@ export class SegmentStore extends StoreDrives {
     fragmentBytes: number,
     fragments: Uint8Array | Uint8Array[],
     mayGiveUp = false,
+    isBackground = false,
   ): Promise<FragmentPlace[]> {
     const { k, m } = wanted;
     const sizeBytes = fragmentBytes + blockBytes;
@@ -137,8 +148,8 @@ export class SegmentStore extends StoreDrives {
     const placing = writes.map(async (write, index): Promise<FragmentPlace> => {
       while (write.target !== null) {
         const written = await (this.#isPooled(write.bytes)
-          ? this.#writeOne(write.target, write.bytes)
-          : this.#writeCopy(write.target, write.bytes));
+          ? this.#writeOne(write.target, write.bytes, isBackground)
+          : this.#writeCopy(write.target, write.bytes, isBackground));
         if (written.place !== null) return written.place;
         if (written.isFull) fullDrives++;
         write.target = null;
@@ -149,7 +160,9 @@ export class SegmentStore extends StoreDrives {
       // Container 0 never exists: the place of a fragment that was never written.
       return { drive: chosen[index] as number, container: 0, offsetBytes: 0 };
     });
-    const slowWrites = mayGiveUp && this.hasSeveralNodes && writes.every(({ bytes }) => this.#isPooled(bytes)) ? this.#slowWrites : null;
+    const mayYield = isBackground && chosen.some((drive) => this.disks.has(drive));
+    const slowWrites =
+      mayGiveUp && !mayYield && this.hasSeveralNodes && writes.every(({ bytes }) => this.#isPooled(bytes)) ? this.#slowWrites : null;
     const places = await (slowWrites?.watch(writes, placing) ?? Promise.all(placing));
     if (missing > Math.max(0, m - 1) && missing > 0) {
       const why = fullDrives > 0 ? `; ${fullDrives} drives are full` : "";
@@ -165,22 +178,26 @@ export class SegmentStore extends StoreDrives {
   }
 
   /** Drives take only memory of the pool, and a wide segment would use up most of that. */
-  #writeCopy(target: FragmentDrive, bytes: Uint8Array): Promise<{ place: FragmentPlace | null; isFull: boolean }> {
+  #writeCopy(target: FragmentDrive, bytes: Uint8Array, isBackground: boolean): Promise<{ place: FragmentPlace | null; isFull: boolean }> {
     const { pool } = this.#parts;
     return this.#copies.run(bytes.length, async () => {
       const copy = await pool.takeOrWait(bytes.length);
       copy.set(bytes);
-      return await this.#writeOne(target, copy).finally(() => pool.give(copy));
+      return await this.#writeOne(target, copy, isBackground).finally(() => pool.give(copy));
     });
   }
 
   /** Where the bytes are on stable storage; null when they are not. */
-  async #writeOne(target: FragmentDrive, bytes: Uint8Array): Promise<{ place: FragmentPlace | null; isFull: boolean }> {
+  async #writeOne(
+    target: FragmentDrive,
+    bytes: Uint8Array,
+    isBackground: boolean,
+  ): Promise<{ place: FragmentPlace | null; isFull: boolean }> {
     const drive = target.index;
     if (this.drive(drive) !== target) return { place: null, isFull: false };
     this.onSpent?.(drive, bytes.length);
     try {
-      return { place: await target.store(bytes), isFull: false };
+      return { place: await target.store(bytes, isBackground), isFull: false };
     } catch (reason) {
       const error = CfsError.from(reason);
       // A full drive is not a failed one, nor is one whose node does not answer or works for
@@ -202,7 +219,7 @@ export class SegmentStore extends StoreDrives {
   }
 
   /** Reads [offset, offset+length) of the segment's payload. */
-  read(segment: Segment, offsetBytes: number, lengthBytes: number): Promise<StoredRange> {
+  read(segment: Segment, offsetBytes: number, lengthBytes: number, isBackground = false): Promise<StoredRange> {
     this.counts.bytesRead += lengthBytes;
     const readCopy = segment.copy === undefined ? null : this.readCopy;
     if (segment.places.length === 0)
@@ -210,15 +227,15 @@ export class SegmentStore extends StoreDrives {
         readCopy?.(segment, offsetBytes, lengthBytes) ??
         Promise.reject(new CfsError("IO", `segment ${segment.id} is neither on the drives nor in S3`))
       );
-    const reading = this.#reader.read(segment, offsetBytes, lengthBytes);
+    const reading = (isBackground ? this.#reader : this.#userReader).read(segment, offsetBytes, lengthBytes);
     return readCopy === null ? reading : reading.catch(() => readCopy(segment, offsetBytes, lengthBytes));
   }
 
-  async #fetch(place: FragmentPlace, offsetBytes: number, lengthBytes: number): Promise<Uint8Array> {
+  async #fetch(place: FragmentPlace, offsetBytes: number, lengthBytes: number, isBackground: boolean): Promise<Uint8Array> {
     const drive = this.#mustHave(place.drive);
     const buffer = await this.#parts.pool.takeOrWait(lengthBytes);
     try {
-      await drive.read(place, offsetBytes, buffer);
+      await drive.read(place, offsetBytes, buffer, isBackground);
       return buffer;
     } catch (reason) {
       this.#parts.pool.give(buffer);
@@ -246,7 +263,7 @@ export class SegmentStore extends StoreDrives {
         this.#parts.pool.give(rebuilt);
       }
       this.#parts.codec.sealFragment(whole, this.#reader.headers.any(segment), index);
-      const place = await target.store(whole);
+      const place = await target.store(whole, true);
       this.#reader.headers.forget(segment, index);
       this.counts.fragmentsRepaired++;
       return place;
@@ -298,6 +315,7 @@ export class SegmentStore extends StoreDrives {
 
   async freeAll(segment: Segment): Promise<void> {
     this.#reader.headers.forgetAll(segment);
+    this.#userReader.headers.forgetAll(segment);
     await Promise.all(segment.places.map((place) => this.free(place, segment.fragmentBytes)));
   }
 }

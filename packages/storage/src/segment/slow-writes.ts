@@ -15,7 +15,7 @@ import { blockBytes } from "./fragment-source.ts";
 import type { StoreDrives } from "./store-drives.ts";
 
 export interface SlowWritesParts {
-  readonly drives: Pick<StoreDrives, "drive" | "slow" | "trySetSlow" | "setFast" | "free">;
+  readonly drives: Pick<StoreDrives, "drive" | "slow" | "trySetSlow" | "setFast" | "free" | "isDiskBesideSsds">;
   readonly pool: BufferPool;
   readonly clock: Pick<Clock, "after" | "monotonicMs">;
   readonly logger: Logger;
@@ -36,13 +36,15 @@ const patienceInMedians = 4;
 /** A drive is fast again after so many probes in a row that took at most so long. */
 const fastProbesMin = 2;
 const fastProbeMs = 150;
+/** A hard disk beside SSDs gets so many times these limits. */
+const diskTimes = 4;
 
 /**
  * Calls back when the last fragments of a segment are late, after most have taken `mostMs`. It
  * waits in steps: a pause of this process uses up only one, and then the answers are heard.
  */
-export function whenStragglersAreLate(clock: Pick<Clock, "after">, mostMs: number, onLate: () => void): () => void {
-  const stepMs = Math.ceil(Math.max(patienceMsMin / patienceInMedians, mostMs));
+export function whenStragglersAreLate(clock: Pick<Clock, "after">, mostMs: number, onLate: () => void, hasDisk = false): () => void {
+  const stepMs = Math.ceil(Math.max(((hasDisk ? diskTimes : 1) * patienceMsMin) / patienceInMedians, mostMs));
   let stepCount = 0;
   const step = (): void => {
     if (++stepCount === patienceInMedians) onLate();
@@ -76,11 +78,12 @@ export class SlowWrites {
       writes.forEach((write, at) => this.#giveUp(write, placing[at] as Promise<FragmentPlace>, open.has(write)));
       reject(new CfsError("AGAIN", `drives ${late.join(", ")} did not store their fragments in time`));
     };
+    const hasDisk = (): boolean => [...open].some(({ target }) => drives.isDiskBesideSsds(target?.index ?? -1));
     const watched = placing.map(async (one, at) => {
       const place = await one;
       open.delete(writes[at] as FragmentWrite);
       if (open.size === 0) cancel?.();
-      else if (open.size < writes.length / 2) cancel ??= whenStragglersAreLate(clock, clock.monotonicMs() - beganMs, overdue);
+      else if (open.size < writes.length / 2) cancel ??= whenStragglersAreLate(clock, clock.monotonicMs() - beganMs, overdue, hasDisk());
       return place;
     });
     Promise.all(watched).then(resolve, reject);
@@ -121,7 +124,7 @@ export class SlowWrites {
       const place = await drives.drive(index)?.store(page.fill(0));
       const tookMs = clock.monotonicMs() - beganMs;
       if (place !== undefined) await drives.free(place, 0);
-      return tookMs <= fastProbeMs;
+      return tookMs <= fastProbeMs * (drives.isDiskBesideSsds(index) ? diskTimes : 1);
     } finally {
       pool.give(page);
     }

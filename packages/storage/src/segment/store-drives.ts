@@ -6,6 +6,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { FragmentPlace } from "@cfs/namespace";
+import { mayBeDisk } from "../device/disk-use.ts";
 import type { DrivePresence, FragmentDrive } from "./fragment-drive.ts";
 import type { Layout } from "./placement.ts";
 import { Planner } from "./planner.ts";
@@ -27,6 +28,8 @@ export class StoreDrives {
   /** How often a drive did not take a new fragment. The segment may need a repair then. */
   detours = 0;
   protected hasSeveralNodes = false;
+  /** By their class. */
+  protected disks: ReadonlySet<number> = new Set();
   /**
    * Is notified of the bytes that go to a drive; Infinity when the drive has turned out to be full.
    */
@@ -53,6 +56,7 @@ export class StoreDrives {
   setTable(table: readonly TableDrive[]): void {
     if (JSON.stringify(table) === JSON.stringify(this.#table)) return;
     this.#table = table;
+    this.disks = new Set(table.filter(({ driveClass }) => mayBeDisk(driveClass)).map(({ index }) => index));
     this.#planned = null;
     for (const drive of this.#owed.keys()) if (!table.some(({ index }) => index === drive)) this.#owed.delete(drive);
   }
@@ -74,6 +78,11 @@ export class StoreDrives {
       drives.map((drive) => (slow.has(drive.index) ? { ...drive, isAvoided: true } : drive)),
       drives.length,
     );
+  }
+
+  /** Such a drive is much slower than others while it is healthy. */
+  isDiskBesideSsds(drive: number): boolean {
+    return this.disks.has(drive) && this.disks.size < this.#table.length;
   }
 
   /** Drives that new segments avoid, because they have held up writes. */
