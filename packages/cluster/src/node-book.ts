@@ -5,6 +5,7 @@
  * (docs/internals/cluster.md).
  */
 import { CfsError, Serial } from "@cfs/core";
+import { rulesWithClasses } from "@cfs/namespace";
 import type { DriveRecord, NodeRecord, Superblock } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 
@@ -79,8 +80,25 @@ export class NodeBook {
     });
   }
 
-  enterDrive(id: string, node: number): Promise<DriveRecord> {
-    return this.#turns.run(() => this.#enterDrive(id, node));
+  /** Servers of earlier releases cannot read a record with a class. */
+  get hasClasses(): boolean {
+    return this.#map.rulesVersion >= rulesWithClasses;
+  }
+
+  /** A drive that the table has keeps its class. */
+  enterDrive(id: string, node: number, driveClass = ""): Promise<DriveRecord> {
+    return this.#turns.run(() => this.#enterDrive(id, node, driveClass));
+  }
+
+  /** `classOf` returns the class that a drive shall have, or nothing to leave it as it is. */
+  changeClasses(classOf: (drive: DriveRecord) => string | undefined): Promise<void> {
+    return this.#turns.run(async () => {
+      const changed = (this.hasClasses ? this.#map.drives : []).flatMap((drive) => {
+        const driveClass = drive.state === "removed" ? undefined : classOf(drive);
+        return driveClass === undefined || driveClass === drive.driveClass ? [] : [{ ...drive, driveClass }];
+      });
+      await Promise.all(changed.map((drive) => this.#setDrive(drive)));
+    });
   }
 
   /** A drive that was removed stays so. */
@@ -112,9 +130,10 @@ export class NodeBook {
     return node;
   }
 
-  async #enterDrive(id: string, node: number): Promise<DriveRecord> {
+  async #enterDrive(id: string, node: number, driveClass = ""): Promise<DriveRecord> {
     const { drives } = this.#map;
-    return drives.find((drive) => drive.id === id) ?? this.#setDrive({ index: drives.length, id, node, state: "ok" });
+    const withClass = driveClass !== "" && this.hasClasses && { driveClass };
+    return drives.find((drive) => drive.id === id) ?? this.#setDrive({ index: drives.length, id, node, state: "ok", ...withClass });
   }
 
   async #setDrive(drive: DriveRecord): Promise<DriveRecord> {

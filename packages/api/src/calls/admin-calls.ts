@@ -62,6 +62,13 @@ export const adminCalls: AdminCalls = {
     audit: "remove drive",
     event: ({ driveId, force }) => `begun to remove the drive ${driveId}${forced(force)}`,
   },
+  driveSet: {
+    role: "admin",
+    isRepeatable: true,
+    audit: "set drive class",
+    event: ({ drives, driveClass }) =>
+      `set the class of ${drives.length === 1 ? `the drive ${drives[0]}` : `${formatCount(drives.length)} drives`} to ${driveClass}`,
+  },
   driveReplace: {
     role: "admin",
     audit: "replace drive",

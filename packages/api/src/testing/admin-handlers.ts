@@ -30,6 +30,7 @@ export const drive: Drive = {
   reason: "",
   node: 1,
   fragmentBytes: 4096,
+  driveClass: "ssd",
 };
 
 export const status: StatusReply = {

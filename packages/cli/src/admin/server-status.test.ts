@@ -16,6 +16,7 @@ const drive: Drive = {
   reason: "",
   node: 2,
   fragmentBytes: 0,
+  driveClass: "ssd",
 };
 
 test("a drive that cannot be measured is not shown as empty, and names cannot move the cursor", () => {
@@ -30,9 +31,9 @@ test("a drive that cannot be measured is not shown as empty, and names cannot mo
   } as const;
   printDrives([drive, missing], memory.ui);
   expect(memory.outText().split("\n")).toEqual([
-    "node  drive     state    data   fs used  fs size  errors  path",
-    "   2  3f2a91bc  ok        0 B  25.0 GiB  100 GiB       6  /srv/d1",
-    "   2  3f2a91bc  missing   0 B         ?        ?       6  /srv/d\\n2  it was not there",
+    "node  drive     state    class  data   fs used  fs size  errors  path",
+    "   2  3f2a91bc  ok       ssd     0 B  25.0 GiB  100 GiB       6  /srv/d1",
+    "   2  3f2a91bc  missing  ssd     0 B         ?        ?       6  /srv/d\\n2  it was not there",
     "",
   ]);
 });

@@ -78,6 +78,7 @@ export function printDrives(drives: readonly Drive[], ui: Ui): void {
     right("node"),
     "drive",
     "state",
+    "class",
     right("data"),
     // Of the file system under the drive, whoever uses it; what cfs uses of it is in the table of
     // space.
@@ -93,6 +94,7 @@ export function printDrives(drives: readonly Drive[], ui: Ui): void {
       String(drive.node),
       shortId(drive.driveId),
       ui.paint(styleByState[drive.state], driveWord(drive.state)),
+      drive.driveClass === "" ? "?" : shownText(drive.driveClass),
       formatBytes(drive.fragmentBytes),
       // A drive that is not there cannot be measured, which is not the same as empty.
       ...(drive.capacityBytes === 0 ? ["?", "?"] : [formatBytes(drive.usedBytes), formatBytes(drive.capacityBytes)]),

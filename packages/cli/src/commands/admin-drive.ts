@@ -1,10 +1,10 @@
 /**
- * `cfs admin drive list|add|remove|replace`. Removing and replacing begin at the server at once and go on there whether or not somebody watches;
+ * `cfs admin drive list|add|set|remove|replace`. Removing and replacing begin at the server at once and go on there whether or not somebody watches;
  * the command follows with a progress bar until everything that lay on the drive is elsewhere.
  */
 import { resolve } from "node:path";
 import type { Drive } from "@cfs/api";
-import { CfsError, formatCount, shownText } from "@cfs/core";
+import { CfsError, formatCount, parseDriveClass, shownText } from "@cfs/core";
 import type { Command } from "commander";
 import { type ServerFlags, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
 import { detailsOf, driveWord, printDrives, shortId } from "../admin/server-status.ts";
@@ -133,6 +133,24 @@ function addCommand(ui: Ui): Command {
     .action(async (dir: string, flags: AddFlags) => runDriveAdd(dir, flags, ui));
 }
 
+function setCommand(ui: Ui): Command {
+  return newCommand({
+    name: "set",
+    description: "give drives a class, by which directories choose where their data lies",
+    examples: [
+      ["cfs admin drive set 3f2a91bc /srv/d4 --class hdd", "journal and state move to the faster drives"],
+      ["cfs admin drive set /srv/d4 --class auto", "ssd or hdd again, as the kernel says"],
+    ],
+  })
+    .argument("<drive...>", driveArgument)
+    .requiredOption("--class <name>", "nvme, ssd, hdd, a name of your own, or auto", flag(parseDriveClass))
+    .action(async (words: string[], flags: ServerFlags & { readonly class: string }) => {
+      const request = { drives: words.map((word) => parseHexId(word)), driveClass: flags.class };
+      const { drives } = await withAdmin(flags.server, ui, (admin) => admin.driveSet(request));
+      ui.result({ drives }, () => printDrives(drives, ui));
+    });
+}
+
 function removeCommand(ui: Ui, ended: Ended): Command {
   return newCommand({
     name: "remove",
@@ -167,7 +185,7 @@ function replaceCommand(ui: Ui, ended: Ended): Command {
 export function adminDriveCommand(ui: Ui, ended: Ended): Command {
   return newCommand({
     name: "drive",
-    description: "list, add, remove and replace drives",
+    description: "list, add, remove and replace drives, and set their class",
     examples: [
       ["cfs admin drive list", "the drives and their state"],
       ["cfs admin drive replace 3f2a91bc /srv/new", "replace a failed drive"],
@@ -175,6 +193,7 @@ export function adminDriveCommand(ui: Ui, ended: Ended): Command {
   })
     .addCommand(listCommand(ui, ended))
     .addCommand(addCommand(ui))
+    .addCommand(setCommand(ui))
     .addCommand(removeCommand(ui, ended))
     .addCommand(replaceCommand(ui, ended));
 }

@@ -8,7 +8,7 @@
  */
 import { maintenanceService } from "@cfs/api";
 import type { Drive } from "@cfs/api";
-import { CfsError, pause, Periodic } from "@cfs/core";
+import { CfsError, parseDriveClass, pause, Periodic, UsageError } from "@cfs/core";
 import type { Clock, ErrorCode, Logger, Serial } from "@cfs/core";
 import type { DriveSet, Member, NodeCalls } from "@cfs/drives";
 import { blankDrive, driveName, memberNamed, takesData } from "@cfs/drives";
@@ -50,6 +50,14 @@ const arrivalLooks = 40;
 const openTimeoutMs = 100_000;
 const damagedMax = 10_000;
 
+function classNamed(text: string): string {
+  try {
+    return parseDriveClass(text);
+  } catch (cause) {
+    throw cause instanceof UsageError ? new CfsError("INVALID", cause.message, { cause }) : cause;
+  }
+}
+
 export class ClusterDrives {
   readonly #parts: ClusterDrivesParts;
   /** By index: the drives whose fragments go elsewhere. */
@@ -61,7 +69,7 @@ export class ClusterDrives {
   constructor(parts: ClusterDrivesParts) {
     this.#parts = parts;
     parts.engine.overview.onDamaged = (place, code) => this.#countError(place, code);
-    this.#looks = new Periodic(parts, { intervalMs: lookMs, failure: "removing an empty drive failed" }, () => this.#look());
+    this.#looks = new Periodic(parts, { intervalMs: lookMs, failure: "updating the table of drives failed" }, () => this.#look());
     this.#looks.start(0);
   }
 
@@ -96,6 +104,7 @@ export class ClusterDrives {
       ...reported,
       ...this.#stateOf(record, reported),
       index,
+      driveClass: record.driveClass ?? reported.driveClass,
       capacityBytes: totalBytes,
       usedBytes: totalBytes - freeBytes,
       reservedBytes: reserveBytes,
@@ -138,7 +147,7 @@ export class ClusterDrives {
     return turns.run(() => this.#add(node === 0 ? self : node, path));
   }
 
-  async #add(node: number, path: string): Promise<Member> {
+  async #add(node: number, path: string, driveClass?: string): Promise<Member> {
     const { engine, self, driveSet, calls, book, reports } = this.#parts;
     if (node !== self) book.node(node);
     const drive =
@@ -146,7 +155,7 @@ export class ClusterDrives {
         ? await driveSet.add(path)
         : (await calls.call(node, maintenanceService.openDrive, { path, node }, openTimeoutMs)).drive;
     if (drive === null) throw new CfsError("CORRUPT", `server ${node} has named no drive for ${path}`);
-    const record = await book.enterDrive(drive.driveId, node);
+    const record = await book.enterDrive(drive.driveId, node, driveClass ?? drive.driveClass);
     await Promise.all([engine.table.follow(), reports.ask(node)]);
     // Another node shows its new drive with its next sign of life.
     for (let look = 0; look < arrivalLooks && !engine.segments.isHere(record.index); look++) {
@@ -154,6 +163,35 @@ export class ClusterDrives {
     }
     await engine.capacity.refresh();
     return this.#member(record);
+  }
+
+  /** Changes no drive if one word is wrong. "auto" is the class that the kernel says. */
+  async setClass(words: readonly string[], text: string): Promise<Member[]> {
+    const { engine, book } = this.#parts;
+    const [name, { members }] = [classNamed(text), this];
+    if (words.length === 0) throw new CfsError("INVALID", "name at least one drive; see: cfs admin drive list");
+    if (!book.hasClasses)
+      throw new CfsError("NOT_SUPPORTED", "drives have no classes while a server runs an earlier release; upgrade all servers first");
+    const classes = new Map<number, string>();
+    for (const member of words.map((word) => memberNamed(members, word))) {
+      const driveClass = name === "auto" ? this.#kernelClassOf(member.node, member.driveId) : name;
+      if (driveClass === undefined)
+        throw new CfsError("NO_DEVICE", `no server has reported the class of ${driveName(member, members)}; bring it back, or name a class`);
+      classes.set(member.index, driveClass);
+    }
+    await book.changeClasses(({ index }) => classes.get(index));
+    await engine.table.follow();
+    return this.members.filter(({ index }) => classes.has(index));
+  }
+
+  #kernelClassOf(node: number, id: string): string | undefined {
+    const driveClass = this.#parts.reports.of(node)?.drives.find(({ driveId }) => driveId === id)?.driveClass;
+    return driveClass === "" ? undefined : driveClass;
+  }
+
+  /** The class of the drive, unless the kernel is known to say the same. */
+  #chosenClassOf({ node, driveId, driveClass }: Member): string | undefined {
+    return driveClass === "" || driveClass === this.#kernelClassOf(node, driveId) ? undefined : driveClass;
   }
 
   /**
@@ -205,7 +243,7 @@ export class ClusterDrives {
         const why = whyNeeded(facts, ({ index }) => index === member.index);
         if (why !== null) throw new CfsError("INVALID", `${path} is already a drive, and ${why}; choose an empty directory`);
       }
-      const added = await this.#add(member.node, path);
+      const added = await this.#add(member.node, path, this.#chosenClassOf(member));
       if (added.driveId === member.driveId) return added;
       const { unreadableBytes } = await engine.overview.current();
       const isLost = ["DRIVE_FAILED", "DRIVE_MISSING"].includes(member.state) && !engine.segments.isHere(member.index);
@@ -239,7 +277,8 @@ export class ClusterDrives {
 
   async #look(): Promise<void> {
     this.#findMoves();
-    const { engine, reports, logger } = this.#parts;
+    const { engine, book, reports, logger } = this.#parts;
+    await book.changeClasses(({ id, node, driveClass }) => driveClass ?? this.#kernelClassOf(node, id));
     for (const { index, id, node, state } of engine.table.records) {
       if (!this.#moves.has(index) || !engine.overview.isEmpty(index)) continue;
       if (state === "draining") {

@@ -12,7 +12,8 @@ export type NamedMember = Pick<Member, "index" | "node" | "driveId" | "path">;
 /** A drive of which nothing else is known. */
 export function blankDrive(driveId: string, node: number): Drive {
   const sizes = { capacityBytes: 0, usedBytes: 0, reservedBytes: 0, fragmentBytes: 0 };
-  return { driveId, node, path: "", state: "DRIVE_UNKNOWN", reason: "", readErrors: 0, writeErrors: 0, checksumErrors: 0, ...sizes };
+  const errors = { readErrors: 0, writeErrors: 0, checksumErrors: 0 };
+  return { driveId, node, path: "", state: "DRIVE_UNKNOWN", reason: "", driveClass: "", ...errors, ...sizes };
 }
 
 export function takesData({ state }: Pick<Drive, "state">): boolean {

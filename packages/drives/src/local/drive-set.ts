@@ -22,6 +22,7 @@ import type { RegisteredDrive, DriveRegistry } from "./drive-registry.ts";
 import { DriveReturn } from "./drive-return.ts";
 import type { LostDrive } from "./drive-return.ts";
 import { DriveWatch } from "./drive-watch.ts";
+import { kernelClassOf } from "./kernel-class.ts";
 import { mustBePrivate, openOrFormat } from "./new-drives.ts";
 
 /** The list of drives is a hint: nobody waits longer for a drive that hangs. */
@@ -81,6 +82,7 @@ interface Member {
   /** released: journal and state are on other drives now. */
   exit: "stays" | "leaves" | "released";
   health: DriveHealth;
+  kernelClass?: string;
   readonly errors: { readErrors: number; writeErrors: number; checksumErrors: number };
 }
 
@@ -136,6 +138,7 @@ export class DriveSet {
   static async open(parts: DriveSetParts): Promise<DriveSet> {
     const set = new DriveSet(parts);
     const registry = await set.#readRegistry();
+    for (const member of set.#members) if (member.drive !== null) member.kernelClass = await kernelClassOf(member.path);
     // Where it says the same as before, the start does not wait until every drive has it again.
     if (JSON.stringify(registry?.drives) === JSON.stringify(set.#registeredDrives())) {
       set.#inBackground("writing the drive registry", () => set.#writeRegistry());
@@ -183,14 +186,15 @@ export class DriveSet {
     return this.#members.filter(({ exit, drive }) => exit === "released" || drive === null).map(({ driveId }) => driveId);
   }
 
+  /** With the classes that the kernel gives them. */
   list(): ShownDrive[] {
     return this.#members.map((member) => this.#shown(member));
   }
 
-  #shown({ driveId, path, drive, outage, health, errors }: Member): ShownDrive {
+  #shown({ driveId, path, drive, outage, health, errors, kernelClass = "" }: Member): ShownDrive {
     const { state, reason } = health.verdict(this.#parts.clock.monotonicMs());
     const shown: Member["outage"] = drive === null ? outage : { state: state === "ok" ? "DRIVE_ONLINE" : "DRIVE_SUSPECT", reason };
-    return { ...blankDrive(driveId, this.#parts.nodeNumber), path, ...errors, ...shown };
+    return { ...blankDrive(driveId, this.#parts.nodeNumber), path, driveClass: kernelClass, ...errors, ...shown };
   }
 
   /** Takes over what the coordinator knows. Safe to repeat. */
@@ -342,6 +346,7 @@ export class DriveSet {
   async #serve(drive: Drive): Promise<Member> {
     const { open, keys, log, containers, logger, spreadTrust } = this.#parts;
     const { driveId, path } = drive;
+    const kernelClass = await kernelClassOf(path);
     try {
       await keys.admit(drive);
       await containers.open(driveId, path);
@@ -355,7 +360,7 @@ export class DriveSet {
     const known = this.#member(driveId);
     const member = known ?? newMember(driveId, path, drive);
     if (known === undefined) this.#members.push(member);
-    Object.assign(member, { path, drive, exit: "stays", health: new DriveHealth() } satisfies Partial<Member>);
+    Object.assign(member, { path, drive, kernelClass, exit: "stays", health: new DriveHealth() } satisfies Partial<Member>);
     open.push(drive);
     this.onChange?.();
     await this.#writeRegistry();

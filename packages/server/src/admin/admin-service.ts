@@ -84,6 +84,7 @@ export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" |
     },
     driveAdd: async ({ node, path }) => ({ drive: await drives.add(node, path) }),
     driveRemove: async ({ driveId, force }) => ({ drive: await drives.remove(driveId, force) }),
+    driveSet: async (request) => ({ drives: await drives.setClass(request.drives, request.driveClass) }),
     driveReplace: async ({ oldDriveId, newPath }) => ({ drive: await drives.replace(oldDriveId, newPath) }),
     scrub: (request, { signal }): AsyncIterable<ScrubProgress> => {
       const drive = request.driveId === "" ? null : memberNamed(drives.members, request.driveId).index;
