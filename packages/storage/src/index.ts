@@ -46,6 +46,7 @@ export { readIdentity } from "./device/identity.ts";
 export type { DriveIdentity } from "./device/identity.ts";
 export type { Damage } from "./segment/segment-store.ts";
 export type { StoredRange } from "./segment/stored-range.ts";
+export type { JournalPlan } from "./journal/journal-plan.ts";
 export type { JournalDrive } from "./journal/journal-drives.ts";
 export { headBytesMax, recordHeaderBytes, sectorBytes } from "./journal/journal-format.ts";
 export type { Crc32c } from "./journal/journal-format.ts";

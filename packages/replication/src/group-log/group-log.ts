@@ -15,7 +15,7 @@
 import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import type { LentGroup, NativeAppends } from "@cfs/native";
-import { Journal, type JournalDrive, type JournalFileInfo } from "@cfs/storage";
+import { Journal, type JournalDrive, type JournalFileInfo, type JournalPlan } from "@cfs/storage";
 import { GroupEntries } from "../group-entries.ts";
 import { noUpdate } from "../group-log.ts";
 import type { GroupId, GroupLog, GroupLogRoom, GroupUpdate, LoanListener, PayloadUse } from "../group-log.ts";
@@ -455,6 +455,10 @@ export class FileGroupLog implements GroupLog {
   /** Makes the copies that files lack since a drive failed; returns how many files got some. */
   protect(): Promise<number> {
     return this.#journal.protect();
+  }
+
+  place(plan: JournalPlan): Promise<boolean> {
+    return this.#journal.place(plan);
   }
 
   /** What files that wait for their next use take on a drive. It counts as free. */

@@ -4,8 +4,8 @@
  *
  * Invariants: a file id is used once; a file takes frames only when its header is durable on every
  * copy it has then. A drive that failed holds no copy that counts. While two drives are healthy, a
- * file that is written has two copies: where a failure leaves fewer, a new copy is made from the
- * one that is left before anything more is acknowledged.
+ * file that is written has two copies, unless the plan has one: where a failure leaves fewer, a new
+ * copy is made before anything more is acknowledged.
  */
 import { assert, CfsError } from "@cfs/core";
 
@@ -14,8 +14,10 @@ import type { DriveState, JournalDrive } from "./journal-drives.ts";
 import { JournalDrives } from "./journal-drives.ts";
 import type { FileCopy } from "./journal-file.ts";
 import { LogFile, readFully, withPages } from "./journal-file.ts";
-import { blockBytes, encodeHeader, roundUp } from "./journal-format.ts";
+import { blockBytes, encodeHeader, membersMax, roundUp } from "./journal-format.ts";
 import type { JournalParts, JournalSettings } from "./journal-options.ts";
+import { drivesInTurn, drivesToAdd } from "./journal-plan.ts";
+import type { JournalPlan } from "./journal-plan.ts";
 import { RecordSizes } from "./record-sizes.ts";
 
 /**
@@ -32,6 +34,7 @@ export interface FilesListener {
   onReady(file: LogFile): void;
   /** A file that is to be made begins to wait for space. */
   onSpace(): void;
+  whenWritten(file: LogFile): Promise<void>;
   /** No copy can be made or is left. */
   onBroken(reason: Error): void;
   /** `isAsked`: the owner of the log said so, for reasons of its own. */
@@ -58,6 +61,7 @@ export class JournalFiles {
   /** Files that no drive had space for when it was tried last. */
   readonly #lacking: Set<LogFile> = new Set();
   readonly recordSizes: RecordSizes;
+  plan: JournalPlan;
   #current: LogFile | null = null;
   #next: LogFile | null = null;
   #nextId = 1;
@@ -68,6 +72,7 @@ export class JournalFiles {
   constructor(parts: JournalParts, settings: JournalSettings, listener: FilesListener) {
     this.#parts = parts;
     this.#settings = settings;
+    this.plan = settings;
     this.#listener = listener;
     this.drives = new JournalDrives(parts.io, parts.random, { fileBytes: settings.fileBytes });
     this.recordSizes = new RecordSizes(parts.clock, () => this.#leaveUnfilled());
@@ -75,12 +80,12 @@ export class JournalFiles {
 
   /** Copies that something must have before it is acknowledged. */
   get requiredCopies(): number {
-    return Math.min(2, this.#settings.copyCount, this.drives.healthyCount);
+    return Math.min(2, this.plan.copyCount, this.drives.healthyCount);
   }
 
   /** Copies that a file should have. */
   get wantedCopies(): number {
-    return Math.min(this.#settings.copyCount, this.drives.healthyCount);
+    return Math.min(this.plan.copyCount, this.drives.healthyCount);
   }
 
   /** A file is to be made and no drive has space for it. */
@@ -212,6 +217,20 @@ export class JournalFiles {
     if (this.#next !== null) this.ensure(this.#next);
   }
 
+  lacksCopies(file: LogFile): boolean {
+    return drivesToAdd(this.plan, file, this.drives.states).length > 0;
+  }
+
+  /** One step towards a next file that has the copies of the plan and no others. */
+  async renewNext(): Promise<void> {
+    const next = this.#next;
+    if (next === null || this.#tasks.has(next) || this.#isClosing) return;
+    if (next.copies.length <= this.wantedCopies) return this.lacksCopies(next) ? this.ensure(next) : undefined;
+    this.#next = null;
+    this.#prepareNext();
+    await this.discard(next);
+  }
+
   #taskDone(file: LogFile): void {
     this.#tasks.delete(file);
     if (this.#isClosing) return;
@@ -228,7 +247,7 @@ export class JournalFiles {
   }
 
   async #ensure(file: LogFile): Promise<void> {
-    while (file.copies.length < this.wantedCopies && !this.#isClosing) {
+    while (this.lacksCopies(file) && !this.#isClosing) {
       if (file.copies.length === 0 && file.sentBytes > blockBytes) break;
       const states = this.#choose(file);
       if (states.length === 0 && file.copies.length >= Math.max(1, this.requiredCopies)) break;
@@ -239,7 +258,9 @@ export class JournalFiles {
       }
       await this.#addCopies(file, states);
     }
-    const isNamed = file.header.members.length === file.copies.length && file.driveIds.every((id) => file.header.members.includes(id));
+    const isNamed =
+      file.header.members.length === Math.min(membersMax, file.copies.length) &&
+      file.header.members.every((id) => file.driveIds.includes(id));
     if (!isNamed && file.copies.length > 0 && !this.#isClosing) await this.#rewriteHeaders(file);
     if (file.copies.length === 0 && !this.#isClosing)
       throw new CfsError("IO", `no copy of journal file ${file.fileId} is left on a healthy drive`);
@@ -253,22 +274,12 @@ export class JournalFiles {
     return true;
   }
 
-  /**
-   * Healthy drives with space for the copies that are missing; which ones goes round with the file
-   * id, so that all drives share the load.
-   */
   #choose(file: LogFile): DriveState[] {
-    const now = this.#parts.clock.monotonicMs();
-    const states = this.drives.states.filter(
-      (state) =>
-        state.isHealthy && (state.fullUntilMs <= now || state.spares.length > 0) && file.copies.every((copy) => copy.state !== state),
-    );
-    const shift = states.length === 0 ? 0 : file.fileId % states.length;
-    const inTurn = [...states.slice(shift), ...states.slice(0, shift)];
+    const inTurn = drivesInTurn(this.plan, file, this.drives.states, this.#parts.clock.monotonicMs());
     // The first file of a run is waited for: it goes where a spare is ready.
     if (this.#current === null || this.#current === file)
       inTurn.sort((a, b) => Math.min(1, b.spares.length) - Math.min(1, a.spares.length));
-    return inTurn.slice(0, this.wantedCopies - file.copies.length);
+    return drivesToAdd(this.plan, file, inTurn);
   }
 
   async #waitForSpace(file: LogFile): Promise<void> {
@@ -286,7 +297,7 @@ export class JournalFiles {
   }
 
   async #addCopies(file: LogFile, states: readonly DriveState[]): Promise<void> {
-    const members = [...file.driveIds, ...states.map((state) => state.drive.driveId)];
+    const members = [...file.driveIds, ...states.map((state) => state.drive.driveId)].slice(0, membersMax);
     const generation = file.copies.length === 0 ? file.header.generation : file.header.generation + 1;
     const isBlank = file.header.isBlank && states.every((state) => this.drives.givesBlank(state));
     file.header = { ...file.header, members, generation, isBlank };
@@ -353,6 +364,7 @@ export class JournalFiles {
    */
   async #fillCopy(file: LogFile, target: FileCopy): Promise<void> {
     const { io } = this.#parts;
+    await this.#listener.whenWritten(file);
     await withPages(io, copyWindowBytes, async (pages) => {
       for (let at = blockBytes; at < file.sentBytes; at += pages.length) {
         const window = pages.subarray(0, Math.min(pages.length, file.sentBytes - at));
@@ -389,7 +401,7 @@ export class JournalFiles {
 
   /** Names the members that there are in every copy's header. */
   async #rewriteHeaders(file: LogFile): Promise<void> {
-    file.header = { ...file.header, members: file.driveIds, generation: file.header.generation + 1 };
+    file.header = { ...file.header, members: file.driveIds.slice(0, membersMax), generation: file.header.generation + 1 };
     const header = encodeHeader(file.header, this.#parts.crc32c);
     const write = async (copy: FileCopy): Promise<void> => {
       while (!(await this.writeHeader(copy, header)) && copy.state.isHealthy && !this.#isClosing) await this.#waitForSpace(file);

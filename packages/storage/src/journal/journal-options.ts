@@ -5,7 +5,7 @@ import { assert } from "@cfs/core";
 import type { Io } from "../device/io.ts";
 import type { JournalDrive } from "./journal-drives.ts";
 import type { Crc32c } from "./journal-format.ts";
-import { blockBytes, membersMax } from "./journal-format.ts";
+import { blockBytes } from "./journal-format.ts";
 
 export interface JournalParts {
   readonly io: Io;
@@ -41,8 +41,10 @@ export interface JournalOptions {
   readonly driveName?: (driveId: string) => string;
   /** Bytes of a file, a multiple of 4096, at most 1 GiB; default 64 MiB. */
   readonly fileBytes?: number;
-  /** Copies of a file on as many drives, 1 to 8; default 3. Fewer drives, fewer copies. */
+  /** Copies of a file on as many drives; default 3. Fewer drives, fewer copies. */
   readonly copyCount?: number;
+  /** As in `JournalPlan`. The journal opens only with one of them. Default: none. */
+  readonly preferredIds?: readonly string[];
   /** Writes in flight at once, 1 to 16; default 2. More shortens the wait of small commits and makes batches smaller. */
   readonly depth?: number;
   /** Bytes not durable yet from which whenRoom makes callers wait; default 64 MiB. */
@@ -67,6 +69,7 @@ export function settingsOf(options: JournalOptions): JournalSettings {
     driveName: (driveId) => driveId,
     fileBytes: 64 * mebibyte,
     copyCount: 3,
+    preferredIds: [],
     depth: 2,
     pendingBytesMax: 64 * mebibyte,
     cacheBytes: 48 * mebibyte,
@@ -80,7 +83,7 @@ export function settingsOf(options: JournalOptions): JournalSettings {
     settings.chunkBytes >= blockBytes && settings.chunkBytes <= 2 * mebibyte && settings.fileBytes >= settings.chunkBytes + blockBytes,
     "a chunk fits a file",
   );
-  assert(settings.copyCount >= 1 && settings.copyCount <= membersMax, "a file has 1 to 8 copies");
+  assert(settings.copyCount >= 1, "a file has a copy");
   assert(settings.depth >= 1 && settings.depth <= 16, "1 to 16 writes are in flight");
   return settings;
 }

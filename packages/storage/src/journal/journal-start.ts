@@ -88,6 +88,9 @@ export async function startJournal(
   }
   for (const { drive, reason } of failed) files.startFailed(drive, reason);
   const here = drives.filter((drive) => failed.every((one) => one.drive !== drive));
+  const { preferredIds, driveName } = settings;
+  if (preferredIds.length > 0 && !here.some(({ driveId }) => preferredIds.includes(driveId)))
+    throw first?.reason ?? new CfsError("NO_DEVICE", `the journal is missing: it lies on ${preferredIds.map(driveName).join(", ")}`);
   checkMembers(all, here, settings);
   await repairHeaders(parts, found, all, files, counts);
   const firsts = await firstIndexes(parts, all);

@@ -69,6 +69,7 @@ export class JournalWriter {
   #onIdle: (() => void) | null = null;
   /** Writes that had no space; a call tries again at once. */
   readonly #fullWrites: Set<() => void> = new Set();
+  readonly #writeWaiters: (() => void)[] = [];
 
   constructor(parts: JournalParts, settings: JournalSettings, listener: JournalListener, tail: JournalTail) {
     this.#parts = parts;
@@ -80,6 +81,7 @@ export class JournalWriter {
     this.files = new JournalFiles(parts, settings, {
       onReady: (file) => this.#fileReady(file),
       onSpace: () => this.#spaceChanged(),
+      whenWritten: (file) => this.#whenWritten(file),
       onBroken: (reason) => this.#break(reason),
       onDriveFailed: (drive, reason, isAsked) => this.#driveFailed(drive, reason, isAsked),
     });
@@ -125,6 +127,17 @@ export class JournalWriter {
       this.#mustRoll = true;
     this.#settle();
     this.#listener.onSpace?.();
+  }
+
+  /** A new copy must not read a frame that is still on its way. */
+  async #whenWritten(file: LogFile): Promise<void> {
+    while (this.#flight.some((frame) => frame.file === file && frame.outstanding?.size !== 0))
+      await new Promise<void>((resolve) => this.#writeWaiters.push(resolve));
+  }
+
+  leaveFile(): void {
+    this.recall();
+    this.#mustRoll = true;
   }
 
   #roll(): void {
@@ -347,6 +360,7 @@ export class JournalWriter {
 
   /** Tells what became durable, in order, and sends what waits. */
   #settle(): void {
+    while (this.#writeWaiters.length > 0) this.#writeWaiters.pop()?.();
     let isDone = false;
     for (let frame = this.#flight[0]; frame !== undefined && this.#isDurable(frame); frame = this.#flight[0]) {
       this.#flight.shift();
@@ -378,8 +392,7 @@ export class JournalWriter {
   }
 
   #driveFailed(drive: JournalDrive, reason: Error, isAsked: boolean): void {
-    this.recall();
-    this.#mustRoll = true;
+    this.leaveFile();
     for (const frame of this.#flight) {
       for (const copy of frame.outstanding ?? []) if (!copy.state.isHealthy) frame.outstanding?.delete(copy);
     }

@@ -20,6 +20,7 @@ import { payloadIn } from "./journal-format.ts";
 import type { JournalBorrower } from "./journal-loan.ts";
 import type { JournalListener, JournalOptions, JournalParts, JournalSettings } from "./journal-options.ts";
 import { settingsOf } from "./journal-options.ts";
+import type { JournalPlan } from "./journal-plan.ts";
 import type { FileChain } from "./journal-recovery.ts";
 import type { ReplayRecord } from "./journal-start.ts";
 import { readHeader, replayChains, startJournal } from "./journal-start.ts";
@@ -342,7 +343,7 @@ export class Journal {
     let count = 0;
     for (const file of [...files.files.values()]) {
       const had = file.copies.length;
-      if (had === 0 || had >= files.wantedCopies || this.#closing !== null || this.#writer.broken !== null) continue;
+      if (had === 0 || !files.lacksCopies(file) || this.#closing !== null || this.#writer.broken !== null) continue;
       file.readerCount++;
       this.recall();
       files.ensure(file);
@@ -351,6 +352,27 @@ export class Journal {
       if (file.copies.length > had) count++;
     }
     return count;
+  }
+
+  /**
+   * Gives all files the copies of the plan. Old files keep their other copies until they retire. To
+   * be repeated until it returns true: then new records go only where the plan says.
+   */
+  async place(plan: JournalPlan): Promise<boolean> {
+    const { files } = this.#writer;
+    if (this.#closing !== null || this.#writer.broken !== null) return false;
+    const becomesLone = plan.copyCount === 1 && files.plan.copyCount > 1;
+    if (plan !== files.plan) this.recall();
+    files.plan = plan;
+    // A lone copy needs a file of zeros.
+    if (becomesLone) for (const driveId of plan.preferredIds) await this.giveBackSpares(driveId);
+    const renewing = files.renewNext();
+    const isReady = files.isNextReady;
+    await renewing;
+    await this.protect();
+    if (!isReady || !files.isNextReady) return false;
+    if (this.#writer.current.copies.length > files.wantedCopies) this.#writer.leaveFile();
+    return [...files.files.values()].every((file) => file.copies.length === 0 || !files.lacksCopies(file));
   }
 
   /**

@@ -16,6 +16,8 @@ export class AbandonableEngines implements EngineMaker {
   readonly #waits = new Abandonment();
   /** By directory: what goes on there although nobody uses it any more. */
   readonly #leaving = new Map<string, Promise<void>>();
+  /** By directory: the open snapshots of its newest engine. */
+  readonly #snapshots = new Map<string, Set<unknown>>();
 
   constructor(engines: EngineMaker) {
     this.#engines = engines;
@@ -35,6 +37,10 @@ export class AbandonableEngines implements EngineMaker {
    */
   released(directory: string): Promise<void> | null {
     return this.#leaving.get(directory) ?? null;
+  }
+
+  hasSnapshots(directory: string): boolean {
+    return (this.#snapshots.get(directory)?.size ?? 0) > 0;
   }
 
   open(directory: string, options: EngineOptions): Promise<Engine> {
@@ -67,6 +73,8 @@ export class AbandonableEngines implements EngineMaker {
 
   #filtered(engine: Engine): Engine {
     const { directory } = engine;
+    const snapshots = new Set<unknown>();
+    this.#snapshots.set(directory, snapshots);
     return {
       directory,
       get: (key) => engine.get(key),
@@ -76,10 +84,14 @@ export class AbandonableEngines implements EngineMaker {
       close: () => this.#close(engine),
       snapshot: () => {
         const snapshot = engine.snapshot();
+        snapshots.add(snapshot);
         return {
           get: (key) => snapshot.get(key),
           scan: (...range) => this.#waits.run(directory, () => snapshot.scan(...range)),
-          close: () => this.#waits.run(directory, () => snapshot.close()).catch(() => undefined), // The engine closes it too.
+          close: () => {
+            snapshots.delete(snapshot);
+            return this.#waits.run(directory, () => snapshot.close()).catch(() => undefined); // The engine closes it too.
+          },
         };
       },
     };

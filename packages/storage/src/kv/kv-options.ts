@@ -61,3 +61,10 @@ export function optionsOf(options: MirroredKvOptions): KvSettings {
     ...options,
   };
 }
+
+export interface Member {
+  engine: Engine;
+  /** Not read, and not counted, before it is whole. */
+  isComplete: boolean;
+  isDamaged?: boolean;
+}

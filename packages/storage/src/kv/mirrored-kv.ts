@@ -1,6 +1,5 @@
 /**
- * The state of a node: an ordered key-value store with one RocksDB directory on each of up to three
- * drives.
+ * The state of a node: an ordered key-value store with a RocksDB directory on several drives.
  *
  * Writes are visible at once and go to the engine behind the log, in batches, to every member the
  * same ones in the same order; the marker in each batch has its number. Reads ask
@@ -20,7 +19,7 @@ import { AbandonableEngines } from "./abandonable-engines.ts";
 import type { Marker } from "./rocks-engine.ts";
 import { encodeBatch, keyEnd, RocksEngine } from "./rocks-engine.ts";
 import { optionsOf } from "./kv-options.ts";
-import type { Engine, KvSettings, MirroredKvListener, MirroredKvOptions, MirroredKvParts } from "./kv-options.ts";
+import type { Engine, KvSettings, Member, MirroredKvListener, MirroredKvOptions, MirroredKvParts } from "./kv-options.ts";
 import { freshest, openAll } from "./open-members.ts";
 import { overlay, PendingWrites } from "./pending-writes.ts";
 import { noCopy, StateSnapshot } from "./state-snapshot.ts";
@@ -30,13 +29,6 @@ import { writeWhenSpace, type WriteWhenSpaceParts } from "./write-when-space.ts"
 
 /** Entries that are copied in one step of a resync; flushes wait for a step. */
 const resyncEntries = 1000;
-
-interface Member {
-  engine: Engine;
-  /** Not read, and not counted, before it is whole. */
-  isComplete: boolean;
-  isDamaged?: boolean;
-}
 
 export class MirroredKv implements SnapshotKv {
   readonly #parts: MirroredKvParts & { readonly hasSpace: typeof hasSpace };
@@ -126,12 +118,19 @@ export class MirroredKv implements SnapshotKv {
     return this.#isFlushing;
   }
 
-  /**
-   * Null when the directory can be a member again; else resolves when the engine there has closed,
-   * which on a drive that hangs may be never.
-   */
+  /** Null when the directory can be a member again; else resolves when its engine has closed. */
   released(directory: string): Promise<void> | null {
     return this.#engines.released(directory);
+  }
+
+  hasSnapshots(directory: string): boolean {
+    return this.#engines.hasSnapshots(directory);
+  }
+
+  /** Reads ask these members first, in this order. */
+  prefer(directories: readonly string[]): void {
+    const rising = directories.toReversed();
+    this.#members.sort((one, other) => rising.indexOf(other.engine.directory) - rising.indexOf(one.engine.directory));
   }
 
   get(key: KvKey): Uint8Array | null {
