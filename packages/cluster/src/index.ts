@@ -10,6 +10,7 @@ export { ClusterNodes } from "./maintenance/cluster-nodes.ts";
 export type { DrainDetails } from "./maintenance/cluster-nodes.ts";
 export { maintenanceCalls } from "./maintenance/maintenance-calls.ts";
 export { keepMaintenance } from "./maintenance/maintenance-keeper.ts";
+export { CopyNeed } from "./maintenance/copy-need.ts";
 export { NodeReports } from "./maintenance/node-reports.ts";
 export type { ConnectionDetails } from "./maintenance/node-reports.ts";
 export { Members } from "./members.ts";

@@ -4,7 +4,7 @@ export type { Member, NamedMember } from "./local/drive-record.ts";
 export { readRegistry, writeRegistry } from "./local/drive-registry.ts";
 export { DriveSet } from "./local/drive-set.ts";
 export type { DrivePresence } from "./local/drive-set.ts";
-export { directoryError, newId, openDrives } from "./local/drives.ts";
+export { directoryError, mustHaveHome, newId, openDrives } from "./local/drives.ts";
 export type { OpenDrives } from "./local/drives.ts";
 export { mustBeFit, mustBePrivate } from "./local/new-drives.ts";
 export { OwnEncryption } from "./local/own-encryption.ts";

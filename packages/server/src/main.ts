@@ -8,7 +8,16 @@ import { trustService } from "@cfs/api";
 import type { JoinOptions } from "@cfs/cluster";
 import { CfsError, jsonLogger, mustBeOutsideCfs, SteadyClock, stopStep, systemClock, systemRandom, waitAtMost } from "@cfs/core";
 import type { Logger, LogLevel } from "@cfs/core";
-import { BlockThreads, keepScrubbed, keepStateFiles, mustBePrivate, payloadPool, stateDirectories, Tickets } from "@cfs/drives";
+import {
+  BlockThreads,
+  keepScrubbed,
+  keepStateFiles,
+  mustBePrivate,
+  mustHaveHome,
+  payloadPool,
+  stateDirectories,
+  Tickets,
+} from "@cfs/drives";
 import type { DrivePresence, OpenDrives } from "@cfs/drives";
 import { shardCountMax } from "@cfs/namespace";
 import { fileTime, trimMemory } from "@cfs/native";
@@ -122,12 +131,13 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const { io, keys } = await openIo(atStop, { clock, machineClock, random, logger }, options);
   const { drives, shardCount } = await openOrJoin({ io, keys, random, clock, logger }, options);
   stack.defer(() => drives.close());
+  mustHaveHome(drives);
   stack.use(await startTraces(logger, { ...options, service: "cfs-server", fields: { node: drives.node } }));
   if (ownsProcess === true) endAtDefects(drives.list, keys);
   const guard = await openWorkerGuard(drives.list, keys, logger);
   times.done("drivesMs");
   let onStateFailed = (_directory: string): void => undefined;
-  const freeOldState = await keepStateFiles(logger, await stateDirectories(drives.list));
+  const freeOldState = await keepStateFiles(logger, await stateDirectories(drives.list, drives.plan));
   const store = await openState({ clock: driveClock, keys, logger }, drives, (directory) => onStateFailed(directory));
   atStop("the state", keepScrubbed({ clock, logger }, store));
   times.done("stateMs");
@@ -292,7 +302,7 @@ export async function openState(
 ): Promise<MirroredKv> {
   return MirroredKv.open(
     { clock, log: logger },
-    await stateDirectories(drives.list),
+    await stateDirectories(drives.list, drives.plan),
     {
       onMemberFailed: (directory, error) => {
         logger.error("a copy of the state failed", { directory, reason: error.message });

@@ -197,6 +197,7 @@ export class Node {
         cacheBytes: logCacheBytes,
         driveName: (driveId) => drives.nameOf(driveId),
         isDegraded: options.degraded,
+        plan: drives.plan,
       },
       (driveId, reason) => onDriveFailed(driveId, reason),
     );
@@ -228,13 +229,8 @@ export class Node {
     );
     stack.defer(() => replicas.close());
     await loadTierEarly(parts, replicas.machine(firstGroup).state);
-    const upkeep = await openUpkeep({
-      ...parts,
-      log: log.log,
-      own,
-      relayed: () => relayed(),
-      connectDrives: (other, signal) => node.#connect(other, signal, "Drives"),
-    });
+    const connectDrives = (other: number, signal: AbortSignal): Promise<Connection> => node.#connect(other, signal, "Drives");
+    const upkeep = await openUpkeep({ ...parts, log: log.log, own, relayed: () => relayed(), connectDrives }, onFailed);
     stack.defer(() => upkeep.close());
     const node: Node = new Node(parts, options, { log, own, upkeep, transport, links, replicas }, onFailed);
     onDriveFailed = (driveId, reason) => upkeep.driveSet.writeFailed(driveId, reason);

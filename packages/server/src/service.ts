@@ -6,7 +6,7 @@ import { maintenanceService } from "@cfs/api";
 import { FileScan } from "@cfs/catalog";
 import type { Catalog } from "@cfs/catalog";
 import type { Beat, ReplicaOverview, Served, ServingCalls } from "@cfs/cluster";
-import { ClusterDrives, ClusterNodes, keepMaintenance, maintenanceCalls, NodeBook, NodeReports } from "@cfs/cluster";
+import { ClusterDrives, ClusterNodes, CopyNeed, keepMaintenance, maintenanceCalls, NodeBook, NodeReports } from "@cfs/cluster";
 import { CfsError, ownVersion, Serial, stopStep } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, Random } from "@cfs/core";
 import type { BlockThreads, NodeCallsParts, OpenDrives, OwnDrives } from "@cfs/drives";
@@ -131,7 +131,8 @@ export async function openService(
   if (keeper === null) return built(null, new Metrics(engine, null));
 
   const book = new NodeBook(engine.shards.first);
-  const reports = new NodeReports({ table: engine.table, self, ownReport: upkeep.ownReport, calls: nodeCalls, clock, logger });
+  const need = new CopyNeed({ ...parts, engine, keeper });
+  const reports = new NodeReports({ table: engine.table, self, need, ownReport: upkeep.ownReport, calls: nodeCalls, clock, logger });
   atStop("reports of nodes", () => reports.close());
   const turns = new Serial();
   const drives = new ClusterDrives({ ...parts, engine, self, driveSet: upkeep.driveSet, reports, calls: nodeCalls, book, turns });

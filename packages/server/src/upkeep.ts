@@ -3,6 +3,7 @@
  * by which the coordinator asks for it.
  */
 import type { MaintenanceService } from "@cfs/api";
+import type { CfsError } from "@cfs/core";
 import { DriveSet, OwnEncryption, OwnReport } from "@cfs/drives";
 import type { EngineParts } from "@cfs/engine";
 import { Rebuilder } from "@cfs/engine";
@@ -24,8 +25,8 @@ export interface Upkeep {
   close(): Promise<void>;
 }
 
-export async function openUpkeep(parts: UpkeepParts): Promise<Upkeep> {
-  const { clusterId, nodeId, node, list: open, unusable } = parts.drives;
+export async function openUpkeep(parts: UpkeepParts, onFailed: (reason: CfsError) => void): Promise<Upkeep> {
+  const { clusterId, nodeId, node, list: open, unusable, plan } = parts.drives;
   const { containers } = parts.own;
   const spreadTrust = async (): Promise<void> => parts.trust()?.spread();
   const hasSecrets = (): boolean => parts.trust() !== null;
@@ -39,6 +40,8 @@ export async function openUpkeep(parts: UpkeepParts): Promise<Upkeep> {
     nodeId,
     nodeNumber: node,
     unusable,
+    plan,
+    onFailed,
   });
   const encryption = new OwnEncryption(parts);
   const ownReport = new OwnReport({

@@ -176,7 +176,10 @@ export class ClusterDrives {
     for (const member of words.map((word) => memberNamed(members, word))) {
       const driveClass = name === "auto" ? this.#kernelClassOf(member.node, member.driveId) : name;
       if (driveClass === undefined)
-        throw new CfsError("NO_DEVICE", `no server has reported the class of ${driveName(member, members)}; bring it back, or name a class`);
+        throw new CfsError(
+          "NO_DEVICE",
+          `no server has reported the class of ${driveName(member, members)}; bring it back, or name a class`,
+        );
       classes.set(member.index, driveClass);
     }
     await book.changeClasses(({ index }) => classes.get(index));

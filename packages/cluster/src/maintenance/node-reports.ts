@@ -11,6 +11,7 @@ import type { Clock, Logger } from "@cfs/core";
 import type { NodeCalls, OwnReport } from "@cfs/drives";
 import type { DriveTable } from "@cfs/engine";
 import type { ConnectionReport } from "@cfs/rpc";
+import type { CopyNeed } from "./copy-need.ts";
 
 /** The hot streams of the cluster. Each stands once, with the node that has accepted it. */
 export interface ConnectionDetails {
@@ -23,6 +24,7 @@ export interface NodeReportsParts {
   readonly table: Pick<DriveTable, "records" | "suspects" | "others">;
   readonly self: number;
   readonly ownReport: OwnReport;
+  readonly need: CopyNeed;
   readonly calls: NodeCalls;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -42,6 +44,7 @@ export class NodeReports {
   readonly #errors = new Map<string, DriveErrors>();
   readonly #asking = new Map<number, Promise<void>>();
   readonly #rounds: Periodic;
+  #need: CopyNeed["now"] = { copiesMin: 0, mayReduceCopies: false };
 
   constructor(parts: NodeReportsParts) {
     this.#parts = parts;
@@ -79,7 +82,8 @@ export class NodeReports {
   }
 
   /** A node that hangs does not hold up the questions to the others. */
-  #round(): void {
+  async #round(): Promise<void> {
+    this.#need = this.#parts.need.now;
     for (const node of this.nodes) {
       if (!this.#asking.has(node))
         this.#asking.set(
@@ -89,6 +93,7 @@ export class NodeReports {
     }
     const drives = this.nodes.flatMap((node) => this.of(node)?.drives ?? []);
     this.#parts.table.suspects = new Set(drives.filter(({ state }) => state === "DRIVE_SUSPECT").map(({ driveId }) => driveId));
+    await this.#parts.need.refresh();
   }
 
   /** Never rejects: the last report stays. */
@@ -99,7 +104,11 @@ export class NodeReports {
     const errors = records.flatMap(({ id }) => this.#errors.get(id) ?? []);
     for (const { driveId } of errors) this.#errors.delete(driveId);
     const connectionsMax = mustMeasure ? Math.ceil(listedConnectionsMax / this.nodes.length) : 0;
-    const request: ReportRequest = { leavingIds: idsOf("draining"), removedIds: idsOf("removed"), errors, mustMeasure, connectionsMax };
+    const classes = records.flatMap(({ id, state, driveClass }) =>
+      driveClass === undefined || state === "removed" ? [] : { driveId: id, driveClass },
+    );
+    const drives = { leavingIds: idsOf("draining"), removedIds: idsOf("removed"), errors, classes };
+    const request: ReportRequest = { ...drives, ...this.#need, mustMeasure, connectionsMax };
     try {
       const reply = await (node === self ? ownReport.answer(request) : calls.call(node, maintenanceService.report, request, timeoutMs));
       this.#replies.set(node, reply);

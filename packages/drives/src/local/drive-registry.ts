@@ -3,16 +3,18 @@
  * that is in service.
  *
  *   { "format": 1, "sequence": 7, "nodeId": 32 hex, "drives": [{ "driveId": 32 hex, "path":
- *   "/srv/d1", "state": "member" | "removed" }] }
+ *   "/srv/d1", "state": "member" | "removed" }], "plan": { see copy-plan.ts } }
  *
  * Why: drives come and go while the server runs, and the command line of the next start knows
  * nothing of it. The table in the state says what counts; the registry says where a drive was last
  * seen, before the state can be opened. It is a hint: every drive still proves its identity. The
  * registry with the highest sequence wins; one that cannot be read counts as none.
  */
-import { readFile } from "node:fs/promises";
+import { open, readFile } from "node:fs/promises";
 import type { Logger } from "@cfs/core";
 import { CfsError } from "@cfs/core";
+import { isCopyPlan } from "../state/copy-plan.ts";
+import type { CopyPlan } from "../state/copy-plan.ts";
 import { writePrivate } from "./private-file.ts";
 
 export const registryName = "drives.json";
@@ -29,6 +31,8 @@ export interface DriveRegistry {
   readonly sequence: number;
   readonly nodeId: string;
   readonly drives: readonly RegisteredDrive[];
+  /** Where journal and state lie. Default: the usual plan. */
+  readonly plan?: CopyPlan;
 }
 
 /** Null when the text is no registry of this format. */
@@ -40,14 +44,15 @@ export function parseRegistry(text: string): DriveRegistry | null {
     // A hint that cannot be read is no hint.
     return null;
   }
-  const { format, sequence, nodeId, drives } = (value ?? {}) as Readonly<Record<string, unknown>>;
+  const { format, sequence, nodeId, drives, plan } = (value ?? {}) as Readonly<Record<string, unknown>>;
   if (format !== registryFormat || typeof sequence !== "number" || typeof nodeId !== "string" || !Array.isArray(drives)) return null;
+  if (plan !== undefined && !isCopyPlan(plan)) return null;
   const entries = drives.flatMap((entry: unknown): RegisteredDrive[] => {
     const { driveId, path, state } = (entry ?? {}) as Readonly<Record<string, unknown>>;
     if (typeof driveId !== "string" || typeof path !== "string" || (state !== "member" && state !== "removed")) return [];
     return [{ driveId, path, state }];
   });
-  return { sequence, nodeId, drives: entries };
+  return { sequence, nodeId, drives: entries, ...(plan !== undefined && { plan }) };
 }
 
 /** The newest registry of the node that the directories hold; null when none has one. */
@@ -63,15 +68,20 @@ export async function readRegistry(paths: readonly string[], nodeId: string): Pr
 
 /**
  * Writes the registry to every directory, each atomically. A drive that rejects it is logged and
- * left: its own failure is noticed elsewhere.
+ * left: its own failure is noticed elsewhere. Returns whether all have it durably.
  */
-export async function writeRegistry(paths: readonly string[], registry: DriveRegistry, logger: Logger): Promise<void> {
+export async function writeRegistry(paths: readonly string[], registry: DriveRegistry, logger: Logger): Promise<boolean> {
   const text = `${JSON.stringify({ format: registryFormat, ...registry }, null, 2)}\n`;
-  await Promise.all(
-    paths.map((path) =>
-      writePrivate(`${path}/${registryName}`, text).catch((reason: unknown) => {
-        logger.warn("the drive registry could not be written to a drive", { path, reason: CfsError.from(reason).message });
-      }),
-    ),
-  );
+  const write = async (path: string): Promise<boolean> => {
+    try {
+      await writePrivate(`${path}/${registryName}`, text);
+      await using directory = await open(path);
+      await directory.sync();
+      return true;
+    } catch (reason) {
+      logger.warn("the drive registry could not be written to a drive", { path, reason: CfsError.from(reason).message });
+      return false;
+    }
+  };
+  return !(await Promise.all(paths.map(write))).includes(false);
 }

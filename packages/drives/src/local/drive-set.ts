@@ -14,6 +14,8 @@ import type { Clock, ClusterId, Logger, NodeId, Random, SteadyClock } from "@cfs
 import type { FileGroupLog } from "@cfs/replication";
 import { Drive } from "@cfs/storage";
 import type { AbandonableIo, DriveKeys, DriveOwner, DriveParts, MirroredKv, NodeContainers } from "@cfs/storage";
+import { CopyKeeper } from "../state/copy-keeper.ts";
+import type { CopyPlan } from "../state/copy-plan.ts";
 import { StateCopies } from "../state/state-copies.ts";
 import { DriveHealth } from "./drive-health.ts";
 import { blankDrive } from "./drive-record.ts";
@@ -38,10 +40,11 @@ export interface DriveSetParts {
   /** Copies the secrets and the audit log of this node to drives that lack them. */
   readonly spreadTrust: () => Promise<void>;
   readonly hasSecrets: () => boolean;
-  readonly store: Pick<
-    MirroredKv,
-    "directories" | "resynced" | "addMember" | "dropMember" | "canSpare" | "hasSpaceFor" | "released" | "isWriting" | "batchNumber"
-  >;
+  readonly store: MirroredKv;
+  /** By which log and store were opened. */
+  readonly plan: CopyPlan;
+  /** The node cannot go on. */
+  readonly onFailed: (reason: CfsError) => void;
   /** Drives that fail are given up there. */
   readonly io: AbandonableIo;
   readonly keys: DriveKeys;
@@ -97,11 +100,12 @@ export class DriveSet {
   readonly #watch: DriveWatch;
   readonly #return: DriveReturn;
   readonly #stateCopies: StateCopies;
+  readonly copies: CopyKeeper;
   #removed: RegisteredDrive[] = [];
   #registrySequence = 0;
   readonly #registryWrites: Serial = new Serial();
   readonly #turns: Serial = new Serial();
-  readonly #background: Set<Promise<void>> = new Set();
+  readonly #background: Set<Promise<unknown>> = new Set();
   #isClosed = false;
   /** Is notified when a drive has come into service or has left it. */
   onChange: (() => void) | null = null;
@@ -125,7 +129,10 @@ export class DriveSet {
       bringBack: (lost) => this.#inTurn(() => this.#bringBack(lost)),
     });
     const isOk = (drive: Drive): boolean => this.#member(drive.driveId)?.exit === "stays";
-    this.#stateCopies = new StateCopies({ store: parts.store, clock: parts.clock, drives: () => parts.open.filter(isOk) });
+    this.#stateCopies = new StateCopies({ ...parts, drives: () => parts.open.filter(isOk), copyCount: () => this.copies.plan.copyCount });
+    const isWell = (driveId: string): boolean => this.#member(driveId)?.health.verdict(parts.clock.monotonicMs()).state === "ok";
+    const record = async (): Promise<boolean> => !this.#isClosed && this.#writeRegistry();
+    this.copies = new CopyKeeper({ ...parts, stateCopies: this.#stateCopies, isWell, record }, parts.plan);
   }
 
   /** What log and state wait for: another name as soon as they get on. */
@@ -143,6 +150,7 @@ export class DriveSet {
     if (JSON.stringify(registry?.drives) === JSON.stringify(set.#registeredDrives())) {
       set.#inBackground("writing the drive registry", () => set.#writeRegistry());
     } else await set.#writeRegistry();
+    if (set.presence.missing.length > 0) set.#inBackground("copying the journal to other drives", () => parts.log.protect());
     set.#watch.start();
     set.#return.start();
     return set;
@@ -198,8 +206,9 @@ export class DriveSet {
   }
 
   /** Takes over what the coordinator knows. Safe to repeat. */
-  async follow({ leavingIds, removedIds, errors }: ReportRequest): Promise<void> {
+  async follow(request: ReportRequest): Promise<void> {
     if (this.#isClosed) return;
+    const { leavingIds, removedIds, errors } = request;
     for (const { driveId, readErrors, checksumErrors } of errors) {
       this.#judge(driveId, (member, nowMs) => {
         member.errors.readErrors += readErrors;
@@ -208,18 +217,23 @@ export class DriveSet {
       });
     }
     for (const member of this.#members) {
-      if (member.exit !== "stays" || !leavingIds.includes(member.driveId)) continue;
+      if (member.exit !== "stays" || !leavingIds.includes(member.driveId) || this.copies.plan.homeIds.includes(member.driveId)) continue;
       member.exit = "leaves";
       this.#inBackground("moving journal and state off a drive", () => this.#inTurn(() => this.#release(member)));
     }
-    const removed = this.#members.filter(({ driveId }) => removedIds.includes(driveId));
+    const removed = this.#members.filter((member) => removedIds.includes(member.driveId) && !this.#isLastHome(member));
     for (const member of removed) {
       const { driveId, path } = member;
       this.#members.splice(this.#members.indexOf(member), 1);
       this.#removed.push({ driveId, path, state: "removed" });
       this.#takeOut(member, new CfsError("NO_DEVICE", `drive ${driveId} was removed`));
     }
+    this.#inBackground("moving journal and state", () => this.copies.follow(request));
     if (removed.length > 0) await this.#writeRegistry();
+  }
+
+  #isLastHome({ drive }: Member): boolean {
+    return drive !== null && this.copies.isLastHome(drive);
   }
 
   /**
@@ -234,7 +248,7 @@ export class DriveSet {
     const { state, reason } = member.health.verdict(nowMs);
     if (wasOk && state !== "ok") this.#parts.logger.warn("a drive is suspect", { drive: driveId, path: member.path, reason });
     const isWell = (one: Member): boolean => one.exit === "stays" && this.#shown(one).state === "DRIVE_ONLINE";
-    if (state === "failed" && this.#members.some(isWell)) this.fail(driveId, new CfsError("IO", reason));
+    if (state === "failed" && this.#members.some(isWell) && !this.#isLastHome(member)) this.fail(driveId, new CfsError("IO", reason));
   }
 
   /** The journal or a fragment could not be written to the drive. */
@@ -257,7 +271,10 @@ export class DriveSet {
     this.#parts.logger.error("a drive failed", { drive: driveId, path: member.path, reason: message });
     member.outage = { state: "DRIVE_FAILED", reason: message };
     this.#return.noteFailure(driveId);
+    const isFatal = this.#isLastHome(member);
     this.#takeOut(member, reason);
+    if (isFatal)
+      this.#parts.onFailed(new CfsError("IO", `${member.path} had the only copy of journal and state, and has failed: ${message}`));
   }
 
   /** Makes the copies of journal and state that are missing. */
@@ -395,16 +412,19 @@ export class DriveSet {
   }
 
   /** After every change of the members, for the next start. */
-  #writeRegistry(): Promise<void> {
+  #writeRegistry(): Promise<boolean> {
     // One after the other, or the older list could be the one that stays.
     return this.#registryWrites.run(() => this.#writeRegistryOnce());
   }
 
-  async #writeRegistryOnce(): Promise<void> {
+  async #writeRegistryOnce(): Promise<boolean> {
     const { open, nodeId, clock, logger } = this.#parts;
-    const registry = { sequence: ++this.#registrySequence, nodeId, drives: this.#registeredDrives() };
+    const registry = { sequence: ++this.#registrySequence, nodeId, drives: this.#registeredDrives(), plan: this.copies.plan };
     const paths = open.map(({ path }) => path);
-    await waitAtMost(clock, registryWaitMs, writeRegistry(paths, registry, logger));
+    let isWritten = false;
+    const writing = writeRegistry(paths, registry, logger).then((isEverywhere) => (isWritten = isEverywhere));
+    await waitAtMost(clock, registryWaitMs, writing);
+    return isWritten;
   }
 
   #registeredDrives(): RegisteredDrive[] {
@@ -418,7 +438,7 @@ export class DriveSet {
     });
   }
 
-  #inBackground(what: string, work: () => Promise<void>): void {
+  #inBackground(what: string, work: () => Promise<unknown>): void {
     const task = work()
       .catch((reason: unknown) => {
         if (!this.#isClosed) this.#parts.logger.error("background work on drives failed", { what, reason: CfsError.from(reason).message });

@@ -12,6 +12,8 @@ import { CfsError, mustBeOutsideCfs, shellWord } from "@cfs/core";
 import type { ClusterId, Logger, NodeId, Random } from "@cfs/core";
 import { checkNew, Drive, finishFormat, openDrives as openExisting, readIdentity } from "@cfs/storage";
 import type { DriveIdentity, DriveOwner, DriveParts, PreparedDrive } from "@cfs/storage";
+import { usualPlan } from "../state/copy-plan.ts";
+import type { CopyPlan } from "../state/copy-plan.ts";
 import { readRegistry } from "./drive-registry.ts";
 import type { RegisteredDrive } from "./drive-registry.ts";
 import { mustBeFit } from "./new-drives.ts";
@@ -32,6 +34,8 @@ export interface OpenDrives {
   readonly isNew: boolean;
   /** What was named and is left out. */
   readonly unusable: readonly UnusableDrive[];
+  /** Where journal and state lay at the start. */
+  readonly plan: CopyPlan;
   /** "drive 0a1b2c3d, last seen at /srv/d2", as far as that is known. */
   nameOf(driveId: string): string;
   close(): void;
@@ -76,12 +80,14 @@ export async function openDrives(parts: OpenDrivesParts, data: readonly string[]
   const [first] = list;
   if (!first) throw new CfsError("INVALID", "no drive was opened");
   const { clusterId, nodeId, node } = first.identity;
+  const recorded = await readRegistry([...new Set([...paths, ...list.map(({ path }) => path)])], nodeId);
   return {
     clusterId,
     nodeId,
     node,
     list,
     isNew,
+    plan: recorded?.plan ?? usualPlan,
     unusable: [...unusable, ...refused],
     nameOf: (driveId) => {
       const path = registry.find((entry) => entry.driveId === driveId)?.path;
@@ -91,6 +97,17 @@ export async function openDrives(parts: OpenDrivesParts, data: readonly string[]
       for (const drive of list) drive.close();
     },
   };
+}
+
+/** What the other drives have of journal and state is old. A node must not vote or serve from it. */
+export function mustHaveHome(drives: OpenDrives): void {
+  const { homeIds } = drives.plan;
+  if (homeIds.length === 0 || drives.list.some(({ driveId }) => homeIds.includes(driveId))) return;
+  const names = homeIds.map((id) => drives.nameOf(id)).join("; ");
+  const next =
+    "bring such a drive back, and start again; if none is left, keep the other drives as they are, " +
+    'and see "Journal and state" in docs/operating/drives.md';
+  throw new CfsError("NO_DEVICE", `each drive with the journal and the state of this server is missing: ${names}`, { details: { next } });
 }
 
 /** Only when all are open, because a start that is refused must encrypt no drive. */

@@ -7,12 +7,12 @@ import { kernelClassOf } from "./kernel-class.ts";
 const root = mkdtempSync(`${tmpdir()}/cfs-kernel-`);
 afterAll(() => rmSync(root, { recursive: true }));
 
-function placeOf(path) {
+function placeOf(path: string) {
   mkdirSync(dirname(`${root}/${path}`), { recursive: true });
   return `${root}/${path}`;
 }
-const put = (path, text) => writeFileSync(placeOf(`sys/block/${path}`), `${text}\n`);
-const link = (path, device) => symlinkSync(`${root}/sys/block/${device}`, placeOf(path));
+const put = (path: string, text: string | number) => writeFileSync(placeOf(`sys/block/${path}`), `${text}\n`);
+const link = (path: string, device: string) => symlinkSync(`${root}/sys/block/${device}`, placeOf(path));
 
 for (const disk of ["sda", "sdq", "vda", "dm-1"]) put(`${disk}/queue/rotational`, 1);
 for (const disk of ["nvme0n1", "dm-0", "md0"]) put(`${disk}/queue/rotational`, 0);

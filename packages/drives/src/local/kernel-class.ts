@@ -23,7 +23,9 @@ export async function kernelClassOf(path: string, root = ""): Promise<"ssd" | "h
 /** As directories of sysfs. */
 async function devicesUnder(path: string, root: string): Promise<string[]> {
   const mounts = (await textOf(`${root}/proc/self/mountinfo`)).split("\n").map((line) => {
-    const fields = line.split(" ").map((field) => field.replace(/\\(\d{3})/g, (_, code: string) => String.fromCodePoint(parseInt(code, 8))));
+    const fields = line
+      .split(" ")
+      .map((field) => field.replace(/\\(\d{3})/g, (_, code: string) => String.fromCodePoint(parseInt(code, 8))));
     const [type, source = ""] = fields.slice(fields.indexOf("-") + 1);
     return { device: fields[2], point: fields[4], type, source };
   });

@@ -12,7 +12,6 @@ import type { RelayReport, TransportChoice } from "@cfs/rpc";
 import type { Drive, MirroredKv } from "@cfs/storage";
 import { directoryBytes } from "../space/directory-size.ts";
 import type { MeasuredSpace } from "../space/space.ts";
-import { stateCopies } from "../state/state-directories.ts";
 import { takesData } from "./drive-record.ts";
 import type { DriveSet } from "./drive-set.ts";
 import type { OwnEncryption } from "./own-encryption.ts";
@@ -51,7 +50,8 @@ export class OwnReport {
       drives,
       releasedIds: driveSet.releasedIds,
       stateCopies: store.directories.length,
-      stateCopiesWanted: Math.min(stateCopies, drives.filter(takesData).length),
+      stateCopiesWanted: Math.min(driveSet.copies.plan.copyCount, drives.filter(takesData).length),
+      journalCopies: driveSet.copies.journalCopies,
       silentMs: Math.round(driveSet.silentMs ?? 0),
       isAuthorityLocked: this.#parts.isAuthorityLocked(),
       connections: [],

@@ -6,17 +6,21 @@
  * gets none until it comes back into service; one whose old copy has not closed yet, as where the
  * drive hangs, gets none until it has. A full drive keeps its old copy until it has space.
  */
-import { Serial, waitAtMost } from "@cfs/core";
+import { rename, rm } from "node:fs/promises";
+import { CfsError, Serial, waitAtMost } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { lacksSpace } from "@cfs/storage";
 import type { Drive, MirroredKv } from "@cfs/storage";
-import { stateCopies } from "./state-directories.ts";
 
 export interface StateCopiesParts {
-  readonly store: Pick<MirroredKv, "directories" | "resynced" | "addMember" | "released" | "hasSpaceFor">;
+  readonly store: Pick<
+    MirroredKv,
+    "directories" | "resynced" | "addMember" | "released" | "hasSpaceFor" | "canSpare" | "dropMember" | "hasSnapshots"
+  >;
   readonly clock: Clock;
   /** Drives that may hold one. */
   readonly drives: () => readonly Drive[];
+  readonly copyCount: () => number;
 }
 
 const failuresMax = 3;
@@ -28,6 +32,7 @@ export class StateCopies {
   readonly #parts: StateCopiesParts;
   /** By directory of the state. */
   readonly #failures = new Map<string, number>();
+  readonly #deletions = new Map<string, Promise<void>>();
   readonly #refills: Serial = new Serial();
   #isClosed = false;
   #isWaitingForSpace = false;
@@ -63,18 +68,53 @@ export class StateCopies {
     await this.refill();
   }
 
-  refill(): Promise<void> {
-    return this.#refills.run(() => this.#refillOnce());
+  hasFailedOften({ statePath }: Drive): boolean {
+    return (this.#failures.get(statePath) ?? 0) >= failuresMax;
   }
 
-  async #refillOnce(): Promise<void> {
-    const { store, drives } = this.#parts;
+  /** `homes` get a copy also when there are enough. */
+  refill(homes: readonly Drive[] = []): Promise<void> {
+    return this.#refills.run(() => this.#refillOnce(homes));
+  }
+
+  /** Deletes all other copies. False while one of them is needed. */
+  keepOnly(homes: readonly Drive[]): Promise<boolean> {
+    const { store, drives, clock } = this.#parts;
+    const areWhole = (): boolean => !this.#isClosed && homes.every(({ statePath }) => store.directories.includes(statePath));
+    return this.#refills.run(async () => {
+      await store.resynced();
+      for (const { statePath } of drives().filter((drive) => !homes.includes(drive))) {
+        if (!areWhole()) return false;
+        if (store.directories.includes(statePath)) {
+          // A snapshot may be older than the copies of the homes.
+          if (store.hasSnapshots(statePath) || !(await store.canSpare(statePath)) || !areWhole()) return false;
+          store.dropMember(statePath, new CfsError("NO_DEVICE", "the state has moved to other drives"));
+        }
+        if (!this.#deletions.has(statePath)) this.#deletions.set(statePath, this.#delete(statePath));
+      }
+      await waitAtMost(clock, measureWaitMs, Promise.all(this.#deletions.values()));
+      return areWhole();
+    });
+  }
+
+  /** No start may open a part of a copy. One that stays after an error is only out of date. */
+  async #delete(directory: string): Promise<void> {
+    const remove = (): Promise<void> => rm(`${directory}-old`, { recursive: true, force: true });
+    await this.#parts.store.released(directory);
+    await Promise.allSettled([remove().then(() => rename(directory, `${directory}-old`).then(remove))]);
+    this.#deletions.delete(directory);
+  }
+
+  async #refillOnce(homes: readonly Drive[]): Promise<void> {
+    const { store, drives, copyCount } = this.#parts;
     await store.resynced();
     const full = new Set<string>();
-    while (!this.#isClosed && store.directories.length < stateCopies) {
-      const drive = drives().find(
+    while (!this.#isClosed) {
+      const wanted = [...homes.filter((home) => drives().includes(home)), ...(store.directories.length < copyCount() ? drives() : [])];
+      const drive = wanted.find(
         ({ statePath }) =>
           !full.has(statePath) &&
+          !this.#deletions.has(statePath) &&
           !store.directories.includes(statePath) &&
           store.released(statePath) === null &&
           (this.#failures.get(statePath) ?? 0) < failuresMax,

@@ -5,16 +5,15 @@
  */
 import { readdir } from "node:fs/promises";
 import type { Drive } from "@cfs/storage";
+import type { CopyPlan } from "./copy-plan.ts";
 
-/** Copies of the state, each on a drive of its own. */
-export const stateCopies = 3;
-
-export async function stateDirectories(drives: readonly Drive[]): Promise<string[]> {
-  const paths = drives.map(({ statePath }) => statePath);
+export async function stateDirectories(drives: readonly Drive[], { copyCount, homeIds }: CopyPlan): Promise<string[]> {
+  const rankOf = ({ driveId }: Drive): number => Number(!homeIds.includes(driveId));
+  const paths = drives.toSorted((one, other) => rankOf(one) - rankOf(other)).map(({ statePath }) => statePath);
   const isThere = await Promise.all(paths.map(holdsSomething));
   const known = paths.filter((_, index) => isThere[index] === true);
   const others = paths.filter((path) => !known.includes(path));
-  return [...known, ...others.slice(0, Math.max(0, stateCopies - known.length))];
+  return [...known, ...others.slice(0, Math.max(0, copyCount - known.length))];
 }
 
 async function holdsSomething(path: string): Promise<boolean> {

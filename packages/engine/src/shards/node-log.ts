@@ -8,7 +8,7 @@ import type { KvStateOptions, SnapshotKv } from "@cfs/namespace";
 import { crc32c } from "@cfs/native";
 import type { Peers } from "@cfs/replication";
 import { FileGroupLog } from "@cfs/replication";
-import type { Io } from "@cfs/storage";
+import type { Io, JournalPlan } from "@cfs/storage";
 import { OperationFigures } from "../operation-figures.ts";
 import { Replicas, shardCountOf } from "./replicas.ts";
 
@@ -32,6 +32,8 @@ export interface NodeLogOptions {
   readonly driveName: (driveId: string) => string;
   /** Start although most drives of the newest log file are missing. */
   readonly isDegraded: boolean;
+  /** Default: three copies on any drives. */
+  readonly plan?: JournalPlan;
 }
 
 export interface NodeLog {
@@ -58,6 +60,7 @@ export async function openNodeLog(
       acceptMissing: isDegraded,
       fileBytes,
       driveName,
+      ...options.plan,
     },
     {
       onSynced: (milliseconds) => figures.logWrite.observeMs(milliseconds),

@@ -78,10 +78,7 @@ export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" |
       const [report, waits] = await Promise.all([status.report(), parts.waits.report()]);
       return { ...report, waits, trend: parts.insight.trend() };
     },
-    driveList: async () => {
-      await status.askNodes();
-      return { drives: drives.members };
-    },
+    driveList: () => status.askNodes().then(() => ({ drives: drives.members })),
     driveAdd: async ({ node, path }) => ({ drive: await drives.add(node, path) }),
     driveRemove: async ({ driveId, force }) => ({ drive: await drives.remove(driveId, force) }),
     driveSet: async (request) => ({ drives: await drives.setClass(request.drives, request.driveClass) }),

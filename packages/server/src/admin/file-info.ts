@@ -50,12 +50,24 @@ async function find({ views }: Engine, text: string): Promise<{ path: string; in
   return { path, ino: root, directory: root };
 }
 
-function copiesOf({ reports, isUp }: FileInfoParts, node: number): number {
-  return isUp(node) && reports.nodes.includes(node) ? (reports.of(node)?.stateCopies ?? 0) : 0;
+type CopyParts = Pick<FileInfoParts, "reports" | "isUp" | "nodes" | "replicas"> & { readonly keeper: Pick<ReplicaOverview, "shards"> };
+
+/** Of journal and state. */
+function copiesOf({ reports, isUp }: CopyParts, node: number): number {
+  const report = isUp(node) && reports.nodes.includes(node) ? reports.of(node) : null;
+  return report === null ? 0 : Math.min(report.stateCopies, report.journalCopies ?? Infinity);
+}
+
+/** How many drives may fail, if the fragments alone survive `data`. */
+export function drivesSurvived(parts: CopyParts, data: Tolerance): number {
+  const { reports } = parts;
+  // The drive with the only copy takes all fragments of its server along.
+  const hasLoneCopy = reports.nodes.some((node) => copiesOf(parts, node) === 1 && (reports.of(node)?.drives.length ?? 0) > 1);
+  return Math.min(data.drives, metadataTolerance(parts).drives, hasLoneCopy ? data.nodes : Infinity);
 }
 
 /** A shard without a majority stops all others, so all of them count for each file. */
-function metadataTolerance(parts: FileInfoParts): Tolerance {
+function metadataTolerance(parts: CopyParts): Tolerance {
   const { lagging, spareVoters } = parts.nodes;
   const voterSets = [parts.replicas.voters, ...parts.keeper.shards.map(({ voters }) => voters)];
   const drives = voterSets.map((voters) => spareDrivesOf(voters.map((node) => (lagging.includes(node) ? 0 : copiesOf(parts, node)))));

@@ -18,6 +18,7 @@ import type { ClusterFacts, DetourFacts } from "./cluster-health.ts";
 import { DarkStatus } from "./dark-status.ts";
 import type { NodeDetails, ProtectionDetails, SnapshotDetails } from "./details.ts";
 import { encryptionOf } from "./encryption-calls.ts";
+import { drivesSurvived } from "./file-info.ts";
 import { judgeHealth } from "./health.ts";
 import type { Health } from "./health.ts";
 import { withOldFields } from "./old-fields.ts";
@@ -33,7 +34,7 @@ export interface NodeStatusParts {
   readonly drives: ClusterDrives;
   readonly nodes: ClusterNodes;
   readonly reports: NodeReports;
-  readonly keeper: Pick<ReplicaOverview, "hasExposedPayloads" | "dark">;
+  readonly keeper: Pick<ReplicaOverview, "hasExposedPayloads" | "dark" | "shards">;
   readonly shares: () => Beat["shares"];
   readonly releaseOf: (node: number) => string;
   readonly upkeep: { readonly driveSet: DriveSet; readonly ownReport: OwnReport };
@@ -299,9 +300,11 @@ export class NodeStatus {
     const data = isWhole ? (census.tolerance ?? census.planner.newTolerance) : { drives: 0, nodes: 0, domains: 0 };
     const exposedLogBytes = engine.table.nodes.length > 1 && keeper.hasExposedPayloads ? engine.overview.usage.journalLiveBytes : 0;
     const log = exposedLogBytes > 0 ? { nodes: 0, domains: 0 } : nodes.spareVoters;
+    // In other clusters the figure is that of the fragments, and the servers have their own.
+    const countsCopies = engine.table.nodes.length === 1 || data.drives > 2 || census.planner.targets.classes.length > 1;
     return {
       isCurrent,
-      drives: Math.max(0, data.drives),
+      drives: Math.max(0, countsCopies ? drivesSurvived(this.#parts, data) : data.drives),
       nodes: Math.max(0, Math.min(data.nodes, log.nodes)),
       domains: Math.max(0, Math.min(data.domains, log.domains)),
       domainLabel: engine.segments.table.find(({ domain }) => domain !== undefined)?.domain?.split("=")[0] ?? null,
