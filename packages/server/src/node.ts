@@ -198,6 +198,7 @@ export class Node {
         cacheBytes: logCacheBytes,
         driveName: (driveId) => drives.nameOf(driveId),
         isDegraded: options.degraded,
+        plan: drives.plan,
       },
       (driveId, reason) => onDriveFailed(driveId, reason),
     );
@@ -229,14 +230,9 @@ export class Node {
     );
     stack.defer(() => replicas.close());
     await loadTierEarly(parts, replicas.machine(firstGroup).state);
-    const upkeep = await openUpkeep({
-      ...parts,
-      log: log.log,
-      own,
-      relayed: () => relayed(),
-      addressOf: (other) => node.#addressOf(other),
-      connectDrives: (other, signal) => node.#connect(other, signal, "Drives"),
-    });
+    const connectDrives = (other: number, signal: AbortSignal): Promise<Connection> => node.#connect(other, signal, "Drives");
+    const others = { connectDrives, addressOf: (other: number): string | null => node.#addressOf(other), relayed: () => relayed() };
+    const upkeep = await openUpkeep({ ...parts, ...others, log: log.log, own }, onFailed);
     stack.defer(() => upkeep.close());
     const node: Node = new Node(parts, options, { log, own, upkeep, transport, links, replicas }, onFailed);
     onDriveFailed = (driveId, reason) => upkeep.driveSet.writeFailed(driveId, reason);

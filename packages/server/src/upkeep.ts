@@ -4,6 +4,7 @@
  */
 import { maintenanceService } from "@cfs/api";
 import type { MaintenanceService } from "@cfs/api";
+import type { CfsError } from "@cfs/core";
 import { DriveSet, NodeCalls, OwnEncryption, OwnReport } from "@cfs/drives";
 import type { EngineParts } from "@cfs/engine";
 import { Rebuilder } from "@cfs/engine";
@@ -29,8 +30,8 @@ export interface Upkeep {
 /** A helper gives up a source after 8 s, and the whole rebuild has 30 s. */
 const sumTimeoutMs = 12_000;
 
-export async function openUpkeep(parts: UpkeepParts): Promise<Upkeep> {
-  const { clusterId, nodeId, node, list: open, unusable } = parts.drives;
+export async function openUpkeep(parts: UpkeepParts, onFailed: (reason: CfsError) => void): Promise<Upkeep> {
+  const { clusterId, nodeId, node, list: open, unusable, plan } = parts.drives;
   const { containers } = parts.own;
   const spreadTrust = async (): Promise<void> => parts.trust()?.spread();
   const hasSecrets = (): boolean => parts.trust() !== null;
@@ -44,6 +45,8 @@ export async function openUpkeep(parts: UpkeepParts): Promise<Upkeep> {
     nodeId,
     nodeNumber: node,
     unusable,
+    plan,
+    onFailed,
   });
   const encryption = new OwnEncryption(parts);
   const ownReport = new OwnReport({
