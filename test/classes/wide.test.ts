@@ -1,4 +1,6 @@
-/** Needs root and FUSE. Wide codes with real processes: kills, losses, old mounts, tier, salvage. */
+/**
+ * Needs root and FUSE. Wide codes with real processes: kills, losses, old mounts, tier, salvage.
+ */
 import { randomBytes } from "node:crypto";
 import { mkdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";

@@ -30,3 +30,5 @@ export { callsOfNode, enterBy, lostMajority } from "./serving-calls.ts";
 export type { OwnCalls, ServingCalls, ServingCallsParts } from "./serving-calls.ts";
 export { Serving } from "./serving.ts";
 export { packetVersion as gossipFormat } from "@cfs/membership";
+export { copiesFor } from "./maintenance/copy-need.ts";
+export { voterCountMax } from "./replicas/voter-count.ts";

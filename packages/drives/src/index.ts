@@ -32,5 +32,6 @@ export type { FreeDrive } from "./space/resting-space.ts";
 export { explainSpace } from "./space/space.ts";
 export type { MeasuredSpace, SpaceReport } from "./space/space.ts";
 export { keepStateFiles } from "./state/state-before-start.ts";
-export { stateCopies, stateDirectories } from "./state/state-directories.ts";
+export { stateDirectories } from "./state/state-directories.ts";
 export { keepScrubbed } from "./state/state-scrub.ts";
+export { planCopies, rankDrives } from "./state/copy-plan.ts";

@@ -1,5 +1,5 @@
 /**
- * Measures three servers with one SSD and four modelled hard disks each:
+ * Measures six servers with one SSD and four modelled hard disks each:
  * `node --conditions=cfs-source disks.ts [SECONDS]`, as root. SECONDS is the length of each phase.
  *
  * It compares a write with fsync with that on SSDs only, and the slowest reads from the disks while
@@ -24,7 +24,7 @@ const readBytes = 48 * mib;
 /** Each server moves the files of its own directories. */
 const directoryCount = 6;
 /** On this address mounts use TCP, so the drive threads answer their reads. */
-const shape = { nodes: 3, drives: 5, host: "127.0.0.2" };
+const shape = { nodes: 6, drives: 5, host: "127.0.0.2" };
 const timeoutMs = 30_000;
 
 function timesMs(durationMs: number, work: () => void): number[] {

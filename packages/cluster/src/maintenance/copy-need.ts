@@ -57,6 +57,11 @@ export class CopyNeed {
     // The restart of one node must not make all others copy their state.
     const isSpread =
       nodes.length >= usual.k + usual.m && (!isCalm || (planner.newTolerance.nodes >= usual.m && census.unplacedFragments === 0));
-    return { copiesMin: copiesFor(Math.max(census.tolerance?.drives ?? 0, ...parities), voterCount, isSpread), mayReduceCopies: isCalm };
+    // An upgrade alone takes no copy away.
+    const hasChosen = settings.some(({ redundancy, placement }) => (redundancy ?? placement) !== undefined);
+    return {
+      copiesMin: copiesFor(Math.max(census.tolerance?.drives ?? 0, ...parities), voterCount, isSpread),
+      mayReduceCopies: isCalm && hasChosen,
+    };
   }
 }

@@ -175,7 +175,11 @@ export class Deduper {
     this.#parts.shards.team.mustLast();
     const pieces = load.map(({ bytes, uses: [{ ino, offsetBytes, lengthBytes }] }) => ({ views: [bytes], ino, offsetBytes, lengthBytes }));
     const references = load.flatMap(({ uses }) => uses.flatMap((use) => use.references));
-    const { segment, extents } = await this.#parts.writer.write(pieces, { isHashed: true, ...this.#parts.goals.forCopyOf(references) });
+    const { segment, extents } = await this.#parts.writer.write(pieces, {
+      isHashed: true,
+      isBackground: true,
+      ...this.#parts.goals.forCopyOf(references),
+    });
     // The packer finds no border inside a chunk. If it did, the parts would only match nothing.
     const fingerprints = load.flatMap(({ fingerprint }, at) => extents[at]?.map(() => fingerprint) ?? []);
     const swaps = load.flatMap((chunk, at) => swapsTo(chunk, extents[at] ?? []));

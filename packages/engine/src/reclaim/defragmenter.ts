@@ -173,7 +173,7 @@ export class Defragmenter {
     const { writer, goals, shards } = this.#parts;
     const pieces = load.map(({ piece }) => piece);
     const references = load.flatMap(({ stretch }) => stretch.references);
-    const { segment, extents } = await writer.write(pieces, { isHashed: true, ...goals.forCopyOf(references) });
+    const { segment, extents } = await writer.write(pieces, { isHashed: true, isBackground: true, ...goals.forCopyOf(references) });
     const swaps = load.flatMap(({ stretch }, at) => swapsOfStretch(stretch, extents[at] ?? []));
     await shards.ofInode(ino).commit({ type: "publish", segment, swaps }, `the state rejected segment ${segment.id}`);
     this.bytesMoved += bytesOf(pieces);

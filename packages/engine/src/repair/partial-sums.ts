@@ -55,7 +55,9 @@ export class FragmentSum {
   }
 }
 
-/** Returns the whole fragment. It prefers the first sources, and copies one that is the fragment. */
+/**
+ * Returns the whole fragment. It prefers the first sources, and copies one that is the fragment.
+ */
 export async function sumFragment(parts: SummingParts, request: RebuildRequest, sources: readonly Source[]): Promise<Uint8Array> {
   const { segment, fragment, k } = request;
   for (let left = sources; ;) {
@@ -91,7 +93,9 @@ function groupsOf(sources: Group, self: number): Group[] {
   return [...Map.groupBy(far, (_, at) => Math.floor(at / size)).values(), ...(own === undefined ? [] : [own])];
 }
 
-/** Asks one helper after the other, and this node last. Returns the fragments that are unreadable. */
+/**
+ * Asks one helper after the other, and this node last. Returns the fragments that are unreadable.
+ */
 async function addGroup(
   parts: SummingParts,
   request: RebuildRequest,

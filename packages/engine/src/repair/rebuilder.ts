@@ -105,7 +105,7 @@ export class Rebuilder {
     return this.#buffers.run(pooledBytes(whole.length), async () => {
       const copy = await io.pool.takeOrWait(whole.length);
       copy.set(whole);
-      return await target.store(copy).finally(() => io.pool.give(copy));
+      return await target.store(copy, true).finally(() => io.pool.give(copy));
     });
   }
 

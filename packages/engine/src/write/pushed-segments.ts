@@ -61,7 +61,7 @@ export class PushedSegments implements MountSegments {
     const storing = drives.map((drive, index) => this.#order(drive, { ...expected, token, index }));
     const free = (): void => this.#free(id, storing);
     try {
-      const receipts = await this.#inTime(storing);
+      const receipts = await this.#inTime(storing, drives);
       const digests = receipts.map(({ digest }) => digest);
       const { pieces } = checkedTable(digests, expected);
       this.checkParity(digests, expected);
@@ -96,8 +96,9 @@ export class PushedSegments implements MountSegments {
   }
 
   /** The mount may be the cause of a delay, so no drive counts as slow for it. */
-  #inTime(storing: readonly Promise<Receipt>[]): Promise<Receipt[]> {
-    const { clock } = this.#parts;
+  #inTime(storing: readonly Promise<Receipt>[], drives: readonly FragmentDrive[]): Promise<Receipt[]> {
+    const { store, clock } = this.#parts;
+    const hasDisk = drives.some(({ index }) => store.isDiskBesideSsds(index));
     const { promise, resolve, reject } = Promise.withResolvers<Receipt[]>();
     const giveUp = (): void => reject(new CfsError("TIMED_OUT", "a node did not store its fragment in time"));
     const beganMs = clock.monotonicMs();
@@ -106,7 +107,7 @@ export class PushedSegments implements MountSegments {
     const counted = storing.map(async (one) => {
       const receipt = await one;
       if (++storedCount > storing.length / 2 && cancels.length === 1)
-        cancels.push(whenStragglersAreLate(clock, clock.monotonicMs() - beganMs, giveUp));
+        cancels.push(whenStragglersAreLate(clock, clock.monotonicMs() - beganMs, giveUp, hasDisk));
       return receipt;
     });
     Promise.all(counted).then(resolve, reject);

@@ -4,11 +4,12 @@
  */
 import { mayFailOf } from "@cfs/api";
 import type { MayFail } from "@cfs/api";
-import { chooseVoters, spareUnitsOf } from "@cfs/cluster";
+import { chooseVoters, copiesFor, spareUnitsOf, voterCountMax } from "@cfs/cluster";
 import { CfsError, codeText } from "@cfs/core";
 import type { Redundancy } from "@cfs/core";
-import { reserveOf, restingSpace, stateCopies } from "@cfs/drives";
+import { planCopies, rankDrives, reserveOf, restingSpace } from "@cfs/drives";
 import { failureDomains, lowerOf, rebuildBytesPerSecondDefault, toleranceOfNew } from "@cfs/engine";
+import { rulesVersionMax } from "@cfs/namespace";
 import type { NodeRecord } from "@cfs/namespace";
 import { Planner } from "@cfs/storage";
 import type { Tolerance } from "@cfs/storage";
@@ -85,11 +86,15 @@ function drivesOf(nodes: readonly NodeRecord[], groups: readonly DriveGroup[]): 
   );
 }
 
-function metadataToleranceOf(nodes: readonly NodeRecord[], drivesPerHost: number): Tolerance {
+function metadataToleranceOf(nodes: NodeRecord[], planner: Planner, redundancy: Redundancy): Tolerance {
   const domains = failureDomains(nodes);
-  const voters = chooseVoters({ nodes, voters: [1], leader: 1, isUp: () => true, isLost: () => false });
+  const countMax = voterCountMax({ nodes, rulesVersion: rulesVersionMax, isAuto: true }, [redundancy]);
+  const voters = chooseVoters({ nodes, voterCountMax: countMax, voters: [1], leader: 1, isUp: () => true, isLost: () => false });
+  const ofHost = planner.writable.filter(({ node }) => node === 1).map(({ driveClass = "" }) => ({ driveId: "", driveClass, isFit: true }));
+  const copiesMin = copiesFor(planner.targets.ideal({ redundancy }).m, voters.length, nodes.length >= 6);
+  const { copyCount } = planCopies(rankDrives(ofHost), copiesMin);
   return {
-    drives: spareDrivesOf(voters.map(() => Math.min(stateCopies, drivesPerHost))),
+    drives: spareDrivesOf(voters.map(() => Math.min(copyCount, ofHost.length))),
     nodes: spareUnitsOf(voters, voters.length, (node) => node),
     domains: spareUnitsOf(voters, voters.length, (node) => domains.get(node) ?? node),
   };
@@ -125,7 +130,7 @@ export function planCluster(purchase: Purchase): ClusterPlan {
   });
   const fresh = targets.fresh({ redundancy, driveClass: targets.classes[0] });
   const tolerances = [fresh, ...parts.map(({ target }) => target)].map((target) => toleranceOfNew(planner, target));
-  const metadata = metadataToleranceOf(nodes, drives.length / hosts);
+  const metadata = metadataToleranceOf(nodes, planner, redundancy);
   const canRebuild = classes.every(({ data }) => data === null || data.hostRebuild.durationMs !== null);
   return {
     hosts,

@@ -68,7 +68,7 @@ export class SegmentStore extends StoreDrives {
     checksumErrors: 0,
   };
   /** Reads segments that the drives do not have. */
-  readCopy: SegmentStore["read"] | null = null;
+  readCopy: ((segment: Segment, offsetBytes: number, lengthBytes: number) => Promise<StoredRange>) | null = null;
   onDamage: ((damage: Damage) => void) | null = null;
   /** A write to the drive failed: it is not to be trusted with new data. */
   onDriveFailed: ((drive: number, reason: CfsError) => void) | null = null;

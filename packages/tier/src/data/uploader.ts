@@ -134,7 +134,7 @@ export class Uploader {
       const parts: Uint8Array[] = [];
       // Wide segments would use up the pool, so only their last part stays there.
       for (let at = 0; at < segment.segmentBytes; at += readBytesMax) {
-        const range = await engine.segments.read(segment, at, Math.min(readBytesMax, segment.segmentBytes - at));
+        const range = await engine.segments.read(segment, at, Math.min(readBytesMax, segment.segmentBytes - at), true);
         const isLast = at + readBytesMax >= segment.segmentBytes;
         parts.push(...(isLast ? range.parts : [Buffer.concat(range.parts)]));
         if (isLast) stack.defer(() => range.release());
