@@ -6,7 +6,7 @@
  * data moves between them with those at rest. The drive of the temporary directory is the SSD.
  */
 import { randomBytes, randomInt } from "node:crypto";
-import { constants, fsyncSync, mkdirSync, readSync, writeSync } from "node:fs";
+import { constants, existsSync, fsyncSync, mkdirSync, readSync, writeSync } from "node:fs";
 import { open, writeFile } from "node:fs/promises";
 import { loadavg } from "node:os";
 import { join } from "node:path";
@@ -113,6 +113,9 @@ async function prepare({ data }: TestNode): Promise<void> {
 async function measure(): Promise<void> {
   await using cluster = await NodeCluster.start({ ...shape, prepare });
   const root = await mountWith(cluster, shape.drives - 1);
+  const disks = cluster.nodes.flatMap(({ data }) => data.slice(1));
+  for (const endMs = performance.now() + 4 * timeoutMs; disks.some((path) => existsSync(join(path, "state"))); await setTimeout(500))
+    if (performance.now() > endMs) throw new Error(`journal and state have not left the disks\n${cluster.report()}`);
   await compareSyncs(root);
   await compareReads(cluster, root);
   process.stdout.write(`load: ${loadavg()[0]}\n`);

@@ -22,7 +22,7 @@ async function repairAll(queueMax: number, onRepair?: (count: number, store: Seg
     { k: 1, m: 1, drives: [22, 23] },
   ];
   const all = range(0, 160).map((id) => {
-    const { drives, ...code } = kinds[Math.floor(id / 40)];
+    const { drives, ...code } = kinds[Math.floor(id / 40)] ?? expect.unreachable();
     return { id, ...code, hasOwnCode: true, liveBytes: 1, places: drives.map((drive) => ({ drive, container: 1 })) };
   });
   const parityOf = (segment: (typeof all)[number]): number => store.planner.tolerance(segment).drives;
