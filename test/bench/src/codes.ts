@@ -13,7 +13,7 @@ const [fileCount = 50_000, roundCount = 5] = process.argv.slice(2).map(Number);
 const [largeMib, smallBytes, filesPerFolder] = [512, 16_384, 1_000];
 const codes = ["8+2", "4+2"];
 
-await using cluster = await NodeCluster.start({ nodes: 11, drives: 1 });
+await using cluster = await NodeCluster.start({ nodes: 11, drives: 1, host: "127.0.0.2" });
 let mount = await cluster.mount();
 const workload = join(cluster.base, "workload");
 execFileSync("cc", ["-O2", "-pthread", "-o", workload, join(import.meta.dirname, "workload.c")]);
@@ -30,11 +30,12 @@ function usedBytes(folder: string): number {
 
 /** Of fragments with their headers, when nothing has moved for a while. */
 async function restingBytes(): Promise<number> {
-  for (let before = -1; ; await setTimeout(15_000)) {
+  for (let before = -1; ; await setTimeout(10_000)) {
     const { stdout } = await cluster.cfs(["admin", "status", "--json", "--server", cluster.nodes[0]?.address ?? ""]);
     const { space } = (JSON.parse(stdout) as { details: { space: Record<"liveBytes" | "deadBytes" | "parityBytes", number> } }).details;
     const bytes = space.liveBytes + space.deadBytes + space.parityBytes;
-    if (bytes === before) return bytes;
+    const report = await cluster.cfs(["admin", "space", "--server", cluster.nodes[0]?.address ?? ""]);
+    if (bytes === before && report.stdout.includes("to move: nothing")) return bytes;
     before = bytes;
   }
 }

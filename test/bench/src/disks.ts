@@ -114,7 +114,7 @@ async function measure(): Promise<void> {
   await using cluster = await NodeCluster.start({ ...shape, prepare });
   const root = await mountWith(cluster, shape.drives - 1);
   const disks = cluster.nodes.flatMap(({ data }) => data.slice(1));
-  for (const endMs = performance.now() + 4 * timeoutMs; disks.some((path) => existsSync(join(path, "state"))); await setTimeout(500))
+  for (const endMs = performance.now() + 4 * timeoutMs; disks.some((path) => existsSync(join(path, "state/kv"))); await setTimeout(500))
     if (performance.now() > endMs) throw new Error(`journal and state have not left the disks\n${cluster.report()}`);
   await compareSyncs(root);
   await compareReads(cluster, root);

@@ -50,8 +50,8 @@ interface Surveyed {
 }
 
 const regionsPerPage = 256;
-/** Surveys take a fiftieth of the time at most. */
-const pauseTimes = 50;
+/** Surveys take a twentieth of the time at most. */
+const pauseTimes = 20;
 /** A survey that took longer for each region has waited for something, which needs no pause. */
 const regionMsMax = 0.05;
 const pauseMsMin = 2_000;
