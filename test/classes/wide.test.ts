@@ -2,7 +2,7 @@
  * Needs root and FUSE. Wide codes with real processes: kills, losses, old mounts, tier, salvage.
  */
 import { randomBytes } from "node:crypto";
-import { mkdir, readFile, rename, rm } from "node:fs/promises";
+import { mkdir, readFile, rename, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { run } from "@cfs/testkit";
 import { expect, test } from "vitest";
@@ -121,5 +121,20 @@ test.skipIf(isSkipped)("data follows a rename to another setting, also after the
     await bed.remount();
     expect(await bed.unreadable()).toEqual([]);
     await bed.fsck();
+  }),
+);
+
+test.skipIf(isSkipped)("a file system that has filled before its data could rest gets space back", { timeout: 300_000 }, () =>
+  withTierBed({ drives: 11, shards: 1, driveMiB: 512 }, async (bed) => {
+    for (const path of bed.first.data) await run("fallocate", ["-l", "360M", join(path, "filler")], { timeoutMs: 60_000 });
+    await fill(bed, 8);
+    const filling = await run("dd", ["if=/dev/urandom", `of=${bed.mnt}/rest`, "bs=1M", "conv=fsync"], { timeoutMs: 200_000 });
+    expect(filling.stderr).toContain("No space left");
+    await bed.must("policy", "set", "/", "redundancy.after=1s");
+    await expect.poll(() => codesOf(bed, "rest"), patiently).not.toContain("4+2");
+    await expect.poll(() => statfs(bed.mnt).then(({ bavail, bsize }) => bavail * bsize), patiently).toBeGreaterThan(32 << 20);
+    await bed.write("later", randomBytes(8 << 20));
+    await bed.remount();
+    expect(await bed.unreadable()).toEqual([]);
   }),
 );

@@ -120,10 +120,16 @@ export class DriveTable {
    */
   #spend(index: number, bytes: number): void {
     const space = this.#spaces.get(index);
-    if (space === undefined || this.isFull(index)) return;
-    const wasTight = this.#isTight(index);
+    if (space === undefined) return;
+    const [wasFull, wasTight] = [this.isFull(index), this.#isTight(index)];
     this.#spaces.set(index, { ...space, freeBytes: space.freeBytes - bytes });
-    if (this.isFull(index) || wasTight !== this.#isTight(index)) this.plan();
+    if (wasFull !== this.isFull(index) || wasTight !== this.#isTight(index)) this.plan();
+  }
+
+  /** At half of its reserve, a drive loses its journal. */
+  get hasReserve(): boolean {
+    const spaces = this.segments.driveIndexes.flatMap((index) => this.#spaces.get(index) ?? []);
+    return spaces.every(({ freeBytes, reserveBytes }) => freeBytes > 0.6 * reserveBytes);
   }
 
   #isTight(index: number): boolean {

@@ -59,7 +59,7 @@ export interface SegmentWorkParts extends DriveTableParts, Pick<ScrubberParts, "
 
 /** What the engine gives. The functions work only after all its parts are built. */
 export interface EpochPorts extends Pick<ReclaimerParts, "heirOf" | "isHeld"> {
-  readonly table: Pick<DriveTable, "segments" | "others" | "records">;
+  readonly table: Pick<DriveTable, "segments" | "others" | "records" | "hasReserve">;
   readonly rates: Pick<Rates, "inBackground">;
   readonly availableBytes: () => number;
   readonly healerCount: () => number;
@@ -173,7 +173,15 @@ export class SegmentWork implements WorkView {
     this.recompressor = new Recompressor({ ...rewriting, packer, rates, walk, deduper: this.deduper, logger });
     const rate = new RateLimit(clock, () => rebuildBytesPerSecond * moveShare);
     const [hasOwnCodes, isStopped] = [() => healer.census.hasOwnCodes || writer.hasOwnCodes, () => workers().mover.isStopped];
-    this.mover = new Mover({ ...rewriting, references: walk, rate, hasOwnCodes, isStopped, logger });
+    this.mover = new Mover({
+      ...rewriting,
+      references: walk,
+      rate,
+      hasReserve: () => parts.table.hasReserve,
+      hasOwnCodes,
+      isStopped,
+      logger,
+    });
   }
 
   async #rebuild(segment: Segment, fragment: number, to: number): Promise<FragmentPlace | null> {

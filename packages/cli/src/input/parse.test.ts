@@ -14,6 +14,7 @@ const moments = [["2026-03-01T00:00Z", "2026-03-01 01:00:00.000000000 +0100", "S
 const types: Readonly<Record<string, Type>> = {
   size: { rows: [["1G", "1.00 GiB", "1,073,741,824", " 1024m\r"]], unclear: "1.000G" },
   rate: { rows: [["1G", "1.00 GiB/s", "1,073,741,824 B/s", "1024MiBps"]], unclear: "1Gb" },
+  speed: { rows: [["25G", "25 Gbit/s", "25GbE", " 25Gbps\r"]], unclear: "1.000G" },
   count: {
     rows: [
       ["10", "0.01k", " 10\r"],

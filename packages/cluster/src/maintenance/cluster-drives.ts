@@ -156,13 +156,15 @@ export class ClusterDrives {
         : (await calls.call(node, maintenanceService.openDrive, { path, node }, openTimeoutMs)).drive;
     if (drive === null) throw new CfsError("CORRUPT", `server ${node} has named no drive for ${path}`);
     const record = await book.enterDrive(drive.driveId, node, driveClass ?? drive.driveClass);
+    // Its node may have entered it a moment before.
+    await book.changeClasses(({ index }) => (index === record.index ? driveClass : undefined));
     await Promise.all([engine.table.follow(), reports.ask(node)]);
     // Another node shows its new drive with its next sign of life.
     for (let look = 0; look < arrivalLooks && !engine.segments.isHere(record.index); look++) {
       await pause(this.#parts.clock, lookMs);
     }
     await engine.capacity.refresh();
-    return this.#member(record);
+    return this.#member(engine.table.records[record.index] ?? record);
   }
 
   /** Changes no drive if one word is wrong. "auto" is the class that the kernel says. */

@@ -4,7 +4,7 @@
  * Invariants: data that several files share gets the safest of their goals. A copy has less parity
  * than its source only if the settings of all its files are certain, and say so.
  */
-import { CfsError, rootInode } from "@cfs/core";
+import { CfsError, RecentMap, rootInode } from "@cfs/core";
 import type { Clock, InodeNumber, StorageSetting } from "@cfs/core";
 import { rulesWithClasses } from "@cfs/namespace";
 import type { Inode, KvState, Segment } from "@cfs/namespace";
@@ -58,6 +58,8 @@ export class Goals {
   readonly #parts: GoalsParts;
   /** From the table of trees: the different settings in force. */
   #table = { number: 0, stamp: 0, isCounted: true, settings: [] as readonly StorageSetting[] };
+  /** Of the latest creates. */
+  readonly #parents = new RecentMap<InodeNumber, InodeNumber>(16_384);
   readonly ages: SegmentAges = new SegmentAges();
 
   constructor(parts: GoalsParts) {
@@ -104,12 +106,20 @@ export class Goals {
     return redundancy === undefined ? {} : { redundancy, driveClass: isOld ? largestClass : classes[0] };
   }
 
+  expectFile(ino: InodeNumber, parent: InodeNumber): void {
+    if (this.#table.settings.length > 0) this.#parents.set(ino, parent);
+  }
+
   /** For new data of files of one shard. */
   fresh(files: readonly { readonly ino: InodeNumber }[], parityMin = 0): Target {
     const { shards, store } = this.#parts;
     const { state } = shards.ofInode(files[0]?.ino ?? rootInode);
     const { targets } = store.planner;
-    const trees = new Set(state.trees.number === 0 ? [0 as const] : files.map(({ ino }) => treeOf(state.inode(ino))));
+    const trees = new Set(
+      state.trees.number === 0
+        ? [0 as const]
+        : files.map(({ ino }) => treeOf(state.inode(ino) ?? state.inode(this.#parents.get(ino) ?? ino))),
+    );
     // Servers of older releases cannot read the record of a segment with an own code.
     const parity = (shards.map?.rulesVersion ?? 1) < rulesWithClasses ? 0 : parityMin;
     const safestOf = (settings: readonly StorageSetting[]): Target =>
@@ -118,7 +128,7 @@ export class Goals {
         .reduce((best, one) => (this.#compare(one, best) > 0 ? one : best));
     const settings = Array.from(trees, (tree) => this.settingOf(state, tree ?? 0));
     if (!trees.has(null)) return safestOf(settings);
-    // A large write can overtake the create of its file, which may lie below any setting.
+    // A direct write can overtake the create of its file, which may lie below any setting.
     const safest = safestOf([...settings, ...this.#table.settings]);
     const cheaper = targets.fresh({ driveClass: safest.driveClass }, safest.m);
     return cheaper.hasOwnCode ? cheaper : safest;
@@ -177,7 +187,8 @@ export class Goals {
     if (isThere && hasCode) return { ...goal, verdict: "stays" };
     if (!isRested) return { ...goal, verdict: "waits" };
     const isIdeal = isSameCode(now, ideal) && now.driveClass === ideal.driveClass;
-    const isBetter = !hasCode && (Math.min(now.m, ideal.m) > segment.m || (!segment.hasOwnCode && now.hasOwnCode && now.k > segment.k));
+    const isNarrow = !segment.hasOwnCode || (segment.k <= 4 && ideal.k > segment.k);
+    const isBetter = !hasCode && (Math.min(now.m, ideal.m) > segment.m || (isNarrow && now.hasOwnCode && now.k > segment.k));
     return { ...goal, verdict: target !== null && (isIdeal || isBetter) ? "moves" : "blocked" };
   }
 

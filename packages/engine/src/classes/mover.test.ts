@@ -27,7 +27,7 @@ async function start(driveCount: number, ssdCount = 0) {
   await engine.capacity.refresh();
   const clock = new ManualClock({ startMs: 1_000 });
   const [goals, rate] = [new Goals({ shards, store, clock }), new RateLimit(clock, () => Infinity)];
-  const claims = { isTroubled: () => false, isStopped: () => false, hasOwnCodes: () => true };
+  const claims = { isTroubled: () => false, isStopped: () => false, hasReserve: () => true, hasOwnCodes: () => true };
   const { compactor, references } = work;
   const mover = new Mover({ shards, store, goals, compactor, references, rate, clock, logger: silentLogger, ...claims });
   const live = async () => (await bed.segments()).filter(({ liveBytes }) => liveBytes > 0);
@@ -106,6 +106,8 @@ test("a write that overtakes the create of its file gets the most parity of all 
   await t.directory("a", { redundancy: { k: 1, m: 3 } });
   const known = await t.bed.create();
   expect([known, known + 65_536].map((ino) => codeText(t.engine.goals.fresh([{ ino }])))).toEqual(["4+2", "4+3"]);
+  t.bed.work.writer.expectFile(known + 65_536, rootInode);
+  expect(codeText(t.engine.goals.fresh([{ ino: known + 65_536 }]))).toBe("4+2");
 });
 
 test.each(["clone", "link"])("a %s in a directory with less parity takes none away", async (how) => {

@@ -9,6 +9,7 @@ import { CfsError, progressOf } from "@cfs/core";
 import type { Logger, Progress, SegmentId } from "@cfs/core";
 import type { Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
+import type { Target } from "@cfs/storage";
 import { byChunk } from "../reclaim/compactor.ts";
 import type { Compactor } from "../reclaim/compactor.ts";
 import type { ReferenceWalk } from "../reclaim/reference-walk.ts";
@@ -28,6 +29,8 @@ export interface MoverParts extends Pick<Rewriting, "shards" | "store" | "isTrou
   readonly rate: RateLimit;
   /** Some segment has an own code, which a setting that is gone may have left. */
   readonly hasOwnCodes: () => boolean;
+  /** Each drive has most of its reserve free. */
+  readonly hasReserve: () => boolean;
   readonly isStopped: () => boolean;
   readonly logger: Logger;
 }
@@ -168,8 +171,8 @@ export class Mover {
   }
 
   async #move(segment: Segment, survey: Survey, copy: SegmentCopy): Promise<Goal["verdict"] | "later"> {
-    const { compactor, goals, store, logger } = this.#parts;
-    if (store.planner.tolerance(segment).drives < 0 || !compactor.hasSpaceFor(segment, null)) return "blocked";
+    const { compactor, goals, store, hasReserve, logger } = this.#parts;
+    if (store.planner.tolerance(segment).drives < 0 || !(compactor.hasSpaceFor(segment, null) || hasReserve())) return "blocked";
     const references = await compactor.referencesOf(segment);
     if (references === "later") return "later";
     if (references.length === 0) return segment.liveBytes > 0 ? "blocked" : "stays";
@@ -180,7 +183,10 @@ export class Mover {
       if (verdict === "stays" && segment.isShared) this.#overruled.add(segment.id);
       return verdict;
     }
-    if (!due.every(({ goal: { target } }) => target !== null && compactor.hasSpaceFor(segment, target))) return "blocked";
+    // A full file system gets space back from a cheaper code, so that move may use the reserve.
+    const saves = ({ k, m }: Target): boolean => due.length === chunks.length && m / k < segment.m / segment.k && hasReserve();
+    if (!due.every(({ goal: { target } }) => target !== null && (compactor.hasSpaceFor(segment, target) || saves(target))))
+      return "blocked";
     const dueBytes = due.reduce(
       (sum, { references: [first] }) => sum + (segment.chunks[first?.source.chunkIndex ?? 0]?.storedBytes ?? 0),
       0,

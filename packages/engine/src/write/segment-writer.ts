@@ -45,7 +45,7 @@ export interface SegmentWriterParts {
   readonly packer: SegmentPacker;
   readonly store: SegmentStore;
   readonly pool: BufferPool;
-  readonly goals: Pick<Goals, "fresh">;
+  readonly goals: Pick<Goals, "fresh" | "expectFile">;
   readonly unnamed: Pick<UnnamedSegments, "add" | "delete">;
   /** Allots a segment number that was never used, of the shard that has the inode. */
   readonly nextSegment: (ino: InodeNumber) => SegmentId;
@@ -70,6 +70,10 @@ export class SegmentWriter {
     const { layout } = this.#parts.store;
     if (!layout) return segmentRawBytesMax;
     return Math.min(segmentRawBytesMax, Math.floor((outputRawBytesMax * layout.k) / (layout.k + layout.m)));
+  }
+
+  expectFile(ino: InodeNumber, parent: InodeNumber): void {
+    this.#parts.goals.expectFile(ino, parent);
   }
 
   /**

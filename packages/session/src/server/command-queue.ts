@@ -66,6 +66,7 @@ export class CommandQueue {
   /** Takes over `payload`. `refusal`: why the command only uses its number, if it does. */
   command(seq: number, command: ClientCommand, payload: Uint8Array | null, refusal: Promise<CfsError | null> | null = null): void {
     if (payload) this.#payloadBytes += payload.length;
+    if (command.type === "makeNode" && refusal === null) this.#parts.writer.expectFile?.(command.ino, command.parent);
     this.#unapplied.add(seq, command);
     if (refusal !== null) this.#add({ kind: "judged", seq, command, payload, why: refusal });
     else if (payload === null || command.type !== "write" || payload.length < groupWriteBytesMin)

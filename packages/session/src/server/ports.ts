@@ -146,6 +146,8 @@ export interface SegmentWriter {
   /** Bytes that fit into one segment. */
   readonly rawBytesMax: number;
   write(pieces: readonly SegmentPiece[]): Promise<StoredSegment>;
+  /** Hears of a create when it arrives. Its writes can be stored before it is applied. */
+  expectFile?(ino: InodeNumber, parent: InodeNumber): void;
 }
 
 /**
