@@ -25,6 +25,8 @@ const firstSystemTests = [
 ];
 /** Both commands run it, and it gives each its part of the archives. */
 const storedData = "test/releases/stored-data.test.ts";
+/** Simulations of whole clusters. They run with the rest of the simulator, in `test:system`. */
+const longSimulations = ["packages/testkit/src/sim/{mount,dark}/*.test.ts", "packages/testkit/src/sim/regressions.test.ts"];
 const part = process.env["CFS_SYSTEM_TESTS"];
 const setupFiles = ["scripts/fixed-seeds.ts", "scripts/child-limits.ts"];
 const conditions = ["cfs-source"];
@@ -52,8 +54,8 @@ export default defineConfig({
       {
         test: {
           name: "unit",
-          include: ["{packages,native,scripts}/**/*.test.ts"],
-          exclude: ["**/node_modules/**", "**/dist/**"],
+          include: part === "rest" ? longSimulations : ["{packages,native,scripts}/**/*.test.ts"],
+          exclude: ["**/node_modules/**", "**/dist/**", ...(part === "first" ? longSimulations : [])],
           pool: youngWorkers,
           isolate: false,
           // Node loads the code. Vite would turn each use of an import into the call of a getter.

@@ -16,7 +16,8 @@ const node = [process.execPath, "--conditions=cfs-source", "--disable-warning=Ex
 /** Built inside a test, a release would use up its time and starve the others. */
 const releases: Step = { name: "earlier releases", command: [...node, here("../test/releases/built-release.ts")] };
 const simulator: Step = { name: "simulator", command: [...node, here("sim.ts"), "--ci"] };
-const tests = (): Promise<number> => runSteps([{ name: "system tests", command: ["vitest", "run", "--project", "system", ...named] }]);
+const chosen = named.length > 0 ? ["--project", "system", ...named] : [];
+const tests = (): Promise<number> => runSteps([{ name: "system tests", command: ["vitest", "run", ...chosen] }]);
 
 process.chdir(here("../"));
 if (named.length > 0) process.exitCode = await tests();
