@@ -98,7 +98,7 @@ export const policyTable: Readonly<Record<PolicyName, Policy>> = {
     settings: {
       redundancy: { type: redundancyType, help: "the code of data that has rested" },
       "redundancy.after": { type: seconds("1s", "3650d"), help: "how long data rests first; without it 1h for auto, else 10s" },
-      placement: { type: placementType, help: "the drives for new data, and for files that were not used for AGE" },
+      placement: { type: placementType, help: "the class of drives for new data, and optionally one for unused files" },
     },
   },
   trash: {

@@ -178,6 +178,15 @@ test("a drain narrows the code and keeps its parity, and the setting counts as u
   expect(await t.engine.storage.unmet(5)).toMatchObject([{ why: "8+3 needs 11 drives, and the cluster has 10" }]);
 });
 
+test("so does a lost drive", async () => {
+  await using t = await start(11);
+  await t.put(await t.directory("a", safer));
+  await t.after(10);
+  t.store.removeDrive(9);
+  await expect.poll(t.codes, soon).toBe("7+3 hdd");
+  expect(await t.engine.storage.unmet(5)).toMatchObject([{ why: "8+3 needs 11 drives, and only 10 work" }]);
+});
+
 test("the small segments of a trickle are joined", async () => {
   await using t = await start(11);
   for (let count = 0; count < 8; count++) await t.put(rootInode, randomBytes(20_000)).then(() => t.after(hourSec));

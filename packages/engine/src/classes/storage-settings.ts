@@ -1,5 +1,5 @@
 /** The settings for codes and classes, on the coordinator. They are lines of the table of trees. */
-import { CfsError } from "@cfs/core";
+import { CfsError, codeText } from "@cfs/core";
 import type { InodeNumber, StorageSetting } from "@cfs/core";
 import { live, rulesWithClasses } from "@cfs/namespace";
 import type { SegmentStore, Target } from "@cfs/storage";
@@ -77,11 +77,21 @@ export class StorageSettings {
     return targets.shortage({ redundancy, driveClass: first }) ?? targets.shortage({ redundancy, driveClass: last });
   }
 
+  /** Lost drives count here, but not at `set`, because they are about to be replaced. */
+  #whyUnmet(setting: StorageSetting): string | null {
+    const { planner } = this.#parts.store;
+    const { targets, writable } = planner;
+    const code = this.finalTarget(setting);
+    const isShort = setting.redundancy !== "auto" && code.hasOwnCode === true && planner.isUnfit(code);
+    const why = `${codeText(code)} needs ${code.k + code.m} ${targets.unit}s, and only ${targets.unitCount(writable)} work`;
+    return this.shortage(setting) ?? (isShort ? why : null);
+  }
+
   /** The directories whose setting the drives do not meet any more. */
   async unmet(limit: number): Promise<(StoredDirectory & { readonly why: string })[]> {
     const found: (StoredDirectory & { readonly why: string })[] = [];
     for (const directory of await this.list()) {
-      const why = found.length < limit ? this.shortage(this.inTree(directory.root)) : null;
+      const why = found.length < limit ? this.#whyUnmet(this.inTree(directory.root)) : null;
       if (why !== null && ((await this.#parts.views.inode(live, directory.root))?.nlink ?? 0) > 0) found.push({ ...directory, why });
     }
     return found;
