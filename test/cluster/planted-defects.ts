@@ -8,7 +8,7 @@ const isOn = (name: string): string => `process.getBuiltinModule("fs").readFileS
 const planted = [
   ["/reclaim/reclaimer.ts", "await store.freeAll(now);", `if (${isOn("reclaimer")}) null.free();`],
   ["/pack/packer.ts", "const stored = await", `if (${isOn("packer")}) null.pack();`],
-  ["/admin/admin-service.ts", "await status.askNodes();", `if (${isOn("call")}) null.list();`],
+  ["/admin/admin-service.ts", "({ drives: drives.members })", `(${isOn("call")} && null.list()) ||`],
 ] as const;
 
 registerHooks({
