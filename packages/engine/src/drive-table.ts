@@ -46,6 +46,8 @@ export interface DriveTableOptions {
 const weightStepsPerDoubling = 8;
 /** A drive is nearly full when no more than this share is free, beside its reserve. */
 const tightShare = 0.08;
+/** Of the reserve. At half of it, a drive loses its journal. */
+const spentShare = 0.6;
 
 /** An idle node asks about so many others in a second, but each one at least every ten seconds. */
 const askedPerSecond = 16;
@@ -121,20 +123,16 @@ export class DriveTable {
   #spend(index: number, bytes: number): void {
     const space = this.#spaces.get(index);
     if (space === undefined) return;
-    const [wasFull, wasTight] = [this.isFull(index), this.#isTight(index)];
+    const was = this.#fullnessOf(index);
     this.#spaces.set(index, { ...space, freeBytes: space.freeBytes - bytes });
-    if (wasFull !== this.isFull(index) || wasTight !== this.#isTight(index)) this.plan();
+    const { isTight, isFull, isSpent } = this.#fullnessOf(index);
+    if (was.isTight !== isTight || was.isFull !== isFull || was.isSpent !== isSpent) this.plan();
   }
 
-  /** At half of its reserve, a drive loses its journal. */
-  get hasReserve(): boolean {
-    const spaces = this.segments.driveIndexes.flatMap((index) => this.#spaces.get(index) ?? []);
-    return spaces.every(({ freeBytes, reserveBytes }) => freeBytes > 0.6 * reserveBytes);
-  }
-
-  #isTight(index: number): boolean {
-    const space = this.#spaces.get(index);
-    return space !== undefined && space.freeBytes <= space.reserveBytes + space.totalBytes * tightShare;
+  #fullnessOf(index: number): { readonly isTight: boolean; readonly isFull: boolean; readonly isSpent: boolean } {
+    const { freeBytes = Infinity, reserveBytes = 0, totalBytes = 0 } = this.#spaces.get(index) ?? {};
+    const isTight = freeBytes <= reserveBytes + totalBytes * tightShare;
+    return { isTight, isFull: this.isFull(index), isSpent: freeBytes <= reserveBytes * spentShare };
   }
 
   /** Only its reserve is free. */
@@ -180,7 +178,6 @@ export class DriveTable {
     const domains = failureDomains(nodes);
     const givenUp = new Set(this.others.list.filter(({ isGivenUp }) => isGivenUp).map(({ node }) => node));
     const present = this.records.filter(({ state }) => state !== "removed");
-    const hasClasses = new Set(present.map(({ driveClass }) => driveClass)).size > 1;
     this.segments.setTable(
       present.map(({ index, id, node, state, driveClass }) => ({
         index,
@@ -188,8 +185,7 @@ export class DriveTable {
         domain: domains.get(node),
         weight: 2 ** (Math.round(Math.log2(this.#spaces.get(index)?.totalBytes ?? 1) * weightStepsPerDoubling) / weightStepsPerDoubling),
         driveClass,
-        isTight: hasClasses && this.#isTight(index),
-        isFull: this.isFull(index),
+        ...this.#fullnessOf(index),
         isAvoided: this.isFull(index) || this.suspects.has(id) || nodes[node - 1]?.maintenanceUntilSec !== undefined,
         isLeaving: state === "draining" || nodes[node - 1]?.state === "draining",
         isExpected: !givenUp.has(node),

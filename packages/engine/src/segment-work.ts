@@ -59,7 +59,7 @@ export interface SegmentWorkParts extends DriveTableParts, Pick<ScrubberParts, "
 
 /** What the engine gives. The functions work only after all its parts are built. */
 export interface EpochPorts extends Pick<ReclaimerParts, "heirOf" | "isHeld"> {
-  readonly table: Pick<DriveTable, "segments" | "others" | "records" | "hasReserve">;
+  readonly table: Pick<DriveTable, "segments" | "others" | "records">;
   readonly rates: Pick<Rates, "inBackground">;
   readonly availableBytes: () => number;
   readonly healerCount: () => number;
@@ -177,7 +177,7 @@ export class SegmentWork implements WorkView {
       ...rewriting,
       references: walk,
       rate,
-      hasReserve: () => parts.table.hasReserve,
+
       hasOwnCodes,
       isStopped,
       logger,

@@ -27,7 +27,7 @@ async function start(driveCount: number, ssdCount = 0) {
   await engine.capacity.refresh();
   const clock = new ManualClock({ startMs: 1_000 });
   const [goals, rate] = [new Goals({ shards, store, clock }), new RateLimit(clock, () => Infinity)];
-  const claims = { isTroubled: () => false, isStopped: () => false, hasReserve: () => true, hasOwnCodes: () => true };
+  const claims = { isTroubled: () => false, isStopped: () => false, hasOwnCodes: () => true };
   const { compactor, references } = work;
   const mover = new Mover({ shards, store, goals, compactor, references, rate, clock, logger: silentLogger, ...claims });
   const live = async () => (await bed.segments()).filter(({ liveBytes }) => liveBytes > 0);

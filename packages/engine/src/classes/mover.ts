@@ -29,8 +29,6 @@ export interface MoverParts extends Pick<Rewriting, "shards" | "store" | "isTrou
   readonly rate: RateLimit;
   /** Some segment has an own code, which a setting that is gone may have left. */
   readonly hasOwnCodes: () => boolean;
-  /** Each drive has most of its reserve free. */
-  readonly hasReserve: () => boolean;
   readonly isStopped: () => boolean;
   readonly logger: Logger;
 }
@@ -171,8 +169,8 @@ export class Mover {
   }
 
   async #move(segment: Segment, survey: Survey, copy: SegmentCopy): Promise<Goal["verdict"] | "later"> {
-    const { compactor, goals, store, hasReserve, logger } = this.#parts;
-    if (store.planner.tolerance(segment).drives < 0 || !(compactor.hasSpaceFor(segment, null) || hasReserve())) return "blocked";
+    const { compactor, goals, store, logger } = this.#parts;
+    if (store.planner.tolerance(segment).drives < 0) return "blocked";
     const references = await compactor.referencesOf(segment);
     if (references === "later") return "later";
     if (references.length === 0) return segment.liveBytes > 0 ? "blocked" : "stays";
@@ -184,7 +182,8 @@ export class Mover {
       return verdict;
     }
     // A full file system gets space back from a cheaper code, so that move may use the reserve.
-    const saves = ({ k, m }: Target): boolean => due.length === chunks.length && m / k < segment.m / segment.k && hasReserve();
+    const saves = (to: Target): boolean =>
+      due.length === chunks.length && to.m / to.k < segment.m / segment.k && store.planner.targets.hasReserveFor(to);
     if (!due.every(({ goal: { target } }) => target !== null && (compactor.hasSpaceFor(segment, target) || saves(target))))
       return "blocked";
     const dueBytes = due.reduce(

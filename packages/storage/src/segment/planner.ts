@@ -79,7 +79,8 @@ export class Planner {
     const { k, m } = target;
     const isUsual = !target.hasOwnCode && k === this.layout?.k && m === this.layout.m;
     // In another layout, the preferred drives alone may put too many fragments on one node.
-    return chooseDrives(this.targets.drivesOfClass(target) ?? (isUsual ? this.preferred : this.writable), k + m, segment, shareOf(target));
+    const others = isUsual ? this.preferred : this.targets.hasReserveFor(target) ? this.targets.unspent : this.writable;
+    return chooseDrives(this.targets.drivesOfClass(target) ?? others, k + m, segment, shareOf(target));
   }
 
   /** The class that all drives of the segment have. */

@@ -73,6 +73,18 @@ test("on a full file system, a compaction keeps the code", () => {
   expect(codeText(cluster(20, ["hdd"], () => full).targets.resting({ redundancy: "auto" }, 3))).toBe("16+3");
 });
 
+test("a wide code takes a suspect drive before a second one of another server", () => {
+  const planner = cluster(10, ["hdd", "hdd"], ({ node }) => ({ isAvoided: node === 3 }));
+  expect(planner.tolerance(stored(planner, planner.targets.resting({ redundancy: wide }), 1)).nodes).toBe(2);
+});
+
+test("drives that have filled unevenly still take a wide code, except those without a reserve", () => {
+  const planner = cluster(11, ["hdd"], ({ index }) => ({ isTight: true, isSpent: index === 0, ...(index < 5 && full) }));
+  const target = planner.targets.resting({ redundancy: "auto" }, 2);
+  expect(codeText(target)).toBe("7+2");
+  for (let id = 1; id < 20; id++) expect(planner.choose(target, id)).not.toContain(0);
+});
+
 test("a drain never puts two fragments of a wide code on one server: it narrows the code", () => {
   const segment = stored(cluster(10, ["hdd", "hdd"]), { ...wide, hasOwnCode: true }, 1);
   const planner = cluster(10, ["hdd", "hdd"], ({ node }) => ({ isLeaving: node === 3 }));

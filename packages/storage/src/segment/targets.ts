@@ -29,6 +29,8 @@ export interface ClassedDrive extends PlacedDrive {
   readonly isFull?: boolean;
   /** Nearly full. The fastest class keeps the rest for journal and state as long as it can. */
   readonly isTight?: boolean;
+  /** It has used up the part of its reserve that a copy may borrow. */
+  readonly isSpent?: boolean;
 }
 
 /** The drives that are meant to stay, and those of them that work now. */
@@ -68,10 +70,13 @@ export class Targets {
   /** The fastest is the first. */
   readonly classes: readonly string[];
   readonly largestClass: string | undefined;
+  /** The writable drives that have most of their reserve. */
+  readonly unspent: readonly ClassedDrive[];
 
   constructor(drives: TargetDrives) {
     const { members } = drives;
     this.#drives = drives;
+    this.unspent = drives.writable.filter(({ isSpent }) => !isSpent);
     this.#usual = layoutOver(members) ?? noParity;
     const [nodeCount, domainCount] = [new Set(members.map(({ node }) => node)).size, new Set(members.map(domainOf)).size];
     this.unit = nodeCount < 2 ? "drive" : domainCount < 2 || domainCount === nodeCount ? "server" : "failure domain";
@@ -105,7 +110,7 @@ export class Targets {
   /** Where resting data can go now. It has `parityMin` if the drives allow that at all. */
   resting(wish: Wish, parityMin = 0): Target {
     return this.#cached(`resting ${parityMin}`, wish, () => {
-      const { members, writable, preferred, layout } = this.#drives;
+      const { members, preferred, layout } = this.#drives;
       const usual = layout ?? noParity;
       for (const driveClass of this.#classesFor(wish)) {
         const roomy = this.#roomy(driveClass);
@@ -113,9 +118,7 @@ export class Targets {
         const code = codes.find((one) => one.m >= parityMin && this.#holds(roomy, one, preferred));
         if (code !== undefined) return { ...code, driveClass };
       }
-      const withRoom = writable.filter(({ isFull }) => isFull !== true);
-      // On a full file system, compaction needs the reserve to make room.
-      const left = withRoom.length < usual.k + usual.m ? writable : withRoom;
+      const left = this.#lastResort();
       const code = this.#ownCode(wish, left);
       return this.#narrowed((code ?? this.#usual).m < parityMin ? { k: (code ?? usual).k, m: parityMin } : code, left, usual);
     });
@@ -131,6 +134,10 @@ export class Targets {
       const [k, m] = [Math.min(newDataCountMax, code?.k ?? newDataCountMax), Math.max(parityMin, code?.m ?? 0)];
       return this.resting({ redundancy: { k, m }, driveClass });
     });
+  }
+
+  hasReserveFor(target: Target): boolean {
+    return target.hasOwnCode === true && this.#holds(this.unspent, target, []);
   }
 
   /** The drives among which a segment of this target is spread; null if its class cannot. */
@@ -172,6 +179,15 @@ export class Targets {
   #roomy(driveClass: string | undefined): readonly ClassedDrive[] {
     const keepsRoom = driveClass !== undefined && driveClass === this.classes[0];
     return ofClass(this.#drives.writable, driveClass).filter(({ isAvoided, isTight }) => !isAvoided && !(keepsRoom && isTight));
+  }
+
+  /** A nearly full file system gets space back only by copies, so they may borrow the reserve. */
+  #lastResort(): readonly ClassedDrive[] {
+    const { writable, layout } = this.#drives;
+    const { k, m } = layout ?? noParity;
+    const withRoom = writable.filter(({ isFull }) => !isFull);
+    if (withRoom.filter(({ isTight }) => !isTight).length >= k + m) return withRoom;
+    return this.unspent.length >= k + m ? this.unspent : writable;
   }
 
   #ownCode({ redundancy }: Wish, drives: readonly PlacedDrive[]): Target | null {
