@@ -32,7 +32,8 @@ const failures: readonly Failure[] = [
   { name: "they become read-only", kind: "loop", fail: (drive) => drive.makeReadOnly() },
   { name: "an empty file system stands in their place", kind: "directory", fail: (drive) => drive.hideBehindTmpfs() },
   { name: "their directories are moved away", kind: "directory", fail: async (drive) => void (await drive.moveAway()) },
-  { name: "their directories are removed", kind: "directory", fail: (drive) => rm(drive.path, { recursive: true }) },
+  // The server moves its journal from the first drive to the second, while that is being removed.
+  { name: "their directories are removed", kind: "directory", fail: (drive) => rm(drive.path, { recursive: true, maxRetries: 5 }) },
   {
     name: "their identity is another cluster's",
     kind: "directory",
