@@ -114,7 +114,9 @@ export class Targets {
       const usual = layout ?? noParity;
       for (const driveClass of this.#classesFor(wish)) {
         const roomy = this.#roomy(driveClass);
-        const codes = [ofClass(members, driveClass), roomy].map((drives) => this.#ownCode(wish, drives) ?? usual);
+        // The last few drives with some space are no reason to give up the wide code.
+        const counted = [ofClass(members, driveClass), ...(roomy.every(({ isTight }) => isTight) ? [] : [roomy])];
+        const codes = counted.map((drives) => this.#ownCode(wish, drives) ?? usual);
         const code = codes.find((one) => one.m >= parityMin && this.#holds(roomy, one, preferred));
         if (code !== undefined) return { ...code, driveClass };
       }
