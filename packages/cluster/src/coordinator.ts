@@ -13,9 +13,9 @@ import { CfsError, patient, pause, Periodic, waitAtMost } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { clientsOf, epochsPerTerm, firstGroup, servingNodes } from "@cfs/engine";
 import type { Replicas, Roster } from "@cfs/engine";
-import { rulesWithDarkShards } from "@cfs/namespace";
+import { rulesWithDarkShards, rulesWithTenures } from "@cfs/namespace";
 import { basisOf } from "./epoch-calls.ts";
-import type { Beat, EpochCalls, Offer, Pulse, ReplicaView } from "./epoch-calls.ts";
+import type { Beat, EpochCalls, Offer, Pulse, ReplicaView, Standing } from "./epoch-calls.ts";
 import type { EpochChange, EpochChanges } from "./epoch-changes.ts";
 import type { CallStreams } from "./peers/call-streams.ts";
 import { DarkWatch, newestReplica } from "./replicas/dark-watch.ts";
@@ -27,6 +27,8 @@ import { chooseVoters, metadataNodesMax } from "./replicas/replica-plan.ts";
 import { VoterCount } from "./replicas/voter-count.ts";
 import { Rest } from "./rest.ts";
 import { lostMajority } from "./serving-calls.ts";
+import { Licences } from "./licences.ts";
+import type { Legacy } from "@cfs/engine";
 
 export interface CoordinatorParts {
   readonly replicas: Replicas;
@@ -37,6 +39,8 @@ export interface CoordinatorParts {
   /** A new epoch would interrupt a command of an operator. */
   readonly isBusy: () => boolean;
   readonly changes: EpochChanges;
+  /** All nodes serve. */
+  readonly onServing: () => void;
   /** This node has begun an epoch that follows another one. */
   readonly onEpoch?: (change: EpochChange) => void;
   /** Stands still while this process does. */
@@ -87,6 +91,7 @@ export class Coordinator {
   readonly #beats: Periodic;
   #round: Round | null = null;
   #epoch = 0;
+  #licences: Licences | null = null;
   /** The leaders that the next epoch should have. */
   #wanted: readonly number[] = [];
   #failureCount = 0;
@@ -152,6 +157,7 @@ export class Coordinator {
   async begin(): Promise<Round> {
     const { replicas, logger } = this.#parts;
     const epoch = this.#nextEpoch();
+    if (this.#licences?.term !== replicas.term) this.#licences = new Licences(replicas, this.#parts.clock);
     const offers = await this.#offers(epoch);
     if (this.#isClosed) throw new CfsError("AGAIN", "this node stops");
     this.#lostMajority = "";
@@ -164,6 +170,7 @@ export class Coordinator {
     const round: Round = {
       epoch,
       owners,
+      isByShard: this.#mayGoByShard(offers.values()),
       overview,
       found,
       known: this.#up.filter((node) => offers.has(node)),
@@ -176,15 +183,21 @@ export class Coordinator {
     this.#round = round;
     this.#wanted = [];
     this.#beats.start();
-    const reason = await Promise.race([round.ended.promise, this.#open(round)]);
+    const reason = await Promise.race([round.ended.promise, this.#open(round, offers)]);
     if (reason !== undefined) throw new CfsError("AGAIN", reason);
     round.isServing = true;
     this.#lostMajority = "";
     this.#failureCount = 0;
     this.problem = "";
-    logger.info("this node coordinates", { node: replicas.self, epoch, serving: servingNodes(owners).join() });
+    logger.info("this node coordinates", {
+      node: replicas.self,
+      epoch,
+      isByShard: round.isByShard === true,
+      serving: servingNodes(owners).join(),
+    });
     if (dark.shards.length > 0) logger.error("some shards lack a majority", { shards: dark.shards.join(), missing: dark.missing.join() });
     this.#reportChange(owners, offers);
+    this.#parts.onServing();
     this.#beat();
     return round;
   }
@@ -201,6 +214,18 @@ export class Coordinator {
     if (change !== null) onEpoch?.(change);
   }
 
+  /** A server that is alone has nobody to fail over to. */
+  #mayGoByShard(standings: Iterable<Standing>): boolean {
+    const { map } = this.#parts.replicas;
+    if (map === null || map.rulesVersion < rulesWithTenures || map.nodes.length < 2) return false;
+    return [...standings].every(({ needsEpochs }) => needsEpochs === false);
+  }
+
+  /** Until when any node but these may renew the leases of mounts. */
+  licensedUntilMs(except: readonly number[]): number {
+    return this.#licences?.untilMs(except) ?? Number.POSITIVE_INFINITY;
+  }
+
   #nextEpoch(): number {
     const { term, driver } = this.#parts.replicas;
     const epoch = Math.max(this.#epoch + 1, term * epochsPerTerm);
@@ -215,7 +240,13 @@ export class Coordinator {
     name: Name,
     ...args: Parameters<EpochCalls[Name]>
   ): Promise<Awaited<ReturnType<EpochCalls[Name]>>> {
-    return this.#parts.streams.call(node, epoch, name, args) as Promise<Awaited<ReturnType<EpochCalls[Name]>>>;
+    const licences = this.#licences;
+    return this.#parts.streams.call(node, epoch, name, args).then((answer) => {
+      // The answer to `lead` comes late, so a missing stamp proves nothing there.
+      const stamp = (answer as Standing | undefined)?.stamp;
+      if (stamp !== undefined || name === "offer" || name === "beat") licences?.note(node, stamp);
+      return answer as Awaited<ReturnType<EpochCalls[Name]>>;
+    });
   }
 
   get #up(): readonly number[] {
@@ -236,7 +267,7 @@ export class Coordinator {
     const most = Promise.withResolvers<void>();
     const asked = this.#up;
     const ask = async (node: number): Promise<void> => {
-      offers.set(node, await this.#call(node, epoch, "offer", this.#lostMajority));
+      offers.set(node, await this.#call(node, epoch, "offer", this.#lostMajority, this.#licences?.give(node)));
       if (2 * offers.size > asked.length) most.resolve();
     };
     const all = Promise.allSettled(asked.map(ask));
@@ -287,23 +318,38 @@ export class Coordinator {
     return { leader: fit.length === 1 ? (fit[0] as number) : 0, fit };
   }
 
-  async #open(round: Round): Promise<void> {
+  async #open(round: Round, offers: ReadonlyMap<number, Offer>): Promise<void> {
     const { replicas, clock } = this.#parts;
     const { epoch, owners } = round;
     const nodes = servingNodes(owners);
     const late = new Set(nodes);
+    const legacies: Legacy[] = [];
+    const lead = async (node: number): Promise<void> => {
+      const answer = await this.#call(node, epoch, "lead", owners, round.isByShard);
+      legacies.push(...(answer?.legacies ?? []));
+      late.delete(node);
+    };
     // A node without shards may still lead some, and has to give them away.
-    for (const node of this.#up) if (!late.has(node)) this.#call(node, epoch, "lead", owners).catch(() => undefined);
-    const leading = this.#each(round, (node) => this.#call(node, epoch, "lead", owners).then(() => late.delete(node)));
+    const giving = this.#up
+      .filter((node) => !late.has(node))
+      .flatMap((node) => {
+        const given = lead(node).catch(() => undefined);
+        return offers.get(node)?.stamp === undefined ? [] : given;
+      });
+    const leading = Promise.all([this.#each(round, lead), waitAtMost(clock, stragglerMs, Promise.all(giving))]);
     await (replicas.isOnlyVoter ? leading : waitAtMost(patient(clock), leadMs * Math.min(++this.#failureCount, 8), leading));
     for (const node of late) this.#blame(round, node, "has not got its shards in time");
     if (late.size > 0) throw new CfsError("AGAIN", "some shards have no leader");
     // No later coordinator has begun before all nodes led, so its epoch will take their shards.
     await replicas.driver.readIndex(firstGroup);
     if (replicas.term !== Math.floor(epoch / epochsPerTerm)) throw new CfsError("AGAIN", "the first shard has another leader");
-    const clientIds = await clientsOf(replicas.machine(firstGroup).state);
+    const clientIds =
+      round.isByShard === true && replicas.map?.areHoldersRecorded === true ? [] : await clientsOf(replicas.machine(firstGroup).state);
     if (this.#round !== round) throw new CfsError("AGAIN", "the epoch has ended");
-    await this.#each(round, (node) => this.#call(node, epoch, "serve", clientIds, replicas.map?.mapEpoch ?? 0));
+    const heirs = Map.groupBy(legacies, ({ shard }) => owners[shard]);
+    await this.#each(round, (node) =>
+      this.#call(node, epoch, "serve", clientIds, replicas.map?.mapEpoch ?? 0, heirs.get(node), this.#licences?.give(node)),
+    );
   }
 
   async #each(round: Round, call: (node: number) => Promise<unknown>): Promise<void> {
@@ -371,7 +417,8 @@ export class Coordinator {
     try {
       const releases = round.overview.releasesOf(node, round.pulses.get(node)?.held ?? []);
       const [sentMs, delayMs] = [clock.monotonicMs(), Math.round(clock.patience?.delayMs ?? 0)];
-      const pulse = await this.#call(node, round.epoch, "beat", round.told.get(node) === text ? null : beat, releases, delayMs);
+      const licence = round.owners.includes(node) ? this.#licences?.give(node) : undefined;
+      const pulse = await this.#call(node, round.epoch, "beat", round.told.get(node) === text ? null : beat, releases, delayMs, licence);
       if (round.owners.includes(node)) clock.patience?.noteRoundTrip(clock.monotonicMs() - sentMs);
       round.told.set(node, text);
       round.pulses.set(node, pulse);
@@ -411,6 +458,11 @@ export class Coordinator {
     if (back !== undefined) {
       this.#wanted = owners;
       return round.ended.resolve(`server ${back} is back, and some shards wait`);
+    }
+    const hasAll = beat.up.every((node) => round.pulses.has(node));
+    if (round.isByShard !== true && hasAll && !isBusy() && this.#mayGoByShard(round.pulses.values())) {
+      this.#wanted = owners;
+      return round.ended.resolve("no server and no mount needs epochs");
     }
     if (shards.length + overview.dark.shards.length < owners.length) return;
     const fits = new Map(shards.map(({ shard, fit }) => [shard, fit]));

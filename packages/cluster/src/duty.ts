@@ -1,9 +1,9 @@
 /** What one node does in one epoch: it takes over its shards, serves them, and stops. */
-import type { ClientId } from "@cfs/core";
+import type { EngineOptions } from "@cfs/engine";
 import type { Engine, ShardsOptions, ShardsParts, Team } from "@cfs/engine";
 import { Shards } from "@cfs/engine";
 import type { Beat, ReplicaReport } from "./epoch-calls.ts";
-import type { KeptLeases } from "./kept-leases.ts";
+
 import { ReplicaKeeper } from "./replicas/replica-keeper.ts";
 import type { ReplicaKeeperParts } from "./replicas/replica-keeper.ts";
 import { SlowLeaderWatch } from "./replicas/slow-leader.ts";
@@ -26,9 +26,11 @@ export interface DutyParts<Service extends Served>
     Pick<SlowLeaderParts, "onSlow">,
     ShardsParts,
     ShardsOptions {
-  readonly keptLeases: KeptLeases;
-  readonly open: (shards: Shards, clientIds: readonly ClientId[]) => Promise<Service>;
+  readonly open: (shards: Shards, holders: Holders) => Promise<Service>;
 }
+
+/** Who may hold something in the shards that the node takes. */
+export type Holders = Pick<EngineOptions, "clientIds" | "legacies">;
 
 const lookMs = 20;
 
@@ -62,22 +64,22 @@ export class Duty<Service extends Served> {
     return this.team.isOver ? null : (this.#keeper?.report ?? null);
   }
 
-  async serve(clientIds: readonly ClientId[], mapEpoch: number): Promise<void> {
-    this.#opening = this.#open(clientIds, mapEpoch);
+  async serve(holders: Holders, mapEpoch: number): Promise<void> {
+    this.#opening = this.#open(holders, mapEpoch);
     await this.#opening;
   }
 
-  async #open(clientIds: readonly ClientId[], mapEpoch: number): Promise<void> {
+  async #open(holders: Holders, mapEpoch: number): Promise<void> {
     const parts = this.#parts;
     const { replicas, team } = parts;
     const shards = await this.#leading;
     // Segments of these shards may lie on drives that an older table lacks.
     while (!team.isOver && (replicas.map?.mapEpoch ?? 0) < mapEpoch) await replicas.changed(lookMs);
     team.mustLast();
-    const service = await parts.open(shards, clientIds);
+    const service = await parts.open(shards, holders);
     this.service = service;
     team.mustLast();
-    parts.keptLeases.passOn(shards, service.engine.sharing);
+
     const groups = shards.list.map(({ id }) => id);
     this.#keeper = new ReplicaKeeper({ ...parts, groups, beat: () => this.beat, packNow: () => service.engine.work.packer.hurry() });
     this.#keeper.start();

@@ -1,6 +1,7 @@
 /** What the coordinator says to the nodes, and what they answer (docs/internals/cluster.md). */
 import type { ClientId } from "@cfs/core";
 import type { LogPosition } from "@cfs/replication";
+import type { Legacy, Stamp } from "@cfs/engine";
 
 /** A replica as its node sees it. */
 export interface ReplicaView {
@@ -12,7 +13,19 @@ export interface ReplicaView {
   readonly isLeader: boolean;
 }
 
-export interface Offer {
+/** In each answer. An older release has neither field. */
+export interface Standing {
+  /** For its next licence; absent while it serves no mount from roster to roster. */
+  readonly stamp?: Stamp | undefined;
+  /** It has lately seen a mount that works only in epochs. */
+  readonly needsEpochs?: boolean;
+}
+
+export interface Leading extends Standing {
+  readonly legacies: readonly Legacy[];
+}
+
+export interface Offer extends Standing {
   /** By shard; null for an empty replica. */
   readonly replicas: readonly (ReplicaView | null)[];
   readonly isResting: boolean;
@@ -58,7 +71,7 @@ export interface ReplicaReport {
   readonly hasExposedPayloads: boolean;
 }
 
-export interface Pulse {
+export interface Pulse extends Standing {
   /** The node does not take part in this epoch any more. */
   readonly hasLeft: boolean;
   /** It should serve no shard: it is slow, or about to stop. */
@@ -74,18 +87,18 @@ export interface Pulse {
 /** Any call of a newer epoch ends the older one on its node. */
 export interface EpochCalls {
   /** `lostMajority`: what the coordinator has found at its last attempt; empty for nothing. */
-  offer(lostMajority?: string): Offer;
+  offer(lostMajority?: string, licence?: Stamp): Offer;
   /**
    * Resolves when the node leads its shards, and has applied what earlier epochs have committed.
    */
-  lead(owners: readonly number[]): Promise<void>;
+  lead(owners: readonly number[], isByShard?: boolean): Promise<Leading | undefined>;
   /** All nodes lead. Resolves when this one takes mounts. */
-  serve(clientIds: readonly ClientId[], mapEpoch: number): Promise<void>;
+  serve(clientIds: readonly ClientId[], mapEpoch: number, legacies?: readonly Legacy[], licence?: Stamp): Promise<void>;
   /**
    * `beat` is null until all nodes serve, and when the node has it already. `delayMs`: what the
    * time limits of the coordinator follow.
    */
-  beat(beat: Beat | null, releases: readonly Release[], delayMs?: number): Pulse;
+  beat(beat: Beat | null, releases: readonly Release[], delayMs?: number, licence?: Stamp): Pulse;
 }
 
 export function basisOf(mapEpoch: number, { up, lost, voters, voterCountMax }: Omit<Beat, "shares">): string {

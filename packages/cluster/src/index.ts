@@ -32,3 +32,4 @@ export { Serving } from "./serving.ts";
 export { packetVersion as gossipFormat } from "@cfs/membership";
 export { copiesFor } from "./maintenance/copy-need.ts";
 export { voterCountMax } from "./replicas/voter-count.ts";
+export type { Holders } from "./duty.ts";

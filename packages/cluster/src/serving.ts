@@ -6,7 +6,6 @@
  * mounts is held back while another node could be in its place (confirmed-connection.ts).
  */
 import { CfsError, patient, stretchOf } from "@cfs/core";
-import type { ClientId } from "@cfs/core";
 import { firstGroup, isPassing, Team } from "@cfs/engine";
 import type { Shards } from "@cfs/engine";
 import { StateHashes } from "@cfs/replication";
@@ -19,7 +18,7 @@ import { Duty } from "./duty.ts";
 import type { DutyParts, Served } from "./duty.ts";
 import type { Beat, EpochCalls, Offer, Pulse, Release } from "./epoch-calls.ts";
 import { EpochChanges } from "./epoch-changes.ts";
-import { KeptLeases } from "./kept-leases.ts";
+
 import { Lobby } from "./lobby.ts";
 import { CallStreams } from "./peers/call-streams.ts";
 import type { CallStreamsParts } from "./peers/call-streams.ts";
@@ -28,14 +27,18 @@ import type { Certainty } from "./peers/confirmed-connection.ts";
 import type { ReplicaOverview } from "./replicas/replica-overview.ts";
 import { SpareReplicas } from "./replicas/spare-replicas.ts";
 import { Rest } from "./rest.ts";
+import { Front, Tenures } from "@cfs/engine";
+import type { Stamp } from "@cfs/engine";
+import type { Holders } from "./duty.ts";
+import type { Leading, Standing } from "./epoch-calls.ts";
 
 export interface ServingParts<Service extends Served>
   extends
-    Omit<DutyParts<Service>, "team" | "keptLeases" | "areOthersMoving" | "onSlow" | "open">,
+    Omit<DutyParts<Service>, "team" | "tenures" | "areOthersMoving" | "onSlow" | "open">,
     Pick<CoordinatorParts, "onEpoch">,
     Pick<CallStreamsParts, "clusterId" | "connect"> {
   /** `overview` is null unless this node coordinates. */
-  readonly open: (shards: Shards, clientIds: readonly ClientId[], overview: ReplicaOverview | null) => Promise<Service>;
+  readonly open: (shards: Shards, holders: Holders, overview: ReplicaOverview | null) => Promise<Service>;
   readonly isUp: (node: number) => boolean;
   readonly downMs: (node: number) => number;
   /** HOST:PORT of a node; null where it is not known. */
@@ -50,13 +53,20 @@ export interface ServingParts<Service extends Served>
 const forsakenMs = 5_000;
 const unreachedMs = 2_000;
 const slowRestMs = 30_000;
+/** The cluster stays in epochs for so long after the last mount that needs them. */
+const epochsStayMs = 30_000;
+/** Calls with this number belong to no roster. */
+const noEpoch = 0;
 
 export class Serving<Service extends Served> {
   readonly #parts: ServingParts<Service>;
   readonly #rest: Rest;
   readonly #lobby: Lobby;
   readonly #spares: SpareReplicas;
-  readonly #keptLeases = new KeptLeases();
+  /** Null in an epoch, and while this node has no shard. */
+  #tenures: Tenures | null = null;
+  readonly #lastTerms = new Map<number, number>();
+  #epochsUntilMs = 0;
   readonly #changes: EpochChanges;
   readonly #hashes: StateHashes;
   readonly #calls: EpochCalls & HashCalls;
@@ -91,10 +101,14 @@ export class Serving<Service extends Served> {
     this.#hashes = new StateHashes(parts);
     this.#calls = {
       ...this.#hashes.calls,
-      offer: (lostMajority) => this.#offer(lostMajority),
-      lead: (owners) => this.#lead(owners),
-      serve: (clientIds, mapEpoch) => this.#serve(clientIds, mapEpoch),
-      beat: (beat, releases, delayMs = 0) => {
+      offer: (lostMajority, licence) => this.#offer(lostMajority, licence),
+      lead: (owners, isByShard = false) => this.#lead(owners, isByShard),
+      serve: (clientIds, mapEpoch, legacies, licence) => {
+        this.#tenures?.licence.renew(licence);
+        return this.#serve({ clientIds, legacies: legacies ?? [] }, mapEpoch);
+      },
+      beat: (beat, releases, delayMs = 0, licence?) => {
+        this.#tenures?.licence.renew(licence);
         parts.clock.patience?.noteRoundTrip(delayMs);
         return this.#beat(beat, releases);
       },
@@ -104,6 +118,7 @@ export class Serving<Service extends Served> {
       ...parts,
       streams: this.streams,
       changes: this.#changes,
+      onServing: () => this.#recordHolders(),
       isLost: (number) => this.current?.engine.others.isGivenUp(number) === true,
       isBusy: () => this.current?.isBusy === true,
     });
@@ -144,6 +159,8 @@ export class Serving<Service extends Served> {
   }
 
   async #answer(epoch: number, name: string, args: readonly unknown[]): Promise<unknown> {
+    const calls = epoch === noEpoch ? this.#tenures?.calls : null;
+    if (calls) return calls.answer(name, args);
     if (this.#isClosed || epoch < this.#epoch) throw new CfsError("AGAIN", `server ${this.#parts.replicas.self} has left epoch ${epoch}`);
     if (epoch > this.#epoch) {
       this.#leave();
@@ -166,7 +183,46 @@ export class Serving<Service extends Served> {
     return this.#duty;
   }
 
-  #offer(lostMajority = ""): Offer {
+  get #standing(): Standing {
+    const nowMs = this.#parts.clock.monotonicMs();
+    this.#noteOldMounts();
+    return { stamp: this.#tenures?.licence.stamp, needsEpochs: nowMs < this.#epochsUntilMs };
+  }
+
+  #noteOldMounts(hasOne = this.#duty?.service?.engine.sessions.needsEpochs === true): void {
+    if (hasOne) this.#epochsUntilMs = this.#parts.clock.monotonicMs() + epochsStayMs;
+  }
+
+  /** Each shard has got a record of the sessions that the last epoch has left. */
+  #recordHolders(): void {
+    const shards = this.#duty?.service?.engine.shards;
+    if (shards?.team.isByShard !== true || !shards.team.isWhole || shards.map?.areHoldersRecorded === true) return;
+    // The next roster tries again.
+    shards.first.run({ type: "recordHolders", areRecorded: true }).catch(() => undefined);
+  }
+
+  #openTenures(team: Team): Tenures {
+    return new Tenures(this.#parts, team, {
+      send: (node, name, args) => this.streams.call(node, noEpoch, name, args),
+      licensedUntilMs: (except) => this.coordinator.licensedUntilMs(except),
+      lastTerms: this.#lastTerms,
+      needEpochs: () => {
+        this.#noteOldMounts(true);
+        if (this.#duty?.team.isByShard === true) this.#duty.team.end();
+      },
+    });
+  }
+
+  #closeTenures(): void {
+    const tenures = this.#tenures;
+    if (tenures === null) return;
+    this.#tenures = null;
+    this.#settled = Promise.all([this.#settled, tenures.close()]);
+    this.#closeBeside(tenures.listener?.close() ?? Promise.resolve());
+  }
+
+  #offer(lostMajority = "", licence?: Stamp): Offer {
+    this.#tenures?.licence.renew(licence);
     this.#lost = { text: lostMajority, untilMs: this.#parts.clock.monotonicMs() + forsakenMs };
     const { groups, driver } = this.#parts.replicas;
     const replicas = groups.map((group) => {
@@ -180,10 +236,10 @@ export class Serving<Service extends Served> {
         isLeader: role === "leader",
       };
     });
-    return { replicas, isResting: this.#isResting };
+    return { ...this.#standing, replicas, isResting: this.#isResting };
   }
 
-  #lead(owners: readonly number[]): Promise<void> {
+  async #lead(owners: readonly number[], isByShard: boolean): Promise<Leading> {
     if (owners.includes(0)) this.#lost = { text: "", untilMs: 0 };
     const { replicas, clock, open } = this.#parts;
     const epoch = this.#epoch;
@@ -191,14 +247,18 @@ export class Serving<Service extends Served> {
     const team = new Team({ clock, send: (node, name, args) => this.streams.call(node, epoch, name, args) }, replicas.self, {
       epoch,
       owners,
+      isByShard,
     });
+    const legacies = this.#tenures?.follow(team) ?? [];
+    if (isByShard && owners.includes(replicas.self)) this.#tenures ??= this.#openTenures(team);
+    else this.#closeTenures();
     const overview = team.isCoordinator ? this.coordinator.overview : null;
     const duty = new Duty(
       {
         ...this.#parts,
         team,
-        keptLeases: this.#keptLeases,
-        open: (shards, clientIds) => open(shards, clientIds, overview),
+        tenures: this.#tenures ?? undefined,
+        open: (shards, holders) => open(shards, holders, overview),
         areOthersMoving: () => overview?.areOthersMoving !== false,
         onSlow: async (faster) => {
           this.#rest.begin();
@@ -214,13 +274,14 @@ export class Serving<Service extends Served> {
       if (this.#duty === duty) this.#leave();
     };
     team.over.then(leave, leave);
-    return duty.lead();
+    await duty.lead();
+    return { ...this.#standing, legacies };
   }
 
-  async #serve(clientIds: readonly ClientId[], mapEpoch: number): Promise<void> {
+  async #serve(holders: Holders, mapEpoch: number): Promise<void> {
     const duty = this.#present;
     try {
-      await duty.serve(clientIds, mapEpoch);
+      await duty.serve(holders, mapEpoch);
     } catch (reason) {
       // The coordinator goes on without a node that fails, but not without itself.
       const error = CfsError.from(reason);
@@ -246,7 +307,14 @@ export class Serving<Service extends Served> {
     if (this.#closing.size === 0) this.#spares.release(releases);
     const held = this.#spares.question(beat?.shares[replicas.self]?.replicas ?? Number.POSITIVE_INFINITY);
     const unreached = beat?.up.filter((node) => downMs(node) > unreachedMs * stretchOf(clock)) ?? [];
-    return { hasLeft: duty === null, isResting: this.#isResting, unreached, held, replicas: this.#newReport(news !== null) };
+    return {
+      ...this.#standing,
+      hasLeft: duty === null,
+      isResting: this.#isResting,
+      unreached,
+      held,
+      replicas: this.#newReport(news !== null),
+    };
   }
 
   /** A report has kilobytes and rarely changes. After a lost answer the next beat has news. */
@@ -259,14 +327,18 @@ export class Serving<Service extends Served> {
 
   #leave(): void {
     this.#hashes.endAll();
+    this.#noteOldMounts();
     const duty = this.#duty;
     if (duty === null) return;
     this.#duty = null;
     this.#cancelForsaken();
     duty.team.end();
     this.#settled = duty.settled();
-    const closing: Promise<void> = duty
-      .close()
+    this.#closeBeside(duty.close());
+  }
+
+  #closeBeside(work: Promise<void>): void {
+    const closing: Promise<void> = work
       .catch((reason: unknown) => this.#parts.onFailed(CfsError.from(reason)))
       .finally(() => this.#closing.delete(closing));
     this.#closing.add(closing);
@@ -280,12 +352,16 @@ export class Serving<Service extends Served> {
   get #knowsWhoServes(): boolean {
     const { replicas, isUp } = this.#parts;
     const { leader, self } = replicas;
+    if (Front.serving(this.#tenures) !== null) return true;
+    // It is about to serve.
+    if (this.#tenures !== null) return false;
     return this.#isClosed || (leader === self ? this.current !== null : leader !== 0 && isUp(leader));
   }
 
   #admit(connection: Connection): void {
     const { replicas, addressOf, logger } = this.#parts;
-    const { current } = this;
+    const [{ current }, front] = [this, Front.serving(this.#tenures)];
+    if (front !== null) return front.sessions.accept(new ConfirmedConnection(connection, this.#certaintyOf(front)));
     if (current !== null) return current.engine.sessions.accept(new ConfirmedConnection(connection, this.#certaintyOf(this.#present.team)));
     connection.onFrames = () => undefined;
     connection.onClosed = () => undefined;
@@ -298,19 +374,19 @@ export class Serving<Service extends Served> {
     });
   }
 
-  /** The other nodes need no lease: a mount trusts them only while the coordinator answers too. */
-  #certaintyOf(team: Team): Certainty {
+  /** Only the coordinator needs a Raft lease (docs/internals/fail-over.md#nothing-old-counts). */
+  #certaintyOf(team: Pick<Team, "isCoordinator"> & Partial<Pick<Team, "isOver" | "mustLast">>): Certainty {
     const { replicas, hasFailed = () => false } = this.#parts;
     const { driver } = replicas;
     return {
       get isCertain() {
-        return !team.isOver && !hasFailed() && (!team.isCoordinator || driver.holdsLease(firstGroup));
+        return team.isOver !== true && !hasFailed() && (!team.isCoordinator || driver.holdsLease(firstGroup));
       },
       async confirm() {
-        team.mustLast();
+        team.mustLast?.();
         if (hasFailed()) throw new CfsError("UNREACHABLE", "the server cannot continue");
         await driver.readIndex(firstGroup);
-        team.mustLast();
+        team.mustLast?.();
       },
     };
   }
@@ -330,6 +406,7 @@ export class Serving<Service extends Served> {
       if (this.#parts.replicas.isOnlyVoter) await current?.close();
     } finally {
       this.#leave();
+      this.#closeTenures();
       this.streams.close();
       await Promise.all([coordinating, this.#settled, this.#hashes.close(), ...this.#closing]);
     }

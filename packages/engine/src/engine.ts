@@ -1,22 +1,19 @@
 /**
- * The engine of a node in one epoch: its shards, segments and the background work on them. Reads
+ * The engine of a node under one roster: the features, and the background work on its shards. Reads
  * like a parts list, in start order; stop is the reverse.
  *
- * Log and replicas are there before it and stay after it: each epoch has another engine. Nothing is
- * served before everything that was committed is applied, so what clients see is what was
- * acknowledged.
+ * Much of that work is right only if it has seen each shard exactly once, so each roster has another
+ * engine. Mounts do not wait for that: the front serves them meanwhile.
  *
  * No part knows the engine: each one names its own ports.
  */
-import { CfsError, errnoByCode, Serial, stopStep } from "@cfs/core";
+import { CfsError, Serial, stopStep } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
-import type { EngineDrive, OtherNodes } from "@cfs/drives";
-import { Capacity, payloadPool } from "@cfs/drives";
-import { isLockByClient, listSchedules } from "@cfs/namespace";
+import type { Capacity, EngineDrive, OtherNodes } from "@cfs/drives";
+import { homeShardOf, isLockByClient, listSchedules } from "@cfs/namespace";
 import type { SetXattr } from "@cfs/namespace";
 import type { FileGroupLog } from "@cfs/replication";
-import { SessionServer, Sharing } from "@cfs/session/server";
-import type { ConflictReport } from "@cfs/session/server";
+import type { SessionServer, Sharing } from "@cfs/session/server";
 import type { DrivePresence, FragmentDrive, SegmentStore } from "@cfs/storage";
 import type { Comparer } from "./check/comparer.ts";
 import type { ScrubLedger } from "./check/scrub-ledger.ts";
@@ -24,10 +21,12 @@ import { scrubLookMs, scrubResumeMs } from "./check/scrubber.ts";
 import type { Goals } from "./classes/goals.ts";
 import { StorageSettings } from "./classes/storage-settings.ts";
 import { ReduceSettings } from "./dedupe/reduce-settings.ts";
-import { DriveTable } from "./drive-table.ts";
-import type { DriveTableOptions } from "./drive-table.ts";
+import type { DriveTable } from "./drive-table.ts";
 import { Feed } from "./feed/feed.ts";
 import { formatOrCheck } from "./format.ts";
+import type { EnginePorts } from "./front/engines.ts";
+import { Front } from "./front/front.ts";
+import type { Arrivals, FrontOptions, FrontParts } from "./front/front.ts";
 import { Inspection } from "./inspection.ts";
 import { Keep } from "./keep/keep.ts";
 import type { OperationFigures } from "./operation-figures.ts";
@@ -35,20 +34,18 @@ import { DataCost } from "./layout/data-cost.ts";
 import { StorageOutlook } from "./layout/storage-outlook.ts";
 import { Overview } from "./overview.ts";
 import { pathEntriesMax, PathSearch } from "./path-search.ts";
-import { Rates } from "./rates/rates.ts";
+import type { Rates } from "./rates/rates.ts";
 import { Quotas } from "./quotas/quotas.ts";
-import { PatientReader } from "./read/patient-reader.ts";
+
 import type { ReadPath } from "./read/read-path.ts";
 import { ReadPlanner } from "./read/read-planner.ts";
-import { endTruncations } from "./reclaim/truncations.ts";
+
 import type { Recompressor } from "./reduce/recompressor.ts";
 import { SavingsCounts } from "./reduce/savings-counts.ts";
 import { SegmentWork } from "./segment-work.ts";
 import type { EpochPorts, SegmentWorkOptions, SegmentWorkParts, WorkView } from "./segment-work.ts";
 import type { AllShards } from "./shards/all-shards.ts";
-import { otherServers } from "./shards/other-servers.ts";
-import { firstGroup } from "./shards/replicas.ts";
-import { clientsOf } from "./shards/shards.ts";
+import type { Legacy } from "./shards/tenures.ts";
 import type { Shards } from "./shards/shards.ts";
 import { Diffs } from "./snapshots/diffs.ts";
 import { HeldSpace } from "./snapshots/held-space.ts";
@@ -68,29 +65,25 @@ import type { EngineWorkers } from "./workers/engine-workers.ts";
 import { WorkerGuard } from "./workers/worker-guard.ts";
 import type { Worker } from "./workers/worker.ts";
 import { Workers } from "./workers/workers.ts";
-import { ReservedSpace } from "./write/reserved-space.ts";
 
-export interface EngineParts extends SegmentWorkParts {
-  /** Default: a new one. The simulator watches its own. */
-  readonly sharing?: Sharing;
+export interface EngineParts extends SegmentWorkParts, Pick<FrontParts, "sharing" | "onConflict"> {
   /** Default: no worker is stopped. */
   readonly guard?: WorkerGuard;
   /** Drives come and go while the engine runs. */
   readonly drives: readonly EngineDrive[];
-  /** A mount has reported a late change that it could not apply. */
-  readonly onConflict?: (report: ConflictReport) => void;
+
   /** A program has given a file a date or a legal hold. */
   readonly onLock?: (command: SetXattr, clientId: ClientId) => void;
 }
 
-export interface EngineOptions extends SegmentWorkOptions, Omit<DriveTableOptions, "term"> {
+export interface EngineOptions extends SegmentWorkOptions, FrontOptions {
   /** Owner of the root directory of a new file system. */
   readonly rootUid: number;
   readonly rootGid: number;
-  /** The sessions that the first shard had when the epoch began. */
+  /** The sessions that may hold something in any shard, also without a record there. */
   readonly clientIds: readonly ClientId[];
-  /** After so long the session of a silent mount ends. Default: 24 hours. */
-  readonly sessionKeepMs?: number | undefined;
+  /** From the nodes that have given shards to this one. */
+  readonly legacies?: readonly Legacy[];
 }
 
 /** A mount that ends waits for its requests, so they are short. */
@@ -144,18 +137,17 @@ export class Engine {
 
   readonly #parts: EngineParts;
   readonly #work: SegmentWork;
+  readonly #front: Front;
   readonly #own: EngineWorkers;
   readonly #background: Serial = new Serial();
   #isClosed = false;
   #closing: Promise<void> | null = null;
 
-  private constructor(
-    parts: EngineParts,
-    built: { reserved: ReservedSpace; table: DriveTable; capacity: Capacity },
-    options: EngineOptions,
-  ) {
-    const { shards, clock, logger, sharing = new Sharing(), guard = new WorkerGuard() } = parts;
-    const { table, capacity } = built;
+  private constructor(parts: EngineParts, front: Front, options: EngineOptions) {
+    const { shards, clock, logger, guard = new WorkerGuard() } = parts;
+    const { table, capacity, reserved, sharing } = front;
+    this.#front = front;
+    this.sessions = front.sessions;
     this.#parts = parts;
     this.log = parts.log.log;
     this.figures = parts.log.figures;
@@ -165,7 +157,9 @@ export class Engine {
     this.segments = table.segments;
     this.others = table.others;
     this.capacity = capacity;
-    this.rates = new Rates({ shards, sharing, pool: payloadPool(parts.io.pool), clock, logger });
+    this.rates = front.rates;
+    this.rates.follow(shards);
+    reserved.follow(shards.list.map(({ state }) => state));
     this.workers = new Workers({ guard, clock, logger }, shards.team);
 
     const work = this.#openWork(options);
@@ -201,12 +195,21 @@ export class Engine {
     const { keep, feed, trash, schedules, heldSpace, savings, quotas, trees } = this;
     const summary = (): Summary =>
       summaryOf({ shards, table, work, trashPurger, keep, inspection, sessions: sessions(), heldSpace, guard });
-    this.overview = new Overview({ ...built, shards, healer: work.healer, repairer: work.repairer, summary, clock, logger });
+    this.overview = new Overview({
+      table,
+      capacity,
+      reserved,
+      shards,
+      healer: work.healer,
+      repairer: work.repairer,
+      summary,
+      clock,
+      logger,
+    });
     this.cost = new DataCost(this);
     this.outlook = new StorageOutlook(this, clock);
     const features = { team: shards.team, keep, feed, trash, trashPurger, schedules, snapshots, heldSpace, savings, quotas, trees };
     this.#own = addEngineWorkers(this.workers, features, work, scrubLookMs(options.scrubPeriodMs));
-    this.sessions = this.#openSessions(options.sessionKeepMs);
   }
 
   /** Only for tests and the simulator, which drive single steps and plant bugs. */
@@ -218,6 +221,7 @@ export class Engine {
     const epoch: EpochPorts = {
       table: this.table,
       rates: this.rates,
+      unnamed: this.#front.unnamed,
       availableBytes: () => this.capacity.availableBytes,
       heirOf: (ino, clientId) => this.sharing.heirOf(ino, clientId),
       isHeld: (segment) => this.tier?.needs(segment) === true,
@@ -240,39 +244,25 @@ export class Engine {
     });
   }
 
-  #openSessions(sessionKeepMs: number | undefined): SessionServer {
-    const { shards, sharing, others, capacity, figures, segments: store } = this;
-    const { io, clock, random, logger, directReads } = this.#parts;
+  get #ports(): EnginePorts {
+    const { shards, capacity, segments: store } = this;
+    const { directReads } = this.#parts;
     const { writer, pushed, packQueue, defragmenter, reclaimer } = this.#work;
     const snapshotFolders = new SnapshotFolders({ views: this.views, snapshots: this.snapshots });
-    return new SessionServer({
-      others: otherServers({
-        shards,
-        sessions: () => this.sessions,
-        sharing,
-        usages: () => this.overview.usages(),
-        addressOf: directReads.addressOf,
-      }),
-      random,
-      shards: shards.logs,
-      sharing,
+    return {
+      team: shards.team,
+      usages: () => this.overview.usages(),
       planner: new ReadPlanner({ shards, store, ...directReads, onLocated: (...found) => defragmenter.located(...found) }),
-      reader: new PatientReader({
-        reader: { read: (ino, offsetBytes, lengthBytes, cut) => (this.tier ?? this.reads).read(ino, offsetBytes, lengthBytes, cut) },
-        isNodeAway: () => others.isAnyAway,
-        // This command changes nothing.
-        writeLog: async (ino) => shards.ofInode(ino).run({ type: "refuse", errno: errnoByCode.IO }),
-        isClosed: () => this.#isClosed,
-        clock,
-      }),
+
+      reader: { read: (ino, offsetBytes, lengthBytes, cut) => (this.tier ?? this.reads).read(ino, offsetBytes, lengthBytes, cut) },
+
       writer,
       mountSegments: pushed,
       space: new SessionSpace(capacity, this),
-      pool: payloadPool(io.pool),
-      clock,
-      logger,
-      figures,
+
       onApplied: (command, entryIndex, clientId) => {
+        // A proposal can settle after its shard has moved.
+        if (!shards.team.isOwn(homeShardOf(command, shards.count))) return;
         // The queue would grow without a limit. The packer finds these writes when it starts again.
         if (!this.#own.packer.isStopped) packQueue.addApplied(shards, command, entryIndex);
         defragmenter.applied(command);
@@ -282,43 +272,38 @@ export class Engine {
       findPath: (ino) => this.paths.ofInode(ino, { entries: pathEntriesMax }),
       findSnapshots: (directory) => snapshotFolders.of(directory),
       findStep: (cut, directory) => snapshotFolders.stepAt(cut, directory),
-      tenants: () => this.#parts.replicas.machine(firstGroup).state.trust().tenants,
+
       trash: this.trash,
       onCacheUse: (ino) => this.keep.cacheFiles.used(ino),
       quotas: this.quotas,
       watch: (query) => this.feed.watch(query, { waitMs: watchWaitMs }),
-      pace: (connection) => this.rates.pace(connection),
-      sessionKeepMs,
-      onConflict: this.#parts.onConflict,
-    });
+    };
   }
 
   static async open(parts: EngineParts, options: EngineOptions): Promise<Engine> {
-    const { shards, clock, logger, drives } = parts;
+    const { shards, clock, drives } = parts;
+    const { team, tenures } = shards;
     await using stack = new AsyncDisposableStack();
 
     stack.defer(() => shards.close());
-    await shards.settle();
+
     await formatOrCheck({ shards, drives, clock }, options);
-    await Promise.all(shards.list.map((shard) => endTruncations({ shard, clock, logger })));
-    const table = new DriveTable(parts, { ...options, term: shards.team.epoch });
-    const { others } = table;
-    stack.defer(() => others.close());
-    for (const shard of shards.list) shard.fetchPayload = (index, term) => others.payloads.read(shard.id, index, term);
-    // The engine of the next epoch may be open already, and watches the same states.
-    shards.team.mustLast();
-    const reserved = new ReservedSpace(shards.list.map((shard) => shard.state));
-    const capacity = await Capacity.open({
-      measure: () => table.measure(),
-      promisedBytes: () => reserved.bytes,
-      idleStride: () => table.idleStride,
-      clock,
-      logger,
-    });
-    const engine = new Engine(parts, { reserved, table, capacity }, options);
+    // In an epoch a session gets leases without a record.
+    if (team.isCoordinator && !team.isByShard && shards.map?.areHoldersRecorded === true)
+      await shards.first.commit({ type: "recordHolders", areRecorded: false }, "the first shard rejected the epoch");
+    const front = await Front.of(parts, options);
+    if (!team.isByShard) stack.defer(() => front.close());
+    // Segments of a new shard may lie on drives that this node has not used yet.
+    if (front.table.plannedEpoch !== shards.map?.mapEpoch) await front.table.follow();
+    const arrivals = await front.prepare(shards, team.isByShard ? options.clientIds : []);
+    team.mustLast();
+    for (const shard of [...shards.list, ...tenures.list.map((tenure) => tenure.shard)])
+      shard.fetchPayload = (index, term) => front.table.others.payloads.read(shard.id, index, term);
+    const engine = new Engine(parts, front, options);
+    front.enter(engine.#ports, arrivals, options.legacies ?? []);
     stack.move();
     try {
-      await engine.#start(options.clientIds);
+      await engine.#start(options.clientIds, arrivals);
       return engine;
     } catch (reason) {
       await engine.close();
@@ -326,8 +311,11 @@ export class Engine {
     }
   }
 
-  async #start(clientIds: readonly ClientId[]): Promise<void> {
-    await this.#expectClients(clientIds);
+  async #start(clientIds: readonly ClientId[], arrivals: Arrivals): Promise<void> {
+    const { team } = this.shards;
+    if (!team.isByShard) await this.#expectClients(clientIds, arrivals);
+    if (team.isCoordinator) await this.#work.reclaimer.dropOrphans(this.shards.first, null);
+    team.mustLast();
     this.others.onPresence = (drive, before) => this.#drivePresence(drive, before);
     this.table.onOwnDrive = (drive) => this.#drivePresence(drive, "lost");
     const { repairer: _startedByHealer, defragmenter: _startedByWrites, packer, sweeper, scrubber, ...later } = this.#own;
@@ -337,6 +325,7 @@ export class Engine {
     if (!this.shards.team.isCoordinator) return;
     await this.overview.start();
     await this.rates.start();
+    if (team.isByShard) return;
     // The time of the mounts begins when all nodes are ready for them.
     this.sessions.expectReturn(clientIds);
     await this.sessions.departures.skipSuspended();
@@ -354,11 +343,11 @@ export class Engine {
   }
 
   /** The first shard says whose sessions go on. A crash can leave a part of others behind. */
-  async #expectClients(known: readonly ClientId[]): Promise<void> {
+  async #expectClients(known: readonly ClientId[], arrivals: Arrivals): Promise<void> {
     this.sessions.expectReturn(known);
-    const found = await Promise.all(this.shards.list.map(({ state }) => clientsOf(state)));
-    for (const clientId of new Set(found.flat())) if (!known.includes(clientId)) await this.#work.reclaimer.endSession(clientId);
-    if (this.shards.team.isCoordinator) await this.#work.reclaimer.dropOrphans(this.shards.first, null);
+
+    for (const clientId of new Set([...arrivals.values()].flat()))
+      if (!known.includes(clientId)) await this.#work.reclaimer.endSession(clientId);
   }
 
   /** One thing after the other, none of them unheard. */
@@ -379,13 +368,15 @@ export class Engine {
   async #close(): Promise<void> {
     this.#isClosed = true;
     this.#work.close();
-    const { sessions, capacity, shards, others, overview, inspection } = this;
+    const { shards, overview, inspection } = this;
+    const front = shards.team.isByShard ? null : this.#front;
+    const [sessions, drives] = [{ close: async () => front?.closeSessions() }, { close: async () => front?.closeDrives() }];
     const closing = (parts: Readonly<Record<string, { close(): Promise<void> }>>) =>
       Object.entries(parts).map(([what, part]) => [what, () => part.close()] as const);
     const steps: readonly (readonly [what: string, step: () => Promise<void>])[] = [
-      ...closing({ sessions, rates: this.rates, ...this.#own }),
+      ...closing({ sessions, ...this.#own }),
       ["background work", () => this.#background.ended()],
-      ...closing({ capacity, shards, others, overview, inspection }),
+      ...closing({ shards, drives, overview, inspection }),
     ];
     const failures: unknown[] = [];
     const run = ([what, step]: (typeof steps)[number]): Promise<unknown> =>

@@ -46,3 +46,8 @@ export { ViewTree } from "./snapshots/view-tree.ts";
 export { tableOf as treeTableOf } from "./trees/tree-shards.ts";
 export { findDarkPaths } from "./shards/dark-paths.ts";
 export type { DarkPaths } from "./shards/dark-paths.ts";
+export { Front } from "./front/front.ts";
+export { licenceMs } from "./shards/licence.ts";
+export type { Stamp } from "./shards/licence.ts";
+export { Tenures } from "./shards/tenures.ts";
+export type { Legacy } from "./shards/tenures.ts";

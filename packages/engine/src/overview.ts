@@ -85,7 +85,7 @@ export class Overview {
 
   /** For the coordinator. Resolves when all nodes have reported. */
   async start(): Promise<void> {
-    if (this.#team.others.length === 0) return;
+    if (this.#team.others.length === 0) return void (this.#parts.reserved.elsewhereBytes = 0);
     await this.#askOthers("nothing");
     // Nobody may write before all nodes know the reserved space.
     if (this.usage.reservedBytes > 0) await this.#askOthers("nothing");
@@ -128,8 +128,9 @@ export class Overview {
         healerCount: this.healerCount,
       };
       const summary = await this.#callsOf(node).summary(news, wish);
-      reserved.elsewhereBytes += summary.usage.reservedBytes - reservedOf(node);
       this.#summaries.set(node, summary);
+      if (this.#summaries.size === this.#team.others.length)
+        reserved.elsewhereBytes = this.#others.reduce((sum, { usage }) => sum + usage.reservedBytes, 0);
     };
     await Promise.all(this.#team.others.map(ask));
     this.healerCount = Math.max(1, this.#healings.length);

@@ -3,7 +3,7 @@
  * list, and private to the engine: other packages get a `WorkView`.
  */
 import type { RebuildRequest } from "@cfs/api";
-import { CfsError } from "@cfs/core";
+import { assert, CfsError } from "@cfs/core";
 import type { Random, SegmentId } from "@cfs/core";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import { NativePacker } from "@cfs/storage";
@@ -41,7 +41,7 @@ import type { Worker } from "./workers/worker.ts";
 import { PushedSegments } from "./write/pushed-segments.ts";
 import { SegmentWriter } from "./write/segment-writer.ts";
 import type { SegmentWriterParts } from "./write/segment-writer.ts";
-import { UnnamedSegments } from "./write/unnamed-segments.ts";
+import type { UnnamedSegments } from "./write/unnamed-segments.ts";
 
 /** What the node gives. */
 export interface SegmentWorkParts extends DriveTableParts, Pick<ScrubberParts, "onScrubDamage"> {
@@ -61,6 +61,7 @@ export interface SegmentWorkParts extends DriveTableParts, Pick<ScrubberParts, "
 export interface EpochPorts extends Pick<ReclaimerParts, "heirOf" | "isHeld"> {
   readonly table: Pick<DriveTable, "segments" | "others" | "records">;
   readonly rates: Pick<Rates, "inBackground">;
+  readonly unnamed: UnnamedSegments;
   readonly availableBytes: () => number;
   readonly healerCount: () => number;
   readonly workers: () => Readonly<Record<"packer" | "repairer" | "compactor" | "defragmenter" | "mover", Worker>>;
@@ -132,7 +133,7 @@ export class SegmentWork implements WorkView {
 
     this.reads = new ReadPath({ shards, store, packer, pool, onLocated: (...found) => this.defragmenter.located(...found) });
     const isNodeAway = (): boolean => others.isAnyAway && parts.replicas.voters.length > 1;
-    const unnamed = new UnnamedSegments(shards, clock);
+    const { unnamed } = parts;
     const goals = (this.goals = new Goals({ shards, store, clock }));
     const writing = { store, goals, unnamed, nextSegment: segmentNumbers(shards) };
     this.writer = new SegmentWriter({ ...writing, packer, pool, isNodeAway });
@@ -187,7 +188,7 @@ export class SegmentWork implements WorkView {
   async #rebuild(segment: Segment, fragment: number, to: number): Promise<FragmentPlace | null> {
     const { id, generation, k, fragmentBytes, places } = segment;
     const { records, segments } = this.#parts.table;
-    const term = this.#parts.shards.team.epoch;
+    const term = this.#parts.shards.team.isByShard ? 2 ** 50 : this.#parts.shards.team.epoch;
     const sources = places.filter(({ drive }) => drive !== to && segments.isHere(drive));
     const drives = [to, ...sources.map(({ drive }) => drive)].flatMap((index) => records[index] ?? []);
     const node = records[to]?.node;
@@ -211,11 +212,11 @@ export class SegmentWork implements WorkView {
 
 /** Numbers of each shard that were never used, also not by a crash. */
 function segmentNumbers(shards: Shards): SegmentWriterParts["nextSegment"] {
-  const next = new Map(shards.list.map((shard) => [shard, (shard.state.superblock()?.nextSegment ?? 1) + segmentGap]));
+  const tenures = new Map(shards.list.map((shard) => [shard, shards.tenures.at(shard.id - 1)]));
   return (ino) => {
-    const shard = shards.ofInode(ino);
-    const id = next.get(shard) as SegmentId;
-    next.set(shard, id + 1);
-    return id;
+    const tenure = tenures.get(shards.ofInode(ino));
+    assert(tenure !== undefined, "the engine was built while its roster lasted");
+    tenure.nextSegment ||= (tenure.shard.state.superblock()?.nextSegment ?? 1) + segmentGap;
+    return tenure.nextSegment++ as SegmentId;
   };
 }

@@ -305,6 +305,12 @@ export interface SetDrive {
   readonly drive: DriveRecord;
 }
 
+/** Sets `Superblock.areHoldersRecorded`. */
+export interface RecordHolders {
+  readonly type: "recordHolders";
+  readonly areRecorded: boolean;
+}
+
 /** The shard applies later entries by newer rules. */
 export interface RaiseRules {
   readonly type: "raiseRules";
@@ -391,6 +397,7 @@ export type Command =
   | ChangeDedupe
   | ChangeQuotas
   | RaiseRules
+  | RecordHolders
   | ChangeTrust
   | Format
   | Mend

@@ -64,6 +64,8 @@ export const rulesWithBundles: number = 8;
 export const rulesWithFirstPages: number = 8;
 /** The first version with classes of drives, and with codes that directories choose. */
 export const rulesWithClasses: number = 8;
+/** The first version in which each shard fails over by itself. */
+export const rulesWithTenures: number = 8;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

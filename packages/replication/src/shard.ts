@@ -36,6 +36,8 @@ export interface ShardParts {
   readonly clock: Clock;
   /** Shared by the shards of a node. */
   readonly window: ProposalWindow;
+  /** That of another view of the same shard. */
+  readonly bundler?: Bundler;
   /** Shared too. */
   readonly barrier?: ProposalBarrier;
   /**
@@ -85,10 +87,15 @@ export class Shard {
     this.id = id;
     this.#parts = parts;
     this.#options = options;
-    this.#bundler = new Bundler((entry, payload) => parts.driver.propose(id, entry, payload, { isAdmitted: true }));
+    this.#bundler = parts.bundler ?? new Bundler((entry, payload) => parts.driver.propose(id, entry, payload, { isAdmitted: true }));
     parts.machine.users.add(this);
     const wake = (): void => parts.machine.wake();
     parts.leadership?.over.then(wake, wake);
+  }
+
+  /** The same shard for work that ends sooner. The proposals of both keep one order. */
+  during(leadership: NonNullable<ShardParts["leadership"]>): Shard {
+    return new Shard(this.id, { ...this.#parts, leadership, bundler: this.#bundler }, this.#options);
   }
 
   get state(): KvState {

@@ -55,6 +55,8 @@ export interface ShardAccess {
 
 export interface TransactionsParts {
   readonly shard: Shard;
+  /** Those of another view of the shard. Neither may take an open one of the other for aborted. */
+  readonly beside?: Transactions;
   /** The other shards of the file system, by number. */
   readonly access: (shard: number) => ShardAccess;
   readonly clock: Clock;
@@ -91,7 +93,7 @@ export class Transactions implements ShardAccess {
   readonly #options: TransactionsOptions;
   readonly #shard: Shard;
   /** Transactions of this shard that are being worked on here. */
-  readonly #inWork: Set<string> = new Set();
+  readonly #inWork: Set<string>;
   readonly #held: Map<ClientId, HeldCommands> = new Map();
   /** Courses that go on without anybody waiting for them. */
   readonly #background: Set<Promise<void>> = new Set();
@@ -104,6 +106,7 @@ export class Transactions implements ShardAccess {
     this.#parts = parts;
     this.#options = options;
     this.#shard = parts.shard;
+    this.#inWork = parts.beside === undefined ? new Set() : parts.beside.#inWork;
     this.#settleLater();
   }
 

@@ -9,7 +9,7 @@ import type { Catalog } from "@cfs/catalog";
 import { callsOfNode, directProbe, enterBy, JournalMarks, lostMajority, Members, Neighbours, PeerLinks, Serving } from "@cfs/cluster";
 import type { MembersParts, NodeCard, ReplicaOverview, ServingCallsParts } from "@cfs/cluster";
 import { CfsError, ownVersion, stopStep } from "@cfs/core";
-import type { ClientId, Clock, Logger, Random, SteadyClock } from "@cfs/core";
+import type { Clock, Logger, Random, SteadyClock } from "@cfs/core";
 import type { BlockThreads, DrivePresence, OpenDrives, Tickets } from "@cfs/drives";
 import { BlockService, logFileBytes, measureDrives, OwnDrives, payloadPool } from "@cfs/drives";
 import { firstGroup, openNodeLog, openReplicas } from "@cfs/engine";
@@ -39,6 +39,7 @@ import type { NodeTrust } from "./trust/node-trust.ts";
 import { trustLogOf } from "./trust/trust-log.ts";
 import { openUpkeep } from "./upkeep.ts";
 import type { Upkeep } from "./upkeep.ts";
+import type { Holders } from "@cfs/cluster";
 
 export interface NodeParts {
   readonly io: AbandonableIo;
@@ -164,7 +165,7 @@ export class Node {
       isScattered: options.isScattered ?? false,
       connect: (node, signal) => this.#connect(node, signal, "Shards"),
       rulesVersionOf: (node) => links.rulesVersionOf(node),
-      open: (shards, clientIds, overview) => this.#openService(shards, clientIds, overview),
+      open: (shards, holders, overview) => this.#openService(shards, holders, overview),
     });
     this.#neighbours = new Neighbours({
       replicas,
@@ -271,7 +272,7 @@ export class Node {
     });
   }
 
-  #openService(shards: Shards, clientIds: readonly ClientId[], keeper: ReplicaOverview | null): Promise<Service> {
+  #openService(shards: Shards, holders: Holders, keeper: ReplicaOverview | null): Promise<Service> {
     const connectDrives = (node: number, signal: AbortSignal): Promise<Connection> => this.#connect(node, signal, "Drives");
     const parts = {
       ...this.#parts,
@@ -289,7 +290,7 @@ export class Node {
       hasCalls: () => this.#callCount > 0,
       fatal: () => this.fatal,
     };
-    return openService(parts, { ...this.#options, clientIds });
+    return openService(parts, { ...this.#options, ...holders });
   }
 
   #connect(node: number, signal: AbortSignal, service: StreamService): Promise<Connection> {

@@ -89,7 +89,7 @@ const lockPathEntriesMax = 20_000;
 /** AGAIN when the epoch is over. */
 export async function openService(
   parts: ServiceParts,
-  { startedMs, ...options }: ServiceOptions & Pick<EngineOptions, "clientIds">,
+  { startedMs, ...options }: ServiceOptions & Pick<EngineOptions, "clientIds" | "legacies">,
 ): Promise<Service> {
   const { upkeep, keeper, replicas, clock, logger } = parts;
   const { self } = replicas;

@@ -114,7 +114,7 @@ export class TierHost {
 
   async close(): Promise<void> {
     // Sessions end first: a mount repeats a read without an answer, but not one that has failed.
-    if (this.#node !== null) await Promise.allSettled([this.parts.engine.sessions.close()]);
+    if (this.#node !== null && !this.parts.engine.shards.team.isByShard) await Promise.allSettled([this.parts.engine.sessions.close()]);
     this.#isClosed = true;
     await this.#follows.run(() => this.#follow(null));
   }

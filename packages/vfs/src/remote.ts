@@ -128,7 +128,8 @@ export interface RemoteListener {
    * released them since.
    */
   onLockTaken?(file: Pick<FileLock, "ino" | "kind">, wasHeld: boolean): void;
-  claim(): Claim;
+  /** `within`: only these leases get new numbers, and are named. */
+  claim(within?: (key: number) => boolean): Claim;
   /** What programs have done since the last call. */
   takeLoad?(): LoadReport;
   onProgress(progress: Progress): void;

@@ -26,6 +26,8 @@ interface LeaseCalls {
 
 /** Longer than a silent mount keeps its leases. */
 const leaseWaitMs = 20_000;
+/** The table of leases outlives a roster, and the node of a holder may be gone. */
+const lastOf = new WeakMap<Sharing, ServerLeases>();
 
 export class ServerLeases {
   readonly #parts: ServerLeasesParts;
@@ -42,9 +44,10 @@ export class ServerLeases {
       { takeServerLeases: (holder, inos) => this.#take(holder, inos), dropServerLeases: (holder) => this.#drop(holder) },
       ["takeServerLeases"],
     );
-    // The table of leases can outlive the epoch, and the node of a holder may be gone.
-    const dropAll = (): void => this.#holders.forEach((_, holder) => this.#drop(holder));
-    team.over.then(dropAll, dropAll);
+    // Only now have all nodes settled what they proposed under the leases of the last roster.
+    const last = lastOf.get(parts.sharing);
+    if (last !== undefined) for (const holder of last.#holders.keys()) last.#drop(holder);
+    lastOf.set(parts.sharing, this);
   }
 
   /** The leases are taken in the order that mounts keep, so nobody waits in a circle. */

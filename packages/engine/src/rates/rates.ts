@@ -1,5 +1,5 @@
 /**
- * Limits and weights in one epoch: the scheduler of this node, and on the coordinator the book of
+ * Limits and weights: the scheduler of this node, and on the coordinator the book of
  * all nodes.
  *
  * Invariant: without a rule, nothing here sets a timer or calls another node. So nodes of an older
@@ -43,8 +43,8 @@ function keysOf(identity: PeerIdentity | null, host: string): string[] {
 }
 
 export class Rates {
-  readonly #parts: RatesParts;
-  readonly #callsOf: (node: number) => Called<RateCalls>;
+  #parts: RatesParts;
+  #callsOf: (node: number) => Called<RateCalls>;
   readonly #scheduler: RateScheduler;
   readonly #book: RateBook;
   readonly #background: ReturnType<RateScheduler["open"]>;
@@ -57,20 +57,17 @@ export class Rates {
   #published: ReadonlyMap<string, RateEntry> = new Map();
 
   constructor(parts: RatesParts) {
-    const { team } = parts.shards;
     this.#parts = parts;
     this.#book = new RateBook(parts.clock);
-    this.#callsOf = team.offer<RateCalls>(
-      {
-        ratesSet: (rules) => this.#scheduler.setRules(rules),
-        ratesSettle: (node, uses) => this.#book.settle(node, uses),
-        ratesHurry: (clientId) => this.#connections.get(clientId)?.hurry(),
+    this.#callsOf = this.#offer();
+    const team = (): Shards["team"] => this.#parts.shards.team;
+    this.#scheduler = new RateScheduler({
+      ...parts,
+      get nodeCount() {
+        return team().present.length;
       },
-      ["ratesSettle", "ratesHurry"],
-    );
-    const settle = (uses: readonly RateUse[]): ReturnType<Called<RateCalls>["ratesSettle"]> =>
-      this.#callsOf(team.coordinator).ratesSettle(team.self, uses);
-    this.#scheduler = new RateScheduler({ ...parts, nodeCount: team.present.length, settle });
+      settle: (uses) => this.#callsOf(team().coordinator).ratesSettle(team().self, uses),
+    });
     this.#background = this.#scheduler.open([backgroundKey]);
     this.#pacing = {
       ...parts,
@@ -80,6 +77,23 @@ export class Rates {
       onHello: (clientId, connection) => this.#connections.set(clientId, connection),
       onEnded: (clientId, connection) => this.#connections.get(clientId) === connection && this.#connections.delete(clientId),
     };
+  }
+
+  /** A new roster counts. */
+  follow(shards: RatesParts["shards"]): void {
+    this.#parts = { ...this.#parts, shards };
+    this.#callsOf = this.#offer();
+  }
+
+  #offer(): (node: number) => Called<RateCalls> {
+    return this.#parts.shards.team.offer<RateCalls>(
+      {
+        ratesSet: (rules) => this.#scheduler.setRules(rules),
+        ratesSettle: (node, uses) => this.#book.settle(node, uses),
+        ratesHurry: (clientId) => this.#connections.get(clientId)?.hurry(),
+      },
+      ["ratesSettle", "ratesHurry"],
+    );
   }
 
   pace(connection: Connection): Connection {

@@ -94,6 +94,8 @@ export class Replicas {
   #cancelYield: (() => void) | null = null;
   #cancelSuccession: () => void = () => undefined;
   #isClosed = false;
+  /** This node does not lead the group any more; null stands for all groups. */
+  onLost: (group: GroupId | null) => void = () => undefined;
 
   private constructor(
     driver: MultiRaft<Outcome>,
@@ -113,6 +115,7 @@ export class Replicas {
     this.#roles = parts.roles;
     parts.roles.onLost = (group) => {
       if (group === null || this.#team?.isOwn(group - 1) === true) this.#team?.end();
+      this.onLost(group);
     };
     parts.roles.onChange = () => this.#yieldLater(0);
   }
@@ -154,6 +157,11 @@ export class Replicas {
     const machine = this.#machines.get(group);
     if (machine === undefined) throw new CfsError("CORRUPT", `shard ${group} has no state`);
     return machine;
+  }
+
+  /** It goes on while this process stands still. */
+  get machineClock(): Clock {
+    return this.#clock;
   }
 
   /** The replicas of all other groups are empty. */
@@ -228,9 +236,10 @@ export class Replicas {
   /**
    * Resolves when this node leads its shards of the epoch, and has applied everything that was
    * committed before. The team ends when the node loses one of them.
+   * `isKept`: this node leads the shard, and no roster has given it to another one meanwhile.
    */
-  async lead(team: Team): Promise<void> {
-    const own = this.groups.filter((group) => team.isOwn(group - 1));
+  async lead(team: Team, isKept: (shard: number) => boolean = () => false): Promise<void> {
+    const own = this.groups.filter((group) => team.isOwn(group - 1) && !isKept(group - 1));
     team.mustLast();
     this.follow(team);
     await this.#takeOver(

@@ -1,25 +1,26 @@
 /**
- * The shards that this node serves in an epoch: what sessions and background
- * work use.
+ * The shards that this node serves under one roster, as background work and admin calls use them.
  *
  * They are handed out when this node has applied everything that was committed before: what clients
- * see then is what was acknowledged. When the epoch is over, nothing is taken any more.
+ * see then is what was acknowledged. When the roster is over, nothing is taken any more.
  */
 import { assert, CfsError } from "@cfs/core";
 import type { ClientId, Clock, InodeNumber, Logger, Random, SegmentId } from "@cfs/core";
-import { ProposalBarrier, ProposalWindow, Shard, Transactions } from "@cfs/replication";
-import { decodeCommand, encodeCommand, listSessions, shardOf, shardOfSegment } from "@cfs/namespace";
-import type { Command, Fate, KvState, Missing, Outcome, RecordCopy, Segment, Superblock, TransactionId, Usage } from "@cfs/namespace";
-import type { ShardAccess } from "@cfs/replication";
-import type { ShardLog, ShardLogs } from "@cfs/session/server";
-import { segmentPages } from "../walk/pages.ts";
+import { Transactions } from "@cfs/replication";
+import { listSessions, shardOf, shardOfSegment } from "@cfs/namespace";
+import type { Command, KvState, Placement, Segment, Session, Superblock, Usage } from "@cfs/namespace";
+import type { ProposalBarrier, Shard, ShardAccess } from "@cfs/replication";
+import { pagesOf, segmentPages } from "../walk/pages.ts";
 import type { Replicas } from "./replicas.ts";
-import type { Called, Team } from "./team.ts";
-import { TransactionGate } from "./transaction-gate.ts";
+import type { Team } from "./team.ts";
+import { Tenures } from "./tenures.ts";
+import type { TransactionGate } from "./transaction-gate.ts";
 
 export interface ShardsParts {
   readonly replicas: Replicas;
   readonly team: Team;
+  /** Default: new ones, which end with the team. */
+  readonly tenures?: Tenures | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -31,61 +32,42 @@ export interface ShardsOptions {
 }
 
 const segmentsPerPage = 512;
-
-/** What the transactions of other nodes ask of a shard. */
-interface TransactionCalls {
-  read(shard: number, wanted: Missing): Promise<RecordCopy>;
-  run(shard: number, command: Uint8Array): Promise<Outcome>;
-  fateOf(id: TransactionId): Promise<Fate>;
-  confirm(shard: number): Promise<void>;
-}
+const sessionsPerPage = 2_048;
 
 export class Shards {
   /** In ascending order. */
   readonly list: readonly Shard[];
   readonly team: Team;
-  /** By shard: the Raft term in which this node leads it. */
-  readonly terms: ReadonlyMap<number, number>;
+  readonly tenures: Tenures;
   readonly gate: TransactionGate;
-  readonly barrier: ProposalBarrier = new ProposalBarrier();
+  readonly barrier: ProposalBarrier;
+  readonly placement: Placement;
   readonly #replicas: Replicas;
   /** By number; null for those of other nodes. */
   readonly #all: readonly ({ readonly shard: Shard; readonly transactions: Transactions } | null)[];
-  readonly #callsOf: (node: number) => Called<TransactionCalls>;
-  readonly #isScattered: boolean;
 
-  private constructor({ replicas, team, clock, random, logger }: ShardsParts, { isScattered = false }: ShardsOptions) {
+  private constructor({ replicas, team, clock, random, logger }: ShardsParts, tenures: Tenures, { isScattered = false }: ShardsOptions) {
     const access = (shard: number): ShardAccess => this.gate.through(this.access(shard));
-    const window = new ProposalWindow();
-    const { barrier } = this;
-    const open = (): void => barrier.open();
-    team.over.then(open, open);
     this.team = team;
+    this.tenures = tenures;
+    this.gate = tenures.gate;
+    this.barrier = tenures.barrier;
+    this.placement = { shardCount: replicas.groups.length, isScattered };
     this.#replicas = replicas;
-    this.#isScattered = isScattered;
     this.#all = replicas.groups.map((id) => {
-      if (!team.isOwn(id - 1)) return null;
-      const shard = new Shard(id, { driver: replicas.driver, clock, window, barrier, leadership: team, machine: replicas.machine(id) });
-      return { shard, transactions: new Transactions({ shard, access, clock, random, logger }) };
+      const tenure = tenures.at(id - 1) ?? null;
+      if (tenure === null || tenures.cluster === null) return tenure;
+      const shard = tenure.shard.during(team);
+      return { shard, transactions: new Transactions({ shard, beside: tenure.transactions, access, clock, random, logger }) };
     });
     this.list = this.#all.flatMap((own) => own?.shard ?? []);
-    this.terms = new Map(this.list.map(({ id, term }) => [id - 1, term]));
-    this.gate = new TransactionGate({ shards: this.list, clock });
-    this.#callsOf = team.offer<TransactionCalls>(
-      {
-        read: (shard, wanted) => this.transactionsOf(shard).read(wanted),
-        run: (shard, command) => this.transactionsOf(shard).run(decodeCommand(command)),
-        fateOf: (id) => this.transactionsOf(id.shard).fateOf(id),
-        confirm: (shard) => this.transactionsOf(shard).confirm(),
-      },
-      ["run", "fateOf"],
-    );
   }
 
-  /** Takes over the leadership of the shards. AGAIN when the epoch is over. */
+  /** Takes over the leadership of the shards. AGAIN when the roster is over. */
   static async open(parts: ShardsParts, options: ShardsOptions = {}): Promise<Shards> {
-    await parts.replicas.lead(parts.team);
-    return new Shards(parts, options);
+    const { team, tenures = new Tenures(parts, team) } = parts;
+    await tenures.take(team);
+    return new Shards(parts, tenures, options);
   }
 
   /** Ends the transactions of earlier epochs, once all nodes have their shards. */
@@ -95,15 +77,7 @@ export class Shards {
 
   /** Any shard of the file system, as transactions reach it. */
   access(shard: number): ShardAccess {
-    if (this.#all[shard] !== null) return this.transactionsOf(shard);
-    // Each call to a dark shard rejects.
-    const calls = (): Called<TransactionCalls> => this.#callsOf(this.team.ownerOf(shard));
-    return {
-      read: async (wanted) => calls().read(shard, wanted),
-      run: async (command) => calls().run(shard, encodeCommand(command)),
-      fateOf: async (id) => calls().fateOf(id),
-      confirm: async () => calls().confirm(shard),
-    };
+    return this.#all[shard]?.transactions ?? this.tenures.access(shard, this.team);
   }
 
   transactionsOf(number: number): Transactions {
@@ -156,38 +130,17 @@ export class Shards {
     return sumOf(this.list.map(({ state }) => state.usage()));
   }
 
-  /** As sessions use them. */
-  get logs(): ShardLogs {
-    const placement = { shardCount: this.count, isScattered: this.#isScattered };
-    return { placement, list: this.count === 1 ? this.list : this.#all.map((own) => own && this.#withOthers(own.shard, own.transactions)) };
-  }
-
   /** A command of the server's own that may need other shards too, and must succeed. */
   async commit(shard: number, command: Command, refusal: string): Promise<void> {
     const { outcome } = await this.transactionsOf(shard).propose({ clientId: null, seq: 0, seqCount: 0, command, payload: null });
     if (outcome.errno !== 0) throw CfsError.fromErrno(outcome.errno, refusal);
   }
 
-  /** Commands of clients may need other shards too. */
-  #withOthers(shard: Shard, transactions: Transactions): ShardLog {
-    return {
-      get state() {
-        return shard.state;
-      },
-      propose: (proposal) => transactions.propose(proposal),
-      proposeCrossing: (proposals) => transactions.proposeCrossing(proposals),
-      run: (command) => shard.run(command),
-      commit: (command, refusal) => shard.commit(command, refusal),
-      whenRoom: (payloadBytes) => shard.whenRoom(payloadBytes),
-      whenUnlocked: (ino) => shard.whenUnlocked(ino),
-      mustNotBeStranded: (ino) => shard.mustNotBeStranded(ino),
-    };
-  }
-
   /** The replicas stay. */
   async close(): Promise<void> {
     this.team.end();
-    this.gate.open();
+    if (this.tenures.cluster === null) return this.tenures.close();
+    this.tenures.calls?.review();
     await Promise.all(this.list.map(({ id }) => this.transactionsOf(id - 1).close()));
     await Promise.all(this.list.map((shard) => shard.close()));
   }
@@ -201,7 +154,10 @@ export function sumOf<Sums extends { [Name in keyof Sums]: number }>([first, ...
   return sums as Sums;
 }
 
-/** The clients that have a session in a shard. A server admits far fewer than one page holds. */
+/** The clients that have a session in a shard.  */
 export async function clientsOf(state: KvState): Promise<readonly ClientId[]> {
-  return (await listSessions(state, null, 5_000)).map(({ clientId }) => clientId);
+  const found: ClientId[] = [];
+  for await (const { items } of pagesOf<Session>(sessionsPerPage, (last) => listSessions(state, last?.clientId ?? null, sessionsPerPage)))
+    found.push(...items.map(({ clientId }) => clientId));
+  return found;
 }

@@ -1,7 +1,7 @@
 /**
- * The nodes that serve in one epoch, as one of them sees them (docs/internals/cluster.md).
+ * The nodes that serve under one roster, as one of them sees them (docs/internals/cluster.md).
  *
- * Invariants: a call reaches only a node that is in the same epoch, and fails when that is over.
+ * Invariants: a call reaches only a node that is under the same roster, and fails when that is over.
  * `owners`, `nodes` and `ownerOf` throw rather than leave a dark shard out. So no work can take the
  * shards that answer for all shards, unless it asks for `present` or `others`.
  */
@@ -13,6 +13,8 @@ export interface Roster {
   readonly epoch: number;
   /** The node of each shard, or 0 for a dark one. That of the first shard is the coordinator. */
   readonly owners: readonly number[];
+  /** Sessions and shards outlive it. Otherwise it is an epoch, and everything ends with it. */
+  readonly isByShard?: boolean;
 }
 
 /**
@@ -64,6 +66,7 @@ export class Team {
    */
   readonly present: readonly number[];
   readonly others: readonly number[];
+  readonly isByShard: boolean;
   isOver = false;
   readonly #owners: readonly number[];
   readonly #over: PromiseWithResolvers<void> = Promise.withResolvers();
@@ -72,7 +75,12 @@ export class Team {
   readonly #handlers = new Map<string, Handler>();
   readonly #waiting = new Set<(reason: CfsError) => void>();
 
-  constructor({ send, clock }: { readonly send: SendCall; readonly clock: Pick<Clock, "after"> }, self: number, { epoch, owners }: Roster) {
+  constructor(
+    { send, clock }: { readonly send: SendCall; readonly clock: Pick<Clock, "after"> },
+    self: number,
+    { epoch, owners, isByShard = false }: Roster,
+  ) {
+    this.isByShard = isByShard;
     this.#send = send;
     this.#clock = clock;
     this.epoch = epoch;

@@ -11,7 +11,7 @@ import type { KvSnapshot } from "@cfs/namespace";
 import type { Shard, ShardAccess } from "@cfs/replication";
 
 export interface TransactionGateParts {
-  readonly shards: readonly Pick<Shard, "state" | "snapshot">[];
+  readonly shards: () => readonly Pick<Shard, "state" | "snapshot">[];
   readonly clock: Pick<Clock, "after">;
 }
 
@@ -64,11 +64,11 @@ export class TransactionGate {
       const { prepared, decisions } = state.transactions();
       return prepared.length + decisions.length > 0;
     };
-    return this.#underWay === 0 && !this.#parts.shards.some(isOpen);
+    return this.#underWay === 0 && !this.#parts.shards().some(isOpen);
   }
 
   async snapshots(): Promise<readonly KvSnapshot[]> {
-    const taken = await Promise.allSettled(this.#parts.shards.map((shard) => shard.snapshot()));
+    const taken = await Promise.allSettled(this.#parts.shards().map((shard) => shard.snapshot()));
     const snapshots = taken.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
     const failed = taken.find((one) => one.status === "rejected");
     if (failed === undefined) return snapshots;

@@ -8,16 +8,25 @@ type CountedState = Pick<KvState, "usage" | "onUsage">;
 
 export class ReservedSpace {
   readonly #countedBytes: Map<CountedState, number> = new Map();
-  readonly #changed: CountedState[];
+  #changed: CountedState[] = [];
+  #states: ReadonlySet<CountedState> = new Set();
   #bytes = 0;
   /** In the shards of other nodes. */
   elsewhereBytes = 0;
 
   constructor(states: readonly CountedState[]) {
+    this.follow(states);
+  }
+
+  /** The node has these shards from now on. */
+  follow(states: readonly CountedState[]): void {
+    this.#states = new Set(states);
+    this.#countedBytes.clear();
+    this.#bytes = 0;
     this.#changed = [...states];
     for (const state of states) {
       state.onUsage = () => {
-        if (!this.#changed.includes(state)) this.#changed.push(state);
+        if (this.#states.has(state) && !this.#changed.includes(state)) this.#changed.push(state);
       };
     }
   }

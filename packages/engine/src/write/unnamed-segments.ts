@@ -3,7 +3,12 @@
  * drive does not count as empty while one of them may have a fragment there.
  */
 import type { Clock, SegmentId } from "@cfs/core";
-import type { Shards } from "../shards/shards.ts";
+import type { Segment } from "@cfs/namespace";
+
+interface Records {
+  /** Undefined if the shard has left this node. */
+  segment(id: SegmentId): Segment | null | undefined;
+}
 
 /**
  * The command of a segment that has no record after this time was rejected, or its mount is gone.
@@ -11,12 +16,12 @@ import type { Shards } from "../shards/shards.ts";
 const givenUpMs = 60_000;
 
 export class UnnamedSegments {
-  readonly #shards: Pick<Shards, "segment">;
+  readonly #shards: Records;
   readonly #clock: Pick<Clock, "monotonicMs">;
   /** The oldest first. */
   readonly #beganMs = new Map<SegmentId, number>();
 
-  constructor(shards: Pick<Shards, "segment">, clock: Pick<Clock, "monotonicMs">) {
+  constructor(shards: Records, clock: Pick<Clock, "monotonicMs">) {
     this.#shards = shards;
     this.#clock = clock;
   }

@@ -68,6 +68,7 @@ const typeNumbers = {
   compareReplicas: 81,
   changeDedupe: 86,
   changeKeep: 90,
+  recordHolders: 95,
 } as const;
 /** As `setDrive` and `format`, of before there were several nodes. */
 const setDriveOfOneNode = 40;
@@ -177,6 +178,8 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
       return void writer.varint(command.ino).varint(command.sizeBytes === null ? 0 : command.sizeBytes + 1);
     case "setDrive":
       return writeDrive(writer, command.drive);
+    case "recordHolders":
+      return void writer.u8(Number(command.areRecorded));
     case "raiseRules":
       return void writer.varint(command.version);
     case "setNode":
@@ -260,6 +263,8 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       return { type: "setDrive", drive: readDrive(reader) };
     case setDriveOfOneNode:
       return { type: "setDrive", drive: readLoneDrive(reader) };
+    case typeNumbers.recordHolders:
+      return { type: "recordHolders", areRecorded: reader.u8() === 1 };
     case typeNumbers.raiseRules:
       return { type: "raiseRules", version: reader.varint() };
     case typeNumbers.setNode:

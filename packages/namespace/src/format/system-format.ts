@@ -4,7 +4,8 @@
  * Every record begins with its version: 1 for usage, 2 for sessions, 4 for the superblock. Before
  * version 2 the superblock has no shards, and the session no failures. Before version 3 there is
  * one node, which is not in the table. Before version 4 the rules version is 1. A suspended session
- * has version 3, and its suspension at the end. A superblock with `isAuto` has version 5.
+ * has version 3, and its suspension at the end. `isAuto` adds 1 to the version of a superblock,
+ * and `areHoldersRecorded` adds 2.
  * v = varint.
  *
  *     session     | clientId | seq v | count v | begin v, end v | … | count v | seq v, errno v | …
@@ -24,7 +25,7 @@ const version = 1;
 const versionWithMore = 2;
 const versionWithNodes = 3;
 const versionWithRules = 4;
-const versionWithAuto = 5;
+const [autoFlag, holdersFlag] = [1, 2];
 const versionWithSuspension = 3;
 const lockKinds = ["range", "whole"] as const;
 const shared = new ByteWriter(1024);
@@ -124,7 +125,7 @@ export function readNode(reader: ByteReader): NodeRecord {
 
 export function encodeSuperblock(superblock: Superblock): Uint8Array {
   shared
-    .u8(superblock.isAuto ? versionWithAuto : versionWithRules)
+    .u8(versionWithRules + (superblock.isAuto ? autoFlag : 0) + (superblock.areHoldersRecorded ? holdersFlag : 0))
     .varint(superblock.formatVersion)
     .utf8(superblock.clusterId)
     .varint(superblock.shard)
@@ -140,7 +141,7 @@ export function encodeSuperblock(superblock: Superblock): Uint8Array {
 }
 
 export function decodeSuperblock(bytes: Uint8Array): Superblock {
-  const { reader, found } = begin(bytes, "the superblock", versionWithAuto);
+  const { reader, found } = begin(bytes, "the superblock", versionWithRules + autoFlag + holdersFlag);
   const hasShards = found >= versionWithMore;
   const hasNodes = found >= versionWithNodes;
   const formatVersion = reader.varint();
@@ -156,7 +157,12 @@ export function decodeSuperblock(bytes: Uint8Array): Superblock {
   const rulesVersion = found >= versionWithRules ? reader.varint() : 1;
   reader.end();
   const superblock = { formatVersion, rulesVersion, clusterId, shard, shardCount, nextInodeCount, nextSegment, mapEpoch, nodes, drives };
-  return found === versionWithAuto ? { ...superblock, isAuto: true } : superblock;
+  const flags = Math.max(0, found - versionWithRules);
+  return {
+    ...superblock,
+    ...((flags & autoFlag) !== 0 && { isAuto: true }),
+    ...((flags & holdersFlag) !== 0 && { areHoldersRecorded: true }),
+  };
 }
 
 export function encodeUsage(usage: Usage): Uint8Array {

@@ -7,7 +7,7 @@
  */
 import { rootInode } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
-import type { Format, GrantInodes, RaiseRules, SetDrive, SetNode, SetSuspension } from "../commands.ts";
+import type { Format, GrantInodes, RaiseRules, RecordHolders, SetDrive, SetNode, SetSuspension } from "../commands.ts";
 import { firstSegmentOf, shardCountMax, shardOf } from "../names/placement.ts";
 import { done, fail } from "../outcome.ts";
 import { mustKnowRules } from "../rules-version.ts";
@@ -128,6 +128,15 @@ export function setNode(state: State, command: SetNode): Outcome {
   state.content.setSuperblock(superblock);
   nodes[node.number - 1] = { ...node };
   superblock.mapEpoch++;
+  return done;
+}
+
+export function recordHolders(state: State, { areRecorded }: RecordHolders): Outcome {
+  const superblock = state.content?.superblock() ?? null;
+  if (state.content === null || superblock === null) return fail("INVALID");
+  state.content.setSuperblock(superblock);
+  if (areRecorded) superblock.areHoldersRecorded = true;
+  else delete superblock.areHoldersRecorded;
   return done;
 }
 

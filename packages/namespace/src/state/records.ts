@@ -281,6 +281,8 @@ export interface Superblock {
   drives: DriveRecord[];
   /** The default redundancy is `auto`. File systems of older releases keep the usual layout. */
   readonly isAuto?: true;
+  /** In the first shard: each session has a record in each shard in which it holds anything. */
+  areHoldersRecorded?: true;
 }
 
 /** Sums over the whole state, changed in the same command as what they count. */

@@ -385,6 +385,7 @@ export const commands: Arbitrary<Command> = fc.oneof(
     sizeBytes: fc.option(fc.nat(Number.MAX_SAFE_INTEGER - 1), { nil: null }),
   }),
   fc.record({ type: fc.constant("setDrive" as const), drive: drives }),
+  fc.record({ type: fc.constant("recordHolders" as const), areRecorded: fc.boolean() }),
   fc.record({ type: fc.constant("raiseRules" as const), version: fc.nat(1) }),
   fc.record({ type: fc.constant("setNode" as const), node: nodes }),
   fc.record({ type: fc.constant("changeTrust" as const), nowSec: safe, change: trustChanges }),

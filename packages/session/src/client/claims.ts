@@ -7,7 +7,8 @@
 import type { GrantedLease, Logger } from "@cfs/core";
 import type { CommandStream, SessionNow } from "./command-stream.ts";
 import type { SessionMessage } from "./connections.ts";
-import type { Lane, Lanes } from "./lanes.ts";
+import type { Lane } from "./lane.ts";
+import type { ClaimFlags, Lanes } from "./lanes.ts";
 import type { LeaseClock } from "./lease-clock.ts";
 import type { MountLocks } from "./mount-locks.ts";
 import type { WaitingRequests } from "./waiting-requests.ts";
@@ -25,12 +26,15 @@ export class Claims {
   readonly #parts: ClaimsParts;
   /** From a welcome that names a suspension, or finds late commands, until `resumed`. */
   isResuming = false;
+  /** The same for a suspension only. */
+  isSuspended = false;
 
   constructor(parts: ClaimsParts) {
     this.#parts = parts;
   }
 
   welcomed(lanes: Lanes, isSuspended: boolean): void {
+    this.isSuspended = isSuspended;
     if (isSuspended) this.#withdrawUnapplied(lanes);
     this.isResuming = isSuspended || this.#parts.stream.unsettled.hasLate;
   }
@@ -53,25 +57,42 @@ export class Claims {
     });
   }
 
-  claimed(lane: Lane, { leases, lostLocks }: SessionMessage & { type: "leased" }): void {
+  /** `isFirst`: the session has never had anything in these shards, so nothing waits. */
+  claimShards(lane: Lane, shards: readonly number[], isFirst: boolean): void {
+    const { stream, session, locks } = this.#parts;
+    const [lanes, named] = [isFirst ? stream.lanes : stream.inOrder(), new Set(shards)];
+    if (lanes === null) return;
+    const within = (place: number): boolean => named.has(lanes.shardOf(place));
+    const { leases = [], openFiles = [] } = (isFirst ? null : session.listener?.claim(within)) ?? {};
+    const held = { leases, openFiles: openFiles.filter(within), locks: locks.claim().filter(({ ino }) => within(ino)) };
+    const flags: ClaimFlags = { ...(this.isSuspended && { isResuming: true }), ...(stream.unsettled.hasLate && { hasLate: true }) };
+    lane.openClaims++;
+    lanes.send(lane, { type: "claim", ...held, ...flags, scope: { epoch: lane.told.epoch, shards } }, isFirst ? "none" : "all");
+  }
+
+  claimed(lane: Lane, { leases, lostLocks, shards }: SessionMessage & { type: "leased" }): void {
     const { locks, stream, session } = this.#parts;
     lane.openClaims--;
     const named = lostLocks === "all" ? locks.lockedFiles.filter((file) => stream.lanes?.ofLock(file) === lane) : lostLocks;
     for (const file of named) session.listener?.onLockTaken?.(file, locks.lose(file));
-    session.listener?.onClaimed?.();
+    if (shards?.every((shard) => lane.shards.get(shard) === "first") !== true) session.listener?.onClaimed?.();
     this.leased(lane, leases, false);
+    for (const shard of shards ?? []) lane.shards.set(shard, "claimed");
+    if (shards !== undefined) this.#parts.requests.sendRest();
     if (this.isResuming && stream.lanes?.list.every(({ openClaims }) => openClaims === 0) === true)
       stream.lanes.send(stream.lanes.first, { type: "resume" }, "none");
   }
 
   /** After the leases have ended here, a claim frees all that are on their way. */
   leased(lane: Lane, leases: readonly GrantedLease[], isFresh: boolean): void {
-    if (lane.openClaims === 0 && !this.#parts.leaseClock.isExpired) this.#parts.session.listener?.onLeases(leases, isFresh);
+    // With routes, a server grants nothing in a shard before it has answered its claim.
+    if ((lane.openClaims === 0 || lane.shards.size > 0) && !this.#parts.leaseClock.isExpired)
+      this.#parts.session.listener?.onLeases(leases, isFresh);
   }
 
   resumed(): void {
     const { stream, session, requests } = this.#parts;
-    this.isResuming = false;
+    this.isResuming = this.isSuspended = false;
     if (stream.unsettled.hasLate) session.listener?.onResumed?.({ changes: stream.unsettled.late, finish: () => this.#finishLate() });
     requests.sendRest();
   }

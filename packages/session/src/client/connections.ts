@@ -1,8 +1,8 @@
 /**
- * The connections of a session in one epoch: first to the coordinator, whose welcome has the shard
- * map, and then to all other servers of that map.
+ * The connections of a session from one welcome of the coordinator on.
  *
- * Invariant: they end together. So a mount never listens to servers of two epochs.
+ * If that comes with routes, further lanes come and go (shard-routes.ts). Otherwise the servers
+ * work in epochs: the mount connects to all of them, and all connections end together.
  */
 import { CfsError, waitAtMost } from "@cfs/core";
 import type { QuotaNews } from "@cfs/namespace";
@@ -12,7 +12,11 @@ import { decodeServerMessage } from "../format/server-format.ts";
 import { encodeClientMessage } from "../format/session-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
 import type { ClientMessage } from "../format/session-format.ts";
-import { Lane, Lanes } from "./lanes.ts";
+import type { Routes } from "../format/map-format.ts";
+import { Lane } from "./lane.ts";
+import { Lanes } from "./lanes.ts";
+import { addressOfShard, ShardRoutes } from "./shard-routes.ts";
+import type { RouteEvents } from "./shard-routes.ts";
 import type { SessionClientParts } from "./session-parts.ts";
 import type { UnsettledCommand } from "./unsettled-commands.ts";
 
@@ -25,11 +29,14 @@ export const leaseMs = 2_500;
 type Hello = Omit<ClientMessage & { readonly type: "hello" }, "epoch">;
 export type Welcome = ServerMessage & { readonly type: "welcome" };
 /** What the connections do not take themselves. */
-export type SessionMessage = Exclude<ServerMessage, { readonly type: "welcome" | "backlog" | "quotas" | "askVersion" }>;
+export type SessionMessage = Exclude<
+  ServerMessage,
+  { readonly type: "welcome" | "backlog" | "quotas" | "askVersion" | "routes" | "summon" }
+>;
 
-export interface ConnectionEvents {
+export interface ConnectionEvents extends RouteEvents {
   onMessage(lane: Lane, message: SessionMessage, payload: Uint8Array): void;
-  /** All servers have welcomed the mount. */
+  /** The session has all lanes that it needs to go on. */
   onOpen(lanes: Lanes, welcome: Welcome): void;
   /** The commands that a server may still need. */
   unsettled(): readonly UnsettledCommand[];
@@ -39,9 +46,14 @@ export interface ConnectionEvents {
 
 export class Connections {
   readonly #parts: SessionClientParts;
-  readonly #hello: Hello;
+  readonly #hello: () => Hello;
   readonly #events: ConnectionEvents;
-  readonly #lanes: Lane[] = [];
+  /** With what ends the wait for each welcome. */
+  readonly #lanes = new Map<Lane, (reason: CfsError) => void>();
+  /** The newest that any lane has brought. */
+  #newest: Routes | null = null;
+  /** Null in an epoch, and before `onOpen`. */
+  routes: ShardRoutes | null = null;
   readonly #stop = new AbortController();
   readonly #ended: PromiseWithResolvers<CfsError> = Promise.withResolvers();
   #closing: Promise<unknown> = Promise.resolve();
@@ -51,7 +63,7 @@ export class Connections {
   /** The coordinator has welcomed the mount, or its epoch has ended before it could answer. */
   mayHaveSession = false;
 
-  constructor(parts: SessionClientParts, hello: Hello, events: ConnectionEvents) {
+  constructor(parts: SessionClientParts, hello: () => Hello, events: ConnectionEvents) {
     this.#parts = parts;
     this.#hello = hello;
     this.#events = events;
@@ -65,17 +77,47 @@ export class Connections {
 
   async #greetAll(): Promise<void> {
     const [first, welcome] = await this.#greet(0);
-    const { map } = welcome;
+    const [{ map, placement, isSuspended }, routes] = [welcome, this.#newest];
+    const { used } = this.#events;
     this.mayHaveSession = true;
-    const others = await Promise.all(map.others.map(async (address) => (await this.#greet(map.epoch, address))[0]));
-    while (this.#lanes.some((lane) => this.#isOld(lane))) await this.#pingAll();
+    // Neither an epoch nor an earlier process has kept track.
+    if (routes === null || (this.#hello().isReturning && used.size === 0))
+      for (let shard = 0; shard < placement.shardCount; shard++) used.add(shard);
+    // Only its shard knows whether a command of a suspended session is late.
+    const needed = isSuspended ? [...used].filter((shard) => map.dark?.includes(shard) !== true) : [];
+    const addresses = map.others.filter((address) => routes === null || needed.some((shard) => addressOfShard(routes, shard) === address));
+    const others = await Promise.all(addresses.map(async (address) => (await this.#greet(map.epoch, address))[0]));
+    while ([first, ...others].some((lane) => this.#isOld(lane))) await this.#pingAll();
     if (this.#stop.signal.aborted) return;
-    const lanes = new Lanes(first, others, map);
-    if (lanes.dark.isEmpty || !lanes.dark.block(this.#events.unsettled(), welcome.isSuspended)) return this.#events.onOpen(lanes, welcome);
+    const lanes = new Lanes(first, routes === null ? others : [], map);
+    const isBlocked = !lanes.dark.isEmpty && lanes.dark.block(this.#events.unsettled(), isSuspended);
+    if (routes !== null && !isBlocked) {
+      this.#route(
+        lanes,
+        routes,
+        new Map([[routes.coordinator, first], ...addresses.map((address, at) => [address, others[at] as Lane] as const)]),
+      );
+      if (this.#newest?.map.epoch !== map.epoch || needed.some((shard) => lanes.of(shard) === null))
+        throw new CfsError("AGAIN", "a shard is moving to another server");
+    }
+    if (!isBlocked) return this.#events.onOpen(lanes, welcome);
     // The coordinator ends the connection.
     lanes.send(first, { type: "standBy" }, "none");
     await waitAtMost(this.#parts.clock, leaseMs, this.#ended.promise);
     throw new CfsError("UNREACHABLE", "a change of this mount waits for a shard that lacks a majority");
+  }
+
+  #route(lanes: Lanes, routes: Routes, open: Map<string, Lane>): void {
+    const parts = {
+      lanes,
+      events: this.#events,
+      clock: this.#parts.clock,
+      signal: this.#stop.signal,
+      join: async (address: string) => (await this.#greet(this.#newest?.map.epoch ?? 0, address))[0],
+      endLane: (lane: Lane, reason: CfsError) => this.endLane(lane, reason),
+      endAll: (reason: CfsError) => this.end(reason),
+    };
+    this.routes = new ShardRoutes(parts, routes, open, Number.parseInt(this.#hello().clientId.slice(-6), 16));
   }
 
   /**
@@ -89,26 +131,33 @@ export class Connections {
     this.#stop.signal.throwIfAborted();
     const sentMs = Math.floor(this.#parts.machineClock.monotonicMs());
     const { promise, resolve } = Promise.withResolvers<void>();
-    this.#onPong = () => (this.#lanes.every(({ answeredMs }) => (answeredMs ?? 0) >= sentMs) ? resolve() : undefined);
-    for (const { frames } of this.#lanes) frames.send({ head: encodeClientMessage({ type: "ping", sentMs }), payload: [] });
+    this.#onPong = () => ([...this.#lanes.keys()].every(({ answeredMs }) => (answeredMs ?? 0) >= sentMs) ? resolve() : undefined);
+    for (const { frames } of this.#lanes.keys()) frames.send({ head: encodeClientMessage({ type: "ping", sentMs }), payload: [] });
     return promise.finally(() => (this.#onPong = null));
   }
 
   async #greet(epoch: number, address?: string): Promise<readonly [Lane, Welcome]> {
     const { signal } = this.#stop;
+    signal.throwIfAborted();
+    const isJoining = this.routes !== null;
     const connection = await this.#parts.connect(AbortSignal.any([signal]), address);
     const lane = new Lane(this.#parts, connection);
-    const { promise, resolve } = Promise.withResolvers<Welcome>();
+    const { promise, resolve } = Promise.withResolvers<Welcome | CfsError>();
     const helloMs = this.#parts.machineClock.monotonicMs();
     const welcomed = (welcome: Welcome): void => {
       lane.durableSeq = welcome.seq;
       lane.applied = welcome.applied;
-      lane.answeredMs = helloMs;
+      const nowMs = this.#parts.machineClock.monotonicMs();
+      lane.answeredMs = isJoining ? nowMs : helloMs;
+      if (epoch === 0) lane.leasedMs = helloMs;
+      // The server needs one ping before the writes can delay the others (server/pongs.ts).
+      if (isJoining) lane.frames.send({ head: encodeClientMessage({ type: "ping", sentMs: Math.floor(nowMs) }), payload: [] });
       resolve(welcome);
     };
+    this.#lanes.set(lane, resolve);
     connection.onClosed = (reason) => {
       this.mayHaveSession ||= reason === null && !signal.aborted;
-      this.end(reason ?? new CfsError("UNREACHABLE", "the server closed the connection"));
+      this.endLane(lane, reason ?? new CfsError("UNREACHABLE", "the server closed the connection"));
     };
     connection.onFrames = (frames) => {
       try {
@@ -118,18 +167,20 @@ export class Connections {
         this.end(CfsError.from(reason));
       }
     };
-    if (signal.aborted) await connection.close();
-    signal.throwIfAborted();
-    this.#lanes.push(lane);
+    if (signal.aborted) this.#closeLane(lane, CfsError.from(signal.reason));
     const kind = { isSupervised: this.#parts.handOver !== undefined, tellsVersion: this.#parts.programVersion !== undefined };
-    lane.frames.send({ head: encodeClientMessage({ ...this.#hello, ...kind, epoch }), payload: [] });
-    return [lane, await promise];
+    lane.frames.send({ head: encodeClientMessage({ ...this.#hello(), ...kind, knowsRoutes: true, isJoining, epoch }), payload: [] });
+    const answer = await promise;
+    if (answer instanceof CfsError) throw answer;
+    return [lane, answer];
   }
 
   #receive(lane: Lane, { head, payload }: ReceivedFrame, welcomed: (welcome: Welcome) => void): void {
-    if (this.#stop.signal.aborted) return payload.length > 0 ? this.#parts.give(payload) : undefined;
+    if (this.#stop.signal.aborted || lane.isEnded) return payload.length > 0 ? this.#parts.give(payload) : undefined;
     const message = decodeServerMessage(head);
     if (message.type === "welcome") return welcomed(message);
+    if (message.type === "routes") return this.#takeRoutes(lane, message);
+    if (message.type === "summon") return message.shards.forEach((shard) => this.routes?.need(shard));
     if (message.type === "backlog") return void (this.backlog = message);
     if (message.type === "quotas") return this.#events.onQuotas(message);
     if (message.type === "askVersion")
@@ -142,16 +193,38 @@ export class Connections {
       if (message.sentMs > this.#parts.machineClock.monotonicMs())
         return this.end(new CfsError("AGAIN", "the clock of this machine has fallen behind that of the server"));
       lane.answeredMs = Math.max(lane.answeredMs ?? 0, message.sentMs);
+      lane.leasedMs = Math.max(lane.leasedMs, message.sentMs);
       this.#onPong?.();
     }
     this.#events.onMessage(lane, message, payload);
   }
 
+  #takeRoutes(lane: Lane, routes: Routes): void {
+    lane.told = { epoch: routes.map.epoch, served: new Set(routes.served) };
+    if (routes.map.epoch > (this.#newest?.map.epoch ?? 0)) this.#newest = routes;
+    this.routes?.follow(routes);
+  }
+
+  /** NOT_FOUND: a server has said that the session is suspended or has ended. */
+  endLane(lane: Lane, reason: CfsError): void {
+    if (lane.isEnded) return;
+    if (this.routes === null || this.#events.isFixed() || reason.code === "NOT_FOUND") return this.end(reason);
+    this.#closeLane(lane, reason);
+    this.routes.ended(lane);
+  }
+
+  #closeLane(lane: Lane, reason: CfsError): void {
+    lane.end();
+    this.#lanes.get(lane)?.(reason);
+    this.#lanes.delete(lane);
+    this.#closing = Promise.allSettled([this.#closing, lane.connection.close()]).then(() => undefined);
+  }
+
   end(reason: CfsError): void {
     if (this.#stop.signal.aborted) return;
-    for (const lane of this.#lanes) lane.end();
+    for (const lane of this.#lanes.keys()) lane.end();
     this.#stop.abort(reason);
-    this.#closing = Promise.allSettled(this.#lanes.map(({ connection }) => connection.close()));
+    for (const lane of this.#lanes.keys()) this.#closeLane(lane, reason);
     this.#ended.resolve(reason);
     this.#events.onEnded(reason);
   }

@@ -6,7 +6,7 @@
  * exact figure before a write fails.
  */
 import type { Clock } from "@cfs/core";
-import type { Lane } from "./lanes.ts";
+import type { Lane } from "./lane.ts";
 
 /** After this time every server has measured the drives again. */
 const lagMs = 2_000;
@@ -14,14 +14,14 @@ const lagMs = 2_000;
 export class FreeSpace {
   readonly #clock: Pick<Clock, "monotonicMs">;
   /** Bytes by server, in this period and in the one before. */
-  #spent: readonly [Map<Lane, number>, Map<Lane, number>] = [new Map(), new Map()];
+  #spent: readonly [Map<Lane | null, number>, Map<Lane | null, number>] = [new Map(), new Map()];
   #period = 0;
 
   constructor(clock: Pick<Clock, "monotonicMs">) {
     this.#clock = clock;
   }
 
-  spend(lane: Lane, bytes: number): void {
+  spend(lane: Lane | null, bytes: number): void {
     const [now] = this.#recent();
     now.set(lane, (now.get(lane) ?? 0) + bytes);
   }
@@ -33,9 +33,9 @@ export class FreeSpace {
     return Math.max(0, leftBytes);
   }
 
-  #recent(): readonly [Map<Lane, number>, Map<Lane, number>] {
+  #recent(): readonly [Map<Lane | null, number>, Map<Lane | null, number>] {
     const period = Math.floor(this.#clock.monotonicMs() / lagMs);
-    if (period !== this.#period) this.#spent = [new Map(), period === this.#period + 1 ? this.#spent[0] : new Map<Lane, number>()];
+    if (period !== this.#period) this.#spent = [new Map(), period === this.#period + 1 ? this.#spent[0] : new Map<Lane | null, number>()];
     this.#period = period;
     return this.#spent;
   }

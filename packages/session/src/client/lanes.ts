@@ -1,145 +1,124 @@
 /**
- * The order of a session over several servers. A lane is the connection to one of them.
+ * The order of a session over several servers.
  *
  * Each server keeps the order of what it receives. Between servers the mount keeps it: a frame
  * waits here until the commands that it depends on are durable on the other lanes. Frames never
- * overtake each other, except those of the order "none", and requests that need no order. With one
- * lane nothing waits.
+ * overtake each other, except those of the order "none", and requests that need no order. A shard
+ * without a lane counts as a slow server: only the frames that depend on it wait.
  */
 import { currentSpan, Fifo, shardKeyCount, withTrace } from "@cfs/core";
 import type { FileLock, GrantedLease, InodeNumber, ReleaseDetails } from "@cfs/core";
 import type { Claim } from "@cfs/vfs";
-import type { Connection, Frame } from "@cfs/rpc";
+import type { Frame } from "@cfs/rpc";
 import type { LockMessage } from "../format/lease-format.ts";
 import { splitLists } from "../format/long-lists.ts";
 import type { ShardMap } from "../format/map-format.ts";
 import { isUnordered } from "../format/quota-format.ts";
+import { placeOf } from "../format/request-place.ts";
 import { encodeClientMessage } from "../format/session-format.ts";
 import type { ClientMessage, Request } from "../format/session-format.ts";
 import { DarkShards, isDispensable } from "./dark-shards.ts";
-import { OutgoingFrames } from "./outgoing-frames.ts";
-import type { OutgoingFramesParts } from "./outgoing-frames.ts";
-import { PackedWrites } from "./packed-writes.ts";
+import type { Lane, Order, Ordered } from "./lane.ts";
 import type { Packable } from "./packed-writes.ts";
-import { PassingReleases } from "./passing-releases.ts";
 import { tracedFrame } from "./unsettled-commands.ts";
 import type { UnsettledCommand } from "./unsettled-commands.ts";
 
-/** Which earlier commands of other lanes a frame waits for. */
-export type Order = "none" | "crossing" | "all";
-
 export type ClaimFlags = Pick<ClientMessage & { readonly type: "claim" }, "isResuming" | "hasLate">;
+
+/** Opens and ends lanes while each shard fails over by itself. */
+export interface Router {
+  /** The shard needs a lane and a claim. Neither comes inside this call. */
+  need(shard: number): void;
+}
 
 /** So many leases or files fit into one frame, with space to spare. */
 const listLengthMax = 32_768;
 
-export class Lane {
-  readonly connection: Connection;
-  readonly frames: OutgoingFrames;
-  /** Frames that keep their order pass it on their way to `frames`. */
-  readonly writes: PackedWrites;
-  /** The last command that was sent here. */
-  sentSeq = 0;
-  /** The commands of this lane up to this one are durable. */
-  durableSeq = 0;
-  /** From the welcome: the last command that each shard of this server had applied. */
-  applied: readonly { readonly shard: number; readonly seq: number }[] = [];
-  /** The server has answered what was sent at this time; null before its welcome. */
-  answeredMs: number | null = null;
-  /**
-   * Claims that the server has not answered. It takes back all leases that a claim does not name,
-   * so the leases in replies are void until then.
-   */
-  openClaims = 0;
-  /** Messages `closed` that were sent here, and that the server has not confirmed. */
-  openCloses = 0;
-  /** Those that still wait in the mount. */
-  heldCloses = 0;
-  readonly releases: PassingReleases = new PassingReleases();
-
-  constructor(parts: OutgoingFramesParts, connection: Connection) {
-    this.connection = connection;
-    this.frames = new OutgoingFrames(parts, connection);
-    this.writes = new PackedWrites(parts, this.frames);
-  }
-
-  end(): void {
-    this.writes.end();
-    this.frames.end();
-  }
-}
-
-interface Held {
-  readonly lane: Lane;
-  readonly frame: Frame;
-  readonly order: Order;
-  /** 0 for a frame that is no command. */
-  readonly seq: number;
-  readonly packable: Packable | null;
-  readonly isClose?: true;
-  /** Of the flush that it answers. */
-  readonly flushId?: number;
-}
-
 export class Lanes {
-  /** The lane of the coordinator is the first. */
-  readonly list: readonly Lane[];
-  readonly first: Lane;
+  list: readonly Lane[];
   readonly dark: DarkShards;
-  readonly #byShard: readonly Lane[];
-  readonly #held: Fifo<Held> = new Fifo();
+  /** Null in an epoch, whose lanes begin and end together. */
+  router: Router | null = null;
+  #byShard: readonly (Lane | null)[];
+  /** By rank. */
+  readonly #held: Fifo<Ordered> = new Fifo();
+  /** Their turn has come, and their shards have no lane. None has the order "all". */
+  #aside: Ordered[] = [];
+  #rank = 0;
+  /** Messages `closed` that still wait here. */
+  #heldCloses = 0;
   /** The last command that may change shards of other lanes. */
-  #crossing: { readonly lane: Lane; readonly seq: number };
+  #crossing: { readonly lane: Lane; readonly seq: number } | null = null;
   /** Nothing behind the answer to this flush leaves before `goOn`. */
   #holdId: number | null = null;
   #isHolding = false;
 
   constructor(first: Lane, others: readonly Lane[], map: Pick<ShardMap, "servers" | "dark">) {
     this.dark = new DarkShards(map);
-    this.first = first;
     this.list = [first, ...others];
     this.#byShard = others.length === 0 ? [first] : map.servers.map((server) => this.list[server] as Lane);
-    this.#crossing = { lane: first, seq: 0 };
+  }
+
+  /** That of the coordinator. */
+  get first(): Lane | null {
+    return this.of(0);
   }
 
   /** `place`: an inode, a slot or a shard. */
-  of(place: number): Lane {
-    return this.#byShard[(place % shardKeyCount) % this.#byShard.length] as Lane;
+  shardOf(place: number): number {
+    return (place % shardKeyCount) % this.#byShard.length;
   }
 
-  /** The coordinator has all fcntl locks, because it must see every wait to find a deadlock. */
-  ofLock({ kind, ino }: Pick<FileLock, "kind" | "ino">): Lane {
-    return kind === "range" ? this.first : this.of(ino);
+  of(place: number): Lane | null {
+    return this.#byShard[this.shardOf(place)] ?? null;
   }
 
-  ofRequest(request: Request): Lane {
+  /** In an epoch the coordinator has all fcntl locks. */
+  ofLock({ kind, ino }: Pick<FileLock, "kind" | "ino">): Lane | null {
+    return kind === "range" && this.router === null ? this.first : this.of(ino);
+  }
+
+  ofRequest(request: Request): Lane | null {
     return request.kind === "lock" ? this.ofLock(request.lock) : this.of(placeOf(request));
   }
 
-  /** The request has to wait for a later epoch. */
-  needsDark(request: Request): boolean {
+  /** Null until the claim of the shard is on its way. That claim will say all that has changed. */
+  #claiming(place: number): Lane | null {
+    const lane = this.of(place);
+    if (this.router === null) return lane;
+    if (lane !== null) lane.idleCount = 0;
+    if ((lane?.shards.get(this.shardOf(place)) ?? "unclaimed") !== "unclaimed") return lane;
+    this.router.need(this.shardOf(place));
+    return null;
+  }
+
+  /** False while the request has to wait in the mount. */
+  takes(request: Request): boolean {
+    const place = request.kind === "snapshots" && this.dark.has(request.ino) ? request.ino : placeOf(request);
     // One dark directory must not hold up the others. No server gives its page.
-    if (request.kind === "firstPages") return false;
-    return !this.dark.isEmpty && this.dark.has(request.kind === "snapshots" ? request.ino : placeOf(request));
+    if (this.router === null) return request.kind === "firstPages" || !this.dark.has(place);
+    return this.#claiming(place)?.shards.get(this.shardOf(place)) === "claimed";
   }
 
   /** The command is durable, or was given up. */
   isSettled(command: UnsettledCommand): boolean {
-    return this.dark.has(command.slot) ? isDispensable(command) : command.seq <= this.of(command.slot).durableSeq;
+    if (command.isDurable === true) return true;
+    if (this.dark.has(command.slot)) return isDispensable(command);
+    return this.router === null && command.seq <= (this.of(command.slot)?.durableSeq ?? 0);
   }
 
   request(id: number, request: Request): void {
-    if (this.needsDark(request)) return;
+    if (request.kind === "lock" && (this.#claiming(request.lock.ino) === null || this.dark.has(request.lock.ino))) return;
     const [lane, message] = [this.ofRequest(request), { type: "request", id, request } as const];
     // The orders for a batch of segments leave together and behind its fragments. Then each node
     // stores its fragments with one write.
-    if (request.kind === "allot" || request.kind === "store") lane.frames.send(frameOf(message), true);
+    if (request.kind === "allot" || request.kind === "store") lane?.frames.send(frameOf(message), true);
     else this.send(lane, message, orderOf(request));
   }
 
   /** For a request that no earlier command can affect. */
   requestAhead(id: number, request: Request): void {
-    this.ofRequest(request).frames.sendAhead(frameOf({ type: "request", id, request }));
+    this.ofRequest(request)?.frames.sendAhead(frameOf({ type: "request", id, request }));
   }
 
   /** Tells each server what the mount has there. Others get the rest, and must see all changes. */
@@ -160,30 +139,35 @@ export class Lanes {
    * another server, so frames of the order "all" wait until this server has confirmed the close.
    */
   closed(ino: InodeNumber): void {
+    this.#claiming(ino);
     if (this.dark.has(ino)) return;
-    const frame = { head: encodeClientMessage({ type: "closed", ino }), payload: [] };
-    this.of(ino).heldCloses++;
-    this.#held.push({ lane: this.of(ino), frame, order: "crossing", seq: 0, packable: null, isClose: true });
+    this.#heldCloses++;
+    this.#held.push({
+      rank: ++this.#rank,
+      to: this.shardOf(ino),
+      frame: frameOf({ type: "closed", ino }),
+      order: "crossing",
+      isClose: true,
+    });
     this.advance();
   }
 
   /** The frame leaves with the command that makes the inode, or with the release that follows. */
   keep(leases: readonly GrantedLease[]): void {
-    const frame = { head: encodeClientMessage({ type: "keep", leases }), payload: [] };
-    const lane = this.of(leases[0]?.key ?? 0);
+    const [lane, frame] = [this.#claiming(leases[0]?.key ?? 0), frameOf({ type: "keep", leases })];
+    if (lane === null) return;
     if (this.#held.length === 0) lane.writes.pass(frame, true);
-    else this.#hold({ lane, frame, order: "crossing", seq: 0, packable: null });
+    else this.#held.push({ rank: ++this.#rank, to: lane, frame, order: "crossing" });
   }
 
   /** It passes no claim, and no close of a file that it names as open. */
   release(lease: GrantedLease, openFiles: readonly InodeNumber[], { kept, isAhead }: ReleaseDetails): void {
-    const lane = this.of(lease.key);
-    const passesClose = openFiles.length > 0 && lane.openCloses + lane.heldCloses > 0;
+    const lane = this.#claiming(lease.key);
+    if (lane === null) return;
+    const passesClose = openFiles.length > 0 && lane.openCloses.length + this.#heldCloses > 0;
     const isShort = kept.length + openFiles.length <= listLengthMax;
-    if (isAhead && isShort && !passesClose && lane.openClaims === 0 && lane.releases.mayPass(lease.key)) {
-      const head = encodeClientMessage({ type: "release", lease, openFiles, details: { kept, isAhead } });
-      return lane.frames.sendAhead({ head, payload: [] });
-    }
+    if (isAhead && isShort && !passesClose && lane.openClaims === 0 && lane.releases.mayPass(lease.key))
+      return lane.frames.sendAhead(frameOf({ type: "release", lease, openFiles, details: { kept, isAhead } }));
     for (let at = 0; at < kept.length; at += listLengthMax) this.keep(kept.slice(at, at + listLengthMax));
     lane.releases.sentInOrder(lease.key);
     this.send(lane, { type: "release", lease, openFiles, details: { kept: [], isAhead: false } }, "all");
@@ -191,10 +175,10 @@ export class Lanes {
 
   /** Answers a flush when `ready` has resolved and all commands up to then are durable. */
   async flush({ id, holds }: { readonly id: number; readonly holds: boolean }, ready: () => Promise<boolean>): Promise<void> {
+    const { first } = this;
     this.#holdId = holds ? id : null;
-    if (!(await ready())) return;
-    const frame = { head: encodeClientMessage({ type: "flushed", id }), payload: [] };
-    this.#held.push({ lane: this.first, frame, order: "all", seq: 0, packable: null, flushId: id });
+    if (!(await ready()) || first === null || first.isEnded) return;
+    this.#held.push({ rank: ++this.#rank, to: first, frame: frameOf({ type: "flushed", id }), order: "all", flushId: id });
     this.advance();
   }
 
@@ -204,58 +188,108 @@ export class Lanes {
   }
 
   confirmClose(lane: Lane): void {
-    lane.openCloses--;
+    lane.openCloses.shift();
     this.advance();
   }
 
-  send(lane: Lane, message: ClientMessage, order: Order): void {
-    if (message.type !== "claim" && message.type !== "release") return this.#send(lane, message, order);
-    for (const part of splitLists(message)) this.#send(lane, part, order);
+  /** `to`: a lane, or a shard. */
+  send(to: Lane | number | null, message: ClientMessage, order: Order): void {
+    if (to === null || (typeof to !== "number" && to.isEnded)) return;
+    for (const part of message.type === "claim" || message.type === "release" ? splitLists(message) : [message]) {
+      if (order === "none" && typeof to !== "number") to.frames.send(frameOf(part));
+      else this.#add({ rank: ++this.#rank, to, frame: frameOf(part), order });
+    }
   }
 
-  #send(lane: Lane, message: ClientMessage, order: Order): void {
-    const frame = frameOf(message);
-    if (order === "none") lane.frames.send(frame);
-    else if (this.#held.length === 0 && this.#mayGo(lane, order)) lane.writes.pass(frame, false);
-    else this.#hold({ lane, frame, order, seq: 0, packable: null });
-  }
-
-  command({ seq, frame: plain, slot, isCrossing, span }: UnsettledCommand, packable: Packable | null = null): void {
-    const lane = this.of(slot);
-    if (seq <= lane.durableSeq || this.dark.has(slot)) return;
+  command(command: UnsettledCommand, packable: Packable | null = null): void {
+    const { frame: plain, slot, isCrossing, span } = command;
+    this.#claiming(slot);
+    if (this.dark.has(slot) || this.isSettled(command)) return;
     const frame = span === undefined ? plain : tracedFrame(plain, span);
-    const order = isCrossing ? "all" : "crossing";
-    if (this.#held.length === 0 && this.#mayGo(lane, order)) this.#sendCommand({ lane, frame, order, seq, packable });
-    else this.#hold({ lane, frame, order, seq, packable });
+    this.#add({ rank: ++this.#rank, to: this.shardOf(slot), frame, order: isCrossing ? "all" : "crossing", command, packable });
   }
 
-  #sendCommand({ lane, frame, order, seq, packable }: Held): void {
-    lane.sentSeq = seq;
-    if (order === "all") this.#crossing = { lane, seq };
-    if (packable === null) lane.writes.pass(frame, true);
-    else lane.writes.add(seq, frame, packable);
-  }
-
-  #mayGo(lane: Lane, order: Order): boolean {
-    if (this.#isHolding) return false;
-    if (order === "all") return this.list.every((other) => other === lane || (other.durableSeq >= other.sentSeq && other.openCloses === 0));
-    return this.#crossing.lane === lane || this.#crossing.lane.durableSeq >= this.#crossing.seq;
-  }
-
-  #hold(held: Held): void {
-    this.#held.push(held);
+  #add(item: Ordered): void {
+    if (this.#held.length === 0 && this.#mayGo(item)) return this.#go(item);
+    this.#held.push(item);
     if (this.#held.length === 1) this.hurry();
+  }
+
+  #laneOf({ to }: Ordered): Lane | null {
+    return typeof to === "number" ? (this.#byShard[to] ?? null) : to;
+  }
+
+  #mayGo(item: Ordered): boolean {
+    if (this.#isHolding) return false;
+    const [lane, crossing] = [this.#laneOf(item), this.#crossing];
+    if (item.order !== "all") return crossing === null || crossing.lane === lane || crossing.lane.durableSeq >= crossing.seq;
+    if (lane === null || this.#aside.length > 0) return false;
+    return this.list.every((other) => other === lane || (other.durableSeq >= other.sentSeq && other.openCloses.length === 0));
+  }
+
+  #go(item: Ordered): void {
+    const [lane, { to, frame, command, packable = null }] = [this.#laneOf(item), item];
+    if (lane === null) return void this.#aside.push(item);
+    if (frame === null) return;
+    const state = this.router === null || typeof to !== "number" ? "claimed" : lane.shards.get(to);
+    if (state === undefined) lane.shards.set(to as number, "unclaimed");
+    if (item.isClose === true) {
+      this.#heldCloses--;
+      lane.openCloses.push(item);
+    }
+    this.#isHolding = item.flushId === this.#holdId;
+    if (command === undefined) return lane.writes.pass(frame, false);
+    lane.sentSeq = command.seq;
+    if (this.router !== null) lane.underWay.push(item);
+    if (item.order === "all") this.#crossing = { lane, seq: command.seq };
+    // Packing needs requests, which wait for the claim, which waits for this command.
+    if (packable === null || state !== "claimed") lane.writes.pass(frame, true);
+    else lane.writes.add(command.seq, frame, packable);
+  }
+
+  /** Takes back what the lane had under way. Its shards have no lane until `route`. */
+  remove(lane: Lane): void {
+    if (lane === this.first) [this.#holdId, this.#isHolding] = [null, false];
+    if (this.#crossing?.lane === lane) this.#crossing = null;
+    this.list = this.list.filter((other) => other !== lane);
+    this.#byShard = this.#byShard.map((other) => (other === lane ? null : other));
+    // A close must not come twice. The next hello stops it, if it is still on its way.
+    const closes = lane.openCloses.takeAll().map((item) => ({ ...item, frame: null, isClose: false }));
+    this.#putBack([...lane.underWay.takeAll().map((item) => ({ ...item, packable: null })), ...closes]);
+  }
+
+  #putBack(items: readonly Ordered[]): void {
+    const all = [...items, ...this.#aside, ...this.#held.takeAll()].filter(({ to }) => typeof to === "number" || !to.isEnded);
+    this.#aside = [];
+    this.#held.unshift(all.sort((one, other) => one.rank - other.rank));
+  }
+
+  /** A server takes rising numbers only. These lanes are beyond a command that they would get. */
+  overtaking(byShard: readonly (Lane | null)[]): Set<Lane> {
+    const found = new Set<Lane>();
+    for (const { to, command } of [...this.#aside, ...this.#held]) {
+      const lane = typeof to === "number" ? byShard[to] : null;
+      if (lane && command !== undefined && command.seq <= lane.sentSeq) found.add(lane);
+    }
+    return found;
+  }
+
+  route(list: readonly Lane[], byShard: readonly (Lane | null)[]): void {
+    [this.list, this.#byShard] = [list, byShard];
+    if (this.#aside.length > 0) this.#putBack([]);
+    this.advance();
+  }
+
+  get isWaiting(): boolean {
+    return this.#held.length + this.#aside.length > 0;
   }
 
   /** A lane has made progress: sends what has waited for that. */
   advance(): void {
     if (this.#held.length === 0) return;
-    for (let next = this.#held.first; next !== undefined && this.#mayGo(next.lane, next.order); next = this.#held.first) {
+    for (let next = this.#held.first; next !== undefined && this.#mayGo(next); next = this.#held.first) {
       this.#held.shift();
-      if (next.isClose === true) [next.lane.heldCloses, next.lane.openCloses] = [next.lane.heldCloses - 1, next.lane.openCloses + 1];
-      this.#isHolding = next.flushId === this.#holdId;
-      if (next.seq === 0) next.lane.writes.pass(next.frame, false);
-      else this.#sendCommand(next);
+      this.#go(next);
     }
     this.hurry();
   }
@@ -265,31 +299,6 @@ export class Lanes {
       writes.hurry();
       frames.hurry();
     }
-  }
-}
-
-/** An inode, a slot or a shard. */
-function placeOf(request: Request): number {
-  switch (request.kind) {
-    case "view":
-      return placeOf(request.request);
-    case "snapshots":
-    case "trash":
-    case "watch":
-    case "credit":
-    case "quotas":
-    case "statistics":
-      return 0;
-    case "lock":
-      return request.lock.ino;
-    case "firstPages":
-      return request.parents[0] ?? 0;
-    case "grant":
-      return request.shard;
-    case "lease":
-      return request.leases[0]?.key ?? 0;
-    default:
-      return "parent" in request ? request.parent : request.ino;
   }
 }
 

@@ -33,11 +33,14 @@ export class LeaseClock {
   }
 
   /**
-   * Any server can suspend the session, so leases count from the oldest answer. Returns true when
-   * they had ended and count again.
+   * In an epoch any server can suspend the session, so leases count from the oldest answer.
+   * Otherwise a suspension waits for the last answer of all servers, so the newest one counts.
+   * Returns true when the leases had ended and count again.
    */
-  renew({ list }: Lanes): boolean {
-    this.#untilMs = Math.max(this.#untilMs, Math.min(...list.map(({ answeredMs }) => answeredMs ?? 0)) + leaseMs);
+  renew({ list, router }: Lanes): boolean {
+    const sinceMs =
+      router === null ? Math.min(...list.map(({ answeredMs }) => answeredMs ?? 0)) : Math.max(...list.map(({ leasedMs }) => leasedMs));
+    this.#untilMs = Math.max(this.#untilMs, sinceMs + leaseMs);
     if (!this.isExpired || !this.isRunning) return false;
     this.isExpired = false;
     return true;

@@ -191,8 +191,8 @@ export class MountLocks {
   }
 
   /** The claim on the next connection names all locks, and ends all delegations. */
-  disconnected(): void {
-    for (const used of this.#used.values()) this.#forgetDelegation(used);
+  disconnected(within: (place: number) => boolean = () => true): void {
+    for (const used of this.#used.values()) if (within(used.file.ino)) this.#forgetDelegation(used);
   }
 
   /** The session has ended, and its locks with it. */

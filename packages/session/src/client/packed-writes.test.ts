@@ -6,7 +6,8 @@ import type { Write } from "@cfs/namespace";
 import type { Connection, Frame } from "@cfs/rpc";
 import { expect, test, vi } from "vitest";
 import { decodeClientMessage } from "../format/session-format.ts";
-import { Lane, Lanes } from "./lanes.ts";
+import { Lane } from "./lane.ts";
+import { Lanes } from "./lanes.ts";
 import type { SegmentSender } from "./packed-writes.ts";
 
 const flags = { setTimes: true, killSetId: false, spill: false, caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } };

@@ -25,7 +25,8 @@ import { keptCommand } from "./growing-write.ts";
 import type { GrowingWrite } from "./growing-write.ts";
 import type { KeptChange } from "./kept-changes.ts";
 import { isHeld } from "./lanes.ts";
-import type { Lane, Lanes } from "./lanes.ts";
+import type { Lane } from "./lane.ts";
+import type { Lanes } from "./lanes.ts";
 import { LeaseClock } from "./lease-clock.ts";
 import { MountLocks } from "./mount-locks.ts";
 import type { SegmentSender } from "./packed-writes.ts";
@@ -56,6 +57,7 @@ export class SessionClient extends ClusterFacts implements Remote {
   #isReturning = false;
   readonly #stream: CommandStream;
   readonly #claims: Claims;
+  readonly #usedShards = new Set<number>();
   readonly #requests: WaitingRequests = new WaitingRequests({
     send: (id, request) => this.#sendRequest(id, request),
     cancel: (id, request) => this.#lanes?.send(this.#lanes.ofRequest(request), { type: "cancel", id }, "crossing"),
@@ -169,12 +171,24 @@ export class SessionClient extends ClusterFacts implements Remote {
   }
 
   #connect(): Promise<void> {
-    const session = { clientId: this.#clientId, durableSeq: this.#stream.durableSeq, isReturning: this.#isReturning };
     const { host, mountpoint, isAlone, isRepeatable } = this.#options;
     this.#connections = new Connections(
       this.#parts,
-      { type: "hello", version: sessionVersion, ...session, host, mountpoint, isAlone, isRepeatable },
+      () => {
+        const session = { clientId: this.#clientId, durableSeq: this.#stream.durableSeq, isReturning: this.#isReturning };
+        return { type: "hello", version: sessionVersion, ...session, host, mountpoint, isAlone, isRepeatable };
+      },
       {
+        used: this.#usedShards,
+        claim: (...what) => this.#claims.claimShards(...what),
+        onLaneEnded: (within) => {
+          this.#locks.disconnected(within);
+          this.#requests.disconnected(within);
+        },
+        onRoutes: ({ map }) => this.follow(map),
+        busyPlaces: () =>
+          this.hasLate ? [...this.#usedShards] : [...this.#requests.places, ...this.#locks.lockedFiles.map(({ ino }) => ino)],
+        isFixed: () => this.#claims.isSuspended || this.#goodbye !== null,
         onMessage: (lane, message, payload) => this.#take(lane, message, payload),
         onOpen: (lanes, welcome) => this.#welcome(lanes, welcome),
         unsettled: () => this.#stream.unsettled.plain,
@@ -191,7 +205,7 @@ export class SessionClient extends ClusterFacts implements Remote {
         if (message.id === releasedReplyId) return lane.releases.confirm();
         return message.id === closedReplyId ? this.#lanes?.confirmClose(lane) : this.#reply(lane, message, payload);
       case "progress":
-        lane.durableSeq = Math.max(lane.durableSeq, message.durableSeq);
+        lane.noteDurable(message.durableSeq);
         return this.#lanes === null ? undefined : this.#stream.progress(this.#lanes, lane, message.availableBytes);
       case "recall":
         return this.listener?.onRecall(message.lease);
@@ -201,6 +215,7 @@ export class SessionClient extends ClusterFacts implements Remote {
       case "leased":
         return this.#claims.claimed(lane, message);
       case "resumed":
+        this.#connections?.routes?.goOn();
         return this.#claims.resumed();
       case "leaving":
         return this.#leave(lane);
@@ -213,11 +228,11 @@ export class SessionClient extends ClusterFacts implements Remote {
       case "servers":
         this.hasOthers = message.all.length > 1;
         this.#parts.onServers?.(message.serving, message.all, lane.answeredMs !== null);
-        return lane.answeredMs === null ? this.#connections?.end(servedElsewhere(message.serving)) : undefined;
+        return lane.answeredMs === null ? this.#connections?.endLane(lane, servedElsewhere(message.serving)) : undefined;
       case "pong":
         return this.#lanes !== null && this.#leaseClock.renew(this.#lanes) ? this.#claims.claim() : undefined;
       default:
-        return this.#rejected(message);
+        return this.#rejected(lane, message);
     }
   }
 
@@ -251,18 +266,19 @@ export class SessionClient extends ClusterFacts implements Remote {
     this.#leaseClock.ping(lanes);
     for (const command of this.#stream.unsettled.plain) lanes.command(command);
     // Files stay open when a session is lost, so the next session names them too.
-    if (wasHere || this.listener !== null || isSuspended) this.#claims.claim(isSuspended);
+    if (lanes.router === null && (wasHere || this.listener !== null || isSuspended)) this.#claims.claim(isSuspended);
     this.#requests.sendRest();
     this.checkLeases();
     this.#pings.start();
   }
 
   reportConflict(path: string, result: string): void {
-    this.#lanes?.send(this.#lanes.first, { type: "conflict", path, result }, "none");
+    this.#lanes?.send(this.#lanes.first ?? 0, { type: "conflict", path, result }, "none");
   }
 
   #ping(): void {
     this.checkLeases();
+    if (this.#lanes !== null) this.#connections?.routes?.tick(this.#parts.machineClock.monotonicMs() - leaseMs);
     if (this.#lanes !== null) this.#leaseClock.ping(this.#lanes);
     // No server reports the progress of a command that was given up.
     if (this.#lanes?.dark.isEmpty === false) this.#stream.progress(this.#lanes);
@@ -277,7 +293,8 @@ export class SessionClient extends ClusterFacts implements Remote {
     this.listener?.onLeasesExpired();
     if (this.#lanes === null) return;
     // A server that stands still does not say so: another one serves by now, or will soon.
-    if (this.hasOthers) this.#connections?.end(new CfsError("TIMED_OUT", `a server has said nothing for ${leaseMs / 1000} s`));
+    if (this.hasOthers || this.#lanes.router !== null)
+      this.#connections?.end(new CfsError("TIMED_OUT", `a server has said nothing for ${leaseMs / 1000} s`));
     else this.#leaseClock.ping(this.#lanes);
   }
 
@@ -285,15 +302,16 @@ export class SessionClient extends ClusterFacts implements Remote {
     return this.#leaseClock.leftMs;
   }
 
-  #rejected(message: SessionMessage & { type: "rejected" }): void {
-    if (message.seq === 0) this.#refuse(CfsError.fromErrno(message.errno, message.message));
+  #rejected(lane: Lane, message: SessionMessage & { type: "rejected" }): void {
+    if (message.seq === 0) this.#refuse(lane, CfsError.fromErrno(message.errno, message.message));
     else
       this.listener?.onRejected({ seq: message.seq, errno: message.errno, message: message.message, ino: message.ino as InodeNumber | 0 });
   }
 
   /** The server ends the session or does not begin it. */
-  #refuse(error: CfsError): void {
-    if (error.code === "STALE_HANDLE") this.#lost(error.text);
+  #refuse(lane: Lane, error: CfsError): void {
+    if (error.code !== "STALE_HANDLE") return this.#connections?.endLane(lane, error);
+    this.#lost(error.text);
     this.#connections?.end(error);
   }
 
@@ -355,10 +373,10 @@ export class SessionClient extends ClusterFacts implements Remote {
   #sendRequest(id: number, request: Request): boolean {
     const lanes = this.#lanes;
     if (lanes === null || this.#claims.isResuming || (this.hasLate && !forLateCommands.has(request.kind))) return false;
-    if (lanes.needsDark(request)) return false;
+    if (!lanes.takes(request)) return false;
     const isOfContent = request.kind === "read" || request.kind === "plan" || request.kind === "seek";
     const isFree = isOfContent ? !this.#stream.unsettled.change(request.ino) : isHeld(request);
-    if (isFree && lanes.ofRequest(request).openClaims === 0) lanes.requestAhead(id, request);
+    if (isFree && lanes.ofRequest(request)?.openClaims === 0) lanes.requestAhead(id, request);
     else this.#stream.inOrder()?.request(id, request);
     return true;
   }
@@ -405,7 +423,7 @@ export class SessionClient extends ClusterFacts implements Remote {
     this.openWrite?.end();
     if (this.#lanes !== null && (this.dark.isEmpty || this.undurableCount === 0)) {
       const gone = new Promise<void>((resolve) => (this.#goodbye = resolve));
-      this.#lanes.send(this.#lanes.first, { type: "goodbye" }, "all");
+      this.#lanes.send(0, { type: "goodbye" }, "all");
       await waitAtMost(this.#parts.clock, 1_000, gone);
     }
     this.#reconnects.state = { kind: "closed" };

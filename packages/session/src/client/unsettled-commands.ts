@@ -35,6 +35,8 @@ export interface UnsettledCommand {
   readonly basis: Basis | null;
   /** As in its kept record (kept-changes.ts). Only a plain command is sent. */
   fate: number;
+  /** Its shard has it. It stays here behind an earlier command of another shard. */
+  isDurable?: true;
   /** Of a sampled command, until it is durable. */
   span?: Span;
 }

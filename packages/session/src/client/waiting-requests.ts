@@ -5,6 +5,7 @@ import type { VfsWait } from "@cfs/vfs";
 import type { ServerMessage } from "../format/server-format.ts";
 import type { Request } from "../format/session-format.ts";
 import type { Answer } from "./session-queries.ts";
+import { placeOf } from "../format/request-place.ts";
 
 interface Waiting {
   readonly request: Request;
@@ -86,8 +87,13 @@ export class WaitingRequests {
     if (payload.length > 0) this.#parts.give(payload);
   }
 
-  disconnected(): void {
+  get places(): number[] {
+    return [...this.#waiting.values()].map(({ request }) => placeOf(request));
+  }
+
+  disconnected(within: (place: number) => boolean = () => true): void {
     for (const waiting of [...this.#waiting.values()]) {
+      if (!within(placeOf(waiting.request))) continue;
       waiting.isSent = false;
       // No server will confirm this interruption any more.
       if (waiting.wait?.isInterrupted === true) waiting.wait.onInterrupt?.();

@@ -22,6 +22,25 @@ export interface ShardMap {
   readonly dark?: readonly number[];
 }
 
+/** What a node tells its mounts while each shard fails over by itself. */
+export interface Routes {
+  readonly map: ShardMap;
+  /** HOST:PORT. */
+  readonly coordinator: string;
+  /** What the sender serves now. It can lose a shard before a map names the next node. */
+  readonly served: readonly number[];
+}
+
+export function writeShards(writer: ByteWriter, shards: readonly number[]): ByteWriter {
+  writer.varint(shards.length);
+  for (const shard of shards) writer.varint(shard);
+  return writer;
+}
+
+export function readShards(reader: ByteReader): number[] {
+  return readList(reader, reader.varint(), () => reader.varint());
+}
+
 export function writeMap(writer: ByteWriter, { epoch, others, servers, dark }: ShardMap): ByteWriter {
   writer.varint(epoch).varint(others.length);
   for (const address of others) writer.utf8(address);

@@ -2,7 +2,7 @@
  * The messages that a server sends in a session. session-format.ts has those of the client.
  *
  *     | type u8 | … |   welcome, progress, rejected, reply, recall, pong, leased, leaving, servers, recallDelegation, resumed, flush, goOn, askLoad,
- *                       backlog, quotas, askVersion
+ *                       backlog, quotas, askVersion, routes, summon
  *
  * A client of version 12 ignores the fields that version 13 has added at the end of a message.
  */
@@ -12,8 +12,8 @@ import { readList } from "@cfs/namespace";
 import type { Placement, QuotaNews } from "@cfs/namespace";
 import { readLease, readLeases, readLockedFile, writeLease, writeLeases, writeLockedFile } from "./lease-format.ts";
 import type { LockedFile } from "./lease-format.ts";
-import { readMap, writeMap } from "./map-format.ts";
-import type { ShardMap } from "./map-format.ts";
+import { readMap, readShards, writeMap, writeShards } from "./map-format.ts";
+import type { Routes, ShardMap } from "./map-format.ts";
 
 /** The first version whose mounts take `backlog`. */
 export const sessionVersionWithBacklog = 14;
@@ -40,6 +40,10 @@ export type ServerMessage =
       /** Only for a tenant, and only with `rulesVersion`: its directory, with the path as bytes. */
       readonly top?: { readonly root: InodeNumber; readonly path: string };
     }
+  /** Before the welcome, and after each change. A server that works in epochs never sends it. */
+  | ({ readonly type: "routes" } & Routes)
+  /** Others wait for the claim of this session in these shards. */
+  | { readonly type: "summon"; readonly shards: readonly number[] }
   /** The answer to `resume`: the session is not suspended any more, also after a crash. */
   | { readonly type: "resumed" }
   | { readonly type: "progress"; readonly durableSeq: number; readonly availableBytes: number }
@@ -59,7 +63,12 @@ export type ServerMessage =
    * The answer to a claim: what the session has of it, with new numbers, and where it has lost its
    * locks.
    */
-  | { readonly type: "leased"; readonly leases: readonly GrantedLease[]; readonly lostLocks: readonly LockedFile[] | "all" }
+  | {
+      readonly type: "leased";
+      readonly leases: readonly GrantedLease[];
+      readonly lostLocks: readonly LockedFile[] | "all";
+      readonly shards?: readonly number[];
+    }
   | { readonly type: "pong"; readonly sentMs: number }
   /** The server is about to stop, and waits a moment for what the client has. */
   | { readonly type: "leaving" }
@@ -105,6 +114,10 @@ export function encodeServerMessage(message: ServerMessage): Uint8Array {
       if (message.rulesVersion !== undefined) writer.varint(message.rulesVersion);
       if (message.top !== undefined) writer.varint(message.top.root).latin1(message.top.path);
       return writer.take();
+    case "routes":
+      return writeShards(writeMap(writer.u8(90), message.map).utf8(message.coordinator), message.served).take();
+    case "summon":
+      return writeShards(writer.u8(91), message.shards).take();
     case "resumed":
       return writer.u8(11).take();
     case "progress":
@@ -121,6 +134,7 @@ export function encodeServerMessage(message: ServerMessage): Uint8Array {
       const { leases, lostLocks } = message;
       writeLeases(writer.u8(7), leases).varint(lostLocks === "all" ? 0 : lostLocks.length + 1);
       if (lostLocks !== "all") for (const file of lostLocks) writeLockedFile(writer, file);
+      if (message.shards !== undefined) writeShards(writer, message.shards);
       return writer.take();
     }
     case "flush":
@@ -170,6 +184,10 @@ export function decodeServerMessage(head: Uint8Array): ServerMessage {
         ...(reader.remaining > 0 && { rulesVersion: reader.varint() }),
         ...(reader.remaining > 0 && { top: { root: reader.varint() as InodeNumber, path: reader.latin1() } }),
       };
+    case 90:
+      return { type: "routes", map: readMap(reader), coordinator: reader.utf8(), served: readShards(reader) };
+    case 91:
+      return { type: "summon", shards: readShards(reader) };
     case 11:
       reader.end();
       return { type: "resumed" };
@@ -191,7 +209,8 @@ export function decodeServerMessage(head: Uint8Array): ServerMessage {
       return { type: "pong", sentMs: reader.varint() };
     case 7: {
       const [leases, count] = [readLeases(reader), reader.varint()];
-      return { type: "leased", leases, lostLocks: count === 0 ? "all" : readList(reader, count - 1, readLockedFile) };
+      const lostLocks = count === 0 ? "all" : readList(reader, count - 1, readLockedFile);
+      return { type: "leased", leases, lostLocks, ...(reader.remaining > 0 && { shards: readShards(reader) }) };
     }
     case 8:
       reader.end();

@@ -33,6 +33,7 @@ import type { LockMessage } from "./lease-format.ts";
 import { readLoad, writeLoad } from "./load-format.ts";
 import { decodeRequest, encodeRequest } from "./request-format.ts";
 import type { Request } from "./request-format.ts";
+import { readShards, writeShards } from "./map-format.ts";
 
 export { pageEntriesMax } from "./request-format.ts";
 export type { Request } from "./request-format.ts";
@@ -81,6 +82,10 @@ export type ClientMessage =
       readonly isSupervised?: boolean | undefined;
       /** It answers `askVersion`. An older server could not read a hello with more fields. */
       readonly tellsVersion?: boolean | undefined;
+      /** It takes `routes`, so it needs no epochs. */
+      readonly knowsRoutes?: boolean | undefined;
+      /** It adds a connection to those that it has, and believes that it is not suspended. */
+      readonly isJoining?: boolean | undefined;
       /** Of the map that has led the client here; 0 when it looks for the coordinator. */
       readonly epoch: number;
     }
@@ -100,6 +105,8 @@ export type ClientMessage =
       readonly isResuming?: true;
       /** It has late changes. Locks that it has released since stay until `redone`. */
       readonly hasLate?: true;
+      /** It counts only for these shards, which the server has had since the map of this number. */
+      readonly scope?: { readonly epoch: number; readonly shards: readonly number[] };
     }
   /** The mount cannot go on before the dark shards are back. Only for the coordinator. */
   | { readonly type: "standBy" }
@@ -145,7 +152,7 @@ export type ClientMessage =
 const shared = new ByteWriter(8192);
 
 /** They share a byte of the hello, so that an older server still gets as far as the version. */
-const helloFlags = { isAlone: 1, isRepeatable: 2, isSupervised: 4, tellsVersion: 8 } as const;
+const helloFlags = { isAlone: 1, isRepeatable: 2, isSupervised: 4, tellsVersion: 8, knowsRoutes: 16, isJoining: 32 } as const;
 type KindOfClient = Pick<ClientMessage & { readonly type: "hello" }, keyof typeof helloFlags>;
 
 function flagsOf(kind: KindOfClient): number {
@@ -183,7 +190,9 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
     case "claim":
       writeLeases(writer.u8(5), message.leases);
       writeLocks(writeInodes(writer, message.openFiles), message.locks);
-      return writer.u8((message.isResuming === true ? 1 : 0) | (message.hasLate === true ? 2 : 0)).take();
+      writer.u8((message.isResuming === true ? 1 : 0) | (message.hasLate === true ? 2 : 0));
+      if (message.scope !== undefined) writeShards(writer.varint(message.scope.epoch), message.scope.shards);
+      return writer.take();
     case "standBy":
       return writer.u8(70).take();
     case "redone":
@@ -274,7 +283,8 @@ function readSharingMessage(reader: ByteReader, type: number): ClientMessage {
       const claim = { type: "claim", leases, openFiles, locks: readList(reader, reader.varint(), readLock) } as const;
       // Version 12 has no flags.
       const flags = reader.remaining > 0 ? reader.u8() : 0;
-      return { ...claim, ...((flags & 1) === 0 ? {} : { isResuming: true }), ...((flags & 2) === 0 ? {} : { hasLate: true }) };
+      const scoped = reader.remaining > 0 && { scope: { epoch: reader.varint(), shards: readShards(reader) } };
+      return { ...claim, ...scoped, ...((flags & 1) === 0 ? {} : { isResuming: true }), ...((flags & 2) === 0 ? {} : { hasLate: true }) };
     }
     case 70:
       return { type: "standBy" };

@@ -166,8 +166,13 @@ export class LeaseTable {
    * what it has gets new numbers, but never more than it names: others may be about to name the
    * same slot. Calls `granted` before anything is recalled again.
    */
-  claim(session: ClientId, wanted: readonly Lease[], granted: (leases: readonly GrantedLease[]) => void): void {
-    const changed = this.#removeAll(session);
+  claim(
+    session: ClientId,
+    wanted: readonly Lease[],
+    granted: (leases: readonly GrantedLease[]) => void,
+    within?: (slot: number) => boolean,
+  ): void {
+    const changed = this.#removeAll(session, within);
     const leases: GrantedLease[] = [];
     // The lease of a tenant may overlap that of a session without one, and must never void it.
     const isAlike = (other: ClientId): boolean => this.reaches.isConfined(other) === this.reaches.isConfined(session);
@@ -214,11 +219,25 @@ export class LeaseTable {
     return this.waits().some(({ holders }) => holders.includes(session));
   }
 
-  /** By slot: the sessions that have a lease in it. */
-  holders(): Map<number, ClientId[]> {
-    const holders = new Map([...this.#slots.keys()].map((number) => [number, [] as ClientId[]]));
-    for (const [session, slots] of this.#bySession) for (const { number } of slots) holders.get(number)?.push(session);
-    return holders;
+  /** Forgets these slots with their requests, and returns their leases. */
+  extract(within: (slot: number) => boolean): { readonly session: ClientId; readonly lease: Lease }[] {
+    const found = [];
+    for (const slot of this.#slots.values()) {
+      if (!within(slot.number)) continue;
+      for (const session of slot.leases.sessions) {
+        for (const { key, mode } of slot.leases.of(session)) found.push({ session, lease: { key, mode } });
+        this.#bySession.get(session)?.delete(slot);
+      }
+      slot.queue.length = 0;
+      this.#awaited.delete(slot);
+      this.#slots.delete(slot.number);
+    }
+    return found;
+  }
+
+  /** Records a lease that another table has granted. */
+  restore(session: ClientId, lease: Lease): void {
+    this.#number(this.#slot(lease.key), session, lease);
   }
 
   /** How many leases the session has. */
@@ -318,9 +337,11 @@ export class LeaseTable {
   }
 
   /** Returns the slots in which the session had leases. */
-  #removeAll(session: ClientId): Set<Slot> {
-    const slots = this.#bySession.get(session) ?? new Set();
-    this.#bySession.delete(session);
+  #removeAll(session: ClientId, within: (slot: number) => boolean = () => true): Set<Slot> {
+    const all = this.#bySession.get(session) ?? new Set();
+    const slots = new Set([...all].filter(({ number }) => within(number)));
+    for (const slot of slots) all.delete(slot);
+    if (all.size === 0) this.#bySession.delete(session);
     for (const { leases, sweeps } of slots) {
       leases.drop(session);
       sweeps?.delete(session);

@@ -40,6 +40,10 @@ export class SlotLeases {
     return this.#holders.size === 0;
   }
 
+  get sessions(): Iterable<ClientId> {
+    return this.#holders.keys();
+  }
+
   /** The lease on exactly this key. */
   get(session: ClientId, key: LeaseKey): GrantedLease | undefined {
     return this.#holders.get(session)?.leases.get(key)?.lease;

@@ -46,8 +46,17 @@ export class Delegations {
   }
 
   /** The session has ended, or has named all its locks in a claim. */
-  drop(session: ClientId): void {
-    for (const key of [...this.#byFile.keys()]) this.#end(session, key);
+  drop(session: ClientId, within: (ino: number) => boolean = () => true): void {
+    for (const key of [...this.#byFile.keys()]) if (within(parseKey(key).ino)) this.#end(session, key);
+  }
+
+  get all(): (LockedFile & { readonly session: ClientId })[] {
+    return [...this.#byFile].map(([key, { session }]) => ({ ...parseKey(key), session }));
+  }
+
+  /** Forgets these files with their requests, and returns their delegations. */
+  extract(within: (ino: number) => boolean): Delegations["all"] {
+    return this.all.filter((file) => within(file.ino) && this.#byFile.delete(fileKey(file)));
   }
 
   #end(session: ClientId, key: string): void {

@@ -127,8 +127,15 @@ export class LockTable {
    * A session came back and names what it has. What it had beside that goes: it gave that up while
    * it was away.
    */
-  claim(session: ClientId, locks: readonly LockRequest[]): void {
-    this.#replace(session, locks);
+  claim(session: ClientId, locks: readonly LockRequest[], within?: (ino: InodeNumber) => boolean): void {
+    this.#replace(session, locks, within);
+  }
+
+  /** Forgets these files with their requests, and returns their locks. */
+  extract(within: (ino: InodeNumber) => boolean): LockRequest[] {
+    const found = [...this.held()].filter(({ ino }) => within(ino));
+    for (const [key, { queue }] of this.#files) if (within(parseKey(key).ino) && this.#files.delete(key)) queue.length = 0;
+    return found;
   }
 
   /** The session has ended: its locks go, and nobody of it waits any more. */
@@ -136,8 +143,8 @@ export class LockTable {
     this.#replace(session, []);
   }
 
-  #replace(session: ClientId, locks: readonly LockRequest[]): void {
-    const changed = [...this.#files].filter(([, file]) => removeFrom(file, session));
+  #replace(session: ClientId, locks: readonly LockRequest[], within: (ino: InodeNumber) => boolean = () => true): void {
+    const changed = [...this.#files].filter(([key, file]) => within(parseKey(key).ino) && removeFrom(file, session));
     // Nobody is served before all are back. The session may name two that conflict, until it has
     // sent a change from write to read again.
     for (const lock of locks) if (!isTakenByOthers(this.#file(lock), lock)) this.note(lock);

@@ -110,6 +110,15 @@ export class SuspendedLocks {
     return suspended.taken === "all" ? "all" : [...suspended.taken].map(parseKey);
   }
 
+  /** The session was suspended, and has not named its locks here since. */
+  isAway(session: ClientId): boolean {
+    return (this.#sessions.get(session)?.state ?? "back") !== "back";
+  }
+
+  get away(): ClientId[] {
+    return [...this.#sessions.keys()].filter((session) => this.isAway(session));
+  }
+
   drop(session: ClientId): void {
     this.#sessions.delete(session);
   }

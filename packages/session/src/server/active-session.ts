@@ -16,11 +16,13 @@ export const leaseMs = 3_000;
 /** The same for a client that connects again. One slow server holds it up on all the others. */
 export const returnMs: number = 3 * leaseMs;
 /** Each costs some MiB while it works. */
-export const sessionsMax = 1_024;
+export const sessionsMax = 16_384;
+/** In an epoch each one is connected to every node that serves. */
+export const epochSessionsMax = 1_024;
 
 export interface ActiveSession {
   readonly clientId: ClientId;
-  readonly hello: Pick<Hello, "host" | "mountpoint" | "isAlone" | "isRepeatable" | "version">;
+  readonly hello: Pick<Hello, "host" | "mountpoint" | "isAlone" | "isRepeatable" | "version" | "knowsRoutes">;
   readonly tenantId: string;
   /** The release of its program; empty while that is not known. */
   version: string;
@@ -34,6 +36,8 @@ export interface ActiveSession {
   link: SessionLink | null;
   /** All commands up to this one were applied when its last connection ended. */
   durableSeq: number;
+  /** When an earlier connection last heard it. Its leases may count from then. */
+  heardMs: number;
   /** Null while it has a connection, and when nobody has to wait for the next one. */
   lastLink: (Pick<SessionLink, "isConnecting" | "hasTimedOut"> & { readonly endedMs: number }) | null;
 }
@@ -75,8 +79,17 @@ export function mustFit(hello: Pick<Hello, "clientId" | "isAlone">, present: rea
         : `${who} has mounted this file system for itself alone; unmount it there first`,
     );
   }
-  if (others.length < sessionsMax) return;
+  mustHaveRoom(others.length, epochSessionsMax);
+}
+
+/** A mount that must be alone needs the coordinator to know all sessions before it admits one. */
+export function needsEpochs({ knowsRoutes, isAlone }: Pick<Hello, "knowsRoutes" | "isAlone">): boolean {
+  return knowsRoutes !== true || isAlone;
+}
+
+export function mustHaveRoom(count: number, countMax: number): void {
+  if (count < countMax) return;
   // Only the text of an error reaches the client.
-  const text = `this file system has ${formatCount(sessionsMax)} mounts and gateways, which is the limit`;
+  const text = `this file system has ${formatCount(countMax)} mounts and gateways, which is the limit`;
   throw new CfsError("BUSY", `${text}; unmount one, or let machines share an NFS gateway; see: cfs admin client list`);
 }

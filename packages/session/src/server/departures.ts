@@ -15,6 +15,7 @@ import type { SessionLink } from "./session-link.ts";
 import type { SessionTable } from "./session-table.ts";
 import { logAt, rulesVersionOf } from "./shard-logs.ts";
 import { keepMsDefault, Suspensions } from "./suspensions.ts";
+import type { FenceWait } from "./ports.ts";
 
 /** How often silent clients are looked for while there are several. */
 const watchMs = 500;
@@ -73,28 +74,29 @@ export class Departures {
   }
 
   /** Only on the coordinator. */
-  end(clientId: ClientId, why: string): void {
-    if (this.#ending.has(clientId)) return;
-    const ending = this.#finish(clientId, why).then(
+  end(clientId: ClientId, why: string, wait: FenceWait = "nothing"): void {
+    if (this.#ending.has(clientId) || !this.#parts.others.isCoordinator) return;
+    const ending = this.#finish(clientId, why, wait).then(
       () => this.#ending.delete(clientId),
-      (reason: unknown) => this.#postpone(`the session of client ${clientId} ends`, reason),
+      (reason: unknown) => this.#postpone(`the session of client ${clientId} ends`, reason, () => this.#ending.delete(clientId)),
     );
     this.#ending.set(clientId, ending);
   }
 
-  /** Calls to the log and to other servers fail only at the end of an epoch. */
-  #postpone(what: string, reason: unknown): void {
-    this.#parts.logger.warn(`${what} in the next epoch`, { reason: CfsError.from(reason).message });
+  /** The coordinator has changed. In an epoch nobody comes to this server any more. */
+  #postpone(what: string, reason: unknown, giveUp?: () => void): void {
+    this.#parts.logger.warn(`${what} later`, { reason: CfsError.from(reason).message });
+    if (this.#parts.others.byShard !== undefined) giveUp?.();
   }
 
   /**
    * Others get what the session had when no server works for it any more, and its end is in the
    * log. Else the client could come back after a crash, with changes that they have not seen.
    */
-  async #finish(clientId: ClientId, why: string): Promise<void> {
+  async #finish(clientId: ClientId, why: string, wait: FenceWait): Promise<void> {
     const { others, shards } = this.#parts;
-    await Promise.all([this.fence(clientId, why, false), this.#suspending.get(clientId), others.fence(clientId, why, false)]);
     const first = logAt(shards, 0);
+    await Promise.all([this.fence(clientId, why, false), this.#suspending.get(clientId), others.fence(clientId, why, false, wait)]);
     await first.whenRoom(0);
     await first.run({ type: "closeSession", clientId });
     await Promise.all([this.forget(clientId), others.forget(clientId)]);
@@ -102,12 +104,13 @@ export class Departures {
 
   /**
    * Resolves when no command of the client is under way on this node, and none can come before its
-   * next hello.
+   * next hello. Returns for how long the mount may still use its leases.
    */
-  async fence(clientId: ClientId, why: string, isSuspended: boolean): Promise<void> {
+  async fence(clientId: ClientId, why: string, isSuspended: boolean): Promise<number> {
     this.#table.fence(clientId, isSuspended);
     const error = new CfsError(isSuspended ? "AGAIN" : "STALE_HANDLE", why);
     await Promise.all([...this.#parts.links].filter((link) => link.clientId === clientId).map((link) => link.fenced(error)));
+    return this.#table.leaseLeftMs(clientId);
   }
 
   /** The first shard has ended the session: frees what it had on this node. */
@@ -123,12 +126,29 @@ export class Departures {
     if (all.length + this.#table.returning.size < 2) return "done";
     // Who came back waits for these: nobody gets anything new before.
     if (all.length > 0) this.#suspendLate();
+    const needsLink = this.#parts.others.isCoordinator || this.#parts.others.byShard === undefined;
     for (const active of all) {
       const { clientId, link } = active;
       const isSilent =
-        link === null ? keptUntilMs(active) <= nowMs : link.heardMs + patienceOf(link) <= nowMs && this.#isInTheWay(clientId);
+        link === null ? needsLink && keptUntilMs(active) <= nowMs : link.heardMs + patienceOf(link) <= nowMs && this.#isInTheWay(clientId);
       if (isSilent) this.#suspend(clientId, `this client was silent for ${leaseMs / 1000} s or more`);
     }
+  }
+
+  /** On the coordinator: some node waits for the client. */
+  noteNeeded(clientId: ClientId): void {
+    const link = this.#table.get(clientId)?.link ?? null;
+    if (link === null ? this.suspensions.of(clientId) !== null : link.heardMs + patienceOf(link) <= this.#parts.clock.monotonicMs())
+      this.giveUp(clientId, `this client was silent for ${leaseMs / 1000} s or more`);
+  }
+
+  /** As `suspend`, but the only session of a file system is in nobody's way. */
+  giveUp(clientId: ClientId, why: string): void {
+    if (!this.#parts.others.isCoordinator || this.#table.size > 1) this.#suspend(clientId, why);
+  }
+
+  isLeaving(clientId: ClientId): boolean {
+    return this.#ending.has(clientId) || this.#suspending.has(clientId);
   }
 
   /** A lock call that does not wait must get the lock of a silent client too. */
@@ -157,16 +177,21 @@ export class Departures {
     const everywhere = others.isCoordinator ? this.#suspendEverywhere(clientId, why, fenced) : others.suspendSession(clientId, why);
     const suspending = Promise.all([fenced, everywhere]).then(
       () => this.#suspending.delete(clientId),
-      (reason: unknown) => this.#postpone(`the session of client ${clientId} is suspended`, reason),
+      (reason: unknown) =>
+        this.#postpone(`the session of client ${clientId} is suspended`, reason, () => this.#suspending.delete(clientId)),
     );
     this.#suspending.set(clientId, suspending);
   }
 
   /** As at the end of a session, the log must know before others get anything. */
-  async #suspendEverywhere(clientId: ClientId, why: string, fenced: Promise<void>): Promise<void> {
-    const { others, sharing, logger, clock } = this.#parts;
-    await Promise.all([fenced, others.fence(clientId, why, true)]);
+  async #suspendEverywhere(clientId: ClientId, why: string, fenced: Promise<unknown>): Promise<void> {
+    const { others, sharing, shards, logger, clock } = this.#parts;
+    const first = logAt(shards, 0);
+    await this.suspensions.settled();
+    // A mount whose suspension is in the log has no lease.
     const isNew = this.suspensions.of(clientId) === null;
+    await Promise.all([fenced, others.fence(clientId, why, true, isNew ? "leases" : "nothing")]);
+    if (shards.list[0] !== first) throw new CfsError("AGAIN", "another server has coordinated meanwhile");
     await this.suspensions.suspend(clientId, this.#table.get(clientId)?.hello ?? { host: "", mountpoint: "" });
     const suspension = this.suspensions.of(clientId);
     if (suspension === null || this.#ending.has(clientId)) return;
@@ -174,7 +199,16 @@ export class Departures {
     if (isNew) logger.warn("the session of a client is suspended until it comes back", { clientId, host, mountpoint, why });
     if (this.#table.get(clientId) === undefined) {
       const hello = { host, mountpoint, isAlone: false, version: sessionVersion };
-      const away = { tenantId: "", version: "", hasSupervisor: false, rejections: [], link: null, durableSeq: 0, lastLink: null };
+      const away = {
+        tenantId: "",
+        version: "",
+        hasSupervisor: false,
+        rejections: [],
+        link: null,
+        durableSeq: 0,
+        heardMs: 0,
+        lastLink: null,
+      };
       this.#table.put({ clientId, hello, isSuspended: true, sinceMs: clock.monotonicMs(), ...away });
     }
     sharing.suspend(clientId, takenLocks);
@@ -185,13 +219,15 @@ export class Departures {
     const { host, mountpoint = "" } = this.#table.get(clientId)?.hello ?? {};
     if (host !== undefined) this.#parts.logger.warn("the session of a client was ended", { clientId, host, mountpoint, why });
     if (host !== undefined && !this.#ending.has(clientId)) this.#parts.onEvicted({ clientId, host, mountpoint, why });
-    this.end(clientId, why);
+    this.end(clientId, why, "licences");
   }
 
   /** All nodes serve. The coordinator tells them for which sessions they need not wait. */
   async skipSuspended(): Promise<void> {
-    const suspended = [...this.#table.returning.keys()].filter((clientId) => this.suspensions.of(clientId) !== null);
-    await Promise.all(suspended.map((clientId) => this.suspend(clientId, "this client was away when the epoch began")));
+    const suspended = [...this.#table.returning.keys(), ...this.#table.all.map(({ clientId }) => clientId)].filter(
+      (clientId) => this.suspensions.of(clientId) !== null,
+    );
+    await Promise.all(suspended.map((clientId) => this.suspend(clientId, "this client was away when a shard moved")));
   }
 
   /** Another client wants a session: those whose clients stayed away for long enough make room. */

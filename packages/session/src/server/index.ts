@@ -23,3 +23,5 @@ export { backgroundKey, clientKey, isClientKey, ownerOfKey, tenantKey } from "..
 export type { RateRule, RateUse } from "../rates/rate-rules.ts";
 export { RateScheduler } from "../rates/rate-scheduler.ts";
 export { barName } from "./quota-guard.ts";
+export type { Holdings } from "./holdings.ts";
+export { leaseMs } from "./active-session.ts";

@@ -5,19 +5,23 @@ import type { Connection } from "@cfs/rpc";
 import { encodeServerMessage } from "../format/server-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
 import { Pongs } from "./pongs.ts";
+import type { OtherServers } from "./ports.ts";
 
 /** The connection is paused while more payload than this waits. */
 const queuedBytesMax = 24 << 20;
 /** So many replies leave before the turn ends: the mount works on them while the server goes on. */
 const repliesPerMessage = 4;
 
-type LinkWireParts = Readonly<{ clock: Clock; logger: Logger }>;
+type LinkWireParts = Readonly<{ clock: Clock; logger: Logger; others?: Pick<OtherServers, "byShard"> }>;
 
 export class LinkWire {
   readonly #parts: LinkWireParts;
   readonly #connection: Connection;
   readonly #onFull: () => void;
-  readonly #pongs: Pongs = new Pongs((sentMs) => this.send({ type: "pong", sentMs }));
+  readonly #pongs: Pongs = new Pongs((sentMs) => {
+    // A pong renews all leases of the mount, also those of other nodes.
+    if (this.#parts.others?.byShard?.isLicensed !== false) this.send({ type: "pong", sentMs });
+  });
   readonly #whilePaused: Periodic;
   #heardMs: number;
   #replyCount = 0;
@@ -40,7 +44,7 @@ export class LinkWire {
    * server does not read its connection.
    */
   get heardMs(): number {
-    return this.#isPaused ? this.#parts.clock.monotonicMs() : this.#heardMs;
+    return this.#isPaused && !this.isEnded ? this.#parts.clock.monotonicMs() : this.#heardMs;
   }
 
   beginFrames(): void {
@@ -96,6 +100,7 @@ export class LinkWire {
 
   end(): void {
     assert(!this.isEnded, "a connection ends once");
+    this.#heardMs = this.heardMs;
     this.isEnded = true;
   }
 }

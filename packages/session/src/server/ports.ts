@@ -58,6 +58,8 @@ export interface Committed {
  */
 export interface ShardLog {
   readonly state: KvState;
+  /** The number of the first map in which this node has served it without a break. */
+  readonly since?: number;
   /** Applied in the order of the calls. What it resolves for is durable, and `state` shows it. */
   propose(proposal: Proposal): Promise<Committed>;
   /**
@@ -77,6 +79,8 @@ export interface ShardLog {
   whenUnlocked(ino: InodeNumber): Promise<void> | null;
   /** Throws UNREACHABLE if only a dark shard could unlock the inode. */
   mustNotBeStranded?(ino: InodeNumber): void;
+  /** Resolves when this node has still led the shard after the call. */
+  confirm?(): Promise<void>;
 }
 
 /** The shards of a file system. */
@@ -86,19 +90,42 @@ export interface ShardLogs<Log = ShardLog> {
   readonly list: readonly (Log | null)[];
 }
 
-/** The other nodes that serve in this epoch. Calls fail only when the epoch is over. */
+/** A session that a node needs in these shards. Without any, the node only asks if it lives. */
+export interface Summon {
+  readonly clientId: ClientId;
+  readonly shards: readonly number[];
+}
+
+/** What sessions need while each shard fails over by itself (docs/internals/fail-over.md). */
+export interface ByShard {
+  /** HOST:PORT. */
+  readonly coordinator: string;
+  /** No session can be suspended or evicted now without this node. */
+  readonly isLicensed: boolean;
+  /** Calls `Summons.deliver` on the coordinator. */
+  summon(summons: readonly Summon[]): Promise<readonly ClientId[]>;
+  /** A client has come that works only in epochs. */
+  needEpochs(): void;
+}
+
+/** What a fence waits for: the licences of absent nodes, and then also the leases of the mount. */
+export type FenceWait = "nothing" | "licences" | "leases";
+
+/** The other nodes that serve. Calls fail when this node has lost the role that they need. */
 export interface OtherServers {
   /** This node decides which sessions exist. */
   readonly isCoordinator: boolean;
   readonly map: ShardMap;
-  /** Asks the coordinator. */
-  hasSession(clientId: ClientId): Promise<boolean>;
+  /** Absent in an epoch. */
+  readonly byShard?: ByShard | undefined;
+  /** Calls `SessionServer.admits` on the coordinator. */
+  hasSession(clientId: ClientId, isJoining: boolean): Promise<boolean>;
   /** Calls `Departures.suspend` on the coordinator. */
   suspendSession(clientId: ClientId, why: string): Promise<unknown>;
   /** Calls `Suspensions.noteTaken` on the coordinator. */
   noteTaken(clientIds: readonly ClientId[], file: LockedFile): Promise<unknown>;
   /** Calls `Departures.fence` on the others. */
-  fence(clientId: ClientId, why: string, isSuspended: boolean): Promise<unknown>;
+  fence(clientId: ClientId, why: string, isSuspended: boolean, wait: FenceWait): Promise<unknown>;
   /** Calls `Sharing.suspend` on the others. */
   suspended(clientId: ClientId, takenLocks: TakenLocks): Promise<unknown>;
   /** Calls `Departures.forget` on the others. */

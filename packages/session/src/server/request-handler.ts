@@ -249,7 +249,7 @@ export class RequestHandler {
 
   /** Runs `work` now, or when no transaction has the inode locked any more. */
   #whenUnlocked(ino: InodeNumber, work: () => void): void {
-    const unlocked = logOf(this.#parts.shards, ino).whenUnlocked(ino);
+    const unlocked = findLog(this.#parts.shards, ino)?.whenUnlocked(ino) ?? null;
     if (unlocked === null) return work();
     const again = (): void => this.#whenUnlocked(ino, work);
     unlocked.then(again, again);

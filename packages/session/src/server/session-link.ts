@@ -23,6 +23,7 @@ import { LinkRules } from "./link-rules.ts";
 import { LinkTraces } from "./link-traces.ts";
 import { LinkWire } from "./link-wire.ts";
 import { welcomeOf } from "./welcome.ts";
+import { LinkShards } from "./link-shards.ts";
 
 /** What a connection has from its welcome on. */
 interface Welcomed {
@@ -42,6 +43,9 @@ export class SessionLink {
   readonly #owner: LinkOwner;
   readonly #rules: LinkRules;
   readonly #traces: LinkTraces;
+  /** Null in an epoch. */
+  readonly shards: LinkShards | null;
+  #tellsVersion = false;
   readonly #lists: ListsAhead = new ListsAhead();
   readonly flushes: Flushes = new Flushes((message) => this.recall(message));
   readonly load: LinkLoad = new LinkLoad((message) => this.#wire.send(message));
@@ -68,6 +72,7 @@ export class SessionLink {
     this.certificate = connection.identity?.id ?? "";
     this.tenantId = tenantIdOf(connection.identity?.grants);
     this.#traces = new LinkTraces(parts.shards);
+    this.shards = parts.others.byShard === undefined ? null : new LinkShards(parts.shards);
     this.#rules = new LinkRules(parts, connection.identity);
     this.#wire = new LinkWire(parts, connection, () => this.#end(false));
   }
@@ -106,7 +111,10 @@ export class SessionLink {
       try {
         if (this.isEnded) throw new CfsError("INVALID", "the session has ended");
         this.#traces.takes(frame.head);
-        this.#take(decodeClientMessage(frame.head), payload);
+        const sent = decodeClientMessage(frame.head);
+        const message = sent.type === "claim" || sent.type === "release" ? this.#lists.join(sent) : sent;
+        this.shards?.take(message);
+        this.#take(message, payload);
       } catch (reason) {
         if (payload) this.#parts.pool.release(payload);
         if (!this.isEnded) this.drop(CfsError.from(reason));
@@ -126,7 +134,7 @@ export class SessionLink {
       this.#hello(message).catch((reason: unknown) => this.drop(CfsError.from(reason)));
     } else if (message.type === "ping") this.#wire.answerPing(message.sentMs);
     else if (message.type === "version" || message.type === "died") this.#notice(message);
-    else this.#inOrder(message.type === "claim" || message.type === "release" ? this.#lists.join(message) : message);
+    else this.#inOrder(message);
   }
 
   #notice(notice: Notice): void {
@@ -146,8 +154,11 @@ export class SessionLink {
         return requests.take(message, isHeldBack);
       case "lists":
         return this.#lists.add(message);
-      case "claim":
+      case "claim": {
+        const record = this.shards?.recording(message, clientId) ?? null;
+        if (record !== null) queue.waitFor(record);
         return queue.request(() => this.#claim(this.#rules.held(message), clientId));
+      }
       case "standBy":
         throw this.#rules.standBy(clientId);
       case "redone":
@@ -159,6 +170,7 @@ export class SessionLink {
       case "release":
         if (message.details?.isAhead === true) return sharing.release(clientId, this.#rules.held(message));
         return queue.request(() => {
+          if (this.shards !== null && this.isEnded) return;
           sharing.release(clientId, this.#rules.held(message));
           if (message.details !== undefined)
             this.#wire.send({ type: "reply", id: releasedReplyId, errno: 0, leases: [], body: new Uint8Array(0) });
@@ -186,10 +198,21 @@ export class SessionLink {
   }
 
   #claim(message: ClientMessage & { readonly type: "claim" }, clientId: ClientId): void {
+    if (this.shards !== null) return this.#claimShards(this.shards, message, clientId);
+    if (message.scope !== undefined) return this.drop(new CfsError("INVALID", "a claim in an epoch names no shards"));
     const isBack = this.#isBack;
     this.#isBack = false;
     this.#greeted().requests.voidLeasesUpTo(this.#parts.sharing.leases.lastNumber);
     this.#parts.sharing.claim(clientId, message, isBack, (leases, lostLocks) => this.#wire.send({ type: "leased", leases, lostLocks }));
+  }
+
+  #claimShards({ claimed }: LinkShards, message: ClientMessage & { readonly type: "claim" }, clientId: ClientId): void {
+    if (this.isEnded) return;
+    const shards = message.scope?.shards ?? [];
+    for (const shard of shards) claimed.add(shard);
+    this.#parts.sharing.claim(clientId, message, true, (leases, lostLocks) =>
+      this.#wire.send({ type: "leased", leases, lostLocks, shards }),
+    );
   }
 
   #resume(clientId: ClientId): void {
@@ -231,8 +254,9 @@ export class SessionLink {
     const isHeld = seq > message.durableSeq && (space.whenAcknowledgeable?.() ?? null) !== null;
     // Before the welcome, which says that everything up to `seq` is settled.
     for (const rejected of rejections) this.#wire.send(rejected);
-    this.tellQuotas();
-    if (message.tellsVersion === true && this.#parts.others.isCoordinator) this.#wire.send({ type: "askVersion" });
+    this.#tellsVersion = message.tellsVersion === true;
+    this.tellRoutes();
+    this.greetAsCoordinator();
     this.#wire.send(welcomeOf(this.#parts, message, { seq: isHeld ? message.durableSeq : seq, isSuspended }, this.#rules.tenant));
     if (isHeld) this.#welcomed.commands.durable(seq);
     if (servers.length > 1 && this.#parts.others.isCoordinator) this.tellServers(servers, coordinator);
@@ -249,7 +273,7 @@ export class SessionLink {
       drop: (error) => this.drop(error),
       onRejected: (seq, command, error) => this.#rejected(seq, command, error),
     };
-    const commands = new LinkCommands(this.#parts, link, lastSeq, isReturning);
+    const commands = new LinkCommands(this.#parts, link, lastSeq, isReturning || this.shards !== null);
     return { clientId, commands, requests: new LinkRequests(this.#parts.handler, link, commands.queue) };
   }
 
@@ -258,6 +282,22 @@ export class SessionLink {
     const rejected: Rejected = { type: "rejected", seq, errno, ino: "ino" in command ? command.ino : 0, message: text };
     this.#owner.onRejected(rejected);
     this.#wire.send(rejected);
+  }
+
+  greetAsCoordinator(): void {
+    this.tellQuotas();
+    if (this.#tellsVersion && this.#parts.others.isCoordinator) this.#wire.send({ type: "askVersion" });
+  }
+
+  tellRoutes(): void {
+    const { others, shards } = this.#parts;
+    if (others.byShard === undefined || this.#welcomed === null) return;
+    const served = shards.list.flatMap((log, shard) => (log === null ? [] : shard));
+    this.#wire.send({ type: "routes", map: others.map, coordinator: others.byShard.coordinator, served });
+  }
+
+  summon(shards: readonly number[]): void {
+    if (this.#welcomed !== null) this.recall({ type: "summon", shards });
   }
 
   tellQuotas(): void {
@@ -279,6 +319,12 @@ export class SessionLink {
   drop(error: CfsError): void {
     this.#owner.onDropped(error.message);
     this.#wire.send({ type: "rejected", seq: 0, errno: error.errno, ino: 0, message: error.text });
+    this.#end(false);
+  }
+
+  /** Closes, and expects the client to connect again. */
+  end(): void {
+    if (!this.isEnded) this.isConnecting = true;
     this.#end(false);
   }
 

@@ -7,11 +7,11 @@
  * The coordinator admits, suspends and ends sessions for all servers.
  * Invariant: of one client, commands of one connection at a time are on their way to the log.
  */
-import { CfsError, Serial, waitAtMost } from "@cfs/core";
+import { CfsError, waitAtMost } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import type { Connection } from "@cfs/rpc";
 import { mustKnowVersion, sessionVersionMin } from "../format/session-format.ts";
-import { impliedVersion, mustFit } from "./active-session.ts";
+import { impliedVersion, mustFit, mustHaveRoom, needsEpochs, sessionsMax } from "./active-session.ts";
 import { Departures } from "./departures.ts";
 import type { SessionEnds } from "./departures.ts";
 import { whileFlushed } from "./flushes.ts";
@@ -25,6 +25,7 @@ import { SessionLink } from "./session-link.ts";
 import { SessionTable } from "./session-table.ts";
 import { logAt, openSessionIn } from "./shard-logs.ts";
 import { UnlinkedFiles } from "./unlinked-files.ts";
+import { Summons } from "./summons.ts";
 
 /** Clients have this long to send what they have before the server stops. */
 const farewellMs = 5_000;
@@ -45,8 +46,9 @@ export class SessionServer {
   readonly #links: Set<SessionLink> = new Set();
   readonly #table: SessionTable;
   readonly departures: Departures;
-  /** One client is admitted after the other. */
-  readonly #admissions: Serial = new Serial();
+  readonly summons: Summons;
+  /** The last hello of each client. In an epoch all clients share one turn. */
+  readonly #admissions = new Map<string, Promise<unknown>>();
   /**
    * Why connections were closed since the last client was admitted. A mount whose place is taken
    * tries again five times a second, and the log has each reason once.
@@ -66,8 +68,58 @@ export class SessionServer {
     this.departures = new Departures({ ...parts, links: this.#links, onEvicted: (eviction) => this.onEvicted(eviction) }, this.#table);
     parts.sharing.leases.nowMs = () => parts.clock.monotonicMs();
     parts.sharing.leases.knowsInodes = (clientId) => this.#table.get(clientId)?.hello.version !== sessionVersionMin;
-    parts.sharing.leases.onRecall = (clientId, lease) => this.#table.get(clientId)?.link?.recall({ type: "recall", lease });
-    parts.sharing.delegations.onRecall = (clientId, file) => this.#table.get(clientId)?.link?.recall({ type: "recallDelegation", file });
+    this.summons = new Summons(parts, this.#table, this.departures);
+    parts.sharing.leases.onRecall = (clientId, lease) => this.#linkFor(clientId, lease.key)?.recall({ type: "recall", lease });
+    parts.sharing.delegations.onRecall = (clientId, file) => this.#linkFor(clientId, file.ino)?.recall({ type: "recallDelegation", file });
+    if (parts.others.byShard === undefined) return;
+    parts.sharing.shardCount = parts.shards.list.length;
+    parts.sharing.hears = (clientId, key) => {
+      const link = this.#table.get(clientId)?.link;
+      return link?.isEnded === false && link.shards?.claimed.has(parts.sharing.shardOf(key)) === true;
+    };
+  }
+
+  /** Null if the client has to claim the shard first. The table asks it again then. */
+  #linkFor(clientId: ClientId, key: number): SessionLink | null {
+    if (this.#parts.sharing.hears(clientId, key)) return this.#table.get(clientId)?.link ?? null;
+    this.summons.soon();
+    return null;
+  }
+
+  /** A new map counts. `taken`: the sessions of each shard that is new on this node. */
+  follow(taken: ReadonlyMap<number, readonly ClientId[]>): void {
+    const all = taken.get(0);
+    this.#parts.sharing.onStandby.clear();
+    if (all !== undefined) this.#table.coordinate(all);
+    for (const link of this.#links) {
+      link.tellRoutes();
+      if (all === undefined) link.tellQuotas();
+      else link.greetAsCoordinator();
+    }
+    this.summons.restart(new Set([...[...taken.values()].flat(), ...this.#table.all.map(({ clientId }) => clientId)]));
+    this.departures.watch();
+    if (this.#parts.others.isCoordinator) void this.departures.skipSuspended();
+  }
+
+  /** The node serves these shards no more. */
+  lose(shards: readonly number[]): void {
+    if (shards.includes(0)) this.#table.resign();
+    for (const link of this.#links) {
+      if (link.isEnded) continue;
+      if (shards.some((shard) => shard === 0 || link.shards?.used.has(shard) === true)) link.end();
+      else link.tellRoutes();
+    }
+  }
+
+  /** Any session may have been suspended or evicted without this node. */
+  distrust(): void {
+    for (const { clientId } of this.#table.all) this.#table.fence(clientId, true);
+    for (const link of this.#links) link.end();
+  }
+
+  /** A mount keeps the cluster in epochs. */
+  get needsEpochs(): boolean {
+    return this.#parts.others.byShard === undefined && this.#table.present.some(({ hello }) => needsEpochs(hello));
   }
 
   get sessions(): readonly SessionInfo[] {
@@ -100,7 +152,7 @@ export class SessionServer {
 
   accept(connection: Connection): void {
     const link = new SessionLink(this.#linkParts, this.#parts.pace?.(connection) ?? connection, {
-      admit: (hello) => this.#admissions.run(() => this.#admit(link, hello)),
+      admit: (hello) => this.#admitInTurn(link, hello),
       onEnded: (isGoodbye) => this.#ended(link, isGoodbye),
       onClosed: () => this.#links.delete(link),
       onRejected: (rejected) => this.#noteRejection(link, rejected),
@@ -145,6 +197,43 @@ export class SessionServer {
     active.rejections.push(rejected);
   }
 
+  #admitInTurn(link: SessionLink, hello: Hello): Promise<Admission> {
+    const key = this.#parts.others.byShard === undefined ? "" : hello.clientId;
+    const admission = Promise.resolve(this.#admissions.get(key)).then(() => this.#admit(link, hello));
+    const turn: Promise<unknown> = Promise.allSettled([admission]).then(
+      () => this.#admissions.get(key) === turn && this.#admissions.delete(key),
+    );
+    this.#admissions.set(key, turn);
+    return admission;
+  }
+
+  /** On the coordinator: whether another node may welcome the client. */
+  admits(clientId: ClientId, isJoining: boolean): boolean {
+    if (!isJoining) return this.has(clientId);
+    const session = logAt(this.#parts.shards, 0).state.session(clientId);
+    return session !== null && session.suspension === undefined && !this.departures.isLeaving(clientId);
+  }
+
+  /** A node with a licence has heard of each fence, so it can do without the coordinator. */
+  async #mustMayJoin(clientId: ClientId): Promise<void> {
+    const { others } = this.#parts;
+    const isKnown = !others.isCoordinator && others.byShard?.isLicensed === true && this.has(clientId);
+    if (!isKnown && !(others.isCoordinator ? this.admits(clientId, true) : await others.hasSession(clientId, true)))
+      throw new CfsError("NOT_FOUND", "the session of this client is suspended, or has ended");
+  }
+
+  #mustFit(hello: Hello): void {
+    const { byShard } = this.#parts.others;
+    const isNew = !this.has(hello.clientId) && !this.#table.returning.has(hello.clientId);
+    this.departures.suspensions.mustNotNeedAllShards(hello);
+    if (byShard !== undefined && !needsEpochs(hello)) return hello.isReturning ? undefined : mustHaveRoom(this.#table.size, sessionsMax);
+    if (isNew) this.departures.suspendAbsent();
+    mustFit(hello, this.#table.present);
+    if (byShard === undefined) return;
+    byShard.needEpochs();
+    throw new CfsError("AGAIN", "the servers get ready for a mount of this kind");
+  }
+
   /** Decides whether a client may have a session, and where it goes on. Throws BUSY. */
   async #admit(link: SessionLink, hello: Hello): Promise<Admission> {
     const { clock, others, sharing } = this.#parts;
@@ -153,16 +242,15 @@ export class SessionServer {
     mustKnowVersion(hello.version);
     if (link.tenantId !== "" && this.has(clientId) && this.#table.get(clientId)?.tenantId !== link.tenantId)
       throw new CfsError("NOT_PERMITTED", `client ${clientId} does not belong to the tenant of this machine`);
-    if (hello.epoch !== (others.isCoordinator ? 0 : others.map.epoch)) {
+    const isJoining = hello.isJoining === true;
+    if (isJoining ? others.byShard === undefined : hello.epoch !== (others.isCoordinator ? 0 : others.map.epoch)) {
       link.tellServers(this.#servers, this.#coordinator);
       throw new CfsError("AGAIN", "the client does not have the present shard map");
     }
     this.departures.mustNotBeSuspending(clientId);
-    if (others.isCoordinator) {
-      this.departures.suspensions.mustNotNeedAllShards(hello);
-      if (!this.has(clientId) && !this.#table.returning.has(clientId)) this.departures.suspendAbsent();
-      mustFit(hello, this.#table.present);
-    } else if (!this.#table.returning.has(clientId) && !(await others.hasSession(clientId)))
+    if (isJoining) await this.#mustMayJoin(clientId);
+    else if (others.isCoordinator) this.#mustFit(hello);
+    else if (!this.#table.returning.has(clientId) && !(await others.hasSession(clientId, false)))
       throw new CfsError("AGAIN", "the coordinator does not know this client");
     const before = this.#table.get(clientId);
     // What it still had under way has been applied when its old connection has ended: only then the
@@ -177,7 +265,7 @@ export class SessionServer {
     this.departures.mustNotBeSuspending(clientId);
     if (link.isEnded) throw new CfsError("UNREACHABLE", "the client closed the connection");
     // No mount can reach this node before the coordinator takes mounts.
-    if (!others.isCoordinator && !this.#hasAdmitted) this.expectReturn([...this.#table.returning.keys()]);
+    if (!others.isCoordinator && !this.#hasAdmitted && others.byShard === undefined) this.expectReturn([...this.#table.returning.keys()]);
     this.#hasAdmitted = true;
     // A client that was never welcomed has nothing, so nobody must wait for its claim.
     if (this.#table.stopExpecting(clientId) && !hello.isReturning) sharing.drop(clientId);
@@ -186,7 +274,7 @@ export class SessionServer {
     const sinceMs = before?.sinceMs ?? clock.monotonicMs();
     const seq = this.#lastSeq(hello, before?.durableSeq ?? 0);
     const named = { clientId, hello, tenantId: link.tenantId, version: impliedVersion(hello), hasSupervisor: hello.isSupervised === true };
-    this.#table.put({ ...named, isSuspended: false, sinceMs, rejections, link, durableSeq: seq, lastLink: null });
+    this.#table.put({ ...named, isSuspended: false, sinceMs, rejections, link, durableSeq: seq, heardMs: link.heardMs, lastLink: null });
     this.departures.watch();
     return { seq, rejections, isSuspended, servers: this.#servers, coordinator: this.#coordinator };
   }
@@ -202,6 +290,8 @@ export class SessionServer {
    */
   #lastSeq({ clientId, durableSeq }: Hello, appliedSeq: number): number {
     const { list } = this.#parts.shards;
+    // The last connection may have carried other shards.
+    if (this.#parts.others.byShard !== undefined) return durableSeq;
     return list.length > 1 ? Math.max(durableSeq, appliedSeq) : (list[0]?.state.session(clientId)?.seq ?? 0);
   }
 
@@ -209,6 +299,10 @@ export class SessionServer {
     const active = this.#table.ofLink(link);
     if (active === null) return;
     active.link = null;
+    active.heardMs = link.heardMs;
+    this.summons.soon();
+    if (link.shards !== null && this.#parts.sharing.onStandby.has(active.clientId))
+      this.departures.giveUp(active.clientId, "a change of this client waits for a shard that lacks a majority");
     active.durableSeq = Math.max(active.durableSeq, link.durableSeq);
     const { isConnecting, hasTimedOut } = link;
     if (!isGoodbye) active.lastLink = { isConnecting, hasTimedOut, endedMs: this.#parts.clock.monotonicMs() };
@@ -236,7 +330,7 @@ export class SessionServer {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    await this.departures.stop();
+    await Promise.all([this.departures.stop(), this.summons.close()]);
     await Promise.all([...this.#links].map((link) => link.close()));
     await this.departures.settled();
   }

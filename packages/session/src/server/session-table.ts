@@ -1,8 +1,8 @@
 /** The sessions that a server has in memory, and those that it expects back. */
-import { assert } from "@cfs/core";
+import { assert, stretchOf } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import { sessionVersionWithSnapshots } from "../format/session-format.ts";
-import { keptUntilMs, returnMs } from "./active-session.ts";
+import { keptUntilMs, leaseMs, returnMs } from "./active-session.ts";
 import type { ActiveSession } from "./active-session.ts";
 import { notBackYet } from "./flushes.ts";
 import type { Flushable } from "./flushes.ts";
@@ -11,6 +11,9 @@ import type { SessionInfo } from "./session-info.ts";
 import type { SessionLink } from "./session-link.ts";
 
 type SessionTableParts = Pick<SessionLinkParts, "clock" | "sharing">;
+
+/** A mount whose leases have ended searches for the coordinator, and finds it within this time. */
+const followMs = 5_000;
 
 export class SessionTable {
   readonly #parts: SessionTableParts;
@@ -22,8 +25,38 @@ export class SessionTable {
   readonly #returning: Map<ClientId, number> = new Map();
   readonly returning: ReadonlyMap<ClientId, number> = this.#returning;
 
+  /** This node may have answered a session until then that the table does not have. */
+  #forgottenMs: number;
+
   constructor(parts: SessionTableParts) {
     this.#parts = parts;
+    this.#forgottenMs = parts.clock.monotonicMs();
+  }
+
+  get size(): number {
+    return this.#active.size + this.#returning.size;
+  }
+
+  /** For so long the mount may still use its leases because of an answer of this node. */
+  leaseLeftMs(clientId: ClientId): number {
+    const active = this.#active.get(clientId);
+    return Math.max(0, (active?.link?.heardMs ?? active?.heardMs ?? this.#forgottenMs) + leaseMs - this.#parts.clock.monotonicMs());
+  }
+
+  /** This node becomes the coordinator, which each of these sessions must connect to. */
+  coordinate(clientIds: readonly ClientId[]): void {
+    const { clock } = this.#parts;
+    for (const { clientId, link, heardMs } of this.all) {
+      if (link !== null) continue;
+      this.#forgottenMs = Math.max(this.#forgottenMs, heardMs);
+      this.#active.delete(clientId);
+    }
+    const untilMs = clock.monotonicMs() + followMs * stretchOf(clock);
+    for (const clientId of clientIds) if (!this.has(clientId)) this.#returning.set(clientId, untilMs);
+  }
+
+  resign(): void {
+    this.#returning.clear();
   }
 
   get all(): ActiveSession[] {

@@ -2,8 +2,8 @@
  * What mounts share beside the namespace: leases, locks, and files that are open without a
  * name. None of it is in the log.
  *
- * After a start the clients from before it have some time to come back and claim what they had
- * (`expect`); until then nobody else gets what they may have (`inherit`).
+ * When a node takes a shard, the sessions that may hold something there have some time to claim it
+ * (`expect`). Until then nobody else gets anything in that shard.
  * docs/internals/leases.md has the rules.
  */
 import { CfsError, slotOfKey } from "@cfs/core";
@@ -18,6 +18,8 @@ import type { LockMessage } from "../format/lease-format.ts";
 import type { LockedFile, LockRequest } from "../locks/lock-table.ts";
 import { LockWaits } from "../locks/lock-waits.ts";
 import type { SharingWait } from "../locks/lock-waits.ts";
+import { lockOf, plainLock } from "./holdings.ts";
+import type { Holdings } from "./holdings.ts";
 
 /** Slots for new directories that go with each range of inode numbers. */
 const freshSlots = 64;
@@ -32,42 +34,83 @@ export class Sharing {
   readonly onStandby: Set<ClientId> = new Set();
   /** Who has a file open, of those who named it when they gave up the lease on it. */
   readonly #openFiles: Map<InodeNumber, Set<ClientId>> = new Map();
-  /** What clients have claimed that still redo late changes. */
-  readonly #claimedLocks: Map<ClientId, readonly LockRequest[]> = new Map();
-  /** Clients from before the start that may still come back. */
-  readonly #expected: Set<ClientId> = new Set();
-  #waiting: (() => void)[] = [];
-  /** What the last epoch knew. Null when nobody is expected any more. */
-  #inherited: {
-    readonly holders: ReadonlyMap<number, readonly ClientId[]>;
-    readonly isKept: (slot: number) => boolean;
-    readonly claimed: Set<ClientId>;
-  } | null = null;
-  /** Requests for leases, by the client whose claim they wait for. */
-  readonly #behindClaims: Map<ClientId, (() => void)[]> = new Map();
+  /** What clients have claimed that still redo late changes, by shard. */
+  readonly #claimedLocks: Map<ClientId, Map<number, readonly LockRequest[]>> = new Map();
+  /**
+   * By shard, while a claim is missing. Invariant: each session that believes to hold something in a
+   * shard has it in these tables, or is expected there. So no two sessions get leases that conflict.
+   */
+  readonly #graces: Map<number, { readonly expected: Set<ClientId>; readonly waiting: (() => void)[] }> = new Map();
+  /** In an epoch all shards of the node count as one. */
+  shardCount = 1;
+  /** False until the client has claimed the shard of the key on its present connection. */
+  hears: (client: ClientId, key: LeaseKey) => boolean = () => true;
 
-  /** `isKept`: nobody has granted a lease in the slot since `earlier` did. */
-  inherit(earlier: Sharing, isKept: (slot: number) => boolean): void {
-    // A table that lacks a claim proves nothing.
-    if (earlier.#expected.size === 0 && this.#expected.size > 0)
-      this.#inherited = { holders: earlier.leases.holders(), isKept, claimed: new Set() };
+  shardOf(key: LeaseKey): number {
+    return slotOfKey(key) % this.shardCount;
   }
 
-  /** Runs `work` when the table has all leases that mounts may have in the slot of the key. */
-  #whenKnown(client: ClientId, key: LeaseKey, work: () => void): void {
-    const [inherited, slot] = [this.#inherited, slotOfKey(key)];
-    // The server's own work makes no claim, and relies on the open files of all mounts too.
-    if (inherited === null || !inherited.claimed.has(client) || !inherited.isKept(slot)) return this.whenSettled(work);
-    const late = inherited.holders.get(slot)?.find((holder) => this.#expected.has(holder));
-    if (late === undefined) return work();
-    const behind = this.#behindClaims.get(late) ?? [];
-    this.#behindClaims.set(late, behind);
-    behind.push(() => this.#whenKnown(client, key, work));
+  #within(shards: Iterable<number>): (key: LeaseKey) => boolean {
+    const all = new Set(shards);
+    return (key) => all.has(this.shardOf(key));
   }
 
-  /** Nobody gets a new lease or lock before these have claimed theirs, or were given up. */
-  expect(clients: Iterable<ClientId>): void {
-    for (const client of clients) this.#expected.add(client);
+  #isInGrace(key: LeaseKey): boolean {
+    return this.#graces.size > 0 && this.#graces.has(this.shardOf(key));
+  }
+
+  /** Nobody gets a new lease or lock in the shard before these have claimed, or were given up. */
+  expect(clients: Iterable<ClientId>, shard = 0): void {
+    const grace = this.#graces.get(shard) ?? { expected: new Set(), waiting: [] };
+    for (const client of clients) grace.expected.add(client);
+    if (grace.expected.size > 0) this.#graces.set(shard, grace);
+  }
+
+  /** The node takes a shard. `recorded`: its sessions. `holdings`: nobody has served it since. */
+  takeShard(shard: number, recorded: readonly ClientId[], holdings: Holdings | null): void {
+    if (holdings === null) return this.expect(recorded, shard);
+    const unknown = new Set([...holdings.unknown, ...this.suspendedLocks.away]);
+    const known = new Set(recorded.filter((client) => !unknown.has(client)));
+    this.expect(
+      recorded.filter((client) => unknown.has(client)),
+      shard,
+    );
+    for (const { session, lease } of holdings.leases) if (known.has(session)) this.leases.restore(session, lease);
+    for (const { session, ino } of holdings.openFiles)
+      if (known.has(session) || this.isExpected(session, ino)) this.#noteOpen(session, ino);
+    for (const lock of holdings.locks) if (known.has(lock.owner.session)) this.locks.note(lockOf(lock));
+  }
+
+  /** The node serves these shards no more. Whoever waits there gets no answer. */
+  giveShards(shards: readonly number[]): Map<number, Holdings> {
+    const [within, unsure] = [this.#within(shards), [...this.suspendedLocks.away, ...this.#claimedLocks.keys()]];
+    const all = new Map<number, Holdings>();
+    for (const shard of shards) {
+      all.set(shard, { leases: [], openFiles: [], locks: [], unknown: [...unsure, ...(this.#graces.get(shard)?.expected ?? [])] });
+      this.#graces.delete(shard);
+      for (const [client, claimed] of this.#claimedLocks)
+        if (claimed.delete(shard) && claimed.size === 0) this.#claimedLocks.delete(client);
+    }
+    const at = (key: LeaseKey): Holdings => all.get(this.shardOf(key)) as Holdings;
+    for (const held of this.leases.extract(within)) {
+      // Only the hello of a tenant tells the next node how far its leases reach.
+      if (this.leases.reaches.isConfined(held.session)) at(held.lease.key).unknown.push(held.session);
+      else at(held.lease.key).leases.push(held);
+    }
+    for (const lock of this.locks.extract(within)) at(lock.ino).locks.push(plainLock(lock));
+    for (const { session, ino } of this.delegations.extract(within)) at(ino).unknown.push(session);
+    for (const [ino, clients] of this.#openFiles)
+      if (within(ino) && this.#openFiles.delete(ino)) for (const session of clients) at(ino).openFiles.push({ session, ino });
+    return all;
+  }
+
+  /** Who must be in touch with which shard: others wait for it there, or it has a lock there. */
+  *needed(): Generator<readonly [client: ClientId, shard: number]> {
+    for (const [shard, { expected }] of this.#graces) for (const client of expected) yield [client, shard];
+    for (const { holders, key } of this.leases.waits()) for (const client of holders) yield [client, this.shardOf(key)];
+    const locks = [...this.locks.held()].map(({ owner, ino }) => ({ session: owner.session, ino }));
+    for (const { session, ino } of [...locks, ...this.delegations.all])
+      if (!this.suspendedLocks.isAway(session)) yield [session, this.shardOf(ino)];
   }
 
   /**
@@ -82,30 +125,38 @@ export class Sharing {
     granted: (leases: readonly GrantedLease[], lostLocks: TakenLocks) => void,
   ): void {
     const lostLocks = isBack ? this.suspendedLocks.claim(client, claim.isResuming === true) : [];
-    this.#forgetOpen(client);
+    const shards = claim.scope?.shards ?? [0];
+    const within = this.#within(shards);
+    this.#forgetOpen(client, within);
     for (const ino of claim.openFiles) this.#noteOpen(client, ino);
     if (isBack) {
       const lost = new Set(lostLocks === "all" ? claim.locks.map(fileKey) : lostLocks.map(fileKey));
       const locks = claim.locks.filter((lock) => !lost.has(fileKey(lock))).map((lock) => requestOf(client, lock));
-      this.#claimedLocks.set(client, locks);
+      const [claimed, byShard] = [
+        this.#claimedLocks.get(client) ?? new Map<number, readonly LockRequest[]>(),
+        Map.groupBy(locks, ({ ino }) => this.shardOf(ino)),
+      ];
+      for (const shard of shards) claimed.set(shard, byShard.get(shard) ?? []);
+      this.#claimedLocks.set(client, claimed);
       if (claim.hasLate === true) for (const lock of locks) this.locks.restore(lock);
-      else this.redone(client);
+      else this.redone(client, shards);
     }
-    this.leases.claim(client, claim.leases, (leases) => granted(leases, lostLocks));
-    this.#inherited?.claimed.add(client);
-    this.#settled(client);
+    this.leases.claim(client, claim.leases, (leases) => granted(leases, lostLocks), within);
+    this.#settled(client, shards);
   }
 
   /**
    * Frees the locks that the last claim has not named. Their next holder must see what was changed
    * under them, so this waits for the late changes of the client.
    */
-  redone(client: ClientId): void {
-    const locks = this.#claimedLocks.get(client);
-    if (locks === undefined) return;
-    this.#claimedLocks.delete(client);
-    this.locks.claim(client, locks);
-    this.delegations.drop(client);
+  redone(client: ClientId, shards: readonly number[] = [...(this.#claimedLocks.get(client)?.keys() ?? [])]): void {
+    const claimed = this.#claimedLocks.get(client);
+    if (claimed === undefined) return;
+    const [locks, within] = [shards.flatMap((shard) => claimed.get(shard) ?? []), this.#within(shards)];
+    for (const shard of shards) claimed.delete(shard);
+    if (claimed.size === 0) this.#claimedLocks.delete(client);
+    this.locks.claim(client, locks, within);
+    this.delegations.drop(client, within);
   }
 
   /**
@@ -114,32 +165,33 @@ export class Sharing {
    */
   suspend(client: ClientId, takenLocks: TakenLocks): void {
     this.leases.drop(client);
-    this.suspendedLocks.suspend(client, !this.#expected.has(client), takenLocks);
+    this.suspendedLocks.suspend(client, ![...this.#graces.values()].some(({ expected }) => expected.has(client)), takenLocks);
     this.#settled(client);
   }
 
-  #settled(client: ClientId): void {
-    if (!this.#expected.delete(client)) return;
-    for (const go of this.#behindClaims.get(client) ?? []) go();
-    this.#behindClaims.delete(client);
-    if (this.#expected.size > 0) return;
-    this.#inherited = null;
-    for (const go of this.#waiting.splice(0)) go();
+  #settled(client: ClientId, shards: readonly number[] = [...this.#graces.keys()]): void {
+    for (const shard of shards) {
+      const grace = this.#graces.get(shard);
+      if (grace?.expected.delete(client) !== true || grace.expected.size > 0) continue;
+      this.#graces.delete(shard);
+      for (const go of grace.waiting) go();
+    }
   }
 
-  /** Runs `work` at once, or when all that are expected have come back or were given up. */
-  whenSettled(work: () => void): void {
-    if (this.#expected.size === 0) work();
-    else this.#waiting.push(work);
+  /** Runs `work` at once, or when nobody is expected in the shard of the key any more. */
+  whenSettled(work: () => void, key: LeaseKey = 0): void {
+    const grace = this.#graces.get(this.shardOf(key));
+    if (grace === undefined) work();
+    else grace.waiting.push(work);
   }
 
   /** Whether the session may read the inode already. */
   mayRead(client: ClientId, ino: InodeNumber): boolean {
-    return this.leases.held(client, ino) !== "none";
+    return this.leases.held(client, ino) !== "none" && this.hears(client, ino);
   }
 
   /**
-   * Takes the leases one after the other, and calls `granted` with all of them. The result ends the
+   * Takes leases of one shard in turn, and calls `granted` with all of them. The result ends the
    * wait: nobody would hear of what is granted after that.
    */
   take(client: ClientId, wanted: readonly WantedLease[], granted: (leases: readonly GrantedLease[]) => void): () => void {
@@ -159,8 +211,7 @@ export class Sharing {
       });
       if (takenCount === before) cancel = giveUp;
     };
-    if (wanted.length === 1) this.#whenKnown(client, (wanted[0] as WantedLease).key, next);
-    else this.whenSettled(next);
+    this.whenSettled(next, wanted[0]?.key);
     return () => {
       isCancelled = true;
       cancel();
@@ -169,16 +220,16 @@ export class Sharing {
 
   /** A lease to read an entry that is listed, where nobody stands in the way. */
   tryRead(client: ClientId, ino: InodeNumber): GrantedLease | null {
-    return this.#expected.size > 0 ? null : this.leases.tryTake(client, ino, "read");
+    return this.#isInGrace(ino) || !this.hears(client, ino) ? null : this.leases.tryTake(client, ino, "read");
   }
 
   /** No other session can have a change of the inode that has not arrived. */
   isSettled(client: ClientId, ino: InodeNumber): boolean {
-    return this.#expected.size === 0 && !this.leases.isWrittenByOther(client, ino);
+    return !this.#isInGrace(ino) && this.hears(client, ino) && !this.leases.isWrittenByOther(client, ino);
   }
 
   freshSlots(client: ClientId, shard: number, shardCount: number): readonly GrantedLease[] {
-    return this.#expected.size > 0 ? [] : this.leases.takeUnused(client, freshSlots, { residue: shard, shardCount });
+    return this.#isInGrace(shard) ? [] : this.leases.takeUnused(client, freshSlots, { residue: shard, shardCount });
   }
 
   release(client: ClientId, { lease, openFiles, details }: ClientMessage & { readonly type: "release" }): void {
@@ -201,8 +252,8 @@ export class Sharing {
   }
 
   /** The client has not yet named what it has. */
-  isExpected(client: ClientId): boolean {
-    return this.#expected.has(client);
+  isExpected(client: ClientId, key: LeaseKey = 0): boolean {
+    return this.#graces.get(this.shardOf(key))?.expected.has(client) === true;
   }
 
   hasOpen(client: ClientId, ino: InodeNumber): boolean {
@@ -213,19 +264,19 @@ export class Sharing {
   heirOf(ino: InodeNumber, client: ClientId): ClientId | null {
     for (const other of this.#openFiles.get(ino) ?? []) if (other !== client) return other;
     // One that may still come back may have it open.
-    for (const other of this.#expected) if (other !== client) return other;
+    for (const other of this.#graces.get(this.shardOf(ino))?.expected ?? []) if (other !== client) return other;
     return null;
   }
 
   /** Runs a lock request when the table is right about the locks of all others on the file. */
   whenLocksKnown(client: ClientId, lock: LockMessage, work: () => void): void {
     const whenOwn = (): void => this.delegations.whenOwn(client, lock, work);
-    this.whenSettled(() => this.suspendedLocks.whenFree(requestOf(client, lock), lock.action === "unlock", whenOwn));
+    this.whenSettled(() => this.suspendedLocks.whenFree(requestOf(client, lock), lock.action === "unlock", whenOwn), lock.ino);
   }
 
   /** Lets the client decide on the locks of the file, if nobody else uses them. */
   delegate(client: ClientId, file: LockedFile): boolean {
-    const areAllKnown = this.#expected.size === 0 && !this.suspendedLocks.mayHaveLocks(file);
+    const areAllKnown = !this.#isInGrace(file.ino) && !this.suspendedLocks.mayHaveLocks(file);
     if (this.locks.isWithheld(client, file)) return false;
     return areAllKnown && this.locks.isOnlyUser(client, file) && this.delegations.grant(client, file);
   }
@@ -273,9 +324,9 @@ export class Sharing {
     this.#settled(client);
   }
 
-  #forgetOpen(client: ClientId): void {
+  #forgetOpen(client: ClientId, within: (key: LeaseKey) => boolean = () => true): void {
     for (const [ino, clients] of this.#openFiles) {
-      clients.delete(client);
+      if (within(ino)) clients.delete(client);
       if (clients.size === 0) this.#openFiles.delete(ino);
     }
   }

@@ -50,7 +50,12 @@ export class Suspensions {
   }
 
   of(clientId: ClientId): Suspension | null {
-    return logAt(this.#parts.shards, 0).state.session(clientId)?.suspension ?? null;
+    return this.#parts.shards.list[0]?.state.session(clientId)?.suspension ?? null;
+  }
+
+  /** Resolves when no change is under way. */
+  settled(): Promise<void> {
+    return this.#changes.ended();
   }
 
   /**
@@ -103,6 +108,7 @@ export class Suspensions {
 
   #expire(): void | "done" {
     const { clock, others, away, end } = this.#parts;
+    if (this.#parts.shards.list[0] === null) return "done";
     // A mount may only be waiting for a dark shard, with changes that nobody else has.
     const keepMs = others.map.dark === undefined ? this.#parts.keepMs : Infinity;
     const nowSec = clock.wallTime().sec;

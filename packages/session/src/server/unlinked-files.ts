@@ -6,7 +6,7 @@ import { CfsError, Serial } from "@cfs/core";
 import type { ClientId, InodeNumber, Logger } from "@cfs/core";
 import type { ClientCommand, Command } from "@cfs/namespace";
 import type { ShardLog, ShardLogs } from "./ports.ts";
-import { logOf, openSessionIn } from "./shard-logs.ts";
+import { findLog, openSessionIn } from "./shard-logs.ts";
 import type { Sharing } from "./sharing.ts";
 
 export interface UnlinkedFilesParts {
@@ -33,10 +33,10 @@ export class UnlinkedFiles {
   /** Reaps the file or hands it on, unless its owner still needs it. */
   async passOn(ino: InodeNumber, owner: ClientId): Promise<void> {
     const { shards, sharing } = this.#parts;
-    const shard = logOf(shards, ino);
-    if (shard.state.orphan(ino) !== owner || sharing.hasOpen(owner, ino)) return;
-    if (sharing.isExpected(owner)) {
-      await new Promise<void>((resolve) => sharing.whenSettled(resolve));
+    const shard = findLog(shards, ino);
+    if (shard === null || shard.state.orphan(ino) !== owner || sharing.hasOpen(owner, ino)) return;
+    if (sharing.isExpected(owner, ino)) {
+      await new Promise<void>((resolve) => sharing.whenSettled(resolve, ino));
       return this.#afterClaims.run(() => this.passOn(ino, owner));
     }
     const command = this.commandFor({ type: "reap", ino }, owner);

@@ -103,13 +103,15 @@ export class HeldLeases {
    * and one that was started anew begins with 1. Until then a lease has number 0, so that what is
    * given back meanwhile is not taken for the new one.
    */
-  claim(): Lease[] {
-    this.#releasedNumbers.clear();
-    return [...this.#slots, ...this.#inodes].map(([key, held]) => {
-      held.number = 0;
-      held.tenure = undefined;
-      return { key, mode: held.mode };
-    });
+  claim(within: (key: LeaseKey) => boolean = () => true): Lease[] {
+    for (const slot of this.#releasedNumbers.keys()) if (within(slot)) this.#releasedNumbers.delete(slot);
+    return [...this.#slots, ...this.#inodes]
+      .filter(([key]) => within(key))
+      .map(([key, held]) => {
+        held.number = 0;
+        held.tenure = undefined;
+        return { key, mode: held.mode };
+      });
   }
 
   /** Returns the slots in which this mount had leases. */

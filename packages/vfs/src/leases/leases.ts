@@ -329,9 +329,9 @@ export class Leases {
   }
 
   /** What this mount has, for a server that it comes back to. */
-  claim(): Lease[] {
-    this.#recalls.claimed();
-    return this.#held.claim();
+  claim(within: (key: LeaseKey) => boolean = () => true): Lease[] {
+    this.#recalls.claimed(within);
+    return this.#held.claim(within);
   }
 
   /** The session has ended, or may have: nothing is leased or pinned any more. */

@@ -130,9 +130,9 @@ export class Recalls {
     }
   }
 
-  /** The numbers of all leases begin anew. */
-  claimed(): void {
-    this.#early.clear();
+  /** The numbers of these leases begin anew. */
+  claimed(within: (key: LeaseKey) => boolean): void {
+    for (const key of this.#early.keys()) if (within(key)) this.#early.delete(key);
   }
 
   clear(): void {

@@ -64,7 +64,7 @@ export function sessionEvents(parts: SessionEventsParts): RemoteListener {
       locks.lose(file);
       parts.permits.taker?.revoke(file.ino);
     },
-    claim: () => ({ leases: leases.claim(), openFiles: references.reported(leases) }),
+    claim: (within) => ({ leases: leases.claim(within), openFiles: references.reported(leases) }),
     onProgress: (progress) => {
       durability.progress(progress);
       if (durability.isAllDurable) parts.conflicts.forgetPlaces();

@@ -35,10 +35,6 @@ const plantedBugs: Readonly<Record<string, Partial<MountRules>>> = {
     },
     engine: ({ shards }) => shards.list.forEach((shard) => Reflect.deleteProperty(shard, "run")),
   },
-  /** A node trusts its last table of leases, whoever has served the shard since. */
-  keepLeasesOverMissedEpoch: {
-    shards: (shards) => void Object.assign(shards, { terms: new Map([...shards.terms.keys()].map((shard) => [shard, 1])) }),
-  },
 };
 
 /** As the family `cluster`, whose other faults are rarer here. */

@@ -88,6 +88,7 @@ class MountRun {
   readonly #cutOff: Set<number> = new Set();
   #areApart: (one: number, other: number) => boolean = () => false;
   #epoch = 0;
+  readonly #observed = new WeakSet<Sharing>();
   #wasDark = false;
   #places: Places | null = null;
   #phase: "begin" | "trouble" | "outage" | "calm" = "begin";
@@ -124,8 +125,11 @@ class MountRun {
 
   #observe({ list, team }: Shards, sharing: Sharing): void {
     this.#wasDark ||= !team.isWhole;
-    this.#locks.observe(sharing);
-    this.#observeWaits(sharing);
+    if (!this.#observed.has(sharing)) {
+      this.#locks.observe(sharing);
+      this.#observeWaits(sharing);
+    }
+    this.#observed.add(sharing);
     // A node that has stood still may open its engine after the next epoch has begun.
     if (team.epoch < this.#epoch) return;
     this.#epoch = team.epoch;

@@ -9,7 +9,7 @@ import assert from "node:assert";
 import { JournalMarks, keepMaintenance, Neighbours, NodeBook, PeerLinks, Serving } from "@cfs/cluster";
 import type { NodeCard, Served } from "@cfs/cluster";
 import { CfsError, Periodic, SteadyClock, stretchOf } from "@cfs/core";
-import type { ClientId, Logger } from "@cfs/core";
+import type { Logger } from "@cfs/core";
 import { BlockService, OwnDrives } from "@cfs/drives";
 import { Engine, OperationFigures, Rebuilder, Replicas } from "@cfs/engine";
 import type { EngineParts, Shards } from "@cfs/engine";
@@ -33,6 +33,7 @@ import type { MountRules } from "./mount-rules.ts";
 import type { SimWires } from "./sim-connection.ts";
 import { endlessDriveBytes, openSimDrive } from "./sim-drive.ts";
 import { SimStore } from "./sim-store.ts";
+import type { Holders } from "@cfs/cluster";
 
 export const clusterId: string = "c0".repeat(16);
 const caches = { inodes: 50, dirents: 100, regions: 50, segments: 10, xattrs: 10, others: 100 };
@@ -83,6 +84,8 @@ export class ServerNode {
   readonly #parts: ServerNodeParts;
   readonly #store: SimStore;
   readonly #card: NodeCard;
+  readonly #sharings = new WeakMap<object, Sharing>();
+  readonly #planted = new WeakSet<object>();
   readonly #entries = new WeakMap<NodeBook, Promise<unknown>>();
 
   constructor(parts: ServerNodeParts, number: number) {
@@ -229,7 +232,7 @@ export class ServerNode {
       isUp: (node) => neighbours.isUp(node),
       connect: (node, signal) => wires.connect(this.process, node, "Shards", signal),
       rulesVersionOf: (node) => links.rulesVersionOf(node),
-      open: (shards, clientIds) => this.#serve({ ...parts, shards, downMs }, clientIds),
+      open: (shards, holders) => this.#serve({ ...parts, shards, downMs }, holders),
       onFailed: (reason) => sim.fail(reason.cause ?? reason),
     });
     if (parts.replicas.isOnlyVoter) await serving.begin();
@@ -239,20 +242,25 @@ export class ServerNode {
     return serving;
   }
 
-  async #serve(parts: EngineParts, clientIds: readonly ClientId[]): Promise<SimService> {
+  async #serve(parts: EngineParts, holders: Holders): Promise<SimService> {
     const { rules, plan, observe } = this.#parts;
     const { shards } = parts;
-    const sharing = new Sharing();
-    for (const shard of shards.list) rules.shard(shard);
+    const known = this.#sharings.get(shards.tenures);
+    const sharing = known ?? new Sharing();
+    this.#sharings.set(shards.tenures, sharing);
+    for (const shard of [...shards.list, ...shards.tenures.list.map((tenure) => tenure.shard)]) {
+      if (!this.#planted.has(shard)) rules.shard(shard);
+      this.#planted.add(shard);
+    }
     if (plan.snapshots !== undefined) this.#delayCuts(shards, plan.snapshots.stepMeanUs);
     rules.shards(shards, sharing);
-    rules.sharing(sharing);
+    if (known === undefined) rules.sharing(sharing);
     observe(shards, sharing);
     // The files of a run are tiny, and are never left alone for long.
     const defragmenter = plan.defragments ? { quietMs: 0, stretchBytesMin: 1, changesMin: 1 } : undefined;
     const engine = await Engine.open(
       { ...parts, sharing },
-      { clusterId, rootUid: 0, rootGid: 0, clientIds, nodeGraceMs: plan.graceMs, sessionKeepMs: plan.sessionKeepMs, defragmenter },
+      { clusterId, rootUid: 0, rootGid: 0, ...holders, nodeGraceMs: plan.graceMs, sessionKeepMs: plan.sessionKeepMs, defragmenter },
     );
     rules.engine(engine, Engine.workOf(engine));
     const tier = await this.#parts.openTier?.(engine, parts, this.process);

@@ -1,0 +1,120 @@
+/** The engine of the newest roster, as the sessions use it. They outlive it. */
+import { CfsError } from "@cfs/core";
+import type { OtherServers, SessionServerParts } from "@cfs/session/server";
+import type { Team } from "../shards/team.ts";
+
+type PortName = "planner" | "reader" | "writer" | "mountSegments" | "space" | "onApplied" | "endSession";
+type FeatureName = "findPath" | "findSnapshots" | "findStep" | "trash" | "onCacheUse" | "quotas" | "watch";
+export type SessionPorts = Required<Pick<SessionServerParts, PortName | FeatureName>>;
+
+export interface EnginePorts extends SessionPorts {
+  readonly team: Team;
+  readonly usages: OtherServers["usages"];
+}
+
+export class Engines {
+  #now: EnginePorts | null = null;
+  #changed: PromiseWithResolvers<void> = Promise.withResolvers();
+  #isClosed = false;
+
+  /** Its team may be over. It still reads and writes segments then, until the next one is open. */
+  get now(): EnginePorts {
+    if (this.#now === null) throw new CfsError("AGAIN", "this server does not serve yet");
+    return this.#now;
+  }
+
+  get isOpen(): boolean {
+    return this.#now !== null && !this.#isClosed;
+  }
+
+  enter(ports: EnginePorts): void {
+    this.#now = ports;
+    this.#changed.resolve();
+    this.#changed = Promise.withResolvers();
+  }
+
+  /** Does the work again with the next engine if the end of a roster may have made it fail. */
+  async insist<Result>(work: (ports: EnginePorts) => Promise<Result>): Promise<Result> {
+    for (;;) {
+      const [ports, changed] = [this.now, this.#changed.promise];
+      try {
+        if (!ports.team.isOver || !ports.team.isByShard) return await work(ports);
+      } catch (reason) {
+        if (!ports.team.isOver || !ports.team.isByShard) throw reason;
+      }
+      await changed;
+      if (this.#isClosed) throw new CfsError("AGAIN", "this server does not serve any more");
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#changed.resolve();
+  }
+}
+
+function spaceOf(engines: Engines): SessionPorts["space"] {
+  return {
+    get availableBytes() {
+      return engines.now.space.availableBytes;
+    },
+    get restingBytes() {
+      return engines.now.space.restingBytes ?? this.availableBytes;
+    },
+    get windowBytes() {
+      return engines.now.space.windowBytes ?? this.availableBytes;
+    },
+    get report() {
+      return engines.now.space.report;
+    },
+    get isVague() {
+      return engines.now.space.isVague;
+    },
+    refresh: () => engines.now.space.refresh(),
+    spend: (bytes) => engines.now.space.spend(bytes),
+    whenAcknowledgeable: () => engines.now.space.whenAcknowledgeable?.() ?? null,
+  };
+}
+
+/** Ports that follow the engines. The front adds the reader. */
+export function followingPorts(engines: Engines): Omit<SessionPorts, "reader"> {
+  const atCoordinator = <Result>(work: (ports: EnginePorts) => Promise<Result>): Promise<Result> =>
+    engines.insist((ports) =>
+      ports.team.isCoordinator ? work(ports) : Promise.reject(new CfsError("INVALID", "only the coordinator answers this")),
+    );
+  return {
+    planner: { plan: (request) => engines.now.planner.plan(request) },
+    writer: {
+      get rawBytesMax() {
+        return engines.now.writer.rawBytesMax;
+      },
+      write: (pieces) => engines.now.writer.write(pieces),
+      expectFile: (ino, parent) => engines.now.writer.expectFile?.(ino, parent),
+    },
+    mountSegments: { allot: (ino, rawBytes) => engines.now.mountSegments.allot(ino, rawBytes) },
+    space: spaceOf(engines),
+    onApplied: (command, entryIndex, clientId) => engines.now.onApplied(command, entryIndex, clientId),
+    onCacheUse: (ino) => engines.now.onCacheUse(ino),
+    endSession: (clientId) => engines.insist((ports) => ports.endSession(clientId)),
+    findPath: (ino) => engines.insist((ports) => ports.findPath(ino)),
+    findSnapshots: (directory) => atCoordinator((ports) => ports.findSnapshots(directory)),
+    findStep: (cut, directory) => engines.insist((ports) => ports.findStep(cut, directory)),
+    watch: (query) => atCoordinator((ports) => ports.watch(query)),
+    trash: {
+      answer: (query) => atCoordinator(({ trash }) => trash.answer(query)),
+      mayRestore: (id, ids) => engines.insist(({ trash }) => trash.mayRestore(id, ids)),
+    },
+    quotas: {
+      get bars() {
+        return engines.now.quotas.bars;
+      },
+      get news() {
+        return engines.now.quotas.news;
+      },
+      credit: (clientId, wishes) => engines.insist(({ quotas }) => quotas.credit(clientId, wishes)),
+      report: (accounts) => engines.insist(({ quotas }) => quotas.report(accounts)),
+      usageOf: (tree) => engines.insist(({ quotas }) => quotas.usageOf(tree)),
+      tooFullFor: (accounts, bytes) => engines.insist(({ quotas }) => quotas.tooFullFor(accounts, bytes)),
+    },
+  };
+}

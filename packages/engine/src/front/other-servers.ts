@@ -1,0 +1,164 @@
+/** Joins the sessions of this node with those of the other nodes that serve. */
+import { CfsError, waitAtMost } from "@cfs/core";
+import type { ClientId, Clock } from "@cfs/core";
+import { ownerOf, shardOf } from "@cfs/namespace";
+import type { Missing, RecordCopy, Usage } from "@cfs/namespace";
+import { leaseMs } from "@cfs/session/server";
+import type {
+  ByShard,
+  FenceWait,
+  LockedFile,
+  OtherServers,
+  SessionServer,
+  ShardLogs,
+  Sharing,
+  Summon,
+  TakenLocks,
+} from "@cfs/session/server";
+import type { Called, Team } from "../shards/team.ts";
+import type { Tenures } from "../shards/tenures.ts";
+import type { Engines } from "./engines.ts";
+
+export interface SessionPeersParts {
+  readonly tenures: Tenures;
+  readonly engines: Engines;
+  readonly logs: ShardLogs;
+  readonly sessions: () => SessionServer;
+  readonly sharing: Sharing;
+  readonly addressOf: (node: number) => string | null;
+  readonly clock: Clock;
+}
+
+interface SessionCalls {
+  hasSession(clientId: ClientId, isJoining?: boolean): boolean;
+  /** A coordinator of an older release ignores the last argument, and ends the session. */
+  endSession(clientId: ClientId, why: string, maySuspend?: boolean): Promise<void>;
+  fenceSession(clientId: ClientId, why: string, isSuspended?: boolean): Promise<number>;
+  suspendedSession(clientId: ClientId, takenLocks: TakenLocks): void;
+  noteTaken(clientIds: readonly ClientId[], file: LockedFile): Promise<void>;
+  forgetSession(clientId: ClientId): Promise<void>;
+  summon(summons: readonly Summon[]): Promise<readonly ClientId[]>;
+}
+
+const lookMs = 100;
+
+export class SessionPeers implements OtherServers {
+  readonly #parts: SessionPeersParts;
+  #callsOf: (node: number) => Called<SessionCalls> = () => {
+    throw new CfsError("AGAIN", "this server does not serve yet");
+  };
+  readonly byShard: (ByShard & { coordinator: string }) | undefined;
+  map: OtherServers["map"] = { epoch: 0, others: [], servers: [] };
+
+  constructor(parts: SessionPeersParts) {
+    const { tenures, engines, logs } = parts;
+    this.#parts = parts;
+    if (tenures.cluster === null) return;
+    this.byShard = {
+      coordinator: "",
+      // The coordinator has its Raft lease instead (confirmed-connection.ts).
+      get isLicensed() {
+        return logs.list[0] !== null || tenures.licence.isValid;
+      },
+      summon: (summons) => this.#callsOf(engines.now.team.coordinator).summon(summons),
+      needEpochs: tenures.cluster.needEpochs,
+    };
+  }
+
+  get isCoordinator(): boolean {
+    return this.#parts.logs.list[0] !== null;
+  }
+
+  follow(team: Team): void {
+    const { sessions, sharing, logs, addressOf } = this.#parts;
+    const { epoch, present, dark, others, isByShard } = team;
+    this.#callsOf = team.offer<SessionCalls>({
+      hasSession: (clientId, isJoining) => sessions().admits(clientId, isJoining === true),
+      endSession: async (clientId, why, maySuspend) => {
+        if (isByShard) return sessions().departures.giveUp(clientId, why);
+        return maySuspend === true ? sessions().departures.suspend(clientId, why) : sessions().evict(clientId, why);
+      },
+      fenceSession: (clientId, why, isSuspended) => sessions().departures.fence(clientId, why, isSuspended === true),
+      suspendedSession: (clientId, takenLocks) => sharing.suspend(clientId, takenLocks),
+      noteTaken: (clientIds, file) => sessions().departures.suspensions.noteTaken(clientIds, file),
+      forgetSession: (clientId) => sessions().departures.forget(clientId),
+      summon: (summons) => sessions().summons.deliver(summons),
+    });
+    const length = others.length === 0 && team.isWhole && !isByShard ? 0 : logs.list.length;
+    const servers = Array.from({ length }, (_, shard) => (team.isDark(shard) ? 0 : present.indexOf(team.ownerOf(shard))));
+    this.map = { epoch, others: present.slice(1).map((node) => addressOf(node) ?? ""), servers, ...(!team.isWhole && { dark }) };
+    if (this.byShard !== undefined) this.byShard.coordinator = addressOf(team.coordinator) ?? "";
+  }
+
+  /** A coordinator that has lost its shard can fail in any way before this node hears of that. */
+  #ask<Result>(call: (calls: Called<SessionCalls>) => Promise<Result>): Promise<Result> {
+    return this.#parts.engines.insist(({ team }) =>
+      call(this.#callsOf(team.coordinator)).catch(async (reason: unknown) => {
+        if (team.isByShard) await team.over;
+        throw reason;
+      }),
+    );
+  }
+
+  /** Repeats the work under each roster until it is complete, while this node coordinates. */
+  #lead<Result>(work: (team: Team) => Promise<Result>): Promise<Result> {
+    const { engines, logs } = this.#parts;
+    const [first] = logs.list;
+    return engines.insist(async ({ team }) => {
+      if (first === null || logs.list[0] !== first) throw new CfsError("AGAIN", "this server does not coordinate any more");
+      return work(team);
+    });
+  }
+
+  hasSession(clientId: ClientId, isJoining: boolean): Promise<boolean> {
+    return this.#ask((calls) => calls.hasSession(clientId, isJoining));
+  }
+
+  suspendSession(clientId: ClientId, why: string): Promise<unknown> {
+    return this.#callsOf(this.#parts.engines.now.team.coordinator).endSession(clientId, why, true);
+  }
+
+  noteTaken(clientIds: readonly ClientId[], file: LockedFile): Promise<unknown> {
+    return this.#ask((calls) => calls.noteTaken(clientIds, file));
+  }
+
+  /**
+   * Invariant: under one roster, each node is fenced or has lost its licence. With "leases", the
+   * last pong of each has ended too, so the mount uses no lease any more.
+   */
+  fence(clientId: ClientId, why: string, isSuspended: boolean, wait: FenceWait): Promise<unknown> {
+    const { tenures, clock } = this.#parts;
+    const { cluster } = tenures;
+    /** A node that was fenced once admits the client no more. */
+    const leasedUntilMs = new Map<number, number>();
+    const fenceAt = async (node: number): Promise<void> => {
+      const leftMs = await this.#callsOf(node).fenceSession(clientId, why, isSuspended);
+      if (!leasedUntilMs.has(node)) leasedUntilMs.set(node, wait === "leases" ? clock.monotonicMs() + leftMs : 0);
+    };
+    return this.#lead(async (team) => {
+      await Promise.all((cluster === null ? team.others : team.present).map(fenceAt));
+      if (cluster === null || wait === "nothing") return;
+      const absentMs = (): number => cluster.licensedUntilMs([...leasedUntilMs.keys()]) + (wait === "leases" ? leaseMs : 0);
+      while (!team.isOver && clock.monotonicMs() < Math.max(absentMs(), ...leasedUntilMs.values()))
+        await waitAtMost(clock, lookMs, team.over);
+      team.mustLast();
+    });
+  }
+
+  suspended(clientId: ClientId, takenLocks: TakenLocks): Promise<unknown> {
+    return this.#lead(({ others }) => Promise.all(others.map((node) => this.#callsOf(node).suspendedSession(clientId, takenLocks))));
+  }
+
+  forget(clientId: ClientId): Promise<unknown> {
+    return this.#lead(({ others }) => Promise.all(others.map((node) => this.#callsOf(node).forgetSession(clientId))));
+  }
+
+  async read(wanted: Missing): Promise<RecordCopy> {
+    const { tenures, logs } = this.#parts;
+    return tenures.access(shardOf(ownerOf(wanted), logs.list.length)).read(wanted);
+  }
+
+  usages(): Promise<readonly Usage[]> {
+    return this.#lead(() => this.#parts.engines.now.usages());
+  }
+}

@@ -1,0 +1,199 @@
+/**
+ * The shards that this node leads. A tenure is one shard on one node in one Raft term. It lasts
+ * through all rosters that leave the shard there (docs/internals/fail-over.md).
+ *
+ * Invariant: a tenure that is over proposes nothing, also if its node leads the shard again.
+ */
+import { CfsError } from "@cfs/core";
+import type { Clock, Logger, Random } from "@cfs/core";
+import { ProposalBarrier, ProposalWindow, Shard, Transactions } from "@cfs/replication";
+import type { ShardAccess } from "@cfs/replication";
+import type { Holdings } from "@cfs/session/server";
+import { Licence } from "./licence.ts";
+import type { Replicas } from "./replicas.ts";
+import { accessInTeam, ShardCalls } from "./shard-calls.ts";
+import type { SendCall, Team } from "./team.ts";
+import { TransactionGate } from "./transaction-gate.ts";
+
+/** What the cluster gives to tenures that outlive their roster. */
+export interface ClusterPorts {
+  /** Reaches `ShardCalls.answer` of a node, whatever its roster. */
+  readonly send: SendCall;
+  /** On the coordinator: until when any node but these may have a licence. */
+  readonly licensedUntilMs: (except: readonly number[]) => number;
+  readonly needEpochs: () => void;
+  /** By shard: the Raft term of the last tenure of this process. */
+  readonly lastTerms: Map<number, number>;
+}
+
+export interface TenuresParts {
+  readonly replicas: Replicas;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+export interface Tenure {
+  readonly number: number;
+  readonly term: number;
+  /** This node has had no earlier tenure in this term. */
+  readonly isFirstOfTerm: boolean;
+  readonly shard: Shard;
+  readonly transactions: Transactions;
+  /** 0 before its first segment. */
+  nextSegment: number;
+  readonly end: () => void;
+}
+
+/** What the sessions held in a shard when a tenure ended. */
+export interface Legacy {
+  readonly shard: number;
+  readonly term: number;
+  readonly holdings: Holdings;
+}
+
+/** Serves the mounts. */
+export interface TenureListener {
+  /** Returns nothing for a shard that it has not served. */
+  lose(tenures: readonly Tenure[]): readonly Legacy[];
+  close(): Promise<void>;
+}
+
+export class Tenures {
+  readonly #parts: TenuresParts;
+  readonly #all = new Map<number, Tenure>();
+  readonly #window = new ProposalWindow();
+  /** By shard, while proposals of its last tenure are under way. */
+  readonly #ending = new Map<number, Promise<unknown>>();
+  readonly #legacies = new Map<number, Legacy>();
+  #inTeam: ((shard: number) => ShardAccess) | null = null;
+  /** The last roster whose shards this node has taken. */
+  #ledEpoch = -1;
+  #closing: Promise<void> | null = null;
+  /** Null in an epoch. */
+  readonly cluster: ClusterPorts | null;
+  readonly calls: ShardCalls | null;
+  readonly barrier: ProposalBarrier = new ProposalBarrier();
+  readonly gate: TransactionGate;
+  readonly licence: Licence;
+  /** Of the newest roster that this node knows. */
+  team: Team;
+  listener: TenureListener | null = null;
+  isOver = false;
+
+  constructor(parts: TenuresParts, team: Team, cluster: ClusterPorts | null = null) {
+    const { replicas, clock, random } = parts;
+    this.#parts = parts;
+    this.team = team;
+    this.cluster = cluster;
+    this.licence = new Licence(replicas.machineClock, random);
+    this.gate = new TransactionGate({ shards: () => this.list.map(({ shard }) => shard), clock });
+    this.calls = cluster && new ShardCalls({ team: () => this.team, own: (shard) => this.#own(shard), send: cluster.send, clock });
+    if (cluster !== null) replicas.onLost = (group) => this.#end(this.list.filter(({ shard }) => group === null || shard.id === group));
+  }
+
+  /** In ascending order. */
+  get list(): Tenure[] {
+    return [...this.#all.values()].sort((one, other) => one.number - other.number);
+  }
+
+  at(shard: number): Tenure | undefined {
+    return this.#all.get(shard);
+  }
+
+  #own(shard: number): Transactions {
+    const tenure = this.#all.get(shard);
+    if (tenure === undefined) throw new CfsError("AGAIN", `server ${this.team.self} does not lead shard ${shard}`);
+    return tenure.transactions;
+  }
+
+  /** Any shard of the file system. The calls give up when `caller` is over. */
+  access(shard: number, caller: { readonly isOver: boolean } = this): ShardAccess {
+    return this.calls?.access(shard, caller) ?? this.#inTeam?.(shard) ?? this.#own(shard);
+  }
+
+  /** Ends the tenures that the roster gives to others. Returns what those should know. */
+  follow(team: Team): Legacy[] {
+    const before = this.team;
+    // Whoever waits for such a transaction, or has passed it over, must begin again.
+    const isStranded = ({ shard }: Tenure): boolean =>
+      shard.state.transactions().prepared.some(({ id }) => before.isDark(id.shard) !== team.isDark(id.shard));
+    this.team = team;
+    this.#end(this.list.filter((tenure) => !team.isOwn(tenure.number) || isStranded(tenure)));
+    const legacies = [...this.#legacies.values()].filter(({ shard }) => !team.isOwn(shard));
+    this.#legacies.clear();
+    return legacies;
+  }
+
+  /** Resolves when this node leads all its shards of the roster. AGAIN when that is over. */
+  async take(team: Team): Promise<void> {
+    const { replicas } = this.#parts;
+    const own = replicas.groups.map((group) => group - 1).filter((shard) => team.isOwn(shard));
+    await Promise.race([team.over, Promise.all(own.flatMap((shard) => this.#ending.get(shard) ?? []))]);
+    await replicas.lead(team, (shard) => team.epoch === this.#ledEpoch + 1 && this.#all.has(shard));
+    team.mustLast();
+    this.#ledEpoch = team.epoch;
+    for (const shard of own) if (!this.#all.has(shard)) this.#all.set(shard, this.#begin(shard));
+    if (this.cluster === null) this.#inTeam = accessInTeam(team, (shard) => this.#own(shard));
+    const open = (): void => {
+      this.barrier.open();
+      this.gate.open();
+    };
+    team.over.then(open, open);
+  }
+
+  #begin(number: number): Tenure {
+    const { replicas, clock, random, logger } = this.#parts;
+    const [ended, team] = [Promise.withResolvers<void>(), (): Team => this.team];
+    const own = {
+      isOver: false,
+      over: ended.promise,
+      get dark() {
+        return team().dark;
+      },
+    };
+    const leadership = this.cluster === null ? this.team : own;
+    const shared = { driver: replicas.driver, clock, window: this.#window, barrier: this.barrier };
+    const shard = new Shard(number + 1, { ...shared, leadership, machine: replicas.machine(number + 1) });
+    const access = (other: number): ShardAccess => this.gate.through(this.access(other, leadership));
+    const end = (): void => {
+      own.isOver = true;
+      ended.resolve();
+    };
+    const { term } = shard;
+    const isFirstOfTerm = this.cluster?.lastTerms.get(number) !== term;
+    this.cluster?.lastTerms.set(number, term);
+    return {
+      number,
+      term,
+      isFirstOfTerm,
+      shard,
+      nextSegment: 0,
+      end,
+      transactions: new Transactions({ shard, access, clock, random, logger }),
+    };
+  }
+
+  #end(tenures: readonly Tenure[]): void {
+    for (const { number, shard, transactions, end } of tenures) {
+      end();
+      this.#all.delete(number);
+      this.#ending.set(
+        number,
+        transactions
+          .close()
+          .then(() => shard.close())
+          .finally(() => this.#ending.delete(number)),
+      );
+    }
+    if (tenures.length > 0) for (const legacy of this.listener?.lose(tenures) ?? []) this.#legacies.set(legacy.shard, legacy);
+    this.calls?.review();
+  }
+
+  /** Resolves when no proposal is under way. The replicas stay. */
+  close(): Promise<void> {
+    this.isOver = true;
+    this.#end(this.list);
+    return (this.#closing ??= Promise.all(this.#ending.values()).then(() => undefined));
+  }
+}
