@@ -5,7 +5,7 @@
  * Mounts that come at a wrong moment are sent to the coordinator. What the coordinator says to
  * mounts is held back while another node could be in its place (confirmed-connection.ts).
  */
-import { CfsError, patient, stretchOf } from "@cfs/core";
+import { CfsError, patient, pause, stretchOf } from "@cfs/core";
 import { firstGroup, isPassing, Team } from "@cfs/engine";
 import type { Shards } from "@cfs/engine";
 import { StateHashes } from "@cfs/replication";
@@ -53,6 +53,7 @@ export interface ServingParts<Service extends Served>
 const forsakenMs = 5_000;
 const unreachedMs = 2_000;
 const slowRestMs = 30_000;
+const [retireMs, retireLookMs] = [1_500, 20];
 /** The cluster stays in epochs for so long after the last mount that needs them. */
 const epochsStayMs = 30_000;
 /** Calls with this number belong to no roster. */
@@ -395,6 +396,20 @@ export class Serving<Service extends Served> {
   setServers(addresses: readonly string[]): void {
     this.#servers = addresses;
     this.#duty?.service?.engine.sessions.setServers(addresses, this.#parts.addressOf(this.#duty.team.coordinator) ?? "");
+  }
+
+  /** The node is about to stop. Its shards go to others with their leases, if those are quick. */
+  async retire(): Promise<void> {
+    const { replicas, clock, isUp } = this.#parts;
+    const heirs = (): number[] => replicas.voters.filter((node) => node !== replicas.self && isUp(node));
+    const hasWork = (): boolean => this.#tenures !== null && 2 * heirs().length > replicas.voters.length;
+    if (!hasWork()) return;
+    this.#rest.begin();
+    if (replicas.leader === replicas.self) await replicas.handOver(heirs());
+    else this.#duty?.team.end();
+    const leads = (): boolean => replicas.groups.some((group) => replicas.driver.status(group).role === "leader");
+    const untilMs = clock.monotonicMs() + retireMs;
+    while ((hasWork() || (this.#tenures === null && leads())) && clock.monotonicMs() < untilMs) await pause(clock, retireLookMs);
   }
 
   async close(): Promise<void> {

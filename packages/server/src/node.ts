@@ -465,6 +465,7 @@ export class Node {
     await this.#sites.close();
     await this.#serving.current?.engine.sessions.farewell();
     if (this.#replicas.isOnlyVoter) return;
+    await this.#serving.retire();
     await this.#serving.close();
     await this.#replicas.handOver(this.#replicas.voters.filter((node) => this.#neighbours.isUp(node)));
   }

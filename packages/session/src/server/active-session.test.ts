@@ -1,7 +1,7 @@
 import type { ClientId } from "@cfs/core";
 import { expect, test } from "vitest";
 import { decodeClientMessage, encodeClientMessage } from "../format/session-format.ts";
-import { impliedVersion, keptUntilMs, mustFit, sessionsMax } from "./active-session.ts";
+import { impliedVersion, keptUntilMs, mustFit, epochSessionsMax } from "./active-session.ts";
 import type { ActiveSession } from "./active-session.ts";
 import type { Hello } from "./link-owner.ts";
 
@@ -17,9 +17,9 @@ test.each([
 });
 
 test("a mount beyond the limit learns the limit and a way out, and one that has a session comes back", () => {
-  const present = Array.from({ length: sessionsMax }, (_, at) => ({ clientId: idOf(at), hello: { isAlone: false } }) as ActiveSession);
+  const present = Array.from({ length: epochSessionsMax }, (_, at) => ({ clientId: idOf(at), hello: { isAlone: false } }) as ActiveSession);
   expect(() => mustFit({ clientId: idOf(7), isAlone: false }, present)).not.toThrow();
-  expect(() => mustFit({ clientId: idOf(sessionsMax), isAlone: false }, present)).toThrow(/BUSY.*1,024 mounts.*unmount one/);
+  expect(() => mustFit({ clientId: idOf(epochSessionsMax), isAlone: false }, present)).toThrow(/BUSY.*1,024 mounts.*unmount one/);
 });
 
 test("the hello keeps the length that older servers read, and names the release of older mounts", () => {
