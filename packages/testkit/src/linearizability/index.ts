@@ -2,6 +2,7 @@
  * Histories of concurrent operations and the question whether one order explains them; for tests of
  * any package.
  */
+export { fitsCallOrder } from "./call-order.ts";
 export { checkLinearizable } from "./checker.ts";
 export type { CheckOptions, Model, Verdict } from "./checker.ts";
 export { History } from "./history.ts";

@@ -15,6 +15,7 @@ import type { Operation } from "../../linearizability/index.ts";
 import { SafetyViolation } from "../violation.ts";
 import { mountModel } from "./mount-model.ts";
 import type { Input, Output } from "./mount-model.ts";
+import { withoutExplained } from "./open-changes.ts";
 
 export interface Deed {
   readonly operation: Operation<Input, Output>;
@@ -148,7 +149,7 @@ export class MountHistory {
 
 /** Throws unless one order of all operations explains what the mounts saw. */
 export function judgeMounts(operations: readonly Operation<Input, Output>[], turnsMax: number = 3_000_000): void {
-  const verdict = checkLinearizable(mountModel, operations, { turnsMax });
+  const verdict = checkLinearizable(mountModel, withoutExplained(operations, turnsMax), { turnsMax });
   if (verdict.kind === "linearizable") return;
   if (verdict.kind === "unknown") throw new SafetyViolation("search", `gave up on ${verdict.object} after ${verdict.turns} turns`);
   const shown = [...verdict.placed.slice(-4), ...verdict.stuck].map((operation) => JSON.stringify(operation)).join("\n  ");
