@@ -1,9 +1,11 @@
 /** Needs root and FUSE. `cfs salvage` on drives of a release, and on drives with all features. */
-import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { mkdir, writeFile } from "node:fs/promises";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdir, open, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { withNodes } from "@cfs/testkit";
+import { programArguments, withNodes } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { whySkipped } from "../settings.ts";
@@ -102,5 +104,41 @@ test.skipIf(isSkipped)("the end of a journal gives each file its own bytes of a 
     await shell('rm -rf "$1/state" $2', node.data.join(), older);
     await report(["salvage", "--to", to], node.data);
     expect(files.filter((bytes, at) => !bytes.equals(readFileSync(`${to}/cfs-salvage/pieces/${at}`))).length).toBe(0);
+  });
+});
+
+test.skipIf(isSkipped)("a salvage goes on after kills, and ends like one without them", { timeout: 400_000 }, async () => {
+  await withNodes({ nodes: 1, drives: 1, serverFlags: ["--shards", "1"] }, async (cluster) => {
+    const [node, mount, to] = [cluster.nodes[0] as TestNode, await cluster.mount(), join(cluster.base, "out")];
+    const fill =
+      "for d in a b c; do mkdir $d; seq 9000 >$d/0; for n in {1..150}; do echo $n >$d/$n; done; ln a/0 $d/link; ln -s 0 $d/sym; done";
+    await shell(`cd "$1"; mkdir cfs-salvage; ${fill}; sync .`, mount.path);
+    await cluster.cfsMust(["admin", "snapshot", "create", "/", "--name", "kept", "--server", node.address]);
+    await mount.umount();
+    await node.end("SIGKILL");
+    const salvage = (...flags: string[]): ReturnType<typeof report> => report(["salvage", "--to", to, ...flags], node.data);
+    const killAt = async (path: string, meanwhile?: () => Promise<void>): Promise<void> => {
+      const child = spawn(process.execPath, programArguments(["salvage", "--to", to, "--data", ...node.data]), { stdio: "ignore" });
+      const ended = once(child, "exit");
+      try {
+        await expect.poll(() => existsSync(join(to, path)) && child.kill("SIGSTOP"), { interval: 1, timeout: 100_000 }).toBe(true);
+        await meanwhile?.();
+      } finally {
+        child.kill("SIGKILL");
+        await ended;
+      }
+    };
+    const listing = (): Promise<string> =>
+      shell('cd "$1"; find . -path "*/[abc]/*" -printf "%p %n %m %T@\\n" -type f -exec cksum {} + -o -printf "%p %m\\n" | sort', to);
+    const [unbroken, expected] = [await salvage(), await listing()];
+    await shell('rm -r "$1"', to);
+
+    await killAt("a/9", async () => expect((await salvage()).error?.code).toBe("BUSY"));
+    await using early = await open(join(to, "a/9"));
+    expect((await salvage("--no-snapshots")).error?.message).toContain("other flags");
+    await killAt("cfs-salvage/snapshots/kept/a/9");
+    expect(await salvage()).toEqual({ ...unbroken, isResumed: true });
+    expect(await listing()).toBe(expected);
+    expect((await early.stat()).nlink, "the file was kept").toBe(1);
   });
 });

@@ -40,6 +40,7 @@ async function runSalvage(flags: SalvageFlags, ui: Ui, ended: Ended): Promise<vo
   const report = await salvage(options, { progress, signal: ui.signal });
   bars.clear();
   ui.result({ findings: [], ...report }, () => {
+    if (report.isResumed) ui.print("the whole files of an earlier run were kept");
     ui.print(`whole files in ${flags.to}: ${formatCount(report.fileCount)} with ${formatBytes(report.dataBytes)}`);
     if (report.isComplete) return ui.print("nothing that these drives describe is missing");
     return ui.printLines([countsText(report.counts), `the list is in ${report.report}, and the rest of these files lies beside it`]);

@@ -34,6 +34,8 @@ export interface SalvageReport {
   readonly clusterId: string | null;
   /** All that the drives describe is in its place. */
   readonly isComplete: boolean;
+  /** It has kept the whole files of a run that had not ended. The figures include them. */
+  readonly isResumed: boolean;
   /** Of whole files. */
   readonly fileCount: number;
   readonly dataBytes: number;
@@ -48,7 +50,8 @@ export async function salvage(options: SalvageOptions, job: Job): Promise<Salvag
   const drives = await findDrives(data, driveKey, isBeforeRepair);
   await using target = await Target.create(to, data, onFinding);
   await using stack = new AsyncDisposableStack();
-  const note = (reason: string): void => target.report({ kind: "note", reason });
+  const earlyNotes: string[] = [];
+  let note = (reason: string): void => void earlyNotes.push(reason);
   const nodes: NodeRemains[] = [];
   beginPhase(
     job,
@@ -57,10 +60,14 @@ export async function salvage(options: SalvageOptions, job: Job): Promise<Salvag
   );
   for (const own of Map.groupBy(drives, ({ identity, path }) => identity?.nodeId ?? path).values()) {
     job.signal.throwIfAborted();
-    nodes.push(stack.use(await NodeRemains.open(own, `${target.path}/${workFolder}/node-${nodes.length}`, note)));
+    nodes.push(stack.use(await NodeRemains.open(own, `${target.path}/${workFolder}/node-${nodes.length}`, (reason) => note(reason))));
     for (const { journalBytes } of own) job.progress.doneBytes += journalBytes;
   }
   const source = new Source(drives, nodes);
+  const shards = source.replicas.map((replica) => [replica?.facts.term, replica?.facts.index]);
+  await target.begin({ of: source.clusterId ?? data.toSorted(), shards, outdatedCount: source.outdated.size, hasSnapshots });
+  note = (reason) => target.report({ kind: "note", reason });
+  for (const reason of earlyNotes) note(reason);
   const parts = { source, target, job, whole: { fileCount: 0, dataBytes: 0 } };
   const shardsWithoutState = [...source.states.keys()].filter((shard) => source.lacksState(shard));
   if (shardsWithoutState.length > 0)
@@ -76,11 +83,11 @@ export async function salvage(options: SalvageOptions, job: Job): Promise<Salvag
     if (identity === null) note(`${path} has no sound identity.json; if the drive is encrypted, it needs a copy of that file`);
     if (failure !== null) note(`${path} could not be read everywhere: ${failure}`);
   }
-  const { counts } = target;
+  const { counts, isResumed } = target;
   const isComplete =
     counts.incomplete + counts.lost + counts.nameless + counts.attributes + shardsWithoutState.length === 0 &&
     nodes.every(({ hasLoss }) => !hasLoss);
-  return { clusterId: source.clusterId, isComplete, ...parts.whole, counts, shardsWithoutState, report: await target.finish() };
+  return { clusterId: source.clusterId, isComplete, isResumed, ...parts.whole, counts, shardsWithoutState, report: await target.finish() };
 }
 
 /** Names the servers whose changes the copy may lack without a trace. */

@@ -5,13 +5,15 @@
  * with names of users follow no symbolic link and replace nothing, so they stay inside.
  */
 import { appendFileSync, existsSync, realpathSync } from "node:fs";
-import { mkdir, readdir, rename, rm, writeFile } from "node:fs/promises";
+import type { Stats } from "node:fs";
+import { lstat, mkdir, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { CfsError, errnoByCode, errnoName } from "@cfs/core";
 import { FileBatch } from "@cfs/native/files";
 import { fromNodeError } from "@cfs/storage/remains";
 import { noFindings } from "../remains/finding.ts";
 import type { Finding, FindingCounts } from "../remains/finding.ts";
+import { isUnfinished, lockTarget, noteSource, sourceName } from "./earlier-run.ts";
 
 export const aside = "cfs-salvage";
 export const workFolder: string = `${aside}/work`;
@@ -25,14 +27,26 @@ function resolved(path: string): string {
   return existsSync(path) ? realpathSync(path) : join(resolved(dirname(path)), basename(path));
 }
 
+const details = { next: "name a new or empty directory on another disk with --to" };
+
+function preparing(to: string, work: () => Promise<void>): Promise<void> {
+  return work().catch((cause: unknown) => {
+    const { code, text } = cause instanceof CfsError ? cause : fromNodeError(cause, `make the directory ${to}`);
+    throw new CfsError(code, text, { cause, details });
+  });
+}
+
 export class Target {
   readonly path: string;
   /** The path as bytes. Other paths begin below it. */
   readonly root: string;
   readonly counts: FindingCounts = noFindings();
   readonly #onFinding: (finding: Finding) => void;
+  readonly #held: AsyncDisposableStack;
+  isResumed = false;
 
-  private constructor(path: string, onFinding: (finding: Finding) => void) {
+  private constructor(path: string, onFinding: (finding: Finding) => void, held: AsyncDisposableStack) {
+    this.#held = held;
     this.path = path;
     this.root = Buffer.from(path).toString("latin1");
     this.#onFinding = onFinding;
@@ -40,21 +54,39 @@ export class Target {
 
   static async create(to: string, data: readonly string[], onFinding: (finding: Finding) => void): Promise<Target> {
     const path = resolved(to);
-    const details = { next: "name a new or empty directory on another disk with --to" };
     const drive = data.find((one) => `${path}/`.startsWith(`${realpathSync(one)}/`));
     if (drive !== undefined) throw new CfsError("INVALID", `${to} is on the drive ${drive}, and a salvage never writes there`, { details });
-    try {
+    await using stack = new AsyncDisposableStack();
+    await preparing(to, async () => {
       await mkdir(path, { recursive: true });
-      const other = (await readdir(path)).find((name) => name !== "lost+found");
-      if (other !== undefined) throw new CfsError("NOT_EMPTY", `${to} is not empty: it contains ${other}`);
+      stack.use(await lockTarget(path));
+      const names = (await readdir(path)).filter((name) => name !== "lost+found");
+      if (names.length > 0 && !(await isUnfinished(join(path, aside), names.length === 1)))
+        throw new CfsError("NOT_EMPTY", `${to} is not empty: it contains ${names[0]}`);
+      const clearWork = (): Promise<void> => rm(join(path, workFolder), { recursive: true, force: true });
+      await clearWork();
       // Files lie here without the directories that have guarded them.
-      for (const folder of [aside, workFolder]) await mkdir(join(path, folder), { mode: 0o700 });
-      await writeFile(join(path, aside, "unfinished.jsonl"), "");
-    } catch (cause) {
-      const { code, text } = cause instanceof CfsError ? cause : fromNodeError(cause, `make the directory ${to}`);
-      throw new CfsError(code, text, { cause, details });
-    }
-    return new Target(path, onFinding);
+      await mkdir(join(path, workFolder), { recursive: true, mode: 0o700 });
+      stack.defer(clearWork);
+    });
+    return new Target(path, onFinding, stack.move());
+  }
+
+  /**
+   * Comes before all files and findings. Of an earlier run with the same `source` only the whole
+   * files stay, so the rest is tried and reported again.
+   */
+  begin(source: unknown): Promise<void> {
+    return preparing(this.path, async () => {
+      this.isResumed = await noteSource(join(this.path, aside), source);
+      for (const name of ["incomplete", "pieces"]) await rm(join(this.path, aside, name), { recursive: true, force: true });
+      await writeFile(join(this.path, aside, "unfinished.jsonl"), "");
+    });
+  }
+
+  /** What an earlier run has put at this path, if anything. */
+  async earlier(path: string): Promise<Stats | null> {
+    return this.isResumed && path !== aside ? lstat(Buffer.from(`${this.root}/${path}`, "latin1")).catch(() => null) : null;
   }
 
   report(finding: Finding): void {
@@ -68,7 +100,8 @@ export class Target {
   }
 
   #failure(errno: number): CfsError {
-    const next = "the copy is not finished; begin again with another --to; --no-snapshots needs less space";
+    const next =
+      "the copy is not finished; free space and repeat the command, or begin again with another --to; --no-snapshots needs less space";
     return new CfsError(CfsError.fromErrno(errno, "").code, `${this.path} takes no more data (${errnoName(errno)})`, { details: { next } });
   }
 
@@ -100,10 +133,11 @@ export class Target {
     const report = join(this.path, aside, "report.jsonl");
     await this.run((batch) => batch.syncFileSystem(this.root));
     await rename(join(this.path, aside, "unfinished.jsonl"), report);
+    await rm(join(this.path, aside, sourceName));
     return report;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    return rm(join(this.path, workFolder), { recursive: true, force: true });
+    return this.#held.disposeAsync();
   }
 }

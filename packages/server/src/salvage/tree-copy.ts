@@ -37,6 +37,7 @@ const typeBits: Readonly<Record<FileKind, number>> = {
   symlink: 0o120_000,
   socket: 0o140_000,
 };
+const typeMask = 0o170_000;
 const readsAtOnce = 16;
 
 export class TreeCopy implements TreeVisitor {
@@ -58,6 +59,7 @@ export class TreeCopy implements TreeVisitor {
     if (path === "") return true;
     // Snapshots, the trash and nameless files have their tops at this depth.
     if (path.startsWith(`/${aside}/`) && path.split("/", 5).length === 4) await target.makeParents(path.slice(1));
+    if (await this.#keepEarlier(inode, path)) return true;
     const refusal =
       inode.kind === "directory"
         ? await target.run((batch) => batch.make(target.root, path.slice(1), directoryMode))
@@ -70,6 +72,34 @@ export class TreeCopy implements TreeVisitor {
 
   leave(inode: Inode, path: string): Promise<void> {
     return this.#setAttributes(inode, path.slice(1) || ".", path);
+  }
+
+  /** Takes over what an earlier run has copied, and reads none of its data. */
+  async #keepEarlier(inode: Inode, path: string): Promise<boolean> {
+    const { target, whole, job } = this.#parts;
+    const place = path.slice(1);
+    const found = await target.earlier(place);
+    if (found === null || (found.mode & typeMask) !== typeBits[inode.kind]) return false;
+    if (inode.kind === "file" && found.size !== inode.sizeBytes) return false;
+    if (inode.kind === "directory") {
+      // Its final mode may shut out the user of this command.
+      const owned = { ...inode, uid: process.geteuid?.() ?? 0, gid: process.getegid?.() ?? 0 };
+      await target.run((batch) => batch.setAttributes(target.root, place, 0o700, owned));
+      return true;
+    }
+    whole.fileCount++;
+    if (inode.nlink > 1 || this.#tree.cut !== live) {
+      const done = await this.#draftOf(inode);
+      if (lstatSync(`${target.path}/${done}`, { throwIfNoEntry: false }) !== undefined) return true;
+      await target.run((batch) => batch.link(target.root, place, done));
+    }
+    let dataBytes = inode.inlineBytes;
+    for await (const pieces of this.#tree.regionsOf(inode)) for (const { lengthBytes } of pieces) dataBytes += lengthBytes;
+    whole.dataBytes += dataBytes;
+    job.progress.doneBytes += dataBytes;
+    // The new report must name those that the target refuses.
+    await this.#setAttributes(inode, place, path);
+    return true;
   }
 
   /** Snapshots share the copy of a file that has not changed between them. */
