@@ -8,6 +8,7 @@ export { OperationFigures } from "./operation-figures.ts";
 export { firstGroup, Replicas } from "./shards/replicas.ts";
 export type { ShardsOptions, ShardsParts } from "./shards/shards.ts";
 export { filesIn, heldFiles } from "./check/damaged-files.ts";
+export { DriveVerifier } from "./check/drive-verifier.ts";
 export { fsck } from "./check/fsck.ts";
 export { findPaths, shownName } from "./check/paths.ts";
 export { reportWhile } from "./check/running-report.ts";

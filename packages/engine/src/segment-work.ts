@@ -9,6 +9,8 @@ import type { FragmentPlace, Segment } from "@cfs/namespace";
 import { NativePacker } from "@cfs/storage";
 import type { SegmentPacker } from "@cfs/storage";
 import { Comparer } from "./check/comparer.ts";
+import { checkAtDrive } from "./check/drive-verifier.ts";
+import type { RemoteCheckParts } from "./check/drive-verifier.ts";
 import { ScrubLedger } from "./check/scrub-ledger.ts";
 import { Scrubber } from "./check/scrubber.ts";
 import type { ScrubberParts } from "./check/scrubber.ts";
@@ -44,7 +46,7 @@ import type { SegmentWriterParts } from "./write/segment-writer.ts";
 import { UnnamedSegments } from "./write/unnamed-segments.ts";
 
 /** What the node gives. */
-export interface SegmentWorkParts extends DriveTableParts, Pick<ScrubberParts, "onScrubDamage"> {
+export interface SegmentWorkParts extends DriveTableParts, Pick<ScrubberParts, "onScrubDamage">, Pick<RemoteCheckParts, "verifyAt"> {
   readonly log: NodeLog;
   /** The engine closes them. */
   readonly shards: Shards;
@@ -160,6 +162,7 @@ export class SegmentWork implements WorkView {
     });
 
     this.allShards = new AllShards({ shards, segments: store, repairer });
+    store.checkAtDrive = checkAtDrive.bind(null, { ...parts, store });
     this.scrubLedger = new ScrubLedger({ shards, clock, logger });
     this.comparer = new Comparer({ ...parts, others }, scrubPeriodMs);
     const { allShards, healer, comparer, scrubLedger: ledger } = this;

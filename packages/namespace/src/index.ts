@@ -23,6 +23,8 @@ export {
   rulesWithDarkShards,
   rulesWithMovedTenants,
   rulesWithComparison,
+  rulesWithLineage,
+  rulesWithRemoteVerify,
   rulesWithScrub,
   rulesWithSuspension,
   rulesWithTenants,

@@ -58,6 +58,10 @@ export const rulesWithMovedTenants: number = 7;
 export const rulesWithBatches: number = 8;
 /** The first version in which a scrub compares the replicas of a shard. */
 export const rulesWithComparison: number = 8;
+/** The first version in which each node verifies the fragments on its drives for the others. */
+export const rulesWithRemoteVerify: number = 8;
+/** The first version in which all servers show their lineage to clients. */
+export const rulesWithLineage: number = 8;
 /** The first version in which a log entry may have several commands. */
 export const rulesWithBundles: number = 8;
 /** The first version in which all servers list many directories for one request. */

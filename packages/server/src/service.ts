@@ -84,6 +84,7 @@ export interface Service extends Served {
 }
 
 const rebuildTimeoutMs = 30_000;
+const verifyTimeoutMs = 30_000;
 const lockPathEntriesMax = 20_000;
 
 /** AGAIN when the epoch is over. */
@@ -102,7 +103,7 @@ export async function openService(
   const locks = auditedLocks(parts, () => engine);
   atStop("the audit of locks", () => locks.close());
   const engine: Engine = await Engine.open(
-    { ...parts, ...listenersOf(parts), drives: open, rebuildAt, onLock: locks.note.bind(locks) },
+    { ...parts, ...listenersOf(parts), drives: open, rebuildAt, verifyAt: verifyBy(nodeCalls), onLock: locks.note.bind(locks) },
     { ...options, clusterId, ...ownerOfRoot(options.home) },
   );
   atStop("the engine", () => engine.close());
@@ -210,4 +211,8 @@ function followOwnDrives({ segments, table, shards }: Engine, { upkeep: { driveS
 /** A node that has joined without certificates has none to lose. */
 async function revoke(trust: NodeTrust | null, nodeId: string): Promise<void> {
   if (trust?.cluster.book.enrolments.get(nodeId)?.revokedSec === null) await trust.cluster.revoke(nodeId);
+}
+
+function verifyBy(calls: NodeCalls): EngineParts["verifyAt"] {
+  return (node, request) => calls.call(node, maintenanceService.verify, request, verifyTimeoutMs);
 }

@@ -7,7 +7,7 @@ import type { MaintenanceService } from "@cfs/api";
 import type { CfsError } from "@cfs/core";
 import { DriveSet, NodeCalls, OwnEncryption, OwnReport } from "@cfs/drives";
 import type { EngineParts } from "@cfs/engine";
-import { Rebuilder } from "@cfs/engine";
+import { DriveVerifier, Rebuilder } from "@cfs/engine";
 import type { FileGroupLog } from "@cfs/replication";
 import type { Handlers, RelayReport } from "@cfs/rpc";
 import type { NodeParts } from "./node.ts";
@@ -23,7 +23,10 @@ export interface Upkeep {
   readonly ownReport: OwnReport;
   readonly encryption: OwnEncryption;
   readonly rebuilder: Rebuilder;
-  readonly handlers: Pick<Handlers<MaintenanceService>, "report" | "openDrive" | "rebuild" | "sum" | "rotateKey" | "convertContainer">;
+  readonly handlers: Pick<
+    Handlers<MaintenanceService>,
+    "report" | "openDrive" | "rebuild" | "sum" | "verify" | "rotateKey" | "convertContainer"
+  >;
   close(): Promise<void>;
 }
 
@@ -63,6 +66,7 @@ export async function openUpkeep(parts: UpkeepParts, onFailed: (reason: CfsError
     self: node,
     sumAt: (helper, request) => calls.call(helper, maintenanceService.sum, request, sumTimeoutMs),
   });
+  const verifier = new DriveVerifier({ clusterId, containers, pool: parts.io.pool });
   return {
     driveSet,
     ownReport,
@@ -71,6 +75,7 @@ export async function openUpkeep(parts: UpkeepParts, onFailed: (reason: CfsError
     handlers: {
       report: (request) => ownReport.answer(request),
       openDrive: async ({ path }) => ({ drive: await driveSet.add(path) }),
+      verify: (request, { signal }) => verifier.verify(request, signal),
       rotateKey: () => encryption.rotate(),
       convertContainer: (request) => encryption.convert(request),
       rebuild: (request, { signal }) => parts.guard.run("repairer", () => rebuilder.rebuild(request, signal)),

@@ -35,6 +35,7 @@ const maintenanceCalls: Calls<MaintenanceService> = {
   convertContainer: { role: "node" },
   rebuild: { role: "node" },
   sum: { role: "node" },
+  verify: { role: "node" },
   history: { role: "node" },
   traffic: { role: "node" },
   mountTraffic: { role: "node" },

@@ -69,6 +69,8 @@ export class SegmentStore extends StoreDrives {
   };
   /** Reads segments that the drives do not have. */
   readCopy: ((segment: Segment, offsetBytes: number, lengthBytes: number) => Promise<StoredRange>) | null = null;
+  /** Has the node of its drive verify a fragment. False: this node must read it. */
+  checkAtDrive: ((segment: Segment, index: number) => Promise<boolean>) | null = null;
   onDamage: ((damage: Damage) => void) | null = null;
   /** A write to the drive failed: it is not to be trusted with new data. */
   onDriveFailed: ((drive: number, reason: CfsError) => void) | null = null;
@@ -299,6 +301,7 @@ export class SegmentStore extends StoreDrives {
    * wrong. `use` borrows the verified payload.
    */
   async checkFragment(segment: Segment, index: number, use?: (payload: Uint8Array, header: FragmentHeader) => void): Promise<void> {
+    if (use === undefined && (await this.checkAtDrive?.(segment, index)) === true) return;
     const header = await this.#reader.headers.load(segment, index);
     await this.#checks.run(pooledBytes(segment.fragmentBytes), async () => {
       const payload = await this.#reader.readOwn({ segment, index, firstBlock: 0, blockCount: segment.fragmentBytes / blockBytes });
