@@ -1,9 +1,10 @@
 /** Needs root and FUSE. A cluster that has lost its majority for good works again. */
-import { readdir } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { programArguments, scriptArguments } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
-import { expect, test } from "vitest";
+import { beforeAll, expect, test, vi } from "vitest";
 import { whySkipped } from "../settings.ts";
 import { patiently, withTierBed } from "../tier/tier-bed.ts";
 import type { TierBed } from "../tier/tier-bed.ts";
@@ -13,6 +14,13 @@ import type { Report } from "./reports.ts";
 const isSkipped = whySkipped("force-quorum") !== null;
 const files = new Map([100, 3_000, 3 << 20, 20_000, 50_000, 9_000].map((size, at) => [`d${at}/sub/file`, noise(`file ${at}`, size)]));
 type Three = [TestNode, TestNode, TestNode];
+
+// Mounts remember each repair in their home.
+beforeAll(async () => {
+  const home = await mkdtemp(join(tmpdir(), "cfs-home-"));
+  vi.stubEnv("HOME", home);
+  return () => rm(home, { recursive: true });
+});
 
 function repair({ cluster }: TierBed, node: TestNode, ...flags: string[]): Promise<Report> {
   return report(["repair", "--force-quorum", "--listen", node.address, ...flags], node.data, cluster.environment);
@@ -98,6 +106,9 @@ test.skipIf(isSkipped)("a server that was behind takes the rest from the bucket"
     await third.end("SIGKILL");
     await Promise.all([first, second].map((node) => cluster.restart(node)));
     await cluster.serving();
+    const other = join(cluster.base, "other");
+    await mkdir(other);
+    expect((await cluster.cfs(["mount", "--server", first.address, other])).stderr).toContain("no part of the cluster");
     await cluster.restart(third);
     await expect.poll(() => first.isRunning && second.isRunning, patiently).toBe(false);
     await bed.write("later", noise("later", 9_000));

@@ -5,6 +5,7 @@ import { addressOf, NetworkTransport, Routes, UnaryClient } from "@cfs/rpc";
 import type { Address, ClientSecurity, Connection, Detour, PayloadPool, ServerAddress, TransportChoice, UnaryMethod } from "@cfs/rpc";
 import { ServerAddresses } from "@cfs/session/client";
 import type { HandOver } from "@cfs/vfs";
+import { lineageJudge } from "./known-lineage.ts";
 import type { OwnCertificate } from "./own-certificate.ts";
 
 export interface ClusterWaysParts {
@@ -13,6 +14,8 @@ export interface ClusterWaysParts {
   readonly pool: PayloadPool;
   readonly choice: TransportChoice;
   readonly handOver?: HandOver | undefined;
+  /** Where this machine remembers a forced repair of the cluster. */
+  readonly home?: string | undefined;
   /** Null: all servers are on this machine. */
   readonly certificate: OwnCertificate | null;
   readonly nodeSecurity?: (() => ClientSecurity | null) | undefined;
@@ -33,7 +36,11 @@ export class ClusterWays {
     this.#certificate = certificate;
     // The local stream shows no certificate, so the server would not know the tenant.
     const options = certificate?.isOfTenant === true ? { isLocalPreferred: false } : {};
-    const transport = new NetworkTransport({ ...parts, security: () => certificate?.security ?? parts.nodeSecurity?.() ?? null }, options);
+    const judgeLineage = lineageJudge({ ...parts, home: parts.nodeSecurity ? undefined : parts.home }, certificate?.clusterId);
+    const transport = new NetworkTransport(
+      { ...parts, judgeLineage, security: () => certificate?.security ?? parts.nodeSecurity?.() ?? null },
+      options,
+    );
     this.#handOver = parts.handOver;
     const remembered = (parts.handOver?.fact("servers") as string[] | undefined)?.map(addressOf) ?? certificate?.cluster.others;
     this.servers = new ServerAddresses([server, ...(server.others ?? [])], parts.clock, remembered);

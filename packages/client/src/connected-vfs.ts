@@ -102,7 +102,7 @@ export async function connectVfs(
   const handOver = supervised?.handOver;
   const opening = { timeoutMs: connectTimeoutMs, renewsLater: supervised?.isResumed };
   const certificate = nodeSecurity ? null : await OwnCertificate.keep({ clock, logger }, home, server, opening);
-  const ways = new ClusterWays({ clock, logger, pool: memory, choice, certificate, nodeSecurity, handOver }, server);
+  const ways = new ClusterWays({ clock, logger, pool: memory, choice, certificate, nodeSecurity, handOver, home }, server);
   const keeping = supervised?.keeping ?? (options.settings?.isReadOnly === true || nodeSecurity ? null : keepChanges(logger));
   const [conflicts, ids] = [[] as Conflict[], certificate?.ids ?? null];
   const { remote, tell } = await openSession(

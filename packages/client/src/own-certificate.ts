@@ -122,6 +122,10 @@ export class OwnCertificate {
     return idsOfGrants(this.#credentials.grants);
   }
 
+  get clusterId(): string {
+    return this.#credentials.clusterId;
+  }
+
   get isOfTenant(): boolean {
     return tenantIdOf(this.#credentials.grants) !== "";
   }

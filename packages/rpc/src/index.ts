@@ -36,3 +36,4 @@ export { callUnary, UnaryClient } from "./unary-client.ts";
 export { serveUnary } from "./unary-server.ts";
 export { jsonOf, structOf } from "./struct-json.ts";
 export { fabricVersion } from "./fabric/control-format.ts";
+export type { LineageJudge } from "./shown-lineage.ts";

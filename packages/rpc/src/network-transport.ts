@@ -19,6 +19,8 @@ import type { ClientSecurity } from "./security.ts";
 import { LocalEnd } from "./local-end.ts";
 import { isSameUser, localConnectName } from "./local-socket.ts";
 import { RpcServer } from "./rpc-server.ts";
+import { askLineage, lineageHeader } from "./shown-lineage.ts";
+import type { LineageJudge } from "./shown-lineage.ts";
 import { StreamConnection } from "./stream-connection.ts";
 import { helloHeader, TransportChoice } from "./transport-choice.ts";
 import { addressText, plainPayloadPool } from "./transport.ts";
@@ -36,6 +38,8 @@ export interface NetworkTransportParts {
   readonly security?: () => ClientSecurity | null;
   /** Default: no libfabric. */
   readonly choice?: TransportChoice;
+  /** Is asked about each server before its stream or its refusal counts. */
+  readonly judgeLineage?: LineageJudge;
 }
 
 export interface NetworkTransportOptions {
@@ -70,6 +74,7 @@ export class NetworkTransport implements Transport {
   readonly #pool: PayloadPool;
   readonly #security: () => ClientSecurity | null;
   readonly #choice: TransportChoice;
+  readonly #judgeLineage: LineageJudge | undefined;
   readonly #keepAliveMs: number;
   readonly #closeTimeoutMs: number;
   readonly #isLocalPreferred: boolean;
@@ -79,6 +84,7 @@ export class NetworkTransport implements Transport {
     this.#pool = parts.pool ?? plainPayloadPool;
     this.#security = parts.security ?? (() => null);
     this.#choice = parts.choice ?? new TransportChoice();
+    this.#judgeLineage = parts.judgeLineage;
     this.#keepAliveMs = options.keepAliveMs ?? defaultKeepAliveMs;
     this.#closeTimeoutMs = options.closeTimeoutMs ?? defaultCloseTimeoutMs;
     this.#isLocalPreferred = options.isLocalPreferred ?? !this.#choice.isForced;
@@ -148,7 +154,7 @@ export class NetworkTransport implements Transport {
     // Native appends read HTTP/2 only. So a cluster on one machine takes the same way as any other.
     const name = this.#isLocalPreferred && options.service !== "Raft" ? localConnectName(address) : null;
     const fd = name === null ? -1 : localConnect(name);
-    if (fd < 0) return null;
+    if (name === null || fd < 0) return null;
     if (isCluster && !isSameUser(fd)) {
       closeSync(fd);
       return null;
@@ -158,7 +164,12 @@ export class NetworkTransport implements Transport {
     const end = new LocalEnd({ fd, peer, clock: this.#clock, service: options.service ?? "Session" }, { keepAliveMs: this.#keepAliveMs });
     const connection = new StreamConnection({ end, pool: this.#pool, peer, after }, { closeTimeoutMs: this.#closeTimeoutMs });
     try {
-      await withDeadline(this.#clock, options, `cannot connect to ${peer}`, () => end.opened);
+      await withDeadline(this.#clock, options, `cannot connect to ${peer}`, async (onCancel) => {
+        await end.opened;
+        // In this order, an answer of another process means that the stream is dead.
+        const refusal = this.#judgeLineage?.(await askLineage(name, isCluster, onCancel), peer);
+        if (refusal) throw refusal;
+      });
     } catch (error) {
       end.cut();
       throw error;
@@ -182,7 +193,8 @@ export class NetworkTransport implements Transport {
       };
       const ownHello = choice.hello();
       const stream = session.request({ ...target, "content-type": grpcContentType, te: "trailers", [helloHeader]: ownHello });
-      const end = new ClientEnd(stream, session, (refusal, { [helloHeader]: peerHello }) => {
+      const end = new ClientEnd(stream, session, (answer, { [helloHeader]: peerHello, [lineageHeader]: lineage = "" }) => {
+        const refusal = this.#judgeLineage?.(lineage, peer) ?? answer;
         if (refusal !== null) return session.cut(refusal);
         const meeting = { stream: connection, pool: this.#pool, isServer: false, host: session.host, ownHello, peerHello };
         resolve({ connection: choice.join(meeting).connection, cut: (reason) => session.cut(reason) });
@@ -198,8 +210,13 @@ export class NetworkTransport implements Transport {
         clock: this.#clock,
         onRequest: null,
         onClosed: () => reject(session.failure ?? new CfsError("UNREACHABLE", `${peer} closed the connection before it answered`)),
-        onOpened(chain) {
-          security?.check(chain);
+        onOpened: (chain) => {
+          try {
+            security?.check(chain);
+          } catch (reason) {
+            // A server that was given up may have an old authority, which must not end the client.
+            throw (CfsError.from(reason).code === "KEY_REJECTED" ? this.#judgeLineage?.("", peer) : null) ?? reason;
+          }
           call();
         },
       },

@@ -23,6 +23,7 @@ import { isSameUser, localListenName } from "./local-socket.ts";
 import { NativeSession } from "./native-session.ts";
 import { fromNodeError } from "./node-error.ts";
 import type { KnownPeer, ServerSecurity } from "./security.ts";
+import { lineageHeader, lineageSocketName, showLineage } from "./shown-lineage.ts";
 import { StreamConnection } from "./stream-connection.ts";
 import { helloHeader, TransportChoice } from "./transport-choice.ts";
 import type { TransportUse } from "./transport-choice.ts";
@@ -60,6 +61,8 @@ export interface Route {
 export interface RpcServerOptions {
   readonly onConnection: OnConnection;
   readonly routes: readonly Route[];
+  /** What the server shows to each client of a stream. Default: nothing. */
+  readonly lineage?: () => string;
   /** Milliseconds between keep-alive pings, 0 for none. Default 5000. */
   readonly keepAliveMs?: number;
   /** How long `close` waits for peers before it cuts. Default 2000. */
@@ -78,8 +81,9 @@ const serviceByPath: ReadonlyMap<string, StreamService> = new Map(streamServices
 export class RpcServer implements Listener {
   readonly #server: Server;
   readonly #security: ServerSecurity | null;
-  /** For clients on this machine; null where there is none. */
-  #local: LocalListener | null = null;
+  /** For clients on this machine. */
+  readonly #locals: LocalListener[] = [];
+  readonly #lineage: (() => string) | undefined;
   readonly #clock: Clock;
   readonly #pool: PayloadPool;
   readonly #choice: TransportChoice;
@@ -106,6 +110,7 @@ export class RpcServer implements Listener {
     this.#clock = parts.clock;
     this.#pool = parts.pool ?? plainPayloadPool;
     this.#choice = parts.choice ?? new TransportChoice();
+    this.#lineage = options.lineage;
     this.#onConnection = options.onConnection;
     this.#routes = new Map(options.routes.map((route) => [route.path, route]));
     this.#keepAliveMs = options.keepAliveMs ?? 5000;
@@ -137,6 +142,7 @@ export class RpcServer implements Listener {
       this.#listenLocally();
     } catch (error) {
       this.#server.close();
+      for (const local of this.#locals) local.close();
       throw error;
     }
   }
@@ -144,17 +150,23 @@ export class RpcServer implements Listener {
   #listenLocally(): void {
     const name = localListenName(this.#address);
     if (name === null) return;
+    this.#listenAt(name, (fd) => this.#acceptLocal(fd));
+    const lineage = this.#lineage;
+    if (lineage !== undefined) this.#listenAt(lineageSocketName(name), (fd) => showLineage(fd, lineage()));
+  }
+
+  #listenAt(name: string, onAccept: (fd: number) => void): void {
     const local = new LocalListener(name, {
-      onAccept: (fd) => this.#acceptLocal(fd),
+      onAccept,
       onRefused: () => void this.#clock.after(acceptAgainMs, () => this.#closing.signal.aborted || local.start()),
     });
-    this.#local = local;
+    this.#locals.push(local);
     local.start();
   }
 
   async #close(): Promise<void> {
     const stopped = new Promise<void>((resolve) => this.#server.close(() => resolve()));
-    this.#local?.close();
+    for (const local of this.#locals) local.close();
     const cancelCut = this.#clock.after(this.#closeTimeoutMs, () => {
       for (const session of this.#sessions.keys()) session.cut();
     });
@@ -263,7 +275,7 @@ export class RpcServer implements Listener {
     }
     const refusal = this.#closing.signal.aborted ? new CfsError("UNREACHABLE", "this server is closing") : (known?.refusal(path) ?? null);
     if (refusal !== null) {
-      refuse(stream, refusal);
+      refuse(stream, refusal, this.#shown);
     } else if (service !== undefined) {
       this.#connect(session, { stream, headers, peer: session.peer, identity }, service);
     } else if (route === undefined) {
@@ -276,6 +288,10 @@ export class RpcServer implements Listener {
     }
   }
 
+  get #shown(): Record<string, string> {
+    return this.#lineage === undefined ? {} : { [lineageHeader]: this.#lineage() };
+  }
+
   #connect(session: NativeSession, { stream, headers, peer, identity }: IncomingCall, service: StreamService): void {
     const end = new ServerEnd(stream, session, () => this.#forget(connection));
     const after = (delayMs: number, call: () => void): (() => void) => this.#clock.after(delayMs, call);
@@ -285,7 +301,7 @@ export class RpcServer implements Listener {
     );
     this.#connections.add(connection);
     const [ownHello, peerHello] = [this.#choice.hello(), headers[helloHeader]];
-    stream.respond({ ":status": "200", "content-type": grpcContentType, [helloHeader]: ownHello }, { hasBody: true });
+    stream.respond({ ":status": "200", "content-type": grpcContentType, [helloHeader]: ownHello, ...this.#shown }, { hasBody: true });
     const joined = this.#choice.join({ stream: connection, pool: this.#pool, isServer: true, host: session.host, ownHello, peerHello });
     this.#choice.accepted.set(connection, { ...joined, service });
     this.#onConnection(joined.connection, service);
@@ -297,9 +313,9 @@ function remoteOf({ remoteAddress, remotePort }: Socket): string | null {
 }
 
 /** Answers with a status and nothing else. */
-export function refuse(stream: WireStream, error: CfsError): void {
+export function refuse(stream: WireStream, error: CfsError, headers: Record<string, string> = {}): void {
   stream.respond(
-    { ":status": "200", "content-type": grpcContentType, "grpc-accept-encoding": "identity", ...trailersOf(error) },
+    { ":status": "200", "content-type": grpcContentType, "grpc-accept-encoding": "identity", ...headers, ...trailersOf(error) },
     { hasBody: false },
   );
   stream.resume();

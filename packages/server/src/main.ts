@@ -33,7 +33,7 @@ import { openCatalog, openDriveKeys } from "./encrypted-places.ts";
 import type { EncryptionOptions } from "./encrypted-places.ts";
 import { checkAddress } from "./http/check-address.ts";
 import { LoopWatch } from "./insight/loop-watch.ts";
-import { mustBeMember, watchRemoval } from "./member-check.ts";
+import { mustBeMember, shownLineage, watchRemoval } from "./member-check.ts";
 import { MemoryTrim } from "./memory-trim.ts";
 import { Node } from "./node.ts";
 import type { NodeOptions, NodeParts } from "./node.ts";
@@ -246,6 +246,7 @@ async function listen(node: Node, parts: NodeParts, options: ListenOptions): Pro
   return RpcServer.listen({ clock, choice, pool: payloadPool(io.pool), security: trust?.check ?? null }, address, {
     onConnection: (connection, service) => node.accept(connection, service),
     routes: [...node.routes(admin), ...trusting, ...routes],
+    lineage: () => shownLineage(node.memberView, parts.drives.clusterId),
     connectionsMax,
   });
 }

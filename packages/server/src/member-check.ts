@@ -4,6 +4,8 @@ import type { ServingCallsParts } from "@cfs/cluster";
 import { CfsError, Periodic } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import type { Replicas } from "@cfs/engine";
+import { rulesWithLineage } from "@cfs/namespace";
+import { lineageOf, lineageText } from "@cfs/trust";
 
 export interface MemberView extends Pick<ServingCallsParts, "clock" | "security"> {
   readonly replicas: Pick<Replicas, "leader" | "map" | "self">;
@@ -13,6 +15,11 @@ export interface MemberView extends Pick<ServingCallsParts, "clock" | "security"
 }
 
 const lookMs = 10_000;
+
+/** Clients learn of a repair only when all servers can show it, or they would shun some. */
+export function shownLineage({ replicas: { map } }: MemberView, clusterId: string): string {
+  return lineageText(lineageOf(clusterId, map !== null && map.rulesVersion >= rulesWithLineage ? map.mapEpoch : 0));
+}
 
 /** Throws if another server runs on a copy of these drives, or if this one was removed. */
 export async function mustBeMember(view: MemberView): Promise<void> {

@@ -2,12 +2,14 @@
  * The certificates of one user on this machine: `~/.cfs/CLUSTER/credentials.json`, one for each
  * cluster, which nobody else may read.
  */
-import { chmodSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { type Address, CfsError, formatAddress } from "@cfs/core";
 import { fingerprintOf } from "./certificates.ts";
 import { decodeCredentials, encodeCredentials } from "./client-credentials.ts";
 import type { ClientCredentials } from "./client-credentials.ts";
+import { lineageText, parseLineage } from "./lineage.ts";
+import type { Lineage } from "./lineage.ts";
 
 /** The home of the user `cfs`, who runs the server of the systemd unit. */
 export const serviceHome = "/var/lib/cfs";
@@ -42,18 +44,38 @@ export class CredentialStore {
   }
 
   save(credentials: ClientCredentials): void {
+    this.#write(this.pathOf(credentials.clusterId), encodeCredentials(credentials), "the certificate of this machine");
+  }
+
+  lineagePathOf(clusterId: string): string {
+    return join(this.directory, clusterId, "lineage");
+  }
+
+  saveLineage(lineage: Lineage): void {
+    this.#write(this.lineagePathOf(lineage.clusterId), `${lineageText(lineage)}\n`, "the lineage of the cluster");
+  }
+
+  /** Null unless this user has met the cluster after a forced repair. */
+  loadLineage(clusterId: string): Lineage | null {
+    const path = this.lineagePathOf(clusterId);
+    if (!existsSync(path)) return null;
+    const lineage = parseLineage(readFileSync(path, "utf8").trim());
+    if (lineage === null) throw new CfsError("CORRUPT", `${path} is damaged; mount the repaired cluster to write it again`);
+    return lineage;
+  }
+
+  #write(path: string, text: string, what: string): void {
     if (this.#isBorrowed) return;
-    const path = this.pathOf(credentials.clusterId);
-    const folder = join(this.directory, credentials.clusterId);
+    const folder = dirname(path);
     try {
       mkdirSync(folder, { recursive: true, mode: 0o700 });
       chmodSync(folder, 0o700);
       // Another process of this user may save at the same time: each writes a file of its own.
       const temporary = `${path}.${process.pid}.tmp`;
-      writeFileSync(temporary, encodeCredentials(credentials), { mode: 0o600, flush: true });
+      writeFileSync(temporary, text, { mode: 0o600, flush: true });
       renameSync(temporary, path);
     } catch (cause) {
-      throw new CfsError("IO", `the certificate of this machine cannot be written to ${path}`, { cause });
+      throw new CfsError("IO", `${what} cannot be written to ${path}`, { cause });
     }
   }
 

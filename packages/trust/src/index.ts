@@ -15,6 +15,8 @@ export { formatToken, newSecret, parseToken, secretHash } from "./join-token.ts"
 export type { JoinToken } from "./join-token.ts";
 export { expired, judgeCertificate } from "./judge.ts";
 export type { JudgedPeer, JudgeOptions } from "./judge.ts";
+export { lineageOf, lineageText, mapEpochAfterRepair, missesRepair, parseLineage } from "./lineage.ts";
+export type { Lineage } from "./lineage.ts";
 export { lifetimes } from "./lifetimes.ts";
 export { decodeNodeSecrets, encodeNodeSecrets, parseSealedKey } from "./node-secrets.ts";
 export type { NodeSecrets } from "./node-secrets.ts";

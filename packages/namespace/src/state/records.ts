@@ -274,7 +274,10 @@ export interface Superblock {
   readonly shardCount: number;
   nextInodeCount: number;
   nextSegment: number;
-  /** How often the tables below have changed. Only those of the first shard count. */
+  /**
+   * Grows with each change of the tables below. Only those of the first shard count. Its high bits
+   * name the last forced repair (trust: lineage.ts), so it needs all 53.
+   */
   mapEpoch: number;
   /** By number: the first is number 1. */
   nodes: NodeRecord[];

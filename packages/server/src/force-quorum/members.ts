@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { CfsError } from "@cfs/core";
 import type { ChangeTrust, DriveRecord, KvState, NodeRecord, Superblock } from "@cfs/namespace";
-import { createAuthority, createRequest } from "@cfs/trust";
+import { createAuthority, createRequest, mapEpochAfterRepair } from "@cfs/trust";
 import type { NodeSecrets } from "@cfs/trust";
 import { applyOffline } from "../remains/open-transactions.ts";
 import { ClusterTrust } from "../trust/cluster-trust.ts";
@@ -11,7 +11,7 @@ import type { OwnSurvivor } from "./own-survivor.ts";
 
 /**
  * All other nodes and drives count as removed, and their numbers are never used again. Drains and
- * maintenance end, because the survivors must do all the work.
+ * maintenance end, because the survivors must do all the work. The first one leads the repair.
  */
 export function tablesOf(
   { nodes, drives, mapEpoch }: Superblock,
@@ -25,7 +25,7 @@ export function tablesOf(
   }
   const present = new Set(survivors.flatMap(({ greeting }) => greeting.driveIds));
   return {
-    mapEpoch: mapEpoch + 1,
+    mapEpoch: mapEpochAfterRepair(mapEpoch, survivors[0]?.greeting.node ?? 0),
     nodes: nodes.map(({ maintenanceUntilSec: _ended, ...node }): NodeRecord => {
       const found = survivors.find(({ greeting }) => greeting.nodeId === node.id);
       return { ...node, address: found?.address ?? node.address, state: found === undefined ? "removed" : "ok" };

@@ -15,7 +15,7 @@ import type { ReadableShard } from "@cfs/session/server";
 import type { Bucket } from "@cfs/tier/bucket";
 import { FetchCache, LoadedSnapshots, setReads, smallCaches } from "@cfs/tier/recovery";
 import type { SetLoader } from "@cfs/tier/recovery";
-import { belongToCluster } from "@cfs/trust";
+import { belongToCluster, lineageOf, lineageText } from "@cfs/trust";
 import type { ServerOptions } from "../main.ts";
 import { connectionsOfThisProcess } from "../process-limits.ts";
 import type { TrustLog } from "../trust/cluster-trust.ts";
@@ -68,6 +68,7 @@ export async function serveReadOnly(parts: PhaseParts, options: ServerOptions): 
   const rpc = await RpcServer.listen({ ...machine, security: trust?.check ?? null }, options.listen, {
     onConnection: (connection, service) => (service === "Session" ? sessions.accept(connection) : sessions.hangUp(connection)),
     routes: [...serveUnary(machine, adminService, adminHandlers()), ...trusting],
+    lineage: () => lineageText(lineageOf(clusterId, 0)),
     connectionsMax: connectionsOfThisProcess(data.length),
   });
   stack.defer(() => rpc.close());
