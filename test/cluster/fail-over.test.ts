@@ -76,6 +76,7 @@ async function write(path: string, text: string): Promise<void> {
 class Reader implements AsyncDisposable {
   readonly #clock: SteadyClock;
   readonly #connection: Connection;
+  #epoch = 0;
   #heard: (text: string) => void = () => undefined;
 
   private constructor(clock: SteadyClock, connection: Connection) {
@@ -85,7 +86,8 @@ class Reader implements AsyncDisposable {
     connection.onFrames = (frames) => {
       for (const { head, payload } of frames) {
         const message = decodeServerMessage(head);
-        if (message.type === "welcome") this.#heard("");
+        if (message.type === "routes") this.#epoch = message.map.epoch;
+        if (message.type === "welcome" || message.type === "leased") this.#heard("");
         if (message.type === "reply") this.#heard(Buffer.from(message.errno === 0 ? payload : message.body).toString());
       }
     };
@@ -96,7 +98,8 @@ class Reader implements AsyncDisposable {
     const connection = await new NetworkTransport({ clock }).connect(addressOf(address), { timeoutMs: 5_000 });
     const reader = new Reader(clock, connection);
     const session = { clientId: randomBytes(16).toString("hex") as ClientId, durableSeq: 0, isReturning: false, isAlone: false, epoch: 0 };
-    await reader.#ask({ type: "hello", version: sessionVersion, ...session, host: "test", mountpoint: "" });
+    await reader.#ask({ type: "hello", version: sessionVersion, ...session, knowsRoutes: true, host: "test", mountpoint: "" });
+    await reader.#ask({ type: "claim", leases: [], openFiles: [], locks: [], scope: { epoch: reader.#epoch, shards: [0] } });
     return reader;
   }
 

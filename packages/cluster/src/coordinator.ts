@@ -242,9 +242,9 @@ export class Coordinator {
   ): Promise<Awaited<ReturnType<EpochCalls[Name]>>> {
     const licences = this.#licences;
     return this.#parts.streams.call(node, epoch, name, args).then((answer) => {
-      // The answer to `lead` comes late, so a missing stamp proves nothing there.
       const stamp = (answer as Standing | undefined)?.stamp;
-      if (stamp !== undefined || name === "offer" || name === "beat") licences?.note(node, stamp);
+      // A late answer without a stamp could void a licence that was given since.
+      if (name !== "serve" && epoch === this.#epoch) licences?.note(node, stamp);
       return answer as Awaited<ReturnType<EpochCalls[Name]>>;
     });
   }
@@ -324,8 +324,9 @@ export class Coordinator {
     const nodes = servingNodes(owners);
     const late = new Set(nodes);
     const legacies: Legacy[] = [];
+    const givers = this.#up.filter((node) => !late.has(node) && offers.get(node)?.stamp !== undefined);
     const lead = async (node: number): Promise<void> => {
-      const answer = await this.#call(node, epoch, "lead", owners, round.isByShard);
+      const answer = await this.#call(node, epoch, "lead", owners, round.isByShard, givers);
       legacies.push(...(answer?.legacies ?? []));
       late.delete(node);
     };
@@ -334,7 +335,7 @@ export class Coordinator {
       .filter((node) => !late.has(node))
       .flatMap((node) => {
         const given = lead(node).catch(() => undefined);
-        return offers.get(node)?.stamp === undefined ? [] : given;
+        return givers.includes(node) ? given : [];
       });
     const leading = Promise.all([this.#each(round, lead), waitAtMost(clock, stragglerMs, Promise.all(giving))]);
     await (replicas.isOnlyVoter ? leading : waitAtMost(patient(clock), leadMs * Math.min(++this.#failureCount, 8), leading));

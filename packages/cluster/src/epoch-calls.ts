@@ -91,7 +91,7 @@ export interface EpochCalls {
   /**
    * Resolves when the node leads its shards, and has applied what earlier epochs have committed.
    */
-  lead(owners: readonly number[], isByShard?: boolean): Promise<Leading | undefined>;
+  lead(owners: readonly number[], isByShard?: boolean, givers?: readonly number[]): Promise<Leading | undefined>;
   /** All nodes lead. Resolves when this one takes mounts. */
   serve(clientIds: readonly ClientId[], mapEpoch: number, legacies?: readonly Legacy[], licence?: Stamp): Promise<void>;
   /**

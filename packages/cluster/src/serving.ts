@@ -28,7 +28,7 @@ import type { ReplicaOverview } from "./replicas/replica-overview.ts";
 import { SpareReplicas } from "./replicas/spare-replicas.ts";
 import { Rest } from "./rest.ts";
 import { Front, Tenures } from "@cfs/engine";
-import type { Stamp } from "@cfs/engine";
+import type { Legacy, Stamp } from "@cfs/engine";
 import type { Holders } from "./duty.ts";
 import type { Leading, Standing } from "./epoch-calls.ts";
 
@@ -68,6 +68,8 @@ export class Serving<Service extends Served> {
   #tenures: Tenures | null = null;
   readonly #lastTerms = new Map<number, number>();
   #epochsUntilMs = 0;
+  /** Until a roster succeeds. One that gives the shard back to this node voids its entry. */
+  #legacies: readonly Legacy[] = [];
   readonly #changes: EpochChanges;
   readonly #hashes: StateHashes;
   readonly #calls: EpochCalls & HashCalls;
@@ -103,7 +105,7 @@ export class Serving<Service extends Served> {
     this.#calls = {
       ...this.#hashes.calls,
       offer: (lostMajority, licence) => this.#offer(lostMajority, licence),
-      lead: (owners, isByShard = false) => this.#lead(owners, isByShard),
+      lead: (owners, isByShard = false, givers = []) => this.#lead(owners, isByShard, givers),
       serve: (clientIds, mapEpoch, legacies, licence) => {
         this.#tenures?.licence.renew(licence);
         return this.#serve({ clientIds, legacies: legacies ?? [] }, mapEpoch);
@@ -240,7 +242,7 @@ export class Serving<Service extends Served> {
     return { ...this.#standing, replicas, isResting: this.#isResting };
   }
 
-  async #lead(owners: readonly number[], isByShard: boolean): Promise<Leading> {
+  async #lead(owners: readonly number[], isByShard: boolean, givers: readonly number[]): Promise<Leading> {
     if (owners.includes(0)) this.#lost = { text: "", untilMs: 0 };
     const { replicas, clock, open } = this.#parts;
     const epoch = this.#epoch;
@@ -249,8 +251,10 @@ export class Serving<Service extends Served> {
       epoch,
       owners,
       isByShard,
+      givers,
     });
-    const legacies = this.#tenures?.follow(team) ?? [];
+    const legacies = [...this.#legacies, ...(this.#tenures?.follow(team) ?? [])].filter(({ shard }) => isByShard && !team.isOwn(shard));
+    this.#legacies = legacies;
     if (isByShard && owners.includes(replicas.self)) this.#tenures ??= this.#openTenures(team);
     else this.#closeTenures();
     const overview = team.isCoordinator ? this.coordinator.overview : null;
@@ -301,6 +305,7 @@ export class Serving<Service extends Served> {
     const duty = this.#duty;
     this.#cancelForsaken();
     if (duty !== null) duty.beat = beat;
+    if (beat !== null) this.#legacies = [];
     if (duty !== null && beat !== null) this.#changes.noteServing(this.#epoch, this.#owners);
     if (duty?.team.isCoordinator === false) this.#cancelForsaken = patient(clock).after(forsakenMs, () => duty.team.end());
     if (news !== null && Object.keys(news.shares).length > 0) this.shares = news.shares;

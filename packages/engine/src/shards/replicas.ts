@@ -259,7 +259,7 @@ export class Replicas {
       team?.mustLast();
       const missing = groups.filter((group) => this.#roles.of(group).role !== "leader");
       if (missing.length === 0) return;
-      const givers = [...(team?.others ?? []), ...this.inMaintenance.filter((node) => driver.ranks.isUp(node))];
+      const givers = [...(team?.others ?? []), ...(team?.givers ?? []), ...this.inMaintenance.filter((node) => driver.ranks.isUp(node))];
       for (const group of missing) takeOver.step(group, givers, stretchOf(this));
       await this.changed(takeOverLookMs);
     }

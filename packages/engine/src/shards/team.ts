@@ -15,6 +15,8 @@ export interface Roster {
   readonly owners: readonly number[];
   /** Sessions and shards outlive it. Otherwise it is an epoch, and everything ends with it. */
   readonly isByShard?: boolean;
+  /** Nodes without a shard that transfer what they still lead. */
+  readonly givers?: readonly number[];
 }
 
 /**
@@ -67,6 +69,7 @@ export class Team {
   readonly present: readonly number[];
   readonly others: readonly number[];
   readonly isByShard: boolean;
+  readonly givers: readonly number[];
   isOver = false;
   readonly #owners: readonly number[];
   readonly #over: PromiseWithResolvers<void> = Promise.withResolvers();
@@ -78,9 +81,10 @@ export class Team {
   constructor(
     { send, clock }: { readonly send: SendCall; readonly clock: Pick<Clock, "after"> },
     self: number,
-    { epoch, owners, isByShard = false }: Roster,
+    { epoch, owners, isByShard = false, givers = [] }: Roster,
   ) {
     this.isByShard = isByShard;
+    this.givers = givers;
     this.#send = send;
     this.#clock = clock;
     this.epoch = epoch;
