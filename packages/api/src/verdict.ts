@@ -13,11 +13,15 @@ interface Spare {
   readonly nodes: number;
   readonly domains: number;
   readonly domainLabel: string | null;
+  readonly countsHosts?: true;
 }
 
-export function mayFailOf({ drives, nodes: servers, domains, domainLabel: label }: Spare, serverCount: number): MayFail {
+export function mayFailOf({ drives, nodes: servers, domains, domainLabel: label, countsHosts }: Spare, serverCount: number): MayFail {
   const counted = (count: number, word: string): string => `${count === 0 ? "no" : count} ${word}${count > 1 ? "s" : ""}`;
-  const larger = [...(serverCount > 1 ? [[servers, "server"] as const] : []), ...(label === null ? [] : [[domains, label] as const])];
+  const larger = [
+    ...(serverCount > 1 ? [[servers, countsHosts ? "host" : "server"] as const] : []),
+    ...(label === null ? [] : [[domains, label] as const]),
+  ];
   const joint = (count: number): string => (count > 0 ? ", or " : ", and ");
   const text = counted(drives, "drive") + larger.map(([count, word]) => joint(count) + counted(count, word)).join("");
   return { drives, servers, domains, domainLabel: label ?? "", text };

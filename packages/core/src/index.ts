@@ -86,6 +86,7 @@ export { parseDuration, parsePeriod } from "./typed-durations.ts";
 export { parseMoment, parseMomentOrAge } from "./typed-moments.ts";
 export { countBetween, numberBetween, parseCount, parseHexId, parseOwnerId, parseRate, parseSize } from "./typed-numbers.ts";
 export { oneOf, orNoLimit, orNone, parseLabel, parseSwitch, UsageError, within } from "./typed-values.ts";
+export { hostCountOf, hostLabel, hostNameOf } from "./host-label.ts";
 export { FrameLog } from "./frame-log.ts";
 export { compareReleases, readRelease, releasesOf, serverReleasesText } from "./releases.ts";
 export type { ServerRelease } from "./releases.ts";

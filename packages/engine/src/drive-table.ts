@@ -15,7 +15,7 @@ import { crc32c } from "@cfs/native";
 import type { Connection } from "@cfs/rpc";
 import { LocalDrive, nativeCodec, SegmentStore } from "@cfs/storage";
 import type { Io } from "@cfs/storage";
-import { failureDomains } from "./failure-domains.ts";
+import { failureDomains, hostsInRacks } from "./failure-domains.ts";
 import type { Replicas } from "./shards/replicas.ts";
 
 export interface DriveTableParts {
@@ -175,13 +175,14 @@ export class DriveTable {
   plan(): void {
     this.plannedEpoch = this.#parts.replicas.map?.mapEpoch ?? 0;
     const { nodes } = this;
-    const domains = failureDomains(nodes);
+    const [domains, hosts] = [failureDomains(nodes), hostsInRacks(nodes)];
     const givenUp = new Set(this.others.list.filter(({ isGivenUp }) => isGivenUp).map(({ node }) => node));
     const present = this.records.filter(({ state }) => state !== "removed");
     this.segments.setTable(
       present.map(({ index, id, node, state, driveClass }) => ({
         index,
         node,
+        host: hosts.get(node),
         domain: domains.get(node),
         weight: 2 ** (Math.round(Math.log2(this.#spaces.get(index)?.totalBytes ?? 1) * weightStepsPerDoubling) / weightStepsPerDoubling),
         driveClass,
@@ -201,9 +202,9 @@ export class DriveTable {
     const { self: node } = this.#parts.replicas;
     const measured = [...own.map(({ driveId, ...room }) => ({ drive: this.#own.get(driveId)?.index ?? -1, node, ...room })), ...remote];
     const byDrive = new Map(measured.map((room) => [room.drive, room]));
-    const rooms = this.segments.table.flatMap(({ index, domain, isLeaving }) => {
+    const rooms = this.segments.table.flatMap(({ index, host, domain, isLeaving }) => {
       const room = byDrive.get(index);
-      return room === undefined ? [] : [{ ...room, domain, isLeaving }];
+      return room === undefined ? [] : [{ ...room, host, domain, isLeaving }];
     });
     for (const space of computeCapacity(rooms).drives) this.#spaces.set(space.drive, space);
     this.plan();

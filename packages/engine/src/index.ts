@@ -15,7 +15,7 @@ export { differenceTexts } from "./check/replica-verdict.ts";
 export { scrub } from "./check/scrub.ts";
 export type { ScrubFigures } from "./check/scrubber.ts";
 export { DriveTable } from "./drive-table.ts";
-export { failureDomains } from "./failure-domains.ts";
+export { failureDomains, hostsInRacks, sharedHosts } from "./failure-domains.ts";
 export { FileLayouts } from "./layout/file-layouts.ts";
 export type { FileLayout } from "./layout/file-layouts.ts";
 export { lowerOf } from "./layout/layout-tally.ts";

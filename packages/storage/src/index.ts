@@ -15,7 +15,7 @@ export type { DrivePresence, FragmentDrive } from "./segment/fragment-drive.ts";
 export type { FragmentHeader } from "./segment/fragment-codec.ts";
 export { LocalDrive } from "./segment/local-drive.ts";
 export { NodeContainers } from "./segment/node-containers.ts";
-export { domainOf, isAsSafe, layoutOver, safety, safetyOf } from "./segment/placement.ts";
+export { domainOf, hostOf, isAsSafe, layoutOver, safety, safetyOf } from "./segment/placement.ts";
 export type { PlacedDrive } from "./segment/placement.ts";
 export { Planner } from "./segment/planner.ts";
 export type { PlannedDrive, Tolerance } from "./segment/planner.ts";

@@ -100,13 +100,14 @@ export const adminCalls: AdminCalls = {
     role: "admin",
     isRepeatable: true,
     audit: "drain node",
-    event: ({ number, undo }) => `${undo ? "ended" : "begun"} the drain of server ${number}`,
+    event: ({ number, others, undo }) => `${undo ? "ended" : "begun"} the drain of ${servers(number, others)}`,
   },
   maintenanceStart: {
     role: "admin",
     isRepeatable: true,
     audit: "start maintenance",
-    event: ({ number, durationSec, force }) => `put server ${number} into maintenance for ${formatDuration(durationSec)}${forced(force)}`,
+    event: ({ number, others, durationSec, force }) =>
+      `put ${servers(number, others)} into maintenance for ${formatDuration(durationSec)}${forced(force)}`,
   },
   maintenanceStop: {
     role: "admin",
@@ -128,3 +129,7 @@ export const adminCalls: AdminCalls = {
     event: ({ name }) => `started the worker ${name}`,
   },
 };
+
+function servers(first: number, others: readonly number[]): string {
+  return `server${others.length > 0 ? "s" : ""} ${[first, ...others].join(", ")}`;
+}

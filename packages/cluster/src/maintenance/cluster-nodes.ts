@@ -9,12 +9,12 @@
 import { CfsError, Periodic } from "@cfs/core";
 import type { Clock, Logger, Serial } from "@cfs/core";
 import type { Engine, Replicas } from "@cfs/engine";
-import { failureDomains, firstGroup } from "@cfs/engine";
+import { failureDomains, firstGroup, hostsInRacks } from "@cfs/engine";
 import type { NodeBook } from "../node-book.ts";
 import type { ReplicaOverview } from "../replicas/replica-overview.ts";
 import { mustBeReadable, whyNeeded } from "./drive-removal.ts";
 import type { NodeReports } from "./node-reports.ts";
-import { spareUnitsOf } from "./stop-risk.ts";
+import { named, spareUnitsOf } from "./stop-risk.ts";
 
 export interface DrainDetails {
   readonly node: number;
@@ -75,14 +75,14 @@ export class ClusterNodes {
   /** How many more nodes and failure domains can be lost while every shard keeps its majority. */
   get spareVoters(): { readonly nodes: number; readonly domains: number } {
     const { isUp, engine } = this.#parts;
-    const domains = failureDomains(engine.table.nodes);
+    const [domains, hosts] = [failureDomains(engine.table.nodes), hostsInRacks(engine.table.nodes)];
     const { lagging } = this;
     const spareOf = (voters: readonly number[], unitOf: (node: number) => unknown): number => {
       const up = voters.filter((node) => isUp(node) && !lagging.includes(node));
       return spareUnitsOf(up, voters.length, unitOf);
     };
     const by = (unitOf: (node: number) => unknown): number => Math.min(...this.#voterSets.map((voters) => spareOf(voters, unitOf)));
-    return { nodes: by((node) => node), domains: by((node) => domains.get(node) ?? node) };
+    return { nodes: by((node) => hosts.get(node) ?? node), domains: by((node) => domains.get(node) ?? node) };
   }
 
   get drains(): readonly DrainDetails[] {
@@ -97,44 +97,47 @@ export class ClusterNodes {
     });
   }
 
-  /** Begins a drain, if the other nodes can keep the redundancy. */
-  drain(number: number): Promise<void> {
+  /** Begins the drain of all these nodes, if the other nodes can keep the redundancy. */
+  drain(...numbers: readonly number[]): Promise<void> {
     const { engine, book, turns } = this.#parts;
     return turns.run(async () => {
-      if (book.node(number).state === "draining") return;
+      if (numbers.map((number) => book.node(number)).every(({ state }) => state === "draining")) return;
       const issuers = this.#parts.reports.issuers.filter((node) => engine.table.nodes[node - 1]?.state === "ok");
-      if (issuers.length === 1 && issuers[0] === number && this.#parts.reports.nodes.length > 1) {
-        throw new CfsError("INVALID", `server ${number} cannot be drained: no other one can issue certificates`, {
+      if (issuers.length > 0 && issuers.every((node) => numbers.includes(node)) && this.#parts.reports.nodes.length > 1) {
+        throw new CfsError("INVALID", `${named(numbers)} cannot be drained: no other one can issue certificates`, {
           details: { next: "copy ~/.cfs/CLUSTER/authority.secret to another server, and restart that one" },
         });
       }
       const facts = { census: await engine.overview.current(), table: engine.segments.table, spaces: engine.capacity.report.drives };
-      const why = this.#whyVoteNeeded(number) ?? whyNeeded(facts, ({ node }) => node === number);
+      const why = this.#whyVoteNeeded(numbers) ?? whyNeeded(facts, ({ node }) => numbers.includes(node));
       if (why !== null) {
-        throw new CfsError("INVALID", `server ${number} cannot be drained: ${why}`, {
+        throw new CfsError("INVALID", `${named(numbers)} cannot be drained: ${why}`, {
           details: { next: "add a server first: cfs setup join --help, or cfs server join --help; a restart needs no drain" },
         });
       }
-      await book.setNodeState(number, "draining");
+      for (const number of numbers) await book.setNodeState(number, "draining");
       await engine.table.follow();
     });
   }
 
-  #whyVoteNeeded(number: number): string | null {
+  #whyVoteNeeded(numbers: readonly number[]): string | null {
     const { engine, isUp } = this.#parts;
-    const domains = failureDomains(engine.table.nodes);
+    const [domains, hosts] = [failureDomains(engine.table.nodes), hostsInRacks(engine.table.nodes)];
     const now = engine.table.nodes.filter(({ state }) => state === "ok").map((node) => node.number);
-    const left = now.filter((node) => node !== number && isUp(node));
+    const left = now.filter((node) => !numbers.includes(node) && isUp(node));
     const need = `would remain, and it takes ${votersMin} to survive the loss of one`;
     if (left.length < votersMin) return `${left.length} working servers ${need}`;
-    const [before = 0, after = 0] = [now, left].map((nodes) => new Set(nodes.map((node) => domains.get(node) ?? node)).size);
-    return after < Math.min(before, votersMin) ? `${after} failure domains ${need}` : null;
+    for (const [name, units] of Object.entries({ "failure domains": domains, hosts })) {
+      const [before = 0, after = 0] = [now, left].map((nodes) => new Set(nodes.map((node) => units.get(node) ?? node)).size);
+      if (after < Math.min(before, votersMin)) return `${after} ${name} ${need}`;
+    }
+    return null;
   }
 
-  undrain(number: number): Promise<void> {
+  undrain(...numbers: readonly number[]): Promise<void> {
     const { engine, book, turns } = this.#parts;
     return turns.run(async () => {
-      await book.setNodeState(number, "ok");
+      for (const number of numbers) await book.setNodeState(number, "ok");
       await engine.table.follow();
     });
   }

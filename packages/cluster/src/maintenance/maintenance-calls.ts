@@ -7,14 +7,14 @@
 import type { MaintenanceReply, MaintenanceStartRequest } from "@cfs/api";
 import { CfsError, pause } from "@cfs/core";
 import type { Clock, Serial } from "@cfs/core";
-import { failureDomains } from "@cfs/engine";
+import { failureDomains, hostsInRacks } from "@cfs/engine";
 import type { Engine, Replicas } from "@cfs/engine";
 import { rulesWithMaintenance } from "@cfs/namespace";
 import type { NodeBook } from "../node-book.ts";
 import type { ReplicaOverview } from "../replicas/replica-overview.ts";
 import type { ServingCalls } from "../serving-calls.ts";
 import type { ClusterNodes } from "./cluster-nodes.ts";
-import { riskOfStopping } from "./stop-risk.ts";
+import { named, riskOfStopping } from "./stop-risk.ts";
 
 export interface MaintenanceParts {
   readonly engine: Pick<Engine, "table" | "overview" | "outlook" | "others" | "shards">;
@@ -41,23 +41,30 @@ export function maintenanceCalls(parts: MaintenanceParts): Pick<ServingCalls, `m
   };
 }
 
-async function start(parts: MaintenanceParts, { number, durationSec, force }: MaintenanceStartRequest): Promise<void> {
+async function start(parts: MaintenanceParts, { number, others, durationSec, force }: MaintenanceStartRequest): Promise<void> {
   const { engine, replicas, book, isUp, clock } = parts;
+  const numbers = [...new Set([number, ...others])];
   const refusal = (code: CfsError["code"], why: string, next: string): CfsError =>
-    new CfsError(code, `server ${number} cannot go into maintenance: ${why}`, { details: { next } });
-  const isNew = book.node(number).maintenanceUntilSec === undefined;
+    new CfsError(code, `${named(numbers)} cannot go into maintenance: ${why}`, { details: { next } });
+  const added = numbers.filter((one) => book.node(one).maintenanceUntilSec === undefined);
   if (durationSec < 1 || durationSec > durationMaxSec) throw refusal("INVALID", `it would last ${durationSec} s`, "say 1s to 168h");
   if ((replicas.map?.rulesVersion ?? 0) < rulesWithMaintenance)
     throw refusal("NOT_SUPPORTED", "some servers run an earlier release", "upgrade them first; a restart also works without maintenance");
-  if (engine.others.isGivenUp(number))
-    throw refusal("BUSY", "the others have begun to rebuild its data", `start it, or give it up: cfs admin node remove ${number}`);
-  const risk = isNew && !force && isUp(number) ? await settledRisk(parts, number) : null;
+  const lost = numbers.find((one) => engine.others.isGivenUp(one));
+  if (lost !== undefined)
+    throw refusal(
+      "BUSY",
+      `the others have begun to rebuild the data of server ${lost}`,
+      `start it, or give it up: cfs admin node remove ${lost}`,
+    );
+  const risk = !force && added.some(isUp) ? await settledRisk(parts, added) : null;
   if (risk !== null)
     throw refusal("BUSY", risk, "see cfs admin status and cfs admin maintenance list, or accept with --force that programs wait");
-  await book.changeMaintenance(number, () => clock.wallTime().sec + durationSec);
+  const untilSec = clock.wallTime().sec + durationSec;
+  for (const one of numbers) await book.changeMaintenance(one, () => untilSec);
 }
 
-async function settledRisk(parts: MaintenanceParts, number: number): Promise<string | null> {
+async function settledRisk(parts: MaintenanceParts, added: readonly number[]): Promise<string | null> {
   const { engine, replicas, keeper, clock } = parts;
   const isSettled = (): boolean => replicas.voters.length === 1 || !keeper.hasExposedPayloads;
   for (const untilMs = clock.monotonicMs() + settleMs; !isSettled(); await pause(clock, lookMs)) {
@@ -65,7 +72,7 @@ async function settledRisk(parts: MaintenanceParts, number: number): Promise<str
     if (clock.monotonicMs() > untilMs) return "the last writes may not have all their copies yet";
   }
   await Promise.all([engine.overview.current(), engine.outlook.refresh()]);
-  return riskOf(parts, [number, ...replicas.inMaintenance]);
+  return riskOf(parts, [...added, ...replicas.inMaintenance]);
 }
 
 function riskOf({ engine, replicas, keeper, nodes: { lagging }, isUp }: MaintenanceParts, stopping: readonly number[]): string | null {
@@ -76,6 +83,7 @@ function riskOf({ engine, replicas, keeper, nodes: { lagging }, isUp }: Maintena
     isWorking: (node: number) => isUp(node) && !lagging.includes(node),
     tolerance: engine.outlook.toleranceOf(census),
     domainOf: (node: number) => domains.get(node),
+    hosts: hostsInRacks(engine.table.nodes),
   };
   return riskOfStopping(facts, stopping.filter(isUp));
 }

@@ -9,6 +9,8 @@ export interface StopFacts {
   /** Of the data that survives least, beyond what is missing now. */
   readonly tolerance: Pick<Tolerance, "nodes" | "domains">;
   readonly domainOf: (node: number) => string | undefined;
+  /** The nodes that `tolerance.nodes` counts as one have the same value. */
+  readonly hosts?: ReadonlyMap<number, number>;
 }
 
 /** How many units can be lost while the voters that are `up` stay a majority. */
@@ -18,12 +20,15 @@ export function spareUnitsOf(up: readonly number[], voterCount: number, unitOf: 
   return sizes.findIndex((size) => (left -= size) <= voterCount / 2);
 }
 
-function named(nodes: readonly number[]): string {
+export function named(nodes: readonly number[]): string {
   return `server${nodes.length === 1 ? "" : "s"} ${nodes.toSorted((one, other) => one - other).join(", ")}`;
 }
 
 /** What it would cost to stop all these running nodes; null for nothing. */
-export function riskOfStopping({ voterSets, isWorking, tolerance, domainOf }: StopFacts, stopping: readonly number[]): string | null {
+export function riskOfStopping(
+  { voterSets, isWorking, tolerance, domainOf, hosts }: StopFacts,
+  stopping: readonly number[],
+): string | null {
   if (stopping.length === 0) return null;
   for (const voters of voterSets.filter((set) => set.some((node) => stopping.includes(node)))) {
     const missing = voters.filter((node) => stopping.includes(node) || !isWorking(node));
@@ -31,6 +36,7 @@ export function riskOfStopping({ voterSets, isWorking, tolerance, domainOf }: St
     if (2 * missing.length >= voters.length) return `it takes a majority of the ${named(voters)}, and ${named(missing)} would be missing`;
   }
   const domainCount = new Set(stopping.map((node) => domainOf(node) ?? node)).size;
-  const isReadable = stopping.length <= tolerance.nodes || domainCount <= tolerance.domains;
+  const hostCount = new Set(stopping.map((node) => hosts?.get(node) ?? node)).size;
+  const isReadable = hostCount <= tolerance.nodes || domainCount <= tolerance.domains;
   return isReadable ? null : `some file data may have too few fragments without ${named(stopping)}`;
 }

@@ -5,10 +5,10 @@
  * metadata nodes (voter-groups.ts). Every node has a replica of the first shard, which has the
  * cluster map.
  */
-import { failureDomains } from "@cfs/engine";
+import { failureDomains, sharedHosts } from "@cfs/engine";
 import type { NodeRecord } from "@cfs/namespace";
 import type { Configuration, ConfigurationStep } from "@cfs/replication";
-import { groupsOfShards, rankOf, voterGroups } from "./voter-groups.ts";
+import { groupsOfShards, hostsInTurn, rankOf, voterGroups } from "./voter-groups.ts";
 import type { VoterGroup } from "./voter-groups.ts";
 
 export interface ClusterView {
@@ -36,7 +36,9 @@ export const metadataNodesMax = 32;
  */
 export function metadataNodes(nodes: readonly NodeRecord[], isLost: (node: number) => boolean): ReadonlySet<number> {
   const domains = failureDomains(nodes);
-  const fit = nodes.filter(({ number, state }) => state === "ok" && !isLost(number)).map(({ number }) => number);
+  const fit = hostsInTurn(nodes)
+    .filter(({ number, state }) => state === "ok" && !isLost(number))
+    .map(({ number }) => number);
   const ranked = [...Map.groupBy(fit, (node) => domains.get(node) ?? node).values()]
     .flatMap((members) => members.map((node, rank) => ({ node, rank })))
     .toSorted((one, other) => one.rank - other.rank || one.node - other.node);
@@ -64,15 +66,23 @@ export function chooseVoters(
   // Two voters are worse than one, because each needs the other.
   if (candidates.size < 3) return voters;
   const okCount = [...candidates].filter(({ state }) => state === "ok").length;
-  const count = [voterCountMax, 5].find((one) => okCount >= one) ?? 3;
+  const hosts = sharedHosts(nodes);
+  const hostOf = ({ number }: NodeRecord): number => hosts.get(number) ?? number;
+  const sizes = hosts.size === 0 ? [] : Array.from(Map.groupBy([...candidates].filter(isFit), hostOf).values(), ({ length }) => length);
+  const counts = [voterCountMax, 5, 3].filter((one) => okCount >= one);
+  // Hosts with 4, 1 and 1 nodes survive the loss of each with three voters, but not with five.
+  const count = counts.find((one) => survivesHost(sizes, one)) ?? counts[0] ?? 3;
   const domains = failureDomains(nodes);
   const domainOf = ({ number }: NodeRecord): string | number => domains.get(number) ?? number;
   const chosen: NodeRecord[] = [];
+  const votesBeside = (node: NodeRecord): number => chosen.filter((other) => hostOf(other) === hostOf(node)).length;
   // The first number that differs decides, and the lower one wins.
   const costsOf = (node: NodeRecord): readonly number[] => [
     Number(!isFit(node)),
     Number(count < voters.length && !isUp(node.number)),
+    Number(votesBeside(node) >= minorityOf(count)),
     chosen.filter((other) => domainOf(other) === domainOf(node)).length,
+    votesBeside(node),
     // All shards of a group fill an empty seat with the same node.
     group === undefined || group.members.includes(node.number) ? -1 : rankOf(~group.id, node.number),
     shard === 0 ? 0 : rankOf(shard, node.number),
@@ -87,6 +97,13 @@ export function chooseVoters(
     candidates.delete(best);
   }
   return chosen.map(({ number }) => number).toSorted((one, other) => one - other);
+}
+
+const minorityOf = (voterCount: number): number => (voterCount - 1) / 2;
+
+/** Whether hosts with so many nodes can seat the voters, with only a minority on each. */
+function survivesHost(sizes: readonly number[], voterCount: number): boolean {
+  return sizes.reduce((sum, size) => sum + Math.min(size, minorityOf(voterCount)), 0) >= voterCount;
 }
 
 function isLower(one: readonly number[], other: readonly number[]): boolean {

@@ -5,7 +5,7 @@
  * Invariant: the groups follow from the table of nodes alone, so all leaders agree on them. That
  * table never forgets a node, so the seat of one node does not depend on whether others have left.
  */
-import { failureDomains } from "@cfs/engine";
+import { failureDomains, hostsInRacks } from "@cfs/engine";
 import type { NodeRecord } from "@cfs/namespace";
 
 export interface VoterGroup {
@@ -22,6 +22,15 @@ export function rankOf(key: number, place: number): number {
   return (value ^ (value >>> 16)) >>> 0;
 }
 
+/** In a rack, the first node of each host comes before the second one of any. */
+export function hostsInTurn(nodes: readonly NodeRecord[]): readonly NodeRecord[] {
+  const hosts = hostsInRacks(nodes);
+  return [...Map.groupBy(nodes, ({ number }) => hosts.get(number) ?? number).values()]
+    .flatMap((own) => own.map((node, turn) => ({ node, turn })))
+    .toSorted((one, other) => one.turn - other.turn)
+    .map(({ node }) => node);
+}
+
 /** `wanted`: the metadata nodes, with those that are down. */
 export function voterGroups(
   nodes: readonly NodeRecord[],
@@ -29,10 +38,11 @@ export function voterGroups(
   nodesMax: number,
   seatCount: number,
 ): readonly VoterGroup[] {
-  const domains = failureDomains(nodes.map((node) => ({ ...node, state: "ok" })));
+  const all = nodes.map((node): NodeRecord => ({ ...node, state: "ok" }));
+  const domains = failureDomains(all);
   const domainOf = (node: number): string | number => domains.get(node) ?? node;
   // The domains take turns, so neighbours in this row are as far apart as they can be.
-  const row = [...Map.groupBy(nodes, ({ number }) => domainOf(number)).values()]
+  const row = [...Map.groupBy(hostsInTurn(all), ({ number }) => domainOf(number)).values()]
     .flatMap((own) => own.map(({ number }, turn) => ({ number, turn })))
     .toSorted((one, other) => one.turn - other.turn)
     .map(({ number }) => number);

@@ -1,4 +1,4 @@
-/** Each server with its drives, by rack. The servers need no majority; their drives do. */
+/** Each server with its drives, by rack and host. The servers need no majority; their drives do. */
 import type { Drive, DriveState, Node, NodeRole } from "@cfs/api";
 import { counted, formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
@@ -103,7 +103,18 @@ export function ServersPanel(): JSX.Element {
   const drivesByNode = Map.groupBy(status.isError ? [] : (status.data?.drives ?? []), ({ node }) => node);
   const drivesOf = ({ number }: Node): readonly Drive[] => drivesByNode.get(number) ?? [];
   const label = (status.data === undefined ? null : detailsOf(status.data).protection?.domainLabel) ?? "rack";
-  const rackOf = ({ labels }: Node): string => labels.find((each) => each.startsWith(`${label}=`))?.replace("=", " ") ?? "";
+  const isHostShared = (host: string): boolean => nodes.filter(({ labels }) => labels.includes(host)).length > 1;
+  const places = new Map(
+    nodes.map(({ number, labels }) => {
+      const own = [
+        labels.find((each) => each.startsWith(`${label}=`)),
+        labels.find((each) => each.startsWith("host=") && isHostShared(each)),
+      ];
+      return [number, [...new Set(own)].flatMap((each) => each?.replace("=", " ") ?? []).join(", ")];
+    }),
+  );
+  const rackOf = ({ number }: Node): string => places.get(number) ?? "";
+  const unplaced = label === "host" ? "Hosts with one server" : `Without a ${label}`;
   const isMany = nodes.length > fewServers;
   const found = nodes
     .filter((node) =>
@@ -127,9 +138,7 @@ export function ServersPanel(): JSX.Element {
       {racks.map(([rack, members]) => (
         <Panel
           key={rack}
-          title={
-            rack === "" ? (racks.length === 1 ? "All servers" : `Without a ${label}`) : shown(rack.charAt(0).toUpperCase() + rack.slice(1))
-          }
+          title={rack === "" ? (racks.length === 1 ? "All servers" : unplaced) : shown(rack.charAt(0).toUpperCase() + rack.slice(1))}
           aside={<small>{`${members.filter(({ state }) => state === "NODE_UP").length} of ${members.length} up`}</small>}
         >
           <Loaded answer={answer}>

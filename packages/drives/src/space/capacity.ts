@@ -11,7 +11,7 @@
  */
 import { Periodic } from "@cfs/core";
 import type { Clock, Code, Logger } from "@cfs/core";
-import { domainOf, isAsSafe, layoutOver, safety, safetyOf } from "@cfs/storage";
+import { domainOf, hostOf, isAsSafe, layoutOver, safety, safetyOf } from "@cfs/storage";
 import type { PlacedDrive } from "@cfs/storage";
 
 /** What statfs(2) says of the file system under a drive. */
@@ -28,6 +28,7 @@ export interface DriveSpace {
 export interface DriveRoom extends DriveSpace {
   /** Used on the file system, but ready for new data. */
   readonly preparedBytes: number;
+  readonly host?: PlacedDrive["host"];
   /** The failure domain of its node. */
   readonly domain?: string | undefined;
   /** The drive takes no new data. */
@@ -118,7 +119,13 @@ export function computeCapacity(spaces: readonly DriveRoom[]): CapacityReport {
     };
   });
   const fitting = (bytesOf: (drive: CapacityReport["drives"][number]) => number): number => {
-    const free = drives.map((one, at) => ({ index: one.drive, node: one.node, domain: spaces[at]?.domain, bytes: bytesOf(one) }));
+    const free = drives.map((one, at) => ({
+      index: one.drive,
+      node: one.node,
+      host: spaces[at]?.host,
+      domain: spaces[at]?.domain,
+      bytes: bytesOf(one),
+    }));
     return bestUserBytes(free.filter((_, at) => spaces[at]?.isLeaving !== true));
   };
   return {
@@ -148,7 +155,7 @@ export function bestUserBytes(all: readonly Free[]): number {
   for (let without = 0; without <= fullNodesMax; without++) {
     if (isAsSafe(rest, all, all.length)) best = Math.max(best, userBytes(rest, all.length));
     const [fullest] = rest;
-    rest = rest.filter(({ node }) => node !== fullest?.node);
+    rest = rest.filter((drive) => hostOf(drive) !== hostOf(fullest ?? drive));
   }
   return best;
 }
@@ -164,7 +171,7 @@ function userBytes(free: readonly Free[], memberCount: number): number {
   const level = safetyOf(free, layout);
   const most = level >= safety.node ? layout.m : width;
   // A failure domain counts as one node.
-  const nodes = [...Map.groupBy(free, (drive) => (level === safety.domain ? domainOf(drive) : drive.node)).values()];
+  const nodes = [...Map.groupBy(free, level === safety.domain ? domainOf : hostOf).values()];
   return stripeBytes(nodes, layout, most);
 }
 

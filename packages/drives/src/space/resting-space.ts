@@ -5,7 +5,7 @@
  * Invariant: without an own code it is the figure of the usual layout, and it reaches 0 with that.
  */
 import type { Code, Redundancy } from "@cfs/core";
-import { domainOf, layoutOver, Targets } from "@cfs/storage";
+import { domainOf, hostOf, layoutOver, Targets } from "@cfs/storage";
 import type { ClassedDrive, Target } from "@cfs/storage";
 import { bestUserBytes, stripeBytes } from "./capacity.ts";
 
@@ -38,7 +38,7 @@ export function targetsOver(members: readonly ClassedDrive[]): Targets {
 /** An own code has one fragment in each unit, so the smallest units can limit it. */
 export function bytesInCode(drives: readonly FreeDrive[], target: Target, unit: Targets["unit"]): number {
   if (!target.hasOwnCode) return bestUserBytes(drives);
-  const units = Map.groupBy(drives, (one) => (unit === "drive" ? one.index : unit === "server" ? one.node : domainOf(one)));
+  const units = Map.groupBy(drives, (one) => (unit === "drive" ? one.index : unit === "server" ? hostOf(one) : domainOf(one)));
   return stripeBytes([...units.values()], target, 1);
 }
 

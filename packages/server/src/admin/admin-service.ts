@@ -99,7 +99,7 @@ export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" |
       return { client };
     },
     nodeJoin: (request) => nodeJoin(parts, request),
-    nodeDrain: ({ number, undo }) => (undo ? nodes.undrain(number) : nodes.drain(number)).then(() => ({})),
+    nodeDrain: ({ number, others, undo }) => nodes[undo ? "undrain" : "drain"](number, ...others).then(() => ({})),
     nodeRemove: ({ number, force }) => nodes.remove(number, force).then(() => ({})),
     rebalance: async () => {
       // The data would move again when the server is back.

@@ -12,6 +12,7 @@ import { reason } from "./reasons.ts";
 export interface ServerFacts {
   readonly number: number;
   readonly address: string;
+  readonly host?: string | undefined;
   /** Its release; empty while that is not known. */
   readonly version?: string;
   readonly isUp: boolean;
@@ -51,7 +52,7 @@ function isDrained({ drains }: Pick<ClusterFacts, "drains">, number: number): bo
   return drains.some(({ node, isSafe }) => node === number && isSafe);
 }
 
-function downReason({ number: subject, address, graceLeftMs, isGivenUp }: ServerFacts, servers: readonly ServerFacts[]): Reason {
+function downReason({ number: subject, address, host, graceLeftMs, isGivenUp }: ServerFacts, servers: readonly ServerFacts[]): Reason {
   const heir = servers.find((other) => other.isUp && other.address === address);
   const command = `cfs admin node remove ${subject}`;
   if (heir !== undefined) {
@@ -59,7 +60,7 @@ function downReason({ number: subject, address, graceLeftMs, isGivenUp }: Server
     return reason("server-down", text, { subject, command, advice: `give the old one up: ${command}` });
   }
   const when = graceLeftMs === null || isGivenUp ? "" : `in ${formatDuration(graceLeftMs / 1000)} the others begin to rebuild its data; `;
-  const text = `server ${subject} (${address}) is down${isGivenUp ? " for so long that the others take over its data" : ""}`;
+  const text = `server ${subject} (${address}${host === undefined ? "" : `, host ${host}`}) is down${isGivenUp ? " for so long that the others take over its data" : ""}`;
   // Nothing tells a replacement at another address from a server that has joined for more space.
   const advice = `${when}if it has lost its drives or was replaced, give it up: ${command}; else start it again`;
   return reason("server-down", text, { subject, advice });
@@ -82,7 +83,7 @@ function lossWarnings({ servers, voters, spareVoters, protection }: ClusterFacts
     );
   } else if (spareVoters.nodes === 0)
     found.push(reason("no-spare-server", "files can be read and written, but if another server is lost, everything may have to wait"));
-  if (nodeRiskBytes > 0) found.push(atRisk("server", nodeRiskBytes));
+  if (nodeRiskBytes > 0) found.push(atRisk(protection.countsHosts ? "host" : "server", nodeRiskBytes));
   if (exposedLogBytes > 0 && voters.length > 1) {
     const text = `losing one server could lose data: up to ${formatBytes(exposedLogBytes)} in the journal lack copies, and are being packed`;
     found.push(reason("data-at-risk", text, { subject: "server" }));

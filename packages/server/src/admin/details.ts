@@ -23,6 +23,8 @@ export interface ProtectionDetails {
   readonly domains: number;
   /** What the failure domains are, such as "rack"; null without such labels. */
   readonly domainLabel: string | null;
+  /** `nodes` counts whole hosts, as it does where they stand in racks. */
+  readonly countsHosts?: true;
   readonly unreadableBytes: number;
   readonly degradedBytes: number;
   readonly nodeRiskBytes: number;

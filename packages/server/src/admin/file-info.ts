@@ -10,6 +10,7 @@ import type { Engine, FileLayout, FileLayouts, Replicas } from "@cfs/engine";
 import { live, shardOf } from "@cfs/namespace";
 import type { Tolerance } from "@cfs/storage";
 import type { NodeStatus } from "./node-status.ts";
+import { domainLabelOf } from "./storage-report.ts";
 
 export interface FileInfoParts {
   readonly engine: Engine;
@@ -148,7 +149,7 @@ export async function fileInfo(parts: FileInfoParts, request: FileInfoRequest): 
     survives: lossesOf(survivedBy(parts, layout, metadata)),
     fragmentsSurvive: layout.tolerance && lossesOf(layout.tolerance),
     metadataSurvives: lossesOf(metadata),
-    domainLabel: status.protection.domainLabel ?? "",
+    domainLabel: domainLabelOf(engine) ?? "",
     shard,
     replicas: replicasOf(parts, shard, failureDomains(engine.table.nodes)),
     examinedBeginBytes: beginBytes,

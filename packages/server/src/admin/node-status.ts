@@ -6,7 +6,7 @@ import { mayFailOf } from "@cfs/api";
 import type { Client, SpaceSample, StatusReply, StorageReport, TierStatus, Verdict } from "@cfs/api";
 import type { Beat, ClusterDrives, ClusterNodes, NodeReports, ReplicaOverview } from "@cfs/cluster";
 import type { Clock, Logger } from "@cfs/core";
-import { CfsError, waitAtMost } from "@cfs/core";
+import { CfsError, hostCountOf, hostNameOf, waitAtMost } from "@cfs/core";
 import { explainSpace } from "@cfs/drives";
 import type { DriveSet, MeasuredSpace, OwnReport, SpaceReport } from "@cfs/drives";
 import type { Engine, Replicas, ScrubFigures } from "@cfs/engine";
@@ -205,10 +205,10 @@ export class NodeStatus {
   get #servers(): ClusterFacts["servers"] {
     const { engine, isUp, releaseOf } = this.#parts;
     const present = engine.table.nodes.filter(({ state }) => state !== "removed");
-    return present.map(({ number, address, maintenanceUntilSec: untilSec }) => {
+    return present.map(({ number, address, labels, maintenanceUntilSec: untilSec }) => {
       const maintenanceLeftSec = untilSec === undefined ? undefined : untilSec - this.#parts.clock.wallTime().sec;
       const { graceLeftMs = null, isGivenUp = false } = engine.table.others.list.find(({ node }) => node === number) ?? {};
-      const named = { number, address, version: releaseOf(number) };
+      const named = { number, address, host: hostNameOf({ labels }), version: releaseOf(number) };
       return { ...named, isUp: isUp(number) && graceLeftMs === null && !isGivenUp, graceLeftMs, isGivenUp, maintenanceLeftSec };
     });
   }
@@ -311,12 +311,15 @@ export class NodeStatus {
     const log = exposedLogBytes > 0 ? { nodes: 0, domains: 0 } : nodes.spareVoters;
     // In other clusters the figure is that of the fragments, and the servers have their own.
     const countsCopies = engine.table.nodes.length === 1 || data.drives > 2 || census.planner.targets.classes.length > 1;
+    const present = engine.table.nodes.filter(({ state }) => state !== "removed");
+    const isOneHost = present.length > 1 && hostCountOf(present) === 1 && domainLabelOf(engine) === null;
     return {
       isCurrent,
       drives: Math.max(0, countsCopies ? drivesSurvived(this.#parts, data) : data.drives),
       nodes: Math.max(0, Math.min(data.nodes, log.nodes)),
-      domains: Math.max(0, Math.min(data.domains, log.domains)),
-      domainLabel: domainLabelOf(engine),
+      domains: isOneHost ? 0 : Math.max(0, Math.min(data.domains, log.domains)),
+      domainLabel: isOneHost ? "host" : domainLabelOf(engine),
+      ...(engine.segments.table.some(({ host }) => host !== undefined) && { countsHosts: true }),
       unreadableBytes,
       degradedBytes,
       nodeRiskBytes,

@@ -9,7 +9,9 @@ import { rulesWithClasses } from "@cfs/namespace";
 import { reason } from "./reasons.ts";
 
 export function domainLabelOf({ segments }: Engine): string | null {
-  return segments.table.find(({ domain }) => domain !== undefined)?.domain?.split("=")[0] ?? null;
+  const names = new Set(segments.table.flatMap(({ domain }) => domain?.split("=")[0] ?? []));
+  // A host without a rack is a domain beside the racks.
+  return [...names].find((name) => name !== "host") ?? (names.size > 0 ? "host" : null);
 }
 
 export function storedCodes(engine: Engine): StoredCode[] {

@@ -47,7 +47,8 @@ test.each<[Name, object, string]>([
   ],
   ["rateSet", { client: "web1", bytesPerSec: 100 << 20, latencyMs: 5 }, "set the limits of web1: rate 100 MiB/s, latency target 5 ms"],
   ["cacheSet", { path: "/d", ttlMs: 0 }, "set the cache /d: ttl none"],
-  ["nodeDrain", { number: 2, undo: true }, "ended the drain of server 2"],
+  ["nodeDrain", { number: 2, others: [], undo: true }, "ended the drain of server 2"],
+  ["nodeDrain", { number: 2, others: [3] }, "begun the drain of servers 2, 3"],
   ["retentionSet", { snapshot: "s", untilMs: Date.UTC(2035, 0) }, "locked the snapshot s until 2035-01-01 00:00:00 UTC"],
   ["tierSet", { isPaused: false }, "resumed the S3 tier"],
   [

@@ -61,7 +61,8 @@ export async function keepSecrets(place: SecretPlace, secrets: readonly string[]
   const older = (await readSecrets(place)).filter((secret) => !secrets.includes(secret));
   const path = pathOf(place);
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-  await writePrivate(path, `${[...older, ...secrets].join("\n")}\n`);
+  // The nodes of a host share this file.
+  await writePrivate(path, `${[...older, ...secrets].join("\n")}\n`, `${path}.${process.pid}.tmp`);
 }
 
 /** The keys of authorities that this node has opened. */

@@ -17,6 +17,8 @@ export interface Layout {
 export interface PlacedDrive {
   readonly index: number;
   readonly node: number;
+  /** Nodes of one failure domain with the same number here count as one node. Default: `node`. */
+  readonly host?: number | undefined;
   /** Such as "rack=a". A node without one is a failure domain of its own. */
   readonly domain?: string | undefined;
   /** A drive of twice the weight is chosen twice as often. Default: 1. */
@@ -51,6 +53,10 @@ const forFewNodes: readonly Layout[] = [
 /** What segments of a layout survive on some drives; more is safer. */
 export const safety = { tooFewDrives: 0, drives: 1, node: 2, domain: 3 } as const;
 
+export function hostOf({ node, host }: PlacedDrive): number {
+  return host ?? node;
+}
+
 export function domainOf({ node, domain }: PlacedDrive): string | number {
   return domain ?? node;
 }
@@ -58,7 +64,7 @@ export function domainOf({ node, domain }: PlacedDrive): string | number {
 /** k+m for these healthy drives of one or several nodes. */
 export function layoutOver(drives: readonly PlacedDrive[], memberCount: number = drives.length): Layout | null {
   // Six nodes that become five keep their two parity fragments.
-  const isFiveNodes = drives.length === 5 && new Set(drives.map(({ node }) => node)).size === 5;
+  const isFiveNodes = drives.length === 5 && new Set(drives.map(hostOf)).size === 5;
   const usual = layoutFor(drives.length, isFiveNodes ? 6 : memberCount);
   if (usual === null) return null;
   const layouts = [usual, ...forFewNodes];
@@ -87,7 +93,7 @@ export function survivesNode(drives: readonly PlacedDrive[], layout: Layout): bo
 
 /** The most fragments of a segment that a node must take, when they are spread evenly. */
 export function fragmentsPerNode(drives: readonly PlacedDrive[], width: number): number {
-  return fragmentsPer(({ node }) => node, drives, width);
+  return fragmentsPer(hostOf, drives, width);
 }
 
 export function fragmentsPer(unitOf: (drive: PlacedDrive) => unknown, drives: readonly PlacedDrive[], width: number): number {
@@ -116,7 +122,7 @@ const riskCost = 2 * avoidedCost;
 export function costOf(drive: PlacedDrive, taken: readonly PlacedDrive[], m: number): number {
   let [onNode, inDomain] = [0, 0];
   for (const other of taken) {
-    if (other.node === drive.node) onNode++;
+    if (hostOf(other) === hostOf(drive)) onNode++;
     if (domainOf(other) === domainOf(drive)) inDomain++;
   }
   const risk = Number(onNode >= m) + Number(inDomain >= m);

@@ -5,7 +5,7 @@
  * Each move lowers the cost of the segment's places (placement.ts), so the moves come to an end.
  */
 import type { DrivePresence } from "./fragment-drive.ts";
-import { chooseDrives, chooseSpare, costOf, domainOf, isAsSafe, layoutOver, riskOf, safetyOf } from "./placement.ts";
+import { chooseDrives, chooseSpare, costOf, domainOf, hostOf, isAsSafe, layoutOver, riskOf, safetyOf } from "./placement.ts";
 import type { Layout, PlacedDrive } from "./placement.ts";
 import { Targets } from "./targets.ts";
 import type { ClassedDrive, Target } from "./targets.ts";
@@ -254,7 +254,7 @@ export class Planner {
       let left = readable.length;
       return left < k ? -1 : sizes.findIndex((size) => (left -= size) < k);
     };
-    return { drives: by(({ index }) => index), nodes: by(({ node }) => node), domains: by(domainOf) };
+    return { drives: by(({ index }) => index), nodes: by(hostOf), domains: by(domainOf) };
   }
 }
 
@@ -267,5 +267,5 @@ function commonClass(drives: readonly PlannedDrive[]): string | undefined {
 function crowdOf(drives: readonly PlacedDrive[]): number {
   const most = (unitOf: (drive: PlacedDrive) => unknown): number =>
     Math.max(...Array.from(Map.groupBy(drives, unitOf).values(), ({ length }) => length));
-  return most(({ node }) => node) + most(domainOf);
+  return most(hostOf) + most(domainOf);
 }

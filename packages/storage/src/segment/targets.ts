@@ -8,7 +8,7 @@
  */
 import { codeText, compareDriveClasses } from "@cfs/core";
 import type { Redundancy } from "@cfs/core";
-import { domainOf, fragmentsPer, layoutOver } from "./placement.ts";
+import { domainOf, fragmentsPer, hostOf, layoutOver } from "./placement.ts";
 import type { Layout, PlacedDrive } from "./placement.ts";
 
 export interface Target extends Layout {
@@ -78,9 +78,9 @@ export class Targets {
     this.#drives = drives;
     this.unspent = drives.writable.filter(({ isSpent }) => !isSpent);
     this.#usual = layoutOver(members) ?? noParity;
-    const [nodeCount, domainCount] = [new Set(members.map(({ node }) => node)).size, new Set(members.map(domainOf)).size];
+    const [nodeCount, domainCount] = [new Set(members.map(hostOf)).size, new Set(members.map(domainOf)).size];
     this.unit = nodeCount < 2 ? "drive" : domainCount < 2 || domainCount === nodeCount ? "server" : "failure domain";
-    this.#unitOf = this.unit === "failure domain" ? domainOf : ({ index, node }) => (nodeCount < 2 ? index : node);
+    this.#unitOf = this.unit === "failure domain" ? domainOf : nodeCount < 2 ? ({ index }) => index : hostOf;
     this.classes = [...new Set(members.flatMap(({ driveClass }) => driveClass ?? []))].sort(compareDriveClasses);
     const sizeOf = (name: string): number => ofClass(members, name).reduce((sum, { weight = 1 }) => sum + weight, 0);
     this.largestClass = this.classes.toSorted((one, other) => sizeOf(one) - sizeOf(other)).at(-1);
@@ -199,7 +199,7 @@ export class Targets {
 
   #holds(some: readonly PlacedDrive[], { k, m, hasOwnCode }: Target, all: readonly PlacedDrive[]): boolean {
     if (hasOwnCode) return this.unitCount(some) >= k + m;
-    const units = [domainOf, ({ node }: PlacedDrive) => node];
+    const units = [domainOf, hostOf];
     return some.length >= k + m && units.every((unitOf) => fragmentsPer(unitOf, some, k + m) <= fragmentsPer(unitOf, all, k + m));
   }
 
