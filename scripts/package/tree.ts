@@ -34,7 +34,7 @@ export async function makeTree(tree: string, release: Release): Promise<void> {
   checkSymbols(program);
   put(join(tree, "share/doc/cfs/licences.txt"), licenceText(bundled, libraries));
   addDocuments(join(tree, "share"), release);
-  for (const unit of readdirSync(join(root, "deploy")).filter((name) => name.endsWith(".service")))
+  for (const unit of readdirSync(join(root, "deploy")).filter((name) => /\.(?:service|target)$/.test(name)))
     put(join(tree, "lib/systemd/system", unit), textOf(`deploy/${unit}`));
   for (const name of ["prometheus", "grafana"]) cpSync(join(root, "deploy", name), join(tree, "share/cfs", name), { recursive: true });
   put(join(tree, "sbin/mount.fuse.cfs"), textOf("deploy/mount.fuse.cfs"), 0o755);

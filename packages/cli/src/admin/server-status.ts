@@ -4,13 +4,24 @@
  */
 import { mayFailOf } from "@cfs/api";
 import type { Client, Drive, DriveState, Node, NodeRole, StatusReply } from "@cfs/api";
-import { codeText, counted, formatBytes, formatCount, formatDuration, releasesOf, serverReleasesText, shownText } from "@cfs/core";
+import {
+  codeText,
+  counted,
+  formatBytes,
+  formatCount,
+  formatDuration,
+  hostCountOf,
+  releasesOf,
+  serverReleasesText,
+  shownText,
+} from "@cfs/core";
 import type { HealthLevel, NodeDetails } from "@cfs/server";
 import { clientName, clientState, printWaits } from "../mount/mount-waits.ts";
 import { right } from "../output/output.ts";
 import type { Style, Ui } from "../output/output.ts";
 import { scrubText } from "../output/scrub-text.ts";
 import { lagText } from "../tier/tier-status.ts";
+import { hostsText } from "./hosts.ts";
 import { printDarkPaths } from "./dark-paths.ts";
 import { codesText } from "./storage-tables.ts";
 
@@ -134,6 +145,7 @@ export function printNodes(nodes: readonly Node[], ui: Ui): void {
       shownText(labels.join(" ")),
     ]),
   );
+  if (hostCountOf(nodes) < nodes.length) ui.print(`hosts: ${hostsText(nodes)}`);
   if (releasesOf(nodes).length > 1) ui.print(`  ${ui.paint("yellow", "!")} releases are mixed: ${shownText(serverReleasesText(nodes))}`);
 }
 

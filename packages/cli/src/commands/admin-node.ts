@@ -6,10 +6,11 @@ import { CfsError } from "@cfs/core";
 import type { NodeDetails } from "@cfs/server";
 import type { Command } from "commander";
 import { type ServerFlags, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
+import { chooseServers, parseTarget, type Target } from "../admin/hosts.ts";
 import { nodesWithReleases } from "../admin/old-servers.ts";
 import { printNodes, spareText } from "../admin/server-status.ts";
 import { exitCodes } from "../exit.ts";
-import { flag, numberBetween, parseAddress, type ServerAddress } from "../input/parse.ts";
+import { flag, parseAddress, type ServerAddress } from "../input/parse.ts";
 import { followWork } from "../output/follow-work.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
@@ -21,25 +22,33 @@ export async function runNodeList({ server }: ServerFlags, ui: Ui): Promise<void
 }
 
 /** True only when the server can be switched off. */
-export async function runNodeDrain(number: number, { server, wait }: WaitFlags, ui: Ui): Promise<boolean> {
-  await withAdmin(server, ui, (admin) => admin.nodeDrain({ number, undo: false }));
+export async function runNodeDrain(target: Target, { server, wait }: WaitFlags, ui: Ui): Promise<boolean> {
+  const { numbers, name } = await withAdmin(server, ui, (admin) => chooseServers(admin, target));
+  // The first call drains all, unless the coordinator runs 0.2.0.
+  for (const number of numbers) {
+    const others = numbers.filter((other) => other > number);
+    await withAdmin(server, ui, (admin) => admin.nodeDrain({ number, others, undo: false }));
+  }
   const isSafeBy = ({ drains }: NodeDetails): boolean => {
-    const drain = drains.find(({ node }) => node === number);
-    if (drain === undefined) throw new CfsError("INVALID", `somebody has ended the drain of server ${number}; see: cfs admin node list`);
-    return drain.isSafe;
+    const own = drains.filter(({ node }) => numbers.includes(node));
+    if (own.length < numbers.length) throw new CfsError("INVALID", `somebody has ended the drain of ${name}; see: cfs admin node list`);
+    return own.every(({ isSafe }) => isSafe);
   };
-  const { details } = await followWork(server, { label: `draining server ${number}`, isDone: (now) => !wait || isSafeBy(now) }, ui);
+  const { details } = await followWork(server, { label: `draining ${name}`, isDone: (now) => !wait || isSafeBy(now) }, ui);
   const isSafe = isSafeBy(details);
-  ui.result({ node: number, isSafe }, () => {
-    if (isSafe) ui.print(`server ${number} is drained, and you can switch it off; of the others these may fail: ${spareText(details)}`);
-    else ui.print(`server ${number} is still needed, so do not switch it off; the drain goes on: cfs admin status`);
+  ui.result({ node: numbers[0], nodes: numbers, isSafe }, () => {
+    if (isSafe) ui.print(`${name} is drained, and you can switch it off; of the others these may fail: ${spareText(details)}`);
+    else ui.print(`${name} is still needed, so do not switch it off; the drain goes on: cfs admin status`);
   });
   return isSafe;
 }
 
-export async function runNodeUndrain(number: number, { server }: ServerFlags, ui: Ui): Promise<void> {
-  await withAdmin(server, ui, (admin) => admin.nodeDrain({ number, undo: true }));
-  ui.result({ node: number }, () => ui.print(`server ${number} takes data again; to give it its full share: cfs admin rebalance`));
+export async function runNodeUndrain(target: Target, { server }: ServerFlags, ui: Ui): Promise<void> {
+  const { numbers, name } = await withAdmin(server, ui, (admin) => chooseServers(admin, target));
+  for (const number of numbers) await withAdmin(server, ui, (admin) => admin.nodeDrain({ number, others: [], undo: true }));
+  ui.result({ node: numbers[0], nodes: numbers }, () =>
+    ui.print(`${name} takes data again; to give it its full share: cfs admin rebalance`),
+  );
 }
 
 interface RemoveFlags extends WaitFlags {
@@ -47,29 +56,38 @@ interface RemoveFlags extends WaitFlags {
 }
 
 /** False when some data could not be rebuilt. */
-export async function runNodeRemove(number: number, { server, wait, force }: RemoveFlags, ui: Ui): Promise<boolean> {
+export async function runNodeRemove(target: Target, { server, wait, force }: RemoveFlags, ui: Ui): Promise<boolean> {
   const { nodes } = await withAdmin(server, ui, (admin) => admin.nodeList());
+  const { numbers, name, word } = await withAdmin(server, ui, (admin) => chooseServers(admin, target));
+  const working = nodes.find(({ number, state, isDraining }) => numbers.includes(number) && state === "NODE_UP" && !isDraining);
+  // No part of a host goes for good when the cluster would refuse the rest.
+  if (numbers.length > 1 && working !== undefined) {
+    throw new CfsError("BUSY", `server ${working.number} of ${name} is up and still has data or votes`, {
+      details: { next: `drain the host first: cfs admin node drain ${word}` },
+    });
+  }
   // The server that is removed loses its access, so it cannot pass the calls on.
-  const isAsked = nodes.some((node) => node.number === number && node.isSelf);
-  const [first = server, ...others] = nodes.filter((node) => node.number !== number).map(({ address }) => parseAddress(address));
+  const isAsked = nodes.some((node) => numbers.includes(node.number) && node.isSelf);
+  const [first = server, ...others] = nodes.filter((node) => !numbers.includes(node.number)).map(({ address }) => parseAddress(address));
   const by: ServerAddress = isAsked ? { ...first, others } : server;
-  await withAdmin(by, ui, (admin) => admin.nodeRemove({ number, force: force ?? false }));
+  for (const number of numbers) await withAdmin(by, ui, (admin) => admin.nodeRemove({ number, force: force ?? false }));
   const isDone = ({ protection, repair }: NodeDetails): boolean =>
-    protection.isCurrent && repair.moves.every(({ node }) => node !== number);
-  const end = wait ? await followWork(by, { label: `rebuilding the data of server ${number}`, isDone }, ui) : null;
-  ui.result({ removed: number, isDone: end?.isDone ?? false }, () => {
-    if (end?.isDone === true)
-      ui.print(`server ${number} is removed, and the others have its data; these may fail now: ${spareText(end.details)}`);
+    protection.isCurrent && repair.moves.every(({ node }) => !numbers.includes(node));
+  const end = wait ? await followWork(by, { label: `rebuilding the data of ${name}`, isDone }, ui) : null;
+  ui.result({ removed: numbers[0], nodes: numbers, isDone: end?.isDone ?? false }, () => {
+    if (end?.isDone === true) ui.print(`${name} is removed, and the others have its data; these may fail now: ${spareText(end.details)}`);
     else
-      ui.print(
-        `server ${number} is removed; ${wait ? "some of its data could not be rebuilt" : "the others rebuild its data"}: cfs admin status`,
-      );
+      ui.print(`${name} is removed; ${wait ? "some of its data could not be rebuilt" : "the others rebuild its data"}: cfs admin status`);
   });
   return end?.isDone ?? true;
 }
 
 export function aboutNode(texts: Parameters<typeof newCommand>[0]): Command {
-  return newCommand(texts).argument("<number>", "as in `cfs admin node list`", flag(numberBetween(1, 1_000_000)));
+  return newCommand(texts).argument(
+    "<server>",
+    "its number, or a host for all its servers, as in `cfs admin node list`",
+    flag(parseTarget),
+  );
 }
 
 export function adminNodeCommand(ui: Ui, ended: Ended): Command {
@@ -84,17 +102,20 @@ export function adminNodeCommand(ui: Ui, ended: Ended): Command {
   const drain = aboutNode({
     name: "drain",
     description: "move all data and votes off a server; the exit code is 0 only when you can switch it off",
-    examples: [["cfs admin node drain 3", "shows the progress and waits; the data keeps its redundancy all the time"]],
+    examples: [
+      ["cfs admin node drain 3", "shows the progress and waits; the data keeps its redundancy all the time"],
+      ["cfs admin node drain n2", "all servers of the host n2"],
+    ],
   })
     .option("--no-wait", "return at once, with the exit code 3 while the server is needed")
-    .action(async (number: number, flags: WaitFlags) => {
-      if (!(await runNodeDrain(number, flags, ui))) ended.exitCode = exitCodes.unhealthy;
+    .action(async (target: Target, flags: WaitFlags) => {
+      if (!(await runNodeDrain(target, flags, ui))) ended.exitCode = exitCodes.unhealthy;
     });
   const undrain = aboutNode({
     name: "undrain",
     description: "end a drain, so that the server takes data again",
     examples: [["cfs admin node undrain 3", "also while the drain is under way"]],
-  }).action(async (number: number, flags: ServerFlags) => runNodeUndrain(number, flags, ui));
+  }).action(async (target: Target, flags: ServerFlags) => runNodeUndrain(target, flags, ui));
   const remove = aboutNode({
     name: "remove",
     description: "forget a server that is drained or lost, and rebuild its data on the others at once",
@@ -102,8 +123,8 @@ export function adminNodeCommand(ui: Ui, ended: Ended): Command {
   })
     .option("--force", "also when some data cannot be read without the server; that data is lost")
     .option("--no-wait", "return at once; the servers continue")
-    .action(async (number: number, flags: RemoveFlags) => {
-      if (!(await runNodeRemove(number, flags, ui))) ended.exitCode = exitCodes.unhealthy;
+    .action(async (target: Target, flags: RemoveFlags) => {
+      if (!(await runNodeRemove(target, flags, ui))) ended.exitCode = exitCodes.unhealthy;
     });
   return newCommand({
     name: "node",

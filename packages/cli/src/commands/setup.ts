@@ -1,8 +1,7 @@
 /** `cfs setup init|join|mount|token`: from an installed program to a cluster that systemd runs. */
-import { existsSync } from "node:fs";
 import { userInfo } from "node:os";
 import { resolve } from "node:path";
-import { CfsError, parseAdvertised, parseLabel } from "@cfs/core";
+import { CfsError, countBetween, parseAdvertised, parseLabel } from "@cfs/core";
 import { type JoinToken, lifetimes, parseToken } from "@cfs/trust";
 import type { Command } from "commander";
 import { withDriveKeyFlags } from "../input/drive-key-flags.ts";
@@ -12,8 +11,8 @@ import { scrubOption } from "../input/scrub-option.ts";
 import { parseClusterListen, parseServerHttp, parseShards } from "../input/server-values.ts";
 import { tokenText } from "../input/token-input.ts";
 import type { Ui } from "../output/output.ts";
-import { serverConfigPath } from "../setup/config-files.ts";
-import type { ServerSetupFlags } from "../setup/server-setup.ts";
+import { configuredInstances, hostNodesMax, serverConfigPath } from "../setup/config-files.ts";
+import type { ServerSetupFlags } from "../setup/host-plan.ts";
 import { newCommand } from "./command.ts";
 import { parseDirectory, serverOptions } from "./server.ts";
 
@@ -52,6 +51,11 @@ function withSetupFlags(command: Command): Command {
       "--data <dir>",
       `the directory of one drive; repeat it for each (default: as in ${serverConfigPath})`,
       repeatedFlag(parseDirectory),
+    )
+    .option(
+      "--nodes <count>",
+      "divide the drives among so many servers (default: by drives, cores and memory)",
+      flag(countBetween(1, hostNodesMax)),
     )
     .option("--advertise <address>", "where other machines reach this server (default: its addresses)", repeatedFlag(parseAdvertised))
     .option("--listen <address>", "the address of the server, HOST:PORT (default: 0.0.0.0:9400)", flag(parseClusterListen))
@@ -127,12 +131,15 @@ function tokenCommand(ui: Ui): Command {
     .option("--ttl <duration>", "for how long the tokens can be used, up to 7d (default: 1h)", flag(parseDuration))
     .action(async ({ ttl = lifetimes.token * 1000 }: { readonly ttl?: number }) => {
       mustBeRoot();
-      if (!existsSync(serverConfigPath)) {
+      const servers = await Promise.all(configuredInstances().map(({ config }) => serverOptions({ config })));
+      const { isTaken } = await import("../doctor/ports.ts");
+      const asked = servers.find(({ listen }) => isTaken("tcp", listen.port)) ?? servers[0];
+      if (asked === undefined) {
         const next = "run it on a server; for one that `cfs setup` has not made, use: cfs admin token create";
         throw new CfsError("NOT_FOUND", `this machine is no server: there is no ${serverConfigPath}`, { details: { next } });
       }
-      const { invitationLines, invite } = await import("../setup/invitation.ts");
-      const [options, ttlSeconds] = [await serverOptions({ config: serverConfigPath }), Math.max(1, Math.ceil(ttl / 1000))];
+      const { drivesInTurn, invitationLines, invite } = await import("../setup/invitation.ts");
+      const [options, ttlSeconds] = [{ ...asked, data: drivesInTurn(servers) }, Math.max(1, Math.ceil(ttl / 1000))];
       const tokens = await invite(options, ui, ttlSeconds);
       ui.result(tokens, () => ui.printLines(invitationLines(tokens, options, ttlSeconds)));
     });

@@ -1,16 +1,15 @@
 /** Finds out what this machine is for, and runs the groups of checks that apply. */
-import { existsSync } from "node:fs";
 import { CfsError, listCfsMounts } from "@cfs/core";
 import { holdFileSystem } from "@cfs/trust";
 import { detailsOf } from "../admin/server-status.ts";
 import { serverOptions, type ServerStartFlags } from "../commands/server.ts";
 import { parseServers, type ServerAddress, UsageError } from "../input/parse.ts";
-import { configuredServers, localAddress, serverConfigPath } from "../setup/config-files.ts";
-import { hasSystemd, isEnabled, serverUnit } from "../setup/systemd.ts";
+import { configuredInstances, configuredServers, type Instance, localAddress } from "../setup/config-files.ts";
+import { hasSystemd, hostUnit, isEnabled, serverUnit } from "../setup/systemd.ts";
 import { namedBucketFinding, tierFinding } from "./bucket.ts";
 import { ntpFindings, offsetFindings } from "./clock.ts";
 import { driveFindings, vanishedFindings } from "./drives.ts";
-import type { Finding } from "./finding.ts";
+import { type Finding, warning } from "./finding.ts";
 import { diskAccessFinding, fuseFeatureFindings, fuseFinding } from "./kernel.ts";
 import { limitFindings, memoryFinding } from "./limits.ts";
 import { isTaken, portFindings } from "./ports.ts";
@@ -44,29 +43,44 @@ function mountedServers(): ServerAddress | null {
   return mount === undefined ? null : parseServers(mount.source);
 }
 
+interface OwnServer {
+  readonly found: readonly Finding[];
+  readonly data: readonly string[];
+  /** Null before its set-up. */
+  readonly address: ServerAddress | null;
+  readonly isRunning: boolean;
+}
+
+/** `instance`: null for a server that `cfs setup` has not configured. */
+async function examineServer(flags: ServerStartFlags, instance: Instance | null, signal: AbortSignal): Promise<OwnServer> {
+  const own = await serverOptions({ ...flags, ...(instance && { config: instance.config }) }, "join");
+  // Only root can look into the drives of the unit.
+  const isSetUp = holdFileSystem(own.data) || (flags.data === undefined && process.geteuid?.() !== 0);
+  const isRunning = isSetUp && isTaken("tcp", own.listen.port);
+  const found = isSetUp ? [] : await vanishedFindings(own.data);
+  if (instance !== null && found.length === 0)
+    found.push(judgeServer({ isSetUp, isRunning, isEnabled: hasSystemd() ? await isEnabled(instance.unit, signal) : null }, instance));
+  found.push(...(await portFindings({ ...own, isRunning }, signal)));
+  return { found, data: own.data, address: isSetUp ? localAddress(own.listen) : null, isRunning };
+}
+
 export async function examine({ server: named, s3, s3Endpoint, ...flags }: DoctorFlags, signal: AbortSignal): Promise<Finding[]> {
   if (s3 === undefined && s3Endpoint !== undefined) throw new UsageError("--s3-endpoint needs --s3");
-  const config = flags.config ?? (flags.data === undefined && existsSync(serverConfigPath) ? serverConfigPath : undefined);
-  const isServer = config !== undefined || flags.data !== undefined || flags.listen !== undefined;
-  const own = isServer ? await serverOptions({ ...flags, ...(config === undefined ? {} : { config }) }, "join") : null;
-  const found = [fuseFinding(own === null), ...fuseFeatureFindings(), await diskAccessFinding(), memoryFinding()];
-  const isAsSetUp = flags.data === undefined && (config ?? serverConfigPath) === serverConfigPath;
-  let ownServer: ServerAddress | null = null;
-  if (own !== null) {
-    // Only root can look into the drives of the unit.
-    const isSetUp = holdFileSystem(own.data) || (flags.data === undefined && process.geteuid?.() !== 0);
-    const isRunning = isSetUp && isTaken("tcp", own.listen.port);
-    if (isSetUp) ownServer = localAddress(own.listen);
-    const vanished = isSetUp ? [] : await vanishedFindings(own.data);
-    found.push(...vanished);
-    if (isAsSetUp && config !== undefined && vanished.length === 0)
-      found.push(judgeServer({ isSetUp, isRunning, isEnabled: hasSystemd() ? await isEnabled(serverUnit, signal) : null }));
-    found.push(...(await limitFindings(own.data.length, hasSystemd() && (flags.data === undefined || !isSetUp))));
-    found.push(...(await driveFindings(own.data)), ...(await portFindings({ ...own, isRunning }, signal)));
-  }
+  const instances = flags.data === undefined ? configuredInstances().filter(({ config }) => config === (flags.config ?? config)) : [];
+  const isAsSetUp = instances.length > 0 || (flags.data ?? flags.config) === undefined;
+  const isByFlags = instances.length === 0 && (flags.config ?? flags.data ?? flags.listen) !== undefined;
+  const servers = await Promise.all((isByFlags ? [null] : instances).map((instance) => examineServer(flags, instance, signal)));
+  const own = servers.find(({ isRunning }) => isRunning) ?? servers[0] ?? null;
+  const memory = memoryFinding(undefined, Math.max(1, servers.length));
+  const found = [fuseFinding(own === null), ...fuseFeatureFindings(), await diskAccessFinding(), memory];
+  if (own !== null)
+    found.push(...(await limitFindings(own.data.length, hasSystemd() && (flags.data === undefined || own.address === null))));
+  found.push(...(await driveFindings(servers.flatMap(({ data }) => data))), ...servers.flatMap((one) => one.found));
+  if (instances.some(({ unit }) => unit !== serverUnit) && hasSystemd() && !(await isEnabled(hostUnit, signal)))
+    found.push(warning("unit.server", `${hostUnit} is not enabled`, "no server starts at boot", `run: systemctl enable ${hostUnit}`));
   if (isAsSetUp) found.push(...mountFindings());
   found.push(...(await ntpFindings(signal)));
-  found.push(...(await clusterFindings(named ?? (own === null ? (configuredServers() ?? mountedServers()) : ownServer), signal)));
+  found.push(...(await clusterFindings(named ?? (own === null ? (configuredServers() ?? mountedServers()) : own.address), signal)));
   if (s3 !== undefined) found.push(await namedBucketFinding(s3, s3Endpoint ?? ""));
   return found;
 }

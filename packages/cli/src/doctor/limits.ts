@@ -8,10 +8,10 @@ const memoryBytesMin = 1 << 30;
 /** The buffers that a server registers with io_uring. */
 const lockedBytesMin = 64 << 20;
 
-export function memoryFinding(bytes: number = usableMemoryBytes()): Finding {
+export function memoryFinding(bytes: number = usableMemoryBytes(), serverCount = 1): Finding {
   const found = `${formatBytes(bytes)} of memory`;
-  if (bytes >= memoryBytesMin) return fine("limits.memory", found);
-  return warning("limits.memory", `only ${found}`, "the kernel may kill a busy server or mount", "give it 1 GiB or more");
+  if (bytes >= serverCount * memoryBytesMin) return fine("limits.memory", found);
+  return warning("limits.memory", `only ${found}`, "the kernel may kill a busy server or mount", `give it ${serverCount} GiB or more`);
 }
 
 export async function limitFindings(driveCount: number, isInUnit: boolean): Promise<Finding[]> {

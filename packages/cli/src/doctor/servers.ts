@@ -11,7 +11,7 @@ function reachFinding({ address, reply, failure }: Answer, all: readonly Answer[
   }
   if (failure !== null) {
     const cost = "if it is down, fewer other servers may fail; if only this machine misses it, mounts here are slower";
-    const next = "there, run: systemctl status cfs-server; open its port for TCP and UDP";
+    const next = "there, run: systemctl status 'cfs-server*'; open its port for TCP and UDP";
     return problem("server", `${address} does not answer: ${failure.text}`, cost, next);
   }
   if (reply === null) return fine("server", `${address} takes connections`);

@@ -1,7 +1,7 @@
 /** Whether what `cfs setup` has configured runs, now and after a boot. */
 import { listCfsMounts, shellWord } from "@cfs/core";
-import { configuredServers, mountConfigPath, serverConfigPath } from "../setup/config-files.ts";
-import { enabledMountUnits, hasSystemd, mountpointOf, serverUnit } from "../setup/systemd.ts";
+import { configuredServers, type Instance, mountConfigPath, onlyInstance } from "../setup/config-files.ts";
+import { enabledMountUnits, hasSystemd, mountpointOf } from "../setup/systemd.ts";
 import { type Finding, fine, problem, warning } from "./finding.ts";
 
 export interface ServerFacts {
@@ -18,19 +18,20 @@ export interface MountFacts {
   readonly mountpoints: readonly string[];
 }
 
-export function judgeServer({ isSetUp, isRunning, isEnabled }: ServerFacts): Finding {
-  const [check, cost] = ["unit.server", "this machine is no server"];
+export function judgeServer({ isSetUp, isRunning, isEnabled }: ServerFacts, { config, unit }: Instance = onlyInstance): Finding {
+  const isAlone = unit === onlyInstance.unit;
+  const [check, cost] = ["unit.server", isAlone ? "this machine is no server" : "the cluster lacks its drives"];
   if (!isSetUp) {
-    const next = `repeat cfs setup init, or cfs setup join with a new token; to give up: rm ${serverConfigPath}`;
-    return problem(check, `${serverConfigPath} exists, but the set-up has not finished`, cost, next);
+    const next = `repeat cfs setup init, or cfs setup join with a new token; to give up: rm ${config}`;
+    return problem(check, `${config} exists, but the set-up has not finished`, cost, next);
   }
-  const enable = `run: systemctl enable --now ${serverUnit}`;
-  if (isRunning && isEnabled === false) return warning(check, `${serverUnit} is not enabled`, "the server does not start at boot", enable);
-  if (isRunning) return fine(check, "the server of this machine runs");
+  const enable = `run: systemctl enable --now ${unit}`;
+  if (isRunning && isEnabled === false) return warning(check, `${unit} is not enabled`, "the server does not start at boot", enable);
+  if (isRunning) return fine(check, `${isAlone ? "the server of this machine" : unit} runs`);
   if (isEnabled === null) return problem(check, "the server of this machine does not run", cost, "let your service manager start it");
-  if (!isEnabled) return problem(check, `${serverConfigPath} exists, but ${serverUnit} is not enabled`, cost, enable);
-  const next = `run: systemctl start ${serverUnit}; if that fails, see: journalctl -u ${serverUnit}`;
-  return problem(check, `${serverUnit} is enabled, but the server does not run`, cost, next);
+  if (!isEnabled) return problem(check, `${config} exists, but ${unit} is not enabled`, cost, enable);
+  const next = `run: systemctl start ${unit}; if that fails, see: journalctl -u ${unit}`;
+  return problem(check, `${unit} is enabled, but the server does not run`, cost, next);
 }
 
 export function judgeMounts({ isConfigured, enabledUnits, mountpoints }: MountFacts): Finding[] {

@@ -5,8 +5,9 @@
  */
 import { verdictOf } from "@cfs/api";
 import type { Reason, StatusReply, Verdict } from "@cfs/api";
-import { counted, formatBytes, formatCount, releasesOf } from "@cfs/core";
+import { counted, formatBytes, formatCount, hostCountOf, releasesOf } from "@cfs/core";
 import { printDarkPaths } from "../admin/dark-paths.ts";
+import { hostsText } from "../admin/hosts.ts";
 import { detailsOf, driveWord, layoutText, reductionRows, scrubRows, styleByLevel, uptimeText } from "../admin/server-status.ts";
 import type { Ui } from "../output/output.ts";
 import { lagText } from "../tier/tier-status.ts";
@@ -71,6 +72,7 @@ function rowsOf(status: StatusReply, { mayFail }: Verdict): (readonly [string, s
   return [
     ["cluster", status.clusterId],
     mayFail !== null && ["may fail now", mayFail.text],
+    hostCountOf(nodes) < nodes.length && ["hosts", hostsText(nodes)],
     ["servers", `${servers}; cfs ${releases}, ${uptimeText(status)}`],
     ["drives", tally(status.drives.map(({ state }) => driveWord(state))) + (layout === null ? "" : `; ${layout}`)],
     ["space", `${formatBytes(usedBytes)} used (${share} %), ${formatBytes(availableBytes)} free; ${counted(inodes, "inode")}`],

@@ -21,7 +21,7 @@ function screenOf(more: Partial<StatusReply>, health: object = { level: "ok", no
   const details = {
     health,
     reencode: {},
-    nodes: many(512, () => ({ state: "NODE_UP" })),
+    nodes: many(512, () => ({ state: "NODE_UP", labels: [] })),
     protection: { drives: 2, nodes: 2, domains: 1, domainLabel: "rack" },
     layout: { k: 8, m: 2 },
     inodes: 4e9,

@@ -3,13 +3,34 @@
  * has already changes only with --force.
  */
 import { chmodSync, chownSync, existsSync, mkdirSync, renameSync, statSync, writeFileSync } from "node:fs";
-import { dirname } from "node:path";
+import { basename, dirname } from "node:path";
 import { CfsError, readConfigText } from "@cfs/core";
 import { type Address, parseServers, type ServerAddress } from "../input/parse.ts";
 import { fromNodeError } from "../node-error.ts";
 
 export const serverConfigPath = "/etc/cfs/server.yaml";
 export const mountConfigPath = "/etc/cfs/mount.env";
+
+export const hostNodesMax = 16;
+
+/** The file and the unit of one server of this host. */
+export interface Instance {
+  readonly config: string;
+  readonly unit: string;
+}
+
+export const onlyInstance: Instance = { config: serverConfigPath, unit: "cfs-server.service" };
+
+/** Of a host with several servers. `index` counts from 0. */
+export function instanceAt(index: number): Instance {
+  return { config: `/etc/cfs/server-${index + 1}.yaml`, unit: `cfs-server@${index + 1}.service` };
+}
+
+/** The servers that have a file. */
+export function configuredInstances(): Instance[] {
+  if (existsSync(serverConfigPath)) return [onlyInstance];
+  return Array.from({ length: hostNodesMax }, (_, index) => instanceAt(index)).filter(({ config }) => existsSync(config));
+}
 
 /** Values as they stand in the file, by their keys. */
 export type Settings = Readonly<Record<string, string | readonly string[] | undefined>>;
@@ -48,10 +69,16 @@ export function differentValue(path: string, has: string, wanted: string): CfsEr
 }
 
 /** `text` with these settings. Its comments and its other keys stay. */
-export async function withSettings(text: string, settings: Settings, isForced: boolean): Promise<string> {
+export async function withSettings(
+  text: string,
+  settings: Settings,
+  isForced: boolean,
+  { config, unit }: Instance = onlyInstance,
+): Promise<string> {
   const { parseYaml } = await import("../input/config-file.ts");
-  const start = text.trim() === "" ? "# The options of `cfs server start`. After a change: systemctl restart cfs-server\n" : text;
-  const { document, value } = parseYaml(start, serverConfigPath, "repair the file, or remove it", { schema: "failsafe" });
+  const start =
+    text.trim() === "" ? `# The options of \`cfs server start\`. After a change: systemctl restart ${basename(unit, ".service")}\n` : text;
+  const { document, value } = parseYaml(start, config, "repair the file, or remove it", { schema: "failsafe" });
   const old = (typeof value === "object" ? (value ?? {}) : {}) as Settings;
   const shown = (values: Settings[string]): string => [values].flat().map(String).toSorted().join(", ");
   const changed = Object.entries(settings).filter(([key, wanted]) => wanted !== undefined && shown(old[key]) !== shown(wanted));
@@ -63,7 +90,7 @@ export async function withSettings(text: string, settings: Settings, isForced: b
   }
   for (const [key, wanted] of changed) {
     const has = old[key] === undefined ? `no ${key}` : `${key}: ${shown(old[key])}`;
-    if (!isForced) throw differentValue(serverConfigPath, has, shown(wanted));
+    if (!isForced) throw differentValue(config, has, shown(wanted));
     document.set(key, wanted);
   }
   return document.toString({ lineWidth: 0 });

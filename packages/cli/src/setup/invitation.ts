@@ -42,6 +42,12 @@ export async function invite(
   });
 }
 
+/** The drives of a host, in the order in which its servers got them. */
+export function drivesInTurn(servers: readonly Pick<OwnServer, "data">[]): string[] {
+  const turns = servers.flatMap(({ data }) => [...data.entries()]);
+  return turns.toSorted(([one], [other]) => one - other).map(([, path]) => path);
+}
+
 /** The shell runs `echo` itself, so no list of processes shows the token. */
 export function invitationLines(tokens: Invitation, own: OwnServer, ttlSeconds: number = lifetimes.token): string[] {
   return [

@@ -1,14 +1,26 @@
 /**
- * Makes this machine a server that systemd runs.
+ * Makes this machine a host with one or several servers that systemd runs.
  *
  * Invariants: nothing changes before all checks have passed. Each step looks at what is there
  * already, so the command can be repeated from any point. The unit is enabled only when the drives
  * belong to the cluster.
  */
 import { realpathSync } from "node:fs";
+import { basename } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { StatusReply } from "@cfs/api";
-import { CfsError, type ErrorCode, errnoByCode, scrubPeriodText, shellWord } from "@cfs/core";
+import {
+  assert,
+  CfsError,
+  counted,
+  type ErrorCode,
+  errnoByCode,
+  hostCountOf,
+  hostNameOf,
+  releasesOf,
+  scrubPeriodText,
+  shellWord,
+} from "@cfs/core";
 import type { ServerOptions } from "@cfs/server";
 import {
   belongToCluster,
@@ -17,32 +29,50 @@ import {
   formatToken,
   holdFileSystem,
   type JoinToken,
+  parseToken,
   secretsName,
   serviceHome,
 } from "@cfs/trust";
 import { withAdmin } from "../admin/admin-client.ts";
+import { nodesWithReleases } from "../admin/old-servers.ts";
 import { detailsOf } from "../admin/server-status.ts";
-import { serverOptions, type ServerStartFlags } from "../commands/server.ts";
+import { serverOptions } from "../commands/server.ts";
 import { ntpFindings } from "../doctor/clock.ts";
 import { driveFindings } from "../doctor/drives.ts";
 import { mustBeFit } from "../doctor/finding.ts";
 import { diskAccessFinding } from "../doctor/kernel.ts";
 import { memoryFinding } from "../doctor/limits.ts";
 import { isTaken, portFindings } from "../doctor/ports.ts";
-import type { DriveKeyFlags } from "../input/drive-key-flags.ts";
-import { type Address, formatAddress, UsageError } from "../input/parse.ts";
+import { formatAddress, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
-import { localAddress, replaceFile, serverConfigPath, type Settings, textOf, withSettings } from "./config-files.ts";
-import { invitationLines, invite, lacksSecret } from "./invitation.ts";
+import { type Instance, localAddress, replaceFile, serverConfigPath, type Settings, textOf, withSettings } from "./config-files.ts";
+import { type PlannedServer, planServers } from "./host-facts.ts";
+import type { ServerSetupFlags } from "./host-plan.ts";
+import { drivesInTurn, invitationLines, invite, lacksSecret } from "./invitation.ts";
 import { mustRun, runProgram } from "./run-program.ts";
 import { giveDrives, ownProgram, type ServiceUser, serviceUser } from "./service-user.ts";
-import { drivesDropIn, dropInPath, enableAndStart, hasSystemd, installUnit, isEnabled, serverUnit } from "./systemd.ts";
+import {
+  drivesDropIn,
+  dropInPath,
+  enableAndStart,
+  hasSystemd,
+  hostUnit,
+  installUnit,
+  instanceUnit,
+  isEnabled,
+  serverUnit,
+} from "./systemd.ts";
 
-export interface ServerSetupFlags
-  extends DriveKeyFlags, Pick<ServerStartFlags, "data" | "advertise" | "label" | "http" | "shards" | "scrubEvery"> {
-  readonly listen?: Address;
-  readonly force?: true;
+interface Server extends Instance {
+  readonly options: ServerOptions;
+  /** Of its file. */
+  readonly text: string;
+  /** Before this command. */
+  readonly isMember: boolean;
+  readonly isRunning: boolean;
 }
+
+type Servers = readonly [Server, ...Server[]];
 
 /** Only a repeated join needs no token. */
 export type Entry = { readonly kind: "init" } | { readonly kind: "join"; readonly token: JoinToken | null };
@@ -60,6 +90,7 @@ function settingsOf(flags: ServerSetupFlags): Settings {
     http: http && formatAddress(http),
     shards: shards?.toString(),
     scrubEvery: scrubEvery === undefined ? undefined : scrubPeriodText(scrubEvery),
+    driveThreads: flags.driveThreads?.toString(),
     driveKeyFile,
     driveKeyCommand,
   };
@@ -99,11 +130,11 @@ async function checkEntry(entry: Entry, options: ServerOptions): Promise<void> {
 }
 
 /** Runs `cfs server init` or `join` as the user of the unit, until the drives are the cluster's. */
-async function enter(entry: Entry, user: ServiceUser, { signal }: Ui): Promise<void> {
+async function enter(entry: Entry, { config, unit }: Instance, user: ServiceUser, { signal }: Ui): Promise<void> {
   const input = entry.kind === "join" && entry.token !== null ? formatToken(entry.token) : "";
   // The unit of a server that has lost its drives tries to start every few seconds.
-  if (await isEnabled(serverUnit, signal)) await mustRun(["systemctl", "stop", serverUnit], signal);
-  const words = [ownProgram(), "server", entry.kind, "--config", serverConfigPath, "--then-stop", "--json"];
+  if (await isEnabled(unit, signal)) await mustRun(["systemctl", "stop", unit], signal);
+  const words = [ownProgram(), "server", entry.kind, "--config", config, "--then-stop", "--json"];
   const { code, out, err } = await runProgram(input === "" ? words : [...words, "--token", "-"], { signal, user, input });
   if (code === 0) return;
   const json = /^\{\n {2}"error".*\}/ms.exec(out)?.[0] ?? "{}";
@@ -117,7 +148,7 @@ async function enter(entry: Entry, user: ServiceUser, { signal }: Ui): Promise<v
 }
 
 /** Until the cluster uses the drives of this server, and root can manage it here. */
-async function untilServing({ listen }: ServerOptions, ui: Ui): Promise<StatusReply> {
+async function untilServing({ options: { listen }, unit }: Server, ui: Ui): Promise<StatusReply> {
   const untilMs = ui.nowMs() + serveWaitMs;
   let why = "the cluster does not use its drives";
   let isRejected = false;
@@ -134,7 +165,7 @@ async function untilServing({ listen }: ServerOptions, ui: Ui): Promise<StatusRe
     }
     await delay(lookEveryMs, undefined, { signal: ui.signal });
   }
-  const step = isRejected ? "see journalctl -u cfs-server" : `open port ${listen.port} for TCP and UDP on all servers, see cfs doctor`;
+  const step = isRejected ? `see journalctl -u ${unit}` : `open port ${listen.port} for TCP and UDP on all servers, see cfs doctor`;
   throw new CfsError("TIMED_OUT", `the server runs, but does not serve yet: ${why}`, {
     details: { next: `${step}, and repeat this command` },
   });
@@ -149,52 +180,127 @@ function reportWithoutSystemd(user: ServiceUser, ui: Ui): void {
   });
 }
 
-async function reportServing(options: ServerOptions, ui: Ui): Promise<void> {
+/** Without the secret a server gives its user no certificate, so nothing here could ask it. */
+async function mustHaveSecret({ options }: Server): Promise<void> {
   const { readSecrets } = await import("@cfs/server");
   const clusterId = (await clusterOf(options))?.clusterId ?? "";
-  // Without the secret it gives its user no certificate, so nothing here could ask it.
   if ((await readSecrets({ home: serviceHome, clusterId, file: options.authoritySecret })).length === 0) throw lacksSecret();
-  const details = detailsOf(await untilServing(options, ui));
-  const tokens = await invite(options, ui);
-  const serverCount = details.nodes.length;
-  ui.result({ config: serverConfigPath, unit: serverUnit, clusterId, serverCount, ...tokens }, () => {
-    ui.print(`this server runs, and starts at boot; the cluster has ${serverCount} server${serverCount === 1 ? "" : "s"}`);
-    ui.printLines(["", ...invitationLines(tokens, options), "for a link to the dashboard: cfs admin dashboard"]);
+}
+
+async function reportServing(servers: Servers, ui: Ui): Promise<void> {
+  const [first, ...others] = servers;
+  for (const server of others) await untilServing(server, ui);
+  const status = await untilServing(first, ui);
+  const { nodes } = detailsOf(status);
+  const tokens = await invite(first.options, ui);
+  const [host, serverCount, hostCount] = [hostNameOf(first.options), nodes.length, hostCountOf(nodes)];
+  if (others.length > 0 && nodes.filter((node) => hostNameOf(node) === host).length > servers.length)
+    ui.note(`other servers also have the host ${host}; if that is another machine, repeat this with: --label host=NAME --force`);
+  const instances = servers.map(({ config, unit, options: { data, listen } }) => ({ config, unit, data, port: listen.port }));
+  ui.result({ config: first.config, unit: first.unit, clusterId: status.clusterId, serverCount, hostCount, instances, ...tokens }, () => {
+    const ports = instances.map(({ port }) => port).join(", ");
+    const own = others.length === 0 ? "this server runs, and starts" : `host ${host} runs servers on the ports ${ports}, and starts them`;
+    const hosts = hostCount < serverCount ? ` on ${counted(hostCount, "host")}` : "";
+    ui.print(`${own} at boot; the cluster has ${counted(serverCount, "server")}${hosts}`);
+    const lines = invitationLines(tokens, { ...first.options, data: drivesInTurn(instances) });
+    ui.printLines(["", ...lines, "for a link to the dashboard: cfs admin dashboard"]);
   });
+}
+
+async function prepare({ flags, ...instance }: PlannedServer): Promise<Server> {
+  const oldText = textOf(instance.config);
+  const options = await serverOptions(oldText === "" ? flags : { ...flags, config: instance.config }, "join");
+  const { data, listen } = options;
+  if (listen.port === 0) throw new UsageError("a server of a cluster needs a fixed port; 0 is none");
+  const settings = settingsOf(oldText === "" ? withDashboard(flags, listen.port) : flags);
+  const text = await withSettings(oldText, settings, flags.force === true, instance);
+  const isMember = belongToCluster(data);
+  return { ...instance, options, text, isMember, isRunning: isMember && isTaken("tcp", listen.port) };
+}
+
+async function checkHost(entry: Entry, servers: Servers, ui: Ui): Promise<void> {
+  const [{ options }] = servers;
+  const clash = servers.find((one) => servers.some((other) => other !== one && other.options.http?.port === one.options.listen.port));
+  if (clash !== undefined)
+    throw new UsageError(`two servers of this host would use port ${clash.options.listen.port}; choose another --http`);
+  const found = await driveFindings(servers.flatMap((one) => one.options.data));
+  for (const one of servers) found.push(...(await portFindings({ ...one.options, isRunning: one.isRunning }, ui.signal)));
+  mustBeFit([...found, await diskAccessFinding(), memoryFinding(undefined, servers.length), ...(await ntpFindings(ui.signal))], ui);
+  await checkEntry(entry, options);
+  // A repeated command must not take disks that are not mounted for new ones.
+  const { mustNotBeOfCluster } = await import("@cfs/server");
+  for (const { data } of entry.kind === "init" || entry.token === null ? servers.map((one) => one.options) : [])
+    if (!holdFileSystem(data)) mustNotBeOfCluster(serviceHome, data);
+  for (const server of servers) dropInOf(server);
+}
+
+function dropInOf({ options, unit }: Server): string {
+  const data = options.data.map((path) => realpathSync(path));
+  return drivesDropIn(data, unit);
+}
+
+async function start(server: Server, ui: Ui): Promise<void> {
+  replaceFile(dropInPath(server.unit), dropInOf(server));
+  ui.print(`starting ${server.unit}`);
+  await enableAndStart(server.unit, ui.signal);
+}
+
+/** It needs no voucher, because the servers of a host share the secret in their home. */
+async function tokenFrom(first: Server, ui: Ui): Promise<JoinToken> {
+  await untilServing(first, ui);
+  return withAdmin(localAddress(first.options.listen), ui, async (admin) => {
+    if (releasesOf(nodesWithReleases(await admin.nodeList())).length > 1) {
+      throw new CfsError("NOT_SUPPORTED", "only the first server of this host has joined, because the cluster runs several releases", {
+        details: { next: "finish the upgrade, and repeat this command; an older release could put too much on one host" },
+      });
+    }
+    return parseToken((await admin.tokenCreate({ role: "ROLE_NODE", grants: [], ttlSeconds: 0 })).token);
+  });
+}
+
+async function startOthers([first, ...others]: Servers, user: ServiceUser, ui: Ui): Promise<void> {
+  const joining: Server[] = [];
+  // Members start first, because the cluster may need them for its majority.
+  for (const [index, server] of others.entries()) {
+    const hasJoined = server.isRunning || others[index + 1]?.isMember === true || (await isEnabled(server.unit, ui.signal));
+    if (server.isMember && hasJoined) await start(server, ui);
+    else joining.push(server);
+  }
+  for (const server of joining) {
+    await enter({ kind: "join", token: await tokenFrom(first, ui) }, server, user, ui);
+    await start(server, ui);
+  }
 }
 
 export async function setUpServer(entry: Entry, flags: ServerSetupFlags, ui: Ui): Promise<void> {
   const { signal } = ui;
-  const oldText = textOf(serverConfigPath);
-  const options = await serverOptions(oldText === "" ? flags : { ...flags, config: serverConfigPath }, "join");
-  const { data, listen } = options;
-  if (listen.port === 0) throw new UsageError("a server of a cluster needs a fixed port; 0 is none");
-  const text = await withSettings(oldText, settingsOf(oldText === "" ? withDashboard(flags, listen.port) : flags), flags.force === true);
-  const isMember = belongToCluster(data);
-  const isRunning = isMember && isTaken("tcp", listen.port);
-  const machine = [await diskAccessFinding(), memoryFinding(), ...(await ntpFindings(signal))];
-  mustBeFit([...(await driveFindings(data)), ...(await portFindings({ ...options, isRunning }, signal)), ...machine], ui);
-  await checkEntry(entry, options);
-  // A repeated command must not take disks that are not mounted for new ones.
-  if (entry.kind === "init" && !holdFileSystem(data)) (await import("@cfs/server")).mustNotBeOfCluster(serviceHome, data);
-  const dropIn = drivesDropIn(data.map((path) => realpathSync(path)));
+  const [first, ...others] = await Promise.all((await planServers(flags)).map(prepare));
+  assert(first !== undefined, "a host has a server");
+  const servers: Servers = [first, ...others];
+  await checkHost(entry, servers, ui);
 
   const user = await serviceUser(signal);
+  const data = servers.flatMap(({ options }) => options.data);
   await giveDrives(data, user, signal);
-  if (replaceFile(serverConfigPath, text)) {
-    ui.print(`wrote ${serverConfigPath}`);
-    if (isRunning) ui.note("the server uses the new configuration after: systemctl restart cfs-server");
+  for (const { config, unit, text, isRunning } of servers.toReversed()) {
+    if (!replaceFile(config, text)) continue;
+    ui.print(`wrote ${config}`);
+    if (isRunning) ui.note(`the server uses the new configuration after: systemctl restart ${basename(unit, ".service")}`);
   }
   // A join that was interrupted may still have to learn of the cluster.
-  const isDone = isMember && (entry.kind === "init" || entry.token === null || isRunning || (await isEnabled(serverUnit, signal)));
+  const isDone =
+    first.isMember && (entry.kind === "init" || entry.token === null || first.isRunning || (await isEnabled(first.unit, signal)));
   if (!isDone) {
     ui.print(entry.kind === "init" ? "creating the cluster" : "joining the cluster");
-    await enter(entry, user, ui);
+    await enter(entry, first, user, ui);
   }
   if (!hasSystemd()) return reportWithoutSystemd(user, ui);
-  if (installUnit(serverUnit, ownProgram())) ui.print(`installed ${serverUnit}`);
-  replaceFile(dropInPath, dropIn);
-  ui.print(`starting ${serverUnit}`);
-  await enableAndStart(serverUnit, signal);
-  await reportServing(options, ui);
+  const isAlone = first.unit === serverUnit;
+  for (const unit of isAlone ? ([serverUnit] as const) : ([instanceUnit, hostUnit] as const))
+    if (installUnit(unit, ownProgram())) ui.print(`installed ${unit}`);
+  await start(first, ui);
+  if (!isAlone) await enableAndStart(hostUnit, signal);
+  await mustHaveSecret(first);
+  await startOthers(servers, user, ui);
+  await reportServing(servers, ui);
 }

@@ -6,12 +6,16 @@ import { replaceFile } from "./config-files.ts";
 import { mustRun, runProgram } from "./run-program.ts";
 
 export const serverUnit = "cfs-server.service";
+export const instanceUnit = "cfs-server@.service";
+export const hostUnit = "cfs-server.target";
 export const mountUnit = "cfs-mount@.service";
 
-type Unit = typeof serverUnit | typeof mountUnit;
+type Unit = typeof serverUnit | typeof instanceUnit | typeof hostUnit | typeof mountUnit;
 
 const sources: Readonly<Record<Unit, URL>> = {
   [serverUnit]: new URL("../../../../deploy/cfs-server.service", import.meta.url),
+  [instanceUnit]: new URL("../../../../deploy/cfs-server@.service", import.meta.url),
+  [hostUnit]: new URL("../../../../deploy/cfs-server.target", import.meta.url),
   [mountUnit]: new URL("../../../../deploy/cfs-mount@.service", import.meta.url),
 };
 const needrestartSource = new URL("../../../../deploy/needrestart.conf", import.meta.url);
@@ -52,14 +56,14 @@ function mountsAround(path: string): string[] {
  * Starts the server after its disks, and opens its sandbox for them. `data` has no symbolic links.
  * The assertion is that of the unit of 0.1.0, which knows drives below /srv/cfs only.
  */
-export function drivesDropIn(data: readonly string[]): string {
+export function drivesDropIn(data: readonly string[], unit: string = serverUnit): string {
   const isAnyIn = (places: RegExp): boolean => data.some((path) => places.test(`${path}/`));
   const isInSrv = isAnyIn(/^\/srv\/cfs\/[^/]+\/$/);
   return [
-    "# `cfs setup` writes this file. Put your own settings into another one: systemctl edit cfs-server",
+    `# \`cfs setup\` writes this file. Put your own settings into another one: systemctl edit ${basename(unit, ".service")}`,
     "[Unit]",
     // With nofail, local-fs.target waits for no disk. RequiresMountsFor would fail with a dead one.
-    ...[...new Set(data.flatMap(mountsAround))].map((unit) => `After=${unit}`),
+    ...[...new Set(data.flatMap(mountsAround))].map((mount) => `After=${mount}`),
     ...(isInSrv ? [] : ["AssertPathExistsGlob="]),
     "[Service]",
     // With "-", a drive that is missing does not keep a degraded server from its start.
@@ -70,7 +74,9 @@ export function drivesDropIn(data: readonly string[]): string {
   ].join("\n");
 }
 
-export const dropInPath: string = `${ownFolder}/${serverUnit}.d/drives.conf`;
+export function dropInPath(unit: string): string {
+  return `${ownFolder}/${unit}.d/drives.conf`;
+}
 
 /** Each mount needs a port of its own, so mount.env cannot have it. */
 export function httpDropIn(unit: string, address: string): { readonly path: string; readonly text: string } {
