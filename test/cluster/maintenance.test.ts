@@ -42,3 +42,17 @@ test.skipIf(reason !== null)("the coordinator hands over, and nothing is rebuilt
     await operator.compare();
   });
 });
+
+test.skipIf(reason !== null)("a host with two servers is drained and removed by its name", async () => {
+  let count = 0;
+  const prepare = (node: TestNode): void => void (node.flags = [3, 4].includes(++count) ? ["--label", "host=big"] : []);
+  await Operator.with({ nodes: 5, drives: 2, prepare }, async (operator) => {
+    await operator.write("before", 4);
+    expect((await operator.cfs("admin node drain small")).stderr).toMatch("there is no host small");
+    expect((await operator.cfs("admin node remove big")).stderr).toMatch("drain it first");
+    expect(await operator.must("admin node drain big")).toMatch("host big is drained");
+    expect(await operator.must("admin node remove big")).toMatch("host big is removed");
+    expect((await operator.status()).nodes.map(({ number }) => number)).toEqual([1, 2, 5]);
+    await operator.compare();
+  });
+});

@@ -118,7 +118,11 @@ export const adminCalls: AdminCalls = {
   },
   maintenanceList: { role: "admin", ...reading },
   rebalance: { role: "admin", isRepeatable: true, audit: "rebalance", event: () => "asked for a rebalance" },
-  nodeRemove: { role: "admin", audit: "remove node", event: ({ number, force }) => `removed server ${number}${forced(force)}` },
+  nodeRemove: {
+    role: "admin",
+    audit: "remove node",
+    event: ({ number, others, force }) => `removed ${servers(number, others)}${forced(force)}`,
+  },
   trustChange: { role: "node", worksWhileDark: true, audit: null },
   workerList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
   workerStart: {

@@ -58,19 +58,15 @@ interface RemoveFlags extends WaitFlags {
 /** False when some data could not be rebuilt. */
 export async function runNodeRemove(target: Target, { server, wait, force }: RemoveFlags, ui: Ui): Promise<boolean> {
   const { nodes } = await withAdmin(server, ui, (admin) => admin.nodeList());
-  const { numbers, name, word } = await withAdmin(server, ui, (admin) => chooseServers(admin, target));
-  const working = nodes.find(({ number, state, isDraining }) => numbers.includes(number) && state === "NODE_UP" && !isDraining);
-  // No part of a host goes for good when the cluster would refuse the rest.
-  if (numbers.length > 1 && working !== undefined) {
-    throw new CfsError("BUSY", `server ${working.number} of ${name} is up and still has data or votes`, {
-      details: { next: `drain the host first: cfs admin node drain ${word}` },
-    });
-  }
+  const { numbers, name } = await withAdmin(server, ui, (admin) => chooseServers(admin, target));
   // The server that is removed loses its access, so it cannot pass the calls on.
   const isAsked = nodes.some((node) => numbers.includes(node.number) && node.isSelf);
   const [first = server, ...others] = nodes.filter((node) => !numbers.includes(node.number)).map(({ address }) => parseAddress(address));
   const by: ServerAddress = isAsked ? { ...first, others } : server;
-  for (const number of numbers) await withAdmin(by, ui, (admin) => admin.nodeRemove({ number, force: force ?? false }));
+  for (const number of numbers) {
+    const request = { number, others: numbers.filter((other) => other > number), force: force ?? false };
+    await withAdmin(by, ui, (admin) => admin.nodeRemove(request));
+  }
   const isDone = ({ protection, repair }: NodeDetails): boolean =>
     protection.isCurrent && repair.moves.every(({ node }) => !numbers.includes(node));
   const end = wait ? await followWork(by, { label: `rebuilding the data of ${name}`, isDone }, ui) : null;

@@ -142,24 +142,29 @@ export class ClusterNodes {
     });
   }
 
-  /** Forgets a node that is drained or lost. `force`: also when data may depend on a lost one. */
-  remove(number: number, force: boolean): Promise<void> {
+  /** Forgets nodes that are drained or lost. `force`: also when data may depend on a lost one. */
+  remove(first: number, force: boolean, others: readonly number[] = []): Promise<void> {
     const { engine, book, isUp, revoke, turns } = this.#parts;
     return turns.run(async () => {
       // The command is given again, to follow the rebuild.
-      if (engine.table.nodes[number - 1]?.state === "removed") return;
-      const { id } = book.node(number);
+      const numbers = [...new Set([first, ...others])].filter((number) => engine.table.nodes[number - 1]?.state !== "removed");
+      if (numbers.length === 0) return;
+      const going = numbers.map((number) => book.node(number));
       const census = await engine.overview.current();
-      if (!this.drains.some(({ node, isSafe }) => node === number && isSafe)) {
+      // All checks come first, because each removal makes the reports of the leaders outdated.
+      for (const number of numbers) {
+        if (this.drains.some(({ node, isSafe }) => node === number && isSafe)) continue;
         if (isUp(number))
           throw new CfsError("BUSY", `server ${number} is up and still has data or votes`, {
             details: { next: `drain it first: cfs admin node drain ${number}` },
           });
         if (!force) mustBeReadable(census, `server ${number}`, `cfs admin node remove --force ${number}`);
       }
-      // First, because a repeated command does nothing once the node is removed.
-      await revoke(id);
-      await book.setNodeState(number, "removed");
+      for (const { id, number } of going) {
+        // First, because a repeated command does nothing once the node is removed.
+        await revoke(id);
+        await book.setNodeState(number, "removed");
+      }
       await engine.table.follow();
     });
   }

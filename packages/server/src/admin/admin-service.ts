@@ -100,7 +100,7 @@ export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" |
     },
     nodeJoin: (request) => nodeJoin(parts, request),
     nodeDrain: ({ number, others, undo }) => nodes[undo ? "undrain" : "drain"](number, ...others).then(() => ({})),
-    nodeRemove: ({ number, force }) => nodes.remove(number, force).then(() => ({})),
+    nodeRemove: ({ number, others, force }) => nodes.remove(number, force, others).then(() => ({})),
     rebalance: async () => {
       // The data would move again when the server is back.
       const away = engine.segments.table.find(({ index, isLeaving }) => !isLeaving && engine.segments.isAway(index));
