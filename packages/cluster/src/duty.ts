@@ -1,4 +1,4 @@
-/** What one node does in one epoch: it takes over its shards, serves them, and stops. */
+/** What one node does under one roster: it takes over its shards, and runs an engine on them. */
 import type { EngineOptions } from "@cfs/engine";
 import type { Engine, ShardsOptions, ShardsParts, Team } from "@cfs/engine";
 import { Shards } from "@cfs/engine";

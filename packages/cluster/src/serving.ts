@@ -1,5 +1,5 @@
 /**
- * A node goes from epoch to epoch, as the coordinator tells it, and is the coordinator itself while
+ * A node goes from roster to roster, as the coordinator tells it, and is the coordinator itself while
  * it leads the first shard.
  *
  * Mounts that come at a wrong moment are sent to the coordinator. What the coordinator says to
