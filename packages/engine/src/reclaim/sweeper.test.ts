@@ -1,7 +1,7 @@
 /** When the count of segments proves that nothing was overlooked. */
 import { silentLogger } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { Sweeper } from "./sweeper.ts";
 import { EngineBed } from "../testing/engine-bed.ts";
 
@@ -12,8 +12,8 @@ async function bedWithSegments(count: number): Promise<EngineBed> {
   return bed;
 }
 
-function sweeperOf({ engine }: EngineBed): Sweeper {
-  return new Sweeper({ shards: engine.shards, store: engine.segments, logger: silentLogger });
+function sweeperOf({ engine, work }: EngineBed): Sweeper {
+  return new Sweeper({ shards: engine.shards, store: engine.segments, unnamed: work.unnamed, logger: silentLogger });
 }
 
 test("segments that come since the start do not keep the sweep from its proof", async () => {
@@ -26,16 +26,27 @@ test("segments that come since the start do not keep the sweep from its proof", 
   }
 });
 
-test("an old segment that goes during the walk does, until the next walk", async () => {
+test("a walk that misses a segment proves nothing", async () => {
   await using bed = await bedWithSegments(3);
-  const sweeper = sweeperOf(bed);
-  const [first] = await bed.segments();
-  const walk = sweeper.sweep();
-  sweeper.dropped(first?.id as SegmentId);
-  // The record is still there: the count proves nothing, now or later.
-  expect([await walk, await sweeper.sweep()]).toEqual([false, false]);
-  sweeper.dropped(1_000_000 as SegmentId);
+  const { state } = bed.engine.shards.first;
+  const usage = { ...state.usage(), segments: 4 };
+  const spy = vi.spyOn(state, "usage").mockReturnValue(usage);
+  expect(await sweeperOf(bed).sweep()).toBe(false);
+  spy.mockRestore();
   expect(await sweeperOf(bed).sweep()).toBe(true);
+});
+
+test.each(["comes", "goes"])("a record that %s behind the count does not spoil the proof", async (change) => {
+  await using bed = await bedWithSegments(2);
+  const id = (await bed.segments())[0]?.id as SegmentId;
+  const [sweeper, { state }] = [sweeperOf(bed), bed.engine.shards.first];
+  const usage = { ...state.usage(), segments: change === "comes" ? 1 : 3 };
+  using _usage = vi.spyOn(state, "usage").mockReturnValue(usage);
+  using _watch = vi.spyOn(bed.work.unnamed, "watch").mockImplementation((watcher) => {
+    queueMicrotask(() => (change === "comes" ? watcher(id) : sweeper.dropped((id - 1) as SegmentId)));
+    return new DisposableStack();
+  });
+  expect(await sweeper.sweep()).toBe(true);
 });
 
 test("a drive that comes back during the walk gets another one", async () => {
