@@ -144,8 +144,9 @@ export class Route {
 
   /** Tries the direct way. When that has worked for a while, the relayed connections end. */
   async probe(signal: AbortSignal): Promise<void> {
-    if (this.relay === null && this.#relayed.size === 0) return;
-    if (this.#relayed.size > 0) this.#usedMs = this.#parts.clock.monotonicMs();
+    // An idle client would otherwise call each server that it has ever reached through a relay.
+    if (this.#relayed.size === 0) return;
+    this.#usedMs = this.#parts.clock.monotonicMs();
     this.#goodProbes = (await this.#answersDirectly(probeTimeoutMs, signal)) ? this.#goodProbes + 1 : 0;
     if (this.#goodProbes < this.#neededProbes) return;
     this.#parts.logger.info("a server answers directly again", { server: this.#server });

@@ -19,6 +19,8 @@ class Bed {
   readonly routes: Routes;
   relayedCount = 0;
   openCount = 0;
+  reachCount = 0;
+  readonly closers: (() => void)[] = [];
 
   constructor() {
     this.routes = new Routes({
@@ -34,6 +36,7 @@ class Bed {
   }
 
   #reach(server: string, options: ConnectOptions): Promise<void> {
+    this.reachCount++;
     const fault = this.faults.get(server);
     return withDeadline(this.clock, options, server, async () => {
       if (fault === "rejects" || fault === "dead") throw new CfsError("UNREACHABLE", server);
@@ -47,6 +50,7 @@ class Bed {
     if (this.faults.get(server) === "dead") throw new CfsError("UNREACHABLE", server, { details: { unreached: server } });
     if (this.faults.get(server) === "off") await this.#reach(server, options);
     const { promise: closed, resolve } = Promise.withResolvers<void>();
+    this.closers.push(resolve);
     const cut = (): void => {
       this.cuts.push(server);
       resolve();
@@ -148,6 +152,17 @@ test("the client returns to the direct way, and waits longer for a link that fai
     expect(bed.routes.detours).toEqual([]);
     expect(await bed.connect("a:1")).toBe("direct after 0");
   }
+});
+
+test("a client whose tunnels have closed calls nobody, and still knows the relay", async () => {
+  const bed = new Bed();
+  bed.faults.set("a:1", "drops");
+  await bed.connect("a:1");
+  for (const close of bed.closers) close();
+  bed.reachCount = 0;
+  await bed.pass(10_000);
+  expect(bed.reachCount).toBe(0);
+  expect(await bed.connect("a:1")).toBe("b:1 after 0");
 });
 
 test("close ends a search that waits", async () => {
