@@ -6,6 +6,7 @@
  * kernel has to know of it, and nobody hears the promise. A change of names that still waits for
  * the server is withdrawn instead, in every kind of mount.
  */
+import type { InodeNumber } from "@cfs/core";
 import type { Awaitable, Vfs } from "@cfs/vfs";
 import { Wait } from "./context.ts";
 import { opcode } from "./protocol.ts";
@@ -49,15 +50,16 @@ function isAwaited(code: number, awaited: Awaited): boolean {
  */
 export function waitOfChange<T>(
   vfs: Vfs,
-  code: number,
+  request: { readonly opcode: number; readonly ino: InodeNumber },
   awaited: Awaited,
   call: Awaitable<unknown>,
   result: Awaitable<T>,
 ): AwaitedChange<T> | null {
-  const mustBeDurable = isAwaited(code, awaited);
-  const mayBeWithdrawn = call instanceof Promise && names.has(code);
+  const mustBeDurable = isAwaited(request.opcode, awaited);
+  const mayBeWithdrawn = call instanceof Promise && names.has(request.opcode);
   if (!mustBeDurable && !mayBeWithdrawn) return null;
-  const change = new AwaitedChange(result, () => (mustBeDurable ? vfs.whenDurable() : undefined));
+  const ino = mustBeDurable ? request.ino : undefined;
+  const change = new AwaitedChange(result, () => (mustBeDurable ? vfs.whenDurable(ino) : undefined));
   if (mayBeWithdrawn) change.onInterrupt = () => vfs.withdraw(call);
   return change;
 }

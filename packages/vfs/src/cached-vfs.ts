@@ -61,6 +61,7 @@ import type {
   Caller,
   ChangeGuard,
   DirectoryEntry,
+  DurableScope,
   Entry,
   FileSystemStatistics,
   GuardedVfs,
@@ -152,8 +153,7 @@ export class CachedVfs implements GuardedVfs {
     [this.#remote, this.#options, this.sorted] = [remote, options, sortedListing(this, remote)];
     [this.#durability, this.#fetcher, this.#pool] = [durability, fetcher, pool];
     this.#statistics = new RecentStatistics({ remote, durability, clock });
-    this.#tree = tree;
-    this.#content = content;
+    [this.#tree, this.#content] = [tree, content];
     this.#open = new OpenFiles(
       { state, durability, commands, attempts, references, content, tree, entries, seals, leases, locks, remote, clock, handOver },
       options,
@@ -167,7 +167,7 @@ export class CachedVfs implements GuardedVfs {
     this.#listenToParts(seals, logger);
     const { errors } = this.#open;
     const conflicts = (this.conflicts = new Conflicts({ remote, state, errors, clock, logger }));
-    this.swaps = new NameSwaps({ state, commands, tree, errors });
+    this.swaps = new NameSwaps({ state, durability, commands, tree, errors });
     const ids = parts.ids ?? null;
     const late = (this.#late = new LateChanges({ state, commands, attempts, content, durability, references, conflicts, logger, ids }));
     this.liveTree = new LiveTree({ ...this.#forgetting, fetcher, attempts, commands, tree, quotas, content, errors, ranges: this.#ranges });
@@ -465,8 +465,8 @@ export class CachedVfs implements GuardedVfs {
     return ino !== undefined && this.quotas.isOn ? this.quotas.narrowed(this.#statistics.get(), ino) : this.#statistics.get();
   }
 
-  whenDurable(): Awaitable<void> {
-    return this.#durability.isAllDurable ? undefined : this.#durability.whenDurable();
+  whenDurable(scope?: DurableScope): Awaitable<void> {
+    return this.#open.whenDurable(scope);
   }
 
   async syncAll(): Promise<void> {

@@ -16,6 +16,7 @@ export type {
   Remote,
   RemoteListener,
   SortedQuery,
+  ParkedChange,
 } from "./remote.ts";
 export type {
   AttributeChange,
@@ -37,6 +38,7 @@ export type {
   Vfs,
   VfsWait,
   WriteOptions,
+  DurableScope,
 } from "./vfs.ts";
 export { isSwapName, oldSwapName, swapName } from "./operations/name-swaps.ts";
 export type { PermitTaker, ReadPermit } from "./operations/read-permits.ts";

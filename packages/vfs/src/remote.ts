@@ -56,7 +56,18 @@ export interface Backlog {
   readonly operations: number;
 }
 
+/** A command that waits in the mount for a dark shard. It needs no other shard. */
+export interface ParkedChange {
+  readonly seq: number;
+  /** The file or directory that it changes. */
+  readonly ino: InodeNumber;
+  /** It may rename a directory. */
+  readonly movesPaths: boolean;
+}
+
 export interface Progress {
+  /** All other commands up to `passedSeq` are durable. */
+  readonly parked?: { readonly passedSeq: number; readonly changes: readonly ParkedChange[] } | undefined;
   /** Everything up to here is on stable storage as the contract says. */
   readonly durableSeq: number;
   /**
@@ -119,6 +130,8 @@ export interface RemoteListener {
   onLeasesExpired(): void;
   /** Nobody serves some shards now. No lease on them may be used any more. */
   onDark?(): void;
+  /** The server keeps these files without links for this mount, until it hears `closed`. */
+  onOrphans?(inos: readonly InodeNumber[]): void;
   /** The server has given all leases to others. With `hasLate`, `onResumed` follows. */
   onSuspended?(hasLate: boolean): void;
   /** The session goes on. It may come again before the list is finished. */

@@ -19,7 +19,7 @@ const inodeArguments: Readonly<Record<Exclude<keyof Vfs, "onInvalidate">, readon
   isShared: [0], mayHaveSetId: [0], openDirectory: [0], lacksName: [0], missingNameMs: [0], lacksXattr: [0], getXattr: [0],
   capabilityBytes: [0], setXattr: [0], listXattr: [0], removeXattr: [0], access: [0],
   read: [], write: [], flush: [], sync: [], release: [], lock: [], unlock: [], testLock: [], allocate: [], seek: [], copyRange: [],
-  readDirectory: [], releaseDirectory: [], syncDirectory: [], withdraw: [], knownToKernel: [], statistics: [0], whenDurable: [], syncAll: [],
+  readDirectory: [], releaseDirectory: [], syncDirectory: [], withdraw: [], knownToKernel: [], statistics: [0], whenDurable: [0], syncAll: [],
 }; // prettier-ignore
 
 /** The server still judges what the certificate of the machine allows. */

@@ -311,8 +311,11 @@ export interface Vfs {
   knownToKernel(): readonly InodeNumber[];
   /** With an inode, a quota of a directory around it takes the place of the file system. */
   statistics(ino?: InodeNumber): Awaitable<FileSystemStatistics>;
-  /** Returns when all that was answered so far is durable: for a front end that promises it of each change. */
-  whenDurable(): Awaitable<void>;
+  /**
+   * Returns when all that was answered so far is durable: for a front end that promises it of each
+   * change. It leaves out the changes of dark shards on which the scope does not depend.
+   */
+  whenDurable(scope?: DurableScope): Awaitable<void>;
   /** syncfs(2): everything of this mount on stable storage. */
   syncAll(): Awaitable<void>;
   /** The front end that wants to hear what its kernel must forget, and calls `done` when it has. One listener; free when nobody listens. */
@@ -341,3 +344,6 @@ export interface GuardedVfs extends Vfs {
   /** Returns the error of an earlier write that `flush` would report, without a wait. */
   takeError(handle: number): CfsError | null;
 }
+
+/** An inode with its path, or all that calls have done or seen since `NameSwaps.fromNow`. */
+export type DurableScope = InodeNumber | { readonly epoch: number; readonly unseenSeq: number };

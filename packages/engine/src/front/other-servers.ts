@@ -3,7 +3,7 @@ import { CfsError, waitAtMost } from "@cfs/core";
 import type { ClientId, Clock } from "@cfs/core";
 import { ownerOf, shardOf } from "@cfs/namespace";
 import type { Missing, RecordCopy, Usage } from "@cfs/namespace";
-import { leaseMs } from "@cfs/session/server";
+import { Deadlocks, leaseMs, OrphanReviews } from "@cfs/session/server";
 import type {
   ByShard,
   FenceWait,
@@ -18,6 +18,7 @@ import type {
 import type { Called, Team } from "../shards/team.ts";
 import type { Tenures } from "../shards/tenures.ts";
 import type { Engines } from "./engines.ts";
+import { SpreadReservations } from "./spread-reservations.ts";
 
 export interface SessionPeersParts {
   readonly tenures: Tenures;
@@ -42,11 +43,17 @@ interface SessionCalls {
 
 const lookMs = 100;
 
+function stopWith({ over }: Team, work: { stop(): void }): void {
+  const stop = (): void => work.stop();
+  over.then(stop, stop);
+}
+
 export class SessionPeers implements OtherServers {
   readonly #parts: SessionPeersParts;
   #callsOf: (node: number) => Called<SessionCalls> = () => {
     throw new CfsError("AGAIN", "this server does not serve yet");
   };
+  #reservations: SpreadReservations | null = null;
   readonly byShard: (ByShard & { coordinator: string }) | undefined;
   map: OtherServers["map"] = { epoch: 0, others: [], servers: [] };
 
@@ -54,6 +61,7 @@ export class SessionPeers implements OtherServers {
     const { tenures, engines, logs } = parts;
     this.#parts = parts;
     if (tenures.cluster === null) return;
+    parts.sharing.reservations.spread = () => this.#lead(async () => this.#reservations?.tell());
     this.byShard = {
       coordinator: "",
       // The coordinator has its Raft lease instead (confirmed-connection.ts).
@@ -82,12 +90,46 @@ export class SessionPeers implements OtherServers {
       suspendedSession: (clientId, takenLocks) => sharing.suspend(clientId, takenLocks),
       noteTaken: (clientIds, file) => sessions().departures.suspensions.noteTaken(clientIds, file),
       forgetSession: (clientId) => sessions().departures.forget(clientId),
-      summon: (summons) => sessions().summons.deliver(summons),
+      summon: async (summons) => {
+        const ended = await sessions().summons.deliver(summons);
+        if (ended.length > 0) await this.#reservations?.tell();
+        return ended;
+      },
     });
+    this.#share(team);
     const length = others.length === 0 && team.isWhole && !isByShard ? 0 : logs.list.length;
     const servers = Array.from({ length }, (_, shard) => (team.isDark(shard) ? 0 : present.indexOf(team.ownerOf(shard))));
     this.map = { epoch, others: present.slice(1).map((node) => addressOf(node) ?? ""), servers, ...(!team.isWhole && { dark }) };
     if (this.byShard !== undefined) this.byShard.coordinator = addressOf(team.coordinator) ?? "";
+  }
+
+  /** The work on locks and orphans that lasts as long as the roster. */
+  #share(team: Team): void {
+    const { sharing, engines, clock } = this.#parts;
+    const reviews = new OrphanReviews({
+      ...this.#parts,
+      summon: this.byShard?.summon.bind(this.byShard),
+      isOver: () => team.isOver || !engines.isOpen,
+    });
+    stopWith(team, reviews);
+    if (!team.isByShard) return;
+    this.#reservations = new SpreadReservations(this.#parts, team);
+    const deadlocks: Deadlocks = new Deadlocks({ team, callsOf: (node) => callsOf(node), waits: sharing.lockWaits, clock });
+    const callsOf = team.offer(deadlocks.calls);
+    deadlocks.start();
+    stopWith(team, deadlocks);
+  }
+
+  /** The call frees the locks of a session on the other nodes, so the reservations go first. */
+  #free(call: (calls: Called<SessionCalls>) => Promise<unknown>): Promise<unknown> {
+    // This node has freed them already, and needs its copy if it loses the first shard.
+    this.#parts.sharing.reservations.binding();
+    const freeAt = async (node: number): Promise<unknown> => {
+      const calls = this.#callsOf(node);
+      await this.#reservations?.tell([node]);
+      return call(calls);
+    };
+    return this.#lead(({ others }) => Promise.all(others.map(freeAt)));
   }
 
   /** A coordinator that has lost its shard can fail in any way before this node hears of that. */
@@ -146,11 +188,11 @@ export class SessionPeers implements OtherServers {
   }
 
   suspended(clientId: ClientId, takenLocks: TakenLocks): Promise<unknown> {
-    return this.#lead(({ others }) => Promise.all(others.map((node) => this.#callsOf(node).suspendedSession(clientId, takenLocks))));
+    return this.#free((calls) => calls.suspendedSession(clientId, takenLocks));
   }
 
   forget(clientId: ClientId): Promise<unknown> {
-    return this.#lead(({ others }) => Promise.all(others.map((node) => this.#callsOf(node).forgetSession(clientId))));
+    return this.#free((calls) => calls.forgetSession(clientId));
   }
 
   async read(wanted: Missing): Promise<RecordCopy> {

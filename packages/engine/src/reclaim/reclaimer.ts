@@ -132,11 +132,15 @@ export class Reclaimer {
   async #reapOrHandOver(shard: Shard, ino: InodeNumber, clientId: ClientId): Promise<void> {
     // The transaction may have given it a name. Otherwise the end of a later session finds it.
     if (shard.isStranded(ino)) return;
-    const heir = this.#parts.heirOf(ino, clientId);
-    if (heir !== null) await openSessionIn(shard, heir);
-    if (heir !== null) await this.#run(shard, { type: "handOver", ino, clientId: heir });
-    // The next user may have closed it meanwhile.
-    if (this.#parts.heirOf(ino, clientId) === null) await this.#run(shard, { type: "reap", ino });
+    // The next user may close it meanwhile, while a third one has it open.
+    for (let owner = clientId; shard.state.orphan(ino) === owner;) {
+      const heir = this.#parts.heirOf(ino, clientId);
+      if (heir === null) return this.#run(shard, { type: "reap", ino });
+      if (heir === owner) return;
+      await openSessionIn(shard, heir);
+      await this.#run(shard, { type: "handOver", ino, clientId: heir });
+      owner = heir;
+    }
   }
 
   /** Returns how many there were. */

@@ -107,10 +107,11 @@ export class LockReservation implements LockKeeper {
     else {
       const value = encodeReservation(reservation);
       await vfs.setXattr(folder, name, value, 0, false, superuser);
-      await vfs.whenDurable();
+      await vfs.whenDurable(folder);
       // After an outage the change may have been dropped.
       const stored = await this.#read(name);
       if (stored === null || Buffer.compare(stored, value) !== 0) throw new CfsError("AGAIN", "the cluster has not reserved the locks");
+      await this.#spread();
     }
     this.#written = reservation;
   }
@@ -124,7 +125,13 @@ export class LockReservation implements LockKeeper {
     const { files, folder } = this.#place;
     if ((await this.#read(name)) === null) return;
     await unless("NO_DATA", () => files.vfs.removeXattr(folder, name, superuser));
-    await files.vfs.whenDurable();
+    await files.vfs.whenDurable(folder);
+    await this.#spread();
+  }
+
+  /** The coordinator answers this test when all nodes have the reservations. */
+  #spread(): Promise<unknown> {
+    return this.#place.remote.testLock(exclusiveLock("range", this.#place.folder));
   }
 
   async #earlierNames(): Promise<string[]> {

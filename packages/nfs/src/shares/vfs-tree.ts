@@ -239,7 +239,7 @@ export class VfsTree implements FileTree {
 
   sync(id: FileId): Awaitable<void> {
     const conflictCount = this.#conflictCount;
-    return andThen(this.#vfs.whenDurable(), () => {
+    return andThen(this.#vfs.whenDurable(inoOf(id)), () => {
       this.#reportRejection(id);
       const conflict = conflictCount === this.#conflictCount ? undefined : this.#conflicts.get(inoOf(id));
       if (conflict !== undefined && conflict.number > conflictCount) throw conflict.error;

@@ -142,8 +142,10 @@ export class ClusterFiles implements PackStore, PackFolders {
   delete(path: string): Promise<void> {
     const [folder = "", name = ""] = path.split("/");
     return this.#inSession(async () => {
-      await unless("NOT_FOUND", async () => this.vfs.unlink(await this.#find(folder), name as Name, superuser));
-      await this.vfs.whenDurable();
+      const parent = await unless("NOT_FOUND", async () => this.#find(folder));
+      if (parent === null) return;
+      await unless("NOT_FOUND", () => this.vfs.unlink(parent, name as Name, superuser));
+      await this.vfs.whenDurable(parent);
     });
   }
 

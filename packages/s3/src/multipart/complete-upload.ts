@@ -41,13 +41,14 @@ const originName = "origin";
 function madeBefore(bucket: Bucket, request: S3Request, named: readonly NamedPart[]): Promise<StoredObject | null> {
   const { vfs, caller } = bucket;
   const path = possiblePath(request.key);
+  const scope = vfs.swaps.fromNow;
   return despiteRaces(async () => {
     const directory = path && (await findDirectory(bucket, path.directories));
     const file = directory && path.name && (await findEntry(vfs, directory.ino, path.name, caller));
     if (!file || file.kind !== "file") return null;
     const object = await describe(vfs, file);
     if (object.etag !== etagOfParts(named) || (await readStored(vfs, file.ino, originName)) !== uploadIdOf(request)) return null;
-    return durably(vfs, () => object);
+    return durably(vfs, () => object, scope);
   });
 }
 

@@ -5,7 +5,7 @@
  * No function in this folder keeps a lookup of the vfs: an inode may be gone at any `await`.
  */
 import type { InodeNumber, Name } from "@cfs/core";
-import type { Attributes, CachedVfs, Caller } from "@cfs/vfs";
+import type { Attributes, CachedVfs, Caller, DurableScope } from "@cfs/vfs";
 import type { S3Caller } from "../auth/caller.ts";
 import { S3Error } from "../http/s3-error.ts";
 import { noSuchBucket } from "./directories.ts";
@@ -56,7 +56,7 @@ export class Store {
   /** The touched files that are being read. It has one entry for a request at most. */
   readonly comparisons: Map<string, Promise<StoredObject>> = new Map();
   /** How many changes of each key are under way. It has one entry for a request at most. */
-  readonly #changing: Map<string, number> = new Map();
+  readonly #changing: Map<string, { count: number; readonly scope: DurableScope }> = new Map();
 
   async bucket({ vfs, root, user, tenant }: S3Caller, name: string): Promise<Bucket> {
     const attributes = isBucketName(name) ? await findEntry(vfs, root, name as Name, user) : null;
@@ -67,13 +67,13 @@ export class Store {
   /** Runs a change of the key, and returns when it is durable. */
   async change<T>(bucket: Bucket, key: string, work: () => Promise<T>): Promise<T> {
     const id = `${bucket.ino}/${key}`;
-    this.#changing.set(id, (this.#changing.get(id) ?? 0) + 1);
+    const changing = this.#changing.get(id) ?? { count: 0, scope: bucket.vfs.swaps.fromNow };
+    this.#changing.set(id, changing);
+    changing.count++;
     try {
       return await durably(bucket.vfs, work);
     } finally {
-      const count = (this.#changing.get(id) ?? 0) - 1;
-      if (count > 0) this.#changing.set(id, count);
-      else this.#changing.delete(id);
+      if (--changing.count === 0) this.#changing.delete(id);
     }
   }
 
@@ -82,6 +82,7 @@ export class Store {
    * and never reports an object that a crash could take back.
    */
   settled(bucket: Bucket, key: string): Promise<void> | undefined {
-    return this.#changing.has(`${bucket.ino}/${key}`) ? durably(bucket.vfs, () => undefined) : undefined;
+    const changing = this.#changing.get(`${bucket.ino}/${key}`);
+    return changing && durably(bucket.vfs, () => undefined, changing.scope);
   }
 }

@@ -86,11 +86,13 @@ export class CommandStream {
       if (!lanes.isSettled(command)) return false;
       if (isSpread && command.spaceBytes > 0) this.#space.spend(lanes.of(command.slot), command.spaceBytes);
       return true;
-    });
+    }, lanes.dark);
     this.durableSeq = Math.max(this.durableSeq, settledSeq);
     this.availableBytes = isSpread && from !== null ? this.#space.left(from, reportedBytes) : reportedBytes;
     lanes.advance();
-    this.#session.listener?.onProgress({ durableSeq: this.durableSeq, availableBytes: this.availableBytes });
+    const { passedSeq, parkedChanges: changes } = this.unsettled;
+    const parked = changes.length === 0 ? undefined : { passedSeq, changes };
+    this.#session.listener?.onProgress({ durableSeq: this.durableSeq, availableBytes: this.availableBytes, parked });
   }
 
   /** The session has ended, and the next one counts from the start. */

@@ -15,6 +15,9 @@
  * in its head (growing-write.ts).
  * The fate is 0, or 1 for a record that later ones replace, or the rank of a late change: no server
  * has applied it, whatever its number says. Late changes are redone in the order of their ranks.
+ * While changes wait for a dark shard, the durable ones behind them get the fate 1. `compact`
+ * copies the others to the end. A reader that meets a lower number again has found the start of
+ * that copy.
  * Invariant: a process may end between any two stores. `begin`, `end` and `has records` are stored
  * last, so what they span is whole. What is kept is always a run of commands without a gap: when
  * one finds no room, those after it are not kept either until all of them are durable.
@@ -48,8 +51,8 @@ export interface KeptChange {
 
 /** Where a record begins, and where the next one does. */
 export interface KeptRecord {
-  readonly begin: number;
-  readonly end: number;
+  begin: number;
+  end: number;
 }
 
 export const fates = { plain: 0, replaced: 1, rankMax: 0x7fff_ffff } as const;
@@ -70,6 +73,7 @@ const tail = { lastSeq: 0, missing: 1 } as const;
 const recordHeadBytes = 32;
 const firstRecordHeadBytes = 24;
 /** Words of a record. */
+const partsWord = 4;
 const laterWord = 5;
 const fateWord = 6;
 const firstLengthWord = 9;
@@ -103,6 +107,9 @@ export class KeptChanges {
   readonly #freed: Uint8Array[] = [];
   /** Changes on their way that found no room. */
   #missing = 0;
+  #skippedBytes = 0;
+  #skippedMissing = 0;
+  #compactedBytes = 0;
 
   /** Null when there is no room for the first records. */
   static over(region: KeptMemory): KeptChanges | null {
@@ -135,7 +142,7 @@ export class KeptChanges {
   /** A session begins: what was kept of the one before is void. */
   begin(by: KeptBy): void {
     this.#clear();
-    this.#missing = 0;
+    this.#missing = this.#skippedMissing = 0;
     this.#tail.fill(0);
     const text = Buffer.from(JSON.stringify(by));
     if (text.length > tailAt - textAt) throw new CfsError("TOO_BIG", `a mount point of ${by.mountpoint.length} characters`);
@@ -239,6 +246,48 @@ export class KeptChanges {
     }
   }
 
+  /** As `release`, while earlier changes stay. */
+  skip(record: KeptRecord | null): void {
+    // No record has its number, so the run stays incomplete.
+    if (record === null) return void this.#skippedMissing++;
+    this.setFate(record, fates.replaced);
+    this.#skippedBytes += record.end - record.begin;
+  }
+
+  /** All changes that have stayed are skipped too. `last` is the newest skipped record. */
+  releaseSkipped(last: KeptRecord | null): void {
+    if (last !== null) this.release(last);
+    this.#tail[tail.missing] = this.#missing -= this.#skippedMissing;
+    this.#skippedMissing = 0;
+  }
+
+  get isWorthCompacting(): boolean {
+    return this.#skippedBytes > Math.max(leftAtBytes, this.#compactedBytes);
+  }
+
+  /** Moves these records, and frees all others. They are in order, and end with the newest one. */
+  compact(records: readonly KeptRecord[]): void {
+    this.#skippedBytes = 0;
+    this.#compactedBytes = records.reduce((sum, { begin, end }) => sum + end - begin, 0);
+    const first = this.#missing > 0 || records.length === 0 ? null : this.#place(this.#compactedBytes);
+    if (first === null) return;
+    this.#begin = this.#end = first;
+    for (const record of records) {
+      const distance = this.#end - record.begin;
+      this.#bytes.copyWithin(headerBytes + this.#end, headerBytes + record.begin, headerBytes + record.end);
+      this.#lastWord = (headerBytes + this.#end) >>> 2;
+      for (let part = 0; part < (this.#words[this.#lastWord + partsWord] as number); part++) {
+        const at = this.#lastWord + firstLengthWord - 1 + 2 * part;
+        const offset = this.#words[at] as number;
+        if (offset < headerBytes + 2 * areaBytes) this.#words[at] = offset + distance;
+      }
+      record.begin += distance;
+      this.#end = record.end += distance;
+    }
+    this.#store(word.end, this.#end);
+    this.#store(word.begin, first);
+  }
+
   #clear(): void {
     this.#store(word.hasRecords, 0);
     this.#store(word.begin, 0);
@@ -323,7 +372,9 @@ export function readKept(memory: ArrayBuffer): { readonly by: KeptBy; readonly c
       at = (1 - areaOf(at)) * areaBytes;
       continue;
     }
-    changes.push(readRecord(memory, words, { begin: at, end: at + bytes }));
+    const change = readRecord(memory, words, { begin: at, end: at + bytes });
+    if (change.seq <= (changes.at(-1)?.seq ?? 0)) changes.length = 0;
+    changes.push(change);
     at += bytes;
     if (at >= 2 * areaBytes) throw damaged(`a record ends at ${at}`);
   }

@@ -73,9 +73,9 @@ export class Lanes {
     return this.#byShard[this.shardOf(place)] ?? null;
   }
 
-  /** In an epoch the coordinator has all fcntl locks. */
+  /** In an epoch the coordinator has all fcntl locks. It also answers for dark shards. */
   ofLock({ kind, ino }: Pick<FileLock, "kind" | "ino">): Lane | null {
-    return kind === "range" && this.router === null ? this.first : this.of(ino);
+    return (kind === "range" && this.router === null) || this.dark.has(ino) ? this.first : this.of(ino);
   }
 
   ofRequest(request: Request): Lane | null {

@@ -13,6 +13,7 @@ import { CfsError, noLoad, Periodic, waitAtMost } from "@cfs/core";
 import type { ClientId, FileLock, GrantedLease, InodeNumber, ReleaseDetails } from "@cfs/core";
 import { Claims } from "./claims.ts";
 import { CommandStream } from "./command-stream.ts";
+import { decodeOrphans, orphansReplyId } from "../format/orphans-format.ts";
 import { closedReplyId, releasedReplyId } from "../format/reply-format.ts";
 import { sessionVersion } from "../format/session-format.ts";
 import type { ClientCommand } from "@cfs/namespace";
@@ -202,6 +203,8 @@ export class SessionClient extends ClusterFacts implements Remote {
   #take(lane: Lane, message: SessionMessage, payload: Uint8Array): void {
     switch (message.type) {
       case "reply":
+        // A late change may still use one of them. The server asks again after `redone`.
+        if (message.id === orphansReplyId) return this.hasLate ? undefined : this.listener?.onOrphans?.(decodeOrphans(message.body));
         if (message.id === releasedReplyId) return lane.releases.confirm();
         return message.id === closedReplyId ? this.#lanes?.confirmClose(lane) : this.#reply(lane, message, payload);
       case "progress":
@@ -304,7 +307,8 @@ export class SessionClient extends ClusterFacts implements Remote {
 
   #rejected(lane: Lane, message: SessionMessage & { type: "rejected" }): void {
     if (message.seq === 0) this.#refuse(lane, CfsError.fromErrno(message.errno, message.message));
-    else
+    // Each welcome repeats the rejections behind a parked command.
+    else if (!this.#stream.unsettled.hasPassed(message.seq))
       this.listener?.onRejected({ seq: message.seq, errno: message.errno, message: message.message, ino: message.ino as InodeNumber | 0 });
   }
 

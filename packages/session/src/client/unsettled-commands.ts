@@ -5,12 +5,15 @@
  * vfs checks it and submits other commands in its place (vfs: late-changes.ts).
  * Invariant: a late command stays here until the vfs has redone all of them, and no command behind
  * it settles before that. So no fsync returns early, and a killed mount leaves the rest behind.
+ *
+ * A command of a dark shard is **parked** when all before it are durable or parked. The commands
+ * behind it settle without it, and free their memory.
  */
 import { CfsError, currentSpan, Fifo, withTrace } from "@cfs/core";
 import type { InodeNumber, Span } from "@cfs/core";
 import type { ClientCommand } from "@cfs/namespace";
 import type { Frame } from "@cfs/rpc";
-import type { Basis, LateChange } from "@cfs/vfs";
+import type { Basis, LateChange, ParkedChange } from "@cfs/vfs";
 import { decodeClientMessage, encodeClientMessage } from "../format/session-format.ts";
 import type { ClientMessage } from "../format/session-format.ts";
 import { UnappliedWrites } from "../unapplied-writes.ts";
@@ -41,6 +44,11 @@ export interface UnsettledCommand {
   span?: Span;
 }
 
+interface DarkPort {
+  has(place: number): boolean;
+  parkedChangeOf(command: UnsettledCommand): ParkedChange;
+}
+
 export interface TracedFrame extends Frame {
   readonly span?: Span;
 }
@@ -56,6 +64,16 @@ export function commandFrame(seq: number, command: ClientCommand, payload: reado
 export class UnsettledCommands {
   readonly #kept: KeptChanges | null;
   readonly #commands: Fifo<UnsettledCommand> = new Fifo();
+  /** They come before `#commands`. */
+  #parked: UnsettledCommand[] = [];
+  /** The same for the vfs. Each change makes a new list. */
+  parkedChanges: readonly ParkedChange[] = [];
+  /** All commands up to this one are durable or parked. */
+  passedSeq = 0;
+  /**
+   * While any is parked: the last record up to there. It tells the next process the last number.
+   */
+  #passedRecord: KeptRecord | null = null;
   #changes: UnappliedWrites = new UnappliedWrites();
   /** The late commands that are not redone yet, by rank. */
   readonly late: Fifo<LateChange> = new Fifo();
@@ -69,12 +87,12 @@ export class UnsettledCommands {
   }
 
   get count(): number {
-    return this.#commands.length;
+    return this.#parked.length + this.#commands.length;
   }
 
   /** Those that a server may still need. */
   get plain(): UnsettledCommand[] {
-    return [...this.#commands].filter(({ fate }) => fate === fates.plain);
+    return [...this.#parked, ...this.#commands].filter(({ fate }) => fate === fates.plain);
   }
 
   add(unsettled: UnsettledCommand, command: ClientCommand): void {
@@ -130,34 +148,71 @@ export class UnsettledCommands {
     if (command.kept !== null) this.#kept?.setFate(command.kept, fate);
   }
 
+  /** The command has settled while others are parked. */
+  hasPassed(seq: number): boolean {
+    return this.#parked.length > 0 && seq <= this.passedSeq && this.#parked.every((parked) => parked.seq !== seq);
+  }
+
   /** Whether any of them may change the bytes of the file. */
   change(ino: InodeNumber): boolean {
     return this.#changes.changes(ino);
   }
 
-  /** Drops the durable commands at the front. Returns the last of them, or 0. */
-  settle(isDurable: (command: UnsettledCommand) => boolean): number {
-    let seq = 0;
-    for (let first = this.#commands.first; first !== undefined; first = this.#commands.first) {
-      if (first.fate === fates.plain ? !isDurable(first) : this.hasLate) break;
-      // Before its memory is used again.
-      this.#kept?.release(first.kept);
-      first.release?.();
-      first.span?.end();
+  /** Drops the durable commands at the front. Returns the number up to which all are durable. */
+  settle(isDurable: (command: UnsettledCommand) => boolean, dark: DarkPort): number {
+    const isSettled = (command: UnsettledCommand): boolean => (command.fate === fates.plain ? isDurable(command) : !this.hasLate);
+    const isDark = ({ fate, slot }: UnsettledCommand): boolean => fate === fates.plain && dark.has(slot);
+    const mayGoOn = this.#parked.length === 0 || this.#settleParked(isSettled, isDark);
+    for (let first = this.#commands.first; mayGoOn && first !== undefined; first = this.#commands.first) {
+      if (isSettled(first)) this.#free(first);
+      else if (isDark(first)) this.#parked.push(first);
+      else break;
       this.#commands.shift();
-      seq = first.seq;
+      this.passedSeq = first.seq;
+      if (this.#parked.length > 0) this.#passedRecord = first.kept ?? this.#passedRecord;
     }
-    if (seq > 0) this.#changes.applied(seq);
-    return seq;
+    this.#changes.applied(this.passedSeq);
+    const [oldest] = this.#parked;
+    if (oldest === undefined) return this.passedSeq;
+    const added = this.#parked.slice(this.parkedChanges.length);
+    if (added.length > 0) this.parkedChanges = [...this.parkedChanges, ...added.map((command) => dark.parkedChangeOf(command))];
+    if (this.#kept?.isWorthCompacting === true) {
+      const records = [...this.#parked, { kept: this.#passedRecord }, ...this.#commands].flatMap(({ kept }) => kept ?? []);
+      this.#kept.compact([...new Set(records)]);
+    }
+    return oldest.seq - 1;
+  }
+
+  /** False while one of them is on its way to a shard that is back, or is late. */
+  #settleParked(isSettled: (command: UnsettledCommand) => boolean, isDark: (command: UnsettledCommand) => boolean): boolean {
+    if (this.#parked.every(isDark)) return true;
+    const stays = this.#parked.map((command) => isDark(command) || !isSettled(command));
+    for (const [at, command] of this.#parked.entries()) if (stays[at] === false) this.#free(command);
+    this.#parked = this.#parked.filter((_, at) => stays[at] === true);
+    this.parkedChanges = this.parkedChanges.filter((_, at) => stays[at] === true);
+    if (this.#parked.length === 0) {
+      this.#kept?.releaseSkipped(this.#passedRecord);
+      this.#passedRecord = null;
+    }
+    return this.#parked.every(isDark);
+  }
+
+  #free({ kept, release, span }: UnsettledCommand): void {
+    // Before its memory is used again.
+    if (this.#parked.length === 0) this.#kept?.release(kept);
+    else this.#kept?.skip(kept);
+    release?.();
+    span?.end();
   }
 
   /** None of them will ever be durable. */
   drop(): void {
-    for (const { release, span } of this.#commands.takeAll()) {
+    for (const { release, span } of [...this.#parked.splice(0), ...this.#commands.takeAll()]) {
       release?.();
       span?.end(new CfsError("STALE_HANDLE", "the session has ended"));
     }
     this.#changes = new UnappliedWrites();
+    [this.parkedChanges, this.passedSeq, this.#passedRecord] = [[], 0, null];
     this.late.takeAll();
     this.hasLate = false;
   }

@@ -38,6 +38,8 @@ interface Waiting {
 interface Owned {
   readonly owner: LockOwner;
   ranges: LockedRange[];
+  /** New with each change that can take a range away. */
+  stamp: number;
 }
 
 interface FileLocks {
@@ -46,7 +48,7 @@ interface FileLocks {
   readonly queue: Waiting[];
 }
 
-function keyOf({ session, id }: LockOwner): string {
+export function keyOf({ session, id }: LockOwner): string {
   return `${session} ${id}`;
 }
 
@@ -55,6 +57,7 @@ const withheld: HeldLock = { type: "write", begin: 0n, end: lockEndMax, pid: 0, 
 
 export class LockTable {
   readonly #files: Map<string, FileLocks> = new Map();
+  #lastStamp = 0;
   /** The session gets no lock on the file for now. Call `serveAll` when that may have ended. */
   isWithheld: (session: ClientId, file: LockedFile) => boolean = () => false;
 
@@ -69,6 +72,12 @@ export class LockTable {
   holdersAgainst(request: LockRequest): ClientId[] {
     const held = this.heldOn(request).filter((lock) => keyOf(lock.owner) !== keyOf(request.owner) && stands(lock, lock.type, request));
     return [...new Set(held.map(({ owner }) => owner.session))];
+  }
+
+  /** Their owners. One that has the same stamp later has stood in the way all the time. */
+  ownersAgainst(request: LockRequest): readonly Pick<Owned, "owner" | "stamp">[] {
+    const file = this.#files.get(fileKey(request));
+    return file === undefined ? [] : holdersAgainst(file, request).map((key) => file.owned.get(key) as Owned);
   }
 
   /** Takes the lock when nobody stands in the way. */
@@ -119,6 +128,7 @@ export class LockTable {
     const owned = file?.owned.get(keyOf(request.owner));
     if (file === undefined || owned === undefined) return;
     owned.ranges = withRange(owned.ranges, request, null);
+    owned.stamp = ++this.#lastStamp;
     if (owned.ranges.length === 0) file.owned.delete(keyOf(request.owner));
     this.#serve(file, request);
   }
@@ -210,7 +220,7 @@ export class LockTable {
     const last = ranges.at(-1);
     // A claim names its ranges in order. Sorting them again for each one would stall the server.
     if (last !== undefined && last.end + 1n < begin) ranges.push(added);
-    else file.owned.set(key, { owner, ranges: withRange(ranges, added, added) });
+    else file.owned.set(key, { owner, ranges: withRange(ranges, added, added), stamp: ++this.#lastStamp });
   }
 
   /**

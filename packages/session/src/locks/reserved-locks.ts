@@ -4,38 +4,86 @@
  *
  * Invariant: while the session of a reservation is away, or its locks are changing hands, no other
  * session gets a range lock on its files. All of this is in the first shard, so it also holds for a
- * new coordinator, whose tables lack the locks of a dead gateway.
+ * new coordinator, whose tables lack the locks of a dead gateway. The other nodes get a copy
+ * (engine: spread-reservations.ts).
  */
 import { gatewayFolders, rootInode } from "@cfs/core";
-import type { ClientId, Clock, InodeNumber, Name } from "@cfs/core";
+import type { ClientId, Clock, Name } from "@cfs/core";
 import type { KvState } from "@cfs/namespace";
 import { decodeReservation, reservationPrefix } from "../format/reservation-format.ts";
 import type { Reservation } from "../format/reservation-format.ts";
+import type { LockMessage } from "../format/lease-format.ts";
 import type { Delegations } from "./delegations.ts";
 import type { LockTable } from "./lock-table.ts";
 
 type FirstShard = Pick<KvState, "dirent" | "inode" | "xattr" | "session">;
 
 export interface ReservedLocksParts {
-  readonly sharing: { readonly locks: LockTable; readonly delegations: Delegations };
+  readonly sharing: { readonly locks: LockTable; readonly delegations: Delegations; readonly reservations: Reservations };
   readonly clock: Pick<Clock, "after" | "wallTime">;
 }
 
 const retryMs = 250;
 
-/** `firstShard` is null on a node that does not serve it. Such a node has no range locks. */
+/** What a node knows of the reservations. */
+export class Reservations {
+  /** Shards that the node has taken since its last copy, with the range requests that wait. */
+  readonly #unsure = new Map<number, (() => void)[]>();
+  copy: readonly Reservation[] = [];
+  /** Those that keep others out now. */
+  binding: () => readonly Reservation[] = () => this.copy;
+  /** Resolves when all nodes have them. Null in an epoch, where one node has all range locks. */
+  spread: (() => Promise<unknown>) | null = null;
+
+  get needsNews(): boolean {
+    return this.#unsure.size + this.copy.length > 0;
+  }
+
+  takeShard(shard: number): void {
+    this.#unsure.set(shard, []);
+  }
+
+  giveShard(shard: number): void {
+    this.#unsure.delete(shard);
+  }
+
+  /** Null if a range request of the shard need not wait. */
+  queueOf(shard: number): (() => void)[] | null {
+    return this.#unsure.get(shard) ?? null;
+  }
+
+  learn(binding: readonly Reservation[]): void {
+    const waiting = [...this.#unsure.values()].flat();
+    this.copy = binding;
+    this.#unsure.clear();
+    for (const work of waiting) work();
+  }
+}
+
+/** A gateway tests a lock on the folder after a change. The answer waits until all nodes know. */
+export function asksToSpread({ action, kind, ino }: LockMessage, state: FirstShard | undefined): boolean {
+  return action === "test" && kind === "range" && state?.dirent(rootInode, gatewayFolders.nfsGateways as Name)?.ino === ino;
+}
+
+/** `firstShard` is null on a node that does not serve it. */
 export function honorReservations({ sharing, clock }: ReservedLocksParts, firstShard: () => FirstShard | null): void {
   let isRetrying = false;
   const retry = (): void => {
     isRetrying = false;
     sharing.locks.serveAll();
   };
+  const { reservations } = sharing;
+  reservations.binding = () => {
+    const state = firstShard();
+    if (state !== null) reservations.copy = bindingIn(state).filter(({ untilSec }) => clock.wallTime().sec < untilSec);
+    return reservations.copy;
+  };
   sharing.locks.isWithheld = (session, file) => {
-    const state = file.kind === "range" ? firstShard() : null;
     // The holder of a delegation only reports the locks that it has.
-    if (state === null || sharing.delegations.has(session, file)) return false;
-    const heirs = heirsOf(state, file.ino, clock);
-    if (heirs.length === 0 || heirs.includes(session)) return false;
+    if (file.kind !== "range" || sharing.delegations.has(session, file)) return false;
+    // Several gateways can have had locks on the file.
+    const heirs = reservations.binding().filter(({ files }) => files === "all" || files.includes(file.ino));
+    if (heirs.length === 0 || heirs.some((heir) => heir.session === session)) return false;
     // No event marks the end of a reservation. This goes on only while a request waits.
     if (!isRetrying) clock.after(retryMs, retry);
     isRetrying = true;
@@ -43,16 +91,12 @@ export function honorReservations({ sharing, clock }: ReservedLocksParts, firstS
   };
 }
 
-/** The sessions for which the file is kept now. Several gateways can have had locks on it. */
-function heirsOf(state: FirstShard, ino: InodeNumber, clock: ReservedLocksParts["clock"]): ClientId[] {
+function bindingIn(state: FirstShard): Reservation[] {
   const isAway = (session: ClientId): boolean => {
     const record = state.session(session);
     return record === null || (record.suspension ?? null) !== null;
   };
-  return reservationsIn(state)
-    .filter(({ session, isChangingHands, untilSec }) => (isChangingHands || isAway(session)) && clock.wallTime().sec < untilSec)
-    .filter(({ files }) => files === "all" || files.includes(ino))
-    .map(({ session }) => session);
+  return reservationsIn(state).filter(({ session, isChangingHands }) => isChangingHands || isAway(session));
 }
 
 function reservationsIn(state: FirstShard): Reservation[] {

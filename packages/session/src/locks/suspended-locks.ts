@@ -15,11 +15,10 @@ import type { LockedFile, LockRequest, LockTable } from "./lock-table.ts";
 export type TakenLocks = Suspension["takenLocks"];
 
 interface Suspended {
-  /**
-   * "known": the tables have all its locks. "unknown": it has named none in this epoch, so any lock
-   * may exclude one of them. "back": it has named them since its suspension, and keeps them.
-   */
-  state: "known" | "unknown" | "back";
+  /** It has named its locks since its suspension, and keeps them. */
+  isBack: boolean;
+  /** The shards that it has not claimed. There any lock may exclude one of its own. */
+  readonly unknown: Set<number>;
   /** By `fileKey`. It outlasts a claim, because the answer to that can get lost. */
   taken: Set<string> | "all";
 }
@@ -30,21 +29,23 @@ export const takenLocksMax = 256;
 export class SuspendedLocks {
   readonly #locks: LockTable;
   readonly #delegations: Delegations;
+  readonly #shardOf: (ino: number) => number;
   readonly #sessions: Map<ClientId, Suspended> = new Map();
   /** By file, while the log gets its entry: the requests that wait for that, in their order. */
   readonly #waiting: Map<string, (() => void)[]> = new Map();
   /** Calls `done` when the log says that these sessions have lost their locks on the file. */
   record: (sessions: readonly ClientId[], file: LockedFile, done: () => void) => void = (_sessions, _file, done) => done();
 
-  constructor(locks: LockTable, delegations: Delegations) {
+  constructor(locks: LockTable, delegations: Delegations, shardOf: (ino: number) => number) {
+    this.#shardOf = shardOf;
     this.#locks = locks;
     this.#delegations = delegations;
   }
 
   /** `taken` is what the log says. Those who wait for a lock of the session get it now. */
-  suspend(session: ClientId, hasClaimed: boolean, taken: TakenLocks): void {
-    const isKnown = hasClaimed && this.#sessions.get(session)?.state !== "unknown";
-    this.#sessions.set(session, { state: isKnown ? "known" : "unknown", taken: taken === "all" ? taken : new Set(taken.map(fileKey)) });
+  suspend(session: ClientId, unclaimed: readonly number[], taken: TakenLocks): void {
+    const unknown = new Set([...unclaimed, ...this.unknownShardsOf(session)]);
+    this.#sessions.set(session, { isBack: false, unknown, taken: taken === "all" ? taken : new Set(taken.map(fileKey)) });
     for (const file of [...this.#locks.blockedBy(session), ...this.#delegations.blockedBy(session)])
       this.#inTurn(file, () => this.#take([session], file));
   }
@@ -65,13 +66,13 @@ export class SuspendedLocks {
 
   /** A suspended session may have locks on the file that the tables lack. */
   mayHaveLocks(file: LockedFile): boolean {
-    return [...this.#sessions.values()].some((suspended) => suspended.state === "unknown" && !isTaken(suspended, file));
+    return [...this.#sessions.values()].some((suspended) => suspended.unknown.has(this.#shardOf(file.ino)) && !isTaken(suspended, file));
   }
 
   #blocks(session: ClientId, request: LockRequest): boolean {
     const suspended = this.#sessions.get(session) as Suspended;
-    if (suspended.state === "unknown") return !isTaken(suspended, request);
-    return suspended.state === "known" && (this.#delegations.has(session, request) || this.#locks.blocks(session, request));
+    if (suspended.unknown.has(this.#shardOf(request.ino))) return !isTaken(suspended, request);
+    return !suspended.isBack && (this.#delegations.has(session, request) || this.#locks.blocks(session, request));
   }
 
   #inTurn(file: LockedFile, work: () => void): void {
@@ -93,7 +94,7 @@ export class SuspendedLocks {
   #takeFrom(session: ClientId, file: LockedFile): void {
     const suspended = this.#sessions.get(session);
     // It has come back while the log got the entry.
-    if (suspended === undefined || suspended.state === "back") return;
+    if (suspended === undefined || suspended.isBack) return;
     if (suspended.taken !== "all" && suspended.taken.add(fileKey(file)).size > takenLocksMax) suspended.taken = "all";
     this.#locks.takeFrom(session, file);
     this.#delegations.giveBack(session, file);
@@ -106,13 +107,22 @@ export class SuspendedLocks {
       this.drop(session);
       return [];
     }
-    suspended.state = "back";
+    suspended.isBack = true;
+    suspended.unknown.clear();
     return suspended.taken === "all" ? "all" : [...suspended.taken].map(parseKey);
   }
 
   /** The session was suspended, and has not named its locks here since. */
   isAway(session: ClientId): boolean {
-    return (this.#sessions.get(session)?.state ?? "back") !== "back";
+    return this.#sessions.get(session)?.isBack === false;
+  }
+
+  unknownShardsOf(session: ClientId): number[] {
+    return [...(this.#sessions.get(session)?.unknown ?? [])];
+  }
+
+  giveShard(shard: number): void {
+    for (const { unknown } of this.#sessions.values()) unknown.delete(shard);
   }
 
   get away(): ClientId[] {

@@ -8,6 +8,8 @@ export type { WatchedMount } from "./link-load.ts";
 export type { ConflictReport, SessionInfo } from "./session-info.ts";
 export type { SessionServerParts } from "./session-server.ts";
 export { Sharing } from "./sharing.ts";
+export { Deadlocks } from "../locks/deadlocks.ts";
+export { OrphanReviews } from "./orphan-reviews.ts";
 export { UnlinkedFiles } from "./unlinked-files.ts";
 export { openSessionIn } from "./shard-logs.ts";
 export type { SharingWait } from "../locks/lock-waits.ts";

@@ -5,7 +5,6 @@
 import { assert, CfsError, isLeaseToWrite, pause } from "@cfs/core";
 import type { ClientId, Clock, GrantedLease, InodeNumber, Random, RecordLease } from "@cfs/core";
 import { cacheName, listDirectory, nameCookie, noAmount, promisedBytes, seek } from "@cfs/namespace";
-import { numbersOfTest } from "../format/lease-format.ts";
 import { encodePlan } from "../format/plan-format.ts";
 import { isUnordered } from "../format/quota-format.ts";
 import type { QuotaRequest } from "../format/quota-format.ts";
@@ -20,13 +19,12 @@ import {
 import type { Inode, KvState, NamedDirent, Usage } from "@cfs/namespace";
 import type { ListedInode } from "../format/reply-format.ts";
 import type { Request } from "../format/session-format.ts";
-import type { LockMessage } from "../format/lease-format.ts";
 import { encodeTrashPage } from "../format/trash-format.ts";
 import { encodeSnapshotsReply, isViewed } from "../format/view-format.ts";
 import { encodeWatchPage } from "../format/watch-format.ts";
-import type { LockRequest } from "../locks/lock-table.ts";
 import { honorReservations } from "../locks/reserved-locks.ts";
 import { firstPagesOf } from "./first-pages.ts";
+import { answerLock } from "./lock-requests.ts";
 import { NewNames } from "./new-names.ts";
 import type {
   FilePlanner,
@@ -47,7 +45,6 @@ import { answerQuotaRequest } from "./quota-requests.ts";
 import { later, mustBeAwaited, noLeases, sendError, sendNumbers, withWait } from "./replies.ts";
 import type { Asker, Leases, ReplyBody, SendReply, Wait } from "./replies.ts";
 import { findLog, isInTree, logAt, logOf, openSessionIn } from "./shard-logs.ts";
-import { requestOf } from "./sharing.ts";
 import type { Sharing } from "./sharing.ts";
 import { SortedPages } from "./sorted-pages.ts";
 import { statisticsNumbers } from "./statistics-numbers.ts";
@@ -188,7 +185,7 @@ export class RequestHandler {
       case "lease":
         return sharing.take(clientId, request.leases, (leases) => send({ errno: 0, body: nothing, leases }, [], null));
       case "lock":
-        return this.#lock(request.lock, clientId, send);
+        return answerLock(this.#parts, request.lock, clientId, send);
       default:
         later(this.#answerLater(request, clientId), send);
     }
@@ -383,49 +380,6 @@ export class RequestHandler {
 
   async #newNames({ parent, since }: Request & { kind: "names" }): Promise<ReplyBody> {
     return { errno: 0, body: encodeNewNamesReply(await this.#names.since(this.#stateOf(parent), parent, since)) };
-  }
-
-  #lock(lock: LockMessage, clientId: ClientId, send: SendReply): (() => void) | null {
-    const { sharing } = this.#parts;
-    const done = (): void => send({ errno: 0, body: nothing }, [], null);
-    if (lock.action === "wait") {
-      const endWait = sharing.lockWaits.begin(requestOf(clientId, lock), this.#parts.clock.monotonicMs());
-      const cancel = sharing.lock(clientId, lock, (error) => {
-        endWait();
-        if (error === undefined) done();
-        else sendError(send, error);
-      });
-      return () => {
-        endWait();
-        cancel();
-        sendError(send, new CfsError("INTERRUPTED", "nobody waits for the lock any more"));
-      };
-    }
-    if (lock.action === "delegate" || lock.action === "giveBack") {
-      if (lock.action === "giveBack") sharing.delegations.giveBack(clientId, lock);
-      else if (!sharing.delegate(clientId, lock)) throw new CfsError("AGAIN", `others use the locks of inode ${lock.ino}`);
-      done();
-      return null;
-    }
-    const request = requestOf(clientId, lock);
-    let isOver = false;
-    sharing.whenLocksKnown(clientId, lock, () => {
-      // The session may have ended meanwhile, and then nobody would free its lock.
-      if (isOver) return sendError(send, new CfsError("INTERRUPTED", "nobody waits for the lock any more"));
-      if (lock.action === "unlock") sharing.locks.unlock(request);
-      else if (lock.action === "test") return this.#testLock(request, lock.isNarrow === true, send);
-      else if (!sharing.locks.tryLock(request))
-        return sendError(send, new CfsError("AGAIN", `inode ${lock.ino} is locked by somebody else`));
-      done();
-    });
-    return () => void (isOver = true);
-  }
-
-  /** The pid is 0 for a process of another mount. */
-  #testLock(request: LockRequest, isNarrow: boolean, send: SendReply): void {
-    const held = this.#parts.sharing.locks.conflict(request);
-    const pid = held?.owner.session === request.owner.session ? held.pid : 0;
-    sendNumbers(send, numbersOfTest(held && { ...held, pid }, isNarrow));
   }
 
   /** Empty if it is not found. */

@@ -8,6 +8,7 @@ import { assert, CfsError, tenantIdOf } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import type { ClientCommand } from "@cfs/namespace";
 import type { Connection, ReceivedFrame } from "@cfs/rpc";
+import { orphansReply } from "../format/orphans-format.ts";
 import { closedReplyId, releasedReplyId } from "../format/reply-format.ts";
 import { decodeClientMessage } from "../format/session-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
@@ -198,6 +199,7 @@ export class SessionLink {
   }
 
   #claim(message: ClientMessage & { readonly type: "claim" }, clientId: ClientId): void {
+    if (!this.isEnded) this.#parts.sharing.orphanAskers.set(clientId, (inos) => this.recall(orphansReply(inos)));
     if (this.shards !== null) return this.#claimShards(this.shards, message, clientId);
     if (message.scope !== undefined) return this.drop(new CfsError("INVALID", "a claim in an epoch names no shards"));
     const isBack = this.#isBack;

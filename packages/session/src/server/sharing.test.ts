@@ -117,3 +117,19 @@ test("the list of waits names who has the lease, the lock or the delegation", ()
   for (const end of ends) end();
   expect(sharing.waits(500, 10)).toEqual([]);
 });
+
+test("the unknown locks of a suspended mount count in their shard only, and until its claim there", () => {
+  const [sharing, taken, granted] = [new Sharing(), [] as number[], [] as number[]];
+  const lock = { action: "wait", kind: "whole", type: "write", begin: 0n, end: 1n, owner: "", pid: 0 } as const;
+  const ask = (ino: number) => sharing.lock(bob, { ...lock, ino: ino as InodeNumber }, () => granted.push(ino));
+  const claim = { type: "claim", leases: [], openFiles: [], isResuming: true } as const;
+  sharing.shardCount = 2;
+  sharing.suspendedLocks.record = (_, { ino }, done) => (taken.push(ino), done());
+  sharing.takeShard(1, [ada], null);
+  sharing.suspend(ada, []);
+  for (const ino of [2, 3]) ask(ino);
+  sharing.claim(ada, { ...claim, locks: [], scope: { epoch: 1, shards: [0] } }, true, nothing);
+  ask(5);
+  sharing.claim(ada, { ...claim, locks: [{ ...lock, ino: 5 as InodeNumber }], scope: { epoch: 1, shards: [1] } }, true, nothing);
+  expect({ taken, granted }).toEqual({ taken: [3], granted: [2, 3] });
+});

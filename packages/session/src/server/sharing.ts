@@ -11,6 +11,7 @@ import type { ClientId, GrantedLease, InodeNumber, LeaseKey, WantedLease } from 
 import { LeaseTable } from "../leases/lease-table.ts";
 import { Delegations } from "../locks/delegations.ts";
 import { fileKey, LockTable } from "../locks/lock-table.ts";
+import { Reservations } from "../locks/reserved-locks.ts";
 import { SuspendedLocks } from "../locks/suspended-locks.ts";
 import type { TakenLocks } from "../locks/suspended-locks.ts";
 import type { ClientMessage } from "../format/session-format.ts";
@@ -28,8 +29,14 @@ export class Sharing {
   readonly leases: LeaseTable = new LeaseTable();
   readonly locks: LockTable = new LockTable();
   readonly delegations: Delegations = new Delegations();
-  readonly lockWaits: LockWaits = new LockWaits(this.locks, this.delegations);
-  readonly suspendedLocks: SuspendedLocks = new SuspendedLocks(this.locks, this.delegations);
+  readonly lockWaits: LockWaits = new LockWaits(this.locks, this.delegations, (client, ino) => this.hears(client, ino));
+  readonly suspendedLocks: SuspendedLocks = new SuspendedLocks(this.locks, this.delegations, (ino) => this.shardOf(ino));
+  readonly reservations: Reservations = new Reservations();
+  /** The shards whose orphans need a look (orphan-reviews.ts). */
+  readonly unreviewed: Set<number> = new Set();
+  onUnreviewed: () => void = () => undefined;
+  /** Each names orphans to its mount, on the connection of the last claim. */
+  readonly orphanAskers: Map<ClientId, (inos: readonly InodeNumber[]) => void> = new Map();
   /** Their next command needs a dark shard. They are turned away, and so get suspended. */
   readonly onStandby: Set<ClientId> = new Set();
   /** Who has a file open, of those who named it when they gave up the lease on it. */
@@ -37,8 +44,9 @@ export class Sharing {
   /** What clients have claimed that still redo late changes, by shard. */
   readonly #claimedLocks: Map<ClientId, Map<number, readonly LockRequest[]>> = new Map();
   /**
-   * By shard, while a claim is missing. Invariant: each session that believes to hold something in a
-   * shard has it in these tables, or is expected there. So no two sessions get leases that conflict.
+   * By shard, while a claim is missing. Invariant: each session that believes to hold something in
+   * a shard has it in these tables, or is expected there. So no two sessions get leases that
+   * conflict.
    */
   readonly #graces: Map<number, { readonly expected: Set<ClientId>; readonly waiting: (() => void)[] }> = new Map();
   /** In an epoch all shards of the node count as one. */
@@ -66,8 +74,15 @@ export class Sharing {
     if (grace.expected.size > 0) this.#graces.set(shard, grace);
   }
 
+  needReview(shards: readonly number[]): void {
+    for (const shard of shards) this.unreviewed.add(shard);
+    this.onUnreviewed();
+  }
+
   /** The node takes a shard. `recorded`: its sessions. `holdings`: nobody has served it since. */
   takeShard(shard: number, recorded: readonly ClientId[], holdings: Holdings | null): void {
+    this.reservations.takeShard(shard);
+    this.needReview([shard]);
     if (holdings === null) return this.expect(recorded, shard);
     const unknown = new Set([...holdings.unknown, ...this.suspendedLocks.away]);
     const known = new Set(recorded.filter((client) => !unknown.has(client)));
@@ -88,6 +103,8 @@ export class Sharing {
     for (const shard of shards) {
       all.set(shard, { leases: [], openFiles: [], locks: [], unknown: [...unsure, ...(this.#graces.get(shard)?.expected ?? [])] });
       this.#graces.delete(shard);
+      this.reservations.giveShard(shard);
+      this.suspendedLocks.giveShard(shard);
       for (const [client, claimed] of this.#claimedLocks)
         if (claimed.delete(shard) && claimed.size === 0) this.#claimedLocks.delete(client);
     }
@@ -124,6 +141,8 @@ export class Sharing {
     isBack: boolean,
     granted: (leases: readonly GrantedLease[], lostLocks: TakenLocks) => void,
   ): void {
+    // Its claim of other shards may come later. Nobody takes its locks there without a record.
+    if (isBack) for (const shard of this.suspendedLocks.unknownShardsOf(client)) this.expect([client], shard);
     const lostLocks = isBack ? this.suspendedLocks.claim(client, claim.isResuming === true) : [];
     const shards = claim.scope?.shards ?? [0];
     const within = this.#within(shards);
@@ -143,6 +162,7 @@ export class Sharing {
     }
     this.leases.claim(client, claim.leases, (leases) => granted(leases, lostLocks), within);
     this.#settled(client, shards);
+    this.needReview(shards);
   }
 
   /**
@@ -157,6 +177,7 @@ export class Sharing {
     if (claimed.size === 0) this.#claimedLocks.delete(client);
     this.locks.claim(client, locks, within);
     this.delegations.drop(client, within);
+    this.needReview(shards);
   }
 
   /**
@@ -165,7 +186,8 @@ export class Sharing {
    */
   suspend(client: ClientId, takenLocks: TakenLocks): void {
     this.leases.drop(client);
-    this.suspendedLocks.suspend(client, ![...this.#graces.values()].some(({ expected }) => expected.has(client)), takenLocks);
+    const unclaimed = [...this.#graces].flatMap(([shard, { expected }]) => (expected.has(client) ? shard : []));
+    this.suspendedLocks.suspend(client, unclaimed, takenLocks);
     this.#settled(client);
   }
 
@@ -270,6 +292,8 @@ export class Sharing {
 
   /** Runs a lock request when the table is right about the locks of all others on the file. */
   whenLocksKnown(client: ClientId, lock: LockMessage, work: () => void): void {
+    const queue = lock.kind === "range" ? this.reservations.queueOf(this.shardOf(lock.ino)) : null;
+    if (queue !== null) return void queue.push(() => this.whenLocksKnown(client, lock, work));
     const whenOwn = (): void => this.delegations.whenOwn(client, lock, work);
     this.whenSettled(() => this.suspendedLocks.whenFree(requestOf(client, lock), lock.action === "unlock", whenOwn), lock.ino);
   }
@@ -277,7 +301,7 @@ export class Sharing {
   /** Lets the client decide on the locks of the file, if nobody else uses them. */
   delegate(client: ClientId, file: LockedFile): boolean {
     const areAllKnown = !this.#isInGrace(file.ino) && !this.suspendedLocks.mayHaveLocks(file);
-    if (this.locks.isWithheld(client, file)) return false;
+    if (this.locks.isWithheld(client, file) || this.reservations.queueOf(this.shardOf(file.ino)) !== null) return false;
     return areAllKnown && this.locks.isOnlyUser(client, file) && this.delegations.grant(client, file);
   }
 
@@ -320,6 +344,7 @@ export class Sharing {
     this.suspendedLocks.drop(client);
     this.#claimedLocks.delete(client);
     this.onStandby.delete(client);
+    this.orphanAskers.delete(client);
     this.#forgetOpen(client);
     this.#settled(client);
   }

@@ -6,10 +6,13 @@
  * first progress that covers n, in order. Memory held by commands that are not durable is bounded:
  * past `memoryBytesMax` those who submit wait for progress. A lost session rejects every waiter and
  * begins again at sequence number 1.
+ *
+ * Commands that are parked for a dark shard leave the budgets, so the mount goes on. A waiter names
+ * those of them that it needs (docs/internals/dark-shards.md).
  */
 import { assert, Fifo } from "@cfs/core";
 import type { CfsError } from "@cfs/core";
-import type { Progress, Remote } from "../remote.ts";
+import type { ParkedChange, Progress, Remote } from "../remote.ts";
 import type { SendWindow } from "./send-window.ts";
 
 /**
@@ -29,7 +32,15 @@ export type Burden = "none" | "payload" | "crossing";
  */
 export const countsMax: Readonly<Record<Burden, number>> = { none: 8192, payload: 4096, crossing: 128 };
 
+/** Whether a wait includes this parked command. */
+export type Needs = (change: ParkedChange) => boolean;
+
+const needsAll: Needs = () => true;
+export const needsNone: Needs = () => false;
+const noneParked: readonly ParkedChange[] = [];
+
 interface Waiter {
+  readonly needs?: Needs;
   seq: number;
   readonly resolve: () => void;
   readonly reject: (reason: CfsError) => void;
@@ -65,6 +76,11 @@ export class Durability {
   #submitted: Fifo<Submitted> = new Fifo();
   #last: Submitted | null = null;
   #durableWaiters: Fifo<Waiter> = new Fifo();
+  /** They wait only for parked commands. */
+  #parkedWaiters: Waiter[] = [];
+  parked: readonly ParkedChange[] = noneParked;
+  /** The cache was emptied after this command. It shows none up to here that is not durable. */
+  unseenSeq = 0;
   #roomWaiters: Waiter[] = [];
   /** Hears that somebody begins to wait. */
   onWait: (() => void) | null = null;
@@ -95,12 +111,13 @@ export class Durability {
     return this.#epoch;
   }
 
+  /** All commands up to this one are durable or parked. */
   get durableSeq(): number {
     return this.#durableSeq;
   }
 
   get isAllDurable(): boolean {
-    return this.#durableSeq === this.#lastSeq;
+    return this.#durableSeq === this.#lastSeq && this.parked.length === 0;
   }
 
   /** Bytes of memory behind commands that are not durable. */
@@ -139,7 +156,7 @@ export class Durability {
 
   /** The last command needs several shards, and is not durable yet. */
   get isCrossing(): boolean {
-    return this.#last?.burden === "crossing" && !this.isAllDurable;
+    return this.#last?.burden === "crossing" && this.#durableSeq < this.#lastSeq;
   }
 
   /** Takes the next sequence number. `spaceBytes`: what the command adds to the content. */
@@ -170,9 +187,19 @@ export class Durability {
   }
 
   /** Resolves when everything submitted so far is durable. */
-  whenDurable(): Promise<void> {
+  whenDurable(needs: Needs = needsAll): Promise<void> {
     this.onWait?.();
-    return new Promise((resolve, reject) => this.#durableWaiters.push({ seq: this.#lastSeq, resolve, reject }));
+    return new Promise((resolve, reject) => {
+      const waiter = { seq: this.#lastSeq, needs, resolve, reject };
+      if (waiter.seq > this.#durableSeq) this.#durableWaiters.push(waiter);
+      else this.#release(waiter);
+    });
+  }
+
+  #release(waiter: Waiter): void {
+    const { seq, needs = needsAll } = waiter;
+    if (this.parked.some((change) => change.seq <= seq && needs(change))) this.#parkedWaiters.push(waiter);
+    else waiter.resolve();
   }
 
   /** Resolves when the memory of what is on its way is inside the budget again. */
@@ -184,8 +211,13 @@ export class Durability {
   progress(progress: Progress): void {
     assert(progress.durableSeq <= this.#lastSeq, "only what was submitted becomes durable");
     this.#availableBytes = progress.availableBytes;
-    if (progress.durableSeq <= this.#durableSeq) return;
-    this.#durableSeq = progress.durableSeq;
+    const [passedSeq, parked] = [progress.parked?.passedSeq ?? progress.durableSeq, progress.parked?.changes ?? noneParked];
+    if (parked !== this.parked && passedSeq >= this.#durableSeq) {
+      this.parked = parked;
+      for (const waiter of this.#parkedWaiters.splice(0)) this.#release(waiter);
+    }
+    if (passedSeq <= this.#durableSeq) return;
+    this.#durableSeq = passedSeq;
     this.#window?.progress(this.#durableSeq);
     for (let item = this.#submitted.first; item !== undefined && item.seq <= this.#durableSeq; item = this.#submitted.first) {
       this.#memoryBytes -= item.memoryBytes;
@@ -199,7 +231,7 @@ export class Durability {
       waiter = this.#durableWaiters.first
     ) {
       this.#durableWaiters.shift();
-      waiter.resolve();
+      this.#release(waiter);
     }
     this.#releaseRoomWaiters();
   }
@@ -207,11 +239,12 @@ export class Durability {
   /** Goes on with the numbers of a mount that was killed. */
   inherit({ durableSeq, lastSeq }: { readonly durableSeq: number; readonly lastSeq: number }): void {
     this.#durableSeq = durableSeq;
-    this.#lastSeq = this.#changeSeq = lastSeq;
+    this.#lastSeq = this.#changeSeq = this.unseenSeq = lastSeq;
   }
 
   /** Newer commands have replaced those that the waiters wait for. */
   postponeWaiters(): void {
+    if (this.#lastSeq > this.#durableSeq) this.#durableWaiters.unshift(this.#parkedWaiters.splice(0));
     for (const waiter of this.#durableWaiters) waiter.seq = this.#lastSeq;
   }
 
@@ -222,7 +255,9 @@ export class Durability {
 
   /** The session is gone, and with it everything that was not durable. */
   reset(reason: CfsError): void {
-    const waiters = [...this.#durableWaiters.takeAll(), ...this.#roomWaiters];
+    const waiters = [...this.#durableWaiters.takeAll(), ...this.#parkedWaiters.splice(0), ...this.#roomWaiters];
+    this.parked = noneParked;
+    this.unseenSeq = 0;
     this.#submitted.takeAll();
     this.#roomWaiters = [];
     this.#window?.reset();

@@ -7,6 +7,7 @@
  */
 import type { InodeNumber } from "@cfs/core";
 import type { Remote } from "../remote.ts";
+import { needsNone } from "./durability.ts";
 import type { Durability } from "./durability.ts";
 import { MustWait } from "./must-wait.ts";
 import { quickError } from "./quick-error.ts";
@@ -56,7 +57,7 @@ export class SpaceGate {
   }
 
   async #refresh(needBytes: number): Promise<void> {
-    if (!this.#durability.isAllDurable) await this.#durability.whenDurable();
+    if (!this.#durability.isAllDurable) await this.#durability.whenDurable(needsNone);
     if (needBytes <= this.#durability.spaceLeftBytes) return;
     const statistics = await this.#remote.statistics();
     if (this.#durability.isSpaceSettled) this.#durability.setAvailable(statistics.blocksAvailable * statistics.blockSizeBytes);

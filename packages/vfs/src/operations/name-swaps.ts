@@ -12,9 +12,10 @@ import { removeError } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
+import type { Durability } from "../commands/durability.ts";
 import type { LatchedErrors } from "../commands/latched-errors.ts";
 import { quickError } from "../commands/quick-error.ts";
-import type { Attributes, Awaitable, Caller } from "../vfs.ts";
+import type { Attributes, Awaitable, Caller, DurableScope } from "../vfs.ts";
 import { attributesOf, mountCaller } from "./attributes.ts";
 import type { Tree } from "./tree.ts";
 
@@ -39,6 +40,7 @@ export interface NameSwap {
 export interface NameSwapsParts {
   readonly state: PartialState;
   readonly commands: CommandRunner;
+  readonly durability: Durability;
   readonly tree: Tree;
   readonly errors: LatchedErrors;
 }
@@ -53,6 +55,12 @@ export class NameSwaps {
   /** If it is the same before a change and after `whenDurable`, the server has made that change. */
   get newestError(): CfsError | null {
     return this.#parts.errors.newest;
+  }
+
+  /** To be taken before a change, for its `whenDurable`. */
+  get fromNow(): DurableScope {
+    const { epoch, unseenSeq } = this.#parts.durability;
+    return { epoch, unseenSeq };
   }
 
   /** Returns false, and changes nothing, if the name does not have what was expected. */

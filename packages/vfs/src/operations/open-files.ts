@@ -23,8 +23,9 @@ import { decodeHandle, encodeHandle } from "../hand-over/kept-handles.ts";
 import type { ShelfRecord } from "../hand-over/shelves.ts";
 import type { Leases } from "../leases/leases.ts";
 import type { Seals } from "../leases/seals.ts";
+import { needsOf } from "../outages/parked-needs.ts";
 import type { Remote } from "../remote.ts";
-import type { Awaitable, Caller, Entry, NewNode, OpenFile } from "../vfs.ts";
+import type { Awaitable, Caller, DurableScope, Entry, NewNode, OpenFile } from "../vfs.ts";
 import { setAttributesOf } from "./attributes.ts";
 import type { DirectoryHandle } from "./directory-listing.ts";
 import type { Entries } from "./entries.ts";
@@ -58,7 +59,7 @@ export interface OpenFilesParts {
   readonly seals: Seals;
   readonly leases: Leases;
   readonly locks: FileLocks;
-  readonly remote: Pick<Remote, "fetchXattr">;
+  readonly remote: Pick<Remote, "fetchXattr" | "placement">;
   readonly clock: Clock;
   readonly handOver?: HandOver | undefined;
 }
@@ -83,6 +84,7 @@ export class OpenFiles {
   readonly #seals: Seals;
   readonly #leases: Leases;
   readonly #locks: FileLocks;
+  readonly #remote: OpenFilesParts["remote"];
   readonly #uses: UseReports;
   readonly #options: OpenFilesOptions;
   readonly errors: LatchedErrors;
@@ -102,6 +104,7 @@ export class OpenFiles {
     this.#seals = parts.seals;
     this.#leases = parts.leases;
     this.#locks = parts.locks;
+    this.#remote = parts.remote;
     this.#uses = new UseReports(parts.remote, parts.clock);
     this.#options = options;
     const { handOver } = parts;
@@ -200,9 +203,20 @@ export class OpenFiles {
     return sent instanceof Promise ? sent.then(() => this.#sync(handle)) : this.#sync(handle);
   }
 
+  /** See `Vfs.whenDurable`. */
+  whenDurable(scope?: DurableScope): Awaitable<void> {
+    return this.#durability.isAllDurable ? undefined : this.#whenDurable(scope);
+  }
+
+  #whenDurable(scope?: DurableScope): Promise<void> {
+    if (typeof scope === "number") return this.#durability.whenDurable(needsOf(this.#state, this.#remote.placement.shardCount, scope));
+    const { epoch } = this.#durability;
+    return this.#durability.whenDurable(({ seq }) => scope?.epoch !== epoch || seq > scope.unseenSeq);
+  }
+
   #sync(handle: FileHandle | DirectoryHandle): Awaitable<void> {
     if (this.#durability.isAllDurable) return this.#synced(handle);
-    return this.#durability.whenDurable().then(
+    return this.#whenDurable(handle.ino).then(
       () => this.#synced(handle),
       (reason: unknown) => {
         this.report(handle);

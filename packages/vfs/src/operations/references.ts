@@ -7,6 +7,7 @@ import type { InodeNumber } from "@cfs/core";
 import { CountTable } from "../cache/count-table.ts";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
+import { needsNone } from "../commands/durability.ts";
 import type { Durability } from "../commands/durability.ts";
 import type { HandOver } from "../hand-over/hand-over.ts";
 import type { Leases } from "../leases/leases.ts";
@@ -148,6 +149,14 @@ export class References {
     this.onClosed(ino);
   }
 
+  /** The server keeps these files without links for this mount, which may not know that. */
+  review(inos: readonly InodeNumber[]): void {
+    for (const ino of inos.filter((one) => !this.#state.orphans.has(one))) {
+      this.#reported.add(ino);
+      if (!this.isOpen(ino)) this.#closed(ino);
+    }
+  }
+
   isOpen(ino: InodeNumber): boolean {
     return this.#open.has(ino);
   }
@@ -168,7 +177,7 @@ export class References {
     if (this.#deferred.push(ino) > 1) return;
     // A lost session has no orphans, so then this only empties the list.
     const reap = (): void => this.reapDeferred();
-    this.#durability.whenDurable().then(reap, reap);
+    this.#durability.whenDurable(needsNone).then(reap, reap);
   }
 
   #isUnusedOrphan(ino: InodeNumber): boolean {

@@ -52,6 +52,7 @@ export function sessionEvents(parts: SessionEventsParts): RemoteListener {
       endLeases(parts);
       parts.attempts.wake();
     },
+    onOrphans: (inos) => references.review(inos),
     onSuspended: (hasLate) => {
       endLeases(parts);
       late.suspended(hasLate);
@@ -101,8 +102,10 @@ function sessionLost({ forgetting, errors, locks, numbers, late, conflicts, logg
   logger.error("session lost", { reason: message, undurableBytes: durability.memoryBytes });
   if (!durability.isAllDurable) {
     for (const ino of state.changedAfter(durability.durableSeq)) errors.latch(ino, error);
+    for (const { ino } of durability.parked) errors.latch(ino, error);
+    const count = durability.lastSeq - durability.durableSeq + durability.parked.length;
     errors.latchAnywhere(error);
-    conflicts.noteLoss(`${message}, so its last ${durability.lastSeq - durability.durableSeq} changes may be lost`);
+    conflicts.noteLoss(`${message}, so its last ${count} changes may be lost`);
   }
   locks.loseAll();
   durability.reset(error);
@@ -120,5 +123,6 @@ function endLeases({ forgetting, conflicts }: SessionEventsParts): void {
   conflicts.notePlaces(state.changedAfter(durability.durableSeq));
   leases.clear();
   state.voidAll(durability.lastSeq);
+  durability.unseenSeq = durability.lastSeq;
   forgetAllSlots(forgetting).catch(() => undefined); // It never rejects.
 }

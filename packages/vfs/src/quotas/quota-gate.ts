@@ -9,6 +9,7 @@ import { BackOff, CfsError, pause, RecentMap } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { accountName, limitInForce } from "@cfs/namespace";
 import type { Account, Amount, Inode, Measure, QuotaNews, QuotaReport, TreePlace } from "@cfs/namespace";
+import { needsNone } from "../commands/durability.ts";
 import type { Durability } from "../commands/durability.ts";
 import { MustWait } from "../commands/must-wait.ts";
 import { quickError } from "../commands/quick-error.ts";
@@ -100,7 +101,7 @@ export class QuotaGate {
   }
 
   async #whenDurable(): Promise<void> {
-    if (!this.#parts.durability.isAllDurable) await this.#parts.durability.whenDurable();
+    if (!this.#parts.durability.isAllDurable) await this.#parts.durability.whenDurable(needsNone);
   }
 
   /** The inode is new in the directory, or has come there from the trash. */

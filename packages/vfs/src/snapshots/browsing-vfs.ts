@@ -16,6 +16,7 @@ import type {
   Awaitable,
   Caller,
   DirectoryEntry,
+  DurableScope,
   Entry,
   FileSystemStatistics,
   LockRange,
@@ -267,8 +268,8 @@ export class BrowsingVfs implements Vfs {
     return this.#live.statistics(ino !== undefined && ino > 0 ? ino : undefined);
   }
 
-  whenDurable(): Awaitable<void> {
-    return this.#live.whenDurable();
+  whenDurable(scope?: DurableScope): Awaitable<void> {
+    return this.#live.whenDurable(scope);
   }
 
   syncAll(): Awaitable<void> {

@@ -115,7 +115,7 @@ export class ClusterDisk implements Disk {
 
   /** The caller must ask `takeLoss` afterwards. */
   async flush(): Promise<void> {
-    await this.#parts.files.vfs.whenDurable();
+    await this.#parts.files.vfs.whenDurable(this.#parts.file.ino);
   }
 
   /** Reports once that a change was lost after it had succeeded. */

@@ -2,7 +2,7 @@
  * A group loses its majority in the middle of a transaction. Each mount has another fate:
  *
  *   free    has nothing on its way, and goes on as if nothing were wrong
- *   writer  has a write to a dark shard on its way; it goes on, but its fsync waits
+ *   writer  has a write to a dark shard on its way; it goes on, but its syncfs waits
  *   mover   has sent the transaction, and may have to stand by
  *   doomed  has a file without a name open in a dark shard, and is evicted meanwhile
  */
