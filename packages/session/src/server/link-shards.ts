@@ -13,6 +13,7 @@ import { placeOf } from "../format/request-place.ts";
 import type { ClientMessage } from "../format/session-format.ts";
 import type { ShardLogs } from "./ports.ts";
 import { logAt, openSessionIn } from "./shard-logs.ts";
+import type { Sharing } from "./sharing.ts";
 
 type Claim = ClientMessage & { readonly type: "claim" };
 
@@ -68,6 +69,16 @@ export class LinkShards {
   #mustBeIn(shards: ReadonlySet<number>, places: readonly number[]): void {
     for (const place of places)
       if (!shards.has(this.#shardOf(place))) throw new CfsError("INVALID", `the client has not claimed shard ${this.#shardOf(place)}`);
+  }
+
+  /**
+   * A mount gives itself the lease on a new inode. Before its claim no `keep` says so, and it may
+   * release a name of the inode on another node first. So others wait for that claim.
+   */
+  noteMade(sharing: Sharing, clientId: ClientId, ino: number): void {
+    const shard = this.#shardOf(ino);
+    if (this.claimed.has(shard) || !this.used.has(shard)) return;
+    if (sharing.leases.held(clientId, ino) !== "write") sharing.expect([clientId], shard);
   }
 
   /** Null if all shards of the claim have the record of the session. */

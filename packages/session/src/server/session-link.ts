@@ -126,7 +126,7 @@ export class SessionLink {
   #take(message: ClientMessage, payload: Uint8Array | null): void {
     // The version comes while the client still greets other servers.
     if (message.type !== "version") this.isConnecting = message.type === "hello";
-    if (message.type === "command") return this.#greeted().commands.take(message.seq, message.command as ClientCommand, payload);
+    if (message.type === "command") return this.#command(message.seq, message.command as ClientCommand, payload);
     if (payload) throw new CfsError("INVALID", `a ${message.type} has no payload`);
     if (message.type === "hello") {
       if (this.#isGreeted) throw new CfsError("INVALID", "a second hello on one connection");
@@ -135,6 +135,13 @@ export class SessionLink {
     } else if (message.type === "ping") this.#wire.answerPing(message.sentMs);
     else if (message.type === "version" || message.type === "died") this.#notice(message);
     else this.#inOrder(message);
+  }
+
+  #command(seq: number, command: ClientCommand, payload: Uint8Array | null): void {
+    const { clientId, commands } = this.#greeted();
+    const made = command.type === "makeNode" ? command.ino : command.type === "rename" ? command.whiteout : 0;
+    if (made !== 0) this.shards?.noteMade(this.#parts.sharing, clientId, made);
+    commands.take(seq, command, payload);
   }
 
   #notice(notice: Notice): void {
