@@ -60,6 +60,9 @@ export class SessionPeers implements OtherServers {
       get isLicensed() {
         return logs.list[0] !== null || tenures.licence.isValid;
       },
+      get isMapOld() {
+        return tenures.team.epoch !== engines.now.team.epoch;
+      },
       summon: (summons) => this.#callsOf(engines.now.team.coordinator).summon(summons),
       needEpochs: tenures.cluster.needEpochs,
     };

@@ -102,6 +102,8 @@ export interface ByShard {
   readonly coordinator: string;
   /** No session can be suspended or evicted now without this node. */
   readonly isLicensed: boolean;
+  /** Other nodes may serve under a later map than this one has. */
+  readonly isMapOld: boolean;
   /** Calls `Summons.deliver` on the coordinator. */
   summon(summons: readonly Summon[]): Promise<readonly ClientId[]>;
   /** A client has come that works only in epochs. */

@@ -248,6 +248,9 @@ export class SessionServer {
       throw new CfsError("AGAIN", "the client does not have the present shard map");
     }
     this.departures.mustNotBeSuspending(clientId);
+    // The mount begins with this map, and may have claimed under a later one.
+    if (hello.isReturning && hello.epoch === 0 && others.byShard?.isMapOld === true)
+      throw new CfsError("AGAIN", "some shards are moving to other servers");
     if (isJoining) await this.#mustMayJoin(clientId);
     else if (others.isCoordinator) this.#mustFit(hello);
     else if (!this.#table.returning.has(clientId) && !(await others.hasSession(clientId, false)))
