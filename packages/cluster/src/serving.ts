@@ -280,6 +280,9 @@ export class Serving<Service extends Served> {
     };
     team.over.then(leave, leave);
     await duty.lead();
+    // A node that has missed the epochs may still bring the table of the term before.
+    if (!isByShard)
+      for (const group of replicas.groups) if (team.isOwn(group - 1)) this.#lastTerms.set(group - 1, replicas.driver.status(group).term);
     return { ...this.#standing, legacies };
   }
 
