@@ -57,6 +57,8 @@ export class Front implements TenureListener {
   readonly #logs: (ShardLog | null)[];
   readonly #engines = new Engines();
   readonly #peers: SessionPeers;
+  /** The licence had a gap while this node coordinated, or only believed so. */
+  #hadGap = false;
   readonly table: DriveTable;
   readonly capacity: Capacity;
   readonly reserved: ReservedSpace;
@@ -173,6 +175,7 @@ export class Front implements TenureListener {
   }
 
   #distrust(): void {
+    this.#hadGap = this.isCoordinator;
     if (!this.isCoordinator) this.sessions.distrust();
   }
 
@@ -184,6 +187,7 @@ export class Front implements TenureListener {
     // Before the connections end, which would serve the requests behind theirs.
     const all = this.sharing.giveShards(shards);
     this.sessions.lose(shards);
+    if (this.#hadGap) this.#distrust();
     return served.flatMap(({ number: shard, term }) => {
       const holdings = all.get(shard);
       return holdings === undefined ? [] : { shard, term, holdings };
