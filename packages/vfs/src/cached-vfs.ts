@@ -362,6 +362,11 @@ export class CachedVfs implements GuardedVfs {
     return this.#leases.wasGivenBack(ino) || !this.#leases.mayChange(ino);
   }
 
+  /** The simulator compares them with those of other mounts. */
+  leasesIn(slot: number): ReturnType<Leases["heldIn"]> {
+    return this.#leases.heldIn(slot);
+  }
+
   isOpenForWriting(ino: InodeNumber): boolean {
     return this.#entries.isOpenForWriting(ino);
   }

@@ -2,6 +2,7 @@
 import { assert } from "@cfs/core";
 
 import { darkFamily } from "./dark/dark-family.ts";
+import { failOverFamily } from "./dark/fail-over-family.ts";
 import type { Family } from "./family.ts";
 import { clusterFamily, feedFamily, mountFamily, shardedFamily, snapshotsFamily, trashFamily } from "./mount/mount-family.ts";
 import { raftFamily } from "./raft/raft-family.ts";
@@ -21,6 +22,7 @@ export const families: readonly Family[] = [
   shardedFamily,
   transactionFamily,
   clusterFamily,
+  failOverFamily,
   darkFamily,
   snapshotsFamily,
   trashFamily,

@@ -108,6 +108,13 @@ export class Leases {
     return this.#held.covering(ino, "read") !== undefined;
   }
 
+  heldIn(slot: number): Lease[] {
+    return [slot, ...this.#held.inodesIn(slot)].flatMap((key) => {
+      const held = this.#held.get(key);
+      return held === undefined ? [] : { key, mode: held.mode };
+    });
+  }
+
   tenureOf(key: LeaseKey): object | undefined {
     return this.#held.tenureOf(key);
   }

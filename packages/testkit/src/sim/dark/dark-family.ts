@@ -1,4 +1,6 @@
 /** Epochs that lack some shards or some mounts, and the bugs to plant in them. */
+import type { Holdings } from "@cfs/session/server";
+
 import type { SimRandom } from "../engine/sim-random.ts";
 import type { Family, RunOptions, RunOutcome } from "../family.ts";
 import { simulationOf } from "../family.ts";
@@ -22,18 +24,33 @@ const plantedBugs: Readonly<Record<string, Partial<MountRules>>> = {
   },
   /** A transaction whose home does not answer counts as aborted. */
   abortForDarkHome: {
-    shards: (shards) => {
-      const access = shards.access.bind(shards);
-      shards.access = (shard) => (shards.team.isDark(shard) ? { ...access(shard), fateOf: async () => "aborted" } : access(shard));
+    shards: ({ tenures }) => {
+      const access = tenures.access.bind(tenures);
+      tenures.access = (shard, caller) => ({
+        ...access(shard, caller),
+        ...(tenures.team.isDark(shard) && { fateOf: async () => "aborted" }),
+      });
     },
+  },
+  /** A leader gets the table of the move before the last one. Each run has its own tables. */
+  get tableOfEarlierTerm(): Partial<MountRules> {
+    const tables = new Map<number, Holdings | null>();
+    return {
+      sharing: (sharing) => {
+        const take = sharing.takeShard.bind(sharing);
+        sharing.takeShard = (shard, recorded, holdings, ...rest) => {
+          take(shard, recorded, tables.get(shard) ?? holdings, ...rest);
+          tables.set(shard, holdings);
+        };
+      },
+    };
   },
   /** A shard that returns keeps the sessions that the first shard has dropped. */
   deadSessionReturns: {
-    shard: (shard) => {
-      const run = shard.run.bind(shard);
-      shard.run = async (command) => (command.type === "closeSession" ? { errno: 0 } : run(command));
+    engine: ({ sessions: { summons } }) => {
+      const deliver = summons.deliver.bind(summons);
+      summons.deliver = (all) => deliver(all).then(() => []);
     },
-    engine: ({ shards }) => shards.list.forEach((shard) => Reflect.deleteProperty(shard, "run")),
   },
 };
 
@@ -49,13 +66,22 @@ function drawDarkPlan(random: SimRandom): MountPlan {
 async function run(seed: number, options: RunOptions): Promise<RunOutcome> {
   const rules = { ...standardMountRules, ...plantedBugs[options.planted ?? ""] };
   if (seed % 10 > moments.length) return runMount(seed, options, rules, drawDarkPlan);
-  const sim = simulationOf(seed, options);
-  const site = new DarkSite(sim, rules);
   const moment = moments[seed % 10];
+  return runStory(seed, options, { rules }, (site) => (moment === undefined ? comeLate(site) : loseMajority(site, moment)));
+}
+
+export async function runStory(
+  seed: number,
+  options: RunOptions,
+  { rules, serverCount }: { readonly rules: MountRules; readonly serverCount?: number },
+  story: (site: DarkSite) => Promise<void>,
+): Promise<RunOutcome> {
+  const sim = simulationOf(seed, options);
+  const site = new DarkSite(sim, rules, serverCount);
   let violation: Error | null = null;
   try {
     await site.start();
-    await (moment === undefined ? comeLate(site) : loseMajority(site, moment));
+    await story(site);
   } catch (reason) {
     violation = reason instanceof Error ? reason : new Error(String(reason), { cause: reason });
     sim.note(0, violation.message);
@@ -67,7 +93,7 @@ async function run(seed: number, options: RunOptions): Promise<RunOutcome> {
 
 export const darkFamily: Family = {
   name: "dark",
-  about: "10 to 15 servers: a group loses its majority during a transaction, or a mount is late for an epoch",
+  about: "10 to 15 servers: a group loses its majority during a transaction, or a mount is away while a shard moves",
   planted: Object.keys(plantedBugs),
   run,
 };

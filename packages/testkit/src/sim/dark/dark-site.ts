@@ -10,6 +10,7 @@ import { shardOf } from "@cfs/namespace";
 import type { Command } from "@cfs/namespace";
 
 import type { Simulation } from "../engine/simulation.ts";
+import { LeaseWatch } from "../mount/lease-watch.ts";
 import { MountNode } from "../mount/mount-node.ts";
 import type { Mounted } from "../mount/mount-node.ts";
 import { drawMountPlan } from "../mount/mount-plan.ts";
@@ -56,8 +57,17 @@ export class DarkSite {
       { sim, wires, rules, logger, plan },
       { submitted: nothing, promised: nothing },
     ];
-    this.servers = new ServerGroup({ ...parts, onApplied: (shard, { command }) => this.onApplied(shard, command), observe: nothing });
-    this.#mounts = [21, 22, 23, 24].map((id) => new MountNode({ ...parts, random: random.fork(`${id}`), history, onMounted: nothing }, id));
+    const leases = new LeaseWatch(wires);
+    this.servers = new ServerGroup({
+      ...parts,
+      onApplied: (shard, { command }) => {
+        if (shard === 0 && command.type === "closeSession") leases.ended.add(command.clientId);
+        this.onApplied(shard, command);
+      },
+      observe: (shards, sharing) => leases.observe(shards, sharing),
+    });
+    const onMounted = (mount: Mounted): void => leases.watch(mount);
+    this.#mounts = [21, 22, 23, 24].map((id) => new MountNode({ ...parts, random: random.fork(`${id}`), history, onMounted }, id));
   }
 
   /** Most servers join a cluster of five. So the first shard keeps its voters, and others move. */

@@ -1,11 +1,11 @@
 /**
- * A mount is late for an epoch. Others get at once what it cannot have, and never what it may have:
- * neither from a node that has kept the shard, nor from one that has missed an epoch.
+ * A mount is away while a shard moves. Others get at once what it cannot have, and never what it may have:
+ * neither from a node that has kept the shard, nor from one that gets it back.
  */
 import { hasEnded } from "./dark-site.ts";
 import type { DarkSite } from "./dark-site.ts";
 
-/** Has the next epoch give the shard to this voter, which the plan prefers as its leader. */
+/** Has the next roster give the shard to this voter, which the plan prefers as its leader. */
 async function moveShard(site: DarkSite, shard: number, node: number): Promise<void> {
   const { team } = site.engine.shards;
   site.faultCount++;
@@ -23,7 +23,7 @@ async function moveShard(site: DarkSite, shard: number, node: number): Promise<v
 export async function comeLate(site: DarkSite): Promise<void> {
   const [reader, late, other] = site.mounts;
   const { owners } = site.engine.shards.team;
-  // The node serves nothing else, so it misses the epoch in between.
+  // The node serves nothing else, so it has no front in between.
   const spareOf = (at: number): number | undefined => site.votersOf(at).find((node) => !owners.includes(node));
   const shard = owners.findIndex((node, at) => at > 0 && owners.indexOf(node) === owners.lastIndexOf(node) && spareOf(at) !== undefined);
   const keptShard = shard === 1 ? 2 : 1;
@@ -49,7 +49,7 @@ export async function comeLate(site: DarkSite): Promise<void> {
   await site.pass(0.5);
   site.wires.partition(() => false);
   site.check(
-    "a lease outlasts the epoch",
+    "a lease outlasts the move",
     await site.finish("the files are read", reads),
     paths.map((path) => ({ [path]: "new" })),
   );

@@ -4,9 +4,17 @@
  */
 import type { Family, RunOptions, RunOutcome } from "../family.ts";
 import { standardMountRules } from "./mount-rules.ts";
-import { drawClusterPlan, drawFeedPlan, drawShardedPlan, drawSnapshotsPlan, drawTrashPlan } from "./mount-plan.ts";
+import {
+  drawClusterPlan,
+  drawFeedPlan,
+  drawShardedPlan,
+  drawSnapshotsPlan,
+  drawTrashPlan,
+  withLostAnswers,
+  withMoves,
+} from "./mount-plan.ts";
 import { runMount } from "./mount-run.ts";
-import { plantedClusterBugs } from "./planted-cluster.ts";
+import { plantedClusterBugs, plantedShardedBugs } from "./planted-cluster.ts";
 import { plantedFeedBugs } from "./planted-feed.ts";
 import { mountRulesWithBug, plantedMountBugs } from "./planted-mounts.ts";
 import { plantedSnapshotBugs, plantedTrashBugs } from "./planted-snapshots.ts";
@@ -22,8 +30,11 @@ export const mountFamily: Family = {
 export const shardedFamily: Family = {
   name: "sharded",
   about: "as mount, with 2 to 4 shards and every directory in another one",
-  planted: [],
-  run: (seed: number, options: RunOptions): Promise<RunOutcome> => runMount(seed, options, standardMountRules, drawShardedPlan),
+  planted: Object.keys(plantedShardedBugs),
+  run: (seed: number, options: RunOptions): Promise<RunOutcome> =>
+    runMount(seed, options, { ...standardMountRules, ...plantedShardedBugs[options.planted ?? ""] }, (random) =>
+      withLostAnswers(drawShardedPlan(random), random),
+    ),
 };
 
 export const clusterFamily: Family = {
@@ -31,7 +42,11 @@ export const clusterFamily: Family = {
   about: "as sharded, with 3 to 8 servers that all serve: also partitions, joins, drains and rebuilds",
   planted: Object.keys(plantedClusterBugs),
   run: (seed: number, options: RunOptions): Promise<RunOutcome> =>
-    runMount(seed, options, { ...standardMountRules, ...plantedClusterBugs[options.planted ?? ""] }, drawClusterPlan),
+    runMount(seed, options, { ...standardMountRules, ...plantedClusterBugs[options.planted ?? ""] }, (random) =>
+      withMoves(withLostAnswers(drawClusterPlan(random), random), random),
+    ),
+  coverage: (covered) =>
+    [...Map.groupBy(covered.flat().toSorted(), (word) => word)].map(([word, all]) => `  ${word}: ${all.length} seeds`).join("\n"),
 };
 
 export const snapshotsFamily: Family = {

@@ -9,6 +9,7 @@ import { CfsError, SteadyClock } from "@cfs/core";
 import type { ClientId, IdRange, Logger } from "@cfs/core";
 import { addressOf } from "@cfs/rpc";
 import type { Address, Connection } from "@cfs/rpc";
+import { decodeClientMessage, encodeClientMessage, encodeServerMessage } from "@cfs/session";
 import { KeptChanges, keptMemoryBytes, replayKept, ServerAddresses, SessionClient } from "@cfs/session/client";
 import { CachedVfs } from "@cfs/vfs";
 import type { Conflict } from "@cfs/vfs";
@@ -79,6 +80,10 @@ export class MountNode {
   readonly inherited: Conflict[] = [];
   /** The users that its vfs believes it may act as. The simulated servers allow all. */
   ids: IdRange | null = null;
+  /** It greets as a mount of release 0.2.0. */
+  needsEpochs = false;
+  /** The last one to each server. */
+  readonly #connections = new Map<number, Connection>();
   #left: ArrayBuffer | null = null;
   readonly #parts: MountNodeParts;
 
@@ -97,7 +102,27 @@ export class MountNode {
   crash(): void {
     this.process.crash();
     this.mounted = null;
+    this.#connections.clear();
     this.#parts.wires.died(this.process);
+  }
+
+  /** A pong from the future makes the session end all lanes, and greet the coordinator again. */
+  reconnect(): void {
+    const pong = { head: encodeServerMessage({ type: "pong", sentMs: 2 ** 40 }), payload: new Uint8Array(0) };
+    this.process.after(0, () => this.#connections.forEach((connection) => connection.onFrames([pong])));
+  }
+
+  async #connect(server: number, signal: AbortSignal): Promise<Connection> {
+    const connection = await this.#parts.wires.connect(this.process, server, "Session", signal);
+    this.#connections.set(server, connection);
+    if (!this.needsEpochs) return connection;
+    const send = connection.send.bind(connection);
+    connection.send = (frame, ...rest) => {
+      const first = decodeClientMessage(frame.head);
+      connection.send = send;
+      send(first.type === "hello" ? { ...frame, head: encodeClientMessage({ ...first, knowsRoutes: false }) } : frame, ...rest);
+    };
+    return connection;
   }
 
   async #mount(): Promise<void> {
@@ -131,7 +156,7 @@ export class MountNode {
   }
 
   async #open(clock: SteadyClock, machineClock: SimClock, logger: Logger): Promise<SessionClient> {
-    const { wires, random } = this.#parts;
+    const { random } = this.#parts;
     const { process } = this;
     const names = random.fork(`clients of life ${process.life}`);
     const servers = new ServerAddresses(
@@ -140,7 +165,7 @@ export class MountNode {
     );
     const parts = {
       connect: (signal: AbortSignal, wanted?: string): Promise<Connection> => {
-        const connect = ({ port }: Address): Promise<Connection> => wires.connect(process, port, "Session", signal);
+        const connect = ({ port }: Address): Promise<Connection> => this.#connect(port, signal);
         return wanted === undefined ? servers.connect(connect) : connect(addressOf(wanted));
       },
       onServers: servers.learn.bind(servers),

@@ -16,8 +16,16 @@ export const mountTroubles = [
   "outage",
 ] as const;
 const clusterTroubles = [...mountTroubles, "partition", "cutLink", "drain"] as const;
+const moveTroubles = ["maintain", "resign", "slowEngine", "reconnect"] as const;
 const serverTroubles = ["killServer", "losePower", "pauseServer", "partition", "cutLink", "drain"] as const;
-export type MountTrouble = (typeof mountTroubles)[number] | "partition" | "cutLink" | "drain" | "loseMajority";
+export type MountTrouble =
+  | (typeof mountTroubles)[number]
+  | "partition"
+  | "cutLink"
+  | "drain"
+  | "loseMajority"
+  | (typeof moveTroubles)[number]
+  | "loseAnswer";
 
 export interface SnapshotPlan {
   /** Between two commands of the operator. */
@@ -38,6 +46,10 @@ export interface MountPlan {
   readonly snapshots?: SnapshotPlan;
   /** With it, somebody reads the feed from before the first mount. */
   readonly hasFeed?: boolean;
+  /** When a mount is there that needs epochs. After "before", they end during the trouble. */
+  readonly olderMount?: "always" | "before" | "during" | undefined;
+  /** Programs and faults rest once, for so long that idle lanes close. */
+  readonly hasLull?: boolean;
   /** How the file system is divided. */
   readonly placement: Placement;
   readonly serverCount: number;
@@ -162,6 +174,21 @@ export function drawShardedPlan(random: SimRandom): MountPlan {
     placement: { shardCount: own.between(2, 4), isScattered: true },
     burstRate: own.pick([0, 0.85]),
   };
+}
+
+/** In one seed of two, servers die between the decision of a rename and its answer. */
+export function withLostAnswers(plan: MountPlan, random: SimRandom): MountPlan {
+  if (random.fork("answers").chance(0.5)) return plan;
+  return { ...plan, fileRate: 0.3, meanUsBetween: new Map(plan.meanUsBetween).set("loseAnswer", 4e6) };
+}
+
+/** Adds planned moves, idle lanes and epochs to the plan of a cluster. */
+export function withMoves(plan: MountPlan, random: SimRandom): MountPlan {
+  const own = random.fork("moves");
+  const olderMount = own.chance(0.35) ? own.pick(["always", "before", "during"] as const) : undefined;
+  const meanUsBetween = new Map([...plan.meanUsBetween, ...drawMeans(own, moveTroubles, 3e6)]);
+  const hasLull = olderMount === undefined && Math.min(plan.serverCount, plan.placement.shardCount) > 3 && own.chance(0.6);
+  return { ...plan, olderMount, meanUsBetween, ...(hasLull && { hasLull, hasLocks: false }) };
 }
 
 /** One seed in four rebuilds data. Then only one server fails, or reads could rightly fail. */

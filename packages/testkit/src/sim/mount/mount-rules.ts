@@ -2,6 +2,7 @@
  * Where wrong rules can be planted between a mount and the log; `standardMountRules` changes
  * nothing.
  */
+import type { Holders } from "@cfs/cluster";
 import type { Engine, SegmentWork, Shards } from "@cfs/engine";
 import type { DriverRules, NamespaceMachine, Shard } from "@cfs/replication";
 import type { SessionClient } from "@cfs/session/client";
@@ -18,6 +19,8 @@ export interface MountRules {
   readonly shard: (shard: Shard) => void;
   /** The shards of a node in each epoch, before its engine opens. */
   readonly shards: (shards: Shards, sharing: Sharing) => void;
+  /** What that engine learns about the sessions. */
+  readonly holders: (holders: Holders, shards: Shards) => Holders;
   /** The engine of a node in each epoch, before it serves. */
   readonly engine: (engine: Engine, work: SegmentWork) => void;
   /** The frames that a client sends together. */
@@ -33,6 +36,7 @@ export const standardMountRules: MountRules = {
   machine: () => undefined,
   shard: () => undefined,
   shards: () => undefined,
+  holders: (holders) => holders,
   engine: () => undefined,
   reorder: null,
   sharing: () => undefined,

@@ -16,8 +16,10 @@ import type { RunOptions, RunOutcome } from "../family.ts";
 import type { SimRandom } from "../engine/sim-random.ts";
 import type { Simulation } from "../engine/simulation.ts";
 import { SafetyViolation } from "../violation.ts";
+import { EffectWatch } from "./effect-watch.ts";
 import { FeedWatch } from "./feed-watch.ts";
 import { LateWatch } from "./late-watch.ts";
+import { LeaseWatch } from "./lease-watch.ts";
 import { LockUser } from "./lock-user.ts";
 import { LockWatch } from "./lock-watch.ts";
 import { checkLostFound } from "./lost-found-check.ts";
@@ -29,7 +31,9 @@ import type { MountPlan, MountTrouble } from "./mount-plan.ts";
 import type { MountRules } from "./mount-rules.ts";
 import { MountUser, nameCount, superuser } from "./mount-user.ts";
 import type { Places } from "./mount-user.ts";
+import { Moves } from "./moves.ts";
 import { ServerGroup } from "./server-group.ts";
+import type { ServerNode } from "./server-node.ts";
 import { SimWires } from "./sim-connection.ts";
 import { SnapshotWatch } from "./snapshot-watch.ts";
 
@@ -66,11 +70,13 @@ export async function runMount(
     operationCount: history.answeredCount,
     faultCount,
     violation,
+    covered: [...run.moves.covered],
   };
 }
 
 class MountRun {
   readonly history: MountHistory = new MountHistory();
+  readonly moves: Moves;
   faultCount = 0;
   readonly #sim: Simulation;
   readonly #random: SimRandom;
@@ -81,6 +87,8 @@ class MountRun {
   readonly #users: Map<MountNode, MountUser> = new Map();
   readonly #lockUsers: Map<MountNode, readonly LockUser[]> = new Map();
   readonly #locks: LockWatch;
+  readonly #leases: LeaseWatch;
+  readonly #effects: EffectWatch;
   readonly #late: LateWatch;
   readonly #snapshots: SnapshotWatch | null;
   readonly #feed: FeedWatch | null;
@@ -100,15 +108,22 @@ class MountRun {
     this.#plan = plan;
     this.#late = new LateWatch({ history: this.history, places: () => this.#places as Places, recordBytes: plan.recordBytes });
     this.#wires = new SimWires(sim, sim.random.fork("wires"), rules.reorder);
+    this.#leases = new LeaseWatch(this.#wires);
+    this.#effects = new EffectWatch(sim, this.history);
     const parts = { sim, wires: this.#wires, rules, plan: this.#plan, logger: (who: number) => this.#logger(who) };
     this.#servers = new ServerGroup({
       ...parts,
-      onApplied: (shard, { clientId, seq, command }, { errno }) => {
-        if (clientId !== null && errno === 0) this.history.applied(clientId, shard, seq);
+      onApplied: (shard, entry, outcome, place) => {
+        const [{ clientId, seq, command }, effects] = [entry, this.#effects.applied(shard, entry, outcome, place)];
+        const victim = command.type === "decide" ? this.moves.victimOf(shard, effects) : undefined;
+        if (victim !== undefined) this.#loseAnswer(victim);
+        if (shard === 0 && command.type === "closeSession") this.#leases.ended.add(command.clientId);
+        if (clientId !== null && outcome.errno === 0) this.history.applied(clientId, shard, seq);
         if (command.type === "closeSession") this.#locks.sessionEnded(command.clientId);
       },
       observe: (shards, sharing) => this.#observe(shards, sharing),
     });
+    this.moves = new Moves(parts, this.#servers);
     const snapshots = (this.#snapshots = plan.snapshots ? new SnapshotWatch({ sim, plan: plan.snapshots, servers: this.#servers }) : null);
     this.#feed = plan.hasFeed === true ? new FeedWatch(sim, this.#servers) : null;
     const add = (own: Pick<MountNodeParts, "history" | "late" | "onMounted">): void => {
@@ -123,11 +138,20 @@ class MountRun {
       add({ history, onMounted: (mount) => snapshots.tell(mount) });
   }
 
-  #observe({ list, team }: Shards, sharing: Sharing): void {
+  #loseAnswer(server: ServerNode): void {
+    this.#wires.died(server.process);
+    this.#sim.queue.schedule(0, () => server.process.state !== "down" && server.crash("kill"));
+    this.#undo(100_000, () => server.process.state === "down" && server.start());
+  }
+
+  #observe(shards: Shards, sharing: Sharing): void {
+    const { list, team } = shards;
+    this.#leases.observe(shards, sharing);
     this.#wasDark ||= !team.isWhole;
     if (!this.#observed.has(sharing)) {
       this.#locks.observe(sharing);
       this.#observeWaits(sharing);
+      this.moves.observe(shards, sharing, () => this.#phase === "trouble");
     }
     this.#observed.add(sharing);
     // A node that has stood still may open its engine after the next epoch has begun.
@@ -160,6 +184,8 @@ class MountRun {
     return (
       this.history.checkCount +
       this.#locks.checkCount +
+      this.#leases.checkCount +
+      this.#effects.checkCount +
       this.#late.checkCount +
       (this.#snapshots?.checkCount ?? 0) +
       (this.#feed?.checkCount ?? 0)
@@ -179,6 +205,8 @@ class MountRun {
     for (const server of list.slice(0, serverCount - lateCount)) server.start();
     if (lateCount === 0) await this.#until(beginMaxUs, () => this.#servers.unsettled);
     if (this.#feed !== null) await this.#within(beginMaxUs, "the feed is to start", this.#feed.start());
+    await this.moves.prepare();
+    first.needsEpochs = this.#plan.olderMount === "always";
     first.start();
     await this.#until(beginMaxUs, () => (this.#places === null ? "the files are not there" : null));
     this.#phase = "trouble";
@@ -187,7 +215,7 @@ class MountRun {
     this.#wires.delayMeanUs = this.#plan.delayMeanUs;
     for (const [kind, meanUs] of this.#plan.meanUsBetween) this.#later(kind as MountTrouble, meanUs);
     this.#snapshots?.start();
-    await this.#sim.run(this.#sim.nowUs + this.#plan.troubleUs);
+    await this.moves.pass(this.#users);
     await this.#longOutage();
     await this.#calm();
     await this.#lookAgain();
@@ -229,6 +257,8 @@ class MountRun {
   }
 
   #mounted(mount: Mounted): void {
+    this.#leases.watch(mount);
+    this.#effects.watch(mount);
     if (this.#places === null) {
       this.#makePlaces(mount).catch((reason: unknown) => this.#sim.fail(reason));
       return;
@@ -277,6 +307,7 @@ class MountRun {
   #later(kind: MountTrouble, meanUs: number): void {
     this.#sim.queue.schedule(this.#random.exponential(meanUs), () => {
       if (this.#phase !== "trouble") return;
+      if (this.moves.isLull) return this.#later(kind, meanUs);
       this.faultCount++;
       this.#disturb(kind);
       this.#later(kind, meanUs);
@@ -322,6 +353,9 @@ class MountRun {
         return this.#servers.toggleDrain(server.process.id);
       case "delay":
         this.#wires.delayMeanUs = this.#plan.delayMeanUs * 4 ** (random.next() * 4 - 1);
+        return;
+      default:
+        return this.moves.disturb(kind, server, mount);
     }
   }
 

@@ -46,6 +46,8 @@ export interface MountUserParts {
 
 export class MountUser {
   isIdle = false;
+  /** It begins nothing before this time. */
+  restsUntilUs = 0;
   readonly #parts: MountUserParts;
   readonly #mount: Mounted;
   readonly #handles: Map<number, number> = new Map();
@@ -68,8 +70,9 @@ export class MountUser {
   }
 
   async work(): Promise<void> {
-    const { random, plan } = this.#parts;
+    const { random, plan, sim } = this.#parts;
     while (!this.#isStopped) {
+      if (sim.nowUs < this.restsUntilUs) await this.#pause(this.restsUntilUs - sim.nowUs);
       if (!random.chance(plan.burstRate)) await this.#pause(random.exponential(plan.thinkMeanUs));
       if (this.#isStopped) break;
       await this.act(this.#draw());

@@ -4,6 +4,23 @@ import type { NamespaceMachine, StateBatch } from "@cfs/replication";
 import type { PushedSegment } from "@cfs/session/server";
 import type { MountRules } from "./mount-rules.ts";
 
+export const plantedShardedBugs: Readonly<Record<string, Partial<MountRules>>> = {
+  /** For a rename that is sent again, the server looks for the new name in the shard of the old. */
+  renameAgainInWrongShard: {
+    shards: ({ tenures }) => {
+      for (const { shard, transactions } of tenures.list) {
+        const propose = transactions.propose.bind(transactions);
+        transactions.propose = (proposal) => {
+          const { clientId, seq, command } = proposal;
+          const isAgain = clientId !== null && seq <= (shard.state.session(clientId)?.seq ?? 0);
+          if (!isAgain || command.type !== "rename") return propose(proposal);
+          return Promise.try(() => (shard.state.dirent(command.newParent, command.newName), propose(proposal)));
+        };
+      }
+    },
+  },
+};
+
 export const plantedClusterBugs: Readonly<Record<string, Partial<MountRules>>> = {
   /** A mount sends a transaction without waiting for its commands on other servers. */
   crossWithoutOrder: {

@@ -1,10 +1,12 @@
 /** All servers of a run: what an operator does to them, and what must hold of them at the end. */
 import { assert } from "@cfs/core";
+import type { ClientId } from "@cfs/core";
 import type { Engine } from "@cfs/engine";
 import { checkShards } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { SegmentStore } from "@cfs/storage";
+import { wallStartMs } from "../engine/sim-clock.ts";
 import type { Simulation } from "../engine/simulation.ts";
 import { SafetyViolation } from "../violation.ts";
 import { checkEqualCopies } from "./equal-copies.ts";
@@ -41,6 +43,21 @@ export class ServerGroup {
   /** As the coordinator knows them. */
   get shardVoters(): (readonly number[])[] {
     return this.#coordinator?.serving?.coordinator.overview?.shards.map(({ voters }) => voters) ?? [];
+  }
+
+  /** The servers to which the client is connected. */
+  lanesOf(clientId: ClientId): number[] {
+    const has = ({ service }: ServerNode): boolean => service?.engine.sessions.watched.some((one) => one.clientId === clientId) === true;
+    return this.list.filter(has).map(({ process }) => process.id);
+  }
+
+  /** The server hands its shards over, and gets some again after this time. */
+  maintain(number: number, seconds: number): void {
+    const untilSec = Math.ceil(wallStartMs / 1e3 + this.#sim.nowUs / 1e6) + seconds;
+    if (this.#coordinator?.replicas?.inMaintenance.length !== 0) return;
+    this.#coordinator.service?.book
+      ?.changeMaintenance(number, () => untilSec)
+      .catch((reason: unknown) => this.#sim.note(0, "no maintenance", String(reason)));
   }
 
   /** Drains a server, or ends the drain that is under way. */

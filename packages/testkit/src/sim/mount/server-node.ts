@@ -50,8 +50,8 @@ export interface ServerNodeParts {
   readonly rules: MountRules;
   /** All servers, by number from 1. */
   readonly servers: readonly ServerNode[];
-  /** A replica has applied a committed entry. */
-  readonly onApplied?: (shard: number, entry: Entry, outcome: Outcome) => void;
+  /** A replica has applied a committed entry. `place` is the same on all replicas. */
+  readonly onApplied?: (shard: number, entry: Entry, outcome: Outcome, place: string) => void;
   /** The node is about to serve these shards. */
   readonly observe: (shards: Shards, sharing: Sharing) => void;
   /** Starts the S3 tier of an engine. Default: there is none. */
@@ -78,6 +78,8 @@ export class ServerNode {
   replicas: Replicas | null = null;
   /** What its drive reports, unless the plan gives it a size. */
   freeBytes: number = endlessDriveBytes;
+  /** Each engine takes so much longer to open. */
+  openDelayUs = 0;
   onFailedStart: (reason: unknown) => void = (reason) => this.#parts.sim.fail(reason);
   #own: OwnDrives | null = null;
   #rebuilder: Rebuilder | null = null;
@@ -206,7 +208,9 @@ export class ServerNode {
     machine.apply = (commands, index) => {
       const outcomes = apply(commands, index);
       const each = outcomes.flatMap(outcomesOf);
-      commands.flatMap(({ command }) => decodeEntries(command)).forEach((entry, at) => onApplied(shard, entry, each[at] as Outcome));
+      commands
+        .flatMap((one) => decodeEntries(one.command).map((entry, at) => ({ entry, place: `${shard} ${one.index} ${at}` })))
+        .forEach(({ entry, place }, at) => onApplied(shard, entry, each[at] as Outcome, place));
       return outcomes;
     };
   }
@@ -256,11 +260,20 @@ export class ServerNode {
     rules.shards(shards, sharing);
     if (known === undefined) rules.sharing(sharing);
     observe(shards, sharing);
+    if (this.openDelayUs > 0) await new Promise<void>((resolve) => this.process.after(this.openDelayUs, resolve));
     // The files of a run are tiny, and are never left alone for long.
     const defragmenter = plan.defragments ? { quietMs: 0, stretchBytesMin: 1, changesMin: 1 } : undefined;
     const engine = await Engine.open(
       { ...parts, sharing },
-      { clusterId, rootUid: 0, rootGid: 0, ...holders, nodeGraceMs: plan.graceMs, sessionKeepMs: plan.sessionKeepMs, defragmenter },
+      {
+        clusterId,
+        rootUid: 0,
+        rootGid: 0,
+        ...rules.holders(holders, shards),
+        nodeGraceMs: plan.graceMs,
+        sessionKeepMs: plan.sessionKeepMs,
+        defragmenter,
+      },
     );
     rules.engine(engine, Engine.workOf(engine));
     const tier = await this.#parts.openTier?.(engine, parts, this.process);

@@ -39,6 +39,8 @@ interface Listening {
 export class SimWires {
   /** Mean µs of one way, beside what each way takes. */
   delayMeanUs = 200;
+  /** The process whose frames are being handled; 0: none. */
+  sender = 0;
   readonly sim: Simulation;
   /** Of what clients send. */
   readonly reorder: Reorder | null;
@@ -243,8 +245,10 @@ class SimEnd implements Connection {
 
   #take(frames: readonly ReceivedFrame[]): void {
     if (this.#state !== "open") return;
-    if (this.#isPaused || this.#onFrames === null) this.#waiting.push(frames);
-    else this.#onFrames(frames);
+    if (this.#isPaused || this.#onFrames === null) return void this.#waiting.push(frames);
+    this.#wires.sender = this.#other.#process.id;
+    this.#onFrames(frames);
+    this.#wires.sender = 0;
   }
 
   #peerCloses(): void {
