@@ -99,8 +99,8 @@ export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" |
       return { client };
     },
     nodeJoin: (request) => nodeJoin(parts, request),
-    nodeDrain: ({ number, undo }) => (undo ? nodes.undrain(number) : nodes.drain(number)).then(() => ({})),
-    nodeRemove: ({ number, force }) => nodes.remove(number, force).then(() => ({})),
+    nodeDrain: ({ number, others, undo }) => nodes[undo ? "undrain" : "drain"](number, ...others).then(() => ({})),
+    nodeRemove: ({ number, others, force }) => nodes.remove(number, force, others).then(() => ({})),
     rebalance: async () => {
       // The data would move again when the server is back.
       const away = engine.segments.table.find(({ index, isLeaving }) => !isLeaving && engine.segments.isAway(index));
