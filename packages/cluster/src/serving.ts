@@ -7,7 +7,7 @@
  */
 import { CfsError, patient, pause, stretchOf } from "@cfs/core";
 import { firstGroup, isPassing, Team } from "@cfs/engine";
-import type { Shards } from "@cfs/engine";
+import type { Roster, Shards } from "@cfs/engine";
 import { StateHashes } from "@cfs/replication";
 import type { HashCalls } from "@cfs/replication";
 import type { Connection } from "@cfs/rpc";
@@ -43,6 +43,8 @@ export interface ServingParts<Service extends Served>
   readonly downMs: (node: number) => number;
   /** HOST:PORT of a node; null where it is not known. */
   readonly addressOf: (node: number) => string | null;
+  /** For the drives of this node. */
+  readonly onRoster?: (roster: Roster) => void;
   /** The node cannot go on. */
   readonly onFailed: (reason: CfsError) => void;
   /** It is about to end. Its errors would reach programs, which can wait for the next server. */
@@ -159,6 +161,7 @@ export class Serving<Service extends Served> {
   nodeDown(node: number, why = "is down"): void {
     this.coordinator.nodeDown(node, why);
     this.streams.reset(node);
+    Front.serving(this.#tenures)?.table.others.doubt(node);
   }
 
   async #answer(epoch: number, name: string, args: readonly unknown[]): Promise<unknown> {
@@ -246,6 +249,8 @@ export class Serving<Service extends Served> {
     if (owners.includes(0)) this.#lost = { text: "", untilMs: 0 };
     const { replicas, clock, open } = this.#parts;
     const epoch = this.#epoch;
+    this.#parts.onRoster?.({ epoch, owners, isByShard });
+    for (const node of new Set(this.#owners)) if (!owners.includes(node)) Front.serving(this.#tenures)?.table.others.doubt(node);
     this.#owners = owners;
     const team = new Team({ clock, send: (node, name, args) => this.streams.call(node, epoch, name, args) }, replicas.self, {
       epoch,

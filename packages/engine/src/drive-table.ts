@@ -2,9 +2,9 @@
  * Keeps the store of segments in step with the tables of nodes and drives: it has the drives of
  * this node that are in service, and those of all other nodes.
  *
- * It is opened after all nodes of the epoch lead their shards and have applied what was committed:
+ * In an epoch it is opened after all nodes lead their shards and have applied what was committed:
  * then no fragment of an earlier epoch can get a name any more, and the new term on the drives says
- * so.
+ * so. By shard it outlives the rosters, and begins no term.
  */
 import { CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
@@ -38,7 +38,7 @@ export interface DriveTableOptions {
    * minutes.
    */
   readonly nodeGraceMs?: number | undefined;
-  /** The epoch. */
+  /** The epoch, or `termByShard`. */
   readonly term: number;
 }
 
@@ -49,9 +49,9 @@ const tightShare = 0.08;
 /** Of the reserve. At half of it, a drive loses its journal. */
 const spentShare = 0.6;
 
-/** An idle node asks about so many others in a second, but each one at least every ten seconds. */
+/** An idle node asks about so many others in a second, but each one at least every 16 s. */
 const askedPerSecond = 16;
-const idleStrideMax = 10;
+const idleStrideMax = 16;
 /** While no shard of the node has commands. */
 const restStride = 4;
 

@@ -3,8 +3,9 @@
  * list, and private to the engine: other packages get a `WorkView`.
  */
 import type { RebuildRequest } from "@cfs/api";
-import { assert, CfsError } from "@cfs/core";
-import type { Random, SegmentId } from "@cfs/core";
+import { CfsError } from "@cfs/core";
+import type { InodeNumber, Random } from "@cfs/core";
+import { shardOf } from "@cfs/namespace";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import { NativePacker } from "@cfs/storage";
 import type { SegmentPacker } from "@cfs/storage";
@@ -42,7 +43,6 @@ import { VersionSweeper } from "./snapshots/version-sweeper.ts";
 import type { Worker } from "./workers/worker.ts";
 import { PushedSegments } from "./write/pushed-segments.ts";
 import { SegmentWriter } from "./write/segment-writer.ts";
-import type { SegmentWriterParts } from "./write/segment-writer.ts";
 import type { UnnamedSegments } from "./write/unnamed-segments.ts";
 
 /** What the node gives. */
@@ -81,6 +81,7 @@ export interface SegmentWorkOptions {
 
 /** Figures, and ways to hurry the packer and the compactor. */
 export interface WorkView {
+  readonly unnamed: Pick<UnnamedSegments, "whilePlacing">;
   readonly packQueue: Pick<PackQueue, "bytes" | "length">;
   readonly packer: Pick<Packer, "segmentsPacked" | "hurry">;
   readonly compactor: Pick<Compactor, "segmentsCompacted" | "narrow" | "compact">;
@@ -93,8 +94,6 @@ export interface WorkView {
   readonly deduper: Pick<Deduper, "bytesExamined" | "bytesShared" | "waitingBytes">;
 }
 
-/** Segment numbers that a crash may have used without logging them. */
-const segmentGap = 4_096;
 export const rebuildBytesPerSecondDefault: number = 200 << 20;
 /** Of that rate: what each serving node moves to other codes and classes. */
 const moveShare = 1 / 4;
@@ -102,6 +101,7 @@ const moveShare = 1 / 4;
 export class SegmentWork implements WorkView {
   readonly #parts: SegmentWorkParts & EpochPorts;
   readonly #rate: RateLimit;
+  readonly unnamed: UnnamedSegments;
   readonly reads: ReadPath;
   readonly writer: SegmentWriter;
   readonly pushed: PushedSegments;
@@ -135,9 +135,9 @@ export class SegmentWork implements WorkView {
 
     this.reads = new ReadPath({ shards, store, packer, pool, onLocated: (...found) => this.defragmenter.located(...found) });
     const isNodeAway = (): boolean => others.isAnyAway && parts.replicas.voters.length > 1;
-    const { unnamed } = parts;
+    const unnamed = (this.unnamed = parts.unnamed);
     const goals = (this.goals = new Goals({ shards, store, clock }));
-    const writing = { store, goals, unnamed, nextSegment: segmentNumbers(shards) };
+    const writing = { store, goals, unnamed, nextSegment: (ino: InodeNumber) => unnamed.nextNumber(shardOf(ino, shards.count)) };
     this.writer = new SegmentWriter({ ...writing, packer, pool, isNodeAway });
     this.pushed = new PushedSegments({ ...parts, ...parts.directReads, ...writing, inbox: parts.own.inbox });
     this.packQueue = new PackQueue(shards.count);
@@ -148,11 +148,11 @@ export class SegmentWork implements WorkView {
 
     const moving = { shards, store, rate: this.#rate, rates, clock, logger };
     this.compactor = new Compactor({ ...moving, goals, reads, writer, walk, availableBytes });
-    this.repairer = new Repairer({ ...moving, worker: () => workers().repairer, rebuild: (...what) => this.#rebuild(...what) });
+    this.repairer = new Repairer({ ...moving, unnamed, worker: () => workers().repairer, rebuild: (...what) => this.#rebuild(...what) });
     const { compactor, repairer } = this;
     const startRepairs = (): void => workers().repairer.start(0);
     this.healer = new Healer({ shards, store, unnamed, repairer, startRepairs, compactor, clock, logger });
-    this.sweeper = new Sweeper({ shards, store, logger });
+    this.sweeper = new Sweeper({ shards, store, unnamed, logger });
     this.versionSweeper = new VersionSweeper(shards);
     this.reclaimer = new Reclaimer({
       ...parts,
@@ -191,14 +191,15 @@ export class SegmentWork implements WorkView {
   async #rebuild(segment: Segment, fragment: number, to: number): Promise<FragmentPlace | null> {
     const { id, generation, k, fragmentBytes, places } = segment;
     const { records, segments } = this.#parts.table;
-    const term = this.#parts.shards.team.isByShard ? 2 ** 50 : this.#parts.shards.team.epoch;
+    const { team } = this.#parts.shards;
+    const by = { term: team.epoch, leader: team.isByShard ? team.self : 0 };
     const sources = places.filter(({ drive }) => drive !== to && segments.isHere(drive));
     const drives = [to, ...sources.map(({ drive }) => drive)].flatMap((index) => records[index] ?? []);
     const node = records[to]?.node;
     if (node === undefined) return null;
     segments.onSpent?.(to, fragmentBytes);
     try {
-      return await this.#parts.rebuildAt(node, { term, segment: id, generation, k, fragmentBytes, places, fragment, to, drives });
+      return await this.#parts.rebuildAt(node, { ...by, segment: id, generation, k, fragmentBytes, places, fragment, to, drives });
     } catch (reason) {
       // This node may reach sources that the other one does not reach.
       if (CfsError.from(reason).code !== "IO" || this.#rate.isClosed) throw reason;
@@ -211,15 +212,4 @@ export class SegmentWork implements WorkView {
     this.#rate.close();
     this.mover.close();
   }
-}
-
-/** Numbers of each shard that were never used, also not by a crash. */
-function segmentNumbers(shards: Shards): SegmentWriterParts["nextSegment"] {
-  const tenures = new Map(shards.list.map((shard) => [shard, shards.tenures.at(shard.id - 1)]));
-  return (ino) => {
-    const tenure = tenures.get(shards.ofInode(ino));
-    assert(tenure !== undefined, "the engine was built while its roster lasted");
-    tenure.nextSegment ||= (tenure.shard.state.superblock()?.nextSegment ?? 1) + segmentGap;
-    return tenure.nextSegment++ as SegmentId;
-  };
 }

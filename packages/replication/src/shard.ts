@@ -40,6 +40,8 @@ export interface ShardParts {
   readonly bundler?: Bundler;
   /** Shared too. */
   readonly barrier?: ProposalBarrier;
+  /** Sees each command in the turn in which it gets its place in the order. Throws to refuse it. */
+  readonly vet?: (command: Command) => void;
   /**
    * The shard takes no proposal when this is over, even if the node leads again. Another leader may
    * have freed the fragments that a late proposal names.
@@ -186,6 +188,7 @@ export class Shard {
   async proposeAhead(proposal: Proposal): Promise<Committed> {
     this.mustLead();
     if (this.#isClosed) throw new CfsError("IO", "the server is closing");
+    this.#parts.vet?.(proposal.command);
     if (proposal.payload !== null) this.#parts.driver.admit(this.id, proposal.payload.length);
     this.#pending++;
     this.#parts.window.enter();

@@ -158,6 +158,7 @@ export class Node {
       clock,
       logger,
       onFailed,
+      onRoster: (roster) => own.containers.fences.follow(roster),
       onEpoch: (change) => this.#insight.onEpoch(change),
       hasFailed: () => this.fatal !== null,
       random: parts.random,

@@ -13,6 +13,8 @@ export { seededRandom } from "./device/seeded-random.ts";
 export { Containers } from "./segment/containers.ts";
 export type { DrivePresence, FragmentDrive } from "./segment/fragment-drive.ts";
 export type { FragmentHeader } from "./segment/fragment-codec.ts";
+export { termByShard } from "./segment/shard-fences.ts";
+export type { ShardTerm } from "./segment/shard-fences.ts";
 export { LocalDrive } from "./segment/local-drive.ts";
 export { NodeContainers } from "./segment/node-containers.ts";
 export { domainOf, hostOf, isAsSafe, layoutOver, safety, safetyOf } from "./segment/placement.ts";

@@ -5,7 +5,7 @@
  * second time. Bulk on its way stays within a budget; what goes beyond it waits here. Memory that
  * the connection still sends from, after the request was given up, is pinned until it is free.
  */
-import { CfsError, currentSpan, Fifo, Periodic, spanning, stretchOf, withTrace } from "@cfs/core";
+import { CfsError, currentSpan, Fifo, patient, Periodic, spanning, stretchOf, withTrace } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import type { Connection, ReceivedFrame } from "@cfs/rpc";
 import type { BufferPool } from "@cfs/storage";
@@ -29,7 +29,7 @@ export interface NodeLinkOptions {
   /** In the table of nodes. */
   readonly node: number;
   readonly clusterId: string;
-  /** In which this node began to serve. */
+  /** In which this node began to serve, or `termByShard`. */
   readonly term: number;
   /** Between two looks at what is under way, milliseconds. Default: 500. */
   readonly tickMs?: number;
@@ -90,6 +90,8 @@ export class NodeLink {
   readonly #unsent: Fifo<Pending> = new Fifo();
   #bytesUnderWay = 0;
   #silentTicks = 0;
+  /** Null unless the node has to answer within one tick. */
+  #cancelDoubt: (() => void) | null = null;
   #tickCount = 0;
   #skippedTicks = 0;
   #lastError = "";
@@ -112,6 +114,27 @@ export class NodeLink {
 
   get isOpen(): boolean {
     return this.#isOpen;
+  }
+
+  /** Others miss the node. A healthy one keeps its connection, because any answer ends the doubt. */
+  doubt(): void {
+    const [connection, { clock }] = [this.#connection, this.#parts];
+    if (connection === null || !this.#isOpen || this.#cancelDoubt !== null) return;
+    const lose = (): void => this.#lose(connection, this.#unreachable("is silent"));
+    // It has left a ping without an answer for a tick already.
+    if (this.#silentTicks > pingTicks * stretchOf(clock)) return lose();
+    this.#cancelDoubt = patient(clock).after(this.#options.tickMs, lose);
+    this.#ask({ kind: "ping" });
+  }
+
+  #endDoubt(): void {
+    this.#cancelDoubt?.();
+    this.#cancelDoubt = null;
+  }
+
+  /** Asks the node for its drives now. Resolves also when it does not answer. */
+  refresh(): Promise<void> {
+    return new Promise((resolve) => (this.#isOpen ? this.#ask({ kind: "ping" }, resolve) : resolve()));
   }
 
   async #tick(): Promise<void | "done"> {
@@ -153,7 +176,7 @@ export class NodeLink {
   }
 
   /** The node says which drives it has. */
-  #ask(request: DriveRequest): void {
+  #ask(request: DriveRequest, onEnd: () => void = this.#tried.resolve): void {
     const connection = this.#connection;
     const take = ({ reply }: NodeAnswer): void => {
       if (reply.kind === "serving") {
@@ -164,9 +187,9 @@ export class NodeLink {
         this.#hasTermEnded = reply.kind === "failed" && errorOf(reply).code === "STALE_HANDLE";
         this.#lose(connection, reply.kind === "failed" ? errorOf(reply) : this.#unreachable("gave an unknown answer"));
       }
-      this.#tried.resolve();
+      onEnd();
     };
-    this.#begin(request, null, 0, take, () => this.#tried.resolve());
+    this.#begin(request, null, 0, take, () => onEnd());
   }
 
   /** What is wrong is logged once. */
@@ -292,6 +315,7 @@ export class NodeLink {
 
   #take(head: Uint8Array, payload: Uint8Array): void {
     this.#silentTicks = 0;
+    this.#endDoubt();
     const { id, reply } = decodeReply(head, this.#parts.crc32c);
     const pending = this.#pending.get(id);
     // One that was given up has its answer already.
@@ -324,6 +348,7 @@ export class NodeLink {
     if (connection !== this.#connection) return;
     this.#connection = null;
     this.#isOpen = false;
+    this.#endDoubt();
     this.#report(error);
     for (const pending of [...this.#pending.values()]) this.#giveUp(pending, error);
     this.#unsent.takeAll();

@@ -4,7 +4,7 @@
  * It follows the table of drives: what stands there for another node is in the store of segments,
  * also while that node does not answer.
  */
-import { waitAtMost } from "@cfs/core";
+import { patient, waitAtMost } from "@cfs/core";
 import type { DriveRecord } from "@cfs/namespace";
 import type { Connection } from "@cfs/rpc";
 import type { DrivePresence, SegmentStore } from "@cfs/storage";
@@ -33,6 +33,8 @@ export interface OtherNodesOptions extends Omit<NodeLinkOptions, "node"> {
 }
 
 const stragglerMs = 250;
+/** The next roster may wait for a new drive, whose node can stand still. */
+const newDriveMs = 500;
 
 export class OtherNodes {
   readonly #parts: OtherNodesParts;
@@ -63,13 +65,18 @@ export class OtherNodes {
     return this.#nodes.get(node)?.isGivenUp === true;
   }
 
+  /** Membership or a roster misses the node. */
+  doubt(node: number): void {
+    this.#nodes.get(node)?.link.doubt();
+  }
+
   get list(): readonly RemoteNode[] {
     return [...this.#nodes.values()];
   }
 
   /**
    * To be called with the table of drives as it is now. Resolves when new nodes have answered, or
-   * could not be reached.
+   * could not be reached soon.
    */
   async follow(table: readonly DriveRecord[]): Promise<void> {
     if (this.#isClosed) return;
@@ -83,7 +90,9 @@ export class OtherNodes {
       const { node, isNew } = this.#nodeOf(record.node);
       if (isNew) opening.push(node.open());
       const isKnown = node.drives.some(({ driveId }) => driveId === record.id);
-      if (!isKnown) this.#parts.segments.addDrive(node.add(record, this.#isFollowing));
+      if (isKnown) continue;
+      this.#parts.segments.addDrive(node.add(record, this.#isFollowing));
+      if (node.link.isOpen) opening.push(node.link.refresh());
     }
     const isStart = !this.#isFollowing;
     this.#isFollowing = true;
@@ -91,7 +100,8 @@ export class OtherNodes {
       this.#nodes.delete(node.node);
       opening.push(node.close());
     }
-    await (isStart ? this.#waitForMost(opening) : Promise.all(opening));
+    if (isStart) await this.#waitForMost(opening);
+    else if (opening.length > 0) await waitAtMost(patient(this.#parts.clock), newDriveMs, Promise.all(opening));
   }
 
   /** A fail-over does not wait for the node that has caused it. */

@@ -1,7 +1,7 @@
 /** A drive of another node, as the store of segments sees it. */
 import { CfsError } from "@cfs/core";
 import type { FragmentPlace } from "@cfs/namespace";
-import type { DrivePresence, FragmentDrive } from "@cfs/storage";
+import type { DrivePresence, FragmentDrive, ShardTerm } from "@cfs/storage";
 import { containersPerReply } from "../service/drives-format.ts";
 import type { Checksum, DriveReply } from "../service/drives-format.ts";
 import type { Receipt, StoreOrder } from "../service/fragment-inbox.ts";
@@ -44,19 +44,19 @@ export class RemoteDrive implements FragmentDrive {
     this.presence = isNew ? "lost" : "away";
   }
 
-  async store(fragment: Uint8Array, isBackground = false): Promise<FragmentPlace> {
+  async store(fragment: Uint8Array, isBackground = false, by?: ShardTerm): Promise<FragmentPlace> {
     const { link, crc32c } = this.#parts;
     const { driveId, index: drive } = this;
-    const request = { kind: "store", driveId, crc: crc32c(fragment) } as const;
+    const request = { kind: "store", driveId, crc: crc32c(fragment), by } as const;
     const reply = await link.request(request, fragment, fragment.length, replyOf("stored"), isBackground);
     this.unusedBytes = reply.unusedBytes;
     return { drive, container: reply.container, offsetBytes: reply.offsetBytes };
   }
 
   /** Stores a fragment that a mount pushes to the node. */
-  async storePushed(order: StoreOrder): Promise<Receipt> {
+  async storePushed(order: StoreOrder, by?: ShardTerm): Promise<Receipt> {
     const { driveId, index: drive } = this;
-    const reply = await this.#parts.link.request({ kind: "storePushed", driveId, ...order }, null, 0, replyOf("receipt"));
+    const reply = await this.#parts.link.request({ kind: "storePushed", driveId, ...order, by }, null, 0, replyOf("receipt"));
     this.unusedBytes = reply.unusedBytes;
     return { place: { drive, container: reply.container, offsetBytes: reply.offsetBytes }, digest: reply.digest };
   }
@@ -77,24 +77,24 @@ export class RemoteDrive implements FragmentDrive {
     return this.#parts.link.request(request, null, lengthBytes, take, isBackground);
   }
 
-  async free({ container, offsetBytes }: FragmentPlace, sizeBytes: number): Promise<void> {
+  async free({ container, offsetBytes }: FragmentPlace, sizeBytes: number, by?: ShardTerm): Promise<void> {
     const { driveId } = this;
-    await this.#parts.link.request({ kind: "free", driveId, container, offsetBytes, sizeBytes }, null, 0, replyOf("done"));
+    await this.#parts.link.request({ kind: "free", driveId, container, offsetBytes, sizeBytes, by }, null, 0, replyOf("done"));
   }
 
-  async oldContainers(): Promise<readonly number[]> {
+  async oldContainers(by?: ShardTerm): Promise<readonly number[]> {
     const { driveId } = this;
     for (let all: readonly number[] = []; ;) {
       const firstContainer = (all.at(-1) ?? -1) + 1;
-      const { numbers } = await this.#parts.link.request({ kind: "listOld", driveId, firstContainer }, null, 0, replyOf("containers"));
+      const { numbers } = await this.#parts.link.request({ kind: "listOld", driveId, firstContainer, by }, null, 0, replyOf("containers"));
       all = all.concat(numbers);
       if (numbers.length < containersPerReply) return all;
     }
   }
 
-  async trim(container: number, usedBytes: number): Promise<void> {
+  async trim(container: number, usedBytes: number, by?: ShardTerm): Promise<void> {
     const { driveId } = this;
-    await this.#parts.link.request({ kind: "trim", driveId, container, usedBytes }, null, 0, replyOf("done"));
+    await this.#parts.link.request({ kind: "trim", driveId, container, usedBytes, by }, null, 0, replyOf("done"));
   }
 }
 

@@ -3,8 +3,8 @@ import { CfsError, Fifo, spanning, traceOf, tracing, withinSpan } from "@cfs/cor
 import type { Span } from "@cfs/core";
 import { limits } from "@cfs/rpc";
 import type { Connection, ReceivedFrame } from "@cfs/rpc";
-import { fragmentBlockBytes as blockBytes } from "@cfs/storage";
-import type { Containers } from "@cfs/storage";
+import { fragmentBlockBytes as blockBytes, termByShard } from "@cfs/storage";
+import type { Containers, ShardTerm } from "@cfs/storage";
 import type { DriveServiceParts } from "./drive-service.ts";
 import { backgroundIdMin, containersPerReply, decodeRequest, drivesVersion, encodeReply } from "./drives-format.ts";
 import type { DriveReply, DriveRequest, StoredPlace } from "./drives-format.ts";
@@ -161,16 +161,16 @@ export class DriveServiceLink {
       case "free": {
         const { container, offsetBytes, sizeBytes } = request;
         mustBeBlocks(offsetBytes, sizeBytes, Number.MAX_SAFE_INTEGER);
-        await (await this.#containers(request.driveId)).free({ container, offsetBytes }, sizeBytes, this.#servedTerm);
+        await (await this.#containers(request.driveId)).free({ container, offsetBytes }, sizeBytes, this.#termOf(request));
         return done;
       }
       case "listOld": {
-        const all = await (await this.#containers(request.driveId)).listOld();
+        const all = await (await this.#containers(request.driveId)).listOld(request.by);
         const numbers = all.filter((number) => number >= request.firstContainer).slice(0, containersPerReply);
         return { reply: { kind: "containers", numbers } };
       }
       case "trim":
-        await (await this.#containers(request.driveId)).trim(request.container, request.usedBytes, this.#servedTerm);
+        await (await this.#containers(request.driveId)).trim(request.container, request.usedBytes, this.#termOf(request));
         return done;
       case "space":
         return { reply: { kind: "spaces", drives: await this.#parts.space.measure() } };
@@ -179,6 +179,12 @@ export class DriveServiceLink {
         return { reply: { kind: "bytes", crc: this.#parts.crc32c(bytes) }, payload: bytes };
       }
     }
+  }
+
+  #termOf({ by }: DriveRequest): ShardTerm | number {
+    const term = by ?? this.#servedTerm;
+    if (term === termByShard) throw new CfsError("INVALID", "a change names neither an epoch nor a shard");
+    return term;
   }
 
   get #servedTerm(): number {
@@ -193,7 +199,7 @@ export class DriveServiceLink {
         `the serving node speaks version ${version} of the drives protocol, and this node ${drivesVersion}`,
       );
     if (clusterId !== own) throw new CfsError("INVALID", `the serving node is of cluster ${clusterId}, and this node of ${own}`);
-    await this.#owner.beginTerm(term);
+    if (term !== termByShard) await this.#owner.beginTerm(term);
     this.term = term;
     return this.#serving();
   }
@@ -208,20 +214,20 @@ export class DriveServiceLink {
   async #containers(driveId: string): Promise<Containers> {
     const containers = this.#parts.containers.get(driveId);
     if (containers === null) throw new CfsError("NO_DEVICE", `drive ${driveId} is not in service on its node`);
-    await containers.beginTerm(this.#servedTerm);
+    if (this.term !== termByShard) await containers.beginTerm(this.#servedTerm);
     return containers;
   }
 
-  async #store({ driveId, crc }: DriveRequest & { readonly kind: "store" }, payload: Uint8Array, isBackground: boolean): Promise<Answer> {
+  async #store(request: DriveRequest & { readonly kind: "store" }, payload: Uint8Array, isBackground: boolean): Promise<Answer> {
     const { crc32c, pool } = this.#parts;
     mustBeBlocks(0, payload.length);
-    if (crc32c(payload) !== crc) throw new CfsError("CORRUPT", "a fragment was changed on its way");
+    if (crc32c(payload) !== request.crc) throw new CfsError("CORRUPT", "a fragment was changed on its way");
     // Received into plain memory while the pool was used up: drives take only what lies in the
     // pool.
     const copy = payload.buffer === pool.memory ? null : await pool.takeOrWait(payload.length);
     copy?.set(payload);
     try {
-      return { reply: { kind: "stored", ...(await this.#write(driveId, copy ?? payload, isBackground)) } };
+      return { reply: { kind: "stored", ...(await this.#write(request, copy ?? payload, isBackground)) } };
     } finally {
       if (copy !== null) pool.give(copy);
     }
@@ -230,17 +236,18 @@ export class DriveServiceLink {
   /** It waits for a mount, so it must not hold up the other requests. The inbox bounds these. */
   #storePushed(id: number, order: DriveRequest & { readonly kind: "storePushed" }, span: Span | null): void {
     const send = (answer: Answer): void => this.#send(id, answer, () => undefined);
-    const storing = this.#parts.inbox.store(order, (fragment) => withinSpan(span, () => this.#write(order.driveId, fragment)));
+    const storing = this.#parts.inbox.store(order, (fragment) => withinSpan(span, () => this.#write(order, fragment)));
     spanning(span, storing).then(
       ({ place, digest }) => send({ reply: { kind: "receipt", ...place, digest } }),
       (reason: unknown) => send(failed(reason)),
     );
   }
 
-  async #write(driveId: string, fragment: Uint8Array, isBackground = false): Promise<StoredPlace> {
+  async #write(request: DriveRequest & { readonly driveId: string }, fragment: Uint8Array, isBackground = false): Promise<StoredPlace> {
+    const { driveId } = request;
     const containers = await this.#containers(driveId);
     try {
-      return { ...(await containers.store(fragment, this.#servedTerm, isBackground)), unusedBytes: containers.unusedBytes };
+      return { ...(await containers.store(fragment, this.#termOf(request), isBackground)), unusedBytes: containers.unusedBytes };
     } catch (reason) {
       const error = CfsError.from(reason);
       if (!notTheDrive.has(error.code)) this.#parts.onDriveFailed(driveId, error);

@@ -5,11 +5,12 @@
  * Invariants: only nodes of the latest epoch are served, which is the term here; the drives know
  * terms too, so that this holds after a restart. Requests of one connection run side by side,
  * within a budget of bytes; past it the connection is paused. What was received wrong is not
- * stored.
+ * stored. A link by shard has no epoch: the drives judge each of its changes.
  */
 import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import type { Connection } from "@cfs/rpc";
+import { termByShard } from "@cfs/storage";
 import type { BufferPool, NodeContainers } from "@cfs/storage";
 import type { NodeSpace } from "../space/node-space.ts";
 import { DriveServiceLink } from "./drive-service-link.ts";
@@ -54,7 +55,8 @@ export class DriveService {
   async #beginTerm(term: number): Promise<void> {
     if (term < this.#term) throw staleTerm(term, this.#term);
     this.#term = term;
-    for (const link of this.#links) if (link.term !== null && link.term < term) link.drop(staleTerm(link.term, term));
+    for (const link of this.#links)
+      if (link.term !== null && link.term !== termByShard && link.term < term) link.drop(staleTerm(link.term, term));
     const { containers, onDriveFailed } = this.#parts;
     await Promise.all(
       containers.driveIds.map(async (driveId) => {

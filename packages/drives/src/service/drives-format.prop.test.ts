@@ -14,6 +14,7 @@ const requests: fc.Arbitrary<DriveRequest> = fc.oneof(
   fc.record({ kind: fc.constant("hello" as const), version: count, clusterId: driveId, term: count }),
   fc.record({ kind: fc.constantFrom("ping" as const, "space" as const) }),
   fc.record({ kind: fc.constant("store" as const), driveId, crc }),
+  fc.record({ kind: fc.constant("store" as const), driveId, crc, by: fc.record({ shard: fc.nat(63), node: count, term: count }) }),
   fc.record({ kind: fc.constant("read" as const), ...place, lengthBytes: count }),
   fc.record({ kind: fc.constant("free" as const), ...place, sizeBytes: count }),
   fc.record({ kind: fc.constant("listOld" as const), driveId, firstContainer: fc.nat() }),

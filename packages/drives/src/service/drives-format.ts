@@ -7,9 +7,12 @@
  * Bulk travels as the payload of the frame. A fragment has checksums of its own, which its reader
  * verifies; a fragment that is to be stored, and a payload of the log, come with their CRC32C here.
  * The first request is `hello`. A reply has the id of its request; replies come in any order.
+ * After a hello with `termByShard`, the fields of a change end with | shard v | node v | term v |.
  * Ids begin at 1, because a sampled request has its trace in front (core: trace-format.ts).
  */
 import { ByteReader, ByteWriter, CfsError, withoutTrace } from "@cfs/core";
+import { shardCountMax } from "@cfs/namespace";
+import type { ShardTerm } from "@cfs/storage";
 import type { Receipt, StoreOrder } from "./fragment-inbox.ts";
 
 export const drivesVersion = 4;
@@ -23,7 +26,9 @@ export const backgroundIdMin: number = 2 ** 52;
 /** A reply lists so many containers, unless it is the last one. */
 export const containersPerReply = 131_072;
 
-export type DriveRequest =
+export type DriveRequest = RequestFields & { readonly by?: ShardTerm | undefined };
+
+type RequestFields =
   | { readonly kind: "hello"; readonly version: number; readonly clusterId: string; readonly term: number }
   | { readonly kind: "ping" }
   | { readonly kind: "store"; readonly driveId: string; readonly crc: number }
@@ -152,14 +157,18 @@ export function encodeRequest(id: number, request: DriveRequest, checksum: Check
       break;
     default: // Nothing but its kind.
   }
+  if (request.by !== undefined) writer.varint(request.by.shard).varint(request.by.node).varint(request.by.term);
   return seal(writer, checksum);
 }
 
 export function decodeRequest(head: Uint8Array, checksum: Checksum): { readonly id: number; readonly request: DriveRequest } {
   const { id, kind, reader } = open(withoutTrace(head), requestKinds, checksum);
   const request = readRequest(kind, reader);
+  if (reader.remaining === 0) return { id, request };
+  const by = { shard: reader.varint(), node: reader.varint(), term: reader.varint() };
   reader.end();
-  return { id, request };
+  if (by.shard >= shardCountMax) throw new CfsError("INVALID", `no file system has a shard ${by.shard}`);
+  return { id, request: { ...request, by } };
 }
 
 function readRequest(kind: DriveRequest["kind"], reader: ByteReader): DriveRequest {

@@ -8,9 +8,10 @@
 import { CfsError, errnoByCode, inParallel } from "@cfs/core";
 import type { ClientId, Clock, Logger, Random } from "@cfs/core";
 import { Capacity, payloadPool } from "@cfs/drives";
-import { shardOf, shardOfSegment } from "@cfs/namespace";
+import { shardOf } from "@cfs/namespace";
 import { openSessionIn, SessionServer, Sharing } from "@cfs/session/server";
 import type { ConflictReport, FileReader, ShardLog } from "@cfs/session/server";
+import { termByShard } from "@cfs/storage";
 import { DriveTable } from "../drive-table.ts";
 import type { DriveTableOptions, DriveTableParts } from "../drive-table.ts";
 import { Rates } from "../rates/rates.ts";
@@ -76,7 +77,8 @@ export class Front implements TenureListener {
     this.capacity = built.capacity;
     this.reserved = built.reserved;
     this.sharing = sharing;
-    this.unnamed = new UnnamedSegments({ segment: (id) => tenures.at(shardOfSegment(id))?.shard.state.segment(id) }, clock);
+    this.unnamed = new UnnamedSegments(tenures, clock);
+    tenures.vet = (command) => this.unnamed.vet(command);
     this.rates = new Rates({ shards, sharing, pool, clock, logger });
     const [logs, { addressOf }] = [{ placement, list: this.#logs }, parts.directReads];
     this.#peers = new SessionPeers({ tenures, engines, logs, sessions: () => this.sessions, sharing, addressOf, clock });
@@ -112,7 +114,8 @@ export class Front implements TenureListener {
   static async #open(parts: FrontParts, options: FrontOptions): Promise<Front> {
     const { shards, clock, logger } = parts;
     const { team, tenures } = shards;
-    const table = new DriveTable(parts, { ...options, term: team.isByShard ? 2 ** 50 : team.epoch });
+    const table = new DriveTable(parts, { ...options, term: team.isByShard ? termByShard : team.epoch });
+    if (team.isByShard) table.segments.termOf = (segment) => tenures.termOf(segment);
     await using stack = new AsyncDisposableStack();
     stack.defer(() => table.others.close());
     // The engine of the next roster may be open already, and watches the same states.

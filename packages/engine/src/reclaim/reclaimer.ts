@@ -184,6 +184,8 @@ export class Reclaimer {
     if (this.#halfFreed.has(id) ? isAway : !(await proof.isUnneeded(segment))) return;
     const now = shard.state.segment(id);
     if (now === null || now.liveBytes > 0) return;
+    // The next engine may hold the segment, and the drives cannot tell the two engines apart.
+    shard.mustLead();
     await store.freeAll(now);
     if (isAway) {
       this.#halfFreed.add(id);

@@ -1,9 +1,11 @@
 /** When the count of segments proves that nothing was overlooked. */
 import { silentLogger } from "@cfs/core";
-import type { SegmentId } from "@cfs/core";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { Sweeper } from "./sweeper.ts";
 import { EngineBed } from "../testing/engine-bed.ts";
+import { segmentPages } from "../walk/pages.ts";
+
+vi.mock("../walk/pages.ts", { spy: true });
 
 async function bedWithSegments(count: number): Promise<EngineBed> {
   const bed = await EngineBed.start();
@@ -12,8 +14,8 @@ async function bedWithSegments(count: number): Promise<EngineBed> {
   return bed;
 }
 
-function sweeperOf({ engine }: EngineBed): Sweeper {
-  return new Sweeper({ shards: engine.shards, store: engine.segments, logger: silentLogger });
+function sweeperOf({ engine, work }: EngineBed): Sweeper {
+  return new Sweeper({ shards: engine.shards, store: engine.segments, unnamed: work.unnamed, logger: silentLogger });
 }
 
 test("segments that come since the start do not keep the sweep from its proof", async () => {
@@ -26,16 +28,39 @@ test("segments that come since the start do not keep the sweep from its proof", 
   }
 });
 
-test("an old segment that goes during the walk does, until the next walk", async () => {
+test("a walk that misses a segment proves nothing", async () => {
   await using bed = await bedWithSegments(3);
-  const sweeper = sweeperOf(bed);
-  const [first] = await bed.segments();
-  const walk = sweeper.sweep();
-  sweeper.dropped(first?.id as SegmentId);
-  // The record is still there: the count proves nothing, now or later.
-  expect([await walk, await sweeper.sweep()]).toEqual([false, false]);
-  sweeper.dropped(1_000_000 as SegmentId);
+  const { state } = bed.engine.shards.first;
+  const usage = { ...state.usage(), segments: 4 };
+  const spy = vi.spyOn(state, "usage").mockReturnValue(usage);
+  expect(await sweeperOf(bed).sweep()).toBe(false);
+  spy.mockRestore();
   expect(await sweeperOf(bed).sweep()).toBe(true);
+});
+
+test("a record that comes late or goes during the walk does not spoil the count", async () => {
+  await using bed = await bedWithSegments(0);
+  const [ino, { writer, unnamed }] = [await bed.create(), bed.work];
+  const { segment } = await writer.write([{ ino, offsetBytes: 0, lengthBytes: 5_000, views: [Buffer.alloc(5_000, 1)] }]);
+  await bed.write({ ino, offsetBytes: 0, lengthBytes: 1 << 20 });
+  const [sweeper, watch] = [sweeperOf(bed), unnamed.watch.bind(unnamed)];
+  const { state } = bed.engine.shards.first;
+  const changes = [
+    () => bed.run({ type: "publish", segment, swaps: [] }),
+    () => bed.run({ type: "dropSegment", segment: segment.id }).then(() => sweeper.dropped(segment.id)),
+  ];
+  for (const change of changes) {
+    // The walk reads its first page right after this call.
+    vi.spyOn(unnamed, "watch").mockImplementationOnce((watcher) => {
+      vi.mocked(segmentPages).mockImplementationOnce(async function* (...what) {
+        await change();
+        yield* segmentPages(...what);
+      });
+      return watch(watcher);
+    });
+    expect(await sweeper.sweep()).toBe(true);
+  }
+  expect(state.segment(segment.id)).toBeNull();
 });
 
 test("a drive that comes back during the walk gets another one", async () => {

@@ -2,25 +2,33 @@
  * Gives back what a crash left behind: fragments that were written but never logged, and the unused
  * tails of containers.
  *
- * Only containers from before this epoch are looked at; what is used in them stands in the records
- * of segments from before that, and only gets less. All shards share the containers, so the
- * coordinator sweeps, and asks each node what its shards use. A drive that was away is looked at
- * when it is back.
- * Complete or nothing: the walk over the records of all shards must find exactly as many of these
- * segments as there are, with none dropped meanwhile, or nothing is given back and the walk is made
- * again later.
+ * All shards share the containers, so the coordinator sweeps, once in each roster:
+ *
+ *   seal     each drive names containers in which nothing is stored any more
+ *   settle   each leader sees to it that what it has stored so far has its record, or never gets one
+ *   confirm  it still leads, so a later leader stores only behind the seal
+ *   walk     it reports what its records use
+ *
+ * Invariant: from the confirmation on, what records use in sealed containers only gets less. So the
+ * result stays true, however late it is used. A drive that was away is looked at when it is back.
+ * Complete or nothing: each walk must find as many segments as its shard counts.
  */
+import { CfsError, errnoByCode, inParallel } from "@cfs/core";
 import type { Logger, SegmentId } from "@cfs/core";
-import type { KvState, Segment } from "@cfs/namespace";
-import type { FragmentDrive, SegmentStore } from "@cfs/storage";
+import { shardOfSegment } from "@cfs/namespace";
+import type { Segment } from "@cfs/namespace";
+import type { Shard } from "@cfs/replication";
+import type { FragmentDrive, SegmentStore, ShardTerm } from "@cfs/storage";
 import { fragmentBlockBytes } from "@cfs/storage";
 import type { Shards } from "../shards/shards.ts";
 import type { CallsOf } from "../shards/team.ts";
 import { segmentPages } from "../walk/pages.ts";
+import type { UnnamedSegments } from "../write/unnamed-segments.ts";
 
 export interface SweeperParts {
-  readonly shards: Pick<Shards, "list" | "ofSegment" | "team">;
+  readonly shards: Pick<Shards, "list" | "map" | "team">;
   readonly store: SegmentStore;
+  readonly unnamed: Pick<UnnamedSegments, "settle" | "watch">;
   readonly logger: Logger;
 }
 
@@ -34,32 +42,28 @@ interface SweeperCalls {
   usedRanges(): Promise<Record<string, number[]> | null>;
 }
 
+const drivesInParallel = 8;
+
 export class Sweeper {
   readonly #callsOf: CallsOf<SweeperCalls>;
   readonly #parts: SweeperParts;
-  /** Of each shard: segments below this number are from before the start. */
-  readonly #newFrom: ReadonlyMap<KvState, number>;
-  /** How many of them are there. */
-  #oldCount: number;
+  /** Undefined in an epoch. */
+  readonly #by: ShardTerm | undefined;
+  /** One for each walk that is under way. */
+  readonly #dropWatchers = new Set<(id: SegmentId) => void>();
   #isClosed = false;
   bytesGivenBack = 0;
 
-  /** To be made before anything is written or dropped. */
   constructor(parts: SweeperParts) {
     this.#parts = parts;
     this.#callsOf = parts.shards.team.offer<SweeperCalls>({ usedRanges: () => this.#used() });
-    const states = parts.shards.list.map(({ state }) => state);
-    this.#newFrom = new Map(states.map((state) => [state, state.superblock()?.nextSegment ?? 1]));
-    this.#oldCount = states.reduce((sum, state) => sum + state.usage().segments, 0);
+    const { isByShard, self, epoch } = parts.shards.team;
+    this.#by = isByShard ? { shard: 0, node: self, term: epoch } : undefined;
   }
 
   /** The record of a segment went. */
   dropped(id: SegmentId): void {
-    if (this.#isOld(this.#parts.shards.ofSegment(id).state, id)) this.#oldCount--;
-  }
-
-  #isOld(state: KvState, id: SegmentId): boolean {
-    return id < (this.#newFrom.get(state) ?? 0);
+    for (const watcher of this.#dropWatchers) watcher(id);
   }
 
   close(): void {
@@ -75,7 +79,7 @@ export class Sweeper {
   async sweep(): Promise<boolean> {
     const { logger } = this.#parts;
     const before = new Map<FragmentDrive, readonly number[]>();
-    for (const drive of this.#drives) before.set(drive, await drive.oldContainers());
+    await inParallel(this.#drives, drivesInParallel, async (drive) => void before.set(drive, await drive.oldContainers(this.#by)));
     const used = await this.#callsOf.everywhere((calls) => calls.usedRanges());
     if (!used.every((ranges) => ranges !== null)) {
       logger.info("segments changed while they were counted; the search for unused space starts again later");
@@ -92,32 +96,68 @@ export class Sweeper {
   /** Used ranges by drive and container; null when the walk cannot prove that it saw everything. */
   async #used(): Promise<Record<string, number[]> | null> {
     const used: Record<string, number[]> = {};
-    const expected = this.#oldCount;
-    let count = 0;
-    for (const { state } of this.#parts.shards.list) {
-      for await (const { items } of segmentPages(state, 512)) {
-        for (const segment of items) {
-          if (this.#isOld(state, segment.id)) count++;
-          addRanges(used, segment);
-        }
-        if (this.#isClosed || this.#parts.shards.team.isOver) return null;
+    const { shards, unnamed } = this.#parts;
+    // An epoch stores nothing before its seal.
+    if (shards.team.isByShard) await unnamed.settle(() => this.#mustLast());
+    await Promise.race([shards.team.over, Promise.all(shards.list.map((shard) => this.confirm(shard)))]);
+    this.#mustLast();
+    for (const shard of shards.list) if (!(await this.#walk(shard, used))) return null;
+    return used;
+  }
+
+  #mustLast(): void {
+    this.#parts.shards.team.mustLast();
+    if (this.#isClosed) throw new CfsError("AGAIN", "the engine closes");
+  }
+
+  /**
+   * This node still leads, and its earlier proposals are applied. That takes an entry, because a
+   * read may trust a lease. The simulator plants a bug here.
+   */
+  async confirm(shard: Shard): Promise<void> {
+    const isAlone = (this.#parts.shards.map?.nodes.length ?? 0) < 2;
+    // This command changes nothing.
+    if (!isAlone) await shard.run({ type: "refuse", errno: errnoByCode.IO });
+  }
+
+  /** True if each segment that the shard counts at the start was found, or dropped before that. */
+  async #walk({ id: group, state }: Shard, used: Record<string, number[]>): Promise<boolean> {
+    const [expected, newFrom] = [state.usage().segments, state.superblock()?.nextSegment ?? 1];
+    const [late, droppedAhead] = [new Set<SegmentId>(), new Set<SegmentId>()];
+    const isCounted = (id: SegmentId): boolean => id < newFrom && shardOfSegment(id) === group - 1 && !late.has(id);
+    let [count, lastId] = [0, 0];
+    const onDropped = (id: SegmentId): void => void (id > lastId && isCounted(id) && droppedAhead.add(id));
+    using stack = new DisposableStack();
+    // Segments get their records in another order than their numbers.
+    stack.use(this.#parts.unnamed.watch((id) => void (isCounted(id) && late.add(id))));
+    this.#dropWatchers.add(onDropped);
+    stack.defer(() => this.#dropWatchers.delete(onDropped));
+    for await (const { items } of segmentPages(state, 512)) {
+      for (const segment of items) {
+        lastId = segment.id;
+        droppedAhead.delete(segment.id);
+        if (isCounted(segment.id)) count++;
+        addRanges(used, segment);
       }
+      if (this.#isClosed || this.#parts.shards.team.isOver) return false;
     }
-    return count === expected && this.#oldCount === expected ? used : null;
+    return count + droppedAhead.size === expected;
   }
 
   async #sweepContainer(drive: FragmentDrive, number: number, ranges: Range[]): Promise<void> {
+    // The next roster has a sweep of its own.
+    this.#mustLast();
     ranges.sort((a, b) => a.begin - b.begin);
     let at = 0;
     for (const { begin, end } of ranges) {
       if (begin > at) await this.#free(drive, number, at, begin);
       at = Math.max(at, end);
     }
-    await drive.trim(number, at);
+    await drive.trim(number, at, this.#by);
   }
 
   async #free(drive: FragmentDrive, container: number, begin: number, end: number): Promise<void> {
-    await drive.free({ drive: drive.index, container, offsetBytes: begin }, end - begin);
+    await drive.free({ drive: drive.index, container, offsetBytes: begin }, end - begin, this.#by);
     this.bytesGivenBack += end - begin;
   }
 }

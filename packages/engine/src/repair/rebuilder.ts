@@ -12,6 +12,7 @@ import type { RebuildRequest, Summand, SumReply, SumRequest } from "@cfs/api";
 import { CfsError, Periodic, Serial } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import { payloadPool, RemoteNode } from "@cfs/drives";
+import { shardCountMax, shardOfSegment } from "@cfs/namespace";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import { crc32c } from "@cfs/native";
 import {
@@ -23,6 +24,7 @@ import {
   nativeCodec,
   pooledBytes,
   SegmentStore,
+  termByShard,
 } from "@cfs/storage";
 import type { FragmentDrive } from "@cfs/storage";
 import type { DriveTableParts } from "../drive-table.ts";
@@ -51,7 +53,8 @@ export class Rebuilder {
   readonly #sums = new ByteBudget(sumBytesMax);
   readonly #buffers = new ByteBudget(wideBytesMax);
   readonly #idle: Periodic;
-  #term = 0;
+  /** Of the streams. */
+  #term: number = termByShard;
   #begunCount = 0;
   #isUsed = false;
   #isClosed = false;
@@ -105,7 +108,7 @@ export class Rebuilder {
     return this.#buffers.run(pooledBytes(whole.length), async () => {
       const copy = await io.pool.takeOrWait(whole.length);
       copy.set(whole);
-      return await target.store(copy, true).finally(() => io.pool.give(copy));
+      return await target.store(copy, true, store.termOf(request.segment)).finally(() => io.pool.give(copy));
     });
   }
 
@@ -138,15 +141,21 @@ export class Rebuilder {
   }
 
   /** A store on the drives of the request, in its term. */
-  async #open({ term, drives }: RebuildRequest): Promise<SegmentStore> {
+  async #open({ term: roster, leader, segment, drives }: RebuildRequest): Promise<SegmentStore> {
     this.#isUsed = true;
-    const { io, logger, clusterId } = this.#parts;
-    if (term > this.#term) {
+    const { io, own, logger, clusterId } = this.#parts;
+    const shard = shardOfSegment(segment as SegmentId);
+    if (shard >= shardCountMax) throw new CfsError("INVALID", `no shard has a segment ${segment}`);
+    const by = leader > 0 ? { shard, node: leader, term: roster } : undefined;
+    const term = by === undefined ? roster : termByShard;
+    own.containers.fences.admit(by ?? roster);
+    if (by === undefined ? term > this.#term : term !== this.#term) {
       this.#term = term;
       await this.#disconnect();
     }
-    if (term < this.#term || this.#isClosed) throw new CfsError("STALE_HANDLE", `term ${term} has ended on this node`);
+    if (term !== this.#term || this.#isClosed) throw new CfsError("STALE_HANDLE", `term ${roster} has ended on this node`);
     const store = new SegmentStore({ pool: io.pool, codec: nativeCodec, logger, clusterId });
+    store.termOf = () => by;
     for (const drive of await Promise.all(drives.map((one) => this.#drive(one, term)))) if (drive !== null) store.addDrive(drive);
     return store;
   }

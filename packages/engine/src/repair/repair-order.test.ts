@@ -31,6 +31,7 @@ async function repairAll(queueMax: number, onRepair?: (count: number, store: Seg
     ...{ store, logger, clock: new ManualClock(), rate: { take: () => undefined } },
     shards: { segment: (id: number) => all[id], segments: () => all, ofSegment: () => ({ run: () => ({ errno: 0 }) }) },
     worker: () => ({ run: (work: () => unknown) => work() }),
+    unnamed: { whilePlacing: (work: () => unknown) => work() },
     rates: { inBackground: (_: number, work: () => unknown) => work() },
     async rebuild({ id }: Segment, fragment: number, drive: number) {
       order.push(parityOf(all[id]));

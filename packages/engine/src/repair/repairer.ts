@@ -13,11 +13,13 @@
  */
 import { CfsError, pause, Serial } from "@cfs/core";
 import type { Clock, Logger, SegmentId } from "@cfs/core";
+import { shardOfSegment } from "@cfs/namespace";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import type { SegmentStore } from "@cfs/storage";
 import type { Rates } from "../rates/rates.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Worker } from "../workers/worker.ts";
+import type { UnnamedSegments } from "../write/unnamed-segments.ts";
 import type { RateLimit } from "./rate-limit.ts";
 import { keyOf, RepairQueue, wholeRank } from "./repair-queue.ts";
 import type { RepairTask as Task } from "./repair-queue.ts";
@@ -43,7 +45,8 @@ export interface RepairProgress {
 }
 
 export interface RepairerParts {
-  readonly shards: Pick<Shards, "ofSegment" | "segment" | "segments">;
+  readonly shards: Pick<Shards, "ofSegment" | "segment" | "segments" | "team">;
+  readonly unnamed: Pick<UnnamedSegments, "whilePlacing">;
   readonly store: SegmentStore;
   /** Writes a fragment again on the drive `to`; null when that drive has gone. */
   readonly rebuild: (segment: Segment, fragment: number, to: number) => Promise<FragmentPlace | null>;
@@ -75,6 +78,8 @@ export class Repairer {
     this.#queue = new RepairQueue(queueMax);
     this.#parts = parts;
     parts.store.onDamage = ({ segment, fragment, reason }) => {
+      // A read can end after its shard has left.
+      if (!parts.shards.team.isOwn(shardOfSegment(segment.id))) return;
       // A drive or a node that is gone is dealt with as a whole.
       if (reason.code !== "NO_DEVICE" && reason.code !== "UNREACHABLE") this.add(segment.id, fragment);
     };
@@ -242,11 +247,11 @@ export class Repairer {
   }
 
   async #repair(task: Task): Promise<void> {
-    const { rate, rates } = this.#parts;
+    const { rate, rates, unnamed } = this.#parts;
     const { fragmentBytes = 0, k = 0 } = this.#due(task) ?? {};
     await rate.take(fragmentBytes);
     // It reads k fragments, and writes one.
-    return rates.inBackground((k + 1) * fragmentBytes, () => this.#rebuild(task));
+    return rates.inBackground((k + 1) * fragmentBytes, () => unnamed.whilePlacing(() => this.#rebuild(task)));
   }
 
   async #rebuild(task: Task): Promise<void> {
@@ -262,22 +267,22 @@ export class Repairer {
     if (!to) return;
     const { errno } = await shard.run({ type: "relocate", segment: id, fragment, from, to });
     if (errno !== 0) {
-      await store.free(to, segment.fragmentBytes);
+      await store.free(to, segment.fragmentBytes, id);
       return;
     }
-    this.#freeLater(from, segment.fragmentBytes);
+    this.#freeLater(from, segment);
     this.repaired++;
     this.repairedBytes += segment.fragmentBytes;
   }
 
   /** The sweeper of the next term frees what is left when this one ends. */
-  #freeLater(place: FragmentPlace, fragmentBytes: number): void {
+  #freeLater(place: FragmentPlace, { id, fragmentBytes }: Segment): void {
     const { clock, store, logger } = this.#parts;
     if (this.#isClosed) return;
     const cancel = clock.after(freeDelayMs, () => {
       this.#frees.delete(cancel);
       store
-        .free(place, fragmentBytes)
+        .free(place, fragmentBytes, id)
         .catch((reason: unknown) => logger.debug("an old fragment was not freed", { reason: CfsError.from(reason).message }));
     });
     this.#frees.add(cancel);

@@ -5,10 +5,13 @@
  * Invariant: a tenure that is over proposes nothing, also if its node leads the shard again.
  */
 import { CfsError } from "@cfs/core";
-import type { Clock, Logger, Random } from "@cfs/core";
+import type { Clock, Logger, Random, SegmentId } from "@cfs/core";
+import { shardOfSegment } from "@cfs/namespace";
+import type { Command } from "@cfs/namespace";
 import { ProposalBarrier, ProposalWindow, Shard, Transactions } from "@cfs/replication";
 import type { ShardAccess } from "@cfs/replication";
 import type { Holdings } from "@cfs/session/server";
+import type { ShardTerm } from "@cfs/storage";
 import { Licence } from "./licence.ts";
 import type { Replicas } from "./replicas.ts";
 import { accessInTeam, ShardCalls } from "./shard-calls.ts";
@@ -40,8 +43,6 @@ export interface Tenure {
   readonly isFirstOfTerm: boolean;
   readonly shard: Shard;
   readonly transactions: Transactions;
-  /** 0 before its first segment. */
-  nextSegment: number;
   readonly end: () => void;
 }
 
@@ -79,6 +80,8 @@ export class Tenures {
   /** Of the newest roster that this node knows. */
   team: Team;
   listener: TenureListener | null = null;
+  /** See `ShardParts`. */
+  vet: (command: Command) => void = () => undefined;
   isOver = false;
 
   constructor(parts: TenuresParts, team: Team, cluster: ClusterPorts | null = null) {
@@ -99,6 +102,13 @@ export class Tenures {
 
   at(shard: number): Tenure | undefined {
     return this.#all.get(shard);
+  }
+
+  /** For the drives: see `StoreDrives.termOf`. A probe takes any shard. */
+  termOf(segment: number | null): ShardTerm {
+    const tenure = segment === null ? this.#all.values().next().value : this.at(shardOfSegment(segment as SegmentId));
+    if (tenure === undefined) throw new CfsError("STALE_HANDLE", `the shard of a fragment has left server ${this.team.self}`);
+    return { shard: tenure.number, node: this.team.self, term: this.team.epoch };
   }
 
   #own(shard: number): Transactions {
@@ -153,7 +163,7 @@ export class Tenures {
       },
     };
     const leadership = this.cluster === null ? this.team : own;
-    const shared = { driver: replicas.driver, clock, window: this.#window, barrier: this.barrier };
+    const shared = { driver: replicas.driver, clock, window: this.#window, barrier: this.barrier, vet: (one: Command) => this.vet(one) };
     const shard = new Shard(number + 1, { ...shared, leadership, machine: replicas.machine(number + 1) });
     const access = (other: number): ShardAccess => this.gate.through(this.access(other, leadership));
     const end = (): void => {
@@ -168,7 +178,6 @@ export class Tenures {
       term,
       isFirstOfTerm,
       shard,
-      nextSegment: 0,
       end,
       transactions: new Transactions({ shard, access, clock, random, logger }),
     };

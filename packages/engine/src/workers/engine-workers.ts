@@ -17,7 +17,7 @@ import type { Worker, WorkerPlan } from "./worker.ts";
 import type { Workers } from "./workers.ts";
 
 export interface Features {
-  readonly team: Pick<Team, "isCoordinator" | "isByShard">;
+  readonly team: Pick<Team, "isCoordinator">;
   readonly keep: Keep;
   readonly feed: Feed;
   readonly trash: Trash;
@@ -182,7 +182,7 @@ function addSpaceWorkers(add: Add, { team }: Features, work: SegmentWork): Space
       task: "frees unused space of earlier starts",
       // Long enough for a burst of deletes to end.
       intervalMs: 3_000,
-      step: async () => (!team.isCoordinator || team.isByShard || (await sweeper.sweep()) ? "done" : undefined),
+      step: async () => (!team.isCoordinator || (await sweeper.sweep()) ? "done" : undefined),
       progress: () => ({ doneBytes: sweeper.bytesGivenBack, remainingBytes: 0 }),
       close: async () => sweeper.close(),
     }),

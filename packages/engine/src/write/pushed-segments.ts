@@ -82,17 +82,20 @@ export class PushedSegments implements MountSegments {
       return { ...describeSegment({ ...segment, ...(hasOwnCode && { hasOwnCode }) }, chunks, pieces.length), origins, free };
     } catch (reason) {
       free();
-      throw reason;
+      throw CfsError.from(reason).code === "STALE_HANDLE"
+        ? new CfsError("AGAIN", "the shard has another leader", { cause: reason })
+        : reason;
     }
   }
 
   /** The simulator plants a bug here. */
   checkParity: typeof checkParity = checkParity;
 
-  #order(drive: FragmentDrive, order: StoreOrder): Promise<Receipt> {
+  async #order(drive: FragmentDrive, order: StoreOrder): Promise<Receipt> {
     const { store, inbox } = this.#parts;
     store.onSpent?.(drive.index, Math.ceil(order.rawBytes / order.k) + 2 * fragmentBlockBytes);
-    return drive instanceof RemoteDrive ? drive.storePushed(order) : inbox.store(order, (fragment) => drive.store(fragment));
+    const by = store.termOf(order.segment);
+    return await (drive instanceof RemoteDrive ? drive.storePushed(order, by) : inbox.store(order, (one) => drive.store(one, false, by)));
   }
 
   /** The mount may be the cause of a delay, so no drive counts as slow for it. */
@@ -120,7 +123,7 @@ export class PushedSegments implements MountSegments {
     unnamed.delete(id);
     for (const one of storing) {
       one
-        .then(({ place, digest }) => store.free(place, digest.fragmentBytes))
+        .then(({ place, digest }) => store.free(place, digest.fragmentBytes, id))
         .catch((reason: unknown) =>
           logger.debug("an unused fragment may stay until the next sweep", { reason: CfsError.from(reason).message }),
         );

@@ -4,7 +4,7 @@
  *
  * Used by the three that make segments: large writes, the packer, the compactor. What it returns is
  * not yet known to anyone: the caller logs it. If the caller does not (a crash), the fragments are
- * unreferenced and the sweep at the next start gives their space back.
+ * unreferenced and the sweep of the next roster gives their space back.
  */
 import { assert, CfsError } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
@@ -138,7 +138,7 @@ export class SegmentWriter {
     const { writable, targets } = store.planner;
     const drives = writable.filter(({ index }) => places.some(({ drive, container }) => drive === index && container !== 0));
     if ((hasOwnCode ? targets.unitCount(drives) : drives.length) === k + m) return;
-    await Promise.allSettled(places.map((place) => store.free(place, fragmentBytes)));
+    await Promise.allSettled(places.map((place) => store.free(place, fragmentBytes, id)));
     throw new CfsError("UNREACHABLE", `segment ${id}: fewer than ${k + m} ${targets.unit}s have taken a fragment of ${k}+${m}`);
   }
 }

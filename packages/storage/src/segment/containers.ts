@@ -15,17 +15,21 @@
  *
  * Terms: whoever changes fragments does so for a serving node, in its term (serving-term.ts). A
  * later term ends the earlier ones: when `beginTerm` resolves, nothing of an earlier term is under
- * way, and all that it stored lies in containers below `firstOfTerm`.
+ * way, and all that it stored lies in containers below `firstContainer`.
+ * The leader of a shard has a term of its own (shard-fences.ts), and goes on in new containers.
  */
 import { dirname } from "node:path";
 import { assert, CfsError, ChurnMap, currentSpan, spanning } from "@cfs/core";
-import type { FragmentPlace } from "@cfs/namespace";
 import type { DiskQueue } from "../device/disk-queue.ts";
 import { openPlain } from "../device/io.ts";
 import type { Io, IoFile } from "../device/io.ts";
 import { lacksSpace } from "../device/lack-of-space.ts";
+import { newLane, unusedOf } from "./container-lane.ts";
+import type { ContainerPlace, Current, Lane, Run } from "./container-lane.ts";
 import { readServingTerm, writeServingTerm } from "./serving-term.ts";
 import type { ServingTerm } from "./serving-term.ts";
+import { ShardFences } from "./shard-fences.ts";
+import type { ShardTerm, WriterTerm } from "./shard-fences.ts";
 
 export const containerBytes: number = 64 << 20;
 /**
@@ -39,35 +43,8 @@ const pageBytes = 4096;
 const ownFilesMax = 64;
 const spareFilesMax = 4_032;
 
-/** A place on one drive. */
-export type ContainerPlace = Pick<FragmentPlace, "container" | "offsetBytes">;
-
-interface Current {
-  readonly number: number;
-  readonly file: IoFile;
-  readonly sizeBytes: number;
-  usedBytes: number;
-}
-
 export function containerName(number: number): string {
   return `c${String(number).padStart(8, "0")}.cfs`;
-}
-
-/** Fragments that lie side by side. They share one write and one sync. */
-interface Run {
-  readonly fragments: Uint8Array[];
-  sizeBytes: number;
-  readonly stored: Promise<ContainerPlace>;
-}
-
-/** The writes of one lifetime. */
-interface Lane {
-  readonly lifetime: "newData" | "oldData";
-  current: Current | null;
-  /** Of runs that have no place yet. */
-  unplacedBytes: number;
-  gathering: Run | null;
-  lastWrite: Promise<unknown>;
 }
 
 /**
@@ -110,6 +87,8 @@ export class Containers {
   spareFiles: () => number = () => 0;
   /** Without it, background work does not yield. */
   queue: DiskQueue | null = null;
+  /** All drives of a node share them. */
+  fences: ShardFences = new ShardFences();
 
   private constructor(io: Io, directory: string, nextNumber: number, served: ServingTerm, isTermInDoubt: boolean) {
     this.#isTermInDoubt = isTermInDoubt;
@@ -154,12 +133,16 @@ export class Containers {
   async #begin(term: number): Promise<void> {
     if (term !== this.#term) throw this.#staleTerm(term);
     await this.#endChanges();
-    const last = this.#takeCurrent();
-    const firstContainer = this.#isTermInDoubt ? this.#served.firstContainer : this.#nextNumber;
+    const firstOpen = await this.#inTurn(async () => {
+      await Promise.all(this.#takeCurrent().map((one) => this.#use(one.number, () => this.#giveBackTail(one))));
+      return this.#nextNumber;
+    });
+    // Leaders of shards have got places meanwhile.
+    await this.#endChanges();
+    const firstContainer = this.#isTermInDoubt ? this.#served.firstContainer : firstOpen;
     const served: ServingTerm = { term, firstContainer, block: this.#served.block === 0 ? 1 : 0 };
     await writeServingTerm(this.#io, this.#directory, served, this.#served.term === 0);
     this.#served = served;
-    for (const one of last) await this.#giveBackTail(one);
   }
 
   #endChanges(): Promise<unknown> {
@@ -178,8 +161,9 @@ export class Containers {
   }
 
   /** Only the serving node of the latest term changes anything. */
-  async #change<T>(term: number, work: () => Promise<T>): Promise<T> {
-    if (term !== this.#served.term || term !== this.#term) throw this.#staleTerm(term);
+  async #change<T>(term: WriterTerm, work: () => Promise<T>): Promise<T> {
+    if (typeof term === "number" && (term !== this.#served.term || term !== this.#term)) throw this.#staleTerm(term);
+    this.fences.admit(term);
     const change = work();
     this.#changes.add(change);
     try {
@@ -189,14 +173,18 @@ export class Containers {
     }
   }
 
-  /** The numbers of the containers from before this term. */
-  async listOld(): Promise<number[]> {
+  /** The containers from before this term. A `sweeper` first seals the drive, once in its roster. */
+  async listOld(sweeper?: ShardTerm): Promise<number[]> {
+    if (sweeper !== undefined) {
+      this.fences.admit(sweeper);
+      await this.beginTerm(sweeper.term);
+    }
     const { firstContainer } = this.#served;
     return (await listContainers(this.#io, this.#directory)).filter((number) => number < firstContainer);
   }
 
   /** Writes a fragment to the next free place. It is on stable storage when this resolves. */
-  store(fragment: Uint8Array, term: number, isBackground = false): Promise<ContainerPlace> {
+  store(fragment: Uint8Array, term: WriterTerm, isBackground = false): Promise<ContainerPlace> {
     const span = currentSpan()?.child("drive write", { drive: dirname(this.#directory), bytes: fragment.length });
     const storing = this.#change(term, () => {
       const lane = isBackground ? this.#old : this.#new;
@@ -257,14 +245,18 @@ export class Containers {
    */
   async allocate(sizeBytes: number, lane: Lane = this.#new): Promise<ContainerPlace> {
     assert(sizeBytes % pageBytes === 0 && sizeBytes > 0 && sizeBytes <= containerBytes, "a fragment fits a container");
-    const turn = this.#allocating.then(async () => {
+    return await this.#inTurn(async () => {
       if (unusedOf(lane) < sizeBytes) await this.#changeContainer(sizeBytes, lane);
       const current = lane.current as Current;
       current.usedBytes += sizeBytes;
       return { container: current.number, offsetBytes: current.usedBytes - sizeBytes };
     });
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const turn = this.#allocating.then(work);
     this.#allocating = turn.catch(() => undefined);
-    return await turn;
+    return turn;
   }
 
   /** Prepared space counts as free for all data. So on a nearly full drive the lanes share it. */
@@ -350,7 +342,7 @@ export class Containers {
   }
 
   /** Gives the space of a fragment back. Harmless when it is gone already. */
-  async free(place: ContainerPlace, sizeBytes: number, term: number): Promise<void> {
+  async free(place: ContainerPlace, sizeBytes: number, term: WriterTerm): Promise<void> {
     try {
       await this.#change(term, () => this.#use(place.container, (file) => this.#io.punch(file, place.offsetBytes, sizeBytes)));
     } catch (reason) {
@@ -438,7 +430,7 @@ export class Containers {
   /**
    * Cuts a container of an earlier term to `usedBytes`, or removes it when nothing in it is used.
    */
-  trim(container: number, usedBytes: number, term: number): Promise<void> {
+  trim(container: number, usedBytes: number, term: WriterTerm): Promise<void> {
     return this.#change(term, () => this.#trim(container, usedBytes));
   }
 
@@ -455,6 +447,7 @@ export class Containers {
   }
 
   async close(): Promise<void> {
+    await Promise.allSettled([this.#beginning]);
     await this.#endChanges();
     await this.#allocating;
     for (const one of this.#takeCurrent()) await this.#giveBackTail(one).catch(() => undefined);
@@ -469,14 +462,6 @@ export class Containers {
       }
     }
   }
-}
-
-function newLane(lifetime: Lane["lifetime"]): Lane {
-  return { lifetime, current: null, unplacedBytes: 0, gathering: null, lastWrite: Promise.resolve() };
-}
-
-function unusedOf({ current }: Lane): number {
-  return current === null ? 0 : current.sizeBytes - current.usedBytes;
 }
 
 async function listContainers(io: Io, directory: string): Promise<number[]> {

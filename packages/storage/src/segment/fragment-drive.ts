@@ -6,9 +6,11 @@
  * STALE_HANDLE. Errors of the way to another node are UNREACHABLE: they say nothing about the
  * drive.
  * With `isBackground` no user waits: a hard disk may delay the request, and stored data is old.
+ * `by` is absent in an epoch, where the drive was opened with its term.
  * Implementations: LocalDrive, and RemoteDrive of the server. One conformance suite runs on both.
  */
 import type { FragmentPlace } from "@cfs/namespace";
+import type { ShardTerm } from "./shard-fences.ts";
 
 /**
  * `here`: it answers. `away`: its node does not answer and is expected back, so its data is rebuilt
@@ -25,7 +27,7 @@ export interface FragmentDrive {
   /** Set aside on the drive for fragments that are still to come. */
   readonly unusedBytes: number;
   /** Borrows the bytes until it settles. Their length is a multiple of 4096. */
-  store(fragment: Uint8Array, isBackground?: boolean): Promise<FragmentPlace>;
+  store(fragment: Uint8Array, isBackground?: boolean, by?: ShardTerm): Promise<FragmentPlace>;
   /**
    * Ends the borrowing of a fragment whose `store` has not settled. It may still be stored. A drive
    * without this method needs the bytes to the end.
@@ -36,9 +38,9 @@ export interface FragmentDrive {
    */
   read(place: FragmentPlace, offsetBytes: number, target: Uint8Array, isBackground?: boolean): Promise<void>;
   /** Gives the space back. Harmless when it is gone already. */
-  free(place: FragmentPlace, sizeBytes: number): Promise<void>;
+  free(place: FragmentPlace, sizeBytes: number, by?: ShardTerm): Promise<void>;
   /** The containers from before this term: nothing is stored there any more. */
-  oldContainers(): Promise<readonly number[]>;
+  oldContainers(by?: ShardTerm): Promise<readonly number[]>;
   /** Cuts one of these containers to `usedBytes`, or removes it when nothing in it is used. */
-  trim(container: number, usedBytes: number): Promise<void>;
+  trim(container: number, usedBytes: number, by?: ShardTerm): Promise<void>;
 }

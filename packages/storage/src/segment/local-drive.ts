@@ -2,13 +2,15 @@
 import type { FragmentPlace } from "@cfs/namespace";
 import type { Containers } from "./containers.ts";
 import type { FragmentDrive } from "./fragment-drive.ts";
+import { termByShard } from "./shard-fences.ts";
+import type { ShardTerm } from "./shard-fences.ts";
 
 export interface LocalDriveOptions {
   /** In the table of drives. */
   readonly index: number;
   /** This node. */
   readonly node: number;
-  /** In which the serving node began to serve. */
+  /** In which the serving node began to serve, or `termByShard`. */
   readonly term: number;
 }
 
@@ -28,7 +30,7 @@ export class LocalDrive implements FragmentDrive {
 
   /** The containers stay with their owner, who closes them. */
   static async open(containers: Containers, options: LocalDriveOptions): Promise<LocalDrive> {
-    await containers.beginTerm(options.term);
+    if (options.term !== termByShard) await containers.beginTerm(options.term);
     return new LocalDrive(containers, options);
   }
 
@@ -36,8 +38,8 @@ export class LocalDrive implements FragmentDrive {
     return this.containers.unusedBytes;
   }
 
-  async store(fragment: Uint8Array, isBackground = false): Promise<FragmentPlace> {
-    const { container, offsetBytes } = await this.containers.store(fragment, this.#term, isBackground);
+  async store(fragment: Uint8Array, isBackground = false, by?: ShardTerm): Promise<FragmentPlace> {
+    const { container, offsetBytes } = await this.containers.store(fragment, by ?? this.#term, isBackground);
     return { drive: this.index, container, offsetBytes };
   }
 
@@ -45,15 +47,15 @@ export class LocalDrive implements FragmentDrive {
     return this.containers.read(place, offsetBytes, target, isBackground);
   }
 
-  free(place: FragmentPlace, sizeBytes: number): Promise<void> {
-    return this.containers.free(place, sizeBytes, this.#term);
+  free(place: FragmentPlace, sizeBytes: number, by?: ShardTerm): Promise<void> {
+    return this.containers.free(place, sizeBytes, by ?? this.#term);
   }
 
-  oldContainers(): Promise<readonly number[]> {
-    return this.containers.listOld();
+  oldContainers(by?: ShardTerm): Promise<readonly number[]> {
+    return this.containers.listOld(by);
   }
 
-  trim(container: number, usedBytes: number): Promise<void> {
-    return this.containers.trim(container, usedBytes, this.#term);
+  trim(container: number, usedBytes: number, by?: ShardTerm): Promise<void> {
+    return this.containers.trim(container, usedBytes, by ?? this.#term);
   }
 }

@@ -9,12 +9,14 @@ import { DiskQueue } from "../device/disk-queue.ts";
 import type { DiskUseParts } from "../device/disk-use.ts";
 import type { Io } from "../device/io.ts";
 import { Containers } from "./containers.ts";
+import { ShardFences } from "./shard-fences.ts";
 
 export class NodeContainers {
   readonly #io: Io;
   readonly #spareFiles: number;
   readonly #clock: DiskUseParts["clock"] | undefined;
   readonly #byDrive: Map<string, Containers> = new Map();
+  readonly fences: ShardFences = new ShardFences();
   /** Asked when a drive is full: true when it has found space there. */
   onFull: ((driveId: string) => Promise<boolean>) | null = null;
   /** See `DiskUseParts`. */
@@ -35,6 +37,7 @@ export class NodeContainers {
   async open(driveId: string, directory: string): Promise<Containers> {
     await this.release(driveId);
     const containers = await Containers.open(this.#io, directory);
+    containers.fences = this.fences;
     containers.onFull = async () => (await this.onFull?.(driveId)) ?? false;
     containers.spareFiles = () => Math.floor(this.#spareFiles / Math.max(1, this.#byDrive.size));
     const [driveClass, takeThreadReads] = [() => this.classOf(driveId), () => this.takeThreadReads(driveId)];

@@ -50,6 +50,13 @@ export interface SegmentStoreCounts {
   checksumErrors: number;
 }
 
+interface Written {
+  readonly place: FragmentPlace | null;
+  readonly isFull: boolean;
+  /** This node has a successor. */
+  readonly isFenced?: true;
+}
+
 export class SegmentStore extends StoreDrives {
   readonly #parts: SegmentStoreParts;
   /** For background work. Users have their own, so they never wait for its headers or budget. */
@@ -125,7 +132,8 @@ export class SegmentStore extends StoreDrives {
    * are on stable storage. `fragments` is borrowed: k+m times (header page and payload). When a
    * drive fails meanwhile, another takes its place; when none is left, the segment is stored as
    * long as at least one fragment more than k is on stable storage (k+m when m is 0), else the
-   * write fails: NO_SPACE when full drives are among them, otherwise IO.
+   * write fails: NO_SPACE when full drives are among them, otherwise IO. It fails with UNREACHABLE
+   * when a drive knows a later leader.
    * With `mayGiveUp` it fails with AGAIN when drives are slow, and the next write avoids them.
    */
   async write(
@@ -143,22 +151,25 @@ export class SegmentStore extends StoreDrives {
     if (!chosen) throw new CfsError("IO", `${k}+${m} needs ${k + m} drives, ${this.driveIndexes.length} are healthy`);
     const tried = new Set(chosen);
     const writes = chosen.map((drive, index): FragmentWrite => ({
+      segment: id,
       bytes: Array.isArray(fragments) ? (fragments[index] as Uint8Array) : fragments.subarray(index * sizeBytes, (index + 1) * sizeBytes),
       target: this.drive(drive),
       isGivenUp: false,
     }));
     let missing = 0;
     let fullDrives = 0;
+    let fencedCount = 0;
     const placing = writes.map(async (write, index): Promise<FragmentPlace> => {
       while (write.target !== null) {
         const written = await (this.#isPooled(write.bytes)
-          ? this.#writeOne(write.target, write.bytes, isBackground)
-          : this.#writeCopy(write.target, write.bytes, isBackground));
+          ? this.#writeOne(id, write.target, write.bytes, isBackground)
+          : this.#writeCopy(id, write.target, write.bytes, isBackground));
         if (written.place !== null) return written.place;
         if (written.isFull) fullDrives++;
+        if (written.isFenced) fencedCount++;
         write.target = null;
         const targets = writes.map(({ target }) => target);
-        if (!write.isGivenUp) write.target = this.takeSpare({ ...wanted, id }, targets, tried);
+        if (!write.isGivenUp && fencedCount === 0) write.target = this.takeSpare({ ...wanted, id }, targets, tried);
       }
       missing++;
       // Container 0 never exists: the place of a fragment that was never written.
@@ -168,6 +179,7 @@ export class SegmentStore extends StoreDrives {
     const slowWrites =
       mayGiveUp && !mayYield && this.hasSeveralNodes && writes.every(({ bytes }) => this.#isPooled(bytes)) ? this.#slowWrites : null;
     const places = await (slowWrites?.watch(writes, placing) ?? Promise.all(placing));
+    if (fencedCount > 0) throw new CfsError("UNREACHABLE", `segment ${id}: its shard has another leader`);
     if (missing > Math.max(0, m - 1) && missing > 0) {
       const why = fullDrives > 0 ? `; ${fullDrives} drives are full` : "";
       throw new CfsError(fullDrives > 0 ? "NO_SPACE" : "IO", `segment ${id}: ${missing} of ${k + m} fragments could not be written${why}`);
@@ -182,34 +194,30 @@ export class SegmentStore extends StoreDrives {
   }
 
   /** Drives take only memory of the pool, and a wide segment would use up most of that. */
-  #writeCopy(target: FragmentDrive, bytes: Uint8Array, isBackground: boolean): Promise<{ place: FragmentPlace | null; isFull: boolean }> {
+  #writeCopy(id: number, target: FragmentDrive, bytes: Uint8Array, isBackground: boolean): Promise<Written> {
     const { pool } = this.#parts;
     return this.#copies.run(bytes.length, async () => {
       const copy = await pool.takeOrWait(bytes.length);
       copy.set(bytes);
-      return await this.#writeOne(target, copy, isBackground).finally(() => pool.give(copy));
+      return await this.#writeOne(id, target, copy, isBackground).finally(() => pool.give(copy));
     });
   }
 
   /** Where the bytes are on stable storage; null when they are not. */
-  async #writeOne(
-    target: FragmentDrive,
-    bytes: Uint8Array,
-    isBackground: boolean,
-  ): Promise<{ place: FragmentPlace | null; isFull: boolean }> {
+  async #writeOne(id: number, target: FragmentDrive, bytes: Uint8Array, isBackground: boolean): Promise<Written> {
     const drive = target.index;
     if (this.drive(drive) !== target) return { place: null, isFull: false };
     this.onSpent?.(drive, bytes.length);
     try {
-      return { place: await target.store(bytes, isBackground), isFull: false };
+      return { place: await target.store(bytes, isBackground, this.termOf(id)), isFull: false };
     } catch (reason) {
       const error = CfsError.from(reason);
-      // A full drive is not a failed one, nor is one whose node does not answer or works for
-      // somebody else.
+      if (error.code === "STALE_HANDLE") return { place: null, isFull: false, isFenced: true };
+      // A full drive is not a failed one, nor is one whose node does not answer.
       const isFull = lacksSpace(error);
       if (isFull) this.onSpent?.(drive, Number.POSITIVE_INFINITY);
       if (isFull) this.#parts.logger.warn("a drive is full", { drive, reason: error.message });
-      else if (error.code === "UNREACHABLE" || error.code === "STALE_HANDLE")
+      else if (error.code === "UNREACHABLE")
         this.#parts.logger.warn("a node did not store a fragment", { node: target.node, drive, reason: error.message });
       else this.#driveFailed(drive, error);
       return { place: null, isFull };
@@ -271,7 +279,7 @@ export class SegmentStore extends StoreDrives {
         this.#parts.pool.give(rebuilt);
       }
       this.#parts.codec.sealFragment(whole, this.#reader.headers.any(segment), index);
-      const place = await target.store(whole, true);
+      const place = await target.store(whole, true, this.termOf(segment.id));
       this.#reader.headers.forget(segment, index);
       this.counts.fragmentsRepaired++;
       return place;
@@ -332,6 +340,6 @@ export class SegmentStore extends StoreDrives {
   async freeAll(segment: Segment): Promise<void> {
     this.#reader.headers.forgetAll(segment);
     this.#userReader.headers.forgetAll(segment);
-    await Promise.all(segment.places.map((place) => this.free(place, segment.fragmentBytes)));
+    await Promise.all(segment.places.map((place) => this.free(place, segment.fragmentBytes, segment.id)));
   }
 }

@@ -15,7 +15,7 @@ import { blockBytes } from "./fragment-source.ts";
 import type { StoreDrives } from "./store-drives.ts";
 
 export interface SlowWritesParts {
-  readonly drives: Pick<StoreDrives, "drive" | "slow" | "trySetSlow" | "setFast" | "free" | "isDiskBesideSsds">;
+  readonly drives: Pick<StoreDrives, "drive" | "slow" | "trySetSlow" | "setFast" | "free" | "termOf" | "isDiskBesideSsds">;
   readonly pool: BufferPool;
   readonly clock: Pick<Clock, "after" | "monotonicMs">;
   readonly logger: Logger;
@@ -23,6 +23,7 @@ export interface SlowWritesParts {
 
 /** One fragment on its way to a drive. */
 export interface FragmentWrite {
+  readonly segment: number;
   /** With the header page. It lies in the pool. */
   readonly bytes: Uint8Array;
   /** The drive that stores it now; null when there is none left. */
@@ -99,7 +100,7 @@ export class SlowWrites {
     else if (isOpen) target?.withdraw?.(bytes);
     placing
       .finally(() => mustPin && pool.unpin(bytes))
-      .then((place) => drives.free(place, bytes.length - blockBytes))
+      .then((place) => drives.free(place, bytes.length - blockBytes, write.segment))
       .catch((reason: unknown) => logger.debug("an unused fragment stays until the next sweep", { reason: CfsError.from(reason).message }));
   }
 
@@ -121,9 +122,9 @@ export class SlowWrites {
     const page = await pool.takeOrWait(blockBytes);
     try {
       const beganMs = clock.monotonicMs();
-      const place = await drives.drive(index)?.store(page.fill(0));
+      const place = await drives.drive(index)?.store(page.fill(0), false, drives.termOf(null));
       const tookMs = clock.monotonicMs() - beganMs;
-      if (place !== undefined) await drives.free(place, 0);
+      if (place !== undefined) await drives.free(place, 0, null);
       return tookMs <= fastProbeMs * (drives.isDiskBesideSsds(index) ? diskTimes : 1);
     } finally {
       pool.give(page);

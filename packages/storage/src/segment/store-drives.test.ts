@@ -9,9 +9,9 @@ test("a fragment whose node is lost while it frees it is freed when the node is 
   drives.addDrive({ index: 0, node: 2, presence: "here", free } as unknown as FragmentDrive);
   drives.setTable([{ index: 0, node: 2, isLeaving: false, isExpected: true }]);
   const place = { drive: 0, container: 1, offsetBytes: 4096 };
-  await expect(drives.free(place, 4096)).rejects.toThrow("broke");
+  await expect(drives.free(place, 4096, 7)).rejects.toThrow("broke");
   free.mockClear();
   await drives.freeOwed(0);
   await drives.freeOwed(0);
-  expect(free.mock.calls).toEqual([[place, 8192]]);
+  expect(free.mock.calls).toEqual([[place, 8192, undefined]]);
 });

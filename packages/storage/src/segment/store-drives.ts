@@ -11,6 +11,7 @@ import type { DrivePresence, FragmentDrive } from "./fragment-drive.ts";
 import type { Layout } from "./placement.ts";
 import { Planner } from "./planner.ts";
 import type { PlannedDrive, PlannedSegment } from "./planner.ts";
+import type { ShardTerm } from "./shard-fences.ts";
 
 export type TableDrive = Omit<PlannedDrive, "presence">;
 
@@ -23,7 +24,7 @@ export class StoreDrives {
   #table: readonly TableDrive[] = [];
   #planned: { readonly planner: Planner; readonly seen: readonly (readonly [FragmentDrive, DrivePresence])[] } | null = null;
   /** By drive: the places that became free while it did not answer. */
-  readonly #owed = new Map<number, { readonly place: FragmentPlace; readonly fragmentBytes: number }[]>();
+  readonly #owed = new Map<number, Parameters<StoreDrives["free"]>[]>();
   #slow: ReadonlySet<number> = new Set();
   /** How often a drive did not take a new fragment. The segment may need a repair then. */
   detours = 0;
@@ -34,6 +35,11 @@ export class StoreDrives {
    * Is notified of the bytes that go to a drive; Infinity when the drive has turned out to be full.
    */
   onSpent: ((drive: number, bytes: number) => void) | null = null;
+  /**
+   * In which this node changes the fragments of a segment; null stands for a probe. Undefined in an
+   * epoch. Throws STALE_HANDLE when the shard has left this node.
+   */
+  termOf: (segment: number | null) => ShardTerm | undefined = () => undefined;
 
   addDrive(drive: FragmentDrive): void {
     this.#drives.set(drive.index, drive);
@@ -151,23 +157,23 @@ export class StoreDrives {
   }
 
   /** Gives the space of one fragment back. A drive that does not answer does so at `freeOwed`. */
-  async free(place: FragmentPlace, fragmentBytes: number): Promise<void> {
+  async free(place: FragmentPlace, fragmentBytes: number, segment: number | null): Promise<void> {
     if (place.container === 0) return;
-    const drive = this.drive(place.drive);
-    if (drive?.presence !== "here") return this.#owe(place, fragmentBytes);
+    const [drive, by] = [this.drive(place.drive), this.termOf(segment)];
+    if (drive?.presence !== "here") return this.#owe(place, fragmentBytes, segment);
     try {
-      await drive.free(place, fragmentBytes + headerBytes);
+      await drive.free(place, fragmentBytes + headerBytes, by);
     } catch (reason) {
-      if (CfsError.from(reason).code === "UNREACHABLE") this.#owe(place, fragmentBytes);
+      if (CfsError.from(reason).code === "UNREACHABLE") this.#owe(place, fragmentBytes, segment);
       throw reason;
     }
   }
 
-  #owe(place: FragmentPlace, fragmentBytes: number): void {
+  #owe(place: FragmentPlace, fragmentBytes: number, segment: number | null): void {
     if (!this.#table.some(({ index }) => index === place.drive)) return;
     const owed = this.#owed.get(place.drive) ?? [];
     this.#owed.set(place.drive, owed);
-    if (owed.length < owedMax) owed.push({ place, fragmentBytes });
+    if (owed.length < owedMax) owed.push([place, fragmentBytes, segment]);
   }
 
   /** A drive is back: it frees the fragments that were deleted or stored elsewhere meanwhile. */
@@ -176,7 +182,10 @@ export class StoreDrives {
     while (this.isHere(drive)) {
       const next = owed.pop();
       if (next === undefined) return;
-      await this.free(next.place, next.fragmentBytes);
+      await this.free(...next).catch((reason: unknown) => {
+        // The shard has moved, so the sweeper of that roster frees the fragment.
+        if (CfsError.from(reason).code !== "STALE_HANDLE") throw reason;
+      });
     }
   }
 }

@@ -36,8 +36,11 @@ export async function storeAgain(tier: TierContext, id: SegmentId, payload: Uint
     nativeCodec.sealFragment(whole, header, index);
   }
   capacity.spend(payload.length);
-  const places = await store.write(id, target, fragmentBytes, fragments);
-  await tier.commit([{ kind: "recall", segment: id, fragments: { ...shape, places } }]);
+  const places = await work.unnamed.whilePlacing(async () => {
+    const stored = await store.write(id, target, fragmentBytes, fragments);
+    await tier.commit([{ kind: "recall", segment: id, fragments: { ...shape, places: stored } }]);
+    return stored;
+  });
   // The caller stores a segment only once at a time, so this generation can only be its own.
-  if (shards.segment(id)?.generation !== shape.generation) await Promise.all(places.map((place) => store.free(place, fragmentBytes)));
+  if (shards.segment(id)?.generation !== shape.generation) await Promise.all(places.map((place) => store.free(place, fragmentBytes, id)));
 }

@@ -229,6 +229,7 @@ export class ServerNode {
       addressOf,
       downMs,
       isScattered: plan.placement.isScattered,
+      onRoster: (roster) => parts.own.containers.fences.follow(roster),
       isUp: (node) => neighbours.isUp(node),
       connect: (node, signal) => wires.connect(this.process, node, "Shards", signal),
       rulesVersionOf: (node) => links.rulesVersionOf(node),
