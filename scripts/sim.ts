@@ -38,6 +38,11 @@ const ciSeeds: Readonly<Record<string, number>> = {
 };
 /** These seeds found the rare planted bugs last time. `--planted` prints the present ones. */
 const firstSeeds: Readonly<Record<string, number>> = {
+  "cluster crossWithoutOrder": 3,
+  "cluster freeNamedSegments": 3,
+  "cluster othersExpectNobody": 4,
+  "cluster packReleasedMemory": 3,
+  "cluster sweepOwnShardsOnly": 3,
   "cluster trustParity": 24,
   "dark abortForDarkHome": 10,
   "dark tableOfEarlierTerm": 4,

@@ -102,7 +102,7 @@ export class CachedVfs implements GuardedVfs {
   readonly #content: FileContent;
   readonly #ranges: FileRanges;
   readonly #entries: Entries;
-  readonly #leases: Leases;
+  readonly leases: Leases;
   readonly #forgetting: SlotForgettingParts;
   readonly #locks: FileLocks;
   #closing: Promise<void> | null = null;
@@ -110,7 +110,7 @@ export class CachedVfs implements GuardedVfs {
   constructor(parts: CachedVfsParts, settings: CachedVfsSettings = {}) {
     const { remote, clock, logger, handOver } = parts;
     const options = withDefaults(settings);
-    const leases: Leases = (this.#leases = new Leases({
+    const leases: Leases = (this.leases = new Leases({
       ...givingBack(clock, () => this.#forgetting),
       take: (wanted) => remote.takeLeases(wanted),
       isDark: (key) => remote.dark?.has(key) === true,
@@ -359,12 +359,7 @@ export class CachedVfs implements GuardedVfs {
 
   isShared(ino: InodeNumber): boolean {
     // A change that has to wait for the lease finds what others did meanwhile.
-    return this.#leases.wasGivenBack(ino) || !this.#leases.mayChange(ino);
-  }
-
-  /** The simulator compares them with those of other mounts. */
-  leasesIn(slot: number): ReturnType<Leases["heldIn"]> {
-    return this.#leases.heldIn(slot);
+    return this.leases.wasGivenBack(ino) || !this.leases.mayChange(ino);
   }
 
   isOpenForWriting(ino: InodeNumber): boolean {

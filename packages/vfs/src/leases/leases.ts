@@ -108,6 +108,7 @@ export class Leases {
     return this.#held.covering(ino, "read") !== undefined;
   }
 
+  /** The simulator compares them with those of other mounts. */
   heldIn(slot: number): Lease[] {
     return [slot, ...this.#held.inodesIn(slot)].flatMap((key) => {
       const held = this.#held.get(key);

@@ -123,7 +123,7 @@ async function idleHolder(site: DarkSite): Promise<void> {
 }
 
 /**
- * A mount has claimed at the next leader, and then connects anew. The coordinator is slow and still
+ * A mount has claimed at the next leader, and then connects again. The coordinator is slow and still
  * has the old map, and the old leader has noticed nothing.
  */
 async function oldMap(site: DarkSite): Promise<void> {

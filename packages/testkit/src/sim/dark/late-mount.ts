@@ -1,6 +1,6 @@
 /**
- * A mount is away while a shard moves. Others get at once what it cannot have, and never what it may have:
- * neither from a node that has kept the shard, nor from one that gets it back.
+ * A mount is away while a shard moves. Others get at once what it cannot have, and never what it
+ * may have: neither from a node that has kept the shard, nor from one that gets it back.
  */
 import { hasEnded } from "./dark-site.ts";
 import type { DarkSite } from "./dark-site.ts";

@@ -80,7 +80,7 @@ export class LeaseWatch {
     this.checkCount++;
     this.#dormant.delete(slot);
     const holders = [...this.#nodes].flatMap(({ mounted, process: { id } }) =>
-      mounted === null || this.ended.has(mounted.session.clientId) ? [] : { id, mounted, leases: mounted.vfs.leasesIn(slot) },
+      mounted === null || this.ended.has(mounted.session.clientId) ? [] : { id, mounted, leases: mounted.vfs.leases.heldIn(slot) },
     );
     for (const [at, one] of holders.entries()) {
       for (const other of holders.slice(at + 1)) {

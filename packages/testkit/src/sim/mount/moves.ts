@@ -1,4 +1,4 @@
-/** What a run needs to reach the rare paths of fail-over by shard, and which ones it has reached. */
+/** Leads a run to the rare paths of fail-over by shard, and notes which ones it has reached. */
 import type { Shards } from "@cfs/engine";
 import type { Command } from "@cfs/namespace";
 import type { Sharing } from "@cfs/session/server";

@@ -14,7 +14,10 @@ export const plantedShardedBugs: Readonly<Record<string, Partial<MountRules>>> =
           const { clientId, seq, command } = proposal;
           const isAgain = clientId !== null && seq <= (shard.state.session(clientId)?.seq ?? 0);
           if (!isAgain || command.type !== "rename") return propose(proposal);
-          return Promise.try(() => (shard.state.dirent(command.newParent, command.newName), propose(proposal)));
+          return new Promise((resolve) => {
+            shard.state.dirent(command.newParent, command.newName);
+            resolve(propose(proposal));
+          });
         };
       }
     },

@@ -7,7 +7,7 @@
  */
 import assert from "node:assert";
 import { JournalMarks, keepMaintenance, Neighbours, NodeBook, PeerLinks, Serving } from "@cfs/cluster";
-import type { NodeCard, Served } from "@cfs/cluster";
+import type { Holders, NodeCard, Served } from "@cfs/cluster";
 import { CfsError, Periodic, SteadyClock, stretchOf } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { BlockService, OwnDrives } from "@cfs/drives";
@@ -33,7 +33,6 @@ import type { MountRules } from "./mount-rules.ts";
 import type { SimWires } from "./sim-connection.ts";
 import { endlessDriveBytes, openSimDrive } from "./sim-drive.ts";
 import { SimStore } from "./sim-store.ts";
-import type { Holders } from "@cfs/cluster";
 
 export const clusterId: string = "c0".repeat(16);
 const caches = { inodes: 50, dirents: 100, regions: 50, segments: 10, xattrs: 10, others: 100 };
