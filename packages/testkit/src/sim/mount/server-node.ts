@@ -7,7 +7,7 @@
  */
 import assert from "node:assert";
 import { JournalMarks, keepMaintenance, Neighbours, NodeBook, PeerLinks, Serving } from "@cfs/cluster";
-import type { NodeCard, Served } from "@cfs/cluster";
+import type { Holders, NodeCard, Served } from "@cfs/cluster";
 import { CfsError, Periodic, SteadyClock, stretchOf } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { BlockService, OwnDrives } from "@cfs/drives";
@@ -33,7 +33,6 @@ import type { MountRules } from "./mount-rules.ts";
 import type { SimWires } from "./sim-connection.ts";
 import { endlessDriveBytes, openSimDrive } from "./sim-drive.ts";
 import { SimStore } from "./sim-store.ts";
-import type { Holders } from "@cfs/cluster";
 
 export const clusterId: string = "c0".repeat(16);
 const caches = { inodes: 50, dirents: 100, regions: 50, segments: 10, xattrs: 10, others: 100 };
@@ -50,8 +49,8 @@ export interface ServerNodeParts {
   readonly rules: MountRules;
   /** All servers, by number from 1. */
   readonly servers: readonly ServerNode[];
-  /** A replica has applied a committed entry. */
-  readonly onApplied?: (shard: number, entry: Entry, outcome: Outcome) => void;
+  /** A replica has applied a committed entry. `place` is the same on all replicas. */
+  readonly onApplied?: (shard: number, entry: Entry, outcome: Outcome, place: string) => void;
   /** The node is about to serve these shards. */
   readonly observe: (shards: Shards, sharing: Sharing) => void;
   /** Starts the S3 tier of an engine. Default: there is none. */
@@ -78,6 +77,8 @@ export class ServerNode {
   replicas: Replicas | null = null;
   /** What its drive reports, unless the plan gives it a size. */
   freeBytes: number = endlessDriveBytes;
+  /** Each engine takes so much longer to open. */
+  openDelayUs = 0;
   onFailedStart: (reason: unknown) => void = (reason) => this.#parts.sim.fail(reason);
   #own: OwnDrives | null = null;
   #rebuilder: Rebuilder | null = null;
@@ -206,7 +207,9 @@ export class ServerNode {
     machine.apply = (commands, index) => {
       const outcomes = apply(commands, index);
       const each = outcomes.flatMap(outcomesOf);
-      commands.flatMap(({ command }) => decodeEntries(command)).forEach((entry, at) => onApplied(shard, entry, each[at] as Outcome));
+      commands
+        .flatMap((one) => decodeEntries(one.command).map((entry, at) => ({ entry, place: `${shard} ${one.index} ${at}` })))
+        .forEach(({ entry, place }, at) => onApplied(shard, entry, each[at] as Outcome, place));
       return outcomes;
     };
   }
@@ -257,11 +260,20 @@ export class ServerNode {
     rules.shards(shards, sharing);
     if (known === undefined) rules.sharing(sharing);
     observe(shards, sharing);
+    if (this.openDelayUs > 0) await new Promise<void>((resolve) => this.process.after(this.openDelayUs, resolve));
     // The files of a run are tiny, and are never left alone for long.
     const defragmenter = plan.defragments ? { quietMs: 0, stretchBytesMin: 1, changesMin: 1 } : undefined;
     const engine = await Engine.open(
       { ...parts, sharing },
-      { clusterId, rootUid: 0, rootGid: 0, ...holders, nodeGraceMs: plan.graceMs, sessionKeepMs: plan.sessionKeepMs, defragmenter },
+      {
+        clusterId,
+        rootUid: 0,
+        rootGid: 0,
+        ...rules.holders(holders, shards),
+        nodeGraceMs: plan.graceMs,
+        sessionKeepMs: plan.sessionKeepMs,
+        defragmenter,
+      },
     );
     rules.engine(engine, Engine.workOf(engine));
     const tier = await this.#parts.openTier?.(engine, parts, this.process);
