@@ -144,7 +144,8 @@ export class Departures {
 
   /** As `suspend`, but the only session of a file system is in nobody's way. */
   giveUp(clientId: ClientId, why: string): void {
-    if (!this.#parts.others.isCoordinator || this.#table.size > 1) this.#suspend(clientId, why);
+    const isListed = this.#table.get(clientId) !== undefined || this.#table.returning.has(clientId);
+if (!this.#parts.others.isCoordinator || this.#table.size > Number(isListed)) this.#suspend(clientId, why);
   }
 
   isLeaving(clientId: ClientId): boolean {
