@@ -19,6 +19,7 @@ export type { MembersParts } from "./members.ts";
 export { NodeBook } from "./node-book.ts";
 export type { NodeCard } from "./node-book.ts";
 export { directProbe } from "./peers/direct-probe.ts";
+export { isMarkFrame } from "./peers/journal-mark-format.ts";
 export { JournalMarks } from "./peers/journal-marks.ts";
 export { Neighbours } from "./peers/neighbours.ts";
 export { PeerLinks } from "./peers/peer-links.ts";

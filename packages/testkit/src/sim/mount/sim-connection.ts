@@ -52,7 +52,9 @@ export class SimWires {
   /** Whether nothing gets from one process to the other. */
   areApart: (one: number, other: number) => boolean = () => false;
   /** Is notified of each message that leaves. */
-  onMessage: (from: number, to: number, frames: readonly ReceivedFrame[]) => void = () => undefined;
+  onMessage: (from: number, to: number, frames: readonly ReceivedFrame[], service: StreamService) => void = () => undefined;
+  /** Is notified of each attempt to connect, and of each orderly close. */
+  onHandshake: (step: "connect" | "close", service: StreamService) => void = () => undefined;
 
   constructor(sim: Simulation, random: SimRandom, reorder: Reorder | null) {
     this.sim = sim;
@@ -71,6 +73,7 @@ export class SimWires {
 
   connect(client: SimProcess, server: number, service: StreamService, signal?: AbortSignal): Promise<Connection> {
     const { life } = client;
+    this.onHandshake("connect", service);
     return new Promise((resolve, reject) => {
       const answer = (run: () => void): void => void this.sim.queue.schedule(this.delayUs(), () => client.arriveIn(life, run));
       const endUs = this.sim.nowUs + connectTimeoutUs * stretchOf(this.clocks.get(client.id) ?? {});
@@ -142,6 +145,7 @@ class SimEnd implements Connection {
   readonly #process: SimProcess;
   readonly #life: number;
   readonly #isClient: boolean;
+  readonly #service: StreamService;
   #other: SimEnd = this;
   #state: "open" | "closing" | "closed" = "open";
   #isCut = false;
@@ -158,7 +162,8 @@ class SimEnd implements Connection {
   #onClosed: ((reason: CfsError | null) => void) | null = null;
   readonly #whenClosed: PromiseWithResolvers<void> = Promise.withResolvers<void>();
 
-  private constructor(wires: SimWires, process: SimProcess, isClient: boolean) {
+  private constructor(wires: SimWires, process: SimProcess, isClient: boolean, service: StreamService) {
+    this.#service = service;
     this.#wires = wires;
     this.#process = process;
     this.#life = process.life;
@@ -167,8 +172,8 @@ class SimEnd implements Connection {
   }
 
   static pair(wires: SimWires, client: SimProcess, server: SimProcess, service: StreamService): readonly [SimEnd, SimEnd] {
-    const own = new SimEnd(wires, client, service === "Session");
-    const other = new SimEnd(wires, server, false);
+    const own = new SimEnd(wires, client, service === "Session", service);
+    const other = new SimEnd(wires, server, false, service);
     own.#other = other;
     other.#other = own;
     return [own, other];
@@ -221,7 +226,7 @@ class SimEnd implements Connection {
     this.queuedBytes = 0;
     for (const { onSent } of parcels) if (onSent !== null) soon(onSent);
     const frames = parcels.map(({ frame }) => frame);
-    this.#wires.onMessage(this.#process.id, this.#other.#process.id, frames);
+    this.#wires.onMessage(this.#process.id, this.#other.#process.id, frames, this.#service);
     this.#carry(this.#isClient ? (this.#wires.reorder?.(frames) ?? frames) : frames);
   }
 
@@ -273,6 +278,7 @@ class SimEnd implements Connection {
     if (this.#state !== "open") return this.#whenClosed.promise;
     this.flush();
     this.#state = "closing";
+    this.#wires.onHandshake("close", this.#service);
     this.#carry([]);
     this.#process.after(closeTimeoutUs, () => {
       if (this.#state === "closed") return;

@@ -25,9 +25,16 @@ function byRole<Value>(valueOf: (role: Role) => Value): Record<Role, Value> {
   return Object.fromEntries(roles.map((role) => [role, valueOf(role)])) as Record<Role, Value>;
 }
 
-/** The mean of each role during the work. Roles are those of its begin. */
-export async function measureCosts({ servers, mounts, wires }: SimCluster, work: () => Promise<unknown>): Promise<Record<Role, Cost>> {
-  const sums = byRole(() => ({ count: 0, messages: 0, bytes: 0, cpuUs: 0 }));
+export interface Costs extends Record<Role, Cost> {
+  /** In the order of their numbers. */
+  readonly nodes: readonly Cost[];
+}
+
+/** Each node, and the mean of each role, during the work. Roles are those of its begin. */
+export async function measureCosts({ servers, mounts, wires }: SimCluster, work: () => Promise<unknown>): Promise<Costs> {
+  const members = byRole((): Cost[] => []);
+  // They share one sum, because each look at the CPU time is a system call.
+  const ofMounts = { messages: 0, bytes: 0, cpuUs: 0 };
   const byId: Cost[] = [];
   let [running, sinceUs]: [Cost | null, number] = [null, 0];
   const collections = new GCProfiler();
@@ -37,8 +44,8 @@ export async function measureCosts({ servers, mounts, wires }: SimCluster, work:
     return statistics.length > 0;
   };
   const watch = (one: SimProcess, role: Role): void => {
-    const sum = (byId[one.id] = sums[role]);
-    if (one.isUp) sum.count++;
+    const sum = (byId[one.id] = role === "mount" ? ofMounts : { messages: 0, bytes: 0, cpuUs: 0 });
+    if (one.isUp) members[role].push(sum);
     one.onRun = () => {
       if (running === sum) return;
       const { user, system } = process.cpuUsage();
@@ -61,9 +68,10 @@ export async function measureCosts({ servers, mounts, wires }: SimCluster, work:
   await work().finally(() => collections.stop());
   wires.onMessage = () => undefined;
   for (const { process } of [...servers.list, ...mounts]) process.onRun = () => undefined;
-  return byRole((role) => {
-    const { count, messages, bytes, cpuUs } = sums[role];
-    const share = 1 / Math.max(1, count);
-    return { messages: messages * share, bytes: bytes * share, cpuUs: cpuUs * share };
+  const means = byRole((role) => {
+    const mean = (name: keyof Cost): number =>
+      [...new Set(members[role])].reduce((sum, cost) => sum + cost[name] / members[role].length, 0);
+    return { messages: mean("messages"), bytes: mean("bytes"), cpuUs: mean("cpuUs") };
   });
+  return { ...means, nodes: byId.slice(1, servers.list.length + 1) };
 }
