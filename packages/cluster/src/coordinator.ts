@@ -11,21 +11,23 @@
  */
 import { CfsError, patient, pause, Periodic, waitAtMost } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { clientsOf, epochsPerTerm, firstGroup, servingNodes } from "@cfs/engine";
-import type { Replicas, Roster } from "@cfs/engine";
-import { rulesWithDarkShards, rulesWithTenures } from "@cfs/namespace";
+import { clientsOf, epochsPerTerm, firstGroup, servingNodes, smallClusterNodesMax } from "@cfs/engine";
+import type { Replicas } from "@cfs/engine";
+import { rulesWithDarkShards } from "@cfs/namespace";
 import { basisOf } from "./epoch-calls.ts";
-import type { Beat, EpochCalls, Offer, Pulse, ReplicaView, Standing } from "./epoch-calls.ts";
+import type { Beat, EpochCalls, Offer, ReplicaView, Standing } from "./epoch-calls.ts";
 import type { EpochChange, EpochChanges } from "./epoch-changes.ts";
 import type { CallStreams } from "./peers/call-streams.ts";
 import { DarkWatch, newestReplica } from "./replicas/dark-watch.ts";
 import type { Darkness } from "./replicas/dark-watch.ts";
-import { prefer, replaceLeaders, spreadLeaders } from "./replicas/leader-plan.ts";
+import { prefer, replaceLeaders } from "./replicas/leader-plan.ts";
 import type { ShardChoice } from "./replicas/leader-plan.ts";
 import { ReplicaOverview } from "./replicas/replica-overview.ts";
-import { chooseVoters, metadataNodesMax } from "./replicas/replica-plan.ts";
+import { chooseVoters } from "./replicas/replica-plan.ts";
 import { VoterCount } from "./replicas/voter-count.ts";
 import { Rest } from "./rest.ts";
+import { mayGoByShard, reviewRoster } from "./roster-review.ts";
+import type { Round } from "./roster-review.ts";
 import { lostMajority } from "./serving-calls.ts";
 import { Licences } from "./licences.ts";
 import type { Legacy } from "@cfs/engine";
@@ -50,37 +52,19 @@ export interface CoordinatorParts {
 
 const beatMs = 250;
 /** In a large cluster, a node that has only the first shard gets one in so many beats. */
-const storageBeatStride = 4;
+const storageBeatStride = 2;
 /** A node that does not answer a beat in this time loses its shards. */
 const silenceMs = 1_500;
 /** The offers of the last nodes may come so much later than those of most. */
 const stragglerMs = 250;
 /** For the first attempt to take the shards over. Later ones get more. */
 const leadMs = 4_000;
-/** A better roster must stay the same for so long, so that one epoch does for many changes. */
-const steadyMs = 1_000;
 const restMs = 2_000;
 const retryMs = 100;
 /** A node that does not coordinate waits for a change of the leader. */
 const followMs = 10_000;
 
 const nobody: ShardChoice = { leader: 0, fit: [0] };
-
-/** One epoch, as the coordinator follows it. */
-interface Round extends Roster {
-  readonly overview: ReplicaOverview;
-  /** The last answer of each node that answers. */
-  readonly pulses: Map<number, Pulse>;
-  /** The nodes whose offers have counted. Any other one may bring a dark shard back. */
-  readonly known: readonly number[];
-  readonly asking: Set<number>;
-  /** The last beat that each node has answered, as text. A beat grows with the cluster. */
-  readonly told: Map<number, string>;
-  readonly ended: PromiseWithResolvers<string>;
-  isServing: boolean;
-  /** What the coordinator has found at its last looks, and since when. */
-  found: { readonly text: string; readonly sinceMs: number; isLogged: boolean };
-}
 
 export class Coordinator {
   readonly #parts: CoordinatorParts;
@@ -170,7 +154,7 @@ export class Coordinator {
     const round: Round = {
       epoch,
       owners,
-      isByShard: this.#mayGoByShard(offers.values()),
+      isByShard: mayGoByShard(replicas, offers.values()),
       overview,
       found,
       known: this.#up.filter((node) => offers.has(node)),
@@ -212,13 +196,6 @@ export class Coordinator {
       isLeaving: replicas.map?.nodes[node - 1]?.state !== "ok",
     }));
     if (change !== null) onEpoch?.(change);
-  }
-
-  /** A server that is alone has nobody to fail over to. */
-  #mayGoByShard(standings: Iterable<Standing>): boolean {
-    const { map } = this.#parts.replicas;
-    if (map === null || map.rulesVersion < rulesWithTenures || map.nodes.length < 2) return false;
-    return [...standings].every(({ needsEpochs }) => needsEpochs === false);
   }
 
   /** Until when any node but these may renew the leases of mounts. */
@@ -394,19 +371,23 @@ export class Coordinator {
     if (round === null) return "done";
     // A node that is alone has nothing to change.
     if ((this.#parts.replicas.map?.nodes.length ?? 0) < 2) return;
-    // A settled cluster without commands gets every second beat.
-    this.#isBeatLeftOut = !this.#isBeatLeftOut && round.found.isLogged && this.#parts.replicas.driver.isResting;
+    const nodes = new Set([...this.#up, ...servingNodes(round.owners)]);
+    const isLarge = nodes.size > smallClusterNodesMax;
+    // A large cluster gets every second beat, and so does a settled one without commands.
+    this.#isBeatLeftOut = !this.#isBeatLeftOut && (isLarge || (round.found.isLogged && this.#parts.replicas.driver.isResting));
     if (this.#isBeatLeftOut) return;
     const beat = round.isServing ? { ...this.#view(), shares: round.overview.shares } : null;
     const text = JSON.stringify(beat);
-    const nodes = new Set([...this.#up, ...servingNodes(round.owners)]);
     this.#beatCount++;
     for (const node of nodes) {
-      const onlyStores = nodes.size > metadataNodesMax && (beat?.shares[node]?.replicas ?? 0) <= 1 && !round.owners.includes(node);
+      const onlyStores = isLarge && (beat?.shares[node]?.replicas ?? 0) <= 1 && !round.owners.includes(node);
       if (round.asking.has(node) || (onlyStores && (this.#beatCount + node) % storageBeatStride !== 0)) continue;
       this.#ask(round, node, beat, text).catch(() => this.#blame(round, node, "does not answer"));
     }
-    if (beat !== null) this.#review(round, beat);
+    const verdict = beat && reviewRoster({ ...this.#parts, isResting: (node) => this.#restOf(node).isOn }, round, beat);
+    if (verdict === null) return;
+    this.#wanted = verdict.wanted;
+    round.ended.resolve(verdict.reason);
   }
 
   async #ask(round: Round, node: number, beat: Beat | null, text: string): Promise<void> {
@@ -428,76 +409,6 @@ export class Coordinator {
     } finally {
       round.asking.delete(node);
       cancel();
-    }
-  }
-
-  /** The nodes that should serve. Of two that cannot reach each other, only one can. */
-  #healthy({ pulses, owners, overview }: Round): ReadonlySet<number> {
-    const { self } = this.#parts.replicas;
-    const unreached = (node: number): readonly number[] => pulses.get(node)?.unreached ?? [];
-    // A node that has just come back is not reached by all yet, and must not displace them.
-    const costOf = (node: number): number => unreached(node).length + (owners.includes(node) ? 0 : pulses.size);
-    const voters = new Set(overview.shards.flatMap((shard) => shard.voters));
-    const others = [...pulses.keys()]
-      .filter((node) => voters.has(node))
-      .toSorted((one, other) => costOf(one) - costOf(other) || one - other);
-    const healthy = new Set<number>();
-    for (const node of others) {
-      if (pulses.get(node)?.isResting === true) continue;
-      if ([self, ...healthy].every((other) => !unreached(node).includes(other) && !unreached(other).includes(node))) healthy.add(node);
-    }
-    return healthy;
-  }
-
-  /** Ends the epoch when another roster is better. */
-  #review(round: Round, beat: Beat): void {
-    const { clock, logger, isBusy, replicas } = this.#parts;
-    const { overview, owners } = round;
-    const { shards } = overview;
-    const isWhole = overview.dark.shards.length === 0;
-    const back = isWhole ? undefined : beat.up.find((node) => round.pulses.has(node) && !round.known.includes(node));
-    if (back !== undefined) {
-      this.#wanted = owners;
-      return round.ended.resolve(`server ${back} is back, and some shards wait`);
-    }
-    const hasAll = beat.up.every((node) => round.pulses.has(node));
-    if (round.isByShard !== true && hasAll && !isBusy() && this.#mayGoByShard(round.pulses.values())) {
-      this.#wanted = owners;
-      return round.ended.resolve("no server and no mount needs epochs");
-    }
-    if (shards.length + overview.dark.shards.length < owners.length) return;
-    const fits = new Map(shards.map(({ shard, fit }) => [shard, fit]));
-    const healthy = this.#healthy(round);
-    const wanted = spreadLeaders(
-      owners.map((leader, shard) => {
-        const fit = fits.get(shard) ?? [];
-        const left = fit.filter((node) => healthy.has(node) && (node === leader || !this.#restOf(node).isOn));
-        return { leader, fit: shard === 0 || left.length === 0 ? [leader] : left };
-      }),
-    );
-    const losers = owners.filter((node, shard) => node !== wanted[shard]);
-    const isReady = overview.isCurrent && !shards.some(({ isMoving }) => isMoving);
-    const text = JSON.stringify([wanted, beat.up, beat.voters, isReady]);
-    if (text !== round.found.text) round.found = { text, sinceMs: clock.monotonicMs(), isLogged: false };
-    const isSteady = clock.monotonicMs() - round.found.sinceMs >= steadyMs * (isReady ? 1 : 60);
-    if (losers.some((node) => !healthy.has(node)) || (losers.length > 0 && isSteady && !isBusy())) {
-      this.#wanted = wanted;
-      const cutOff = losers.filter((node) => !healthy.has(node) && round.pulses.get(node)?.isResting === false);
-      for (const node of cutOff) this.#parts.changes.noteFault(node, "does not reach all other servers");
-      round.ended.resolve(`${losers.length} shards get other leaders`);
-    } else if (
-      losers.length === 0 &&
-      isReady &&
-      !round.found.isLogged &&
-      beat.up.every((node) => round.pulses.has(node) && !this.#restOf(node).isOn)
-    ) {
-      round.found.isLogged = true;
-      logger.info(isWhole ? "all shards have their replicas" : "the shards that work have their replicas", {
-        epoch: round.epoch,
-        voters: replicas.voters.join(),
-        up: beat.up.join(),
-        serving: servingNodes(owners).join(),
-      });
     }
   }
 

@@ -54,6 +54,8 @@ const askedPerSecond = 16;
 const idleStrideMax = 10;
 /** While no shard of the node has commands. */
 const restStride = 4;
+/** A larger cluster saves messages (docs/internals/cluster.md#large-clusters). */
+export const smallClusterNodesMax = 32;
 
 export class DriveTable {
   readonly #parts: DriveTableParts;
@@ -92,6 +94,7 @@ export class DriveTable {
         clock,
         logger,
         idleStride: () => this.idleStride,
+        retryStride: (node) => (this.nodes.length > smallClusterNodesMax && parts.downMs(node) > 0 ? idleStrideMax : 1),
       },
       { node: parts.replicas.self, clusterId, term, ...(nodeGraceMs === undefined ? {} : { graceMs: nodeGraceMs }) },
     );

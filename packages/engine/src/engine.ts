@@ -193,8 +193,8 @@ export class Engine {
     this.feed = new Feed({ shards, inspection, paths: this.paths, clock });
 
     const { keep, feed, trash, schedules, heldSpace, savings, quotas, trees } = this;
-    const summary = (): Summary =>
-      summaryOf({ shards, table, work, trashPurger, keep, inspection, sessions: sessions(), heldSpace, guard });
+    const summary = (countsLeases?: boolean): Summary =>
+      summaryOf({ shards, table, work, trashPurger, keep, inspection, sessions: sessions(), heldSpace, guard }, countsLeases);
     this.overview = new Overview({
       table,
       capacity,

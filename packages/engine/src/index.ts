@@ -1,5 +1,6 @@
 /** What a node that serves does with names and file data: shards, segments, and their upkeep. */
 export { Rebuilder } from "./repair/rebuilder.ts";
+export { smallClusterNodesMax } from "./drive-table.ts";
 export { Engine } from "./engine.ts";
 export type { EngineOptions, EngineParts } from "./engine.ts";
 export { rebuildBytesPerSecondDefault } from "./segment-work.ts";

@@ -26,7 +26,7 @@ export interface OverviewParts {
   readonly healer: Healer;
   readonly repairer: { isBalancing: boolean };
   /** Of this node, as it is now. */
-  readonly summary: () => Summary;
+  readonly summary: (countsLeases?: boolean) => Summary;
   readonly reserved: ReservedSpace;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -37,6 +37,8 @@ interface News {
   readonly reservedBytes: number;
   readonly suspects: readonly string[];
   readonly healerCount: number;
+  /** The coordinator keeps the numbers of leases that it has. */
+  readonly knowsLeases?: boolean;
 }
 
 /** What a node does before it answers. */
@@ -48,6 +50,8 @@ interface OverviewCalls {
 }
 
 const intervalMs = 500;
+/** A node with more holders of leases counts them only in one of so many rounds. */
+const [fewHoldersMax, leasesStride] = [32, 10];
 /** Below this, an old measurement could reject a write that the coordinator has allowed. */
 const shortBytes = 1 << 30;
 
@@ -56,6 +60,8 @@ export class Overview {
   readonly #team: Team;
   readonly #callsOf: (node: number) => Called<OverviewCalls>;
   readonly #summaries = new Map<number, Summary>();
+  /** By node: the rounds until it counts its leases again. */
+  readonly #leaseWaits = new Map<number, number>();
   readonly #rounds: Periodic;
   /** The nodes that move data, at least one. They share the rate of a rebuild. */
   healerCount = 1;
@@ -101,14 +107,14 @@ export class Overview {
       .catch((failure: unknown) => this.#parts.logger.debug("damage was not reported", { reason: CfsError.from(failure).message }));
   }
 
-  async #answer({ reservedBytes, suspects, healerCount }: News, wish: Wish): Promise<Summary> {
+  async #answer({ reservedBytes, suspects, healerCount, knowsLeases }: News, wish: Wish): Promise<Summary> {
     const { shards, table, reserved } = this.#parts;
     reserved.elsewhereBytes = reservedBytes;
     table.suspects = new Set(suspects);
     this.healerCount = healerCount;
     if (table.plannedEpoch !== shards.map?.mapEpoch) await table.follow();
     await this.#fulfil(wish);
-    return this.#parts.summary();
+    return this.#parts.summary(knowsLeases !== true);
   }
 
   async #fulfil(wish: Wish): Promise<void> {
@@ -122,14 +128,19 @@ export class Overview {
     const { table, reserved } = this.#parts;
     const reservedOf = (node: number): number => this.#summaries.get(node)?.usage.reservedBytes ?? 0;
     const ask = async (node: number): Promise<void> => {
+      const waitCount = this.#leaseWaits.get(node) ?? 0;
       const news = {
         reservedBytes: reserved.bytes - reservedOf(node),
         suspects: [...table.suspects],
         healerCount: this.healerCount,
+        knowsLeases: waitCount > 0,
       };
       const summary = await this.#callsOf(node).summary(news, wish);
-      this.#summaries.set(node, summary);
-      if (this.#summaries.size === this.#team.others.length)
+      const isNews = summary.usage.reservedBytes !== this.#summaries.get(node)?.usage.reservedBytes;
+      this.#summaries.set(node, news.knowsLeases ? { ...summary, leases: this.#summaries.get(node)?.leases ?? {} } : summary);
+      const isLong = !news.knowsLeases && Object.keys(summary.leases).length > fewHoldersMax;
+      this.#leaseWaits.set(node, Math.max(0, (isLong ? leasesStride : waitCount) - 1));
+      if (isNews && this.#summaries.size === this.#team.others.length)
         reserved.elsewhereBytes = this.#others.reduce((sum, { usage }) => sum + usage.reservedBytes, 0);
     };
     await Promise.all(this.#team.others.map(ask));

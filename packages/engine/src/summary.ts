@@ -85,7 +85,7 @@ export interface Summary {
 
 const problemsMax = 1_000;
 
-export function summaryOf(parts: SummaryParts): Summary {
+export function summaryOf(parts: SummaryParts, countsLeases = true): Summary {
   const { shards, table, sessions } = parts;
   const { healer, repairer, compactor, scrubber } = parts.work;
   const drives = table.records.map(({ index }) => index);
@@ -110,7 +110,9 @@ export function summaryOf(parts: SummaryParts): Summary {
     contradictions: shards.list.flatMap(({ state }) => [...state.damage]),
     stoppedWorkers: [...parts.guard.stopped.keys()].map((name) => ({ node: shards.team.self, name })),
     heldBytes: parts.heldSpace.totalBytes,
-    leases: Object.fromEntries(sessions.sessions.filter(({ leases }) => leases > 0).map(({ clientId, leases }) => [clientId, leases])),
+    leases: Object.fromEntries(
+      (countsLeases ? sessions.sessions : []).filter(({ leases }) => leases > 0).map(({ clientId, leases }) => [clientId, leases]),
+    ),
   };
 }
 

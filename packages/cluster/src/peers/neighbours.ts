@@ -7,12 +7,13 @@
  */
 import { CfsError, Periodic } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
+import { smallClusterNodesMax } from "@cfs/engine";
 import type { Replicas } from "@cfs/engine";
 import type { PeerId } from "@cfs/replication";
 import type { Members } from "../members.ts";
 import { isEntered } from "../node-book.ts";
 import type { NodeCard } from "../node-book.ts";
-import { metadataNodes, metadataNodesMax } from "../replicas/replica-plan.ts";
+import { metadataNodes, metadataSeats } from "../replicas/replica-plan.ts";
 import type { PeerLinks } from "./peer-links.ts";
 
 export interface NeighboursParts {
@@ -70,6 +71,7 @@ export class Neighbours {
 
   /** Something was learned about a node; `source` says by what. */
   note(peer: PeerId, source: keyof typeof whyBySource, isUp: boolean): void {
+    if (source === "membership") this.#parts.links.setDead(peer, !isUp && this.#isLarge);
     const reasons = this.#down.get(peer) ?? new Set();
     const wasUp = reasons.size === 0;
     if (isUp) reasons.delete(source);
@@ -102,9 +104,25 @@ export class Neighbours {
 
   async #look(): Promise<void> {
     this.#connect();
-    if (++this.#lookCount % looksPerMark === 0) this.#parts.links.reportMark();
+    if (++this.#lookCount % looksPerMark === 0) this.#parts.links.reportMark(() => this.#witnesses());
     await this.#enter();
     await this.#openMembers();
+  }
+
+  get #isLarge(): boolean {
+    return this.#addresses.size > smallClusterNodesMax;
+  }
+
+  /** They get the marks of this node. Only nodes that vote with it could form a majority with it. */
+  #witnesses(): Iterable<PeerId> {
+    const { replicas, links } = this.#parts;
+    if (!this.#isLarge) return links.peers;
+    const partners = replicas.heldGroups.flatMap((group) => {
+      const { voters, votersOutgoing } = replicas.driver.status(group).configuration;
+      const all = [...voters, ...votersOutgoing];
+      return all.includes(replicas.self) ? all : [];
+    });
+    return new Set(partners.length > 1 ? partners : replicas.voters);
   }
 
   async #enter(): Promise<void> {
@@ -126,15 +144,16 @@ export class Neighbours {
   #connect(): void {
     const { replicas, links, onAddresses } = this.#parts;
     const { map, voters, heldGroups, self } = replicas;
-    const { nodes = [], mapEpoch = -1 } = map ?? {};
-    const needsAll = nodes.length <= metadataNodesMax || heldGroups.length > 1 || voters.includes(self);
-    const facts = [mapEpoch, needsAll, voters].join();
+    const { nodes = [], mapEpoch = -1, rulesVersion = 0 } = map ?? {};
+    const nodesMax = metadataSeats(rulesVersion);
+    const needsAll = nodes.length <= nodesMax || heldGroups.length > 1 || voters.includes(self);
+    const facts = [mapEpoch, nodesMax, needsAll, voters].join();
     if (facts === this.#connectedFor) return;
     this.#connectedFor = facts;
     // Payloads go to other nodes, so that no commit waits when one of these stops.
     for (const node of replicas.inMaintenance) replicas.driver.ranks.noteLate(node);
     // Two nodes that only store fragments have nothing to say to each other.
-    const needed = new Set([...voters, ...metadataNodes(nodes, () => false)]);
+    const needed = new Set([...voters, ...metadataNodes(nodes, () => false, nodesMax)]);
     let hasChanged = false;
     for (const { id, number, address, state } of nodes) {
       const now = state !== "removed" ? address : "";

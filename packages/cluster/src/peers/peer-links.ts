@@ -47,6 +47,7 @@ const connectTimeoutMs = 2_000;
 const ignored: PeerId = -1;
 const pauseMinMs = 50;
 const pauseMaxMs = 1_000;
+const deadPauseMs = 10_000;
 
 export class PeerLinks implements Peers {
   readonly #parts: PeerLinksParts;
@@ -139,6 +140,14 @@ export class PeerLinks implements Peers {
     if (link !== undefined) this.#retire(link);
   }
 
+  /** A dead node is rarely tried. Its hello ends the pause too. */
+  setDead(peer: PeerId, isDead: boolean): void {
+    const link = this.#links.get(peer);
+    if (link === undefined || link.isDead === isDead) return;
+    link.isDead = isDead;
+    if (!isDead) link.retryNow();
+  }
+
   #retire(link: PeerLink): void {
     this.#quietly(link.close());
   }
@@ -161,12 +170,12 @@ export class PeerLinks implements Peers {
     if (!this.isDisplaced(to) && !this.#parts.marks.areDrivesOld) this.#links.get(to)?.send(() => framesOf(batch));
   }
 
-  /** Reports to all nodes how far the journal is, if it has grown. */
-  reportMark(): void {
+  /** Reports how far the journal is, if it has grown. Default: to all nodes. */
+  reportMark(witnesses: () => Iterable<PeerId> = () => this.peers): void {
     const { marks } = this.#parts;
     if (marks.index === this.#reportedIndex) return;
     this.#reportedIndex = marks.index;
-    for (const [peer, link] of this.#links) link.send(() => [{ head: marks.frameFor(peer), payload: [] }]);
+    for (const peer of witnesses()) this.#links.get(peer)?.send(() => [{ head: marks.frameFor(peer), payload: [] }]);
   }
 
   /** A stream from another node. */
@@ -274,6 +283,7 @@ class PeerLink {
   #connection: Connection | null = null;
   #open: Connection | null = null;
   #endPause: () => void = () => undefined;
+  isDead = false;
 
   constructor(
     parts: PeerLinksParts,
@@ -335,7 +345,7 @@ class PeerLink {
       }
       if (signal.aborted) return;
       this.#onLink(false);
-      await this.#pause(pauses.next());
+      await this.#pause(this.isDead ? deadPauseMs : pauses.next());
     }
   }
 

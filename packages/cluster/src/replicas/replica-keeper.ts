@@ -13,7 +13,7 @@ import type { Superblock } from "@cfs/namespace";
 import type { GroupId, GroupStatus, LogPosition } from "@cfs/replication";
 import { basisOf } from "../epoch-calls.ts";
 import type { Beat, ReplicaReport, ShardReport } from "../epoch-calls.ts";
-import { areVotersSpread, chooseVoters, metadataNodes, nextSteps, planGroups } from "./replica-plan.ts";
+import { areVotersSpread, chooseVoters, metadataNodes, metadataSeats, nextSteps, planGroups } from "./replica-plan.ts";
 import type { GroupGoal } from "./replica-plan.ts";
 
 export interface ReplicaKeeperParts {
@@ -88,9 +88,10 @@ export class ReplicaKeeper {
     const few = everybody.filter((node, at) => at < 8 || this.#isUp(node));
     const { voterCountMax } = beat;
     const view = { nodes, voterCountMax, leader: self, isUp: this.#isUp, isLost: (node: number) => beat.lost.includes(node) };
-    const wanted = metadataNodes(nodes, view.isLost);
+    const nodesMax = metadataSeats(rulesVersion);
+    const wanted = metadataNodes(nodes, view.isLost, nodesMax);
     // A leader of an older release would move the voters back.
-    const planned = rulesVersion >= rulesWithDarkShards ? planGroups(nodes, shardCount, voterCountMax) : [];
+    const planned = rulesVersion >= rulesWithDarkShards ? planGroups(nodes, shardCount, nodesMax, voterCountMax) : [];
     const changes: (readonly [GroupId, GroupGoal])[] = [];
     let isBehind = false;
     const shards = groups.map((group): ShardReport => {

@@ -1,6 +1,6 @@
 /** Who votes while nodes come and go, and which steps a group takes. */
 import { expect, test } from "vitest";
-import { chooseVoters, metadataNodes, nextSteps } from "./replica-plan.ts";
+import { chooseVoters, metadataNodes, metadataSeats, nextSteps } from "./replica-plan.ts";
 
 interface Troubles {
   readonly removed?: readonly number[];
@@ -51,7 +51,7 @@ test("a node learns before it votes, and no change leaves a group without a quor
   expect(steps([1, 2, 3, 4, 5], [], [1, 2, 5])).toBe("remove 4, remove 5");
 });
 
-test("32 of 200 nodes have the shards, evenly over the racks, and one replaces a lost one", () => {
+test("under rules 7, 32 of 200 nodes have the shards, evenly over the racks, and one replaces a lost one", () => {
   const rackOf = (node: number): number => Math.ceil(node / 50);
   const nodes = Array.from({ length: 200 }, (_, at) => at + 1).map((number) => ({
     number,
@@ -60,9 +60,9 @@ test("32 of 200 nodes have the shards, evenly over the racks, and one replaces a
     labels: [`rack=${rackOf(number)}`],
     state: "ok" as const,
   }));
-  const wanted = metadataNodes(nodes, () => false);
+  const wanted = metadataNodes(nodes, () => false, metadataSeats(7));
   expect([...Map.groupBy(wanted, rackOf).values()].map(({ length }) => length)).toEqual([8, 8, 8, 8]);
-  expect([...metadataNodes(nodes, (node) => node === 52)].filter((node) => !wanted.has(node))).toEqual([59]);
+  expect([...metadataNodes(nodes, (node) => node === 52, metadataSeats(7))].filter((node) => !wanted.has(node))).toEqual([59]);
   const view = { nodes, voters: [1, 2, 20], leader: 20, isUp: () => true, isLost: () => false, wanted };
   expect(new Set(Array.from({ length: 255 }, (_, at) => chooseVoters(view, at + 1)).flat())).toEqual(wanted);
 });

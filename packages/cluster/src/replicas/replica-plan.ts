@@ -6,6 +6,7 @@
  * cluster map.
  */
 import { failureDomains } from "@cfs/engine";
+import { rulesWithTenures } from "@cfs/namespace";
 import type { NodeRecord } from "@cfs/namespace";
 import type { Configuration, ConfigurationStep } from "@cfs/replication";
 import { groupsOfShards, rankOf, voterGroups } from "./voter-groups.ts";
@@ -27,26 +28,37 @@ export interface ClusterView {
   readonly voterCountMax?: number | undefined;
 }
 
-/** Each mount connects to so many nodes, and the loss of each one ends an epoch. */
-export const metadataNodesMax = 32;
+const metadataNodesMax = 256;
+/** Leaders of older releases plan with this number, and would move other voters back. */
+const earlierNodesMax = 32;
+
+/** So many nodes at most have shards under these rules. */
+export function metadataSeats(rulesVersion: number): number {
+  return rulesVersion >= rulesWithTenures ? metadataNodesMax : Math.min(metadataNodesMax, earlierNodesMax);
+}
 
 /**
  * Returns the nodes that should have the shards (docs/adr/0014-metadata-nodes.md): the oldest ones
  * of each failure domain in turn. All others only store fragments.
  */
-export function metadataNodes(nodes: readonly NodeRecord[], isLost: (node: number) => boolean): ReadonlySet<number> {
+export function metadataNodes(nodes: readonly NodeRecord[], isLost: (node: number) => boolean, nodesMax: number): ReadonlySet<number> {
   const domains = failureDomains(nodes);
   const fit = nodes.filter(({ number, state }) => state === "ok" && !isLost(number)).map(({ number }) => number);
   const ranked = [...Map.groupBy(fit, (node) => domains.get(node) ?? node).values()]
     .flatMap((members) => members.map((node, rank) => ({ node, rank })))
     .toSorted((one, other) => one.rank - other.rank || one.node - other.node);
-  return new Set(ranked.slice(0, metadataNodesMax).map(({ node }) => node));
+  return new Set(ranked.slice(0, nodesMax).map(({ node }) => node));
 }
 
 /** By shard. A node that is lost keeps its seat, so its return restores the old voters. */
-export function planGroups(nodes: readonly NodeRecord[], shardCount: number, seatCount = 5): readonly (VoterGroup | undefined)[] {
-  const seated = metadataNodes(nodes, () => false);
-  return groupsOfShards(voterGroups(nodes, seated, metadataNodesMax, seatCount), shardCount, seatCount);
+export function planGroups(
+  nodes: readonly NodeRecord[],
+  shardCount: number,
+  nodesMax: number,
+  seatCount = 5,
+): readonly (VoterGroup | undefined)[] {
+  const seated = metadataNodes(nodes, () => false, nodesMax);
+  return groupsOfShards(voterGroups(nodes, seated, nodesMax, seatCount), shardCount, seatCount);
 }
 
 /** Whether each shard has voters of its own. */

@@ -1,7 +1,7 @@
 /** What the loss of several nodes costs, and how many replicas move when nodes come and go. */
 import type { NodeRecord } from "@cfs/namespace";
 import { expect, test } from "vitest";
-import { chooseVoters, metadataNodes, planGroups } from "./replica-plan.ts";
+import { chooseVoters, metadataNodes, metadataSeats, planGroups } from "./replica-plan.ts";
 
 type Plan = readonly (readonly number[])[];
 
@@ -10,19 +10,22 @@ interface Cluster {
   readonly removed?: readonly number[];
   readonly lost?: readonly number[];
   readonly hasGroups?: boolean;
+  readonly rules?: number;
 }
 
 const shardCount = 256;
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at + 1);
 
-function planOf(count: number, { rackOf, removed = [], lost = [], hasGroups = true }: Cluster = {}): Plan {
+function planOf(count: number, { rackOf, removed = [], lost = [], hasGroups = true, rules = 8 }: Cluster = {}): Plan {
   const nodes = upTo(count).map((number): NodeRecord => {
     const labels = rackOf === undefined ? [] : [`rack=${rackOf(number)}`];
     return { number, id: "", address: "", labels, state: removed.includes(number) ? "removed" : "ok" };
   });
   const isLost = (node: number): boolean => lost.includes(node);
-  const view = { nodes, voters: [1], leader: 1, isUp: () => true, isLost, wanted: metadataNodes(nodes, isLost) };
-  return planGroups(nodes, shardCount).map((group, shard) => chooseVoters(hasGroups && shard > 0 ? { ...view, group } : view, shard));
+  const view = { nodes, voters: [1], leader: 1, isUp: () => true, isLost, wanted: metadataNodes(nodes, isLost, metadataSeats(rules)) };
+  return planGroups(nodes, shardCount, metadataSeats(rules)).map((group, shard) =>
+    chooseVoters(hasGroups && shard > 0 ? { ...view, group } : view, shard),
+  );
 }
 
 /**
@@ -76,7 +79,12 @@ test("a cluster that grows gives votes to each node, and moves at most the share
     expect(copiesBetween(old, plan)).toBeLessThan(((count % 5 === 0 ? 10 : 4) * 5 * shardCount) / count);
     old = plan;
   }
-  expect(planOf(40)).toEqual(old);
+  expect(planOf(40, { rules: 7 })).toEqual(old);
+});
+
+test.each([50, 100, 200])("each of %i nodes gets about the same number of votes", (count) => {
+  const plan = planOf(count, { rackOf: (node) => node % 10 });
+  for (const node of upTo(count)) expect(Math.abs(votesOf(plan, node) - (5 * shardCount) / count)).toBeLessThan(2);
 });
 
 test("up to nine nodes are one group", () => {

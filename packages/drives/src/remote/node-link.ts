@@ -20,6 +20,8 @@ export interface NodeLinkParts {
   readonly crc32c: Checksum;
   /** A link without requests asks so many times less often. Default: 1. */
   readonly idleStride?: () => number;
+  /** A link without a connection tries so many times less often. Default: 1. */
+  readonly retryStride?: (node: number) => number;
   /** Stands still while this process does. */
   readonly clock: Clock;
   readonly logger: Logger;
@@ -116,7 +118,12 @@ export class NodeLink {
 
   async #tick(): Promise<void | "done"> {
     if (this.#hasTermEnded) return "done";
-    if (this.#connection === null) return this.#connect();
+    if (this.#connection === null) {
+      // Somebody waits for the first attempt.
+      if (this.#lastError !== "" && ++this.#skippedTicks < (this.#parts.retryStride?.(this.#options.node) ?? 1)) return;
+      this.#skippedTicks = 0;
+      return this.#connect();
+    }
     if (this.#isOpen && this.#pending.size === 0 && ++this.#skippedTicks < (this.#parts.idleStride?.() ?? 1)) return;
     this.#skippedTicks = 0;
     const stretch = stretchOf(this.#parts.clock);

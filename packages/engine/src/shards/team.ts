@@ -151,14 +151,16 @@ export class Team {
   offer<Calls extends object>(calls: Calls, once: readonly (keyof Calls)[] = []): CallsOf<Calls> {
     for (const [name, handler] of Object.entries(calls)) this.#handlers.set(name, handler as Handler);
     const stubs = new Map<number, Called<Calls>>();
-    for (const node of this.present) {
+    // Most nodes call only the coordinator, so a stub is made at its first use.
+    const callsOf = (node: number): Called<Calls> => {
+      if (stubs.has(node) || !this.present.includes(node)) return stubs.get(node) as Called<Calls>;
       const stubOf = (name: string): Handler =>
         node === this.self || once.includes(name as keyof Calls)
           ? (...args) => this.#call(node, name, args)
           : (...args) => this.#insist(node, name, args);
       stubs.set(node, Object.fromEntries(Object.keys(calls).map((name) => [name, stubOf(name)])) as Called<Calls>);
-    }
-    const callsOf = (node: number): Called<Calls> => stubs.get(node) as Called<Calls>;
+      return callsOf(node);
+    };
     const everywhere: CallsOf<Calls>["everywhere"] = (call) => Promise.all(this.nodes.map((node) => call(callsOf(node))));
     return Object.assign(callsOf, { everywhere });
   }

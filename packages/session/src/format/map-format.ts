@@ -5,8 +5,8 @@
  *
  * The number behind that of the last server stands for a dark shard.
  */
-import { CfsError } from "@cfs/core";
-import type { ByteReader, ByteWriter } from "@cfs/core";
+import { ByteWriter, CfsError } from "@cfs/core";
+import type { ByteReader } from "@cfs/core";
 import { readList } from "@cfs/namespace";
 
 /** Which server serves which shard (docs/internals/cluster.md). */
@@ -41,12 +41,22 @@ export function readShards(reader: ByteReader): number[] {
   return readList(reader, reader.varint(), () => reader.varint());
 }
 
-export function writeMap(writer: ByteWriter, { epoch, others, servers, dark }: ShardMap): ByteWriter {
+/** A server sends the same map to thousands of mounts. */
+const encodedMaps = new WeakMap<ShardMap, Uint8Array>();
+
+export function writeMap(writer: ByteWriter, map: ShardMap): ByteWriter {
+  const bytes = encodedMaps.get(map) ?? encodeMap(map);
+  encodedMaps.set(map, bytes);
+  return writer.raw(bytes);
+}
+
+function encodeMap({ epoch, others, servers, dark }: ShardMap): Uint8Array {
+  const writer = new ByteWriter();
   writer.varint(epoch).varint(others.length);
   for (const address of others) writer.utf8(address);
   writer.varint(servers.length);
   for (const [shard, server] of servers.entries()) writer.varint(dark?.includes(shard) === true ? others.length + 1 : server);
-  return writer;
+  return writer.take();
 }
 
 export function readMap(reader: ByteReader): ShardMap {

@@ -45,6 +45,8 @@ export class SessionLink {
   readonly #traces: LinkTraces;
   /** Null in an epoch. */
   readonly shards: LinkShards | null;
+  /** They leave together with the next pong. */
+  owesRoutes = false;
   #tellsVersion = false;
   readonly #lists: ListsAhead = new ListsAhead();
   readonly flushes: Flushes = new Flushes((message) => this.recall(message));
@@ -132,8 +134,10 @@ export class SessionLink {
       if (this.#isGreeted) throw new CfsError("INVALID", "a second hello on one connection");
       this.#isGreeted = true;
       this.#hello(message).catch((reason: unknown) => this.drop(CfsError.from(reason)));
-    } else if (message.type === "ping") this.#wire.answerPing(message.sentMs);
-    else if (message.type === "version" || message.type === "died") this.#notice(message);
+    } else if (message.type === "ping") {
+      this.#wire.answerPing(message.sentMs);
+      if (this.owesRoutes) this.tellRoutes();
+    } else if (message.type === "version" || message.type === "died") this.#notice(message);
     else this.#inOrder(message);
   }
 
@@ -292,7 +296,9 @@ export class SessionLink {
   tellRoutes(): void {
     const { others, shards } = this.#parts;
     if (others.byShard === undefined || this.#welcomed === null) return;
-    const served = shards.list.flatMap((log, shard) => (log === null ? [] : shard));
+    this.owesRoutes = false;
+    const served: number[] = [];
+    shards.list.forEach((log, shard) => log !== null && served.push(shard));
     this.#wire.send({ type: "routes", map: others.map, coordinator: others.byShard.coordinator, served });
   }
 

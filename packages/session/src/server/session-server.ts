@@ -57,6 +57,8 @@ export class SessionServer {
   /** Of the cluster: clients find another one when this one is lost. */
   #servers: readonly string[] = [];
   #coordinator = "";
+  /** The coordinator of the last map. */
+  #followed: string | undefined;
   #hasAdmitted = false;
   #isClosed = false;
   onEvicted: (eviction: Eviction) => void = () => undefined;
@@ -91,8 +93,13 @@ export class SessionServer {
     const all = taken.get(0);
     this.#parts.sharing.onStandby.clear();
     if (all !== undefined) this.#table.coordinate(all);
+    // Each mount hears the coordinator, so others need not hurry unless they have more to say.
+    const { isCoordinator, byShard } = this.#parts.others;
+    const isUrgent = isCoordinator || taken.size > 0 || byShard?.coordinator !== this.#followed;
+    this.#followed = byShard?.coordinator;
     for (const link of this.#links) {
-      link.tellRoutes();
+      if (isUrgent) link.tellRoutes();
+      else link.owesRoutes = true;
       if (all === undefined) link.tellQuotas();
       else link.greetAsCoordinator();
     }
@@ -141,6 +148,7 @@ export class SessionServer {
 
   /** Clients hear from the coordinator where the servers of the cluster are now. */
   setServers(addresses: readonly string[], coordinator: string): void {
+    if (coordinator === this.#coordinator && addresses.join() === this.#servers.join()) return;
     this.#coordinator = coordinator;
     this.#servers = addresses;
     if (this.#parts.others.isCoordinator) for (const { link } of this.#table.all) link?.tellServers(addresses, coordinator);
