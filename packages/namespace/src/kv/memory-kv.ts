@@ -13,6 +13,8 @@ export class MemoryKv implements SnapshotKv {
   #values = new Map<KvKey, Uint8Array>();
   #keys = new SortedKeys();
   #isClosed = false;
+  /** Makes what the store keeps of a written value. */
+  keep = (value: Uint8Array): Uint8Array => Uint8Array.from(value);
 
   get size(): number {
     return this.#values.size;
@@ -37,7 +39,7 @@ export class MemoryKv implements SnapshotKv {
 
   #set(key: KvKey, value: Uint8Array): void {
     if (!this.#values.has(key)) this.#keys.add(key);
-    this.#values.set(key, Uint8Array.from(value));
+    this.#values.set(key, this.keep(value));
   }
 
   #delete(key: KvKey): void {

@@ -22,12 +22,15 @@ export function bytesOf({ directory, name, sizeBytes }: SavedFile): Buffer {
   return createHash("shake128", { outputLength: sizeBytes }).update(`${directory}/${name}`).digest();
 }
 
-/** In /home. They spread over the shards. */
-export async function makeDirectories({ vfs }: Mounted, count: number): Promise<InodeNumber[]> {
+/** In /home. They spread over the shards, and evenly if a sync follows enough of the first ones. */
+export async function makeDirectories({ vfs }: Mounted, count: number, syncedCount = 0): Promise<InodeNumber[]> {
   const node = { ...plainFile, kind: "directory", mode: 0o755 } as const;
   const home = (await vfs.makeNode(rootInode, "home" as Name, node, superuser)).attributes.ino;
   const made: InodeNumber[] = [];
-  while (made.length < count) made.push((await vfs.makeNode(home, `d${made.length}` as Name, node, superuser)).attributes.ino);
+  while (made.length < count) {
+    made.push((await vfs.makeNode(home, `d${made.length}` as Name, node, superuser)).attributes.ino);
+    if (made.length <= syncedCount) await vfs.syncAll();
+  }
   await vfs.syncAll();
   return made;
 }

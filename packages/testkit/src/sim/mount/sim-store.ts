@@ -28,6 +28,8 @@ export class SimStore {
   /** The store as the current life of the process sees it. */
   open(process: SimProcess): SnapshotKv {
     const memory = new MemoryKv();
+    // The durable part has no copies either. They would cost a fifth of the time of a large run.
+    memory.keep = (value) => (Buffer.isBuffer(value) ? new Uint8Array(value.buffer, value.byteOffset, value.length) : value);
     memory.write([...this.#durable].map(([key, value]) => ({ key, value })));
     return new LifeKv(memory, {
       written: (batch) => this.#unflushed.push(batch),

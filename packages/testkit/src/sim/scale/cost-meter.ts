@@ -48,7 +48,7 @@ export async function measureCosts({ servers, mounts, wires }: SimCluster, work:
     if (one.isUp) members[role].push(sum);
     one.onRun = () => {
       if (running === sum) return;
-      const { user, system } = process.cpuUsage();
+      const { user, system } = process.threadCpuUsage();
       const spentUs = user + system - sinceUs;
       if (running !== null && (spentUs < collectionUsMin || !hasCollected())) running.cpuUs += spentUs;
       [running, sinceUs] = [sum, user + system];

@@ -4,8 +4,11 @@
  *     pnpm sim:growth [--nodes 50,200] [--mounts 10000] [--shards 256] [--until PHASE] [--trace]
  *     pnpm sim:growth --speed [--nodes 5,30] [--mounts 256] [--shards 256] [--files 512]
  *
- * The script collects garbage on the main thread, because other threads would blur the CPU times.
+ * Each size has a process of its own, and garbage is collected in whole pauses. Otherwise the heap
+ * would blur the CPU times.
  */
+import { fork } from "node:child_process";
+import { once } from "node:events";
 import { parseArgs } from "node:util";
 import { assert } from "@cfs/core";
 import { Simulation } from "../engine/simulation.ts";
@@ -38,7 +41,8 @@ assert(
 // Each of the many connections that end makes an error.
 Error.stackTraceLimit = 1;
 
-const firstFigures = new Map<string, number>();
+type Figures = Map<string, number>;
+let firstFigures: Figures = new Map();
 
 /** From the second size on, with its ratio to that of the first size. */
 function figure(subject: string, value: number, unit: string): string {
@@ -75,8 +79,19 @@ async function printSpeed(sim: Simulation, size: ClusterSize): Promise<void> {
   console.log(`  messages of each node: ${costs.map(({ messages }) => messages).join(" ")} (${spent(sim)})`);
 }
 
-for (const serverCount of serverCounts) {
+if (process.send === undefined) {
+  for (const serverCount of serverCounts) {
+    const child = fork(import.meta.filename, process.argv.slice(2), { serialization: "advanced" });
+    child.send([serverCount, firstFigures]);
+    child.on("message", (figures) => (firstFigures = figures as Figures));
+    const [code] = (await once(child, "close")) as [number | null];
+    assert(code === 0, `the run with ${serverCount} nodes succeeds`);
+  }
+} else {
+  const [[serverCount, figures]] = (await once(process, "message")) as [[number, Figures]];
+  firstFigures = figures;
   const sim = new Simulation({ seed: 1, trace: new Trace({ isTold: values.trace, print: (line) => console.error(line) }) });
   console.log(`${serverCount} nodes, ${mountCount} mounts, ${shardCount} shards`);
   await (speed ? printSpeed : printCosts)(sim, { serverCount, mountCount, shardCount });
+  process.send(firstFigures);
 }

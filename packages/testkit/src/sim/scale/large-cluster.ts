@@ -33,7 +33,9 @@ export function largeCluster(sim: Simulation, { serverCount, shardCount }: Clust
 /** The first mount makes the directories. Then all others start at once. */
 export async function mountUsers(cluster: SimCluster, count: number): Promise<User[]> {
   const first = await cluster.finish("the first mount waits", cluster.mount());
-  const directories = await cluster.finish("the directories are not there", makeDirectories(first, count));
+  // A burst takes no simulated time, so all its directories would go to the first few shards.
+  const making = makeDirectories(first, count, first.session.placement.shardCount);
+  const directories = await cluster.finish("the directories are not there", making);
   const users = directories.map(async (directory, at) => ({ mounted: at === 0 ? first : await cluster.mount(), directory, files: [] }));
   return cluster.finish("mounts wait for their sessions", Promise.all(users));
 }

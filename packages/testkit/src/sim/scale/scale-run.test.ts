@@ -1,13 +1,26 @@
-/** The run of `pnpm sim:growth`, in the smallest cluster that has storage nodes. */
+/** The runs of `pnpm sim:growth`, in the smallest cluster that counts as large without one node. */
 import { expect, test } from "vitest";
 
 import { Simulation } from "../engine/simulation.ts";
 import { runAtScale } from "./scale-run.ts";
+import { measureSpeed } from "./speed-run.ts";
 
-test("34 nodes lose their coordinator and a rack, and no synced file", { timeout: 300_000 }, async () => {
-  const phases = await Array.fromAsync(runAtScale(new Simulation({ seed: 1 }), { serverCount: 34, mountCount: 6, shardCount: 6 }));
-  const stallsSec = phases.filter(({ name }) => name.startsWith("lost")).map(({ durationUs }) => durationUs / 1e6);
-  expect(stallsSec).toHaveLength(2);
+test("34 nodes lose one with few messages, and a rack without a synced file", { timeout: 300_000 }, async () => {
+  const [serverCount, mountCount] = [34, 12];
+  const phases = await Array.fromAsync(runAtScale(new Simulation({ seed: 1 }), { serverCount, mountCount, shardCount: 8 }));
+  const countOf = (kind: string): number => phases.find(({ name }) => name === "lost node")?.messages?.get(kind) ?? 0;
+  expect(countOf("Shards offer")).toBe(2 * (serverCount - 2));
+  expect(countOf("Shards beat")).toBeLessThan(3 * serverCount);
+  expect(countOf("Raft connect")).toBeLessThan(8 * serverCount);
+  expect(countOf("Raft mark")).toBeLessThan(serverCount);
+  expect(countOf("Drives connect")).toBeLessThan(serverCount);
+  expect(countOf("Session routes")).toBeLessThan(2 * mountCount);
+  expect(countOf("Session servers")).toBe(0);
   // Simulated time does not depend on the machine.
-  expect(Math.max(...stallsSec)).toBeLessThan(15);
+  expect(phases.find(({ name }) => name === "lost rack")?.durationUs).toBeLessThan(15e6);
+});
+
+test("the measurement of the speed counts work on each node", { timeout: 60_000 }, async () => {
+  const { nodes } = await measureSpeed(new Simulation({ seed: 1 }), { serverCount: 3, mountCount: 3, shardCount: 3 }, 20);
+  expect(nodes.map(({ messages, cpuUs }) => messages > 0 && cpuUs > 0)).toEqual([true, true, true]);
 });

@@ -30,10 +30,12 @@ export interface Phase {
 
 /** Idle nodes ask each other at least so often, and idle lanes close after this time. */
 const windowUs = 10e6;
+/** Each of them takes a MiB for its writes. The files of further mounts fit into their inodes. */
+const segmentWritersMax = 512;
 
-async function save({ mounted, directory, files }: User, afterUs = 0): Promise<void> {
+async function save({ mounted, directory, files }: User, at: number, afterUs = 0): Promise<void> {
   await new Promise<void>((resolve) => mounted.node.process.after(afterUs, resolve));
-  const file = { directory, name: `f${files.length}` as Name, sizeBytes: 1_024 };
+  const file = { directory, name: `f${files.length}` as Name, sizeBytes: at < segmentWritersMax ? 8_192 : 100 };
   await saveFile(mounted, file);
   files.push(file);
 }
@@ -82,7 +84,7 @@ export async function* runAtScale(sim: Simulation, size: ClusterSize): AsyncGene
   const each = (work: (user: User, at: number) => Promise<unknown>): Promise<unknown> =>
     cluster.finish("programs wait", Promise.all(users.map(work)));
   const beganUs = sim.nowUs;
-  const costs = await measureCosts(cluster, () => each((user, at) => save(user, Math.round((windowUs * (at + 1)) / users.length))));
+  const costs = await measureCosts(cluster, () => each((user, at) => save(user, at, Math.round((windowUs * (at + 1)) / users.length))));
   yield { name: "work", durationUs: sim.nowUs - beganUs, costs };
 
   yield* loseNodes(cluster);
@@ -96,7 +98,7 @@ export async function* runAtScale(sim: Simulation, size: ClusterSize): AsyncGene
     // Machines without power close no connections.
     wires.partition((one, other) => isInRack(one) || isInRack(other));
     for (const server of servers.list) if (isInRack(server.process.id)) server.crash("power");
-    return each((user) => save(user));
+    return each((user, at) => save(user, at));
   });
 
   yield await phase("read", () =>

@@ -22,8 +22,8 @@ export interface Speed {
 }
 
 const batchSize = 16;
-/** Followers store their state later. That belongs to the work. */
-const aftermathUs = 500_000;
+/** Followers store their state up to a second later. That belongs to the work. */
+const aftermathUs = 1_200_000;
 
 async function makeFiles({ mounted: { vfs, session }, directory }: User, prefix: string, count: number): Promise<void> {
   for (let at = 1; at <= count; at++) {
