@@ -51,6 +51,8 @@ export interface NewPlace {
 const shardsAheadMax = 16;
 /** So many directories wait for a shard of their own: each may be the top of a large tree. */
 const ownShardsMin = 16;
+/** With so many shards the round leaves out the first one, whose changes go to every node. */
+const manyShardsMin = 128;
 
 export class InodeNumbers {
   readonly #remote: Remote;
@@ -102,7 +104,8 @@ export class InodeNumbers {
     const directory = { ino: parent, parent: above() };
     if (isScattered || !isSpread(directory, name)) return shardOfNewDirectory(directory, name, placement);
     const last = this.#round?.shard;
-    const next = last === undefined ? shardOfNewDirectory(directory, name, placement) : shardAfter(last, shardCount);
+    const due = last === undefined ? shardOfNewDirectory(directory, name, placement) : shardAfter(last, shardCount);
+    const next = due === 0 && shardCount >= manyShardsMin ? shardAfter(due, shardCount) : due;
     const standIn = this.#standInFor(next);
     if (standIn === null) this.#peekedShard = next;
     return standIn ?? next;
