@@ -168,7 +168,7 @@ export function drawShardedPlan(random: SimRandom): MountPlan {
 export function drawClusterPlan(random: SimRandom): MountPlan {
   const own = random.fork("cluster");
   const usualCount = own.pick([3, 3, 3, 4, 4, 5, 6, 7, 8]);
-  // These have nodes beside the metadata nodes, and take ten times as long.
+  // These count as large clusters, and take ten times as long.
   const serverCount = random.fork("large").chance(0.01) ? 40 : usualCount;
   const rebuilds = serverCount > 3 && own.chance(0.4);
   const keepsSessions = own.chance(0.4);

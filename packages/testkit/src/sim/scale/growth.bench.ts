@@ -2,7 +2,7 @@
  * How costs grow with the cluster (scale-run.ts), or with --speed its speed (speed-run.ts).
  *
  *     pnpm sim:growth [--nodes 50,200] [--mounts 10000] [--shards 256] [--until PHASE] [--trace]
- *     pnpm sim:growth --speed [--nodes 5,30] [--mounts 256] [--shards 256] [--files 512]
+ *     pnpm sim:growth --speed [--nodes 5,30] [--mounts 255] [--shards 256] [--files 512]
  *
  * Each size has a process of its own, and garbage is collected in whole pauses. Otherwise the heap
  * would blur the CPU times.
@@ -30,7 +30,7 @@ const { values } = parseArgs({
     trace: { type: "boolean", default: false },
   },
 });
-const { speed, nodes = speed ? "5,30" : "50,200", mounts = speed ? "256" : "10000" } = values;
+const { speed, nodes = speed ? "5,30" : "50,200", mounts = speed ? "255" : "10000" } = values;
 const serverCounts = nodes.split(",").map(Number);
 const [mountCount, shardCount, fileCount] = [Number(mounts), Number(values.shards), Number(values.files)];
 assert(

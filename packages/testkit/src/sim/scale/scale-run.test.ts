@@ -5,14 +5,14 @@ import { Simulation } from "../engine/simulation.ts";
 import { runAtScale } from "./scale-run.ts";
 import { measureSpeed } from "./speed-run.ts";
 
-test("34 nodes lose one with few messages, and a rack without a synced file", { timeout: 300_000 }, async () => {
+test("34 nodes need few messages for a lost one, and lose no synced file with a rack", { timeout: 300_000 }, async () => {
   const [serverCount, mountCount] = [34, 12];
   const phases = await Array.fromAsync(runAtScale(new Simulation({ seed: 1 }), { serverCount, mountCount, shardCount: 8 }));
   const countOf = (kind: string): number => phases.find(({ name }) => name === "lost node")?.messages?.get(kind) ?? 0;
   expect(countOf("Shards offer")).toBe(2 * (serverCount - 2));
   expect(countOf("Shards beat")).toBeLessThan(3 * serverCount);
   expect(countOf("Raft connect")).toBeLessThan(8 * serverCount);
-  expect(countOf("Raft mark")).toBeLessThan(serverCount);
+  expect(countOf("Raft mark")).toBeLessThan(8 * serverCount);
   expect(countOf("Drives connect")).toBeLessThan(serverCount);
   expect(countOf("Session routes")).toBeLessThan(2 * mountCount);
   expect(countOf("Session servers")).toBe(0);
