@@ -61,6 +61,7 @@ import type {
   Caller,
   ChangeGuard,
   DirectoryEntry,
+  DurableScope,
   Entry,
   FileSystemStatistics,
   GuardedVfs,
@@ -102,7 +103,7 @@ export class CachedVfs implements GuardedVfs {
   readonly #content: FileContent;
   readonly #ranges: FileRanges;
   readonly #entries: Entries;
-  readonly #leases: Leases;
+  readonly leases: Leases;
   readonly #forgetting: SlotForgettingParts;
   readonly #locks: FileLocks;
   #closing: Promise<void> | null = null;
@@ -110,7 +111,7 @@ export class CachedVfs implements GuardedVfs {
   constructor(parts: CachedVfsParts, settings: CachedVfsSettings = {}) {
     const { remote, clock, logger, handOver } = parts;
     const options = withDefaults(settings);
-    const leases: Leases = (this.#leases = new Leases({
+    const leases: Leases = (this.leases = new Leases({
       ...givingBack(clock, () => this.#forgetting),
       take: (wanted) => remote.takeLeases(wanted),
       isDark: (key) => remote.dark?.has(key) === true,
@@ -152,8 +153,7 @@ export class CachedVfs implements GuardedVfs {
     [this.#remote, this.#options, this.sorted] = [remote, options, sortedListing(this, remote)];
     [this.#durability, this.#fetcher, this.#pool] = [durability, fetcher, pool];
     this.#statistics = new RecentStatistics({ remote, durability, clock });
-    this.#tree = tree;
-    this.#content = content;
+    [this.#tree, this.#content] = [tree, content];
     this.#open = new OpenFiles(
       { state, durability, commands, attempts, references, content, tree, entries, seals, leases, locks, remote, clock, handOver },
       options,
@@ -167,7 +167,7 @@ export class CachedVfs implements GuardedVfs {
     this.#listenToParts(seals, logger);
     const { errors } = this.#open;
     const conflicts = (this.conflicts = new Conflicts({ remote, state, errors, clock, logger }));
-    this.swaps = new NameSwaps({ state, commands, tree, errors });
+    this.swaps = new NameSwaps({ state, durability, commands, tree, errors });
     const ids = parts.ids ?? null;
     const late = (this.#late = new LateChanges({ state, commands, attempts, content, durability, references, conflicts, logger, ids }));
     this.liveTree = new LiveTree({ ...this.#forgetting, fetcher, attempts, commands, tree, quotas, content, errors, ranges: this.#ranges });
@@ -359,7 +359,7 @@ export class CachedVfs implements GuardedVfs {
 
   isShared(ino: InodeNumber): boolean {
     // A change that has to wait for the lease finds what others did meanwhile.
-    return this.#leases.wasGivenBack(ino) || !this.#leases.mayChange(ino);
+    return this.leases.wasGivenBack(ino) || !this.leases.mayChange(ino);
   }
 
   isOpenForWriting(ino: InodeNumber): boolean {
@@ -465,8 +465,8 @@ export class CachedVfs implements GuardedVfs {
     return ino !== undefined && this.quotas.isOn ? this.quotas.narrowed(this.#statistics.get(), ino) : this.#statistics.get();
   }
 
-  whenDurable(): Awaitable<void> {
-    return this.#durability.isAllDurable ? undefined : this.#durability.whenDurable();
+  whenDurable(scope?: DurableScope): Awaitable<void> {
+    return this.#open.whenDurable(scope);
   }
 
   async syncAll(): Promise<void> {

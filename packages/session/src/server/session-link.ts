@@ -8,6 +8,7 @@ import { assert, CfsError, tenantIdOf } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import type { ClientCommand } from "@cfs/namespace";
 import type { Connection, ReceivedFrame } from "@cfs/rpc";
+import { orphansReply } from "../format/orphans-format.ts";
 import { closedReplyId, releasedReplyId } from "../format/reply-format.ts";
 import { decodeClientMessage } from "../format/session-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
@@ -128,7 +129,7 @@ export class SessionLink {
   #take(message: ClientMessage, payload: Uint8Array | null): void {
     // The version comes while the client still greets other servers.
     if (message.type !== "version") this.isConnecting = message.type === "hello";
-    if (message.type === "command") return this.#greeted().commands.take(message.seq, message.command as ClientCommand, payload);
+    if (message.type === "command") return this.#command(message.seq, message.command as ClientCommand, payload);
     if (payload) throw new CfsError("INVALID", `a ${message.type} has no payload`);
     if (message.type === "hello") {
       if (this.#isGreeted) throw new CfsError("INVALID", "a second hello on one connection");
@@ -139,6 +140,13 @@ export class SessionLink {
       if (this.owesRoutes) this.tellRoutes();
     } else if (message.type === "version" || message.type === "died") this.#notice(message);
     else this.#inOrder(message);
+  }
+
+  #command(seq: number, command: ClientCommand, payload: Uint8Array | null): void {
+    const { clientId, commands } = this.#greeted();
+    const made = command.type === "makeNode" ? command.ino : command.type === "rename" ? command.whiteout : 0;
+    if (made !== 0) this.shards?.noteMade(this.#parts.sharing, clientId, made);
+    commands.take(seq, command, payload);
   }
 
   #notice(notice: Notice): void {
@@ -202,6 +210,7 @@ export class SessionLink {
   }
 
   #claim(message: ClientMessage & { readonly type: "claim" }, clientId: ClientId): void {
+    if (!this.isEnded) this.#parts.sharing.orphanAskers.set(clientId, (inos) => this.recall(orphansReply(inos)));
     if (this.shards !== null) return this.#claimShards(this.shards, message, clientId);
     if (message.scope !== undefined) return this.drop(new CfsError("INVALID", "a claim in an epoch names no shards"));
     const isBack = this.#isBack;
