@@ -35,7 +35,11 @@ export class TakeOver {
    */
   step(group: GroupId, givers: readonly number[], stretch: number): void {
     const attempt = this.#attempts.get(group);
-    if (attempt === undefined) return this.#begin(group, 1, givers.includes(this.#driver.status(group).leader));
+    if (attempt === undefined) {
+      const status = this.#driver.status(group);
+      // The transfer can come before the roster. A second election would void the table of leases.
+      return this.#begin(group, 1, givers.includes(status.leader) || status.role === "candidate");
+    }
     const nowMs = this.#clock.monotonicMs();
     const share = (nowMs - attempt.sinceMs) / (attempt.count * attemptMs * stretch);
     if (share < nominationShare) return;
