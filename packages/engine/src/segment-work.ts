@@ -152,7 +152,7 @@ export class SegmentWork implements WorkView {
     const { compactor, repairer } = this;
     const startRepairs = (): void => workers().repairer.start(0);
     this.healer = new Healer({ shards, store, unnamed, repairer, startRepairs, compactor, clock, logger });
-    this.sweeper = new Sweeper({ shards, store, unnamed, logger });
+    this.sweeper = new Sweeper({ shards, store, unnamed, isNodeAway: () => others.isAnyAway, logger });
     this.versionSweeper = new VersionSweeper(shards);
     this.reclaimer = new Reclaimer({
       ...parts,

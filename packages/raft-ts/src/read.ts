@@ -106,7 +106,8 @@ export function startReadRound(core: Core): void {
   core.isRoundDue = false;
   const waiting = core.reads.filter(({ index, round }) => index !== null && round === null);
   if (waiting.length === 0) return;
-  broadcastHeartbeat(core, false);
+  // No read waits for a learner.
+  broadcastHeartbeat(core, false, core.options.learnerHeartbeatStride);
   for (const read of waiting) read.round = core.round;
   releaseReads(core);
 }

@@ -20,6 +20,7 @@ import type { Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { FragmentDrive, SegmentStore, ShardTerm } from "@cfs/storage";
 import { fragmentBlockBytes } from "@cfs/storage";
+import { smallClusterNodesMax } from "../drive-table.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { CallsOf } from "../shards/team.ts";
 import { segmentPages } from "../walk/pages.ts";
@@ -29,6 +30,8 @@ export interface SweeperParts {
   readonly shards: Pick<Shards, "list" | "map" | "team">;
   readonly store: SegmentStore;
   readonly unnamed: Pick<UnnamedSegments, "settle" | "watch">;
+  /** A node does not answer, and its grace time is not over. */
+  readonly isNodeAway?: () => boolean;
   readonly logger: Logger;
 }
 
@@ -77,7 +80,9 @@ export class Sweeper {
 
   /** One walk. False when it proves nothing, or has missed a drive that came back meanwhile. */
   async sweep(): Promise<boolean> {
-    const { logger } = this.#parts;
+    const { shards, isNodeAway, logger } = this.#parts;
+    // A sweep wakes all shards, and the return of the node begins one anyway.
+    if ((shards.map?.nodes.length ?? 0) > smallClusterNodesMax && isNodeAway?.() === true) return false;
     const before = new Map<FragmentDrive, readonly number[]>();
     await inParallel(this.#drives, drivesInParallel, async (drive) => void before.set(drive, await drive.oldContainers(this.#by)));
     const used = await this.#callsOf.everywhere((calls) => calls.usedRanges());

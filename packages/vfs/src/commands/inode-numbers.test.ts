@@ -111,6 +111,18 @@ test("a burst of directories in the root waits twice, and each gets a shard of i
   expect([waitCount, new Set(shards).size]).toEqual([2, 16]);
 });
 
+test("the round leaves out the first of many shards", async () => {
+  const { numbers } = opened(1000, { shardCount: 128, isScattered: false });
+  numbers.addSlots(Array.from({ length: 128 }, (_, shard) => fresh(128 + shard)));
+  for (let shard = 0; shard < 128; shard++) await numbers.refill(shard);
+  const shards = Array.from({ length: 128 }, () => {
+    const ino = numbers.peek(place("directory", rootInode));
+    numbers.take(ino);
+    return shardOf(ino, 128);
+  });
+  expect([new Set(shards).size, shards.includes(0)]).toEqual([127, false]);
+});
+
 test("a longer burst waits no more, shares its shards evenly, and takes new ones when they come", async () => {
   const numbers = withManyShards();
   const { waitCount, shards } = await burst(numbers, 190);

@@ -59,5 +59,5 @@ export function surplusOf(counts: MessageCounts, usual: MessageCounts): MessageC
 }
 
 export function totalOf(counts: MessageCounts): number {
-  return counts.values().reduce((sum, count) => sum + count, 0);
+  return [...counts.values()].reduce((sum, count) => sum + count, 0);
 }

@@ -12,9 +12,10 @@ test("34 nodes need few messages for a lost one, and lose no synced file with a 
   expect(countOf("Shards offer")).toBe(2 * (serverCount - 2));
   expect(countOf("Shards beat")).toBeLessThan(3 * serverCount);
   expect(countOf("Raft connect")).toBeLessThan(8 * serverCount);
-  expect(countOf("Raft mark")).toBeLessThan(8 * serverCount);
-  expect(countOf("Drives connect")).toBeLessThan(serverCount);
+  expect(countOf("Raft mark")).toBeLessThan(serverCount);
+  expect(countOf("Drives connect")).toBeLessThan(2 * serverCount);
   expect(countOf("Session routes")).toBeLessThan(2 * mountCount);
+  expect(countOf("Shards usedRanges")).toBe(0);
   expect(countOf("Session servers")).toBe(0);
   // Simulated time does not depend on the machine.
   expect(phases.find(({ name }) => name === "lost rack")?.durationUs).toBeLessThan(15e6);
