@@ -7,6 +7,7 @@
 import type { Clock } from "@cfs/core";
 import { firstGroup, licenceMs } from "@cfs/engine";
 import type { Replicas, Stamp } from "@cfs/engine";
+import { LeadChecks } from "./lead-checks.ts";
 
 /** The clocks of two machines differ by less in that time. */
 const promiseMs = licenceMs + 100;
@@ -14,6 +15,7 @@ const promiseMs = licenceMs + 100;
 export class Licences {
   readonly #replicas: Replicas;
   readonly #clock: Pick<Clock, "monotonicMs">;
+  readonly #checks: LeadChecks;
   readonly #stamps = new Map<number, { readonly stamp: Stamp; readonly cameMs: number }>();
   readonly #untilMs = new Map<number, number>();
   readonly #earlierUntilMs: number;
@@ -23,6 +25,7 @@ export class Licences {
   constructor(replicas: Replicas, clock: Pick<Clock, "monotonicMs">) {
     this.#replicas = replicas;
     this.#clock = clock;
+    this.#checks = new LeadChecks(replicas.driver);
     this.term = replicas.term;
     this.#earlierUntilMs = clock.monotonicMs() + promiseMs;
   }
@@ -36,7 +39,7 @@ export class Licences {
     }
     const keep = (): void => void (this.#replicas.term === this.term && this.#stamps.set(node, { stamp, cameMs }));
     if (driver.holdsLease(firstGroup)) keep();
-    else driver.readIndex(firstGroup).then(keep, () => undefined);
+    else this.#checks.confirm().then(keep, () => undefined);
   }
 
   give(node: number): Stamp | undefined {

@@ -19,6 +19,7 @@ import type { DutyParts, Served } from "./duty.ts";
 import type { Beat, EpochCalls, Offer, Pulse, Release } from "./epoch-calls.ts";
 import { EpochChanges } from "./epoch-changes.ts";
 
+import { LeadChecks } from "./lead-checks.ts";
 import { Lobby } from "./lobby.ts";
 import { CallStreams } from "./peers/call-streams.ts";
 import type { CallStreamsParts } from "./peers/call-streams.ts";
@@ -64,6 +65,7 @@ const noEpoch = 0;
 export class Serving<Service extends Served> {
   readonly #parts: ServingParts<Service>;
   readonly #rest: Rest;
+  readonly #leadChecks: LeadChecks;
   readonly #lobby: Lobby;
   readonly #spares: SpareReplicas;
   /** Null in an epoch, and while this node has no shard. */
@@ -101,6 +103,7 @@ export class Serving<Service extends Served> {
     this.#parts = parts;
     this.#rest = new Rest(parts.clock, slowRestMs);
     this.#lobby = new Lobby({ ...parts, hasAnswer: () => this.#knowsWhoServes, answer: (connection) => this.#admit(connection) });
+    this.#leadChecks = new LeadChecks(parts.replicas.driver);
     this.#spares = new SpareReplicas(parts);
     this.#changes = new EpochChanges(parts.clock);
     this.#hashes = new StateHashes(parts);
@@ -391,7 +394,7 @@ export class Serving<Service extends Served> {
   /** Only the coordinator needs a Raft lease (docs/internals/fail-over.md#nothing-old-counts). */
   #certaintyOf(team: Pick<Team, "isCoordinator"> & Partial<Pick<Team, "isOver" | "mustLast">>): Certainty {
     const { replicas, hasFailed = () => false } = this.#parts;
-    const { driver } = replicas;
+    const [{ driver }, checks] = [replicas, this.#leadChecks];
     return {
       get isCertain() {
         return team.isOver !== true && !hasFailed() && (!team.isCoordinator || driver.holdsLease(firstGroup));
@@ -399,7 +402,7 @@ export class Serving<Service extends Served> {
       async confirm() {
         team.mustLast?.();
         if (hasFailed()) throw new CfsError("UNREACHABLE", "the server cannot continue");
-        await driver.readIndex(firstGroup);
+        await checks.confirm();
         team.mustLast?.();
       },
     };
