@@ -12,7 +12,7 @@
 import { CfsError, patient, pause, Periodic, waitAtMost } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { clientsOf, epochsPerTerm, firstGroup, servingNodes, smallClusterNodesMax } from "@cfs/engine";
-import type { Replicas } from "@cfs/engine";
+import type { Legacy, Replicas } from "@cfs/engine";
 import { rulesWithDarkShards } from "@cfs/namespace";
 import { basisOf } from "./epoch-calls.ts";
 import type { Beat, EpochCalls, Offer, ReplicaView, Standing } from "./epoch-calls.ts";
@@ -30,7 +30,6 @@ import { mayGoByShard, reviewRoster } from "./roster-review.ts";
 import type { Round } from "./roster-review.ts";
 import { lostMajority } from "./serving-calls.ts";
 import { Licences } from "./licences.ts";
-import type { Legacy } from "@cfs/engine";
 
 export interface CoordinatorParts {
   readonly replicas: Replicas;

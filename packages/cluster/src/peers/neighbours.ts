@@ -113,7 +113,9 @@ export class Neighbours {
     return this.#addresses.size > smallClusterNodesMax;
   }
 
-  /** They get the marks of this node. Only nodes that vote with it could form a majority with it. */
+  /**
+   * They get the marks of this node. Only nodes that vote with it could form a majority with it.
+   */
   #witnesses(): Iterable<PeerId> {
     const { replicas, links } = this.#parts;
     if (!this.#isLarge) return links.peers;

@@ -45,7 +45,9 @@ function teamOf({ servers }: SimCluster): Team {
   return servers.engine.shards.team;
 }
 
-/** The mounts hold leases, and their programs rest. Otherwise chance would decide the difference. */
+/**
+ * The mounts hold leases, and their programs rest. Otherwise chance would decide the difference.
+ */
 async function* loseNodes(cluster: SimCluster): AsyncGenerator<Phase> {
   const { sim, servers } = cluster;
   const watch = (): Promise<MessageCounts> => countMessages(cluster, () => sim.run(sim.nowUs + windowUs));
