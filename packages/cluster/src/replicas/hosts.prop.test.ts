@@ -58,8 +58,8 @@ test("hosts join one by one, and from the third on each shard keeps its majority
     let sets: (readonly number[])[] = [[1], [1], [1]];
     for (let count = 1; count <= hosts.length; count++) {
       const nodes = nodesOf(hosts.slice(0, count));
-      const view = { nodes, leader: 1, isUp: () => true, isLost: () => false, wanted: metadataNodes(nodes, () => false) };
-      const groups = planGroups(nodes, sets.length);
+      const view = { nodes, leader: 1, isUp: () => true, isLost: () => false, wanted: metadataNodes(nodes, () => false, 256) };
+      const groups = planGroups(nodes, sets.length, 256);
       const choose = (voters: readonly number[], shard: number) => chooseVoters({ ...view, voters, group: groups[shard] }, shard);
       sets = sets.map(choose);
       expect(sets.map(choose)).toEqual(sets);
