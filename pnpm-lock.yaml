@@ -829,9 +829,6 @@ importers:
       '@cfs/core':
         specifier: workspace:*
         version: link:../core
-      '@cfs/drives':
-        specifier: workspace:*
-        version: link:../drives
       '@cfs/engine':
         specifier: workspace:*
         version: link:../engine

@@ -28,7 +28,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   sites: ["core", "trust", "namespace", "rpc", "api", "vfs", "client"],
   drives: ["core", "native", "namespace", "storage", "replication", "rpc", "api", "session"],
   engine: ["core", "native", "namespace", "storage", "replication", "rpc", "api", "session", "drives"],
-  tier: ["core", "native", "object-store", "namespace", "storage", "replication", "rpc", "api", "drives", "engine"],
+  tier: ["core", "native", "object-store", "namespace", "storage", "replication", "rpc", "api", "engine"],
   catalog: ["core", "namespace", "rpc", "api", "engine"],
   cluster: ["core", "native", "trust", "membership", "namespace", "storage", "replication", "rpc", "api", "session", "drives", "engine"],
   server: [

@@ -10,7 +10,7 @@
 import { CfsError, Serial, stopStep } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import type { Capacity, EngineDrive, OtherNodes } from "@cfs/drives";
-import { homeShardOf, isLockByClient, listSchedules } from "@cfs/namespace";
+import { homeShardOf, listSchedules, shardOf } from "@cfs/namespace";
 import type { SetXattr } from "@cfs/namespace";
 import type { FileGroupLog } from "@cfs/replication";
 import type { SessionServer, Sharing } from "@cfs/session/server";
@@ -72,8 +72,8 @@ export interface EngineParts extends SegmentWorkParts, Pick<FrontParts, "sharing
   /** Drives come and go while the engine runs. */
   readonly drives: readonly EngineDrive[];
 
-  /** A program has given a file a date or a legal hold. */
-  readonly onLock?: (command: SetXattr, clientId: ClientId) => void;
+  /** A program has given a file a date or a legal hold. That can come before `open` resolves. */
+  readonly onLock?: (command: SetXattr, clientId: ClientId, engine: Engine) => void;
 }
 
 export interface EngineOptions extends SegmentWorkOptions, FrontOptions {
@@ -258,16 +258,18 @@ export class Engine {
 
       writer,
       mountSegments: pushed,
-      space: new SessionSpace(capacity, this),
+      space: new SessionSpace(capacity, { tier: this.#front.tier, cost: this.cost }),
+      tier: () => this.tier,
+      serves: (ino) => shards.team.isOwn(shardOf(ino, shards.count)),
 
-      onApplied: (command, entryIndex, clientId) => {
+      onApplied: (command, entryIndex) => {
         // A proposal can settle after its shard has moved.
         if (!shards.team.isOwn(homeShardOf(command, shards.count))) return;
         // The queue would grow without a limit. The packer finds these writes when it starts again.
         if (!this.#own.packer.isStopped) packQueue.addApplied(shards, command, entryIndex);
         defragmenter.applied(command);
-        if (command.type === "setXattr" && isLockByClient(command)) this.#parts.onLock?.(command, clientId);
       },
+      onLock: (command, clientId) => this.#parts.onLock?.(command, clientId, this),
       endSession: (clientId) => reclaimer.endSession(clientId),
       findPath: (ino) => this.paths.ofInode(ino, { entries: pathEntriesMax }),
       findSnapshots: (directory) => snapshotFolders.of(directory),

@@ -16,6 +16,7 @@ export { scrub } from "./check/scrub.ts";
 export type { ScrubFigures } from "./check/scrubber.ts";
 export { DriveTable } from "./drive-table.ts";
 export { failureDomains } from "./failure-domains.ts";
+export { DriveFill, writeThroughShare } from "./layout/drive-fill.ts";
 export { FileLayouts } from "./layout/file-layouts.ts";
 export type { FileLayout } from "./layout/file-layouts.ts";
 export { lowerOf } from "./layout/layout-tally.ts";

@@ -33,8 +33,8 @@ export interface OverviewParts {
 }
 
 interface News {
-  /** What fallocate has reserved in the shards of the other nodes. */
-  readonly reservedBytes: number;
+  /** What fallocate has reserved in the shards of the other nodes. Null before all have told. */
+  readonly reservedBytes: number | null;
   readonly suspects: readonly string[];
   readonly healerCount: number;
 }
@@ -103,7 +103,7 @@ export class Overview {
 
   async #answer({ reservedBytes, suspects, healerCount }: News, wish: Wish): Promise<Summary> {
     const { shards, table, reserved } = this.#parts;
-    reserved.elsewhereBytes = reservedBytes;
+    if (reservedBytes !== null) reserved.elsewhereBytes = reservedBytes;
     table.suspects = new Set(suspects);
     this.healerCount = healerCount;
     if (table.plannedEpoch !== shards.map?.mapEpoch) await table.follow();
@@ -121,9 +121,11 @@ export class Overview {
   async #askOthers(wish: Wish): Promise<void> {
     const { table, reserved } = this.#parts;
     const reservedOf = (node: number): number => this.#summaries.get(node)?.usage.reservedBytes ?? 0;
+    // Mounts write meanwhile, and the space of a node would count twice there.
+    const isEarly = this.#team.isByShard && this.#summaries.size < this.#team.others.length;
     const ask = async (node: number): Promise<void> => {
       const news = {
-        reservedBytes: reserved.bytes - reservedOf(node),
+        reservedBytes: isEarly ? null : reserved.bytes - reservedOf(node),
         suspects: [...table.suspects],
         healerCount: this.healerCount,
       };

@@ -16,8 +16,10 @@ export interface TierHooks extends FileReader {
   whenAcknowledgeable(): Promise<void> | null;
 }
 
+export type TierAdmission = Pick<TierHooks, "creditBytes" | "windowBytes" | "whenAcknowledgeable">;
+
 interface SpaceOwner {
-  readonly tier: TierHooks | null;
+  readonly tier: TierAdmission;
   readonly cost: DataCost;
 }
 
@@ -40,11 +42,11 @@ export class SessionSpace implements Space {
   }
 
   get #usualBytes(): number {
-    return Math.max(this.#capacity.availableBytes, this.#engine.tier?.creditBytes() ?? 0);
+    return Math.max(this.#capacity.availableBytes, this.#engine.tier.creditBytes());
   }
 
   get windowBytes(): number {
-    return Math.min(this.availableBytes, this.#engine.tier?.windowBytes() ?? Number.POSITIVE_INFINITY);
+    return Math.min(this.availableBytes, this.#engine.tier.windowBytes());
   }
 
   get report(): Space["report"] {
@@ -64,6 +66,6 @@ export class SessionSpace implements Space {
   }
 
   whenAcknowledgeable(): Promise<void> | null {
-    return this.#engine.tier?.whenAcknowledgeable() ?? null;
+    return this.#engine.tier.whenAcknowledgeable();
   }
 }

@@ -99,10 +99,10 @@ export async function openService(
   const nodeCalls = new NodeCalls({ ...parts, security: () => parts.trust()?.security ?? null });
   const rebuildAt: EngineParts["rebuildAt"] = (node, request) =>
     node === self ? upkeep.rebuilder.rebuild(request) : nodeCalls.call(node, maintenanceService.rebuild, request, rebuildTimeoutMs);
-  const locks = auditedLocks(parts, () => engine);
+  const locks = auditedLocks(parts);
   atStop("the audit of locks", () => locks.close());
   const engine: Engine = await Engine.open(
-    { ...parts, ...listenersOf(parts), drives: open, rebuildAt, onLock: locks.note.bind(locks) },
+    { ...parts, ...listenersOf(parts), drives: open, rebuildAt, onLock: locks.note },
     { ...options, clusterId, ...ownerOfRoot(options.home) },
   );
   atStop("the engine", () => engine.close());
@@ -164,12 +164,20 @@ function serveIndex(engine: Engine, { catalog, keeper, clock }: ServiceParts): (
   return keeper === null ? () => undefined : catalog.attach(scan);
 }
 
-function auditedLocks({ trust, clock, logger }: ServiceParts, engine: () => Engine): AuditedLocks {
+function auditedLocks({ trust, clock, logger }: ServiceParts): Pick<AuditedLocks, "close"> & { note: NonNullable<EngineParts["onLock"]> } {
+  let engine: Engine;
   const pathOf = async (ino: InodeNumber): Promise<string | null> => {
-    const found = await engine().paths.ofInode(ino, { entries: lockPathEntriesMax });
+    const found = await engine.paths.ofInode(ino, { entries: lockPathEntriesMax });
     return found && shownName(found.path);
   };
-  return new AuditedLocks({ audit: () => trust()?.audit ?? null, sessions: () => engine().sessions.sessions, pathOf, clock, logger });
+  const locks = new AuditedLocks({ audit: () => trust()?.audit ?? null, sessions: () => engine.sessions.sessions, pathOf, clock, logger });
+  return {
+    note: (command, clientId, source) => {
+      engine = source;
+      locks.note(command, clientId);
+    },
+    close: () => locks.close(),
+  };
 }
 
 function listenersOf(parts: ServiceParts): Pick<EngineParts, "onConflict" | "onScrubDamage"> {

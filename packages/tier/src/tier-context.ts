@@ -1,8 +1,7 @@
 /** What the parts of the tier on one node share. */
 import { CfsError, inParallel, slicesOf } from "@cfs/core";
 import type { Clock, Logger, SegmentId } from "@cfs/core";
-import { computeCapacity } from "@cfs/drives";
-import type { CapacityReport } from "@cfs/drives";
+import { DriveFill, writeThroughShare } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
 import type { TierChange } from "@cfs/namespace";
 import type { Bucket } from "./bucket/bucket.ts";
@@ -20,13 +19,13 @@ export class TierContext {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly bucket: Bucket;
+  readonly fill: DriveFill;
   /** For the coordinator. */
   readonly ownership: Ownership;
   /** Asks the bucket now, by way of the coordinator. */
   readonly mustOwn: () => Promise<void>;
   settings: TierSettings;
   isClosed = false;
-  #empty: { readonly of: CapacityReport; readonly bytes: number } | null = null;
 
   constructor(host: TierHostParts, bucket: Bucket, settings: TierSettings) {
     this.host = host;
@@ -34,6 +33,7 @@ export class TierContext {
     this.clock = host.clock;
     this.logger = host.logger;
     this.bucket = bucket;
+    this.fill = new DriveFill(host.engine.capacity, host.engine.segments);
     this.settings = settings;
     this.ownership = new Ownership(this);
     const { team } = host.engine.shards;
@@ -54,20 +54,12 @@ export class TierContext {
 
   /** User data that would fit if the drives were empty. */
   get capacityBytes(): number {
-    const { report } = this.engine.capacity;
-    if (this.#empty?.of !== report) {
-      const rooms = report.drives.map((room) => {
-        const { domain, isLeaving = false } = this.engine.segments.table.find(({ index }) => index === room.drive) ?? {};
-        return { ...room, domain, isLeaving, device: room.drive, freeBytes: room.totalBytes - room.reserveBytes, preparedBytes: 0 };
-      });
-      this.#empty = { of: report, bytes: Math.max(1, computeCapacity(rooms).freeBytes) };
-    }
-    return this.#empty.bytes;
+    return this.fill.capacityBytes;
   }
 
   /** From 0 for empty drives to 1 when only their reserve is free. */
   get fullness(): number {
-    return Math.max(0, 1 - this.engine.capacity.availableBytes / this.capacityBytes);
+    return this.fill.share;
   }
 
   /** Grows with each change of a shard of this node. */
@@ -108,4 +100,4 @@ export class TierContext {
 }
 
 /** Shares of the drives. */
-export const fullness = { evictionEnds: 0.6, evictionBegins: 0.8, recallEnds: 0.9, writeThrough: 0.95 } as const;
+export const fullness = { evictionEnds: 0.6, evictionBegins: 0.8, recallEnds: 0.9, writeThrough: writeThroughShare as number } as const;

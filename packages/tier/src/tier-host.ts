@@ -62,6 +62,8 @@ export class TierHost {
       tierFollow: (settings) => this.#follows.run(() => this.#follow(settings)),
       tierCheck: async (address) => (await import("./open-bucket.ts")).checkBucket(parts, address, parts.clusterId),
     });
+    // The store outlives the roster, and may have the next tier already.
+    if (shards.team.isByShard && shards.team.isOver) return;
     segments.readCopy = async (...range) => {
       if (this.#node === null) await this.#known.promise;
       if (this.#node === null) throw new CfsError("IO", "the S3 tier is closed");

@@ -237,7 +237,8 @@ export class TierLead {
     const { state, url, options } = this.node.tier.settings;
     if (state === "reading")
       return [`this cluster only reads ${url}, whose owner deletes old data; to fetch all of it: cfs admin tier remove`];
-    if (!this.node.tier.engine.shards.team.isWhole) return ["the bucket gets nothing new until all shards are back"];
+    const { team } = this.node.tier.engine.shards;
+    if (!team.isWhole) return [`the bucket gets nothing new until all shards are back, such as shard ${team.dark[0]}`];
     const problem = this.#problem;
     const { lostBytes } = this.#collector.figures;
     const stallMs = Math.min(lagMs - options.intervalMs, this.node.tier.nowMs - (this.#uploadedMs || this.#startedMs));

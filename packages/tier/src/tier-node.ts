@@ -219,13 +219,14 @@ export class TierNode {
    * capture a change that follows from a proposal that was under way on this node.
    */
   #hold(isHeld: boolean): void {
-    const { barrier } = this.tier.engine.shards;
+    const { barrier, team } = this.tier.engine.shards;
     this.#isHolding = isHeld;
     if (isHeld) {
       barrier.hold();
       this.#admission.hold();
     } else {
-      barrier.open();
+      // The end of the roster has opened it, and the next one may hold it by now.
+      if (!team.isOver) barrier.open();
       this.#admission.release();
     }
   }

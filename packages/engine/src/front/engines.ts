@@ -1,7 +1,11 @@
 /** The engine of the newest roster, as the sessions use it. They outlive it. */
 import { CfsError } from "@cfs/core";
+import type { ClientId, InodeNumber } from "@cfs/core";
+import { isLockByClient } from "@cfs/namespace";
+import type { ClientCommand, SetXattr } from "@cfs/namespace";
 import type { OtherServers, SessionServerParts } from "@cfs/session/server";
 import type { Team } from "../shards/team.ts";
+import type { TierAdmission } from "../tier-hooks.ts";
 
 type PortName = "planner" | "reader" | "writer" | "mountSegments" | "space" | "onApplied" | "endSession";
 type FeatureName = "findPath" | "findSnapshots" | "findStep" | "trash" | "onCacheUse" | "quotas" | "watch";
@@ -10,12 +14,26 @@ export type SessionPorts = Required<Pick<SessionServerParts, PortName | FeatureN
 export interface EnginePorts extends SessionPorts {
   readonly team: Team;
   readonly usages: OtherServers["usages"];
+  readonly tier: () => TierAdmission | null;
+  readonly serves: (ino: InodeNumber) => boolean;
+  readonly onLock: (command: SetXattr, clientId: ClientId) => void;
 }
+
+/**
+ * Nothing is packed between two engines. So much may gather in the journal, and then mounts wait.
+ */
+const unpackedBytesMax = 256 << 20;
+/** The same as a share of the free space. */
+const unpackedShare = 1 / 8;
+const waitingLocksMax = 65_536;
 
 export class Engines {
   #now: EnginePorts | null = null;
   #changed: PromiseWithResolvers<void> = Promise.withResolvers();
   #isClosed = false;
+  /** Since the last engine has closed. */
+  #unpackedBytes = 0;
+  readonly #waitingLocks: Parameters<EnginePorts["onLock"]>[] = [];
 
   /** Its team may be over. It still reads and writes segments then, until the next one is open. */
   get now(): EnginePorts {
@@ -31,6 +49,30 @@ export class Engines {
     this.#now = ports;
     this.#changed.resolve();
     this.#changed = Promise.withResolvers();
+    this.#handOn();
+  }
+
+  #handOn(): void {
+    this.#unpackedBytes = 0;
+    for (const lock of this.#waitingLocks.splice(0)) this.now.onLock(...lock);
+  }
+
+  applied(command: ClientCommand, entryIndex: number, clientId: ClientId): void {
+    const { team, onApplied, onLock } = this.now;
+    const isBetween = team.isByShard && team.isOver && !this.#isClosed;
+    if (!isBetween) onApplied(command, entryIndex, clientId);
+    // The next packer finds it in the state.
+    else if (command.type === "write" && command.source.kind === "payload") this.#unpackedBytes += command.lengthBytes;
+    if (command.type !== "setXattr" || !isLockByClient(command)) return;
+    if (isBetween) this.#waitingLocks.push([command, clientId]);
+    else onLock(command, clientId);
+  }
+
+  whenAcknowledgeable(): Promise<void> | null {
+    const { space } = this.now;
+    const isJournalLong = this.#unpackedBytes > 0 && this.#unpackedBytes > Math.min(unpackedBytesMax, unpackedShare * space.availableBytes);
+    if (!isJournalLong && this.#waitingLocks.length < waitingLocksMax) return space.whenAcknowledgeable?.() ?? null;
+    return this.#changed.promise.then(() => this.whenAcknowledgeable() ?? undefined);
   }
 
   /** Does the work again with the next engine if the end of a roster may have made it fail. */
@@ -50,6 +92,7 @@ export class Engines {
   close(): void {
     this.#isClosed = true;
     this.#changed.resolve();
+    this.#handOn();
   }
 }
 
@@ -72,7 +115,7 @@ function spaceOf(engines: Engines): SessionPorts["space"] {
     },
     refresh: () => engines.now.space.refresh(),
     spend: (bytes) => engines.now.space.spend(bytes),
-    whenAcknowledgeable: () => engines.now.space.whenAcknowledgeable?.() ?? null,
+    whenAcknowledgeable: () => engines.whenAcknowledgeable(),
   };
 }
 
@@ -88,13 +131,16 @@ export function followingPorts(engines: Engines): Omit<SessionPorts, "reader"> {
       get rawBytesMax() {
         return engines.now.writer.rawBytesMax;
       },
-      write: (pieces) => engines.now.writer.write(pieces),
+      write: (pieces) =>
+        pieces.every(({ ino }) => engines.now.serves(ino))
+          ? engines.now.writer.write(pieces)
+          : Promise.reject(new CfsError("AGAIN", "the shard has moved")),
       expectFile: (ino, parent) => engines.now.writer.expectFile?.(ino, parent),
     },
     mountSegments: { allot: (ino, rawBytes) => engines.now.mountSegments.allot(ino, rawBytes) },
     space: spaceOf(engines),
-    onApplied: (command, entryIndex, clientId) => engines.now.onApplied(command, entryIndex, clientId),
-    onCacheUse: (ino) => engines.now.onCacheUse(ino),
+    onApplied: (command, entryIndex, clientId) => engines.applied(command, entryIndex, clientId),
+    onCacheUse: (ino) => (engines.now.serves(ino) ? engines.now.onCacheUse(ino) : undefined),
     endSession: (clientId) => engines.insist((ports) => ports.endSession(clientId)),
     findPath: (ino) => engines.insist((ports) => ports.findPath(ino)),
     findSnapshots: (directory) => atCoordinator((ports) => ports.findSnapshots(directory)),

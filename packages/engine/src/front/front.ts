@@ -13,6 +13,7 @@ import { openSessionIn, SessionServer, Sharing } from "@cfs/session/server";
 import type { ConflictReport, FileReader, ShardLog } from "@cfs/session/server";
 import { DriveTable } from "../drive-table.ts";
 import type { DriveTableOptions, DriveTableParts } from "../drive-table.ts";
+import { DriveFill } from "../layout/drive-fill.ts";
 import { Rates } from "../rates/rates.ts";
 import { PatientReader } from "../read/patient-reader.ts";
 import { endTruncations } from "../reclaim/truncations.ts";
@@ -25,6 +26,7 @@ import { ReservedSpace } from "../write/reserved-space.ts";
 import { UnnamedSegments } from "../write/unnamed-segments.ts";
 import { Engines, followingPorts } from "./engines.ts";
 import type { EnginePorts } from "./engines.ts";
+import { LastingTier } from "./lasting-tier.ts";
 import { SessionPeers } from "./other-servers.ts";
 
 export interface FrontParts extends DriveTableParts {
@@ -63,6 +65,7 @@ export class Front implements TenureListener {
   readonly unnamed: UnnamedSegments;
   readonly sharing: Sharing;
   readonly rates: Rates;
+  readonly tier: LastingTier;
   readonly sessions: SessionServer;
 
   private constructor(parts: FrontParts, built: Pick<Front, "table" | "capacity" | "reserved">, { sessionKeepMs }: FrontOptions) {
@@ -78,6 +81,8 @@ export class Front implements TenureListener {
     this.sharing = sharing;
     this.unnamed = new UnnamedSegments({ segment: (id) => tenures.at(shardOfSegment(id))?.shard.state.segment(id) }, clock);
     this.rates = new Rates({ shards, sharing, pool, clock, logger });
+    const isSet = (): boolean => replicas.machine(firstGroup).state.tierSettings() !== null;
+    this.tier = new LastingTier({ engines, fill: new DriveFill(built.capacity, built.table.segments), isSet, clock });
     const [logs, { addressOf }] = [{ placement, list: this.#logs }, parts.directReads];
     this.#peers = new SessionPeers({ tenures, engines, logs, sessions: () => this.sessions, sharing, addressOf, clock });
     this.sessions = new SessionServer({
@@ -134,7 +139,8 @@ export class Front implements TenureListener {
     const moved = (): Promise<never> => Promise.reject(new CfsError("STALE_HANDLE", "the shard has moved"));
     return new PatientReader({
       reader: { read: (ino, ...range) => (logOf(ino) === null ? moved() : this.#engines.now.reader.read(ino, ...range)) },
-      isNodeAway: () => this.table.others.isAnyAway || this.#engines.now.team.isOver,
+      isNodeAway: () => this.table.others.isAnyAway || this.#engines.now.team.isOver || this.tier.isAway,
+      roster: () => this.#engines.now.team.epoch,
       // This command changes nothing.
       writeLog: (ino) => logOf(ino)?.run({ type: "refuse", errno: errnoByCode.IO }) ?? moved(),
       isClosed: () => !this.#engines.isOpen,

@@ -30,6 +30,11 @@ const slackShare = 0.01;
 /** So far above a limit only a mount gets that ignores its credit, or has late changes. */
 const toleranceMin: Amount = { bytes: 16 << 20, inodes: 1_000 };
 
+/** About the most that a mount has under way. */
+const backlog: Amount = { bytes: 64 << 20, inodes: 8_192 };
+/** Each mount that holds something has told a new coordinator so after this time. */
+const reportedMs = 3_000;
+
 const amountOf = (of: (measure: Measure) => number): Amount => ({ bytes: of("bytes"), inodes: of("inodes") });
 
 export class QuotaLedger {
@@ -37,12 +42,26 @@ export class QuotaLedger {
   /** As last read. */
   used: Amount = noAmount;
   readonly #holds = new Map<ClientId, Hold>();
+  /** For what an earlier coordinator has allowed. */
+  #unknown: Hold = { amount: noAmount, untilMs: 0 };
   #contendedUntilMs = 0;
   /** The usage that mounts may have reached without breaking a rule. */
   readonly #excused: Record<Measure, { limit: number; sinceMs: number; amount: number } | null> = { bytes: null, inodes: null };
 
   constructor(quota: Quota) {
     this.quota = quota;
+  }
+
+  /** Mounts go on under a new roster. They could not report since the last one. */
+  inherit(last: QuotaLedger, nowMs: number): void {
+    for (const [clientId, { amount }] of last.#holds) this.#holds.set(clientId, { amount, untilMs: nowMs + holdMs });
+    Object.assign(this.#excused, last.#excused);
+    this.#unknown = last.#unknown;
+  }
+
+  /** So many mounts may hold something that this coordinator has not heard of. */
+  expect(mountCount: number, nowMs: number): void {
+    this.#unknown = { amount: amountOf((measure) => mountCount * backlog[measure]), untilMs: nowMs + reportedMs };
   }
 
   /** Before the usage is read. */
@@ -59,7 +78,8 @@ export class QuotaLedger {
   answer(clientId: ClientId, { need, pending, left, wantsMore }: CreditWish, now: Now): CreditAnswer {
     this.#holds.delete(clientId);
     const room = amountOf((measure) => limitInForce(this.quota, measure, now.sec) - this.used[measure]);
-    const free = amountOf((measure) => room[measure] - pending[measure] - this.#held(measure));
+    const unknown = now.monotonicMs < this.#unknown.untilMs ? this.#unknown.amount : noAmount;
+    const free = amountOf((measure) => room[measure] - pending[measure] - this.#held(measure) - unknown[measure]);
     const lacks = (isShort: (measure: Measure) => boolean): boolean => measures.some((measure) => need[measure] > 0 && isShort(measure));
     const isFull = lacks((measure) => need[measure] > room[measure]);
     const isOwnFault = lacks((measure) => need[measure] + pending[measure] > room[measure]);

@@ -12,6 +12,7 @@ import { barName } from "@cfs/session/server";
 import type { QuotaBars, QuotaPort, SessionServer, Sharing } from "@cfs/session/server";
 import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
+import type { Tenure } from "../shards/tenures.ts";
 import type { Snapshots } from "../snapshots/snapshots.ts";
 import type { Views } from "../snapshots/views.ts";
 import type { Trees } from "../trees/trees.ts";
@@ -27,7 +28,7 @@ export interface QuotasParts {
   readonly views: Pick<Views, "inode">;
   readonly snapshots: Pick<Snapshots, "canRestore">;
   readonly sharing: Pick<Sharing, "whenSettled">;
-  readonly sessions: () => Pick<SessionServer, "has" | "tellQuotas">;
+  readonly sessions: () => Pick<SessionServer, "has" | "count" | "tellQuotas">;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -39,6 +40,8 @@ interface RoomCalls {
 const pageQuotas = 1024;
 /** Each round also looks at so many quotas whose usage has not changed. */
 const sweptMax = 32;
+/** By tenure of the first shard: the ledgers of the last roster that has loaded them. */
+const lastLedgers = new WeakMap<Tenure, ReadonlyMap<string, QuotaLedger>>();
 
 export class Quotas implements QuotaPort {
   readonly #parts: QuotasParts;
@@ -106,9 +109,24 @@ export class Quotas implements QuotaPort {
     const { shards, trees } = this.#parts;
     for await (const { items } of pagesOf<Quota>(pageQuotas, (last) => shards.first.state.quotas.list(last, pageQuotas)))
       for (const quota of items) this.#keep(quota);
+    if (shards.team.isByShard) this.#inherit();
     const known = await trees.list();
     for (const { root, uses } of shards.team.isWhole ? known : [])
       if (uses.includes("quota") && !this.#ledgers.has(accountName({ kind: "directory", id: root }))) await trees.release(root, "quota");
+  }
+
+  #inherit(): void {
+    const { shards, sessions, clock } = this.#parts;
+    shards.team.mustLast();
+    const tenure = shards.tenures.at(0);
+    if (tenure === undefined) return;
+    for (const [name, ledger] of this.#ledgers) {
+      const last = lastLedgers.get(tenure)?.get(name);
+      // The mount that asks tells its own part.
+      if (last === undefined) ledger.expect(Math.max(0, sessions().count - 1), clock.monotonicMs());
+      else ledger.inherit(last, clock.monotonicMs());
+    }
+    lastLedgers.set(tenure, this.#ledgers);
   }
 
   #keep(quota: Quota): void {

@@ -26,6 +26,8 @@ interface RateCalls {
   ratesSet(rules: readonly RateRule[]): void;
   ratesSettle(node: number, uses: readonly RateUse[]): ReturnType<RateBook["settle"]>;
   ratesHurry(clientId: ClientId): void;
+  /** The caller has rules from an earlier roster, and may have missed the end of the last one. */
+  ratesReview(): Promise<void>;
 }
 
 export interface NamedRateFigures extends RateFigures {
@@ -83,6 +85,10 @@ export class Rates {
   follow(shards: RatesParts["shards"]): void {
     this.#parts = { ...this.#parts, shards };
     this.#callsOf = this.#offer();
+    if (!this.#scheduler.isOn) return;
+    this.#callsOf(shards.team.coordinator)
+      .ratesReview()
+      .catch((reason: unknown) => this.#parts.logger.debug("the limits were not reviewed", { reason: CfsError.from(reason).message }));
   }
 
   #offer(): (node: number) => Called<RateCalls> {
@@ -91,6 +97,7 @@ export class Rates {
         ratesSet: (rules) => this.#scheduler.setRules(rules),
         ratesSettle: (node, uses) => this.#book.settle(node, uses),
         ratesHurry: (clientId) => this.#connections.get(clientId)?.hurry(),
+        ratesReview: async () => (this.#entries.size === 0 ? this.publish() : undefined),
       },
       ["ratesSettle", "ratesHurry"],
     );
@@ -118,13 +125,14 @@ export class Rates {
 
   /** Background work has a rule as soon as anybody has one. */
   get #entries(): Map<string, RateEntry> {
+    if (!this.#parts.shards.team.isCoordinator) throw new CfsError("AGAIN", "this server does not coordinate any more");
     const { tenants, rates } = this.#parts.shards.first.state.trust();
     const entries = [...[...tenants.values()].map((tenant) => ({ ...tenant, key: tenantKey(tenant.id) })), ...rates.values()];
     if (entries.length > 0 && !rates.has(backgroundKey)) entries.push(backgroundEntry);
     return new Map(entries.map((entry) => [entry.key, entry]));
   }
 
-  /** For the coordinator, before it takes mounts. */
+  /** For the coordinator, in each roster. */
   async start(): Promise<void> {
     if (this.#entries.size > 0) await this.publish();
   }

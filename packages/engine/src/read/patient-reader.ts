@@ -17,6 +17,8 @@ export interface PatientReaderParts {
   readonly reader: FileReader;
   /** A node does not answer and is expected back. */
   readonly isNodeAway: () => boolean;
+  /** The end of a roster breaks the reads from the bucket. */
+  readonly roster?: () => number;
   /** Resolves when the log has stored a new entry, in the shard of the inode. */
   readonly writeLog: (ino: InodeNumber) => Promise<unknown>;
   readonly isClosed: () => boolean;
@@ -39,12 +41,13 @@ export class PatientReader implements FileReader {
   }
 
   read(ino: InodeNumber, offsetBytes: number, lengthBytes: number, cut?: number): Promise<FileRange> {
-    const { reader, isNodeAway, isClosed, clock } = this.#parts;
+    const { reader, isNodeAway, roster, isClosed, clock } = this.#parts;
     const wasAway = isNodeAway();
+    const began = roster?.();
     return reader.read(ino, offsetBytes, lengthBytes, cut).catch(async (reason: unknown) => {
       const { code } = CfsError.from(reason);
       if (code === "STALE_HANDLE" || isClosed()) throw reason;
-      if (!wasAway && !isNodeAway() && (await this.#isFinal(ino))) throw reason;
+      if (!wasAway && !isNodeAway() && began === roster?.() && (await this.#isFinal(ino))) throw reason;
       await pause(clock, retryMs);
       return this.read(ino, offsetBytes, lengthBytes, cut);
     });

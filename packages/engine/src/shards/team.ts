@@ -106,7 +106,10 @@ export class Team {
   }
 
   mustBeWhole(): void {
-    if (!this.isWhole) throw darkError(`this needs all shards, and ${this.dark.length} of ${this.#owners.length} lack a majority`);
+    if (!this.isWhole)
+      throw darkError(
+        `this needs all shards, and ${this.dark.length} of ${this.#owners.length} lack a majority, such as shard ${this.dark[0]}`,
+      );
   }
 
   /** The node of each shard. */

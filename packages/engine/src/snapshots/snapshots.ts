@@ -51,6 +51,7 @@ export class Snapshots {
   readonly #parts: SnapshotsParts;
   readonly #callsOf: CallsOf<SnapshotCalls>;
   readonly #turns = new Serial();
+  readonly #over = new AbortController();
   /** Only this object changes the records, so it reads them once. */
   #known: readonly Snapshot[] | null = null;
   readonly #reads = new Serial();
@@ -63,6 +64,7 @@ export class Snapshots {
   constructor(parts: SnapshotsParts) {
     const { shards } = parts;
     this.#parts = parts;
+    shards.team.over.then(() => shards.team.mustLast()).catch((reason: unknown) => this.#over.abort(reason));
     this.#callsOf = shards.team.offer<SnapshotCalls>(
       {
         snapshotList: () => this.#list(),
@@ -130,7 +132,7 @@ export class Snapshots {
   /** Afterwards the live tree has what the mounts had done before, except for the silent ones. */
   flushMounts(): Promise<readonly NamedMount[]> {
     this.mustBeSupported();
-    return this.#turns.run(() => this.#parts.sessions().whileFlushed(async () => undefined));
+    return this.#turns.run(() => this.#parts.sessions().whileFlushed(async () => undefined, this.#over.signal));
   }
 
   /** Resolves a path without a cut. A mount may have made the directory, and not have sent that. */
@@ -144,7 +146,10 @@ export class Snapshots {
   }
 
   /** `findRoot` gets the cut, and resolves the directory there. If it throws, the cut is void. */
-  create({ name, isScheduled }: Pick<Snapshot, "name" | "isScheduled">, findRoot: (cut: number) => Promise<Directory>): Promise<Created> {
+  create(
+    { name, isScheduled }: Pick<Snapshot, "name" | "isScheduled">,
+    findRoot: (cut: number, unflushed: Created["unflushed"]) => Promise<Directory>,
+  ): Promise<Created> {
     return this.#turns.run(async () => {
       const { shards, sessions, clock } = this.#parts;
       await this.#mustFit(name);
@@ -157,8 +162,8 @@ export class Snapshots {
         const { sec, nsec } = clock.wallTime();
         timeMs = sec * 1000 + Math.floor(nsec / 1e6);
         return this.#cut(cut);
-      });
-      const { root, path } = await findRoot(cut);
+      }, this.#over.signal);
+      const { root, path } = await findRoot(cut, unflushed);
       const snapshot = { name, cut, root, path, timeMs, isScheduled };
       await changeSnapshotsIn(shards.first, { kind: "add", snapshot });
       this.#known = [...(await this.#list()), snapshot];

@@ -18,8 +18,11 @@ export class ReservedSpace {
     this.follow(states);
   }
 
-  /** The node has these shards from now on. */
+  /** The node has these shards from now on. A shard that moves does not change the sum. */
   follow(states: readonly CountedState[]): void {
+    // The replica of a shard that has left may be gone, so its last count stands.
+    this.#changed = this.#changed.filter((state) => states.includes(state));
+    const sumBytes = this.bytes;
     this.#states = new Set(states);
     this.#countedBytes.clear();
     this.#bytes = 0;
@@ -29,6 +32,8 @@ export class ReservedSpace {
         if (this.#states.has(state) && !this.#changed.includes(state)) this.#changed.push(state);
       };
     }
+    this.elsewhereBytes = 0;
+    this.elsewhereBytes = Math.max(0, sumBytes - this.bytes);
   }
 
   get bytes(): number {

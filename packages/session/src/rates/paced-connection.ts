@@ -41,6 +41,8 @@ const aliveMs = 200;
 const liftMs = 20;
 /** For so long a flush, a stop or a new epoch waits for a mount. */
 const awaitedMs = 5_000;
+/** A summons comes again within this time while a shard waits for the claim. */
+const summonedMs = 300;
 /** What a mount has under way at most. */
 const paidBytesMax = 64 << 20;
 
@@ -165,7 +167,7 @@ export class PacedConnection implements Connection {
     this.#mount = { clientId, version, flow };
     onHello(clientId, this);
     // In a new epoch all mounts wait for its claim, which comes behind its commands.
-    if (isReturning && scheduler.isOn) this.#owe(true);
+    if (isReturning && scheduler.isOn) this.#owe(awaitedMs);
   }
 
   #unpaidBytes(message: ClientMessage, costBytes: number): number {
@@ -226,8 +228,9 @@ export class PacedConnection implements Connection {
       [this.#isWelcomed, this.#lastSeq] = [true, message.seq];
       flow.onNews = () => this.#tellBacklog(flow);
       flow.onNews();
-    } else if (type === "recallDelegation" || (type === "recall" && message.lease.kind !== "unused")) this.#owe(false);
-    else if (type === "flush" || type === "leaving") this.#owe(true);
+    } else if (type === "recallDelegation" || (type === "recall" && message.lease.kind !== "unused")) this.#owe(0);
+    else if (type === "flush" || type === "leaving") this.#owe(awaitedMs);
+    else if (type === "summon") this.#owe(summonedMs);
   }
 
   #tellBacklog(flow: Flow): void {
@@ -247,10 +250,10 @@ export class PacedConnection implements Connection {
     }
   }
 
-  #owe(isSurelyAwaited: boolean): void {
+  #owe(surelyAwaitedMs: number): void {
     const { clock } = this.#parts;
     this.#owedCount++;
-    if (isSurelyAwaited) this.#awaitedUntilMs = clock.monotonicMs() + awaitedMs;
+    this.#awaitedUntilMs = Math.max(this.#awaitedUntilMs, clock.monotonicMs() + surelyAwaitedMs);
     this.#cancelLift ??= clock.after(liftMs, () => this.#lift());
   }
 

@@ -12,7 +12,7 @@ import { TokenBucket } from "./token-bucket.ts";
 
 export interface RateFigures {
   readonly rule: RateRule;
-  /** Since the epoch began. */
+  /** Since this node has had the rule. */
   readonly total: Readonly<RateCounts>;
   /** Of the last five whole seconds. */
   readonly bytesPerSecond: number;
@@ -72,7 +72,7 @@ function balanceOf(entry: Entry, own: Report): RateBalance {
     bytes: balance("bytes", entry.rule.bytesPerSecond),
     operations: balance("operations", entry.rule.operationsPerSecond),
     nodeCount: sharing.length,
-    // Each mount has a connection to each node.
+    // A mount can work on several nodes, so a sum would be too high.
     mountCount: Math.max(1, ...reports.map(({ use }) => use.mountCount)),
   };
 }

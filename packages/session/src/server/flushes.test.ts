@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { Flushes, notBackYet, whileFlushed } from "./flushes.ts";
 import type { Flushable } from "./flushes.ts";
 
-function bed(isSpread: boolean) {
+function bed(isSpread: boolean, signal?: AbortSignal) {
   const clock = new ManualClock();
   const events: string[] = [];
   const mounts: Flushable[] = [];
@@ -20,7 +20,7 @@ function bed(isSpread: boolean) {
   /** Returns the mounts that the result names. */
   const run = async (duringCut: () => unknown = () => undefined): Promise<string[]> => {
     const cut = async (): Promise<void> => void [events.push("cut"), duringCut()];
-    const named = whileFlushed({ clock, isSpread }, () => [...mounts], cut);
+    const named = whileFlushed({ clock, isSpread, signal }, () => [...mounts], cut);
     const ended = Promise.allSettled([named]).then(() => true);
     while (!(await Promise.race([ended, new Promise((resolve) => setImmediate(resolve, false))]))) clock.advance(100);
     return (await named).map(({ clientId }) => clientId);
@@ -56,6 +56,15 @@ test("in a new epoch it waits for the mounts that come back, and names the other
   clock.after(500, () => (mounts[0] = mountOf("a")));
   expect(await run()).toEqual(["gone"]);
   expect(events).toEqual(["a flush", "a hold", "cut", "a goOn"]);
+});
+
+test("the end of a roster frees the mounts at once, and not again during a later cut", async () => {
+  const over = new AbortController();
+  const { clock, events, mounts, mountOf, run } = bed(true, over.signal);
+  mounts.push(mountOf("a"), mountOf("moving", 1));
+  clock.after(500, () => [over.abort(new Error("over")), events.push("next roster")]);
+  await expect(run()).rejects.toThrow("over");
+  expect(events.slice(2)).toEqual(["a hold", "moving hold", "a goOn", "moving goOn", "next roster"]);
 });
 
 test("the answer to an earlier flush does not count", async () => {

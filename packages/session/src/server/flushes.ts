@@ -70,18 +70,21 @@ export function notBackYet(clientId: ClientId, isComing: boolean): Flushable {
   return { mount: { clientId, host: "", mountpoint: "" }, flushes: null, isComing };
 }
 
-async function flushAll(clock: Clock, all: readonly Flushes[], holds: boolean): Promise<Flushes[]> {
+async function flushAll(clock: Clock, all: readonly Flushes[], holds: boolean, aborted: Promise<void>): Promise<Flushes[]> {
   const flushed = new Set<Flushes>();
-  await waitAtMost(clock, flushMs, Promise.all(all.map(async (one) => (await one.ask(holds)) && flushed.add(one))));
+  const answers = Promise.all(all.map(async (one) => (await one.ask(holds)) && flushed.add(one)));
+  await waitAtMost(clock, flushMs, Promise.race([answers, aborted]));
   return all.filter((one) => flushed.has(one));
 }
 
 /**
  * Runs `cut` when the mounts have sent what they have. Returns those that have not: their part is
  * as after a crash. The first round holds nobody, so that a silent mount stops no other.
+ *
+ * `signal` lets the mounts go on at once. Nothing is sent later, when another cut may hold them.
  */
 export async function whileFlushed(
-  { clock, isSpread }: { readonly clock: Clock; readonly isSpread: boolean },
+  { clock, isSpread, signal }: { readonly clock: Clock; readonly isSpread: boolean; readonly signal?: AbortSignal },
   list: () => readonly Flushable[],
   cut: () => Promise<void>,
 ): Promise<NamedMount[]> {
@@ -90,9 +93,20 @@ export async function whileFlushed(
   while (list().some(({ isComing }) => isComing) && clock.monotonicMs() < endMs) await pause(clock, lookMs);
   const mounts = list();
   const connected = mounts.flatMap(({ flushes }) => flushes ?? []);
-  const answering = await flushAll(clock, connected, false);
+  const aborted = Promise.withResolvers<void>();
+  const held: Flushes[] = [];
+  const end = (): void => {
+    aborted.resolve();
+    for (const flushes of held.splice(0)) flushes.goOn();
+  };
+  signal?.throwIfAborted();
+  signal?.addEventListener("abort", end);
   try {
-    const flushed = new Set(isSpread ? await flushAll(clock, answering, true) : answering);
+    const answering = await flushAll(clock, connected, false, aborted.promise);
+    signal?.throwIfAborted();
+    if (isSpread) held.push(...answering);
+    const flushed = new Set(isSpread ? await flushAll(clock, answering, true, aborted.promise) : answering);
+    signal?.throwIfAborted();
     await cut();
     const asked = new Set(mounts.map(({ mount }) => mount.clientId));
     // A mount that has come meanwhile holds nothing back.
@@ -100,6 +114,7 @@ export async function whileFlushed(
     const silent = mounts.filter(({ flushes }) => flushes === null || !flushed.has(flushes) || (isSpread && flushes.isEnded));
     return [...silent, ...newcomers].map(({ mount }) => mount);
   } finally {
-    if (isSpread) for (const flushes of answering) flushes.goOn();
+    signal?.removeEventListener("abort", end);
+    end();
   }
 }

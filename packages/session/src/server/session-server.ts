@@ -122,6 +122,17 @@ export class SessionServer {
     return this.#parts.others.byShard === undefined && this.#table.present.some(({ hello }) => needsEpochs(hello));
   }
 
+  /** The mounts that work only in epochs. */
+  get epochMounts(): (NamedMount & { readonly isAlone: boolean })[] {
+    const found = this.#table.present.filter(({ hello }) => needsEpochs(hello));
+    return found.map(({ clientId, hello: { host, mountpoint, isAlone } }) => ({ clientId, host, mountpoint, isAlone }));
+  }
+
+  /** With those that are expected back. */
+  get count(): number {
+    return this.#table.size;
+  }
+
   get sessions(): readonly SessionInfo[] {
     return this.#table.sessions;
   }
@@ -134,9 +145,9 @@ export class SessionServer {
   }
 
   /** Only on the coordinator. Returns the mounts that may have had unsent changes at the cut. */
-  whileFlushed(cut: () => Promise<void>): Promise<NamedMount[]> {
+  whileFlushed(cut: () => Promise<void>, signal: AbortSignal): Promise<NamedMount[]> {
     const { clock, others } = this.#parts;
-    return whileFlushed({ clock, isSpread: others.map.others.length > 0 }, () => this.#table.flushable(), cut);
+    return whileFlushed({ clock, signal, isSpread: others.map.others.length > 0 }, () => this.#table.flushable(), cut);
   }
 
   /** Clients hear from the coordinator where the servers of the cluster are now. */

@@ -9,7 +9,6 @@ import { fullness } from "../tier-context.ts";
 import type { TierContext } from "../tier-context.ts";
 import type { Evictor } from "./evictor.ts";
 
-const creditBytesMax = 32 << 20;
 /** Of the drives: the windows of all mounts together. So much is free before they get new ones. */
 const windowShare = 0.03;
 const windowBytesMin = 2 << 20;
@@ -54,7 +53,7 @@ export class Admission {
     const { tier } = this.#parts;
     this.#isStuck &&= tier.fullness >= fullness.writeThrough;
     if (this.#isStuck || !this.isStoreUp || !tier.isActive) return 0;
-    return Math.min(creditBytesMax, Math.floor(tier.engine.capacity.report.freeBytes / 4));
+    return tier.fill.creditBytes;
   }
 
   windowBytes(): number {
@@ -63,7 +62,7 @@ export class Admission {
 
   get #mustWriteThrough(): boolean {
     const { tier } = this.#parts;
-    // The end of an epoch releases nothing: the sessions end first, and the mounts send it again.
+    // A close acknowledges nothing: the sessions have ended, or they ask the next tier.
     return tier.fullness >= fullness.writeThrough && this.isStoreUp && tier.settings.state === "active" && !tier.isClosed;
   }
 

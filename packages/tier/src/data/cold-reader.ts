@@ -175,6 +175,7 @@ export class ColdReader {
 
   async close(): Promise<void> {
     this.#rate.close();
+    for (const id of this.#cached.keys()) this.#forget(id);
     await Promise.allSettled(this.#storing.values());
   }
 }

@@ -29,8 +29,8 @@ export const plantedSnapshotBugs: Readonly<Record<string, Partial<MountRules>>> 
   mountsHoldNothing: {
     engine: ({ sessions }) => {
       const whileFlushed = sessions.whileFlushed.bind(sessions);
-      sessions.whileFlushed = async (cut) => {
-        const unflushed = await whileFlushed(() => Promise.resolve());
+      sessions.whileFlushed = async (cut, signal) => {
+        const unflushed = await whileFlushed(() => Promise.resolve(), signal);
         await cut();
         return unflushed;
       };
