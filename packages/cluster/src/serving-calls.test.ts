@@ -12,11 +12,14 @@ test("the majority is lost with half of the voters, and not by a fail-over", () 
 test.each([
   ["quotaList", "answered"],
   ["status", "answered"],
-  ["snapshotCreate", "TIMED_OUT"],
+  ["snapshotCreate", "answered"],
+  ["quotaSet", "answered"],
+  ["keyCreate", "TIMED_OUT"],
 ] as const)("%s at the end of an epoch: %s", async (name, outcome) => {
   let serving: object = {
     [name]: () => {
-      serving = { [name]: () => Promise.resolve("answered") };
+      // The coordinator hears of the end after the call has failed.
+      setImmediate(() => (serving = { [name]: () => Promise.resolve("answered") }));
       return Promise.reject(new CfsError("TIMED_OUT", "the epoch has ended"));
     },
   };

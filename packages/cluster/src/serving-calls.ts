@@ -4,7 +4,7 @@
  */
 import { adminCallNames, adminCalls, adminService, nodeCalls } from "@cfs/api";
 import type { AdminService } from "@cfs/api";
-import { CfsError } from "@cfs/core";
+import { CfsError, isDefect, pause } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { Replicas } from "@cfs/engine";
 import { isPassing } from "@cfs/engine";
@@ -42,7 +42,9 @@ const enterTimeoutMs = 10_000;
 /** After the loss of a node another one serves within this. */
 const patienceMs = 3_000;
 const lookMs = 100;
-const attemptsMax = 3;
+const attemptsMax = 5;
+/** Another node can leave a roster so much earlier than the coordinator. */
+const noticeMs = 1_000;
 
 type AnyCall = (request: unknown, context: CallContext) => Promise<unknown> | AsyncIterable<unknown>;
 
@@ -129,15 +131,27 @@ export async function enterBy(parts: ServingCallsParts, card: NodeCard, links: P
   await client.call(adminService.nodeJoin, request, { timeoutMs: enterTimeoutMs, signal });
 }
 
+/** Whether the roster of a call that has failed is over. Parts that close fail with any code. */
+async function isInterrupted({ serving, clock }: ServingCallsParts, own: ServingCalls, reason: unknown): Promise<boolean> {
+  const untilMs = clock.monotonicMs() + (isPassing(reason) ? noticeMs : 0);
+  while (serving() === own && clock.monotonicMs() < untilMs) await pause(clock, lookMs);
+  return serving() !== own && !isDefect(reason);
+}
+
 /** Handlers for all methods: those of this node, and others wherever they can be answered. */
 export function callsOfNode(parts: ServingCallsParts, own: OwnCalls): Handlers<AdminService> {
   const routed = adminCallNames.map((name) => {
     if (name in nodeCalls) return [name, own[name as keyof OwnCalls]];
     const method: UnaryMethod<unknown, unknown> | ServerStreamMethod<unknown, unknown> = adminService[name];
-    const { isPolled = false, isRepeatable = false } = adminCalls[name];
+    const { isPolled = false, isRepeatable = false, isResumable = false } = adminCalls[name];
     const answers = async function* (request: unknown, context: CallContext): AsyncGenerator<unknown, void, void> {
+      let failure: unknown = null;
       for (let attempt = 1; ; attempt++) {
         const target = await targetOf(parts, context);
+        if ("client" in target && attempt > 1 && isResumable) {
+          await target.client[Symbol.asyncDispose]();
+          throw failure;
+        }
         if ("client" in target) return yield* passOn(target.client, method, request, context);
         const change = isPolled ? 0 : 1;
         parts.onBusy(change);
@@ -147,7 +161,8 @@ export function callsOfNode(parts: ServingCallsParts, own: OwnCalls): Handlers<A
           else yield* answer as AsyncIterable<unknown>;
           return;
         } catch (reason) {
-          if (!isPassing(reason) || parts.serving() === target.own || !isRepeatable || attempt === attemptsMax) throw reason;
+          if (!(isRepeatable || isResumable) || attempt === attemptsMax || !(await isInterrupted(parts, target.own, reason))) throw reason;
+          failure = reason;
         } finally {
           parts.onBusy(-change);
         }

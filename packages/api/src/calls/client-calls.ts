@@ -20,6 +20,7 @@ export const clientCalls: CallsAbout<"client" | "rate" | "tenant" | "key"> = {
   clientEvict: { role: "admin", worksWhileDark: true, timeoutMs: quickMs, audit: "evict client", event: null },
   rateSet: {
     role: "admin",
+    isRepeatable: true,
     worksWhileDark: true,
     audit: "set rate",
     event: (request) => withParts(`set the limits of ${request.client || "background work"}`, limitParts(request)),

@@ -20,8 +20,10 @@ export interface Call<Request = never> extends Access {
 
 /** How the coordinator runs a call. Each is false by default. */
 interface Conduct {
-  /** It begins again when the end of an epoch interrupts it. */
+  /** It begins again when the end of a roster interrupts it. */
   readonly isRepeatable?: true;
+  /** The same, but only on the same coordinator, whose handler knows how far it came. */
+  readonly isResumable?: true;
   /** Dashboards and gateways repeat it all the time, so it must not hold up a new epoch. */
   readonly isPolled?: true;
   /** It needs only the first shard, or changes nothing and fails where it meets a dark one. */

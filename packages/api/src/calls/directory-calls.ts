@@ -25,11 +25,12 @@ export const directoryCalls: CallsAbout<"policy" | "trash" | "quota" | "retentio
     audit: "set policy",
     event: ({ path, set, unset }) => withParts(`set the policy of ${path}`, [...set, ...unset.map((name) => `no ${name}`)]),
   },
-  policyPlan: { role: "admin", audit: null },
+  policyPlan: { role: "admin", isRepeatable: true, audit: null },
   policyShow: { role: "admin", ...reading },
   policyList: { role: "admin", ...reading, isInDashboard: true },
   trashSet: {
     role: "admin",
+    isRepeatable: true,
     audit: "set trash",
     event: ({ path, keepMs }) =>
       keepMs === 0 ? `turned the trash of ${path} off` : `set the trash of ${path} to keep files for ${time(keepMs)}`,
@@ -37,6 +38,7 @@ export const directoryCalls: CallsAbout<"policy" | "trash" | "quota" | "retentio
   trashShow: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
   quotaSet: {
     role: "admin",
+    isRepeatable: true,
     audit: "set quota",
     event: ({ target, bytes, inodes, softBytes, softInodes, graceSec }) =>
       withParts(`set the quota of ${quotaName(target)}`, [
@@ -57,6 +59,7 @@ export const directoryCalls: CallsAbout<"policy" | "trash" | "quota" | "retentio
   retentionList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
   reduceSet: {
     role: "admin",
+    isRepeatable: true,
     audit: "set reduction",
     event: ({ path, dedupe, compress, afterSec }) =>
       withParts(`set the reduction of ${path}`, [
@@ -69,15 +72,16 @@ export const directoryCalls: CallsAbout<"policy" | "trash" | "quota" | "retentio
   reduceStatus: { role: "admin", ...reading },
   cacheSet: {
     role: "admin",
+    isRepeatable: true,
     audit: "set cache",
     event: ({ path, ttlMs, sizeBytes }) =>
       withParts(`set the cache ${path}`, [setting("ttl", ttlMs, time), setting("size", sizeBytes, formatBytes)]),
   },
   cacheRemove: { role: "admin", audit: "remove cache", event: ({ path }) => `made the cache ${path} an ordinary directory` },
   cacheList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
-  snapshotCreate: { role: "admin", audit: "create snapshot", event: null },
+  snapshotCreate: { role: "admin", isResumable: true, audit: "create snapshot", event: null },
   snapshotList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: ({ waitMs }) => quickMs + waitMs },
-  snapshotDelete: { role: "admin", audit: "delete snapshot", event: null },
+  snapshotDelete: { role: "admin", isResumable: true, audit: "delete snapshot", event: null },
   snapshotRestoreSettings: {
     role: "admin",
     audit: "restore settings",
@@ -86,6 +90,7 @@ export const directoryCalls: CallsAbout<"policy" | "trash" | "quota" | "retentio
   snapshotDiff: { role: "admin", audit: null },
   scheduleSet: {
     role: "admin",
+    isRepeatable: true,
     audit: "set schedule",
     event: ({ path, everyMs, keepCount, keepDailyCount }) =>
       withParts(`set the snapshot schedule of ${path}`, [

@@ -70,11 +70,18 @@ export const siteCalls: CallsAbout<"site"> = {
   siteStatus: { role: "admin", ...reading, isPolled: true, isInDashboard: true, timeoutMs: siteMs },
   sitePause: {
     role: "admin",
+    isRepeatable: true,
     worksWhileDark: true,
     timeoutMs: siteMs,
     audit: "pause site",
     event: ({ path }) => `paused the replication of ${shared(path)}`,
   },
-  siteResume: { role: "admin", timeoutMs: siteMs, audit: "resume site", event: ({ path }) => `resumed the replication of ${shared(path)}` },
+  siteResume: {
+    role: "admin",
+    isRepeatable: true,
+    timeoutMs: siteMs,
+    audit: "resume site",
+    event: ({ path }) => `resumed the replication of ${shared(path)}`,
+  },
   siteConflictList: { role: "admin", ...reading, isPolled: true, isInDashboard: true, timeoutMs: siteMs },
 };

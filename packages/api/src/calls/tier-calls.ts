@@ -31,13 +31,14 @@ function tierText({ url, endpoint, isNewKey, isPaused, isTakeBack, options }: Ti
 export const tierCalls: CallsAbout<"tier" | "warmup" | "drill"> = {
   tierStatus: { role: "enrolled", ...reading, isInDashboard: true, timeoutMs: quickMs },
   tierSet: { role: "admin", audit: "set tier", event: tierText },
-  tierFlush: { role: "admin", audit: null },
+  tierFlush: { role: "admin", isRepeatable: true, audit: null },
   tierRemove: {
     role: "admin",
+    isRepeatable: true,
     audit: "remove tier",
     event: (_, reply) =>
       reply?.findings.length ? "tried to remove the S3 tier, but some data could not be fetched" : "removed the S3 tier",
   },
-  warmup: { role: "admin", audit: null },
-  drill: { role: "admin", audit: null },
+  warmup: { role: "admin", isRepeatable: true, audit: null },
+  drill: { role: "admin", isRepeatable: true, audit: null },
 };

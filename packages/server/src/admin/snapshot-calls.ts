@@ -6,6 +6,7 @@ import type { Name } from "@cfs/core";
 import { directoryAt, shownName } from "@cfs/engine";
 import type { Engine, ScheduleReport } from "@cfs/engine";
 import type { Snapshot } from "@cfs/namespace";
+import type { NamedMount } from "@cfs/session/server";
 import type { TierHost } from "@cfs/tier";
 import type { Policies } from "../policies/policies.ts";
 import { recordsAt } from "../policies/policy-paths.ts";
@@ -40,16 +41,39 @@ async function scheduleAt(engine: Engine, path: string): Promise<ScheduleReport>
   throw new CfsError("NOT_FOUND", `${path} has no schedule`, { details: { next: "see: cfs admin snapshot schedule --list" } });
 }
 
+/** By request: how far it came under the last roster, whose last command may have been applied. */
+const cutsMade = new WeakMap<object, { readonly cut: number; readonly unflushed: readonly NamedMount[] }>();
+const removals = new WeakMap<object, Snapshot>();
+
+async function create(
+  { snapshots, views }: Engine,
+  request: { readonly name: string; readonly path: string },
+): Promise<{ snapshot: SnapshotInfo; unflushed: NamedMount[] }> {
+  const name = nameOf(request.name);
+  let snapshot = (await snapshots.list()).find(({ cut }) => cut === cutsMade.get(request)?.cut);
+  if (snapshot === undefined) {
+    await snapshots.directoryNow(request.path);
+    ({ snapshot } = await snapshots.create({ name, isScheduled: false }, (cut, unflushed) => {
+      cutsMade.set(request, { cut, unflushed });
+      return directoryAt(views, cut, request.path);
+    }));
+  } else snapshots.onChange("made", snapshot);
+  const unflushed = (cutsMade.get(request)?.unflushed ?? []).map(({ clientId, host, mountpoint }) => ({ clientId, host, mountpoint }));
+  return { snapshot: snapshotInfo(snapshot), unflushed };
+}
+
+async function remove({ snapshots }: Engine, request: { readonly name: string }): Promise<Snapshot> {
+  const begun = removals.get(request);
+  if (begun !== undefined && !(await snapshots.list()).some(({ cut }) => cut === begun.cut)) return begun;
+  const snapshot = begun ?? (await snapshots.named(nameOf(request.name)));
+  removals.set(request, snapshot);
+  return snapshots.remove(snapshot.name, snapshot.cut);
+}
+
 export function snapshotCalls(engine: Engine, policies: Policies, tier: Pick<TierHost, "lead">): SnapshotCalls {
-  const { snapshots, views, heldSpace, diffs, schedules } = engine;
+  const { snapshots, heldSpace, diffs, schedules } = engine;
   return {
-    snapshotCreate: async (request) => {
-      const name = nameOf(request.name);
-      await snapshots.directoryNow(request.path);
-      const made = await snapshots.create({ name, isScheduled: false }, (cut) => directoryAt(views, cut, request.path));
-      const unflushed = made.unflushed.map(({ clientId, host, mountpoint }) => ({ clientId, host, mountpoint }));
-      return { snapshot: snapshotInfo(made.snapshot), unflushed };
-    },
+    snapshotCreate: (request) => create(engine, request),
     snapshotList: async ({ waitMs }) => {
       const { totalBytes: heldBytes, ownBytes, isCurrent } = await heldSpace.everywhere(waitMs);
       const [own, inBucket] = [new Map(ownBytes), new Map(tier.lead?.snapshotShare.cutBytes)];
@@ -85,6 +109,6 @@ export function snapshotCalls(engine: Engine, policies: Policies, tier: Pick<Tie
       await policies.remove("schedule", report);
       return { schedule: scheduleInfo(report) };
     },
-    snapshotDelete: async ({ name }) => ({ snapshot: snapshotInfo(await snapshots.remove(nameOf(name))) }),
+    snapshotDelete: async (request) => ({ snapshot: snapshotInfo(await remove(engine, request)) }),
   };
 }
