@@ -81,3 +81,7 @@ test("no two shards give out the same count, and counts grow as slowly as files 
   }
   expect(sorted.at(-1)?.end).toBeLessThan(9 * 65_536);
 });
+
+test.each([".volumes", ".nfs-stores", ".cfs-s3"])("%s cannot be dark while its parent works", (name) => {
+  expect(shardOfNewDirectory({ ino: rootInode, parent: rootInode }, name as never, { shardCount: 64, isScattered: false })).toBe(0);
+});

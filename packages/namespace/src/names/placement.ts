@@ -6,7 +6,7 @@
  * operation needs one shard only. Two levels near the root are spread, and so is one
  * directory in 256 elsewhere: else a large tree would stay in one shard.
  */
-import { rootInode, shardKeyOf } from "@cfs/core";
+import { gatewayFolders, rootInode, shardKeyOf } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { Inode } from "../state/records.ts";
 import type { ContentState } from "../state/state.ts";
@@ -20,6 +20,9 @@ const moveEvery = 256;
 
 /** A prime above `shardCountMax`, so it shares no factor with any number of shards. */
 const roundStep = 4_451;
+
+/** A whole gateway or bucket waits while one of these is dark, so they stay with their parent. */
+const unspreadNames: ReadonlySet<string> = new Set([...Object.values(gatewayFolders), ".cfs-s3"]);
 
 export interface Placement {
   /** 1 to `shardCountMax`; fixed when the file system is made. */
@@ -60,6 +63,7 @@ export function shardOfNewDirectory(parent: Pick<Inode, "ino" | "parent">, name:
 
 /** Whether a new directory may go to any shard. No server relies on which one it is. */
 export function isSpread(parent: Pick<Inode, "ino" | "parent">, name: Name): boolean {
+  if (unspreadNames.has(name)) return false;
   return parent.ino === rootInode || parent.parent === rootInode || placeHash(parent.ino, name) % moveEvery === 0;
 }
 

@@ -87,7 +87,10 @@ export class SiteHost {
   }
 
   get list(): SiteInfo[] {
-    const failed = this.#failure === "" ? {} : ({ state: "stuck", problem: this.#failure } as const);
+    // The replicator may wait in that shard, and reports nothing then.
+    const [dark] = this.#book?.engine.shards.team.dark ?? [];
+    const problem = dark === undefined ? this.#failure : `shard ${dark} lacks a majority; start the servers that are down`;
+    const failed = problem === "" ? {} : ({ state: "stuck", problem } as const);
     return (this.#book?.all ?? []).map((pair) => siteInfo(pair, { ...(this.#reports.get(pair.id) ?? firstReport), ...failed }));
   }
 
