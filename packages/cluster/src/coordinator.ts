@@ -211,7 +211,7 @@ export class Coordinator {
       isInMaintenance: replicas.inMaintenance.includes(node),
       isLeaving: replicas.map?.nodes[node - 1]?.state !== "ok",
     }));
-    if (change !== null) onEpoch?.(change);
+    if (change !== null) onEpoch?.({ ...change, isByShard: this.#round?.isByShard === true });
   }
 
   /** A server that is alone has nobody to fail over to. */

@@ -46,7 +46,16 @@ export interface DarkDetails extends Readonly<DarkPaths> {
   readonly servers: readonly number[];
 }
 
+/** Who makes each fail-over pause all mounts. Both lists are empty shortly before that ends. */
+export interface EpochDetails {
+  readonly servers: readonly number[];
+  /** `isAlone`: it has a write-back cache. The others run an older release. */
+  readonly mounts: readonly { readonly clientId: string; readonly host: string; readonly mountpoint: string; readonly isAlone: boolean }[];
+}
+
 export interface NodeDetails {
+  /** Absent for one server, and while each shard fails over by itself. */
+  readonly epochs?: EpochDetails;
   /** Absent while all shards work. With it, the other figures lack the dark shards. */
   readonly dark?: DarkDetails;
   /** An older release does not report them. */

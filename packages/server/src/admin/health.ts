@@ -44,6 +44,7 @@ export interface HealthFacts extends ClusterFacts {
   readonly latencyWarnings?: readonly string[];
   readonly quotaCounts?: { readonly soft: number; readonly full: number };
   readonly tenants?: readonly TenantFigures[];
+  readonly epochReasons?: readonly Reason[];
   readonly darkReasons?: readonly Reason[];
   readonly siteReasons?: readonly Reason[];
   readonly storageReasons?: readonly Reason[];
@@ -266,13 +267,14 @@ export function healthOf(all: readonly Reason[]): Health {
 }
 
 export function judgeHealth(facts: HealthFacts): Health {
-  const { siteReasons = [], storageReasons = [] } = facts;
+  const { siteReasons = [], storageReasons = [], epochReasons = [] } = facts;
   return healthOf([
     ...criticalOf(facts),
     ...warningsOf(facts),
     ...releaseReasons(facts),
     ...notesOf(facts),
     ...siteReasons,
+    ...epochReasons,
     ...storageReasons,
   ]);
 }

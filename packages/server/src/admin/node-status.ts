@@ -16,8 +16,9 @@ import type { Drive, Io } from "@cfs/storage";
 import type { TierHost } from "@cfs/tier";
 import type { ClusterFacts, DetourFacts } from "./cluster-health.ts";
 import { DarkStatus } from "./dark-status.ts";
-import type { NodeDetails, ProtectionDetails, SnapshotDetails } from "./details.ts";
+import type { EpochDetails, NodeDetails, ProtectionDetails, SnapshotDetails } from "./details.ts";
 import { encryptionOf } from "./encryption-calls.ts";
+import { epochDetails, epochReasons } from "./epoch-status.ts";
 import { drivesSurvived } from "./file-info.ts";
 import { judgeHealth } from "./health.ts";
 import type { Health } from "./health.ts";
@@ -169,6 +170,7 @@ export class NodeStatus {
       quotaCounts: engine.quotas.counts,
       tenants: tenantFigures(engine),
       darkReasons: this.#dark.reasons,
+      epochReasons: epochReasons(this.epochs),
       siteReasons: this.#parts.sites.reasons,
       storageReasons: storageReasons(engine),
       tierWarnings: this.tier?.warnings ?? [],
@@ -282,6 +284,10 @@ export class NodeStatus {
     return this.#parts.nodes.drains.filter(({ isSafe }) => isSafe).map(({ node }) => node);
   }
 
+  get epochs(): EpochDetails | null {
+    return epochDetails(this.#parts.engine, this.#servers, this.#options.version);
+  }
+
   get tier(): TierStatus | null {
     return this.#parts.tier.lead?.status ?? null;
   }
@@ -335,6 +341,7 @@ export class NodeStatus {
     return {
       ...(this.tier === null ? {} : { tier: this.tier }),
       ...(this.#dark.details !== null && { dark: this.#dark.details }),
+      ...(this.epochs !== null && { epochs: this.epochs }),
       snapshots: this.snapshots,
       nodes: this.nodes,
       protection: this.protection,

@@ -283,6 +283,9 @@ export class Metrics {
       status.nodes.map(({ number, address, maintenanceUntilSec }) => [{ node: number, address }, Number(maintenanceUntilSec > 0)]),
     );
     this.#set.gauge("cfs_dark_shards", "Shards that lack a majority", () => this.#engine.shards.team.dark.length);
+    this.#set.gauge("cfs_in_epochs", "1 while a server or a mount makes each fail-over pause all mounts", () =>
+      Number(status.epochs !== null),
+    );
     this.#set.gauge("cfs_certificate_issuers", "Servers that answer and can issue certificates", () => status.issuerCount);
     this.#set.gauge("cfs_spare_nodes_count", "Servers that can be lost now while everything goes on", () => status.protection.nodes);
     this.#set.gauge(

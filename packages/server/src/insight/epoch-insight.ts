@@ -35,7 +35,8 @@ function epochText({ shards: { team }, table }: Engine): string {
   if (table.nodes.length <= 1) return `server ${team.self} serves, with ${version}`;
   const nodes = team.present.toSorted((one, other) => one - other);
   const serving = nodes.length > namedServersMax ? `${nodes.length} servers serve` : `servers ${nodes.join(", ")} serve`;
-  return `a new epoch begins: server ${team.self} (${version}) coordinates, and ${nodes.length > 1 ? serving : "serves"} the shards`;
+  const what = team.isByShard ? "the shards have their leaders" : "a new epoch begins";
+  return `${what}: server ${team.self} (${version}) coordinates, and ${nodes.length > 1 ? serving : "serves"} the shards`;
 }
 
 async function space(status: NodeStatus, chronicle: Chronicle): Promise<SpaceReply> {
