@@ -36,7 +36,7 @@ let answeredCount = 0;
 const details = async (): Promise<NodeDetails> => {
   // The exit code tells the health.
   const { stdout } = await site.run(process.execPath, ...programArguments(["admin", "status", "--json", "--server", site.address]));
-  return JSON.parse(stdout).details;
+  return (JSON.parse(stdout) as { details: NodeDetails }).details;
 };
 const found = async (name: string): Promise<string> => JSON.stringify(await site.admin(`find --name ${name}`));
 const copied = (name: string): Promise<string> => readFile(join(copy, name), "latin1");

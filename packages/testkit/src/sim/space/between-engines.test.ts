@@ -33,7 +33,7 @@ async function start() {
   await served();
   const mounts = await cluster.finish("mounts", Promise.all([cluster.mount(), cluster.mount()]));
   const [directory] = await cluster.finish("directories", makeDirectories(mounts[0], 1));
-  const { streams } = cluster.servers.list[engine().shards.team.self - 1].serving;
+  const { streams } = cluster.servers.list[engine().shards.team.self - 1]?.serving ?? expect.unreachable();
   const call = streams.call.bind(streams);
   streams.call = (...all) => (all[2] === "serve" ? gates.engine.then(() => call(...all)) : call(...all));
   const pass = (seconds: number) => sim.run(sim.nowUs + seconds * 1e6);
@@ -140,7 +140,7 @@ test("the engines of past rosters leave the memory", async () => {
   await pass(5);
   await new Promise(setImmediate);
   setFlagsFromString("--expose-gc");
-  runInNewContext("gc")();
+  (runInNewContext("gc") as () => void)();
   // A front keeps the parts with which it was built.
   expect(past.slice(3).filter((one) => one.deref() !== undefined).length).toBe(0);
 });
