@@ -194,7 +194,7 @@ export class Coordinator {
       isInMaintenance: replicas.inMaintenance.includes(node),
       isLeaving: replicas.map?.nodes[node - 1]?.state !== "ok",
     }));
-    if (change !== null) onEpoch?.(change);
+    if (change !== null) onEpoch?.({ ...change, isByShard: this.#round?.isByShard === true });
   }
 
   /** Until when any node but these may renew the leases of mounts. */
