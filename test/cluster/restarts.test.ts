@@ -28,7 +28,7 @@ async function gateways(site: S3Site, nfs: (client: RawClient) => RawClient): Pr
   await put("/bucket");
   return [
     ["nfs", async (name, text) => client.write(await client.create(top, name), 0, text, 2)],
-    ["bucket", (name, text) => put(`/bucket/${name}`, text)],
+    ["buckets/bucket", (name, text) => put(`/bucket/${name}`, text)],
   ];
 }
 

@@ -1,6 +1,5 @@
 /** What one node does under one roster: it takes over its shards, and runs an engine on them. */
-import type { EngineOptions } from "@cfs/engine";
-import type { Engine, ShardsOptions, ShardsParts, Team } from "@cfs/engine";
+import type { Engine, EngineOptions, ShardsOptions, ShardsParts, Team } from "@cfs/engine";
 import { Shards } from "@cfs/engine";
 import type { Beat, ReplicaReport } from "./epoch-calls.ts";
 

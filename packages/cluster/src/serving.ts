@@ -1,13 +1,13 @@
 /**
- * A node goes from roster to roster, as the coordinator tells it, and is the coordinator itself while
- * it leads the first shard.
+ * A node goes from roster to roster, as the coordinator tells it, and is the coordinator itself
+ * while it leads the first shard.
  *
  * Mounts that come at a wrong moment are sent to the coordinator. What the coordinator says to
  * mounts is held back while another node could be in its place (confirmed-connection.ts).
  */
 import { CfsError, patient, pause, stretchOf } from "@cfs/core";
-import { firstGroup, isPassing, Team } from "@cfs/engine";
-import type { Roster, Shards } from "@cfs/engine";
+import { firstGroup, Front, isPassing, Team, Tenures } from "@cfs/engine";
+import type { Legacy, Roster, Shards, Stamp } from "@cfs/engine";
 import { StateHashes } from "@cfs/replication";
 import type { HashCalls } from "@cfs/replication";
 import type { Connection } from "@cfs/rpc";
@@ -15,8 +15,8 @@ import { encodeServerMessage } from "@cfs/session";
 import { Coordinator } from "./coordinator.ts";
 import type { CoordinatorParts } from "./coordinator.ts";
 import { Duty } from "./duty.ts";
-import type { DutyParts, Served } from "./duty.ts";
-import type { Beat, EpochCalls, Offer, Pulse, Release } from "./epoch-calls.ts";
+import type { DutyParts, Holders, Served } from "./duty.ts";
+import type { Beat, EpochCalls, Leading, Offer, Pulse, Release, Standing } from "./epoch-calls.ts";
 import { EpochChanges } from "./epoch-changes.ts";
 
 import { LeadChecks } from "./lead-checks.ts";
@@ -28,10 +28,6 @@ import type { Certainty } from "./peers/confirmed-connection.ts";
 import type { ReplicaOverview } from "./replicas/replica-overview.ts";
 import { SpareReplicas } from "./replicas/spare-replicas.ts";
 import { Rest } from "./rest.ts";
-import { Front, Tenures } from "@cfs/engine";
-import type { Legacy, Stamp } from "@cfs/engine";
-import type { Holders } from "./duty.ts";
-import type { Leading, Standing } from "./epoch-calls.ts";
 
 export interface ServingParts<Service extends Served>
   extends

@@ -2,8 +2,8 @@
  * The engine of a node under one roster: the features, and the background work on its shards. Reads
  * like a parts list, in start order; stop is the reverse.
  *
- * Much of that work is right only if it has seen each shard exactly once, so each roster has another
- * engine. Mounts do not wait for that: the front serves them meanwhile.
+ * Much of that work is right only if it has seen each shard exactly once, so each roster has
+ * another engine. Mounts do not wait for that: the front serves them meanwhile.
  *
  * No part knows the engine: each one names its own ports.
  */
@@ -324,21 +324,25 @@ export class Engine {
     scrubber.start(Math.min(scrubResumeMs, scrubber.intervalMs));
     for (const worker of [packer, sweeper]) worker.start(this.shards.team.others.length > 0 ? reconnectMs : 0);
     for (const worker of Object.values(later)) worker.start();
+    for (const [index, before] of this.#front.returnedDrives) this.#drivePresence({ index, presence: "here" }, before);
     if (!this.shards.team.isCoordinator) return;
     await this.overview.start();
     await this.rates.start();
     if (team.isByShard) return;
     // The time of the mounts begins when all nodes are ready for them.
     this.sessions.expectReturn(clientIds);
-    await this.sessions.departures.skipSuspended();
+    this.sessions.departures.skipSuspended();
+    await this.sessions.departures.settled();
   }
 
   /**
    * A drive is lost, or back. One that is back keeps all that was not stored elsewhere meanwhile.
    */
-  #drivePresence({ index, presence }: FragmentDrive, before: DrivePresence): void {
+  #drivePresence({ index, presence }: Pick<FragmentDrive, "index" | "presence">, before: DrivePresence): void {
     this.table.plan();
     if (presence !== "here") return;
+    if (this.shards.team.isOver) return void this.#front.returnedDrives.set(index, before);
+    this.#front.returnedDrives.delete(index);
     this.#own.sweeper.start(0);
     this.#inBackground(this.#own.sweeper, () => this.segments.freeOwed(index));
     if (before === "lost") this.#inBackground(this.#own.repairer, () => this.#work.repairer.addWrong(index));

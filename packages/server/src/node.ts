@@ -7,7 +7,7 @@ import type { AdminService, Client } from "@cfs/api";
 import { withCheckedCallers } from "@cfs/catalog";
 import type { Catalog } from "@cfs/catalog";
 import { callsOfNode, directProbe, enterBy, JournalMarks, lostMajority, Members, Neighbours, PeerLinks, Serving } from "@cfs/cluster";
-import type { MembersParts, NodeCard, ReplicaOverview, ServingCallsParts } from "@cfs/cluster";
+import type { Holders, MembersParts, NodeCard, ReplicaOverview, ServingCallsParts } from "@cfs/cluster";
 import { CfsError, ownVersion, stopStep } from "@cfs/core";
 import type { Clock, Logger, Random, SteadyClock } from "@cfs/core";
 import type { BlockThreads, DrivePresence, OpenDrives, Tickets } from "@cfs/drives";
@@ -17,7 +17,7 @@ import type { NodeLog, Replicas, Shards, WorkerGuard } from "@cfs/engine";
 import { rulesVersionMax } from "@cfs/namespace";
 import { NativeAppends } from "@cfs/native";
 import { addressOf, limits, NetworkTransport, Relay, serveUnary } from "@cfs/rpc";
-import type { Address, Connection, Handlers, Route, StreamService, TransportChoice, Transport } from "@cfs/rpc";
+import type { Address, Connection, Handlers, Route, StreamService, Transport, TransportChoice } from "@cfs/rpc";
 import type { AbandonableIo, DriveKeys, MirroredKv } from "@cfs/storage";
 import { decodeSettings, loadTierEarly, mustBeRestored } from "@cfs/tier";
 import type { StartTier } from "@cfs/tier";
@@ -39,7 +39,6 @@ import type { NodeTrust } from "./trust/node-trust.ts";
 import { trustLogOf } from "./trust/trust-log.ts";
 import { openUpkeep } from "./upkeep.ts";
 import type { Upkeep } from "./upkeep.ts";
-import type { Holders } from "@cfs/cluster";
 
 export interface NodeParts {
   readonly io: AbandonableIo;

@@ -70,7 +70,8 @@ async function measure(checkout: string): Promise<Map<string, number[]>> {
   const results = new Map<string, number[]>();
   const cases = faults.flatMap((fault) => roles.map((role) => ({ fault, role })));
   const steps = Array.from({ length: Number(rounds) }, () => cases).flat();
-  for (const [at, { fault, role }] of steps.entries()) {
+  const note = (name: string, ms: number): unknown => results.set(name, [...(results.get(name) ?? []), ms]);
+  for (const { fault, role } of steps) {
     const wanted = (await cluster.list()).filter((node) => node.role === (role === "other" ? "ROLE_VOTES" : "ROLE_COORDINATES"));
     const victim = cluster.nodes[(wanted.at(fault === "killed" ? -1 : 0)?.number ?? 0) - 1] as TestNode;
     const isPrepared = fault === "planned" && hasMaintenance;
@@ -78,11 +79,10 @@ async function measure(checkout: string): Promise<Map<string, number[]>> {
       if (isPrepared) await cfs("admin", "maintenance", "start", String(victim.number));
       await victim.end(fault === "killed" ? "SIGKILL" : "SIGTERM");
     });
-    results.set(`${fault}, ${role}`, [...(results.get(`${fault}, ${role}`) ?? []), tookMs]);
-    if (at === steps.length - 1) break;
+    note(`${fault}, ${role}`, tookMs);
     await cluster.restart(victim);
     if (isPrepared) await cfs("admin", "maintenance", "stop", String(victim.number));
-    await settled(cluster);
+    note("balanced after a return", await stallMs(paths, () => settled(cluster)));
   }
   return results;
 }

@@ -1,6 +1,7 @@
 /**
- * What the mounts of a node depend on: sessions, leases, locks, rate limits and the drives. It lives
- * as long as the node serves. It takes a shard and gives one up, and the others notice nothing.
+ * What the mounts of a node depend on: sessions, leases, locks, rate limits and the drives. It
+ * lives as long as the node serves. It takes a shard and gives one up, and the others notice
+ * nothing.
  *
  * Invariant: a shard is served only after all that it has committed is applied, and after its table
  * of leases has come or its sessions are expected.
@@ -29,6 +30,7 @@ import { Engines, followingPorts } from "./engines.ts";
 import type { EnginePorts } from "./engines.ts";
 import { LastingTier } from "./lasting-tier.ts";
 import { SessionPeers } from "./other-servers.ts";
+import type { DrivePresence } from "@cfs/storage";
 
 export interface FrontParts extends DriveTableParts {
   readonly shards: Shards;
@@ -70,6 +72,8 @@ export class Front implements TenureListener {
   readonly rates: Rates;
   readonly tier: LastingTier;
   readonly sessions: SessionServer;
+  /** By index: drives that have come back while no engine was open, and how they were before. */
+  readonly returnedDrives: Map<number, DrivePresence> = new Map();
 
   private constructor(parts: FrontParts, built: Pick<Front, "table" | "capacity" | "reserved">, { sessionKeepMs }: FrontOptions) {
     const { shards, replicas, clock, random, logger, onConflict, sharing = new Sharing() } = parts;

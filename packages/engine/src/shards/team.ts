@@ -1,9 +1,9 @@
 /**
  * The nodes that serve under one roster, as one of them sees them (docs/internals/cluster.md).
  *
- * Invariants: a call reaches only a node that is under the same roster, and fails when that is over.
- * `owners`, `nodes` and `ownerOf` throw rather than leave a dark shard out. So no work can take the
- * shards that answer for all shards, unless it asks for `present` or `others`.
+ * Invariants: a call reaches only a node that is under the same roster, and fails when that is
+ * over. `owners`, `nodes` and `ownerOf` throw rather than leave a dark shard out. So no work can
+ * take the shards that answer for all shards, unless it asks for `present` or `others`.
  */
 import { assert, BackOff, CfsError, pause } from "@cfs/core";
 import type { Clock } from "@cfs/core";

@@ -249,7 +249,6 @@ export class Lanes {
 
   /** Takes back what the lane had under way. Its shards have no lane until `route`. */
   remove(lane: Lane): void {
-    if (lane === this.first) [this.#holdId, this.#isHolding] = [null, false];
     if (this.#crossing?.lane === lane) this.#crossing = null;
     this.list = this.list.filter((other) => other !== lane);
     this.#byShard = this.#byShard.map((other) => (other === lane ? null : other));
@@ -275,6 +274,8 @@ export class Lanes {
   }
 
   route(list: readonly Lane[], byShard: readonly (Lane | null)[]): void {
+    // Only the next hello tells the coordinator that the mount holds nothing back any more.
+    if (this.first === null && byShard[0] !== null) [this.#holdId, this.#isHolding] = [null, false];
     [this.list, this.#byShard] = [list, byShard];
     if (this.#aside.length > 0) this.#putBack([]);
     this.advance();

@@ -49,7 +49,9 @@ export class ShardRoutes implements Router {
   /** By address. */
   readonly #open: Map<string, Lane>;
   readonly #dialing = new Set<string>();
-  /** By address, until the next ping: a server that ends each lane at once is not asked in a loop. */
+  /**
+   * By address, until the next ping: a server that ends each lane at once is not asked in a loop.
+   */
   readonly #pauses = new Map<string, BackOff>();
   /** Shards that need a claim. */
   readonly #wanted: Set<number>;
@@ -161,7 +163,9 @@ export class ShardRoutes implements Router {
       this.#dialing.delete(address);
       this.#route();
     };
-    void this.#join(address).then(goOn);
+    this.#join(address)
+      .then(goOn)
+      .catch((reason: unknown) => this.#parts.endAll(CfsError.from(reason)));
   }
 
   async #join(address: string): Promise<void> {

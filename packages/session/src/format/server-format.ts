@@ -207,11 +207,8 @@ export function decodeServerMessage(head: Uint8Array): ServerMessage {
       return { type: "recall", lease: readLease(reader) };
     case 6:
       return { type: "pong", sentMs: reader.varint() };
-    case 7: {
-      const [leases, count] = [readLeases(reader), reader.varint()];
-      const lostLocks = count === 0 ? "all" : readList(reader, count - 1, readLockedFile);
-      return { type: "leased", leases, lostLocks, ...(reader.remaining > 0 && { shards: readShards(reader) }) };
-    }
+    case 7:
+      return readLeased(reader);
     case 8:
       reader.end();
       return { type: "leaving" };
@@ -241,4 +238,10 @@ export function decodeServerMessage(head: Uint8Array): ServerMessage {
 function readQuotaNews(reader: ByteReader): ServerMessage {
   const [hasQuotas, flags] = [reader.u8() === 1, reader.u8()];
   return { type: "quotas", hasQuotas, hasTrees: (flags & 1) !== 0, ...((flags & 2) !== 0 && { hasDedupe: true }) };
+}
+
+function readLeased(reader: ByteReader): ServerMessage {
+  const [leases, count] = [readLeases(reader), reader.varint()];
+  const lostLocks = count === 0 ? "all" : readList(reader, count - 1, readLockedFile);
+  return { type: "leased", leases, lostLocks, ...(reader.remaining > 0 && { shards: readShards(reader) }) };
 }

@@ -145,7 +145,7 @@ export class Departures {
   /** As `suspend`, but the only session of a file system is in nobody's way. */
   giveUp(clientId: ClientId, why: string): void {
     const isListed = this.#table.get(clientId) !== undefined || this.#table.returning.has(clientId);
-if (!this.#parts.others.isCoordinator || this.#table.size > Number(isListed)) this.#suspend(clientId, why);
+    if (!this.#parts.others.isCoordinator || this.#table.size > Number(isListed)) this.#suspend(clientId, why);
   }
 
   isLeaving(clientId: ClientId): boolean {
@@ -224,11 +224,11 @@ if (!this.#parts.others.isCoordinator || this.#table.size > Number(isListed)) th
   }
 
   /** All nodes serve. The coordinator tells them for which sessions they need not wait. */
-  async skipSuspended(): Promise<void> {
+  skipSuspended(): void {
     const suspended = [...this.#table.returning.keys(), ...this.#table.all.map(({ clientId }) => clientId)].filter(
       (clientId) => this.suspensions.of(clientId) !== null,
     );
-    await Promise.all(suspended.map((clientId) => this.suspend(clientId, "this client was away when a shard moved")));
+    for (const clientId of suspended) this.#suspend(clientId, "this client was away when a shard moved");
   }
 
   /** Another client wants a session: those whose clients stayed away for long enough make room. */

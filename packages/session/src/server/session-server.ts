@@ -105,7 +105,7 @@ export class SessionServer {
     }
     this.summons.restart(new Set([...[...taken.values()].flat(), ...this.#table.all.map(({ clientId }) => clientId)]));
     this.departures.watch();
-    if (this.#parts.others.isCoordinator) void this.departures.skipSuspended();
+    if (this.#parts.others.isCoordinator) this.departures.skipSuspended();
   }
 
   /** The node serves these shards no more. */

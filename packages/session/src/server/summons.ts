@@ -1,6 +1,7 @@
 /**
  * Calls the mounts that a shard needs and that have not claimed it: they have closed an idle
- * connection, or the shard has moved. The call goes through the coordinator, which each mount hears.
+ * connection, or the shard has moved. The call goes through the coordinator, which each mount
+ * hears.
  */
 import { CfsError, Periodic, stretchOf } from "@cfs/core";
 import type { ClientId } from "@cfs/core";

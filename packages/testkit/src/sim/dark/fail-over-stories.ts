@@ -123,8 +123,8 @@ async function idleHolder(site: DarkSite): Promise<void> {
 }
 
 /**
- * A mount has claimed at the next leader, and then connects again. The coordinator is slow and still
- * has the old map, and the old leader has noticed nothing.
+ * A mount has claimed at the next leader, and then connects again. The coordinator is slow and
+ * still has the old map, and the old leader has noticed nothing.
  */
 async function oldMap(site: DarkSite): Promise<void> {
   const [[mount], { shard, leader, path }] = [site.mounts, await farFile(site)];
