@@ -136,6 +136,20 @@ function applyServerCommand(state: State, command: Exclude<Command, ClientComman
       return mend(state, command);
     case "handOver":
       return handOver(state, command);
+
+    case "refuse":
+      return { errno: command.errno };
+    default:
+      return applyTransactionStep(state, command, context);
+  }
+}
+
+function applyTransactionStep(
+  state: State,
+  command: Extract<Command, { type: "prepare" | "decide" | "finish" | "forget" }>,
+  context: ApplyContext,
+): Outcome {
+  switch (command.type) {
     case "prepare":
       return prepare(state, command, applyCommand);
     case "decide":
@@ -144,8 +158,6 @@ function applyServerCommand(state: State, command: Exclude<Command, ClientComman
       return finish(state, command, applyCommand);
     case "forget":
       return forget(state, command);
-    case "refuse":
-      return { errno: command.errno };
     default:
       return unreachable(command, "command");
   }

@@ -264,7 +264,7 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
     case setDriveOfOneNode:
       return { type: "setDrive", drive: readLoneDrive(reader) };
     case typeNumbers.recordHolders:
-      return { type: "recordHolders", areRecorded: reader.u8() === 1 };
+      return { type: "recordHolders", areRecorded: readFlag(reader) };
     case typeNumbers.raiseRules:
       return { type: "raiseRules", version: reader.varint() };
     case typeNumbers.setNode:
@@ -296,11 +296,8 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       return readMend(reader);
     case typeNumbers.handOver:
       return { type: "handOver", ino: readInodeNumber(reader), clientId: readClientId(reader) };
-    case typeNumbers.refuse: {
-      const errno = reader.u16();
-      if (errno === 0) corrupt("a refusal has no errno");
-      return { type: "refuse", errno };
-    }
+    case typeNumbers.refuse:
+      return { type: "refuse", errno: reader.u16() || corrupt("a refusal has no errno") };
     default:
       return readTransactionStep(reader, type);
   }
