@@ -20,7 +20,7 @@ import type { EpochChange, EpochChanges } from "./epoch-changes.ts";
 import type { CallStreams } from "./peers/call-streams.ts";
 import { DarkWatch, newestReplica } from "./replicas/dark-watch.ts";
 import type { Darkness } from "./replicas/dark-watch.ts";
-import { prefer, replaceLeaders } from "./replicas/leader-plan.ts";
+import { nextLeaders, prefer, replaceLeaders } from "./replicas/leader-plan.ts";
 import type { ShardChoice } from "./replicas/leader-plan.ts";
 import { ReplicaOverview } from "./replicas/replica-overview.ts";
 import { chooseVoters } from "./replicas/replica-plan.ts";
@@ -60,6 +60,7 @@ const stragglerMs = 250;
 const leadMs = 4_000;
 const restMs = 2_000;
 const retryMs = 100;
+const stepMs = 50;
 /** A node that does not coordinate waits for a change of the leader. */
 const followMs = 10_000;
 
@@ -145,15 +146,17 @@ export class Coordinator {
     if (this.#isClosed) throw new CfsError("AGAIN", "this node stops");
     this.#lostMajority = "";
     const dark = this.#darkness(offers);
-    const owners = replaceLeaders(
+    const wanted = replaceLeaders(
       replicas.groups.map((_, shard) => (dark.shards.includes(shard) ? nobody : this.#choiceFor(shard, offers))),
     );
+    const isByShard = mayGoByShard(replicas, offers.values());
+    const owners = isByShard ? nextLeaders(wanted, (shard) => this.#keeperOf(shard, offers)) : wanted;
     const overview = new ReplicaOverview(owners, () => basisOf(replicas.map?.mapEpoch ?? 0, this.#view()), dark);
     const found = { text: "", sinceMs: 0, isLogged: false };
     const round: Round = {
       epoch,
       owners,
-      isByShard: mayGoByShard(replicas, offers.values()),
+      isByShard,
       overview,
       found,
       known: this.#up.filter((node) => offers.has(node)),
@@ -181,8 +184,20 @@ export class Coordinator {
     if (dark.shards.length > 0) logger.error("some shards lack a majority", { shards: dark.shards.join(), missing: dark.missing.join() });
     this.#reportChange(owners, offers);
     this.#parts.onServing();
-    this.#beat();
+    if (owners.every((node, shard) => node === wanted[shard])) this.#beat();
+    else {
+      this.#wanted = wanted;
+      // The mounts first follow the shards that have moved.
+      this.#parts.clock.after(stepMs, () => round.ended.resolve("more shards get other leaders"));
+    }
     return round;
+  }
+
+  #keeperOf(shard: number, offers: ReadonlyMap<number, Offer>): number | undefined {
+    if (shard === 0) return this.#parts.replicas.self;
+    const leading = [...offers].filter(([, { replicas }]) => replicas[shard]?.isLeader === true);
+    const [node, offer] = leading[0] ?? [];
+    return leading.length === 1 && node !== undefined && offer?.stamp !== undefined && !this.#restOf(node).isOn ? node : undefined;
   }
 
   #reportChange(owners: readonly number[], offers: ReadonlyMap<number, Offer>): void {

@@ -52,7 +52,7 @@ export interface ServingParts<Service extends Served>
 const forsakenMs = 5_000;
 const unreachedMs = 2_000;
 const slowRestMs = 30_000;
-const [retireMs, retireLookMs] = [1_500, 20];
+const [retireMs, retireLookMs] = [3_000, 20];
 /** The cluster stays in epochs for so long after the last mount that needs them. */
 const epochsStayMs = 30_000;
 /** Calls with this number belong to no roster. */

@@ -1,6 +1,6 @@
 /** Replicas and leaders are spread evenly, and little moves when a node joins. */
 import { expect, test } from "vitest";
-import { spreadLeaders } from "./leader-plan.ts";
+import { nextLeaders, spreadLeaders } from "./leader-plan.ts";
 import { chooseVoters } from "./replica-plan.ts";
 
 function votersOf(nodeCount: number): (readonly number[])[] {
@@ -34,4 +34,11 @@ test.each([7, 20, 64])("%i nodes", (nodeCount) => {
 test("a node that comes back gets its share, and nothing else moves", () => {
   const shards = Array.from({ length: 100 }, (_, shard) => ({ leader: 1 + Math.floor(shard / 25), fit: [1, 2, 3, 4, 5] }));
   expect(spreadLeaders(shards).filter((node, shard) => node !== shards[shard]?.leader)).toEqual(Array(20).fill(5));
+});
+
+test("a roster moves all shards without a node, and only a few of the others", () => {
+  const wanted = Array.from({ length: 100 }, (_, shard) => (shard === 99 ? 0 : 2));
+  const owners = nextLeaders(wanted, (shard) => (shard % 2 === 0 ? undefined : 1));
+  expect([0, 1, 2].map((node) => owners.filter((owner) => owner === node).length)).toEqual([1, 33, 66]);
+  expect(owners.filter((_, shard) => shard % 2 === 0)).not.toContain(1);
 });

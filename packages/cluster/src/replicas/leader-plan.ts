@@ -54,6 +54,22 @@ export function spreadLeaders(shards: readonly ShardChoice[]): number[] {
   return owners;
 }
 
+/** A shard waits for all that move with it, because they share the processor. */
+const movesMax = 16;
+
+/**
+ * The next roster on the way to `wanted`. `keeperOf`: the node that serves a shard and can go on
+ * with that. Shards without one always move.
+ */
+export function nextLeaders(wanted: readonly number[], keeperOf: (shard: number) => number | undefined): number[] {
+  const keepers = wanted.map((node, shard) => (node === 0 ? 0 : keeperOf(shard)));
+  let leftCount = movesMax;
+  return wanted.map((node, shard) => {
+    const keeper = keepers[shard] ?? node;
+    return keeper === node || leftCount-- > 0 ? node : keeper;
+  });
+}
+
 /** Applies the wishes in their order, and skips one that would leave no node. */
 export function prefer(nodes: readonly number[], ...wishes: readonly ((node: number) => boolean)[]): readonly number[] {
   return wishes.reduce((left, wish) => (left.some(wish) ? left.filter(wish) : left), nodes);

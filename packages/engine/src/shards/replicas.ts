@@ -225,6 +225,8 @@ export class Replicas {
   /** Gives away the shards that belong to other nodes in this epoch. */
   follow(team: Team): void {
     this.#team = team;
+    this.#cancelYield?.();
+    this.#cancelYield = null;
     this.#yieldLater(0);
   }
 
