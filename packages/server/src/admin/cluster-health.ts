@@ -159,14 +159,17 @@ const namedMachinesMax = 3;
 
 /** One for each server. The cluster itself is healthy, so these are no warnings. */
 function detourReasons({ servers, detours }: ClusterFacts): Reason[] {
-  return servers.flatMap(({ number, address }) => {
-    const all = [...new Set(detours.filter(({ toNode }) => toNode === number).map(({ from }) => from))];
-    const more = all.length > namedMachinesMax ? ` and ${all.length - namedMachinesMax} more` : "";
-    const text = `mounts on ${all.slice(0, namedMachinesMax).join(", ")}${more} reach server ${number} (${address}) only through another server`;
-    return all.length === 0
-      ? []
-      : [reason("mount-detour", text, { subject: number, advice: "check the routes and firewalls between them" })];
-  });
+  // Mounts also try a relay for a server that hangs.
+  return servers
+    .filter(({ isUp }) => isUp)
+    .flatMap(({ number, address }) => {
+      const all = [...new Set(detours.filter(({ toNode }) => toNode === number).map(({ from }) => from))];
+      const more = all.length > namedMachinesMax ? ` and ${all.length - namedMachinesMax} more` : "";
+      const text = `mounts on ${all.slice(0, namedMachinesMax).join(", ")}${more} reach server ${number} (${address}) only through another server`;
+      return all.length === 0
+        ? []
+        : [reason("mount-detour", text, { subject: number, advice: "check the routes and firewalls between them" })];
+    });
 }
 
 export function clusterNotes(facts: ClusterFacts): Reason[] {

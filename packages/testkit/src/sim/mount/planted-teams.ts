@@ -11,7 +11,8 @@ export function creditOutlivesEpoch(): Partial<MountRules> {
   const sharings = new WeakMap<Shards, Sharing>();
   return {
     shards: (shards, sharing) => void sharings.set(shards, sharing),
-    engine: ({ quotas, shards }) => {
+    engine: ({ quotas, shards, sessions }) => {
+      Object.defineProperty(sessions, "count", { value: 1 });
       const [credit, sharing] = [quotas.credit.bind(quotas), sharings.get(shards) as Sharing];
       quotas.credit = (...wish) => {
         sharing.whenSettled = (work) => {

@@ -29,6 +29,7 @@ async function suspensions(slow: number, delayUs: number): Promise<number> {
   process.pause();
   await sim.run(sim.nowUs + 2.6e6);
   process.resume();
+  one.session.checkLeases();
   await sim.run(sim.nowUs + 0.2e6);
   await crowd.finish(other.vfs.makeNode(rootInode, "other" as Name, plainFile, superuser));
   await sim.run(Math.max(sim.nowUs, endUs) + 3e6);
@@ -39,6 +40,10 @@ test.each([1, 2, 3])("a mount is not suspended while it waits for server %i", as
   expect(await suspensions(slow, 6e6)).toBe(0);
 });
 
-test.each([1, 2, 3])("the others do not wait forever for a mount that waits for server %i", async (slow) => {
-  expect(await suspensions(slow, 15e6)).toBe(1);
+test("the others do not wait forever for a mount that waits for the coordinator", async () => {
+  expect(await suspensions(1, 15e6)).toBe(1);
+});
+
+test.each([2, 3])("server %i can be slow for any time, because nobody needs the mount there", async (slow) => {
+  expect(await suspensions(slow, 15e6)).toBe(0);
 });
