@@ -144,6 +144,11 @@ export class RemoteNode {
     }
   }
 
+  /** Nothing can be freed on a node that is away, so its figures would keep the drives full. */
+  forgetSpace(): void {
+    this.#spaces = [];
+  }
+
   /** Of its drives in the table, as measured now, or as it was when the node answered last. */
   async measure(): Promise<readonly DriveRoom[]> {
     try {

@@ -182,6 +182,7 @@ export class Front implements TenureListener {
       const legacy = legacies.find(({ shard, term }) => shard === tenure.number && term + 1 === tenure.term && tenure.isFirstOfTerm);
       if (team.isByShard) this.sharing.takeShard(tenure.number, recorded, legacy?.holdings ?? null);
     }
+    if (team.isByShard) for (const other of this.table.others.list) if (!team.present.includes(other.node)) other.forgetSpace();
     this.#peers.follow(team);
     this.#engines.enter(ports);
     if (team.isByShard) this.sessions.follow(new Map([...arrivals].map(([{ number }, recorded]) => [number, recorded])));

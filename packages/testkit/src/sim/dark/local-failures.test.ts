@@ -62,6 +62,13 @@ test.each([
   expect(lanesOf(writer, owner).map((one) => one === lane)).toEqual([true]);
 });
 
+test("the last free space of a dead node does not count after its fail-over", async () => {
+  const { site, owner } = await start(1);
+  site.server(owner).crash("kill");
+  await site.pass(3);
+  expect(site.engine.capacity.report.drives.length).toBe(6);
+});
+
 test("an idle mount keeps three connections and all its leases, and comes when it is needed", async () => {
   const { site, lanesOf } = await start(2);
   const [idle, other] = site.mounts;
