@@ -313,6 +313,8 @@ export class Serving<Service extends Served> {
     this.#cancelForsaken();
     if (duty !== null) duty.beat = beat;
     if (beat !== null) this.#legacies = [];
+    // The roster serves without this node, which has missed its beginning.
+    if (beat !== null && this.#tenures?.team.epoch !== this.#epoch) this.#closeTenures();
     if (duty !== null && beat !== null) this.#changes.noteServing(this.#epoch, this.#owners);
     if (duty?.team.isCoordinator === false) this.#cancelForsaken = patient(clock).after(forsakenMs, () => duty.team.end());
     if (news !== null && Object.keys(news.shares).length > 0) this.shares = news.shares;
@@ -374,6 +376,8 @@ export class Serving<Service extends Served> {
   #admit(connection: Connection): void {
     const { replicas, addressOf, logger } = this.#parts;
     const [{ current }, front] = [this, Front.serving(this.#tenures)];
+    // The coordinator of its last roster may be gone, or be this node itself.
+    if (front?.isCoordinator === false) front.sessions.setServers(this.#servers, addressOf(replicas.leader) ?? "");
     if (front !== null) return front.sessions.accept(new ConfirmedConnection(connection, this.#certaintyOf(front)));
     if (current !== null) return current.engine.sessions.accept(new ConfirmedConnection(connection, this.#certaintyOf(this.#present.team)));
     connection.onFrames = () => undefined;

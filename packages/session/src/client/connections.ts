@@ -133,7 +133,8 @@ export class Connections {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#onPong = () => ([...this.#lanes.keys()].every(({ answeredMs }) => (answeredMs ?? 0) >= sentMs) ? resolve() : undefined);
     for (const { frames } of this.#lanes.keys()) frames.send({ head: encodeClientMessage({ type: "ping", sentMs }), payload: [] });
-    return promise.finally(() => (this.#onPong = null));
+    // A node without a licence drops the ping.
+    return waitAtMost(this.#parts.clock, leaseMs, promise).then(() => void (this.#onPong = null));
   }
 
   async #greet(epoch: number, address?: string): Promise<readonly [Lane, Welcome]> {
