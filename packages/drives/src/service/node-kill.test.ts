@@ -81,7 +81,7 @@ test("no acknowledged fragment is lost with a process that is killed", { timeout
   const connect = (signal: AbortSignal) => transport.connect({ host: "127.0.0.1", port }, { timeoutMs: 2_000, signal });
   const node = new RemoteNode(
     { connect, pool, release: payloadPool(pool).release, crc32c, clock, logger: silentLogger },
-    { node: 2, clusterId, term: 1, tickMs: 20 },
+    { node: 2, clusterId, term: 1 },
     () => undefined,
   );
   const drive = node.add({ index: 0, id: driveIds[0] ?? "" });
