@@ -65,8 +65,9 @@ async function measure(checkout: string): Promise<Map<string, number[]>> {
   await mkdir(mountpoint);
   await settled(cluster);
   await cfs("mount", "--log", `${mountpoint}.log`, mountpoint);
-  const paths = Array.from({ length: 12 }, (_, index) => join(mountpoint, String(index), "file"));
-  for (const path of paths) await mkdir(dirname(path));
+  for (let index = 0; index < 256; index++) await mkdir(join(mountpoint, String(index)));
+  // Directories that are made one after the other can all be on one server.
+  const paths = Array.from({ length: 24 }, (_, index) => join(mountpoint, String((index * 97) % 256), "file"));
   const results = new Map<string, number[]>();
   const cases = faults.flatMap((fault) => roles.map((role) => ({ fault, role })));
   const steps = Array.from({ length: Number(rounds) }, () => cases).flat();
