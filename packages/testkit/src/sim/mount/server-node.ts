@@ -229,7 +229,7 @@ export class ServerNode {
     const serving: Serving<SimService> = new Serving({
       ...parts,
       clusterId,
-      addressOf,
+      addressOf: (node) => (node === 0 ? null : addressOf(node)),
       downMs,
       isScattered: plan.placement.isScattered,
       onRoster: (roster) => parts.own.containers.fences.follow(roster),
