@@ -60,7 +60,7 @@ const stragglerMs = 250;
 const leadMs = 4_000;
 const restMs = 2_000;
 const retryMs = 100;
-const stepMs = 50;
+const stepMsMax = 200;
 /** A node that does not coordinate waits for a change of the leader. */
 const followMs = 10_000;
 
@@ -139,9 +139,10 @@ export class Coordinator {
 
   /** Resolves when all nodes serve. */
   async begin(): Promise<Round> {
-    const { replicas, logger } = this.#parts;
+    const { replicas, clock, logger } = this.#parts;
+    const beganMs = clock.monotonicMs();
     const epoch = this.#nextEpoch();
-    if (this.#licences?.term !== replicas.term) this.#licences = new Licences(replicas, this.#parts.clock);
+    if (this.#licences?.term !== replicas.term) this.#licences = new Licences(replicas, clock);
     const offers = await this.#offers(epoch);
     if (this.#isClosed) throw new CfsError("AGAIN", "this node stops");
     this.#lostMajority = "";
@@ -187,8 +188,8 @@ export class Coordinator {
     if (owners.every((node, shard) => node === wanted[shard])) this.#beat();
     else {
       this.#wanted = wanted;
-      // The mounts first follow the shards that have moved.
-      this.#parts.clock.after(stepMs, () => round.ended.resolve("more shards get other leaders"));
+      // Mounts need about as long to follow. Otherwise one program would wait for two rosters.
+      clock.after(Math.min(clock.monotonicMs() - beganMs, stepMsMax), () => round.ended.resolve("more shards get other leaders"));
     }
     return round;
   }

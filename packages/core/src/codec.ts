@@ -123,7 +123,10 @@ export class ByteWriter {
   }
 
   utf8(text: string): this {
-    return this.bytes(Buffer.from(text, "utf8"));
+    // Names of fields are short and ASCII, and a buffer for each costs more than all the rest.
+    let isPlain = text.length <= loopBytesMax;
+    for (let at = 0; isPlain && at < text.length; at++) isPlain = text.charCodeAt(at) < 0x80;
+    return isPlain ? this.latin1(text) : this.bytes(Buffer.from(text, "utf8"));
   }
 
   /**

@@ -164,10 +164,11 @@ export class Front implements TenureListener {
     const prepare = async (tenure: Tenure): Promise<readonly [Tenure, readonly ClientId[]]> => {
       const shard = shards.at(tenure.number);
       await shards.transactionsOf(tenure.number).settle();
-      await endTruncations({ shard, clock: this.#clock, logger: this.#logger });
+
       if (tenure.number > 0)
         await inParallel(strangers, recordsInParallel, async (clientId) => void (await openSessionIn(shard, clientId)));
-      return [tenure, await clientsOf(shard.state)];
+      const [recorded] = await Promise.all([clientsOf(shard.state), endTruncations({ shard, clock: this.#clock, logger: this.#logger })]);
+      return [tenure, recorded];
     };
     return new Map(await Promise.all(arriving.map(prepare)));
   }
