@@ -302,11 +302,14 @@ export class Leases {
     this.#turns.wrote(ino, lengthBytes);
   }
 
-  /** A command is making this inode. No other mount knows it, so this one may write it. */
+  /**
+   * A command is making this inode. No other mount knows it, so this one may write it.
+   *
+   * Invariant: only an inode in the slot of its parent can lack a lease here. So `keep` goes to the
+   * node of the command, before it. On another node the release of the slot could pass it.
+   */
   made(ino: InodeNumber): void {
-    const slot = slotOfKey(ino);
-    if (this.#held.get(ino)?.mode === "write") return;
-    if (this.#held.get(slot)?.mode === "write" && this.#recalls.inTheWay(slot, null).length === 0) return;
+    if (this.#held.covering(ino, "write") !== undefined) return;
     const lease = { key: ino, mode: "write", number: this.#held.get(ino)?.number ?? 0 } as const;
     this.#held.set(lease);
     this.#parts.keep([lease]);
