@@ -285,6 +285,18 @@ export class Lanes {
     return this.#held.length + this.#aside.length > 0;
   }
 
+  /** The order cannot go on before some shard has a lane. */
+  get lacksLane(): boolean {
+    const { first } = this.#held;
+    return this.#aside.length > 0 || (first !== undefined && this.#laneOf(first) === null);
+  }
+
+  /** Of the oldest frame here that other mounts may wait for, such as a release. 0: none. */
+  get owedRank(): number {
+    for (const { to, order, rank } of this.#held) if (typeof to !== "number" && order === "all") return rank;
+    return 0;
+  }
+
   /** A lane has made progress: sends what has waited for that. */
   advance(): void {
     if (this.#held.length === 0) return;

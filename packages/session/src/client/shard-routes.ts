@@ -38,6 +38,8 @@ export interface ShardRoutesParts {
 }
 
 const idlePings = 10;
+/** Well above the time in which a shard gets another leader, or counts as dark. */
+const stuckPings = 20;
 /** That of the coordinator, and two that keep the leases alive while it is replaced. */
 const idleLanesMax = 3;
 /** A mount that has claimed so many shards of a node one by one claims the others at once. */
@@ -58,6 +60,7 @@ export class ShardRoutes implements Router {
   #routes: Routes;
   #spareNumber: number;
   #isPlanned = false;
+  #owed = { rank: 0, pingCount: 0 };
 
   /** `seed` spreads the spare lanes of all mounts over the nodes. */
   constructor(parts: ShardRoutesParts, routes: Routes, open: Map<string, Lane>, seed: number) {
@@ -191,10 +194,22 @@ export class ShardRoutes implements Router {
       if ((lane.answeredMs ?? 0) < silentSinceMs) endLane(lane, new CfsError("TIMED_OUT", `${address} does not answer`));
     }
     if (events.isFixed()) return;
+    if (lanes.lacksLane) this.#noteStuck();
     if (this.#open.size > idleLanesMax && !lanes.isWaiting) this.#closeIdle();
     const { others } = this.#routes.map;
     if (this.#open.size < 2 && others.length > 0) this.#dial(others[this.#spareNumber++ % others.length] as string);
     if (this.#wanted.size > 0) this.#plan();
+  }
+
+  /**
+   * Releases and claims wait behind the commands for a node that this mount cannot reach. The other
+   * nodes still hear the mount, and would wait as long as the cut lasts.
+   */
+  #noteStuck(): void {
+    const { lanes } = this.#parts;
+    const rank = lanes.owedRank;
+    if (rank !== this.#owed.rank) this.#owed = { rank, pingCount: 0 };
+    if (rank > 0 && ++this.#owed.pingCount >= stuckPings) lanes.send(lanes.first, { type: "stuck" }, "none");
   }
 
   /** The server keeps the leases, and summons the mount when it needs one back. */

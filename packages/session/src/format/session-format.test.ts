@@ -99,7 +99,7 @@ const clientMessage: fc.Arbitrary<ClientMessage> = fc.oneof(
     },
     { requiredKeys: ["type", "leases", "openFiles", "locks"] },
   ),
-  fc.record({ type: fc.constantFrom("resume" as const, "redone" as const, "standBy" as const) }),
+  fc.record({ type: fc.constantFrom("resume" as const, "redone" as const, "standBy" as const, "stuck" as const) }),
   fc.record({ type: fc.constant("conflict" as const), path: fc.string(), result: fc.string() }),
   fc.record({ type: fc.constant("release" as const), lease, openFiles: fc.array(ino) }),
   fc.record({

@@ -110,6 +110,8 @@ export type ClientMessage =
     }
   /** The mount cannot go on before the dark shards are back. Only for the coordinator. */
   | { readonly type: "standBy" }
+  /** The mount cannot reach a node, and holds others up. It asks to be suspended. Needs routes. */
+  | { readonly type: "stuck" }
   /** All late changes have been sent. */
   | { readonly type: "redone" }
   /** All servers have answered the claim of a suspended session. Only for the coordinator. */
@@ -195,6 +197,8 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
       return writer.take();
     case "standBy":
       return writer.u8(70).take();
+    case "stuck":
+      return writer.u8(71).take();
     case "redone":
       return writer.u8(15).take();
     case "resume":
@@ -288,6 +292,8 @@ function readSharingMessage(reader: ByteReader, type: number): ClientMessage {
     }
     case 70:
       return { type: "standBy" };
+    case 71:
+      return { type: "stuck" };
     case 15:
       return { type: "redone" };
     case 13:

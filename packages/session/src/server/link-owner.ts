@@ -28,7 +28,7 @@ export interface SessionLinkParts extends CommandQueueParts {
 
 export type Hello = ClientMessage & { readonly type: "hello" };
 /** What a client says about itself. It has no place in the order of the session. */
-export type Notice = Extract<ClientMessage, { readonly type: "version" | "died" }>;
+export type Notice = Extract<ClientMessage, { readonly type: "version" | "died" | "stuck" }>;
 export type Rejected = ServerMessage & { readonly type: "rejected" };
 
 export interface Admission {

@@ -138,7 +138,7 @@ export class SessionLink {
     } else if (message.type === "ping") {
       this.#wire.answerPing(message.sentMs);
       if (this.owesRoutes) this.tellRoutes();
-    } else if (message.type === "version" || message.type === "died") this.#notice(message);
+    } else if (message.type === "version" || message.type === "died" || message.type === "stuck") this.#notice(message);
     else this.#inOrder(message);
   }
 

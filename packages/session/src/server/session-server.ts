@@ -191,6 +191,7 @@ export class SessionServer {
     const active = notice.type === "died" ? (this.#table.get(notice.clientId) ?? null) : this.#table.ofLink(link);
     if (active === null || active.tenantId !== link.tenantId) return;
     if (notice.type === "died") active.hasSupervisor = false;
+    else if (notice.type === "stuck") this.departures.giveUp(active.clientId, "this client did not reach all servers in time");
     else active.version = notice.version;
   }
 
