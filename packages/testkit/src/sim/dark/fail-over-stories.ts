@@ -10,7 +10,7 @@ import { hasEnded } from "./dark-site.ts";
 import type { DarkSite } from "./dark-site.ts";
 
 /** A file in a shard whose leader does not coordinate. */
-async function farFile(site: DarkSite): Promise<{ readonly shard: number; readonly leader: number; readonly path: string }> {
+export async function farFile(site: DarkSite): Promise<{ readonly shard: number; readonly leader: number; readonly path: string }> {
   const { owners, self } = site.engine.shards.team;
   const shard = site.sim.random.pick([...owners.keys()].filter((at) => owners[at] !== self));
   const path = `${await site.directoryIn(shard)}/file`;
@@ -75,14 +75,16 @@ async function absentReader(site: DarkSite): Promise<void> {
   await expectSize(site, reader, path, "newer");
 }
 
-/** The same mount is away at the moment at which epochs end. */
-async function endOfEpochs(site: DarkSite): Promise<void> {
-  const [[writer, reader, , { node, session }], { path }] = [site.mounts, await farFile(site)];
+/** The same mount is away when epochs end. The shard has got a new term in them. */
+export async function endOfEpochs(site: DarkSite): Promise<void> {
+  const [[writer, reader, , { node, session }], { shard, path }] = [site.mounts, await farFile(site)];
   await site.finish("a mount ends", session.close());
   node.crash();
   node.needsEpochs = true;
   node.start();
   await site.until("an older mount works", () => node.mounted !== null);
+  site.server(site.engine.shards.team.ownerOf(shard)).replicas?.driver.steer(shard + 1, (raft) => raft.resign());
+  await site.settled();
   await expectSize(site, reader, path, "old");
   await site.finish("it ends", site.mounts[3].session.close());
   const { team } = site.engine.shards;

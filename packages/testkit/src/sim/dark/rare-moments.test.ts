@@ -1,0 +1,111 @@
+/** Moments that random faults do not bring about. lease-watch.ts fails on leases that conflict. */
+import { slotOfKey } from "@cfs/core";
+import type { Name } from "@cfs/core";
+import { firstGroup } from "@cfs/engine";
+import { expect, test, vi } from "vitest";
+import { Simulation } from "../engine/simulation.ts";
+import { plainFile } from "../mount/crowd-program.ts";
+import { standardMountRules } from "../mount/mount-rules.ts";
+import type { MountRules } from "../mount/mount-rules.ts";
+import { superuser } from "../mount/mount-user.ts";
+import { DarkSite } from "./dark-site.ts";
+import { endOfEpochs, farFile } from "./fail-over-stories.ts";
+
+async function start(rules: Partial<MountRules> = {}): Promise<DarkSite> {
+  const site = new DarkSite(new Simulation({ seed: 1 }), { ...standardMountRules, ...rules }, 5);
+  site.wires.delayMeanUs = 100;
+  await site.start();
+  return site;
+}
+
+test("a new directory goes back with its recalled slot, which is on another node than its parent", async () => {
+  const site = await start();
+  const [[holder, maker, taker], { path, leader }] = [site.mounts, await farFile(site)];
+  const inoOf = async (name: string) => (await site.on(holder, "a stat", (shell) => shell.stat(name))).ino;
+  const beside = await inoOf(path);
+  const slot = { key: slotOfKey(beside), mode: "write" } as const;
+  // An operation keeps its pin only while it waits for a higher slot.
+  let parent = beside;
+  while (slotOfKey(parent) <= slot.key) parent = await inoOf(await site.directoryIn(0));
+  await site.finish("the slot is unused", taker.session.takeLeases([slot]));
+  // As while a claim is missing there.
+  vi.spyOn(site.server(leader).service!.engine.sharing, "freshSlots").mockReturnValue([]);
+
+  /** The kernel of the maker holds the recall up until `forget`. */
+  const recall = async () => {
+    await site.finish("a file is open", Promise.resolve(maker.vfs.open(beside, 0, superuser)));
+    const { promise, resolve: forget } = Promise.withResolvers<void>();
+    maker.vfs.onInvalidate = (_, confirm) => void promise.then(confirm);
+    const taken = taker.session.takeLeases([slot]);
+    await site.until("the slot is recalled", () => maker.vfs.leases.isRecalled(slot.key), 1);
+    return { forget, taken };
+  };
+
+  holder.node.process.pause();
+  // An operation pins only after it has met a recall.
+  const first = await recall();
+  const making = Promise.resolve(maker.vfs.makeNode(parent, "new" as Name, { ...plainFile, kind: "directory", beside }, superuser));
+  await site.pass(0.1);
+  first.forget();
+  await site.until("the maker has pinned the new number", () => maker.vfs.leases.isPinned(slot.key), 1);
+  const { forget, taken } = await recall();
+  holder.node.process.resume();
+  // A request takes the command along. When that is durable, the release may pass other frames.
+  const durable = making.then(() => maker.session.takeLeases([{ key: parent, mode: "write" }]));
+  await site.finish("the slot is taken", Promise.all([taken, durable.then(() => maker.node.process.after(1_000, forget))]));
+  expect(maker.vfs.leases.heldIn(slot.key)).toEqual([]);
+});
+
+test("a leader takes no table of the term before if it has served in an epoch since", async () => {
+  const inEpochs = new Set<string>();
+  const holdings = { leases: [], openFiles: [], locks: [], unknown: [] };
+  let broughtCount = 0;
+  const site = await start({
+    // Adds what a former leader brings that was cut off during the epochs.
+    holders: (holders, { team, tenures }) => {
+      const missed = tenures.list.filter(({ number, term }) => team.isByShard && inEpochs.delete(`${number} ${term}`));
+      if (!team.isByShard) for (const { number, term } of tenures.list) inEpochs.add(`${number} ${term}`);
+      broughtCount += missed.length;
+      return {
+        ...holders,
+        legacies: [...holders.legacies, ...missed.map(({ number, term }) => ({ shard: number, term: term - 1, holdings }))],
+      };
+    },
+  });
+  broughtCount = 0;
+  await endOfEpochs(site);
+  expect(broughtCount).toBe(site.engine.shards.count);
+});
+
+test("a coordinator whose licence had a gap trusts no session when it is replaced", async () => {
+  const site = await start();
+  const [{ sessions, shards }, [{ session, node }]] = [site.engine, site.mounts];
+  const { tenures, team } = shards;
+  const renew = vi.spyOn(tenures.licence, "renew").mockReturnValue();
+  await site.until("the licence has ended", () => !tenures.licence.isValid);
+  renew.mockRestore();
+  await site.until("it is renewed", () => tenures.licence.isValid);
+  expect(sessions.has(session.clientId)).toBe(true);
+  node.process.pause();
+  site.server(team.self).replicas?.driver.steer(firstGroup, (raft) => raft.resign());
+  await site.sim.run(site.sim.nowUs + 1e6, () => tenures.at(0) === undefined);
+  expect(sessions.has(session.clientId)).toBe(false);
+});
+
+test("a mount that cannot reach one node holds nobody up for ever on another", async () => {
+  const site = await start();
+  const [[other, mount], { path, leader }] = [site.mounts, await farFile(site)];
+  const paths = [path, `${await site.directoryIn(0)}/file`] as const;
+  for (const one of paths) await site.on(mount, "a write", (shell) => shell.write(one, "old"));
+  site.wires.partition((...ends) => ends.includes(leader) && ends.includes(mount.node.process.id));
+  for (const one of paths)
+    await site.finish(
+      "a write",
+      site.begin(mount, (shell) => shell.write(one, "new")),
+      1,
+    );
+  await site.on(other, "a read on the other node", (shell) => shell.tree(paths[1]), 30);
+  site.wires.partition(() => false);
+  await site.on(mount, "the mount is back", (shell) => shell.stat(""), 5);
+  for (const one of paths) expect(await site.on(other, "a read", (shell) => shell.tree(one))).toEqual({ [one]: "new" });
+});
