@@ -13,7 +13,7 @@ import type { PeerId } from "@cfs/replication";
 import type { Members } from "../members.ts";
 import { isEntered } from "../node-book.ts";
 import type { NodeCard } from "../node-book.ts";
-import { metadataNodes, metadataSeats } from "../replicas/replica-plan.ts";
+import { metadataNodes, metadataSeats, nodesToPlan } from "../replicas/replica-plan.ts";
 import type { PeerLinks } from "./peer-links.ts";
 
 export interface NeighboursParts {
@@ -155,7 +155,7 @@ export class Neighbours {
     // Payloads go to other nodes, so that no commit waits when one of these stops.
     for (const node of replicas.inMaintenance) replicas.driver.ranks.noteLate(node);
     // Two nodes that only store fragments have nothing to say to each other.
-    const needed = new Set([...voters, ...metadataNodes(nodes, () => false, nodesMax)]);
+    const needed = new Set([...voters, ...metadataNodes(nodesToPlan({ nodes, rulesVersion }), () => false, nodesMax)]);
     let hasChanged = false;
     for (const { id, number, address, state } of nodes) {
       const now = state !== "removed" ? address : "";

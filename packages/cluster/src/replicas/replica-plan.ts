@@ -5,9 +5,9 @@
  * metadata nodes (voter-groups.ts). Every node has a replica of the first shard, which has the
  * cluster map.
  */
-import { failureDomains, sharedHosts } from "@cfs/engine";
+import { failureDomains, sharedHosts, withOneLevel } from "@cfs/engine";
 import { rulesWithTenures } from "@cfs/namespace";
-import type { NodeRecord } from "@cfs/namespace";
+import type { NodeRecord, Superblock } from "@cfs/namespace";
 import type { Configuration, ConfigurationStep } from "@cfs/replication";
 import { groupsOfShards, hostsInTurn, rankOf, voterGroups } from "./voter-groups.ts";
 import type { VoterGroup } from "./voter-groups.ts";
@@ -35,6 +35,11 @@ const earlierNodesMax = 32;
 /** So many nodes at most have shards under these rules. */
 export function metadataSeats(rulesVersion: number): number {
   return rulesVersion >= rulesWithTenures ? metadataNodesMax : Math.min(metadataNodesMax, earlierNodesMax);
+}
+
+/** Leaders of older releases overlook hosts, and two plans would pass a shard back and forth. */
+export function nodesToPlan({ nodes, rulesVersion }: Pick<Superblock, "nodes" | "rulesVersion">): readonly NodeRecord[] {
+  return rulesVersion >= rulesWithTenures ? nodes : withOneLevel(nodes);
 }
 
 /**
