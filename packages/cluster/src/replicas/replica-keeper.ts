@@ -7,13 +7,14 @@
 import { CfsError, Periodic } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { firstGroup } from "@cfs/engine";
-import type { Replicas } from "@cfs/engine";
-import { listLogRuns, rulesWithDarkShards, runOf } from "@cfs/namespace";
+import type { PackItem, Replicas } from "@cfs/engine";
+import { rulesWithDarkShards } from "@cfs/namespace";
 import type { Superblock } from "@cfs/namespace";
 import type { GroupId, GroupStatus, LogPosition } from "@cfs/replication";
 import { basisOf } from "../epoch-calls.ts";
 import type { Beat, ReplicaReport, ShardReport } from "../epoch-calls.ts";
-import { areVotersSpread, chooseVoters, metadataNodes, metadataSeats, nextSteps, planGroups } from "./replica-plan.ts";
+import { usesPayloadsUpTo } from "./old-payloads.ts";
+import { areVotersSpread, chooseVoters, metadataNodes, metadataSeats, nextSteps, nodesToPlan, planGroups } from "./replica-plan.ts";
 import type { GroupGoal } from "./replica-plan.ts";
 
 export interface ReplicaKeeperParts {
@@ -23,8 +24,8 @@ export interface ReplicaKeeperParts {
   readonly beat: () => Beat | null;
   /** On the coordinator: whether the replicas of any other shard still change. */
   readonly areOthersMoving: () => boolean;
-  /** Packs the payloads that wait now, also while programs write. */
-  readonly packNow: () => void;
+  /** Packs the payloads that wait now, also while programs write. As `Packer.hurry`. */
+  readonly packNow: () => (shard: number) => Iterable<PackItem>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -80,7 +81,8 @@ export class ReplicaKeeper {
   }
 
   /** Takes one step in each shard. Returns true when nothing is left to do or to report. */
-  async #move({ nodes, shardCount, rulesVersion }: Superblock, beat: Beat, basis: string): Promise<boolean> {
+  async #move(map: Superblock, beat: Beat, basis: string): Promise<boolean> {
+    const [{ shardCount, rulesVersion }, nodes] = [map, nodesToPlan(map)];
     const { replicas, groups, areOthersMoving } = this.#parts;
     const { driver, self } = replicas;
     const everybody = nodes.filter(({ state }) => state !== "removed").map(({ number }) => number);
@@ -185,12 +187,12 @@ export class ReplicaKeeper {
 
   async #packExposed(): Promise<void> {
     const { replicas, packNow } = this.#parts;
+    if (this.#exposed.size === 0) return;
+    const unpacked = packNow();
     for (const [group, index] of this.#exposed) {
       const { state, appliedIndex } = replicas.machine(group);
-      const [oldest] = state.usage().journalLiveBytes === 0 ? [] : await listLogRuns(state, -1, 1);
-      if (appliedIndex >= index && (oldest === undefined || oldest.run > runOf(index))) this.#exposed.delete(group);
+      if (appliedIndex >= index && !(await usesPayloadsUpTo(state, index, () => unpacked(group - 1)))) this.#exposed.delete(group);
     }
-    if (this.#exposed.size > 0) packNow();
   }
 
   close(): Promise<void> {

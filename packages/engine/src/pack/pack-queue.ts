@@ -44,6 +44,10 @@ export class PackQueue {
     return this.#length;
   }
 
+  itemsOf(shard: number): Iterable<PackItem> {
+    return this.#items.get(shard) ?? [];
+  }
+
   #of({ ino }: PackItem): Fifo<PackItem> {
     const shard = shardOf(ino, this.#shardCount);
     let items = this.#items.get(shard);

@@ -81,6 +81,8 @@ export class Packer {
   readonly #segmentTurns = new ByteBudget(inParallel);
   #running: Promise<void> | null = null;
   #cancelTimer: (() => void) | null = null;
+  /** The items of the present round, with the number of their shard. */
+  readonly #packing: Map<readonly PackItem[], number> = new Map();
   readonly #aside: PackItem[] = [];
   #cancelAside: (() => void) | null = null;
   #isClosed = false;
@@ -117,10 +119,16 @@ export class Packer {
     }
   }
 
-  /** Packs as much as waits now, also while programs write. */
-  hurry(): void {
+  /** Packs as much as waits now, also while programs write. Returns a view of what is left. */
+  hurry(): (shard: number) => Iterable<PackItem> {
     this.#urgentCount = this.#parts.queue.length;
     this.#wake();
+    return (shard) => this.#unpacked(shard);
+  }
+
+  *#unpacked(shard: number): Generator<PackItem> {
+    for (const [items, owner] of this.#packing) if (owner === shard) yield* items;
+    yield* this.#parts.queue.itemsOf(shard);
   }
 
   #added(): void {
@@ -192,6 +200,7 @@ export class Packer {
   async #pack(items: readonly PackItem[]): Promise<void> {
     const { queue, shards, writer } = this.#parts;
     const shard = shards.ofInode((items[0] as PackItem).ino);
+    this.#packing.set(items, shard.id - 1);
     try {
       const { sources, unreadable } = await gather(shard, items);
       const sorted = sources.toSorted(({ piece: one }, { piece: other }) => one.ino - other.ino || one.offsetBytes - other.offsetBytes);
@@ -204,6 +213,8 @@ export class Packer {
       // A close does not wait for the whole pause: this node may have to serve again.
       for (let waitedMs = 0; waitedMs < retryMs && !this.#isClosed; waitedMs += retryStepMs) await pause(this.#parts.clock, retryStepMs);
       throw reason;
+    } finally {
+      this.#packing.delete(items);
     }
   }
 
