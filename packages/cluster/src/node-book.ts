@@ -60,12 +60,19 @@ export class NodeBook {
     return node;
   }
 
-  /** The number and the drives of a node that is removed are never used again. */
+  /** The number of a node that is removed is never used again. */
   setNodeState(number: number, state: NodeRecord["state"]): Promise<void> {
     return this.#turns.run(async () => {
       await this.#first.commit({ type: "setNode", node: { ...this.node(number), state } }, `server ${number} could not become ${state}`);
-      if (state !== "removed") return;
-      for (const drive of this.#map.drives.filter(({ node }) => node === number)) await this.#setDrive({ ...drive, state });
+    });
+  }
+
+  /** Removes the drives of all removed nodes, so it also finishes an interrupted removal. */
+  removeLeftDrives(): Promise<void> {
+    return this.#turns.run(async () => {
+      const { drives, nodes } = this.#map;
+      const left = drives.filter(({ node, state }) => state !== "removed" && nodes[node - 1]?.state === "removed");
+      for (const drive of left) await this.#setDrive({ ...drive, state: "removed" });
     });
   }
 

@@ -14,6 +14,8 @@ test.each([
   ["status", "answered"],
   ["snapshotCreate", "answered"],
   ["quotaSet", "answered"],
+  ["policySet", "answered"],
+  ["nodeRemove", "answered"],
   ["keyCreate", "TIMED_OUT"],
 ] as const)("%s at the end of an epoch: %s", async (name, outcome) => {
   let serving: object = {

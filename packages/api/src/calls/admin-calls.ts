@@ -120,6 +120,7 @@ export const adminCalls: AdminCalls = {
   rebalance: { role: "admin", isRepeatable: true, audit: "rebalance", event: () => "asked for a rebalance" },
   nodeRemove: {
     role: "admin",
+    isRepeatable: true,
     audit: "remove node",
     event: ({ number, others, force }) => `removed ${servers(number, others)}${forced(force)}`,
   },

@@ -22,6 +22,7 @@ function retentionText(request: RetentionSetRequest, { kind }: RetentionInfo): s
 export const directoryCalls: CallsAbout<"policy" | "trash" | "quota" | "retention" | "reduce" | "cache" | "snapshot" | "schedule"> = {
   policySet: {
     role: "admin",
+    isRepeatable: true,
     audit: "set policy",
     event: ({ path, set, unset }) => withParts(`set the policy of ${path}`, [...set, ...unset.map((name) => `no ${name}`)]),
   },

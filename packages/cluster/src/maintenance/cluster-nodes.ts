@@ -6,7 +6,7 @@
  * Invariant: a node is reported as safe to switch off only when it has no fragment and no vote, and
  * all file data that was in the log while it voted is in segments.
  */
-import { CfsError, Periodic } from "@cfs/core";
+import { CfsError, pause, Periodic } from "@cfs/core";
 import type { Clock, Logger, Serial } from "@cfs/core";
 import type { Engine, Replicas } from "@cfs/engine";
 import { failureDomains, firstGroup, hostsInRacks } from "@cfs/engine";
@@ -26,7 +26,7 @@ export interface DrainDetails {
 }
 
 export interface ClusterNodesParts {
-  readonly engine: Pick<Engine, "table" | "segments" | "overview" | "capacity">;
+  readonly engine: Pick<Engine, "table" | "segments" | "overview" | "capacity" | "shards">;
   readonly replicas: Pick<Replicas, "voters" | "driver" | "self">;
   readonly keeper: Pick<ReplicaOverview, "dutiesOf" | "shards">;
   readonly reports: Pick<NodeReports, "issuers" | "nodes">;
@@ -44,6 +44,9 @@ export interface ClusterNodesParts {
 const votersMin = 3;
 /** A voter lags when it still lacks what was committed so long ago. */
 const lagMs = 5_000;
+/** After a change of leaders or voters, their reports and the packer need a moment. */
+export const settleMs = 15_000;
+const settleLookMs = 250;
 
 export class ClusterNodes {
   readonly #parts: ClusterNodesParts;
@@ -148,9 +151,9 @@ export class ClusterNodes {
     return turns.run(async () => {
       // The command is given again, to follow the rebuild.
       const numbers = [...new Set([first, ...others])].filter((number) => engine.table.nodes[number - 1]?.state !== "removed");
-      if (numbers.length === 0) return;
+      if (numbers.length === 0) return this.#removeDrives();
       const going = numbers.map((number) => book.node(number));
-      const census = await engine.overview.current();
+      const census = await this.#settledCensus(numbers);
       // All checks come first, because each removal makes the reports of the leaders outdated.
       for (const number of numbers) {
         if (this.drains.some(({ node, isSafe }) => node === number && isSafe)) continue;
@@ -165,8 +168,25 @@ export class ClusterNodes {
         await revoke(id);
         await book.setNodeState(number, "removed");
       }
-      await engine.table.follow();
+      await this.#removeDrives();
     });
+  }
+
+  /** After a roster or another removal, a drained node does not count as safe for a moment. */
+  async #settledCensus(numbers: readonly number[]): Promise<Engine["overview"]["census"]> {
+    const { engine, isUp, clock } = this.#parts;
+    const isUnsettled = ({ node, isSafe, hasVotes, remainingBytes }: DrainDetails): boolean =>
+      numbers.includes(node) && isUp(node) && !isSafe && !hasVotes && remainingBytes === 0;
+    for (const untilMs = clock.monotonicMs() + settleMs; ; await pause(clock, settleLookMs)) {
+      engine.shards.team.mustLast();
+      const census = await engine.overview.current();
+      if (!this.drains.some(isUnsettled) || clock.monotonicMs() > untilMs) return census;
+    }
+  }
+
+  async #removeDrives(): Promise<void> {
+    await this.#parts.book.removeLeftDrives();
+    await this.#parts.engine.table.follow();
   }
 
   close(): Promise<void> {

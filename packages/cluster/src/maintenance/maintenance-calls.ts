@@ -13,6 +13,7 @@ import { rulesWithMaintenance } from "@cfs/namespace";
 import type { NodeBook } from "../node-book.ts";
 import type { ReplicaOverview } from "../replicas/replica-overview.ts";
 import type { ServingCalls } from "../serving-calls.ts";
+import { settleMs } from "./cluster-nodes.ts";
 import type { ClusterNodes } from "./cluster-nodes.ts";
 import { named, riskOfStopping } from "./stop-risk.ts";
 
@@ -28,8 +29,6 @@ export interface MaintenanceParts {
 }
 
 const durationMaxSec = 7 * 86_400;
-/** After a change of leaders or voters, their reports and the packer need a moment. */
-const settleMs = 15_000;
 const lookMs = 100;
 
 export function maintenanceCalls(parts: MaintenanceParts): Pick<ServingCalls, `maintenance${"Start" | "Stop" | "List"}`> {

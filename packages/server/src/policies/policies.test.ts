@@ -3,7 +3,7 @@ import type { PolicyStep, PolicyWish } from "@cfs/api";
 import { rootInode } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import { EngineBed } from "@cfs/engine/testing";
-import { beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test, vi } from "vitest";
 import { Policies } from "./policies.ts";
 import { pathOfSpelling, spelledPath } from "./policy-paths.ts";
 
@@ -142,4 +142,13 @@ test("a character that a terminal would not get is spelled as its bytes", () => 
   const path = Buffer.from("/é\u202e").toString("latin1");
   expect(spelledPath(path)).toBe(String.raw`/é\xe2\x80\xae`);
   expect(pathOfSpelling(spelledPath(path))).toBe(path);
+});
+
+test("a call that begins again under the next roster reports all its changes", async () => {
+  await bed.makeDirectory("again");
+  const request = { ...wish("/again trash=1d dedupe=on"), mayShorten: true };
+  vi.spyOn(bed.engine.trash, "change").mockRejectedValueOnce(new Error("the roster has ended"));
+  await expect(policies.set(request)).rejects.toThrow("ended");
+  const steps = await new Policies(bed.engine).set(request);
+  expect(steps.map(({ changes }) => changes[0]?.name)).toEqual(["dedupe", "trash"]);
 });

@@ -24,6 +24,9 @@ function shownSteps(steps: readonly Step[]): PolicyStep[] {
   return [...byPlace.values()].map((step) => ({ path: spelledPath(step.directory.path), changes: changesOf(step) }));
 }
 
+/** By request: its steps under an earlier roster. The next plan lacks those that are done. */
+const earlierSteps = new WeakMap<PolicySetRequest, readonly Step[]>();
+
 export class Policies {
   readonly #engine: Engine;
   readonly #turns = new Serial();
@@ -68,8 +71,10 @@ export class Policies {
     await this.#engine.snapshots.flushMounts();
     const done = await this.inTurn(async () => {
       const steps = await PolicyPlan.stepsFor(this.#engine, [request], request);
+      const all = [...(earlierSteps.get(request) ?? []), ...steps];
+      earlierSteps.set(request, all);
       for (const step of steps) await this.#store(step);
-      return steps;
+      return all;
     });
     // Each mount has then heard of new quotas, and where new directories belong.
     if (done.length > 0) await this.#engine.snapshots.flushMounts();
