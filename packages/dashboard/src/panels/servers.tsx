@@ -3,12 +3,13 @@ import type { Drive, DriveState, Node, NodeRole } from "@cfs/api";
 import { counted, formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { detailsOf, unlessSilent, useNodes, useStatus } from "../api.ts";
+import { unlessSilent, useNodes, useStatus } from "../api.ts";
 import { Badge } from "../parts/badge.tsx";
 import type { Tone } from "../parts/badge.tsx";
 import { Meter, toneOfFullness } from "../parts/meter.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { percent, sentence, shown } from "../text.ts";
+import { placesOf } from "./places.ts";
 
 const driveStates: Readonly<Record<DriveState, readonly [Tone, string]>> = {
   DRIVE_UNKNOWN: ["plain", "unknown"],
@@ -102,25 +103,15 @@ export function ServersPanel(): JSX.Element {
   const { nodes } = answer.data;
   const drivesByNode = Map.groupBy(status.isError ? [] : (status.data?.drives ?? []), ({ node }) => node);
   const drivesOf = ({ number }: Node): readonly Drive[] => drivesByNode.get(number) ?? [];
-  const label = (status.data === undefined ? null : detailsOf(status.data).protection?.domainLabel) ?? "rack";
-  const isHostShared = (host: string): boolean => nodes.filter(({ labels }) => labels.includes(host)).length > 1;
-  const places = new Map(
-    nodes.map(({ number, labels }) => {
-      const own = [
-        labels.find((each) => each.startsWith(`${label}=`)),
-        labels.find((each) => each.startsWith("host=") && isHostShared(each)),
-      ];
-      return [number, [...new Set(own)].flatMap((each) => each?.replace("=", " ") ?? []).join(", ")];
-    }),
-  );
+  const { places, restTitle } = placesOf(nodes);
   const rackOf = ({ number }: Node): string => places.get(number) ?? "";
-  const unplaced = label === "host" ? "Hosts with one server" : `Without a ${label}`;
   const isMany = nodes.length > fewServers;
   const found = nodes
     .filter((node) =>
       `server ${node.number} ${node.address} ${node.version} ${node.labels.join(" ")}`.toLowerCase().includes(search.toLowerCase()),
     )
     .toSorted((one, other) => rackOf(one).localeCompare(rackOf(other), "en", { numeric: true }))
+    .toSorted((one, other) => Number(rackOf(one) === "") - Number(rackOf(other) === ""))
     // Among many, those in trouble come first, with their racks.
     .toSorted((one, other) => (isMany ? Number(isWell(one, drivesOf(one))) - Number(isWell(other, drivesOf(other))) : 0));
   const racks = [...Map.groupBy(found, rackOf)];
@@ -138,7 +129,7 @@ export function ServersPanel(): JSX.Element {
       {racks.map(([rack, members]) => (
         <Panel
           key={rack}
-          title={rack === "" ? (racks.length === 1 ? "All servers" : unplaced) : shown(rack.charAt(0).toUpperCase() + rack.slice(1))}
+          title={rack === "" ? (racks.length === 1 ? "All servers" : restTitle) : shown(rack.charAt(0).toUpperCase() + rack.slice(1))}
           aside={<small>{`${members.filter(({ state }) => state === "NODE_UP").length} of ${members.length} up`}</small>}
         >
           <Loaded answer={answer}>
