@@ -28,6 +28,14 @@ export async function chooseServers(admin: Pick<AdminClient, "nodeList">, target
   const { nodes } = await admin.nodeList();
   const named = nodes.filter((node) => hostNameOf(node) === target);
   const found = named.length > 0 ? named : nodes.filter(({ address }) => parseAddress(address).host === target);
+  // Each rack may have its own "host=top", and hosts behind NAT share an address.
+  const labels = [...new Set(found.flatMap((node) => node.labels))];
+  const unit = ["zone", "rack", "host"].find((name) => labels.filter((one) => one.startsWith(`${name}=`)).length > 1);
+  if (unit !== undefined) {
+    throw new CfsError("INVALID", `${target} stands for several hosts: its servers differ in the label ${unit}`, {
+      details: { next: "name each server by its number, from: cfs admin node list" },
+    });
+  }
   const [first, ...others] = found.map(({ number }) => number);
   if (first !== undefined) return { numbers: [first, ...others], name: `host ${target}`, word: shellWord(target) };
   throw new CfsError("NOT_FOUND", `there is no host ${target} in this cluster`, {
