@@ -34,11 +34,20 @@ export async function isUnfinished(folder: string, isAlone: boolean): Promise<bo
   return isAlone && names.every((name) => name === "work");
 }
 
+/** A disk that is plugged in again, or a new network mount, gets a new inode in /sys. */
+async function attachmentOf(path: string): Promise<string> {
+  const { dev } = await stat(path);
+  const device = `${(dev >>> 8) & 0xfff}:${(dev & 0xff) | ((dev >>> 12) & 0xf_ff00)}`;
+  const found = await Promise.all(["dev/block", "class/bdi"].map((list) => stat(`/sys/${list}/${device}`).catch(() => null)));
+  return [device, ...found.map((one) => one?.ino)].join("/");
+}
+
 /** Returns whether an earlier run has begun to copy. Throws if its files cannot be kept. */
 export async function noteSource(folder: string, source: unknown): Promise<boolean> {
   const [path, draft, target] = [join(folder, sourceName), join(folder, "work", sourceName), dirname(folder)];
   const bootId = (await readFile("/proc/sys/kernel/random/boot_id", "utf8").catch(() => "")).trim();
-  const text = JSON.stringify({ bootId, source });
+  const disk = await attachmentOf(folder);
+  const text = JSON.stringify({ bootId, disk, source });
   if (!existsSync(path)) {
     await writeFile(draft, text);
     await rename(draft, path);
@@ -47,6 +56,7 @@ export async function noteSource(folder: string, source: unknown): Promise<boole
   const refusal = (why: string): CfsError => new CfsError("NOT_EMPTY", `the salvage in ${target} cannot go on, because ${why}`);
   const before = await readFile(path, "utf8");
   if (bootId === "" || !before.includes(bootId)) throw refusal("its files may have lost data in a restart of the machine");
+  if (!before.includes(`"${disk}"`)) throw refusal("its disk was attached again, so its files may have lost data");
   if (before !== text) throw refusal("it had other flags, other drives, or another state of them");
   // One file would pass for the copy of another one.
   const upper = basename(folder).toUpperCase();

@@ -4,7 +4,7 @@
  * Invariants: a file is written in `work/` under a number, and gets its name when it is done. Calls
  * with names of users follow no symbolic link and replace nothing, so they stay inside.
  */
-import { appendFileSync, existsSync, realpathSync } from "node:fs";
+import { appendFileSync, existsSync, realpathSync, unlinkSync } from "node:fs";
 import type { Stats } from "node:fs";
 import { lstat, mkdir, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
@@ -43,6 +43,7 @@ export class Target {
   readonly counts: FindingCounts = noFindings();
   readonly #onFinding: (finding: Finding) => void;
   readonly #held: AsyncDisposableStack;
+  #isSyncing = false;
   isResumed = false;
 
   private constructor(path: string, onFinding: (finding: Finding) => void, held: AsyncDisposableStack) {
@@ -100,8 +101,16 @@ export class Target {
   }
 
   #failure(errno: number): CfsError {
-    const next =
-      "the copy is not finished; free space and repeat the command, or begin again with another --to; --no-snapshots needs less space";
+    const mayGoOn = !this.#isSyncing && (errno === errnoByCode.NO_SPACE || errno === errnoByCode.QUOTA);
+    try {
+      // Files that look whole may lack data now, and the kernel reports that only once.
+      if (!mayGoOn) unlinkSync(join(this.path, aside, sourceName));
+    } catch {
+      // Then only the advice keeps the user from going on.
+    }
+    const next = mayGoOn
+      ? "the copy is not finished; free space and repeat the command, or begin again with another --to; --no-snapshots needs less space"
+      : "the files of this copy may lack data; begin again with another --to";
     return new CfsError(CfsError.fromErrno(errno, "").code, `${this.path} takes no more data (${errnoName(errno)})`, { details: { next } });
   }
 
@@ -131,6 +140,7 @@ export class Target {
   /** The report gets its name when all files are on stable storage. Returns its path. */
   async finish(): Promise<string> {
     const report = join(this.path, aside, "report.jsonl");
+    this.#isSyncing = true;
     await this.run((batch) => batch.syncFileSystem(this.root));
     await rename(join(this.path, aside, "unfinished.jsonl"), report);
     await rm(join(this.path, aside, sourceName));
