@@ -6,7 +6,7 @@
  * (`expect`). Until then nobody else gets anything in that shard.
  * docs/internals/leases.md has the rules.
  */
-import { CfsError, slotOfKey } from "@cfs/core";
+import { CfsError, shardKeyCount, slotOfKey } from "@cfs/core";
 import type { ClientId, GrantedLease, InodeNumber, LeaseKey, WantedLease } from "@cfs/core";
 import { LeaseTable } from "../leases/lease-table.ts";
 import { Delegations } from "../locks/delegations.ts";
@@ -24,6 +24,8 @@ import type { Holdings } from "./holdings.ts";
 
 /** Slots for new directories that go with each range of inode numbers. */
 const freshSlots = 64;
+/** Of the slots of a shard, at most. Other mounts need some too, and each claim names them all. */
+const freshShare = 1 / 16;
 
 export class Sharing {
   readonly leases: LeaseTable = new LeaseTable();
@@ -251,7 +253,8 @@ export class Sharing {
   }
 
   freshSlots(client: ClientId, shard: number, shardCount: number): readonly GrantedLease[] {
-    return this.#isInGrace(shard) ? [] : this.leases.takeUnused(client, freshSlots, { residue: shard, shardCount });
+    const count = Math.min(freshSlots, Math.ceil((freshShare * shardKeyCount) / shardCount));
+    return this.#isInGrace(shard) ? [] : this.leases.takeUnused(client, count, { residue: shard, shardCount });
   }
 
   release(client: ClientId, { lease, openFiles, details }: ClientMessage & { readonly type: "release" }): void {
