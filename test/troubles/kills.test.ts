@@ -9,7 +9,7 @@ import type { Server } from "./server.ts";
 import { isSkipped, testTimeoutMs, withSite } from "./site.ts";
 import type { Mount, Site } from "./site.ts";
 
-const rounds = isLong ? Number(process.env["CFS_CRASH_ROUNDS"] ?? 100) : 2;
+const rounds = Number(process.env["CFS_CRASH_ROUNDS"] ?? (isLong ? 100 : 2));
 /** After so many rounds the test verifies and deletes the files. */
 const roundsPerLoad = 10;
 
@@ -34,7 +34,7 @@ async function killOne(site: Site, mount: Mount): Promise<void> {
     } while (++round % roundsPerLoad !== 0 && round < rounds);
     await load.verify();
     await site.must("find", mount.path, "-mindepth", "1", "-delete");
-    if (isLong) console.info(`${round} of ${rounds} rounds have passed`);
+    if (rounds > roundsPerLoad) console.info(`${round} of ${rounds} rounds have passed`);
   }
   report("stall when the coordinator is killed", ...stallsMs[0]);
   report("stall when another node is killed", ...stallsMs[1]);

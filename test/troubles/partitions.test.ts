@@ -22,7 +22,7 @@ interface Scene {
   readonly load: Load;
 }
 
-const rounds = isLong ? Number(process.env["CFS_CRASH_ROUNDS"] ?? 3) : 1;
+const rounds = Number(process.env["CFS_CRASH_ROUNDS"] ?? (isLong ? 3 : 1));
 const random = seededRandom(seed);
 const now = (): number => Number(process.hrtime.bigint());
 const hostsOf = (servers: readonly Server[]): Host[] => servers.map(({ host }) => host);

@@ -17,7 +17,7 @@ import { Network } from "./network.ts";
 import type { Host } from "./network.ts";
 import { Server, thisProgram } from "./server.ts";
 
-export const testTimeoutMs: number = isLong ? 7_200_000 : 600_000;
+export const testTimeoutMs: number = isLong || "CFS_CRASH_ROUNDS" in process.env ? 7_200_000 : 600_000;
 /** A test fails when the cluster needs longer for one step. It is generous for loaded machines. */
 const patienceMs = 90_000;
 const driveBytes = 8 * 2 ** 30;

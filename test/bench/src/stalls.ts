@@ -84,8 +84,6 @@ async function measure(checkout: string): Promise<Map<string, number[]>> {
     await cluster.restart(victim);
     if (isPrepared) await cfs("admin", "maintenance", "stop", String(victim.number));
     note("balanced after a return", await stallMs(paths, () => settled(cluster)));
-    // A maintenance waits until the last writes are packed.
-    await setTimeout(2_000);
   }
   return results;
 }
