@@ -37,6 +37,8 @@ const retryMs = 10_000;
 
 export class Healer {
   readonly #parts: HealerParts;
+  /** Writes of the engine before may still be on their way, to any drive. */
+  readonly #startedMs: number;
   #census: Census;
   /** Of the last census. It has seen every write and every repair that began before `coversMs`. */
   #taken = { coversMs: Number.NEGATIVE_INFINITY, endedMs: 0, tookMs: 0, movedBytes: 0 };
@@ -53,7 +55,7 @@ export class Healer {
     const { planner, detours } = parts.store;
     this.#parts = parts;
     this.#census = new Census(planner, false);
-    // Nothing was written before the start.
+    this.#startedMs = parts.clock.monotonicMs();
     this.#seen = { planner, detours, atMs: Number.NEGATIVE_INFINITY };
   }
 
@@ -82,7 +84,8 @@ export class Healer {
     this.#noteChanges();
     if (this.#seen.planner.writable.some(({ index }) => index === drive)) return false;
     const sinceMs = this.#closedMs.get(drive) ?? Number.NEGATIVE_INFINITY;
-    return this.#taken.coversMs > sinceMs && this.#census.loadOf(drive).fragments === 0;
+    const { coversMs } = this.#taken;
+    return coversMs > sinceMs && coversMs >= this.#startedMs && this.#census.loadOf(drive).fragments === 0;
   }
 
   get #movedBytes(): number {
@@ -110,7 +113,8 @@ export class Healer {
     this.#noteChanges();
     this.#parts.unnamed.prune();
     const { coversMs, endedMs, tookMs } = this.#taken;
-    const isBusy = this.#work !== null || coversMs <= this.#seen.atMs || this.#census.isWaitingForDeletes;
+    const isBehind = coversMs <= this.#seen.atMs || coversMs < this.#startedMs;
+    const isBusy = this.#work !== null || isBehind || this.#census.isWaitingForDeletes;
     const { ms, walks } = pauses[this.isCurrent ? (isBusy ? "busy" : "idle") : "changed"];
     if (this.#parts.clock.monotonicMs() >= endedMs + Math.max(ms, walks * tookMs)) await this.#take();
   }
