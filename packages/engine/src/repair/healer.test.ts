@@ -1,5 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { EngineBed } from "../testing/engine-bed.ts";
+import { Healer } from "./healer.ts";
 
 test("a drive is not empty while a segment on it waits for its record", async () => {
   await using bed = await EngineBed.start({ driveCount: 2 });
@@ -11,6 +12,12 @@ test("a drive is not empty while a segment on it waits for its record", async ()
   await table.follow();
   for (let look = 0; look < 2; look++) expect((await healer.current()).loadOf(1).fragments).toBe(0);
   expect(healer.isEmpty(1)).toBe(false);
+  const { shards, segments: store } = bed.engine;
+  const [clock, unnamed] = [{ monotonicMs: () => 2 }, { prune: () => 1 }];
+  const parts = { shards, store, clock, unnamed, repairer: { oldestMs: 2, progress: { queued: 0, problems: [] } } };
+  const ofNextRoster = new Healer({ ...parts, compactor: bed.work.compactor, logger: { info: vi.fn() }, startRepairs: vi.fn() });
+  await ofNextRoster.current();
+  expect(ofNextRoster.isEmpty(1)).toBe(false);
 
   await bed.run({ type: "publish", segment, swaps: [] });
   expect((await healer.current()).loadOf(1).fragments).toBe(1);

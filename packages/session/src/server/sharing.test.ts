@@ -133,3 +133,9 @@ test("the unknown locks of a suspended mount count in their shard only, and unti
   sharing.claim(ada, { ...claim, locks: [{ ...lock, ino: 5 as InodeNumber }], scope: { epoch: 1, shards: [1] } }, true, nothing);
   expect({ taken, granted }).toEqual({ taken: [3], granted: [2, 3] });
 });
+
+test("sixteen mounts get slots for new directories in one of 256 shards", () => {
+  const sharing = new Sharing();
+  const slots = Array.from({ length: 16 }, (_, at) => sharing.freshSlots(`mount${at}`, 7, 256));
+  expect(slots.map(({ length }) => length)).not.toContain(0);
+});
