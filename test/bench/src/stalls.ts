@@ -21,6 +21,8 @@ async function stallMs(paths: readonly string[], fault: () => Promise<void>): Pr
   const state = { longestMs: 0, isOver: false };
   await using files = new AsyncDisposableStack();
   const handles = await Promise.all(paths.map(async (path) => files.use(await open(path, "w"))));
+  // The first sync would wait for the set-up.
+  for (const file of handles) await file.sync();
   const write = async (): Promise<void> => {
     while (!state.isOver) {
       for (const file of handles) {
