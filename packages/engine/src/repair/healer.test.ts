@@ -15,7 +15,12 @@ test("a drive is not empty while a segment on it waits for its record", async ()
   const { shards, segments: store } = bed.engine;
   const [clock, unnamed] = [{ monotonicMs: () => 2 }, { prune: () => 1 }];
   const parts = { shards, store, clock, unnamed, repairer: { oldestMs: 2, progress: { queued: 0, problems: [] } } };
-  const ofNextRoster = new Healer({ ...parts, compactor: bed.work.compactor, logger: { info: vi.fn() }, startRepairs: vi.fn() });
+  const ofNextRoster = new Healer({
+    ...parts,
+    compactor: bed.work.compactor,
+    logger: { info: () => undefined },
+    startRepairs: () => undefined,
+  });
   await ofNextRoster.current();
   expect(ofNextRoster.isEmpty(1)).toBe(false);
 
