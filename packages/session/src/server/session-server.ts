@@ -269,8 +269,10 @@ export class SessionServer {
     }
     this.departures.mustNotBeSuspending(clientId);
     // The mount begins with this map, and may have claimed under a later one.
-    if (hello.isReturning && hello.epoch === 0 && others.byShard?.isMapOld === true)
+    if (hello.isReturning && hello.epoch === 0 && others.byShard?.isMapOld === true) {
+      this.departures.suspensions.putOff(clientId);
       throw new CfsError("AGAIN", "some shards are moving to other servers");
+    }
     if (isJoining) await this.#mustMayJoin(clientId);
     else if (others.isCoordinator) this.#mustFit(hello);
     else if (!this.#table.returning.has(clientId) && !(await others.hasSession(clientId, false)))

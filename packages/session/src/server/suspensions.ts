@@ -22,6 +22,8 @@ const expiryCheckMs = 60_000;
 const repeatableKeepMs = 60_000;
 /** A living mount asks again within this time, also if it first tries servers that are down. */
 const sparedMs = 30_000;
+/** The same for one that knows the coordinator. */
+const putOffMs = 3_000;
 
 export interface SuspensionsParts {
   readonly shards: ShardLogs;
@@ -70,6 +72,13 @@ export class Suspensions {
       this.#sparedUntilMs.set(clientId, clock.monotonicMs() + sparedMs);
     }
     throw new CfsError("UNREACHABLE", "some shards lack a majority, and this release of cfs needs all; see: cfs admin status");
+  }
+
+  /** The mount has come, and must try again. That is no silence. */
+  putOff(clientId: ClientId): void {
+    const { shards, clock } = this.#parts;
+    if ((shards.list[0]?.state.session(clientId) ?? null) !== null && this.of(clientId) === null)
+      this.#sparedUntilMs.set(clientId, clock.monotonicMs() + putOffMs);
   }
 
   isSpared(clientId: ClientId): boolean {
