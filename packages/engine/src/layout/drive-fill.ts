@@ -22,8 +22,8 @@ export class DriveFill {
     const { report } = this.#capacity;
     if (this.#empty?.of !== report) {
       const rooms = report.drives.map((room) => {
-        const { domain, isLeaving = false } = this.#segments.table.find(({ index }) => index === room.drive) ?? {};
-        return { ...room, domain, isLeaving, device: room.drive, freeBytes: room.totalBytes - room.reserveBytes, preparedBytes: 0 };
+        const { host, domain, isLeaving = false } = this.#segments.table.find(({ index }) => index === room.drive) ?? {};
+        return { ...room, host, domain, isLeaving, device: room.drive, freeBytes: room.totalBytes - room.reserveBytes, preparedBytes: 0 };
       });
       this.#empty = { of: report, bytes: Math.max(1, computeCapacity(rooms).freeBytes) };
     }
