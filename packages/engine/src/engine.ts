@@ -90,6 +90,7 @@ export interface EngineOptions extends SegmentWorkOptions, FrontOptions {
 const watchWaitMs = 1_000;
 /** The first scans of all shards would slow the mounts down that come back in this time. */
 const reconnectMs = 300;
+const lastGoals = new WeakMap<Front, Goals>();
 
 export class Engine {
   // What the cluster, the tier and the reports of the server build on.
@@ -186,6 +187,8 @@ export class Engine {
     this.quotas = new Quotas({ shards, trees: this.trees, views, snapshots, sharing, sessions, clock, logger });
     this.reduction = new ReduceSettings({ shards, trees: this.trees, views });
     this.goals = work.goals;
+    work.goals.inherit(lastGoals.get(front) ?? work.goals);
+    lastGoals.set(front, work.goals);
     this.storage = new StorageSettings({ shards, store: table.segments, goals: work.goals, trees: this.trees, views });
     this.savings = new SavingsCounts({ shards, views, clock });
     this.diffs = new Diffs({ shards, views, clock });
@@ -315,6 +318,9 @@ export class Engine {
 
   async #start(clientIds: readonly ClientId[], arrivals: Arrivals): Promise<void> {
     const { team } = this.shards;
+    // New data needs the settings. The mover reads them only after a second, and not beside a dark
+    // shard.
+    this.#inBackground(this.#own.packer, async () => void (await this.goals.refresh()));
     if (!team.isByShard) await this.#expectClients(clientIds, arrivals);
     if (team.isCoordinator) await this.#work.reclaimer.dropOrphans(this.shards.first, null);
     team.mustLast();

@@ -66,6 +66,11 @@ export class Goals {
     this.#parts = parts;
   }
 
+  /** Mounts write while a roster begins, and a large table of trees takes a while to read. */
+  inherit(last: Goals): void {
+    this.#table = { ...this.#table, settings: last.settings };
+  }
+
   /** To be called before `of`. Resolves with a number that changes with the settings. */
   async refresh(): Promise<number> {
     const state = this.#parts.shards.list[0]?.state;
