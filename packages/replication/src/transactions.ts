@@ -100,6 +100,8 @@ export class Transactions implements ShardAccess {
   readonly #pauses: Set<() => void> = new Set();
 
   #cancelSettle: (() => void) | null = null;
+  /** Commands of clients that have ended without an outcome. */
+  #lostCount = 0;
   #isClosed = false;
 
   constructor(parts: TransactionsParts, options: TransactionsOptions = transactionsDefaults) {
@@ -126,12 +128,15 @@ export class Transactions implements ShardAccess {
     if (clientId === null) return this.#carryOut(proposal);
     const held = this.#held.get(clientId);
     if (held !== undefined) return held.add(proposal);
+    const lostCount = this.#lostCount;
     try {
       const committed = await this.#shard.propose(proposal);
       const { errno, postponed } = committed.outcome;
-      const isBehindOthers = errno === againErrno && this.#held.has(clientId);
+      // Behind a lost command it would wait forever, so the client must send it again.
+      const isBehindOthers = errno === againErrno && this.#held.has(clientId) && lostCount === this.#lostCount;
       return postponed === undefined && !isBehindOthers ? committed : await this.#heldOf(clientId).add(proposal);
     } catch (reason) {
+      this.#lostCount++;
       this.#held.get(clientId)?.fail(reason);
       throw reason;
     }
