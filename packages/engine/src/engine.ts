@@ -347,11 +347,19 @@ export class Engine {
   #drivePresence({ index, presence }: Pick<FragmentDrive, "index" | "presence">, before: DrivePresence): void {
     this.table.plan();
     if (presence !== "here") return;
-    if (this.shards.team.isOver) return void this.#front.returnedDrives.set(index, before);
-    this.#front.returnedDrives.delete(index);
+    const { team } = this.shards;
+    const { returnedDrives } = this.#front;
+    const wasLost = before === "lost" || returnedDrives.get(index) === "lost";
+    returnedDrives.set(index, wasLost ? "lost" : before);
+    if (team.isOver) return;
     this.#own.sweeper.start(0);
     this.#inBackground(this.#own.sweeper, () => this.segments.freeOwed(index));
-    if (before === "lost") this.#inBackground(this.#own.repairer, () => this.#work.repairer.addWrong(index));
+    if (!wasLost) return void returnedDrives.delete(index);
+    // The return of a node soon ends the roster, and the next engine has to begin again.
+    this.#inBackground(this.#own.repairer, async () => {
+      await this.#work.repairer.addWrong(index);
+      if (!team.isOver) returnedDrives.delete(index);
+    });
   }
 
   /** The first shard says whose sessions go on. A crash can leave a part of others behind. */

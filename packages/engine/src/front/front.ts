@@ -72,7 +72,7 @@ export class Front implements TenureListener {
   readonly rates: Rates;
   readonly tier: LastingTier;
   readonly sessions: SessionServer;
-  /** By index: drives that have come back while no engine was open, and how they were before. */
+  /** By index: drives that have come back, and how they were, until an engine has checked them. */
   readonly returnedDrives: Map<number, DrivePresence> = new Map();
 
   private constructor(parts: FrontParts, built: Pick<Front, "table" | "capacity" | "reserved">, { sessionKeepMs }: FrontOptions) {

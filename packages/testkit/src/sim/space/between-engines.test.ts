@@ -144,3 +144,20 @@ test("the engines of past rosters leave the memory", async () => {
   // A front keeps the parts with which it was built.
   expect(past.slice(3).filter((one) => one.deref() !== undefined).length).toBe(0);
 });
+
+test("the fragments of a lost drive that is back are checked, also if the roster ends meanwhile", async () => {
+  const { cluster, engine, mounts, pass, file } = await start();
+  await cluster.finish("save", saveFile(mounts[0], file("large", 1 << 20)));
+  await pass(2);
+  const engines = () => cluster.servers.list.flatMap(({ service }) => service?.engine ?? []);
+  const checked = vi.spyOn(Object.getPrototypeOf(engine().segments) as Engine["segments"], "checkHeader");
+  for (const { others, segments } of engines())
+    for (const index of segments.driveIndexes) others.onPresence?.({ index, presence: "here" } as never, "lost");
+  for (const { shards } of engines()) shards.team.end();
+  await pass(2);
+  expect(new Set(checked.mock.calls.map(([, fragment]) => fragment))).toEqual(new Set([0, 1, 2]));
+  checked.mockClear();
+  engine().shards.team.end();
+  await pass(2);
+  expect(checked).not.toHaveBeenCalled();
+});
