@@ -295,6 +295,8 @@ export class Sharing {
 
   /** Runs a lock request when the table is right about the locks of all others on the file. */
   whenLocksKnown(client: ClientId, lock: LockMessage, work: () => void): void {
+    // Nobody else has a lock there. The locks of the holder must count before it gives that back.
+    if (this.delegations.has(client, lock)) return work();
     const queue = lock.kind === "range" ? this.reservations.queueOf(this.shardOf(lock.ino)) : null;
     if (queue !== null) return void queue.push(() => this.whenLocksKnown(client, lock, work));
     const whenOwn = (): void => this.delegations.whenOwn(client, lock, work);

@@ -1,0 +1,42 @@
+/** Moments in which two mounts could both believe that they have a lock. */
+import { CfsError } from "@cfs/core";
+import type { FileLock } from "@cfs/core";
+import { expect, test } from "vitest";
+import { Simulation } from "../engine/simulation.ts";
+import type { Mounted } from "../mount/mount-node.ts";
+import { standardMountRules } from "../mount/mount-rules.ts";
+import { DarkSite } from "./dark-site.ts";
+import { farFile } from "./fail-over-stories.ts";
+
+async function start() {
+  const site = new DarkSite(new Simulation({ seed: 1 }), standardMountRules, 5);
+  site.wires.delayMeanUs = 100;
+  await site.start();
+  const file = await farFile(site);
+  const { ino } = await site.on(site.mounts[0], "a stat", (shell) => shell.stat(file.path));
+  const lock: FileLock = { ino, kind: "range", type: "write", begin: 0n, end: 9n, owner: "0".repeat(16), pid: 1 };
+  return { site, ...file, lock };
+}
+
+function tries({ session }: Mounted, lock: FileLock): Promise<string> {
+  return session.lock(lock, false).then(
+    () => "granted",
+    (reason: unknown) => CfsError.from(reason).code,
+  );
+}
+
+test("a lock under a delegation counts although its shard waits for the claim of a third mount", async () => {
+  const { site, shard, leader, lock } = await start();
+  const [third, holder, other] = site.mounts;
+  const { sharing } = site.server(leader).service!.engine;
+  await site.finish("the shard is claimed", other.session.testLock(lock));
+  while (!sharing.delegations.has(holder.session.clientId, lock)) await site.finish("a test", holder.session.testLock(lock));
+  expect(await site.finish("a lock", tries(holder, lock))).toBe("granted");
+  expect(sharing.locks.heldOn(lock)).toEqual([]);
+  // As when it has made a file before its claim.
+  sharing.expect([third.session.clientId], shard);
+  const outcome = tries(other, lock);
+  await site.pass(3);
+  third.node.reconnect();
+  expect(await site.finish("the lock is tried", outcome)).toBe("AGAIN");
+});
