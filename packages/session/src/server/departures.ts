@@ -8,6 +8,7 @@ import { CfsError, Periodic } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import { rulesWithSuspension } from "@cfs/namespace";
 import { sessionVersion, sessionVersionMin } from "../format/session-format.ts";
+import type { TakenLocks } from "../locks/suspended-locks.ts";
 import { keptUntilMs, leaseMs, patienceOf } from "./active-session.ts";
 import type { SessionLinkParts } from "./link-owner.ts";
 import type { Eviction } from "./session-info.ts";
@@ -186,7 +187,7 @@ export class Departures {
 
   /** As at the end of a session, the log must know before others get anything. */
   async #suspendEverywhere(clientId: ClientId, why: string, fenced: Promise<unknown>): Promise<void> {
-    const { others, sharing, shards, logger, clock } = this.#parts;
+    const { others, shards, logger, clock } = this.#parts;
     const first = logAt(shards, 0);
     await this.suspensions.settled();
     // A mount whose suspension is in the log has no lease.
@@ -196,7 +197,7 @@ export class Departures {
     await this.suspensions.suspend(clientId, this.#table.get(clientId)?.hello ?? { host: "", mountpoint: "" });
     const suspension = this.suspensions.of(clientId);
     if (suspension === null || this.#ending.has(clientId)) return;
-    const { host, mountpoint, takenLocks } = suspension;
+    const { host, mountpoint } = suspension;
     if (isNew) logger.warn("the session of a client is suspended until it comes back", { clientId, host, mountpoint, why });
     if (this.#table.get(clientId) === undefined) {
       const hello = { host, mountpoint, isAlone: false, version: sessionVersion };
@@ -212,8 +213,19 @@ export class Departures {
       };
       this.#table.put({ clientId, hello, isSuspended: true, sinceMs: clock.monotonicMs(), ...away });
     }
-    sharing.suspend(clientId, takenLocks);
-    await others.suspended(clientId, takenLocks);
+    await this.#tellSuspended(clientId, suspension.takenLocks);
+  }
+
+  /**
+   * A node can take a lock while the call is repeated under the next roster, and would forget that.
+   * The client is not admitted before all nodes have the last list. The list only grows.
+   */
+  async #tellSuspended(clientId: ClientId, takenLocks: TakenLocks): Promise<void> {
+    this.#parts.sharing.suspend(clientId, takenLocks);
+    await this.#parts.others.suspended(clientId, takenLocks);
+    const now = this.suspensions.of(clientId)?.takenLocks;
+    if (now === undefined || takenLocks === "all" || this.#ending.has(clientId)) return;
+    if (now === "all" || now.length > takenLocks.length) await this.#tellSuspended(clientId, now);
   }
 
   evict(clientId: ClientId, why: string): void {

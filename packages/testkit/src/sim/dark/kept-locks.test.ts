@@ -1,7 +1,7 @@
 /** Moments in which two mounts could both believe that they have a lock. */
 import { CfsError } from "@cfs/core";
 import type { FileLock } from "@cfs/core";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { Simulation } from "../engine/simulation.ts";
 import type { Mounted } from "../mount/mount-node.ts";
 import { standardMountRules } from "../mount/mount-rules.ts";
@@ -39,4 +39,22 @@ test("a lock under a delegation counts although its shard waits for the claim of
   await site.pass(3);
   third.node.reconnect();
   expect(await site.finish("the lock is tried", outcome)).toBe("AGAIN");
+});
+
+test("a mount hears that its lock was taken, although a node has died during its suspension", async () => {
+  const { site, leader, lock } = await start();
+  const [[, holder, waiter], { sharing, shards }] = [site.mounts, site.engine];
+  await site.finish("a lock", tries(holder, lock));
+  const onLockTaken = vi.spyOn(holder.session.listener!, "onLockTaken");
+  const [victim, suspend] = [shards.team.others.find((node) => node !== leader)!, sharing.suspend.bind(sharing)];
+  vi.spyOn(sharing, "suspend").mockImplementationOnce((...what) => {
+    site.server(victim).process.pause();
+    suspend(...what);
+  });
+  holder.node.process.pause();
+  await site.finish("the lock changes hands", waiter.session.lock(lock, true));
+  holder.node.process.resume();
+  await site.pass(0.1);
+  await site.on(holder, "the mount is back", (shell) => shell.stat(""));
+  expect(onLockTaken).toHaveBeenCalledWith({ ino: lock.ino, kind: lock.kind }, true);
 });
