@@ -155,9 +155,9 @@ export class LockTable {
 
   #replace(session: ClientId, locks: readonly LockRequest[], within: (ino: InodeNumber) => boolean = () => true): void {
     const changed = [...this.#files].filter(([key, file]) => within(parseKey(key).ino) && removeFrom(file, session));
-    // Nobody is served before all are back. The session may name two that conflict, until it has
-    // sent a change from write to read again.
-    for (const lock of locks) if (!isTakenByOthers(this.#file(lock), lock)) this.note(lock);
+    // Nobody is served before all are back. A write lock may overlap read locks of any session,
+    // until its owner has sent a change from write to read again.
+    for (const lock of locks) if (lock.type === "read" || !isWrittenByOthers(this.#file(lock), lock)) this.note(lock);
     for (const [key, file] of changed) this.#serve(file, parseKey(key));
   }
 
@@ -307,9 +307,9 @@ function conflictIn({ owned }: FileLocks, request: LockRequest): HeldLock | null
   return null;
 }
 
-function isTakenByOthers({ owned }: FileLocks, request: LockRequest): boolean {
+function isWrittenByOthers({ owned }: FileLocks, request: LockRequest): boolean {
   for (const { owner, ranges } of owned.values())
-    if (owner.session !== request.owner.session && ranges.some((one) => stands(one, one.type, request))) return true;
+    if (owner.session !== request.owner.session && ranges.some((one) => one.type === "write" && overlaps(one, request))) return true;
   return false;
 }
 

@@ -96,7 +96,7 @@ test("a claim keeps a lock that was granted by a change from write to read whose
   sharing.claim(ada, { type: "claim", leases: [], openFiles: [], locks }, true, nothing);
   expect([...sharing.locks.held()].map(({ owner }) => owner.id)).toEqual(["1", "2"]);
   sharing.claim(bob, { type: "claim", leases: [], openFiles: [], locks }, true, nothing);
-  expect([...sharing.locks.held()].map(({ owner }) => owner.session)).toEqual([ada, ada]);
+  expect([...sharing.locks.held()].flatMap(({ owner, type }) => (owner.session === bob ? type : []))).toEqual(["read"]);
 });
 
 test("the list of waits names who has the lease, the lock or the delegation", () => {

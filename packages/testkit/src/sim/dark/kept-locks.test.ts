@@ -58,3 +58,24 @@ test("a mount hears that its lock was taken, although a node has died during its
   await site.on(holder, "the mount is back", (shell) => shell.stat(""));
   expect(onLockTaken).toHaveBeenCalledWith({ ino: lock.ino, kind: lock.kind }, true);
 });
+
+test("a lock stays although the answer to its change from write to read is lost with the node", async () => {
+  const { site, leader, lock } = await start();
+  const [writer, holder, reader] = site.mounts;
+  const [shared, rest] = [{ ...lock, type: "read", end: 4n } as const, { ...lock, begin: 5n }];
+  await site.finish("a lock", tries(holder, lock));
+  const reading = reader.session.lock(shared, true);
+  await site.pass(0.1);
+  const { locks } = site.server(leader).service!.engine.sharing;
+  const tryLock = locks.tryLock.bind(locks);
+  vi.spyOn(locks, "tryLock").mockImplementationOnce((request) => {
+    site.wires.partition((...ends) => ends.includes(leader) && ends.includes(holder.node.process.id));
+    return tryLock(request);
+  });
+  const changed = tries(holder, shared);
+  await site.finish("the reader has its lock", reading);
+  site.server(leader).crash("kill");
+  expect(await site.finish("the change is answered", changed)).toBe("granted");
+  await site.finish("an unlock", holder.session.unlock(shared));
+  for (const range of [{ ...shared, type: "write" } as const, rest]) expect(await site.finish("a try", tries(writer, range))).toBe("AGAIN");
+});
