@@ -24,7 +24,7 @@ const hintMs = 1_500;
 export async function reachServer(parts: Parts, { server, cluster, mayAskAny, ...options }: Reaching): Promise<UnaryClient> {
   const asked = mayAskAny ? cluster : server;
   try {
-    return await UnaryClient.openAny(parts, asked, mayAskAny ? { ...options, headStartMs } : options);
+    return await UnaryClient.openAny(parts, asked, { ...options, headStartMs });
   } catch (reason) {
     if (!(reason instanceof CfsError) || !["UNREACHABLE", "TIMED_OUT"].includes(reason.code)) throw reason;
     const tried = new Set(allOf({ others: [], ...asked }).map(formatAddress));
