@@ -18,6 +18,6 @@ scrape_configs:
   # Mounts, gateways and pools.
   - job_name: cfs-frontends
     static_configs:
-      - targets: ["127.0.0.1:9402"]
+      - targets: ["127.0.0.1:9500"]
         labels:
           cluster: main

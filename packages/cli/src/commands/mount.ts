@@ -127,7 +127,7 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
       ["cfs mount --kerberos --server files.example.com /mnt/cfs", "after kinit, with a ticket in place of a token"],
       ["cfs mount --subdir /projects/a /mnt/a", "only this directory"],
       ["cfs mount --ro --log /var/log/cfs.log /mnt/cfs", "read only, with a log file"],
-      ["cfs mount --http 127.0.0.1:9402 /mnt/cfs", "with metrics for Prometheus"],
+      ["cfs mount --http 127.0.0.1:9500 /mnt/cfs", "with metrics for Prometheus"],
       ["cfs mount --upgrade /mnt/cfs", "change a mount to this release; its programs go on"],
       ["mount -t fuse.cfs 10.0.0.5:9400 /mnt/cfs -o ro", "the same with mount(8); see: cfs mount-helper --help"],
     ],

@@ -47,8 +47,8 @@ function printReport({ timeMs, inodeCount, dataBytes, isCopy, missing }: Restore
 function printNextSteps({ isCopy, ...options }: RestoreOptions, ui: Ui): void {
   const drives = driveWords(options);
   ui.print("start it with one of these; it fetches file data when programs read it:");
-  ui.print(`  cfs server start ${drives}${isCopy ? " --listen 127.0.0.1:9410" : ""}    # for this machine`);
-  ui.print(`  cfs server init ${drives}${isCopy ? " --listen 0.0.0.0:9410  " : ""}     # for other machines and more servers`);
+  ui.print(`  cfs server start ${drives}${isCopy ? " --listen 127.0.0.1:9440" : ""}    # for this machine`);
+  ui.print(`  cfs server init ${drives}${isCopy ? " --listen 0.0.0.0:9440  " : ""}     # for other machines and more servers`);
 }
 
 async function restoreWithProgress(options: RestoreOptions, ui: Ui): Promise<RestoreReport> {

@@ -24,7 +24,7 @@ async function mustBeIdle(path: string): Promise<void> {
   );
   if (!(await readFile("/proc/locks", "utf8").catch(() => "")).includes(` ${device.join(":")}:${lock.ino} `)) return;
   throw new CfsError("BUSY", `${path} is in use by another cfs process`, {
-    details: { next: "stop the server first, for example: systemctl stop cfs-server" },
+    details: { next: "stop the server first, for example: systemctl stop 'cfs-server*'" },
   });
 }
 
