@@ -82,17 +82,21 @@ export class LockTable {
 
   /** Takes the lock when nobody stands in the way. */
   tryLock(request: LockRequest): boolean {
-    return !this.isWithheld(request.owner.session, request) && this.restore(request);
-  }
-
-  /** The same for a lock that its session has had all along. */
-  restore(request: LockRequest): boolean {
+    if (this.isWithheld(request.owner.session, request)) return false;
     const file = this.#file(request);
     if (conflictIn(file, request) !== null) return false;
     this.#set(file, request);
     // A change from write to read lets readers in.
     if (file.queue.length > 0) this.#serve(file, request);
     return true;
+  }
+
+  /**
+   * Records a lock that its session has had all along, and serves nobody. A write lock may overlap
+   * read locks of any session, until its owner has sent a change from write to read again.
+   */
+  restore(lock: LockRequest): void {
+    if (lock.type === "read" || !isWrittenByOthers(this.#file(lock), lock)) this.note(lock);
   }
 
   /** Records a lock that another table has granted. It ignores conflicts. */
@@ -155,9 +159,8 @@ export class LockTable {
 
   #replace(session: ClientId, locks: readonly LockRequest[], within: (ino: InodeNumber) => boolean = () => true): void {
     const changed = [...this.#files].filter(([key, file]) => within(parseKey(key).ino) && removeFrom(file, session));
-    // Nobody is served before all are back. A write lock may overlap read locks of any session,
-    // until its owner has sent a change from write to read again.
-    for (const lock of locks) if (lock.type === "read" || !isWrittenByOthers(this.#file(lock), lock)) this.note(lock);
+    // Nobody is served before all are back.
+    for (const lock of locks) this.restore(lock);
     for (const [key, file] of changed) this.#serve(file, parseKey(key));
   }
 

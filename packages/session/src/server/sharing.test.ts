@@ -99,6 +99,14 @@ test("a claim keeps a lock that was granted by a change from write to read whose
   expect([...sharing.locks.held()].flatMap(({ owner, type }) => (owner.session === bob ? type : []))).toEqual(["read"]);
 });
 
+test("a claim with late changes keeps a write lock that overlaps the read lock of another mount", () => {
+  const sharing = new Sharing();
+  const claim = { type: "claim", leases: [], openFiles: [] } as const;
+  sharing.claim(bob, { ...claim, locks: [{ ...range, type: "read", end: 4n }] }, true, nothing);
+  sharing.claim(ada, { ...claim, locks: [range], hasLate: true }, true, nothing);
+  expect(sharing.locks.tryLock(requestOf(bob, { ...range, begin: 5n }))).toBe(false);
+});
+
 test("the list of waits names who has the lease, the lock or the delegation", () => {
   const sharing = new Sharing();
   const lock = { action: "wait", kind: "whole", type: "write", begin: 0n, end: 9n, owner: "1".repeat(16), pid: 1 } as const;
