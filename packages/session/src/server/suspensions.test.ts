@@ -47,3 +47,19 @@ test("beside a dark shard, a mount that cannot redo late changes is spared while
   clock.advance(10_000);
   expect(suspensions.isSpared(clientId)).toBe(false);
 });
+
+test("a session that is no longer spared takes no memory", () => {
+  const clock = new ManualClock();
+  const cluster = { shards: { list: [{ state: { session: () => ({}) } }] } as never, others: { map: {} } as never };
+  const suspensions = new Suspensions({ ...cluster, clock, logger: silentLogger, keepMs: 1, away: () => [], end: () => undefined });
+  const [gone, staying] = ["a".repeat(32) as ClientId, "b".repeat(32) as ClientId];
+  const set = vi.spyOn(Map.prototype, "set");
+  for (const clientId of [staying, gone]) suspensions.putOff(clientId);
+  const spared = set.mock.contexts[set.mock.calls.findIndex(([key]) => key === gone)] as Map<ClientId, number>;
+  set.mockRestore();
+  for (let round = 0; round < 2; round++) {
+    clock.advance(2_000);
+    suspensions.putOff(staying);
+  }
+  expect([...spared.keys()]).toEqual([staying]);
+});

@@ -42,7 +42,7 @@ export class Suspensions {
   /** Each change replaces a whole record, so it must see the one before it. */
   readonly #changes: Serial = new Serial();
   readonly #expiry: Periodic;
-  /** At most one entry for each session. */
+  /** At most one entry for each session. The oldest comes first. */
   readonly #sparedUntilMs = new Map<ClientId, number>();
 
   constructor(parts: SuspensionsParts) {
@@ -65,20 +65,28 @@ export class Suspensions {
    * oldest ones their unsent changes, so others wait for them as long as they keep asking.
    */
   mustNotNeedAllShards({ clientId, version }: Pick<Hello, "clientId" | "version">): void {
-    const { others, shards, clock, logger } = this.#parts;
+    const { others, shards, logger } = this.#parts;
     if (others.map.dark === undefined || version >= sessionVersionWithDarkShards) return;
     if (version === sessionVersionMin && logAt(shards, 0).state.session(clientId) !== null && this.of(clientId) === null) {
       if (!this.isSpared(clientId)) logger.warn("a mount of an older release needs all shards; other mounts wait for it", { clientId });
-      this.#sparedUntilMs.set(clientId, clock.monotonicMs() + sparedMs);
+      this.#spare(clientId, sparedMs);
     }
     throw new CfsError("UNREACHABLE", "some shards lack a majority, and this release of cfs needs all; see: cfs admin status");
   }
 
   /** The mount has come, and must try again. That is no silence. */
   putOff(clientId: ClientId): void {
-    const { shards, clock } = this.#parts;
-    if ((shards.list[0]?.state.session(clientId) ?? null) !== null && this.of(clientId) === null)
-      this.#sparedUntilMs.set(clientId, clock.monotonicMs() + putOffMs);
+    const { shards } = this.#parts;
+    if ((shards.list[0]?.state.session(clientId) ?? null) !== null && this.of(clientId) === null) this.#spare(clientId, putOffMs);
+  }
+
+  #spare(clientId: ClientId, durationMs: number): void {
+    this.#sparedUntilMs.delete(clientId);
+    for (const oldest of this.#sparedUntilMs.keys()) {
+      if (this.isSpared(oldest)) break;
+      this.#sparedUntilMs.delete(oldest);
+    }
+    this.#sparedUntilMs.set(clientId, this.#parts.clock.monotonicMs() + durationMs);
   }
 
   isSpared(clientId: ClientId): boolean {
