@@ -36,8 +36,9 @@ export class UnlinkedFiles {
     const shard = findLog(shards, ino);
     if (shard === null || shard.state.orphan(ino) !== owner || sharing.hasOpen(owner, ino)) return;
     if (sharing.isExpected(owner, ino)) {
-      await new Promise<void>((resolve) => sharing.whenSettled(resolve, ino));
-      return this.#afterClaims.run(() => this.passOn(ino, owner));
+      // This call may itself run in `#afterClaims`, and the shard may move before the claim comes.
+      const goOn = (): Promise<void> => this.passOn(ino, owner);
+      return sharing.whenSettled(() => this.#warnOfFailure(ino, this.#afterClaims.run(goOn)), ino);
     }
     const command = this.commandFor({ type: "reap", ino }, owner);
     if (command.type === "handOver") await openSessionIn(shard, command.clientId);
@@ -48,10 +49,13 @@ export class UnlinkedFiles {
 
   /** The client has closed the file: it goes now, when no other client has it open. */
   closed(clientId: ClientId, ino: InodeNumber): void {
-    const { sharing, logger } = this.#parts;
-    sharing.closed(clientId, ino);
-    this.passOn(ino, clientId).catch((reason: unknown) => {
-      logger.warn("a file without links was not removed", { ino, reason: CfsError.from(reason).message });
+    this.#parts.sharing.closed(clientId, ino);
+    this.#warnOfFailure(ino, this.passOn(ino, clientId));
+  }
+
+  #warnOfFailure(ino: InodeNumber, work: Promise<void>): void {
+    work.catch((reason: unknown) => {
+      this.#parts.logger.warn("a file without links was not removed", { ino, reason: CfsError.from(reason).message });
     });
   }
 }
