@@ -84,17 +84,23 @@ export class MountLocks {
       if (!waits) throw new CfsError("AGAIN", `inode ${lock.ino} is locked by somebody else`);
       this.#giveBack(used, pauseTicks);
     }
-    // The server may grant a lock before it confirms the change that has made room for it.
-    await this.#ask(used, { ...lock, action: waits ? "wait" : "try" }, () => this.#apply(lock, false), wait);
+    await this.#ask(used, { ...lock, action: waits ? "wait" : "try" }, wait);
+  }
+
+  /**
+   * The server has done what was asked. To be called in the turn of its reply, because a claim can
+   * follow before any promise. The server may grant a lock before it confirms the change that has
+   * made room for it, and just before an unlock.
+   */
+  answered(lock: LockMessage): void {
+    if (lock.action === "try" || lock.action === "wait" || lock.action === "unlock") this.#apply(lock, lock.action === "unlock");
   }
 
   async unlock(lock: FileLock): Promise<void> {
     const used = this.#use(lock);
     const isLocal = this.#decides(used);
-    const unlock = (): void => this.#apply(lock, true);
-    unlock();
-    // The server may have granted the lock just before, and that reply comes first.
-    if (!isLocal) await this.#ask(used, { ...lock, action: "unlock" }, unlock);
+    this.#apply(lock, true);
+    if (!isLocal) await this.#ask(used, { ...lock, action: "unlock" });
   }
 
   /** The pid is 0 for a process of another mount. */
@@ -106,11 +112,10 @@ export class MountLocks {
     return this.#parts.test(lock);
   }
 
-  async #ask(used: UsedFile, lock: LockMessage, onDone: () => void, wait?: VfsWait): Promise<void> {
+  async #ask(used: UsedFile, lock: LockMessage, wait?: VfsWait): Promise<void> {
     used.requestCount++;
     try {
       await this.#parts.ask(lock, wait);
-      onDone();
     } finally {
       used.requestCount--;
     }

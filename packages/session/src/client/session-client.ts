@@ -386,8 +386,9 @@ export class SessionClient extends ClusterFacts implements Remote {
   }
 
   #reply(lane: Lane, message: SessionMessage & { type: "reply" }, payload: Uint8Array): void {
-    this.#requests.answer(message, payload, ({ kind }) => {
-      if (message.leases.length > 0) this.#claims.leased(lane, message.leases, kind === "grant");
+    this.#requests.answer(message, payload, (request) => {
+      if (request.kind === "lock" && message.errno === 0) this.#locks.answered(request.lock);
+      if (message.leases.length > 0) this.#claims.leased(lane, message.leases, request.kind === "grant");
     });
   }
 

@@ -79,3 +79,22 @@ test("a lock stays although the answer to its change from write to read is lost 
   await site.finish("an unlock", holder.session.unlock(shared));
   for (const range of [{ ...shared, type: "write" } as const, rest]) expect(await site.finish("a try", tries(writer, range))).toBe("AGAIN");
 });
+
+test("a claim names a lock whose answer has come in the same turn as the new routes", async () => {
+  const { site, shard, leader, lock } = await start();
+  const [[holder, other], { owners, present }] = [site.mounts, site.engine.shards.team];
+  for (const node of present) await site.directoryIn(owners.indexOf(node));
+  const arrivals: (() => void)[] = [];
+  const arriveIn = vi.spyOn(holder.node.process, "arriveIn").mockImplementation((_, run) => void arrivals.push(run));
+  const outcome = tries(holder, lock);
+  await site.pass(0.01);
+  site.server(leader).crash("kill");
+  const serves = (node: number): boolean => node !== leader && site.server(node).service?.engine.shards.team.isOwn(shard) === true;
+  await site.until("another node serves the shard", () => present.some(serves), 2);
+  await site.pass(0.1);
+  arriveIn.mockRestore();
+  // Node runs all callbacks of `process.nextTick` before any promise.
+  holder.node.process.after(0, () => arrivals.forEach((run) => run()));
+  expect(await site.finish("the lock is answered", outcome)).toBe("granted");
+  expect(await site.finish("a try", tries(other, lock))).toBe("AGAIN");
+});
