@@ -7,8 +7,8 @@
  * Invariant: while no request for a file is under way, the table has all locks of the mount on that
  * file. The mount decides by itself only then.
  */
-import { CfsError, lockEndMax } from "@cfs/core";
-import type { ClientId, FileLock } from "@cfs/core";
+import { CfsError, lockEndMax, overlaps } from "@cfs/core";
+import type { ClientId, ErrorCode, FileLock } from "@cfs/core";
 import type { HandOver, VfsWait } from "@cfs/vfs";
 import type { LockAction, LockMessage } from "../format/lease-format.ts";
 import { fileKey, LockTable } from "../locks/lock-table.ts";
@@ -56,6 +56,10 @@ function wholeFile({ ino, kind }: LockedFile, action: LockAction, owner = nobody
   return { ino, kind, action, owner, type: "write", begin: 0n, end: lockEndMax, pid: 0 };
 }
 
+function hasCode(reason: unknown, code: ErrorCode): boolean {
+  return reason instanceof CfsError && reason.code === code;
+}
+
 export class MountLocks {
   readonly #parts: MountLocksParts;
   readonly #table: LockTable = new LockTable();
@@ -84,7 +88,21 @@ export class MountLocks {
       if (!waits) throw new CfsError("AGAIN", `inode ${lock.ino} is locked by somebody else`);
       this.#giveBack(used, pauseTicks);
     }
-    await this.#ask(used, { ...lock, action: waits ? "wait" : "try" }, wait);
+    try {
+      await this.#ask(used, { ...lock, action: waits ? "wait" : "try" }, wait);
+    } catch (reason) {
+      if (!hasCode(reason, "INTERRUPTED") || !this.#weakens(lock)) throw reason;
+      // A server whose answer is lost may have let readers in, so the write lock may be gone.
+      await this.#ask(used, { ...lock, action: "try" }).catch((refusal: unknown) => {
+        throw hasCode(refusal, "AGAIN") ? reason : refusal;
+      });
+    }
+  }
+
+  /** Whether it changes a write lock of its owner to a read lock. */
+  #weakens(lock: FileLock): boolean {
+    const held = lock.type === "read" ? this.#table.heldOn(lock) : [];
+    return held.some((one) => one.owner.id === lock.owner && one.type === "write" && overlaps(one, lock));
   }
 
   /**

@@ -1,6 +1,7 @@
 /** Moments in which two mounts could both believe that they have a lock. */
 import { CfsError } from "@cfs/core";
 import type { FileLock } from "@cfs/core";
+import type { VfsWait } from "@cfs/vfs";
 import { expect, test, vi } from "vitest";
 import { Simulation } from "../engine/simulation.ts";
 import type { Mounted } from "../mount/mount-node.ts";
@@ -18,8 +19,8 @@ async function start() {
   return { site, ...file, lock };
 }
 
-function tries({ session }: Mounted, lock: FileLock): Promise<string> {
-  return session.lock(lock, false).then(
+function tries({ session }: Mounted, lock: FileLock, wait?: VfsWait): Promise<string> {
+  return session.lock(lock, wait !== undefined, wait).then(
     () => "granted",
     (reason: unknown) => CfsError.from(reason).code,
   );
@@ -78,6 +79,28 @@ test("a lock stays although the answer to its change from write to read is lost 
   expect(await site.finish("the change is answered", changed)).toBe("granted");
   await site.finish("an unlock", holder.session.unlock(shared));
   for (const range of [{ ...shared, type: "write" } as const, rest]) expect(await site.finish("a try", tries(writer, range))).toBe("AGAIN");
+});
+
+test("a change from write to read that has let a reader in succeeds, although it is interrupted and its answer is lost", async () => {
+  const { site, leader, lock } = await start();
+  const [, holder, reader] = site.mounts;
+  const shared = { ...lock, type: "read" } as const;
+  await site.finish("a lock", tries(holder, lock));
+  const reading = reader.session.lock(shared, true);
+  await site.pass(0.1);
+  const { locks } = site.server(leader).service!.engine.sharing;
+  const tryLock = locks.tryLock.bind(locks);
+  vi.spyOn(locks, "tryLock").mockImplementationOnce((request) => {
+    site.wires.partition((...ends) => ends.includes(leader) && ends.includes(holder.node.process.id));
+    return tryLock(request);
+  });
+  const wait = { isInterrupted: false, onInterrupt: null as VfsWait["onInterrupt"] };
+  const changed = tries(holder, shared, wait);
+  await site.finish("the reader has its lock", reading);
+  wait.isInterrupted = true;
+  wait.onInterrupt?.();
+  site.server(leader).crash("kill");
+  expect(await site.finish("the change is answered", changed)).toBe("granted");
 });
 
 test("a claim names a lock whose answer has come in the same turn as the new routes", async () => {
