@@ -9,6 +9,7 @@ import { CfsError, Serial } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import type { Called, Engine } from "@cfs/engine";
 import { reportWhile } from "@cfs/engine";
+import { shardOfSegment } from "@cfs/namespace";
 import type { KvState } from "@cfs/namespace";
 import type { CallContext, Handlers } from "@cfs/rpc";
 import type { BufferPool } from "@cfs/storage";
@@ -64,10 +65,12 @@ export class TierHost {
     });
     // The store outlives the roster, and may have the next tier already.
     if (shards.team.isByShard && shards.team.isOver) return;
-    segments.readCopy = async (...range) => {
+    segments.readCopy = async (segment, ...range) => {
+      // A read of a mount can outlast the roster in which it began.
+      if (!shards.team.isOwn(shardOfSegment(segment.id))) throw new CfsError("AGAIN", `the shard of segment ${segment.id} has moved`);
       if (this.#node === null) await this.#known.promise;
       if (this.#node === null) throw new CfsError("IO", "the S3 tier is closed");
-      return this.#node.cold.readCopy(...range);
+      return this.#node.cold.readCopy(segment, ...range);
     };
   }
 
