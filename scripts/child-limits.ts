@@ -8,7 +8,7 @@ import { subscribe } from "node:diagnostics_channel";
 import { syncBuiltinESMExports } from "node:module";
 
 /** Longer than any test file runs, so it only ends a hang. */
-const limitMs = process.env["CFS_LONG"] === "1" ? 12 * 3_600_000 : 1_800_000;
+const limitMs = process.env["CFS_LONG"] === "1" || "CFS_CRASH_ROUNDS" in process.env ? 12 * 3_600_000 : 1_800_000;
 const mark = Symbol.for("cfs.childLimits");
 
 type Call = (...words: unknown[]) => unknown;
