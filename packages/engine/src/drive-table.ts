@@ -69,7 +69,7 @@ export class DriveTable {
   readonly others: OtherNodes;
   /** Ids of the drives that their nodes report as suspect. */
   suspects: ReadonlySet<string> = new Set();
-  /** Of the tables that placement follows. */
+  /** Of the tables whose drives the store has. A plan alone adds no drive. */
   plannedEpoch = 0;
   /** Is notified of a drive of this node that has come into service. */
   onOwnDrive: ((drive: LocalDrive) => void) | null = null;
@@ -151,6 +151,7 @@ export class DriveTable {
     const { records } = this;
     const own = records.filter(({ node }) => node === this.#parts.replicas.self);
     const following = [this.others.follow(records), ...own.map((record) => this.#followOwn(record))];
+    this.plannedEpoch = this.#parts.replicas.map?.mapEpoch ?? 0;
     this.plan();
     await Promise.all(following);
   }
@@ -176,7 +177,6 @@ export class DriveTable {
 
   /** Gives the store what placement has to know about each drive. */
   plan(): void {
-    this.plannedEpoch = this.#parts.replicas.map?.mapEpoch ?? 0;
     const { nodes } = this;
     const [domains, hosts] = [failureDomains(nodes), hostsInRacks(nodes)];
     const givenUp = new Set(this.others.list.filter(({ isGivenUp }) => isGivenUp).map(({ node }) => node));

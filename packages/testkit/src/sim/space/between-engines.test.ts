@@ -161,3 +161,17 @@ test("the fragments of a lost drive that is back are checked, also if the roster
   await pass(2);
   expect(checked).not.toHaveBeenCalled();
 });
+
+test("the next engine looks for new drives, also if placement was planned since the map changed", async () => {
+  const { cluster, engine } = await start();
+  const { table, shards } = engine();
+  // Each measurement would look for them too.
+  vi.spyOn(table, "measure").mockResolvedValue(await cluster.finish("measure", table.measure()));
+  const follow = vi.spyOn(table.others, "follow");
+  table.plannedEpoch--;
+  table.plan();
+  shards.team.end();
+  await cluster.until(() => ((engine()?.shards.team.epoch ?? 0) > shards.team.epoch ? null : "the next roster serves"));
+  expect(engine().table).toBe(table);
+  expect(follow).toHaveBeenCalled();
+});
