@@ -35,7 +35,7 @@ test("a command behind a postponed and a lost one ends, so that its connection c
   const ends = [1, 2, 3].map((seq) =>
     transactions.propose({ clientId, seq, seqCount: 1, command: { type: "refuse", errno: 5 }, payload: null } as never).then(
       ({ outcome }) => errnos.set(seq, outcome.errno),
-      (reason: CfsError) => errnos.set(seq, reason.errno),
+      (reason: unknown) => errnos.set(seq, CfsError.from(reason).errno),
     ),
   );
   await new Promise(setImmediate);

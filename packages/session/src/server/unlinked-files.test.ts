@@ -9,7 +9,7 @@ const ada = "a".repeat(32) as ClientId;
 const claim = { type: "claim", leases: [], openFiles: [], locks: [] } as const;
 
 test.each(["comes", "is for another node"])("a file that waits for a second claim, which %s, holds up no other file", async (fate) => {
-  const [sharing, run] = [new Sharing(), vi.fn(async (_command: unknown) => ({ errno: 0 }))];
+  const [sharing, run] = [new Sharing(), vi.fn<(command: unknown) => Promise<unknown>>(async () => ({ errno: 0 }))];
   const log = { state: { orphan: () => ada }, run };
   const unlinked = new UnlinkedFiles({ shards: { list: [log, log] } as never, sharing, logger: silentLogger });
   const arrive = (shard: number): void => sharing.claim(ada, { ...claim, scope: { epoch: 1, shards: [shard] } }, true, () => undefined);
