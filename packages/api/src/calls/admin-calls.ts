@@ -1,5 +1,5 @@
 /** The table of all admin calls. It defines those about servers and drives itself. */
-import { formatBytes, formatCount, formatDuration } from "@cfs/core";
+import { counted, formatBytes, formatCount, formatDuration } from "@cfs/core";
 import type { FsckProgress, ScrubProgress } from "../generated/messages.ts";
 import { quickMs, reading } from "./definition.ts";
 import type { AdminCalls, Findings } from "./definition.ts";
@@ -11,13 +11,23 @@ import { tierCalls } from "./tier-calls.ts";
 
 const forced = (force: boolean): string => (force ? ", by force" : "");
 
-function scrubFindings({ bytesChecked, fragmentsBad, fragmentsRepaired: repairedCount, differingReplicas }: ScrubProgress): Findings {
-  const badCount = fragmentsBad + differingReplicas.length;
+function scrubFindings(last: ScrubProgress): Findings {
+  const {
+    bytesChecked,
+    fragmentsBad,
+    fragmentsRepaired: repairedCount,
+    fragmentsUnreachable: uncheckedCount = 0,
+    differingReplicas,
+  } = last;
+  const damagedCount = fragmentsBad - uncheckedCount;
+  const badCount = damagedCount + differingReplicas.length;
   const replicas = differingReplicas.length === 0 ? [] : ["metadata that differs between servers"];
   const fragments =
-    fragmentsBad === 0 ? [] : [`${formatCount(fragmentsBad)} damaged fragments; ${formatCount(repairedCount)} are repaired`];
+    damagedCount === 0 ? [] : [`${counted(damagedCount, "damaged fragment")}; ${counted(repairedCount, "is", "are")} repaired`];
   const found = [...replicas, ...fragments].join(", and ") || "no damage";
-  return { badCount, repairedCount, text: `checked ${formatBytes(bytesChecked)}, and found ${found}` };
+  const unchecked =
+    uncheckedCount === 0 ? "" : `; ${counted(uncheckedCount, "fragment")} could not be checked, because a server does not answer`;
+  return { badCount, repairedCount, uncheckedCount, text: `checked ${formatBytes(bytesChecked)}, and found ${found}${unchecked}` };
 }
 
 function fsckFindings({ problemsFound: badCount, problemsRepaired: repairedCount }: FsckProgress): Findings {

@@ -34,6 +34,8 @@ interface Conduct {
 export interface Findings {
   readonly badCount: number;
   readonly repairedCount: number;
+  /** What the check could not reach. It is not part of `badCount`. */
+  readonly uncheckedCount?: number;
   readonly text: string;
 }
 

@@ -3,7 +3,7 @@
  * the files concerned. It compares the metadata of the servers too. Ctrl-C stops it.
  */
 import type { ScrubProgress } from "@cfs/api";
-import { formatBytes, formatCount, shownText } from "@cfs/core";
+import { counted, formatBytes, formatCount, shownText } from "@cfs/core";
 import type { Command } from "commander";
 import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { exitCodes } from "../exit.ts";
@@ -19,6 +19,19 @@ interface ScrubFlags extends ServerFlags {
 }
 
 type Compared = Pick<ScrubProgress, "shardsCompared" | "shardsIncomplete" | "differingReplicas">;
+
+type Counts = Readonly<Record<"bytesChecked" | `fragments${"Checked" | "Bad" | "Repaired" | "Unreachable"}`, number>>;
+
+export function fragmentLines({ bytesChecked, fragmentsChecked, fragmentsBad, fragmentsRepaired, fragmentsUnreachable }: Counts): string[] {
+  const wrongCount = fragmentsBad - fragmentsUnreachable;
+  const read = `${counted(fragmentsChecked, "fragment")} (${formatBytes(bytesChecked)}) read`;
+  const wrong = wrongCount === 0 ? null : `${formatCount(wrongCount)} wrong or missing, ${formatCount(fragmentsRepaired)} repaired`;
+  if (fragmentsUnreachable === 0) return [`${read}: ${wrong ?? "all are correct"}`];
+  return [
+    `${formatCount(fragmentsChecked - fragmentsUnreachable)} of ${read}: ${wrong ?? "none of these is wrong"}`,
+    `${counted(fragmentsUnreachable, "fragment")} could not be checked, because a server does not answer; start it, and run the scrub again`,
+  ];
+}
 
 function printComparison({ shardsCompared, shardsIncomplete, differingReplicas }: Compared, ui: Ui): void {
   const share = (count: number): string => `${formatCount(count)} of ${formatCount(shardsCompared + shardsIncomplete)} shards`;
@@ -54,12 +67,11 @@ export async function runScrub({ server, drive, rate }: ScrubFlags, ui: Ui): Pro
       fragmentsBad: 0,
       fragmentsRepaired: 0,
     };
-    const { shardsCompared = 0, shardsIncomplete = 0, differingReplicas = [] } = last ?? {};
+    const { fragmentsUnreachable = 0, shardsCompared = 0, shardsIncomplete = 0, differingReplicas = [] } = last ?? {};
     const compared = { shardsCompared, shardsIncomplete, differingReplicas };
-    ui.result({ bytesChecked, fragmentsChecked, fragmentsBad, fragmentsRepaired, ...compared, findings }, () => {
-      ui.print(
-        `${formatCount(fragmentsChecked)} fragments (${formatBytes(bytesChecked)}) read: ${fragmentsBad === 0 ? "all are correct" : `${formatCount(fragmentsBad)} wrong or missing, ${formatCount(fragmentsRepaired)} repaired`}`,
-      );
+    const counts = { bytesChecked, fragmentsChecked, fragmentsBad, fragmentsRepaired, fragmentsUnreachable };
+    ui.result({ ...counts, ...compared, findings }, () => {
+      for (const line of fragmentLines(counts)) ui.print(line);
       printComparison(compared, ui);
     });
     return fragmentsBad === fragmentsRepaired && differingReplicas.length === 0;
@@ -71,7 +83,7 @@ export function adminScrubCommand(ui: Ui, ended: Ended): Command {
     name: "scrub",
     description: "read and verify all data, repair it, and name damaged files",
     examples: [
-      ["cfs admin scrub", "the exit code is 3 if some data could not be repaired, or differs"],
+      ["cfs admin scrub", "the exit code is 3 if some data could not be checked or repaired, or differs"],
       ["cfs admin scrub --rate 50M", "at most 50 MiB per second"],
       ["cfs admin scrub --drive 3f2a91bc", "only the data on one drive"],
     ],

@@ -47,7 +47,7 @@ export class AbsentDrives {
         const repaired = this.#repairedByDrive.get(drive) ?? 0;
         const elsewhere = repaired === 0 ? "" : `, ${repaired === count ? "all" : repaired} rebuilt on other drives`;
         const isAway = this.#away.has(drive);
-        const step = isAway ? "start its node" : "bring it back (cfs admin drive add DIR), or replace it (cfs admin drive replace)";
+        const step = isAway ? "start its server" : "bring it back (cfs admin drive add DIR), or replace it (cfs admin drive replace)";
         const next = repaired === count ? "" : `; ${step}`;
         return `${nameOf(drive)} ${isAway ? "does not answer" : "is missing"}, with ${count} fragment${count === 1 ? "" : "s"}${elsewhere}${next}`;
       });

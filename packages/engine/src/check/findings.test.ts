@@ -2,7 +2,7 @@
  * What a check and a scrub say about fragments: which segment, on which drive, whose bytes, and one
  * line for a drive that is not there.
  */
-import { rootInode, silentLogger, systemClock } from "@cfs/core";
+import { CfsError, rootInode, silentLogger, systemClock } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import { expect, test } from "vitest";
 import { EngineBed } from "../testing/engine-bed.ts";
@@ -127,4 +127,21 @@ test("a scrub that goes on from its cursor reads the rest, and reports the damag
   }
   const last = (await Array.fromAsync(scrub(parts, request, null, never))).at(-1);
   expect(last).toMatchObject({ isDone: true, fragmentsChecked: 30, fragmentsBad: 1, fragmentsRepaired: 1 });
+});
+
+test("a scrub counts the fragments of a server that does not answer, unless it is back at the end", async () => {
+  await using bed = await EngineBed.start();
+  await bed.write({ ino: await bed.create(), offsetBytes: 0, lengthBytes: 100_000 });
+  const parts = { engine: bed.engine, drives: { members: [], noteDamage: () => undefined }, clock, logger: silentLogger };
+  const { segments } = bed.engine;
+  const check = segments.checkFragment.bind(segments);
+  let failuresLeft = 2;
+  segments.checkFragment = (segment, at) =>
+    at === 0 && failuresLeft-- > 0 ? Promise.reject(new CfsError("UNREACHABLE", "it is down")) : check(segment, at);
+  const run = () => Array.fromAsync(scrub(parts, { driveId: "", bytesPerSecondMax: 0 }, null, never));
+  const steps = await run();
+  expect(steps.at(-1)).toMatchObject({ fragmentsBad: 1, fragmentsUnreachable: 1, fragmentsRepaired: 0 });
+  expect(steps.flatMap(({ findings }) => findings)).toEqual([expect.stringMatching(/does not answer, with 1 fragment; start its server$/)]);
+  failuresLeft = 1;
+  expect((await run()).at(-1)).toMatchObject({ fragmentsBad: 0, fragmentsUnreachable: 0, fragmentsRepaired: 0 });
 });

@@ -77,6 +77,8 @@ class ScrubRun {
   fragmentsChecked = 0;
   fragmentsBad = 0;
   fragmentsRepaired = 0;
+  /** Part of `fragmentsBad`. */
+  fragmentsUnreachable = 0;
 
   constructor(parts: ScrubParts, request: ScrubRequest, drive: number | null) {
     this.#parts = parts;
@@ -101,6 +103,7 @@ class ScrubRun {
       fragmentsChecked,
       fragmentsBad,
       fragmentsRepaired,
+      fragmentsUnreachable: this.fragmentsUnreachable,
       ...this.#compared,
       findings,
       isDone,
@@ -145,6 +148,7 @@ class ScrubRun {
       bytes: this.bytesChecked,
       bad: this.fragmentsBad,
       repaired: this.fragmentsRepaired,
+      unreachable: this.fragmentsUnreachable,
     });
   }
 
@@ -187,7 +191,8 @@ class ScrubRun {
     const drive = segment.places[fragment]?.drive ?? -1;
     const isAway = reason.code === "UNREACHABLE";
     this.#wasNodeAway ||= isAway;
-    if (!isAway) await this.#parts.engine.allShards.repair(segment.id, fragment);
+    if (isAway) this.fragmentsUnreachable++;
+    else await this.#parts.engine.allShards.repair(segment.id, fragment);
     if (isAway || reason.code === "NO_DEVICE") return this.#absent.add({ segment: segment.id, fragment, drive, isAway });
     this.#parts.drives.noteDamage({ segment, fragment, reason });
     if (this.#damaged.length >= damagedMax) return;
@@ -222,7 +227,8 @@ class ScrubRun {
       this.#findings.push(`fragment ${fragment} of segment ${id} on ${where}: ${reason}; ${result}${heldFiles(files.get(id))}`);
     }
     this.#findings.push(...furtherFiles(unrepaired, files));
-    const more = this.fragmentsBad - this.#damaged.length - this.#absent.fragments.length;
+    const missingCount = this.#absent.fragments.filter(({ isAway }) => !isAway).length;
+    const more = this.fragmentsBad - this.fragmentsUnreachable - this.#damaged.length - missingCount;
     if (more > 0) this.#findings.push(`${more} more wrong fragments are not listed; run the scrub again`);
   }
 
@@ -239,7 +245,11 @@ class ScrubRun {
       signal.throwIfAborted();
       if ((await this.#stillWrong(absent.segment, absent.fragment)) !== null) continue;
       this.#absent.noteRepaired(absent);
-      this.fragmentsRepaired++;
+      if (absent.isAway) {
+        // It is checked now, and nothing says that it was ever wrong.
+        this.fragmentsUnreachable--;
+        this.fragmentsBad--;
+      } else this.fragmentsRepaired++;
     }
     this.#findings.push(...this.#absent.lines((drive) => this.#nameOf(drive)));
   }

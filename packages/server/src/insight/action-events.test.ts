@@ -66,3 +66,14 @@ test("a check names its findings", () => {
   const event = actionEvent({ who: "x", call: adminCalls.scrub as Audited, request: {}, reply }, 1);
   expect(event).toMatchObject({ kind: "scrub", level: "critical", text: expect.stringContaining("3,000 damaged") as string });
 });
+
+test.each([
+  [126, 0, "warning", "no damage"],
+  [127, 1, "warning", "1 damaged fragment; 1 is repaired"],
+  [128, 0, "critical", "2 damaged fragments; 0 are repaired"],
+])("unreachable fragments are no damage: %i bad, %i repaired", (fragmentsBad, fragmentsRepaired, level, found) => {
+  const reply = { bytesChecked: 1_024, fragmentsBad, fragmentsRepaired, fragmentsUnreachable: 126, differingReplicas: [] };
+  const event = actionEvent({ who: "x", call: adminCalls.scrub as Audited, request: {}, reply }, 1);
+  expect(event?.level).toBe(level);
+  expect(event?.text).toContain(`found ${found}; 126 fragments could not be checked, because a server does not answer`);
+});

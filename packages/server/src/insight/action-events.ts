@@ -3,8 +3,8 @@ import { formatCount } from "@cfs/core";
 import type { Action } from "../trust/audited-calls.ts";
 import type { Happening } from "./chronicle.ts";
 
-function levelOf(badCount: number, repairedCount: number): Happening["level"] {
-  return badCount === 0 ? "note" : repairedCount < badCount ? "critical" : "warning";
+function levelOf(badCount: number, repairedCount: number, uncheckedCount = 0): Happening["level"] {
+  return badCount + uncheckedCount === 0 ? "note" : repairedCount < badCount ? "critical" : "warning";
 }
 
 export function scrubDamageEvent(badCount: number, repairedCount: number): Happening {
@@ -17,5 +17,9 @@ export function actionEvent({ who, call: { audit, event }, request, reply }: Act
   const by = `an administrator (${who})`;
   const told = event(request as never, reply as never, self);
   if (typeof told === "string") return { kind: "action", level: "note", text: `${by} has ${told}` };
-  return { kind: audit, level: levelOf(told.badCount, told.repairedCount), text: `the ${audit} of ${by} has ${told.text}` };
+  return {
+    kind: audit,
+    level: levelOf(told.badCount, told.repairedCount, told.uncheckedCount),
+    text: `the ${audit} of ${by} has ${told.text}`,
+  };
 }
