@@ -44,6 +44,8 @@ interface Story {
   readonly holdMs: number;
   /** Null while the reason is only hidden by another one. */
   readonly end: (subject: string, scene: Scene) => string | null;
+  /** Whether `other` is worse and takes the place of this reason, so that the state is not over. */
+  readonly isReplacedBy?: (other: Reason, subject: string) => boolean;
 }
 
 interface Kind {
@@ -56,6 +58,23 @@ interface Kind {
 
 const lasting = (text: string): Story => ({ holdMs: 10_000, end: (subject) => text.replace("%", () => subject) });
 const sudden = (end: Story["end"] | string): Story => ({ holdMs: 0, end: typeof end === "string" ? lasting(end).end : end });
+
+function unless(story: Story, ...worse: readonly ReasonCode[]): Story {
+  return { ...story, isReplacedBy: ({ code }) => worse.includes(code as ReasonCode) };
+}
+
+function unlessDown(story: Story): Story {
+  return { ...story, isReplacedBy: (other, subject) => other.code === "server-down" && other.subject === subject };
+}
+
+/** A rack or a zone has hosts, and a host has servers. */
+const sizeOf = (unit: string): number => (unit === "server" ? 0 : unit === "host" ? 1 : 2);
+
+const atRisk: Story = {
+  ...lasting("the loss of one % would lose no data any more"),
+  isReplacedBy: (other, unit) =>
+    other.code === "data-unreadable" || (other.code === "data-at-risk" && sizeOf(other.subject) < sizeOf(unit)),
+};
 
 function serverEnd(subject: string, { servers }: Scene): string | null {
   const server = servers.find(({ number }) => String(number) === subject);
@@ -103,17 +122,17 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "no-coordinator": { level: "warning", page: down, command: nodes },
   "server-down": { level: "warning", page: down, command: nodes, story: sudden(serverEnd) },
   "server-behind": { level: "warning", page: down, command: nodes },
-  "server-overloaded": { level: "warning", page: "servers.md#an-overloaded-server", command: "cfs top", story: sudden("server % is not overloaded any more") },
+  "server-overloaded": { level: "warning", page: "servers.md#an-overloaded-server", command: "cfs top", story: unlessDown(sudden("server % is not overloaded any more")) },
   "upgrade-unfinished": { level: "warning", page: "upgrade.md#who-runs-which-release", command: nodes },
   "mixed-releases": { level: "note", page: "upgrade.md#who-runs-which-release", command: nodes },
   "in-epochs": { level: "note", page: "servers.md#a-fail-over-pauses-all-mounts", command: "" },
-  "server-silent": { level: "warning", page: fails, command: "dmesg", story: lasting("the drives of server % do not hang any more") },
+  "server-silent": { level: "warning", page: fails, command: "dmesg", story: unlessDown(lasting("the drives of server % do not hang any more")) },
   "drive-lost": { level: "warning", page: fails, command: drives, story: sudden(driveEnd("works again", "DRIVE_SUSPECT")) },
   "drive-suspect": { level: "warning", page: fails, command: drives, story: sudden(driveEnd("is not suspect any more")) },
   "drive-full": { level: "warning", page: "servers.md#full-servers", command: "cfs admin rebalance" },
-  "space-low": { level: "warning", page: full, command: add, story: lasting("the drives are not nearly full any more") },
-  "data-degraded": { level: "warning", page: fails, command: drives, story: lasting("no file data lacks fragments any more") },
-  "data-at-risk": { level: "warning", page: mayFail, command: nodes, story: lasting("the loss of one % would lose no data any more") },
+  "space-low": { level: "warning", page: full, command: add, story: unless(lasting("the drives are not nearly full any more"), "space-full") },
+  "data-degraded": { level: "warning", page: fails, command: drives, story: unless(lasting("no file data lacks fragments any more"), "data-unreadable") },
+  "data-at-risk": { level: "warning", page: mayFail, command: nodes, story: atRisk },
   "no-spare-server": { level: "warning", page: mayFail, command: nodes },
   "no-redundancy": { level: "warning", page: redundancy, command: add },
   "not-checked": { level: "warning", page: mayFail, command: "cfs admin status" },

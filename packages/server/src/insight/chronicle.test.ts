@@ -73,6 +73,34 @@ test("a failed drive is not well because a new coordinator knows nothing yet, or
   expect((await bed.after(2))[1]).toMatch(/^drive aaaaaaaa \(\/d\) works again/);
 });
 
+const atRisk = (subject: string): Reason => reason("data-at-risk", subject, { subject });
+
+test.each([
+  [atRisk("host"), atRisk("server")],
+  [atRisk("rack"), atRisk("host")],
+  [atRisk("server"), reason("data-unreadable", "unreadable")],
+  [reason("data-degraded", "degraded"), reason("data-unreadable", "unreadable")],
+  [reason("space-low", "low"), reason("space-full", "full")],
+])("a state is not over while a worse one stands in its place: %#", async (first, worse) => {
+  const bed = new Bed();
+  bed.reasons = [first];
+  await bed.after(20);
+  bed.reasons = [worse];
+  expect(await bed.after(30)).toEqual([first.text, worse.text]);
+  bed.reasons = [first];
+  expect(await bed.after(30)).toHaveLength(3);
+  bed.reasons = [];
+  expect(await bed.after(30)).toHaveLength(4);
+});
+
+test("a server that is down has not recovered from its overload", async () => {
+  const bed = new Bed();
+  bed.reasons = [1, 2].map((subject) => reason("server-overloaded", "slow", { subject }));
+  await bed.after(5);
+  bed.reasons = [reason("server-down", "down", { subject: 1 })];
+  expect((await bed.after(20)).filter((text) => text.includes("not overloaded"))).toEqual([expect.stringMatching(/^server 2 /)]);
+});
+
 test("a node that has just started does not call the others lost", async () => {
   const bed = new Bed();
   bed.lost = reason("no-majority", "alone", { subject: 1 });

@@ -48,6 +48,7 @@ export class StateWatch {
       const story = kindOf(kind)?.story;
       const text = story?.end(subject, scene) ?? null;
       if (story === undefined || text === null) continue;
+      if (reasons.some((other) => story.isReplacedBy?.(other, subject) === true)) continue;
       const after = (timeMs: number): string => `${text}, after ${formatDuration((timeMs - state.timeMs) / 1000)}`;
       change(key, story.holdMs, (timeMs) => ({ level: "note", kind, subject, phase: "end", text: after(timeMs) }));
     }
