@@ -190,7 +190,7 @@ function describeWithMount(): void {
     expect(cfs(["admin", "drive", "replace", place.path("d1"), fresh[0] ?? ""], server.address).code).toBeOneOf([0, 3]);
     expect(cfs(["admin", "status"], server.address)).toMatchObject({
       code: 3,
-      out: expect.stringContaining("and no drive can take them") as string,
+      out: expect.stringContaining("and no drive can take") as string,
     });
     expect(cfs(["admin", "drive", "replace", place.path("d5"), fresh[1] ?? ""], server.address)).toMatchObject({ code: 0, err: "" });
     await expect.poll(() => details().repair.moves, { timeout: 20_000 }).toEqual([]);

@@ -21,7 +21,7 @@ export type { ErrorCode, ErrorDetails } from "./errors.ts";
 export { hasEnded } from "./process-end.ts";
 export { isInside, listCfsMounts, listMounts, mountAt, mustBeOutsideCfs, placeOf, splitSource, unescapeOctal } from "./mount-table.ts";
 export type { MountEntry, Place } from "./mount-table.ts";
-export { jsonText, mountName, shellWord, shownLines, shownText } from "./shown-text.ts";
+export { jsonText, mountName, replicatorMountpoint, shellWord, shownLines, shownText } from "./shown-text.ts";
 export { silentLogger } from "./ports.ts";
 export type { Clock, LogFields, Logger, Random } from "./ports.ts";
 export { counted, formatBytes, formatCount, formatDuration, formatLatency, formatThroughput, paceText, shownMoment } from "./format.ts";

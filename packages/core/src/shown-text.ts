@@ -58,3 +58,6 @@ export function shellWord(text: string): string {
 export function mountName({ clientId, host, mountpoint }: Readonly<Record<"clientId" | "host" | "mountpoint", string>>): string {
   return host === "" ? `with the session ${clientId.slice(0, 8)}` : `${host}:${mountpoint}`;
 }
+
+/** What the session of the replicator gives as its mount point. */
+export const replicatorMountpoint = "replication with other sites";

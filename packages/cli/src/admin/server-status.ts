@@ -169,7 +169,7 @@ export function printServerLine(address: string, status: StatusReply, ui: Ui): v
     `${formatBytes(availableBytes)} free of ${formatBytes(capacityBytes)}`,
     `${connections} mount${connections === 1 ? "" : "s"}`,
     uptimeText(status),
-    ...(reencode.waiting > 0 ? [`${formatCount(reencode.waiting)} segments to re-encode`] : []),
+    ...(reencode.waiting > 0 ? [`${counted(reencode.waiting, "segment")} to re-encode`] : []),
   ];
   ui.print(`server ${address}  ${parts.join("  ")}`);
   printWarnings(status, ui);
@@ -240,11 +240,11 @@ function rows(status: StatusReply, details: NodeDetails): string[][] {
     ...reductionRows(details),
     ...scrubRows(details),
     ...(details.nodes.length === 0 ? [] : [["may fail now", spareText(details)]]),
-    ["not packed yet", `${formatBytes(packing.waitingBytes)} in ${formatCount(packing.waitingWrites)} writes; ${formatCount(packing.segmentsPacked)} segments packed since the start`],
-    ["journal", `${formatCount(journal.files)} files on ${journal.copies} drives, entry ${formatCount(journal.appliedIndex)}, ${formatBytes(journal.pendingBytes)} under way`],
+    ["not packed yet", `${formatBytes(packing.waitingBytes)} in ${counted(packing.waitingWrites, "write")}; ${counted(packing.segmentsPacked, "segment")} packed since the start`],
+    ["journal", `${counted(journal.files, "file")} on ${counted(journal.copies, "drive")}, entry ${formatCount(journal.appliedIndex)}, ${formatBytes(journal.pendingBytes)} under way`],
     ["segments", `${formatCount(segments.count)}, ${formatCount(segments.dead)} to be deleted; ${formatCount(segments.compacted)} compacted and ${formatCount(segments.dropped)} deleted since the start`],
-    ["repair", `${formatCount(repair.queued)} fragments waiting, ${formatCount(repair.repaired)} repaired (${formatBytes(repair.repairedBytes)})`],
-    ["re-encoded", `${formatCount(reencode.done)} segments (${formatBytes(reencode.bytes)}) since the start; ${formatCount(reencode.waiting)} waiting`],
+    ["repair", `${counted(repair.queued, "fragment")} waiting, ${formatCount(repair.repaired)} repaired (${formatBytes(repair.repairedBytes)})`],
+    ["re-encoded", `${counted(reencode.done, "segment")} (${formatBytes(reencode.bytes)}) since the start; ${formatCount(reencode.waiting)} waiting`],
     ["reads", `${formatBytes(reads.bytes)}; ${formatCount(reads.degraded)} rebuilt from parity, ${formatCount(reads.checksumErrors)} wrong checksums`],
     ["memory", `${formatBytes(memory.residentBytes)} resident`],
     ["disk access", details.nodes.length > 1 ? `on the coordinator: ${io.description}` : io.description],

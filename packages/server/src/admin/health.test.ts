@@ -45,6 +45,29 @@ test("segments that are coded again are a note: nothing has to be done", () => {
   expect(notes).toEqual(["12 segments wait to be re-encoded to full redundancy"]);
 });
 
+test("fragments without a drive need no new drive while a server is only down", () => {
+  const noPlace = (facts: Partial<HealthFacts>) =>
+    judgeHealth({ ...well, unplacedFragments: 1, ...facts }).reasons.find(({ code }) => code === "no-place");
+  const down = servers.map((server) => ({ ...server, isUp: server.number !== 3 }));
+  const text = "1 fragment waits for a drive while server 3 is down";
+  expect(noPlace({ servers: down })).toMatchObject({ text, advice: "start it", command: "cfs admin node list" });
+  const add = { command: "cfs admin drive add DIR" };
+  expect(noPlace({ servers: down.map((server) => ({ ...server, isGivenUp: !server.isUp })) })).toMatchObject(add);
+  expect(noPlace({ servers: down, drives: well.drives.map((drive) => ({ ...drive, state: "DRIVE_FAILED" })) })).toMatchObject(add);
+});
+
+test("nobody is told to evict the replicator", () => {
+  const silentMounts = ["/mnt", "replication with other sites"].map((mountpoint) => ({ clientId: "806d6afa", host: "vm", mountpoint }));
+  expect(judgeHealth({ ...well, silentMounts }).notes.map((note) => note.includes("client evict"))).toEqual([true, false]);
+});
+
+test("one fragment and one segment are singular", () => {
+  expect(judgeHealth({ ...well, unplacedFragments: 1, reencodeWaiting: 1 }).reasons.map(({ text }) => text)).toEqual([
+    "1 fragment is lost or has to move, and no drive can take it",
+    "1 segment waits to be re-encoded to full redundancy",
+  ]);
+});
+
 test("full drives point to the snapshots that hold space, and a failing schedule warns", () => {
   expect(judgeHealth({ ...well, availableBytes: 0, heldBytes: 3 << 20 }).warnings[0]).toMatch(/are full.*only snapshots hold 3.*MiB/);
   expect(judgeHealth({ ...well, rawFreeBytes: 1, heldBytes: 3 << 20 }).warnings[0]).toMatch(/% full; only snapshots hold/);
@@ -130,7 +153,7 @@ test.each<[string, Partial<HealthFacts>, "warning" | "critical", RegExp]>([
 test("critical comes first, and many problems are counted", () => {
   const repairProblems = Array.from({ length: 9 }, (_, index) => `problem ${index}`);
   const { warnings } = judgeHealth({ ...well, repairProblems, repairQueued: 1 });
-  expect(warnings).toEqual([...repairProblems.slice(0, 5), "4 more fragments could not be repaired", "1 fragments wait for repair"]);
+  expect(warnings).toEqual([...repairProblems.slice(0, 5), "4 more fragments could not be repaired", "1 fragment waits for repair"]);
 });
 
 test("what is by design is a note, and the node is well", () => {

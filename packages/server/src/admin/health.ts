@@ -7,7 +7,7 @@
  * knowing; they do not make a node unhealthy.
  */
 import type { Client, DifferingReplica, Drive, DriveEncryption, Reason } from "@cfs/api";
-import { formatBytes, formatDuration, mountName } from "@cfs/core";
+import { counted, formatBytes, formatDuration, mountName, replicatorMountpoint } from "@cfs/core";
 import { driveName } from "@cfs/drives";
 import { differenceTexts } from "@cfs/engine";
 import type { ScrubFigures } from "@cfs/engine";
@@ -183,6 +183,23 @@ function scrubReasons({ scrubs = [] }: HealthFacts): Reason[] {
   return [reason("scrub-overdue", text, { advice: "it waits while a server is away; to check all data now: cfs admin scrub" })];
 }
 
+function noPlaceReason({ unplacedFragments: count, servers, drives, drains }: HealthFacts): Reason {
+  const down = servers.filter(({ isUp }) => !isUp);
+  const isAnyGoing =
+    drains.length > 0 ||
+    down.some(({ isGivenUp }) => isGivenUp) ||
+    drives.some(({ state }) => state === "DRIVE_FAILED" || state === "DRIVE_MISSING" || state === "DRIVE_DRAINING");
+  if (down.length > 0 && !isAnyGoing) {
+    const numbers = down.map(({ number }) => number).join(", ");
+    const [who, advice] = down.length === 1 ? [`server ${numbers} is`, "start it"] : [`servers ${numbers} are`, "start them"];
+    const text = `${counted(count, "fragment waits", "fragments wait")} for a drive while ${who} down`;
+    return reason("no-place", text, { advice, command: "cfs admin node list" });
+  }
+  const lost = counted(count, "fragment is lost or has", "fragments are lost or have");
+  const text = `${lost} to move, and no drive can take ${count === 1 ? "it" : "them"}`;
+  return reason("no-place", text, { advice: `replace what is lost, or ${addDrive}` });
+}
+
 function warningsOf(facts: HealthFacts): Reason[] {
   const found = [...driveReasons(facts.drives), ...workerReasons(facts.stoppedWorkers ?? []), ...clusterWarnings(facts)];
   for (const { node: subject, silentMs, stateCopies, stateCopiesWanted } of facts.reports) {
@@ -198,12 +215,10 @@ function warningsOf(facts: HealthFacts): Reason[] {
     found.push(
       reason("no-redundancy", "one drive holds all data, without redundancy", { advice: "add a second one: cfs admin drive add DIR" }),
     );
-  if (facts.repairQueued > 0) found.push(reason("repair-waits", `${facts.repairQueued} fragments wait for repair`));
+  if (facts.repairQueued > 0)
+    found.push(reason("repair-waits", `${counted(facts.repairQueued, "fragment waits", "fragments wait")} for repair`));
   found.push(...scrubReasons(facts));
-  if (facts.unplacedFragments > 0) {
-    const text = `${facts.unplacedFragments} fragments are lost or have to move, and no drive can take them`;
-    found.push(reason("no-place", text, { advice: `replace what is lost, or ${addDrive}` }));
-  }
+  if (facts.unplacedFragments > 0) found.push(noPlaceReason(facts));
   if (facts.stateCopies < facts.stateCopiesWanted)
     found.push(reason("state-copies", `the state has ${facts.stateCopies} of ${facts.stateCopiesWanted} copies`));
   const usedShare = facts.rawTotalBytes > 0 ? 1 - facts.rawFreeBytes / facts.rawTotalBytes : 0;
@@ -237,21 +252,25 @@ function notesOf(facts: HealthFacts): Reason[] {
   }
   for (const mount of (facts.silentMounts ?? []).slice(0, silentMountsMax)) {
     const subject = mount.clientId;
-    const advice = facts.darkReasons?.length
-      ? "it may wait for a shard, with changes that an eviction would lose"
-      : `if it will not come back: cfs admin client evict ${subject.slice(0, 8)}`;
+    const step =
+      mount.mountpoint === replicatorMountpoint
+        ? "it is a session of cfs itself, and ends without your help"
+        : `if it will not come back: cfs admin client evict ${subject.slice(0, 8)}`;
+    const advice = facts.darkReasons?.length ? "it may wait for a shard, with changes that an eviction would lose" : step;
     found.push(reason("mount-silent", `the mount ${mountName(mount)} is silent, and the others go on without it`, { subject, advice }));
   }
   const { encryption = [] } = facts;
   const plainCount = encryption.filter(({ state }) => state === "plain" || state === "converting").length;
   if (plainCount > 0 && encryption.some(({ keyIds }) => keyIds.length > 0))
     found.push(
-      reason("partly-encrypted", `plain data is left on ${plainCount} of ${encryption.length} drives`, {
+      reason("partly-encrypted", `plain data is left on ${plainCount} of ${counted(encryption.length, "drive")}`, {
         advice: "see: cfs admin encryption status",
       }),
     );
   if (facts.reencodeWaiting > 0)
-    found.push(reason("reencoding", `${facts.reencodeWaiting} segments wait to be re-encoded to full redundancy`));
+    found.push(
+      reason("reencoding", `${counted(facts.reencodeWaiting, "segment waits", "segments wait")} to be re-encoded to full redundancy`),
+    );
   for (const [text, servers] of Map.groupBy(facts.slowIo, ({ text }) => text)) {
     const subject = servers.map(({ node }) => node).join(", ");
     const who = servers.length === 1 ? `server ${subject} has` : `servers ${subject} have`;

@@ -2,7 +2,7 @@
 import type { SiteAddRequest, SiteTokenReply, SiteTokenRequest } from "@cfs/api";
 import { connectVfs } from "@cfs/client";
 import type { ConnectedVfs } from "@cfs/client";
-import { CfsError, Serial, waitAtMost } from "@cfs/core";
+import { CfsError, replicatorMountpoint, Serial, waitAtMost } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
 import { clusterSecurity } from "@cfs/rpc";
 import type { ClientSecurity } from "@cfs/rpc";
@@ -43,7 +43,7 @@ export class Replicator implements ReplicatorCalls {
       return credentials && clusterSecurity(parts.clock, clusterId, credentials);
     };
     const server = { host: host === "0.0.0.0" || host === "::" ? "127.0.0.1" : host, port };
-    const options = { server, home: "", nodeSecurity, name: "replication with other sites", isRepeatable: true };
+    const options = { server, home: "", nodeSecurity, name: replicatorMountpoint, isRepeatable: true };
     const connected = await connectVfs(parts, { ...options, settings: { atime: "noatime" } });
     await parts.host.connected(connected.remote.clientId);
     return new Replicator(parts, connected, newest);
