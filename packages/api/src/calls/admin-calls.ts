@@ -124,7 +124,10 @@ export const adminCalls: AdminCalls = {
     isRepeatable: true,
     worksWhileDark: true,
     audit: "stop maintenance",
-    event: ({ number }) => `ended the maintenance of server ${number}`,
+    event: ({ number }, { isUnchanged }) =>
+      isUnchanged === true
+        ? `asked to end the maintenance of server ${number}, but there was none`
+        : `ended the maintenance of server ${number}`,
   },
   maintenanceList: { role: "admin", ...reading },
   rebalance: { role: "admin", isRepeatable: true, audit: "rebalance", event: () => "asked for a rebalance" },

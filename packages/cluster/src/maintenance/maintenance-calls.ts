@@ -32,10 +32,10 @@ const durationMaxSec = 7 * 86_400;
 const lookMs = 100;
 
 export function maintenanceCalls(parts: MaintenanceParts): Pick<ServingCalls, `maintenance${"Start" | "Stop" | "List"}`> {
-  const { book, turns } = parts;
+  const { turns } = parts;
   return {
     maintenanceStart: (request) => turns.run(() => start(parts, request)).then(() => list(parts)),
-    maintenanceStop: ({ number }) => book.changeMaintenance(number, () => null).then(() => list(parts)),
+    maintenanceStop: ({ number }) => stop(parts, number),
     maintenanceList: async () => list(parts),
   };
 }
@@ -61,6 +61,15 @@ async function start(parts: MaintenanceParts, { number, others, durationSec, for
     throw refusal("BUSY", risk, "see cfs admin status and cfs admin maintenance list, or accept with --force that programs wait");
   const untilSec = clock.wallTime().sec + durationSec;
   for (const one of numbers) await book.changeMaintenance(one, () => untilSec);
+}
+
+async function stop(parts: MaintenanceParts, number: number): Promise<MaintenanceReply> {
+  let isUnchanged = false;
+  await parts.book.changeMaintenance(number, (untilSec) => {
+    isUnchanged = untilSec === null;
+    return null;
+  });
+  return { ...list(parts), isUnchanged };
 }
 
 async function settledRisk(parts: MaintenanceParts, added: readonly number[]): Promise<string | null> {

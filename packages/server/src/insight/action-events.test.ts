@@ -77,3 +77,8 @@ test.each([
   expect(event?.level).toBe(level);
   expect(event?.text).toContain(`found ${found}; 126 fragments could not be checked, because a server does not answer`);
 });
+
+test("only a maintenance that existed has ended", async () => {
+  expect(await textOf("maintenanceStop", { number: 3 })).toBe("ended the maintenance of server 3");
+  expect(await textOf("maintenanceStop", { number: 3 }, { isUnchanged: true })).toMatch(/of server 3, but there was none$/);
+});
