@@ -91,7 +91,9 @@ test.skipIf(why !== null)("three servers evict, continue their set after a fail-
     await bed.setPolicy(".", "s3");
     await bed.until(({ bothBytes, fullness }) => bothBytes === 0 && fullness < 0.4);
     await bed.must("admin", "tier", "set", "--interval", "1h");
-    for (const path of cluster.nodes.flatMap(({ data }) => data)) {
+    // The killed server frees nothing, so its drive would overflow first.
+    const drives = cluster.nodes.filter((node) => node !== coordinator).flatMap(({ data }) => data);
+    for (const path of drives) {
       const { bavail, bsize } = await statfs(path);
       await writeFile(join(path, "other"), Buffer.alloc(bavail * bsize - 16 * MiB));
     }
@@ -99,7 +101,7 @@ test.skipIf(why !== null)("three servers evict, continue their set after a fail-
     // The servers can still free some space, and then the writes prove nothing.
     do {
       while ((await bed.status()).fullness < 0.96) {
-        for (const path of cluster.nodes.flatMap(({ data }) => data)) await appendFile(join(path, "other"), Buffer.alloc(MiB / 2));
+        for (const path of drives) await appendFile(join(path, "other"), Buffer.alloc(MiB / 2));
         // Only after a change does statfs make the servers measure at once.
         await utimes(bed.mnt, new Date(), new Date());
         await statfs(bed.mnt);
