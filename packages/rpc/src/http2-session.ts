@@ -61,6 +61,8 @@ export interface SessionParts {
 export interface SessionOptions extends ConnectOptions {
   /** Milliseconds between pings, 0 for none: a dead peer is noticed within twice this. */
   readonly keepAliveMs: number;
+  /** Wait for the server's settings. Without TLS, nothing else shows that it is not frozen. */
+  readonly mustHear?: boolean;
 }
 
 /**
@@ -96,7 +98,7 @@ export async function withDeadline<T>(
   }
 }
 
-/** Connects and starts HTTP/2; the server's settings may still be under way. */
+/** Connects and starts HTTP/2. Without `mustHear`, the server's settings may still be under way. */
 export async function openSession(parts: SessionParts, address: Address, options: SessionOptions): Promise<OpenSession> {
   const peer = addressText(address);
   const doing = `cannot connect to ${peer}`;
@@ -121,9 +123,17 @@ export async function openSession(parts: SessionParts, address: Address, options
     cut();
   };
   const ping = (): void => void (session.destroyed || session.ping((error) => error === null && keepAlive.answered()));
+  if (options.mustHear === true)
+    await withDeadline(parts.clock, options, doing, () => {
+      // After a close, the first call explains what has answered there.
+      return new Promise((resolve) => session.once("remoteSettings", resolve).once("close", resolve));
+    }).catch((reason: unknown) => {
+      cut();
+      throw reason;
+    });
   const keepAlive: KeepAlive = new KeepAlive({ clock: parts.clock, peer, ping, onDead }, options);
   session.once("goaway", () => keepAlive.peerIsGoing()).once("close", () => keepAlive.stop());
-  keepAlive.start();
+  if (!session.destroyed) keepAlive.start();
   return { session, peer, failure: () => failure, cut };
 }
 

@@ -14,7 +14,7 @@ import { firstToConnect } from "./first-to-connect.ts";
 import { errorOfTrailers } from "./grpc-status.ts";
 import { formatGrpcTimeout } from "./grpc-timeout.ts";
 import { forwardedHeader, grpcContentType, openSession, withDeadline } from "./http2-session.ts";
-import type { OpenSession, SessionParts } from "./http2-session.ts";
+import type { OpenSession, SessionOptions, SessionParts } from "./http2-session.ts";
 import { fromNodeError } from "./node-error.ts";
 import type { ServerStreamMethod, UnaryMethod } from "./service.ts";
 import type { Address, ConnectOptions, ServerAddress } from "./transport.ts";
@@ -38,18 +38,24 @@ export class UnaryClient {
   readonly #open: OpenSession;
   #closed: Promise<void> | null = null;
 
-  static async open(parts: UnaryClientParts, address: Address, options: ConnectOptions & { keepAliveMs?: number }): Promise<UnaryClient> {
+  static async open(parts: UnaryClientParts, address: Address, options: ConnectOptions & Partial<SessionOptions>): Promise<UnaryClient> {
     const open = await openSession(parts, address, { ...options, keepAliveMs: options.keepAliveMs ?? 5000 });
     return new UnaryClient(parts, open);
   }
 
   /** Of the first one that answers. Without `headStartMs`, each has all of its time for itself. */
   static openAny(parts: UnaryClientParts, server: ServerAddress, options: ConnectOptions & { headStartMs?: number }): Promise<UnaryClient> {
+    const ways = [server, ...(server.others ?? [])];
+    const mustHear = ways.length > 1 && !parts.security;
     return firstToConnect(parts.clock, {
-      ways: [server, ...(server.others ?? [])],
+      ways,
       headStartMs: options.headStartMs ?? options.timeoutMs,
       connect: (address, won) =>
-        UnaryClient.open(parts, address, { ...options, signal: AbortSignal.any([won, ...(options.signal ? [options.signal] : [])]) }),
+        UnaryClient.open(parts, address, {
+          ...options,
+          mustHear,
+          signal: AbortSignal.any([won, ...(options.signal ? [options.signal] : [])]),
+        }),
       discard: (client) => client.close(),
     });
   }

@@ -7,14 +7,14 @@ import { machineClock as clock, SecureParts } from "@cfs/rpc/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { reachServer } from "./reach-server.ts";
 
-test("a frozen first server does not hold a command up until its deadline", { timeout: 10_000 }, async ({ signal }) => {
-  const [cluster, host] = [await SecureParts.create(), "127.0.0.1"];
-  const parts = { clock, security: cluster.client(await cluster.credentials("client", "a")) };
+test.for(["TLS", "plain"])("a frozen first server does not hold a command up: %s", { timeout: 10_000 }, async (kind, { signal }) => {
+  const [cluster, host] = [kind === "TLS" ? await SecureParts.create() : null, "127.0.0.1"];
+  const parts = { clock, security: cluster?.client(await cluster.credentials("client", "a")) ?? null };
   const frozen = createServer((socket) => socket.on("error", () => socket.destroy()).resume()).listen(0, host);
   onTestFinished(() => void frozen.close());
   await once(frozen, "listening");
   const live = await RpcServer.listen(
-    { clock, security: cluster.server },
+    { clock, security: cluster?.server ?? null },
     { host, port: 0 },
     { onConnection: (connection) => void connection.close(), routes: [] },
   );
