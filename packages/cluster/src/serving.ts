@@ -67,6 +67,7 @@ export class Serving<Service extends Served> {
   /** Null in an epoch, and while this node has no shard. */
   #tenures: Tenures | null = null;
   readonly #lastTerms = new Map<number, number>();
+  /** By the clock of the machine, so that it also passes while this process stands still. */
   #epochsUntilMs = 0;
   /** Until a roster succeeds. One that gives the shard back to this node voids its entry. */
   #legacies: readonly Legacy[] = [];
@@ -189,13 +190,13 @@ export class Serving<Service extends Served> {
   }
 
   get #standing(): Standing {
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#parts.replicas.machineClock.monotonicMs();
     this.#noteOldMounts();
     return { stamp: this.#tenures?.licence.stamp, needsEpochs: nowMs < this.#epochsUntilMs };
   }
 
   #noteOldMounts(hasOne = this.#duty?.service?.engine.sessions.needsEpochs === true): void {
-    if (hasOne) this.#epochsUntilMs = this.#parts.clock.monotonicMs() + epochsStayMs;
+    if (hasOne) this.#epochsUntilMs = this.#parts.replicas.machineClock.monotonicMs() + epochsStayMs;
   }
 
   /** Each shard has got a record of the sessions that the last epoch has left. */

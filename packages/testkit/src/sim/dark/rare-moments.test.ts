@@ -77,6 +77,28 @@ test("a leader takes no table of the term before if it has served in an epoch si
   expect(broughtCount).toBe(site.engine.shards.count);
 });
 
+test("a server that was frozen after the last older mount does not bring epochs back", async () => {
+  const site = await start();
+  const [, , , { node, session }] = site.mounts;
+  await site.finish("a mount ends", session.close());
+  node.crash();
+  node.needsEpochs = true;
+  node.start();
+  await site.until("an older mount works", () => node.mounted !== null);
+  await site.settled();
+  await site.finish("it ends", site.mounts[3].session.close());
+  await site.pass(1);
+  const { process } = site.server(site.engine.shards.team.others[0] as number);
+  site.faultCount++;
+  process.pause();
+  await site.pass(40);
+  expect(site.engine.shards.team.isByShard).toBe(true);
+  process.resume();
+  await site.pass(10);
+  expect(site.engine.shards.team.present.length).toBe(5);
+  expect(site.engine.shards.team.isByShard).toBe(true);
+});
+
 test("a coordinator whose licence had a gap trusts no session when it is replaced", async () => {
   const site = await start();
   const [{ sessions, shards }, [{ session, node }]] = [site.engine, site.mounts];
