@@ -81,8 +81,7 @@ function lossWarnings({ servers, voters, spareVoters, protection }: ClusterFacts
     found.push(
       reason("no-spare-server", `losing server ${voters[0]} would lose the file system, because no other one can take over`, next),
     );
-  } else if (spareVoters.nodes === 0)
-    found.push(reason("no-spare-server", "files can be read and written, but if another server is lost, everything may have to wait"));
+  } else if (spareVoters.nodes === 0) found.push(reason("no-spare-server", "if another server is lost, everything may have to wait"));
   if (nodeRiskBytes > 0) found.push(atRisk(protection.countsHosts ? "host" : "server", nodeRiskBytes));
   if (exposedLogBytes > 0 && voters.length > 1) {
     const text = `losing one server could lose data: up to ${formatBytes(exposedLogBytes)} in the journal lack copies, and are being packed`;

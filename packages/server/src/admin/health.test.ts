@@ -98,7 +98,7 @@ test("a server that is down is named, with what the next loss would mean", () =>
   expect([level, warnings[0], warnings[1]]).toEqual([
     "warning",
     "server 2 (n2:9400) is down; in 1 min 30 s the others begin to rebuild its data; if it has lost its drives or was replaced, give it up: cfs admin node remove 2; else start it again",
-    "files can be read and written, but if another server is lost, everything may have to wait",
+    "if another server is lost, everything may have to wait",
   ]);
 });
 
