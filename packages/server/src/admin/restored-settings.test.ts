@@ -1,9 +1,9 @@
 /** Directories that a restore makes again get their settings back, on a real engine. */
-import { rootInode, systemClock } from "@cfs/core";
-import type { InodeNumber, Name } from "@cfs/core";
+import { CfsError, rootInode, systemClock } from "@cfs/core";
+import type { ClientId, InodeNumber, Name } from "@cfs/core";
 import type { Engine } from "@cfs/engine";
 import { EngineBed } from "@cfs/engine/testing";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { noLimits } from "./checked-limits.ts";
 import { restoreSettings } from "./restored-settings.ts";
 
@@ -68,4 +68,39 @@ test("a restored directory gets its quota, reduction and tenant, unless it has i
   await letWorkersRun(engine);
   expect(new Set((await trees.listAll()).map(({ root }) => root))).toEqual(new Set([limited, reduced, team, own]));
   expect(await bed.check()).toEqual([]);
+});
+
+test("a repeated call evicts the mounts of a tenant that the first one has only moved", { timeout: 120_000 }, async () => {
+  await using bed = await EngineBed.start({ driveCount: 1 });
+  const { engine } = bed;
+  const { snapshots, trees, shards, sessions } = engine;
+  const tenant = { id: "a".repeat(32), name: "a", root: await bed.makeDirectory("team"), path: "/team", createdSec: 1, ...noLimits };
+  await trees.make(tenant.root, tenant.path, "tenant");
+  await bed.run({ type: "changeTrust", nowSec: 1, change: { kind: "addTenant", tenant } });
+  await snapshots.create({ name, isScheduled: false }, async () => ({ root: rootInode, path: "/" }));
+  await bed.run({ type: "unlink", parent: rootInode, name: "team" as Name, directory: true, ...change });
+  const team = await bed.makeDirectory("team");
+  const [own, other] = ["b".repeat(32) as ClientId, "c".repeat(32) as ClientId];
+  const mounts = [
+    { clientId: own, tenantId: tenant.id },
+    { clientId: other, tenantId: "" },
+  ];
+  using _mounts = vi.spyOn(sessions, "sessions", "get").mockReturnValue(mounts as (typeof sessions.sessions)[number][]);
+  using evict = vi.spyOn(sessions, "evict").mockResolvedValue();
+  const commit = shards.first.commit.bind(shards.first);
+  const interrupted = vi.spyOn(shards.first, "commit").mockImplementation(async (command, ...rest) => {
+    const result = await commit(command, ...rest);
+    if (command.type === "changeTrust") throw new CfsError("AGAIN", "another server coordinates");
+    return result;
+  });
+  const parts = { engine, clock: systemClock() };
+  await expect(restoreSettings(parts, name)).rejects.toThrow("another server coordinates");
+  interrupted.mockRestore();
+
+  const { settings } = await restoreSettings(parts, name);
+  expect(evict.mock.calls.map(([clientId]) => clientId)).toEqual([own]);
+  expect(settings).toEqual([{ path: "/team", kind: "tenant", problem: "" }]);
+  expect((await trees.list()).map(({ root }) => root)).toEqual([team]);
+  expect(await restoreSettings(parts, name)).toEqual({ settings: [] });
+  expect(evict).toHaveBeenCalledTimes(1);
 });

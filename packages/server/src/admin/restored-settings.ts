@@ -10,9 +10,10 @@ import type { Clock, InodeNumber } from "@cfs/core";
 import { directoryOrNull, isDeleted, shownName, ViewTree } from "@cfs/engine";
 import type { Directory, Engine } from "@cfs/engine";
 import { live } from "@cfs/namespace";
+import type { Tenant } from "@cfs/namespace";
 import { mustHaveRoom, policyStores, readRecords } from "../policies/policy-stores.ts";
 import { nameOf } from "./snapshot-calls.ts";
-import { moveTenant } from "./tenant-calls.ts";
+import { leaveOldDirectory, moveTenant } from "./tenant-calls.ts";
 
 export interface RestoredSettingsParts {
   readonly engine: Engine;
@@ -23,6 +24,8 @@ interface Setting {
   readonly kind: string;
   readonly root: InodeNumber;
   readonly give: (to: Directory) => Promise<unknown>;
+  /** Whether that directory may get it. Absent: each may. */
+  readonly isFor?: (root: InodeNumber) => boolean;
 }
 
 /** With the longest paths, a reply stays below 1 MiB. */
@@ -55,18 +58,31 @@ async function tenantsOf(parts: RestoredSettingsParts): Promise<Setting[]> {
   return settings;
 }
 
+/** An earlier call has given a tenant its new directory, and was interrupted then. */
+async function unfinishedMovesOf(engine: Engine): Promise<Setting[]> {
+  const { shards, trees, views } = engine;
+  const tenants = new Map([...shards.first.state.trust().tenants.values()].map((tenant) => [tenant.root, tenant]));
+  const settings: Setting[] = [];
+  for (const { root, uses } of await trees.list()) {
+    if (!uses.includes("tenant") || tenants.has(root) || !(await isDeleted(views, root))) continue;
+    const give = (to: Directory): Promise<void> => leaveOldDirectory(engine, { ...(tenants.get(to.root) as Tenant), root });
+    settings.push({ kind: "tenant", root, give, isFor: (to) => tenants.has(to) });
+  }
+  return settings;
+}
+
 export async function restoreSettings(parts: RestoredSettingsParts, name: string): Promise<SnapshotRestoreSettingsReply> {
   const { engine } = parts;
   const { snapshots, views } = engine;
   const { cut, root: top } = await snapshots.named(nameOf(name));
   const [inside, whole] = [new ViewTree(views, cut, top), new ViewTree(views, cut, rootInode)];
-  const all = [...(await tenantsOf(parts)), ...(await policiesOf(engine))];
+  const all = [...(await tenantsOf(parts)), ...(await unfinishedMovesOf(engine)), ...(await policiesOf(engine))];
   const present = new Set(all.map(({ kind, root }) => `${kind} ${root}`));
   const results: RestoredSetting[] = [];
-  for (const { kind, root: old, give } of all) {
+  for (const { kind, root: old, give, isFor } of all) {
     const path = (await inside.pathOfDirectory(old)) === null ? null : await whole.pathOfDirectory(old);
     const root = path === null ? null : await directoryOrNull(views, live, path);
-    if (path === null || root === null || root === old || present.has(`${kind} ${root}`)) continue;
+    if (path === null || root === null || root === old || present.has(`${kind} ${root}`) || isFor?.(root) === false) continue;
     results.push({ path: shownName(path), kind, problem: await give({ root, path }).then(() => "", problemOf) });
   }
   // Each mount has then heard of the new quotas, and where new directories belong.

@@ -65,7 +65,7 @@ export async function moveTenant(
   old: Tenant,
   { root, path }: Pick<Tenant, "root" | "path">,
 ): Promise<void> {
-  const { shards, trees, sessions } = engine;
+  const { shards, trees } = engine;
   const { state } = shards.first;
   if ((state.superblock()?.rulesVersion ?? 1) < rulesWithMovedTenants)
     throw new CfsError("NOT_SUPPORTED", "a server runs an earlier release; upgrade it, and restore again");
@@ -77,6 +77,11 @@ export async function moveTenant(
   });
   const change = { kind: "moveTenant", id: old.id, root, path } as const;
   await shards.first.commit({ type: "changeTrust", nowSec: clock.wallTime().sec, change }, "the tenants were not changed");
+  await leaveOldDirectory(engine, old);
+}
+
+/** The end of a move. It is still due while the old tree has its use, so that goes last. */
+export async function leaveOldDirectory({ trees, sessions }: Engine, old: Tenant): Promise<void> {
   // A session keeps the directory with which it began.
   const own = sessions.sessions.filter(({ tenantId }) => tenantId === old.id);
   await Promise.all(
