@@ -7,6 +7,7 @@
 import { CfsError, jointProgress, Periodic } from "@cfs/core";
 import type { Clock, ErrorCode, Logger, Progress } from "@cfs/core";
 import type { Capacity } from "@cfs/drives";
+import { shardOfSegment } from "@cfs/namespace";
 import type { FragmentPlace, Usage } from "@cfs/namespace";
 import type { Damage } from "@cfs/storage";
 import type { MoverFigures } from "./classes/mover.ts";
@@ -20,7 +21,7 @@ import type { Counts, Summary } from "./summary.ts";
 import type { ReservedSpace } from "./write/reserved-space.ts";
 
 export interface OverviewParts {
-  readonly shards: Pick<Shards, "team" | "map" | "usage">;
+  readonly shards: Pick<Shards, "team" | "map" | "usage" | "segment">;
   readonly table: DriveTable;
   readonly capacity: Pick<Capacity, "availableBytes" | "refresh">;
   readonly healer: Healer;
@@ -84,6 +85,7 @@ export class Overview {
     );
     const repair = segments.onDamage;
     segments.onDamage = (damage) => {
+      if (this.#hasMoved(damage)) return;
       this.#reportDamage(damage);
       repair?.(damage);
     };
@@ -96,6 +98,13 @@ export class Overview {
     // Nobody may write before all nodes know the reserved space.
     if (this.usage.reservedBytes > 0) await this.#askOthers("nothing");
     this.#rounds.start();
+  }
+
+  /** A read can outlast the old place of a fragment, because a sweep frees that without a delay. */
+  #hasMoved({ segment, fragment }: Damage): boolean {
+    if (this.#team.isOver || !this.#team.isOwn(shardOfSegment(segment.id))) return false;
+    const [old, now] = [segment.places[fragment], this.#parts.shards.segment(segment.id)?.places[fragment]];
+    return old?.drive !== now?.drive || old?.container !== now?.container || old?.offsetBytes !== now?.offsetBytes;
   }
 
   #reportDamage({ segment, fragment, reason }: Damage): void {

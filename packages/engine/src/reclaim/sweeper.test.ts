@@ -58,3 +58,30 @@ test("a drive that comes back during the walk gets another one", async () => {
   segments.addDrive(drive);
   expect([await walk, await sweeper.sweep()]).toEqual([false, true]);
 });
+
+test("a read that loses the old place of a fragment to the sweep gets its bytes, and blames no drive", async () => {
+  await using bed = await bedWithSegments(1);
+  const [{ segments, overview }, { repairer }] = [bed.engine, bed.work];
+  const old = (await bed.segments())[0] ?? expect.unreachable();
+  const read = async (): Promise<Buffer> => {
+    const range = await segments.read(old, 0, old.segmentBytes);
+    const bytes = Buffer.concat(range.parts);
+    range.release();
+    return bytes;
+  };
+  const [bytes, from] = [await read(), old.places[0] ?? expect.unreachable()];
+  const drive = segments.drive(from.drive) ?? expect.unreachable();
+  // The next roster has sealed it.
+  using _old = vi.spyOn(drive, "oldContainers").mockResolvedValue([from.container]);
+  using _trim = vi.spyOn(drive, "trim").mockImplementation((_, offsetBytes) => drive.free({ ...from, offsetBytes }, 1 << 20));
+  using blamed = vi.spyOn(overview, "onDamaged");
+  repairer.add(old.id, 0);
+  await repairer.drain();
+  expect(repairer.repaired).toBe(1);
+  expect(await sweeperOf(bed).sweep()).toBe(true);
+
+  expect((await read()).equals(bytes)).toBe(true);
+  await repairer.drain();
+  expect(segments.counts.degradedReads).toBeGreaterThan(0);
+  expect([blamed.mock.calls, repairer.repaired]).toEqual([[], 1]);
+});
