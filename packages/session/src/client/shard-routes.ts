@@ -52,7 +52,8 @@ export class ShardRoutes implements Router {
   readonly #open: Map<string, Lane>;
   readonly #dialing = new Set<string>();
   /**
-   * By address, until the next ping: a server that ends each lane at once is not asked in a loop.
+   * By address: a server that ends each lane at once is not asked in a loop. They last until the
+   * next ping or roster, because a planned move ends a lane with each of its rosters.
    */
   readonly #pauses = new Map<string, BackOff>();
   /** Shards that need a claim. */
@@ -88,6 +89,7 @@ export class ShardRoutes implements Router {
       if ([...events.used].some((shard) => dark.has(shard) !== lanes.dark.has(shard)))
         return endAll(new CfsError("AGAIN", "a shard of this mount has lost its majority, or has it again"));
       this.#routes = routes;
+      this.#pauses.clear();
       lanes.dark.follow(routes.map);
       events.onRoutes(routes);
     }

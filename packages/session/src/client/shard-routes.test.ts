@@ -1,0 +1,37 @@
+/** When a mount pauses before it opens a lane again. */
+import { setImmediate } from "node:timers/promises";
+import { expect, test } from "vitest";
+import { ShardRoutes } from "./shard-routes.ts";
+
+const routesOf = (epoch: number) => ({ map: { epoch, servers: [0, 1], others: ["other:1"] }, coordinator: "first:1", served: [] });
+
+/** The pauses of a mount whose lane to the other server ends four times. */
+async function pausesMs(nextEpoch: (count: number) => number): Promise<number[]> {
+  const [found, joined] = [[] as number[], [] as unknown[]];
+  const newLane = () => ({ shards: new Map(), told: { served: new Set() } });
+  const dark = { has: () => false, follow: () => undefined };
+  const parts = {
+    lanes: { dark, route: () => undefined, remove: () => undefined, overtaking: () => [], of: () => null },
+    events: { used: new Set([1]), isFixed: () => false, onLaneEnded: () => undefined, onRoutes: () => undefined },
+    clock: { after: (ms: number, run: () => void) => (found.push(ms), run(), () => undefined) },
+    join: () => Promise.resolve(joined[joined.push(newLane()) - 1]),
+    signal: new AbortController().signal,
+  };
+  const routes = new ShardRoutes(parts as never, routesOf(1) as never, new Map([["first:1", newLane() as never]]), 0);
+  for (let count = 1; count <= 4; count++) {
+    await setImmediate();
+    routes.follow(routesOf(nextEpoch(count)) as never);
+    routes.ended(joined.at(-1) as never);
+  }
+  await setImmediate();
+  expect(joined.length).toBe(5);
+  return found;
+}
+
+test("a server that ends each lane is asked after longer and longer pauses", async () => {
+  expect(await pausesMs(() => 1)).toEqual([4, 8, 16, 32]);
+});
+
+test("a server that gives its shards away roster by roster is asked again at once", async () => {
+  expect(await pausesMs((count) => 1 + count)).toEqual([]);
+});
