@@ -55,6 +55,8 @@ async function island(site: DarkSite): Promise<void> {
   await write(site, writer, path, "newer");
   cutOff(site, holder.node.process.id);
   const { tenures } = shards;
+  // As a second offer does, if the first roster with this node fails. Otherwise its tenures end.
+  if (site.sim.random.pick([true, true, false])) tenures.licence.renew(tenures.licence.stamp);
   await site.sim.run(site.sim.nowUs + 30e6, () => tenures.licence.isValid || tenures.isOver);
   site.check("a licensed node knows each suspension", sessions.has(holder.session.clientId), false);
   await site.until("the next roster serves", () => site.servers.engine !== undefined);
