@@ -79,7 +79,8 @@ async function measure(checkout: string): Promise<Map<string, number[]>> {
     const victim = cluster.nodes[(wanted.at(fault === "killed" ? -1 : 0)?.number ?? 0) - 1] as TestNode;
     const isPrepared = fault === "planned" && hasMaintenance;
     const tookMs = await stallMs(paths, async () => {
-      if (isPrepared) await cfs("admin", "maintenance", "start", String(victim.number));
+      // Under a steady writer, 0.2.0 may never believe that all writes have their copies.
+      if (isPrepared) await cfs("admin", "maintenance", "start", "--force", String(victim.number));
       await victim.end(fault === "killed" ? "SIGKILL" : "SIGTERM");
     });
     note(`${fault}, ${role}`, tookMs);
