@@ -26,6 +26,9 @@ importers:
       '@cfs/core':
         specifier: workspace:*
         version: link:packages/core
+      '@cfs/csi':
+        specifier: workspace:*
+        version: link:packages/csi
       '@cfs/fuse':
         specifier: workspace:*
         version: link:packages/fuse
@@ -86,6 +89,9 @@ importers:
       '@cfs/volumes':
         specifier: workspace:*
         version: link:packages/volumes
+      '@grpc/grpc-js':
+        specifier: 1.14.7
+        version: 1.14.7
       '@jridgewell/sourcemap-codec':
         specifier: 1.6.0
         version: 1.6.0
@@ -192,6 +198,9 @@ importers:
       '@cfs/core':
         specifier: workspace:*
         version: link:../core
+      '@cfs/csi':
+        specifier: workspace:*
+        version: link:../csi
       '@cfs/mount':
         specifier: workspace:*
         version: link:../mount
@@ -314,6 +323,42 @@ importers:
         version: link:../trust
 
   packages/core: {}
+
+  packages/csi:
+    dependencies:
+      '@cfs/api':
+        specifier: workspace:*
+        version: link:../api
+      '@cfs/client':
+        specifier: workspace:*
+        version: link:../client
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+      '@cfs/metrics':
+        specifier: workspace:*
+        version: link:../metrics
+      '@cfs/mount':
+        specifier: workspace:*
+        version: link:../mount
+      '@cfs/native':
+        specifier: workspace:*
+        version: link:../../native
+      '@cfs/rpc':
+        specifier: workspace:*
+        version: link:../rpc
+      '@cfs/vfs':
+        specifier: workspace:*
+        version: link:../vfs
+      '@cfs/volumes':
+        specifier: workspace:*
+        version: link:../volumes
+      '@grpc/grpc-js':
+        specifier: 1.14.7
+        version: 1.14.7
+      protobufjs:
+        specifier: 8.8.1
+        version: 8.8.1
 
   packages/dashboard:
     dependencies:

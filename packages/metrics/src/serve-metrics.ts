@@ -5,7 +5,10 @@ import { addressError, CfsError } from "@cfs/core";
 import type { Address, Logger } from "@cfs/core";
 import type { MetricSet } from "./metric-set.ts";
 
-type Source = Pick<MetricSet, "contentType" | "text">;
+interface Source extends Pick<MetricSet, "contentType" | "text"> {
+  /** With it, the server also answers /healthz. */
+  readonly isHealthy?: () => boolean;
+}
 
 // An import would also load the HTTP client of Node, which takes 40 ms.
 const { createServer } = process.getBuiltinModule("node:http");
@@ -41,7 +44,10 @@ export async function listenForScrapers(server: Server, address: Address, logger
 
 async function answer(source: Source, { method, url = "/" }: IncomingMessage, response: ServerResponse): Promise<void> {
   if (method !== "GET" && method !== "HEAD") response.writeHead(405, { allow: "GET, HEAD" }).end();
-  else if (url.split("?")[0] !== "/metrics") response.writeHead(404).end("cfs serves /metrics here\n");
+  else if (url.split("?")[0] === "/healthz" && source.isHealthy !== undefined) {
+    if (source.isHealthy()) response.writeHead(200).end("ok\n");
+    else response.writeHead(503).end("not healthy\n");
+  } else if (url.split("?")[0] !== "/metrics") response.writeHead(404).end("cfs serves /metrics here\n");
   else {
     const text = await source.text();
     response.writeHead(200, { "content-type": source.contentType, "cache-control": "no-store" }).end(text);

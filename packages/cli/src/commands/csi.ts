@@ -1,0 +1,15 @@
+/**
+ * `cfs csi`: the processes of the driver for Kubernetes. Each one imports its modules inside its
+ * action, so that other commands do not load them.
+ */
+import { Command } from "commander";
+import type { Ui } from "../output/output.ts";
+import type { CommandFactory, Ended } from "../program.ts";
+
+const processes: readonly CommandFactory[] = [];
+
+export function csiCommand(ui: Ui, ended: Ended): Command {
+  const command = new Command("csi").description("give volumes to the pods of Kubernetes").helpOption("-h, --help", "show this help");
+  for (const make of processes) command.addCommand(make(ui, ended));
+  return command;
+}

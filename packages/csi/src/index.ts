@@ -1,0 +1,6 @@
+/** The driver for Kubernetes. */
+export { serveCsi } from "./csi-server.ts";
+export { driverName } from "./identity.ts";
+export type * from "./messages.ts";
+export { methodsOf } from "./services.ts";
+export type { ControllerService, IdentityService, NodeService } from "./services.ts";
