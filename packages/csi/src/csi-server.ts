@@ -35,6 +35,7 @@ export interface CsiServer extends AsyncDisposable {
   readonly metrics: MetricSet;
 }
 
+const clock = systemClock();
 const requestBytesMax = 256 * 1024;
 const runningMax = 4096;
 const stopWaitMs = 5_000;
@@ -67,11 +68,11 @@ class Calls {
     const figures = { latency: new LatencyFigures(), codes: new Map<string, number>() };
     this.#figures.set(method, figures);
     return (call, answer) => {
-      const [startMs, cancel, subject] = [systemClock.monotonicMs(), new AbortController(), subjectOf(method, call.request)];
+      const [startMs, cancel, subject] = [clock.monotonicMs(), new AbortController(), subjectOf(method, call.request)];
       call.once("cancelled", () => cancel.abort(new CfsError("TIMED_OUT", "the caller has given up")));
       const count = (code: string): void => {
         figures.codes.set(code, (figures.codes.get(code) ?? 0) + 1);
-        figures.latency.observeMs(systemClock.monotonicMs() - startMs);
+        figures.latency.observeMs(clock.monotonicMs() - startMs);
       };
       void this.#alone(subject, () => handler(call.request, { signal: cancel.signal })).then(
         (reply) => {
@@ -147,7 +148,7 @@ export async function serveCsi({ socketPath, http, logger, services, isHealthy =
   add("Controller", services.controller);
   add("Node", services.node);
   stack.defer(async () => {
-    await waitAtMost(systemClock, stopWaitMs, new Promise((resolve) => server.tryShutdown(resolve)));
+    await waitAtMost(clock, stopWaitMs, new Promise((resolve) => server.tryShutdown(resolve)));
     server.forceShutdown();
   });
   await listen(server, socketPath);
