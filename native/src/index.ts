@@ -78,3 +78,6 @@ export { accountIds } from "./accounts.ts";
 export { GssError, gssFaultTexts, Keytab, offerTicket } from "./gss.ts";
 export type { AcceptedTicket, GssContext, GssFault, TicketOffer } from "./gss.ts";
 export { supervisorPath } from "./binding.ts";
+export { bindFlags, bindMount, deviceMountedAt, openBeneath } from "./bind.ts";
+export type { BindFlag } from "./bind.ts";
+export { makeMemoryFile, passedFdsMax, PassingSocket } from "./passing.ts";

@@ -9,16 +9,16 @@ use napi::bindgen_prelude::*;
 use napi_derive::napi;
 use std::ffi::CStr;
 
-fn outcome(result: impl Into<i64>) -> i32 {
+pub fn outcome(result: impl Into<i64>) -> i32 {
     let result = result.into();
     if result < 0 { -std::io::Error::last_os_error().raw_os_error().unwrap_or(libc::EIO) } else { result as i32 }
 }
 
-fn text(bytes: &[u8]) -> Result<*const libc::c_char> {
+pub fn text(bytes: &[u8]) -> Result<*const libc::c_char> {
     CStr::from_bytes_with_nul(bytes).map(CStr::as_ptr).map_err(|_| Error::from_reason("a path must have one NUL, at its end"))
 }
 
-fn memory(env: Env, target: Unknown<'_>, bytes_min: usize) -> Result<(*mut u8, usize)> {
+pub fn memory(env: Env, target: Unknown<'_>, bytes_min: usize) -> Result<(*mut u8, usize)> {
     Some(writable_bytes(env.raw(), target.raw())?)
         .filter(|view| view.1 >= bytes_min)
         .ok_or_else(|| Error::from_reason("the buffer is too short"))

@@ -5,6 +5,8 @@ mod appends;
 #[cfg(not(test))]
 mod awake;
 #[cfg(not(test))]
+mod bind;
+#[cfg(not(test))]
 mod clock;
 mod descriptor;
 mod digest;
@@ -21,6 +23,8 @@ mod local;
 #[cfg(not(test))]
 mod memory;
 mod pack;
+#[cfg(not(test))]
+mod passing;
 mod planned;
 mod ring;
 mod rocks;

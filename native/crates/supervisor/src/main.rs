@@ -9,6 +9,9 @@
 //! descriptor 6   memory that outlives the workers, which begins with a note
 //! note           | wish of the worker 1 | count of stop signals 1 | words, each with a NUL | NUL |
 //! ```
+//!
+//! With CFS_HELD=new or CFS_HELD=resume, its parent holds the mount and gives it descriptor 6. It
+//! ends with that parent. Descriptor 7 is then a lock, which no worker gets.
 mod system;
 
 use std::ffi::{OsStr, OsString};
@@ -23,6 +26,7 @@ use std::time::Duration;
 
 const CHANNEL_FD: i32 = 4;
 const MEMORY_FD: i32 = 6;
+const LOCK_FD: i32 = 7;
 const NOTE_BYTES: usize = 1 << 16;
 const STARTING: u8 = 0;
 const RESTART: u8 = 1;
@@ -38,10 +42,10 @@ struct Supervisor {
 }
 
 impl Supervisor {
-    /// Returns how the last worker has ended.
-    fn supervise(&mut self, mut words: Vec<OsString>) -> io::Result<ExitStatus> {
-        let mut status = self.run(&words, None)?;
-        let mut proven = None;
+    /// Returns how the last worker has ended. `is_resumed`: another supervisor has had the mount.
+    fn supervise(&mut self, mut words: Vec<OsString>, is_resumed: bool) -> io::Result<ExitStatus> {
+        let mut status = self.run(&words, is_resumed.then_some("new supervisor"))?;
+        let mut proven = is_resumed.then(|| words.clone());
         let mut failed_starts = 0;
         loop {
             let mut note = vec![0; NOTE_BYTES];
@@ -120,15 +124,19 @@ fn serve() -> io::Result<ExitStatus> {
     let mut words = std::env::args_os().skip(1);
     let socket = words.next().ok_or_else(|| io::Error::other("only cfs mount starts this program"))?;
     system::block_signals();
-    let memory = system::memory_at(MEMORY_FD)?;
-    memory.set_len(NOTE_BYTES as u64)?;
+    let held = std::env::var_os("CFS_HELD");
+    let is_resumed = held.as_ref().is_some_and(|held| held == "resume");
+    let memory = if held.is_some() { system::serve_holder(MEMORY_FD, LOCK_FD)? } else { system::memory_at(MEMORY_FD)? };
+    if !is_resumed {
+        memory.set_len(NOTE_BYTES as u64)?;
+    }
     // The socket only shows that the mount lives while it has no worker.
     let _ = fs::remove_file(&socket);
     let listener = UnixListener::bind(&socket)?;
     let inode = || fs::metadata(&socket).map(|found| found.ino()).ok();
     let own_inode = inode();
     std::thread::Builder::new().spawn(move || listener.incoming().filter(Result::is_err).for_each(|_| std::thread::sleep(PAUSE)))?;
-    let ended = Supervisor { memory, stop_count: 0 }.supervise(words.collect());
+    let ended = Supervisor { memory, stop_count: 0 }.supervise(words.collect(), is_resumed);
     // The next mount at this place may have the name by now.
     if inode() == own_inode {
         let _ = fs::remove_file(&socket);

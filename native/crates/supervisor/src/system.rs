@@ -46,6 +46,18 @@ pub fn memory_at(fd: i32) -> io::Result<File> {
     }
 }
 
+/// Returns the inherited memory. This process is killed when its parent ends.
+pub fn serve_holder(memory: i32, lock: i32) -> io::Result<File> {
+    // SAFETY: the calls take no pointers. The memory is open, and nothing else here uses it.
+    unsafe {
+        libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL);
+        if libc::fcntl(memory, libc::F_GETFD) < 0 || libc::fcntl(lock, libc::F_SETFD, libc::FD_CLOEXEC) < 0 {
+            return Err(io::Error::last_os_error());
+        }
+        Ok(File::from_raw_fd(memory))
+    }
+}
+
 /// The child is killed when this process ends.
 pub fn spawn_dependent(mut command: Command) -> io::Result<i32> {
     let (parent, blocked) = (std::process::id() as i32, signals());
