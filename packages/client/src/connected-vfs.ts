@@ -31,6 +31,8 @@ export interface ConnectOptions extends TransportOptions {
   readonly nodeSecurity?: () => ClientSecurity | null;
   /** What `cfs admin client list` shows as the mount point. */
   readonly name: string;
+  /** What it shows as the machine. Default: the host name. */
+  readonly host?: string | undefined;
   /** No other client may use the file system meanwhile. Default false. */
   readonly isAlone?: boolean;
   /** This client packs and encodes large writes to a cluster itself. Default true. */
@@ -88,8 +90,8 @@ export async function connectGateway(logger: Logger, options: ConnectOptions): P
   return Object.assign(connected, { close: () => close().finally(() => held.dispose()) });
 }
 
-function sessionOptionsOf({ server, name, isAlone = false, isRepeatable }: ConnectOptions): SessionClientOptions {
-  return { server: serverText(server), host: hostname(), mountpoint: name, retryMs, isAlone, isRepeatable };
+function sessionOptionsOf({ server, name, host = hostname(), isAlone = false, isRepeatable }: ConnectOptions): SessionClientOptions {
+  return { server: serverText(server), host, mountpoint: name, retryMs, isAlone, isRepeatable };
 }
 
 export async function connectVfs(

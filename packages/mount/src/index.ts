@@ -1,6 +1,9 @@
 /** A mount: session with the server, vfs and FUSE; the composition root of `cfs mount`. */
 export { handOverVersion } from "@cfs/vfs";
 export { queryMount } from "./control-socket.ts";
+export { HeldSupervisor } from "./held-supervisor.ts";
+export type { MountDescriptors } from "./held-supervisor.ts";
+export { isMountOver } from "./supervision.ts";
 export { isOwnFlag, mountFlags } from "./mount-flags.ts";
 export { cacheModes, mountCfs, unmountCfs } from "./mount.ts";
 export { upgradeMount } from "./upgrade.ts";

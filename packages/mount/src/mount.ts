@@ -39,6 +39,8 @@ export interface MountOptions extends TransportOptions, TraceOptions {
   readonly server: ServerAddress;
   /** Of the user who mounts: has the certificates of this machine. */
   readonly home: string;
+  /** The name of this machine in the session. Default: its host name. */
+  readonly host?: string | undefined;
   readonly mountpoint: string;
   /** The directory that the mount shows, as a normal path from the root. Default: the root. */
   readonly subdir?: string | undefined;
@@ -169,11 +171,17 @@ async function checkServer({ server, home }: MountOptions, mountpoint: string): 
   );
 }
 
-export async function mountCfs(options: MountOptions, isForeground: boolean, signal: AbortSignal): Promise<Mounted> {
+/** Returns the mount point without links. */
+export async function checkMount(options: MountOptions): Promise<string> {
   const mountpoint = await checkMountpoint(options.mountpoint);
   checkDevice();
   checkProgram(mountpoint);
   await checkServer(options, mountpoint);
+  return mountpoint;
+}
+
+export async function mountCfs(options: MountOptions, isForeground: boolean, signal: AbortSignal): Promise<Mounted> {
+  const mountpoint = await checkMount(options);
   const log = options.logFile === null ? null : openLog(options.logFile, mountpoint);
   try {
     return await mountAndServe({ ...options, mountpoint }, log, isForeground, signal);
@@ -208,17 +216,22 @@ async function mountAndServe(options: MountOptions, log: number | null, isForegr
   }
 }
 
-async function mountThenServe(options: MountOptions, log: number | null, isForeground: boolean, signal: AbortSignal): Promise<Mounted> {
-  const { mountpoint } = options;
-  const fd = await fuseMount({
+/** Returns the descriptor of the device. */
+export function mountInKernel(options: MountOptions): Promise<number> {
+  return fuseMount({
     source: serverText(options.server) + ((options.subdir ?? "/") === "/" ? "" : `:${options.subdir}`),
-    mountpoint,
+    mountpoint: options.mountpoint,
     readOnly: options.readOnly,
     allowOther: options.allowOther,
     noDev: !options.allowDevices,
     noSuid: !options.allowSetId,
     flags: options.flags,
   });
+}
+
+async function mountThenServe(options: MountOptions, log: number | null, isForeground: boolean, signal: AbortSignal): Promise<Mounted> {
+  const { mountpoint } = options;
+  const fd = await mountInKernel(options);
   try {
     return await startWorker(options, fd, log ?? (isForeground ? "inherit" : "ignore"), isForeground, signal);
   } catch (reason) {
@@ -257,7 +270,12 @@ async function startWorker(
   return { mountpoint: options.mountpoint, pid: worker.pid ?? 0, ended };
 }
 
-async function whenServing(worker: ChildProcess, options: MountOptions, changesPath: string | null, signal: AbortSignal): Promise<void> {
+export async function whenServing(
+  worker: ChildProcess,
+  options: MountOptions,
+  changesPath: string | null,
+  signal: AbortSignal,
+): Promise<void> {
   const { server, home, mountpoint, readOnly, cacheMode, hasDirectWrites, flags, uid, gid, logLevel, transport, isNetworkPrivate } =
     options;
   const config: WorkerConfig = {
@@ -273,6 +291,7 @@ async function whenServing(worker: ChildProcess, options: MountOptions, changesP
     logLevel,
     transport,
     isNetworkPrivate,
+    host: options.host,
     subdir: options.subdir,
     http: options.http,
     traceEndpoint: options.traceEndpoint,

@@ -26,6 +26,16 @@ export interface WorkerHistory {
 
 export const noHistory: WorkerHistory = { restartCount: 0, upgradeCount: 0, refusedCount: 0, lastRestart: null };
 
+/** For the holder of a hand-over, while no supervisor runs: the last worker wanted no successor. */
+export function isMountOver(handOverFd: number): boolean {
+  const wish = Buffer.alloc(1);
+  readSync(handOverFd, wish, 0, 1, noteAt.wish);
+  return wish.readUInt8() === wishes.end;
+}
+
+/** Other processes hold the mount (held-supervisor.ts), so no signal unmounts it. */
+export const isHeldMount: boolean = process.env["CFS_HELD"] !== undefined;
+
 export class Supervision {
   readonly pid: number = process.ppid;
   readonly handOver: HandOver;

@@ -12,7 +12,7 @@ import { CfsError, jsonText, usableMemoryBytes, writeToStderr } from "@cfs/core"
 import { notifyThreadsMax } from "@cfs/fuse";
 import { fuseUnmount, guardExit, letHeapGrow } from "@cfs/native";
 import { reportDeath } from "./death-notice.ts";
-import { Supervision } from "./supervision.ts";
+import { isHeldMount, Supervision } from "./supervision.ts";
 import { checkTakeOver } from "./upgrade.ts";
 import { failureMessage, startWorker } from "./worker.ts";
 import type { Worker, WorkerConfig } from "./worker.ts";
@@ -79,6 +79,7 @@ function crash(reason: unknown): void {
 
 /** A terminal and systemd send one signal to both processes. That counts once. */
 function stopIfAsked(): void {
+  if (isHeldMount) return;
   const count = Math.max(stopCounts.own, supervision?.stopCount ?? 0);
   if (count > stopCounts.obeyed) unmount().catch(crash);
   stopCounts.obeyed = count;

@@ -24,7 +24,7 @@ import { atimeSettings, awaitedChanges } from "./mount-flags.ts";
 import type { MountFlag } from "./mount-flags.ts";
 import type { MountMetrics } from "./mount-metrics.ts";
 import type { CacheMode } from "./mount.ts";
-import { noHistory, workerFds } from "./supervision.ts";
+import { isHeldMount, noHistory, workerFds } from "./supervision.ts";
 import type { Supervision } from "./supervision.ts";
 import { TakeOver } from "./take-over.ts";
 import { tenantDepth } from "./tenant-paths.ts";
@@ -35,6 +35,7 @@ export interface WorkerConfig extends TransportOptions, TraceOptions {
   readonly server: ServerAddress;
   /** Has the certificates of this machine. */
   readonly home: string;
+  readonly host?: string | undefined;
   readonly mountpoint: string;
   readonly subdir?: string | undefined;
   readonly readOnly: boolean;
@@ -82,7 +83,8 @@ export async function startWorker(
   const clock = new SteadyClock(machineClock);
   // First of all, so that a mount which waits for its session is not taken for a dead one.
   const control = await WorkerControl.open({ supervision, clock, logger }, config);
-  const guard = control.isInTree ? startAbortGuard(config.mountpoint, logger, supervision?.pid) : null;
+  // A held mount outlives its supervisor, so nothing may end it then.
+  const guard = control.isInTree && !isHeldMount ? startAbortGuard(config.mountpoint, logger, supervision?.pid) : null;
   const takeOver = supervision && new TakeOver({ supervision, clock, logger }, config.changesPath);
   const supervised = await takeOver?.prepare((reason) => control.waits(reason));
   const metrics = await serveMetrics(config, logger, supervision);
@@ -99,7 +101,7 @@ export async function startWorker(
     },
   );
   const { vfs, remote } = connected;
-  const notice = supervision && startDeathNotice(supervision.pid, { ...config, clientId: remote.clientId }, logger);
+  const notice = supervision && !isHeldMount ? startDeathNotice(supervision.pid, { ...config, clientId: remote.clientId }, logger) : null;
   const shown = await shownVfs(connected, clock, config, supervision?.handOver);
   const device = takeOver?.device ?? new FuseDevice({ fd: workerFds.fuse, ownsFd: true });
   const kept = takeOver?.requests;
@@ -117,7 +119,7 @@ export async function startWorker(
   await (takeOver ? takeOver.serve(session, vfs) : session.start());
   await session.ready;
   if (supervision?.isResumed !== true) await setReadAhead(config.mountpoint, readAheadBytes, logger);
-  const calls = control.isInTree ? await serveMountCalls(config, connected, logger) : null;
+  const calls = control.isInTree ? await serveMountCalls({ ...config, isHeld: isHeldMount }, connected, logger) : null;
   control.serves(
     () => mountStatus(config, connected, session.isShutDown),
     async (words) => takeOver?.leaveTo(words, connected),

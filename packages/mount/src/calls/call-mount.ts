@@ -35,6 +35,8 @@ type Mount = Pick<MountEntry, "mountpoint" | "options">;
 const repeatableMethods: ReadonlySet<string> = new Set([
   "caller",
   "clone",
+  "directoryPrepare",
+  "directorySpace",
   "prefix",
   "quota",
   "servers",

@@ -11,6 +11,7 @@ import { addFilesMethod } from "./add-files-method.ts";
 import type { CallAccess } from "./call-access.ts";
 import { serveCalls } from "./call-server.ts";
 import type { CallServer } from "./call-server.ts";
+import { directoryMethods } from "./directory-methods.ts";
 import { listTreesMethod } from "./list-trees-method.ts";
 import type { CallMethods } from "./mount-call.ts";
 import { quotaMethod } from "./quota-method.ts";
@@ -41,7 +42,11 @@ function mountMethods(connected: ConnectedVfs, isReadOnly: boolean, subdir: stri
 
 /** Null when the socket cannot be made: the mount still serves its files. */
 export async function serveMountCalls(
-  mount: Pick<CallAccess, "mountpoint" | "uid" | "gid"> & { readonly readOnly: boolean; readonly subdir?: string | undefined },
+  mount: Pick<CallAccess, "mountpoint" | "uid" | "gid"> & {
+    readonly readOnly: boolean;
+    readonly subdir?: string | undefined;
+    readonly isHeld?: boolean;
+  },
   connected: ConnectedVfs,
   logger: Logger,
 ): Promise<CallServer | null> {
@@ -54,6 +59,7 @@ export async function serveMountCalls(
     ...mountMethods(connected, mount.readOnly, mount.subdir),
     ...(showsStoredIds && !mount.readOnly && { addFiles: addFilesMethod(connected, depth) }),
     ...(showsStoredIds && { listTrees: listTreesMethod(connected, depth) }),
+    ...(mount.isHeld === true && directoryMethods(connected)),
   };
   try {
     return await serveCalls(await ownCallSocket(mountpoint), access, methods);

@@ -1,0 +1,36 @@
+/**
+ * What the holder of a mount asks about a directory. It cannot ask through the kernel: a thread
+ * that waits for a request cannot be killed, and would keep its pod from ending.
+ */
+import type { ConnectedVfs } from "@cfs/client";
+import { CfsError } from "@cfs/core";
+import { resolvePath } from "@cfs/vfs";
+import type { CallMethods, MountCall } from "./mount-call.ts";
+
+type Inode = Awaited<ReturnType<typeof resolvePath>>["inode"];
+
+const setGid = 0o2000;
+const groupRights = 0o070;
+
+export function directoryMethods({ vfs }: Pick<ConnectedVfs, "vfs">): CallMethods {
+  const tree = vfs.liveTree;
+  const directoryOf = async ({ args, caller }: MountCall): Promise<Inode> => {
+    const { inode } = await resolvePath(tree, args.path("path"), caller);
+    if (inode.kind !== "directory") throw new CfsError("NOT_DIRECTORY", `${args.text("path")} is a ${inode.kind}`);
+    return inode;
+  };
+  return {
+    /** As statfs(2). */
+    directorySpace: async (call) => vfs.statistics((await directoryOf(call)).ino),
+    /** With `gid`, that group may use the directory, and new files get it. This happens once. */
+    async directoryPrepare(call) {
+      const { ino, gid, mode } = await directoryOf(call);
+      const wanted = call.args.has("gid") ? call.args.count("gid") : null;
+      if (wanted === null || (gid === wanted && (mode & setGid) !== 0)) return {};
+      const whenDurable = tree.watchDurability();
+      await tree.setAttributes(ino, { gid: wanted, mode: (mode & 0o7777) | setGid | groupRights }, call.caller);
+      await Promise.all([tree.tellKernel(), whenDurable()]);
+      return {};
+    },
+  };
+}

@@ -1,0 +1,106 @@
+/**
+ * The supervisor of a held mount. Other processes have the descriptors of such a mount too, so it
+ * outlives its supervisor (docs/internals/hand-over.md).
+ *
+ * The kept changes lie in the hand-over, because the next supervisor may have another /dev/shm.
+ * Invariant: the caller holds a lock, and shares it with the supervisor. A worker ends with its
+ * supervisor. So whoever gets the lock knows that no worker runs.
+ */
+import { spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
+import { closeSync, existsSync, mkdirSync, readdirSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
+import { fuseUnmount, makeMemoryFile, supervisorPath } from "@cfs/native";
+import { queryMount } from "./control-socket.ts";
+import { checkMount, mountInKernel, whenServing } from "./mount.ts";
+import type { MountOptions } from "./mount.ts";
+import { runDirectory, supervisorSocket } from "./socket-paths.ts";
+import { workerCommand } from "./worker-command.ts";
+
+export interface MountDescriptors {
+  readonly fuse: number;
+  readonly handOver: number;
+}
+
+const lookMs = 20;
+const endLooksMax = 100;
+const stopAttemptsMax = 5;
+
+export class HeldSupervisor {
+  /** Resolves when the supervisor has ended. `isMountOver` says whether another one must follow. */
+  readonly ended: Promise<void>;
+  readonly #mountpoint: string;
+  readonly #child: ChildProcess;
+
+  private constructor(mountpoint: string, { fuse, handOver }: MountDescriptors, lockFd: number, how: "new" | "resume") {
+    mkdirSync(runDirectory(), { recursive: true, mode: 0o700 });
+    this.#mountpoint = mountpoint;
+    this.#child = spawn(supervisorPath, [supervisorSocket(mountpoint), ...workerCommand()], {
+      stdio: ["ignore", "ignore", "inherit", fuse, how === "new" ? "ipc" : "ignore", "ignore", handOver, lockFd],
+      env: { ...process.env, CFS_HELD: how },
+      detached: true,
+      cwd: "/",
+    });
+    this.ended = new Promise((resolve) => void this.#child.on("exit", () => resolve()).on("error", () => resolve()));
+  }
+
+  /** Mounts as root, and returns when the mount works. The caller owns the descriptors. */
+  static async mount(
+    options: MountOptions,
+    lockFd: number,
+    signal: AbortSignal,
+  ): Promise<{ readonly descriptors: MountDescriptors; readonly supervisor: HeldSupervisor }> {
+    const mountpoint = await checkMount(options);
+    await using undo = new AsyncDisposableStack();
+    const handOver = undo.adopt(makeMemoryFile(), closeSync);
+    const fuse = await mountInKernel({ ...options, mountpoint });
+    undo.defer(() => fuseUnmount(mountpoint, { lazy: true }));
+    const descriptors = { fuse: undo.adopt(fuse, closeSync), handOver };
+    const supervisor = new HeldSupervisor(mountpoint, descriptors, lockFd, "new");
+    undo.defer(() => supervisor.kill());
+    await whenServing(supervisor.#child, { ...options, mountpoint }, null, signal);
+    supervisor.#child.disconnect();
+    undo.move();
+    return { descriptors, supervisor };
+  }
+
+  /** Its first worker goes on as after the death of a worker, with the options of the mount. */
+  static resume(mountpoint: string, descriptors: MountDescriptors, lockFd: number): HeldSupervisor {
+    return new HeldSupervisor(mountpoint, descriptors, lockFd, "resume");
+  }
+
+  kill(): Promise<void> {
+    this.#child.kill("SIGKILL");
+    return this.ended;
+  }
+
+  /**
+   * Ends the supervisor and the worker of the mount at the mount point, which stays.
+   *
+   * A thread of a killed worker can wait for a request that only the next worker answers. Its
+   * process namespace would never end then, and no next pod would start. So the supervisor stays
+   * until a worker has ended with all its threads.
+   */
+  async stop(): Promise<void> {
+    for (let attempt = 0; attempt < stopAttemptsMax; attempt++) {
+      const answer = await queryMount({ mountpoint: this.#mountpoint, options: "" });
+      const pid = answer.kind === "answers" && answer.status.pid === this.#child.pid ? answer.status.workerPid : undefined;
+      // A paused supervisor reaps no worker, so its number stays valid.
+      if (pid === undefined || !this.#child.kill("SIGSTOP") || (await endsWholly(pid))) break;
+      this.#child.kill("SIGCONT");
+      await delay(lookMs * endLooksMax * (attempt + 1));
+    }
+    await this.kill();
+  }
+}
+
+async function endsWholly(pid: number): Promise<boolean> {
+  const threads = `/proc/${pid}/task`;
+  if (!existsSync(threads)) return true;
+  process.kill(pid, "SIGKILL");
+  for (let look = 0; look < endLooksMax; look++) {
+    if (!existsSync(threads) || readdirSync(threads).length <= 1) return true;
+    await delay(lookMs);
+  }
+  return false;
+}
