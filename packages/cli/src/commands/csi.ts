@@ -5,8 +5,10 @@
 import { Command } from "commander";
 import type { Ui } from "../output/output.ts";
 import type { CommandFactory, Ended } from "../program.ts";
+import { csiKeeperCommand } from "./csi-keeper.ts";
+import { csiNodeCommand } from "./csi-node.ts";
 
-const processes: readonly CommandFactory[] = [];
+const processes: readonly CommandFactory[] = [csiNodeCommand, csiKeeperCommand];
 
 export function csiCommand(ui: Ui, ended: Ended): Command {
   const command = new Command("csi").description("give volumes to the pods of Kubernetes").helpOption("-h, --help", "show this help");

@@ -1,0 +1,152 @@
+/**
+ * The mount of a node, with a supervisor as long as it lives.
+ *
+ * There is one, at the mount point. If somebody unmounts it there, it goes on serving its published
+ * volumes and ends with the last of them. New volumes then get a new mount.
+ * Invariant: the keeper is told of each mount before a volume uses it, and before it is released.
+ */
+import { mkdirSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
+import { CfsError } from "@cfs/core";
+import type { Logger } from "@cfs/core";
+import { HeldSupervisor, isMountOver, queryMount } from "@cfs/mount";
+import type { MountOptions, MountStatus } from "@cfs/mount";
+import { deviceMountedAt, fuseUnmount } from "@cfs/native";
+import { refusal } from "../status.ts";
+import type { KeeperLink } from "./keeper-link.ts";
+import { mountsMax, release } from "./keeper-messages.ts";
+import type { HeldMount } from "./keeper-messages.ts";
+
+export interface NodeMountsParts {
+  readonly keeper: KeeperLink;
+  readonly logger: Logger;
+  readonly lockFd: number;
+  readonly options: MountOptions;
+}
+
+interface Supervised {
+  readonly mount: HeldMount;
+  supervisor: HeldSupervisor;
+}
+
+const restartMs = 500;
+
+export class NodeMounts {
+  readonly mountpoint: string;
+  readonly #parts: NodeMountsParts;
+  readonly #byDevice = new Map<string, Supervised>();
+  readonly #stopped = new AbortController();
+  #mounting: Promise<string> | null = null;
+  #isNeeded: boolean;
+
+  constructor(parts: NodeMountsParts, inherited: readonly HeldMount[]) {
+    this.#parts = parts;
+    this.mountpoint = parts.options.mountpoint;
+    const living = inherited.filter(({ handOver }) => !isMountOver(handOver));
+    this.#isNeeded = living.length > 0;
+    for (const mount of living) this.#add({ mount, supervisor: this.#resume(mount) });
+    this.#tellKeeper();
+    release(inherited.filter((mount) => !living.includes(mount)));
+  }
+
+  get count(): number {
+    return this.#byDevice.size;
+  }
+
+  serves(device: string): boolean {
+    return this.#byDevice.has(device);
+  }
+
+  /** The device at the mount point, if this node serves it. */
+  get current(): string | null {
+    const device = deviceMountedAt(this.mountpoint);
+    return device !== null && this.serves(device) ? device : null;
+  }
+
+  /** Null while no worker answers. */
+  async status(): Promise<MountStatus | null> {
+    const answer = await queryMount({ mountpoint: this.mountpoint, options: "" });
+    return answer.kind === "answers" ? answer.status : null;
+  }
+
+  /** Whether the keeper must stay for these mounts. */
+  need(isNeeded: boolean): void {
+    if (isNeeded === this.#isNeeded) return;
+    this.#isNeeded = isNeeded;
+    this.#tellKeeper();
+  }
+
+  /** Mounts if it must, and returns the device. */
+  async ensure(): Promise<string> {
+    this.#stopped.signal.throwIfAborted();
+    return this.current ?? (this.#mounting ??= this.#mount().finally(() => (this.#mounting = null)));
+  }
+
+  async #mount(): Promise<string> {
+    const { options, lockFd, logger } = this.#parts;
+    if (this.count === mountsMax)
+      throw refusal("BUSY", `${this.mountpoint} was unmounted ${mountsMax} times while pods used it`, "restart the pods of this node");
+    while (deviceMountedAt(this.mountpoint) !== null) {
+      logger.warn("a mount whose processes have ended is replaced; pods that used it must be restarted");
+      await fuseUnmount(this.mountpoint, { lazy: true });
+    }
+    mkdirSync(this.mountpoint, { recursive: true, mode: 0o700 });
+    const { descriptors, supervisor } = await HeldSupervisor.mount(options, lockFd, this.#stopped.signal);
+    const device = deviceMountedAt(this.mountpoint) ?? "";
+    this.#add({ mount: { ...descriptors, device }, supervisor });
+    this.#tellKeeper();
+    return device;
+  }
+
+  #resume(mount: HeldMount): HeldSupervisor {
+    this.#parts.logger.info("a new supervisor takes the mount over", { device: mount.device });
+    return HeldSupervisor.resume(this.mountpoint, mount, this.#parts.lockFd);
+  }
+
+  #add(supervised: Supervised): void {
+    // The kernel gives a number again only when its mount is gone, so an earlier one is about to end.
+    this.#byDevice.set(supervised.mount.device, supervised);
+    void this.#supervise(supervised);
+  }
+
+  /** It never gives up: programs wait, and the next release may be able to serve them. */
+  async #supervise(supervised: Supervised): Promise<void> {
+    const { mount } = supervised;
+    for (;;) {
+      await supervised.supervisor.ended;
+      if (isMountOver(mount.handOver)) break;
+      await delay(restartMs);
+      if (this.#stopped.signal.aborted) return;
+      try {
+        supervised.supervisor = this.#resume(mount);
+      } catch (reason) {
+        this.#parts.logger.error("no supervisor can be started", { reason: CfsError.from(reason).text });
+      }
+    }
+    if (this.#byDevice.get(mount.device) === supervised) this.#byDevice.delete(mount.device);
+    this.#tellKeeper();
+    release([mount]);
+  }
+
+  #tellKeeper(): void {
+    const mounts = [...this.#byDevice.values()].map(({ mount }) => mount);
+    this.#parts.keeper.hold(mounts, this.#isNeeded && mounts.length > 0);
+  }
+
+  /** Starts no more mounts and supervisors. */
+  async settle(): Promise<void> {
+    this.#stopped.abort(refusal("UNREACHABLE", "the driver is stopping", "try again when the next one runs"));
+    await Promise.allSettled([this.#mounting]);
+  }
+
+  /** The worker ends when it has sent all, and nothing else shows the mount. */
+  async unmount(): Promise<void> {
+    if (deviceMountedAt(this.mountpoint) !== null) await fuseUnmount(this.mountpoint, { lazy: true });
+  }
+
+  /** Ends the processes, and leaves the mounts to the keeper. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.settle();
+    await Promise.all([...this.#byDevice.values()].map(({ supervisor }) => supervisor.stop()));
+  }
+}
