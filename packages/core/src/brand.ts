@@ -31,6 +31,8 @@ export type SegmentId = Brand<number, "SegmentId">;
 
 export const shardKeyCount = 65_536;
 export const rootInode: InodeNumber = 65_536 as InodeNumber;
+/** The folder of discarded trees. It has the count of the root, which no session is granted. */
+export const discardsInode: InodeNumber = (65_536 + 61_440) as InodeNumber;
 
 export function inodeNumber(count: number, shardKey: number): InodeNumber {
   assert(Number.isSafeInteger(count * shardKeyCount + shardKey), "an inode number is a safe integer");
@@ -50,4 +52,14 @@ export function shardKeyOf(ino: InodeNumber): number {
  */
 export function shownInode(ino: InodeNumber): number {
   return Math.floor(ino / shardKeyCount);
+}
+
+/** `shownInode` for a kernel. find and du would take a second directory with 1 for a loop. */
+export function statInode(ino: InodeNumber): number {
+  return ino === discardsInode ? 0xffff_fffe : shownInode(ino);
+}
+
+/** The reverse of `statInode`. */
+export function inodeOfStat(shown: number, shardKey: number): InodeNumber {
+  return shown === statInode(discardsInode) && shardKey === shardKeyOf(discardsInode) ? discardsInode : inodeNumber(shown, shardKey);
 }

@@ -10,10 +10,10 @@
 import { assert } from "./assert.ts";
 import type { Name } from "./brand.ts";
 
-export type DraftKind = "clone" | "restore" | "s3" | "site" | "sync";
+export type DraftKind = "clone" | "discard" | "restore" | "s3" | "site" | "sync";
 
 /** For other languages too, so it uses only what all regular expressions have. */
-export const draftNameSource = "\\.cfs-draft-(?:clone|restore|s3|site|sync)-[0-9a-z-]{1,100}";
+export const draftNameSource = "\\.cfs-draft-(?:clone|discard|restore|s3|site|sync)-[0-9a-z-]{1,100}";
 const draftPattern = new RegExp(`^${draftNameSource}$`);
 const oldDraftPattern = /^\.cfs-(?:s3-new|sync-[\da-f]{24}|clone-\d+-\d+|site-[\da-z-]+)$/;
 

@@ -1,7 +1,7 @@
 /** What every package of cfs shares: words, errors, assertions, codecs, ports. */
 export { allEnded } from "./all-ended.ts";
 export { assert, AssertionError, invariants, unreachable } from "./assert.ts";
-export { inodeNumber, rootInode, shardKeyCount, shardKeyOf, shownInode } from "./brand.ts";
+export { discardsInode, inodeNumber, inodeOfStat, rootInode, shardKeyCount, shardKeyOf, shownInode, statInode } from "./brand.ts";
 export type { Brand, ClientId, ClusterId, DriveId, InodeNumber, Name, NodeId, SegmentId } from "./brand.ts";
 export { withoutCallNames } from "./call-names.ts";
 export { overlaps, withRange } from "./byte-ranges.ts";

@@ -21,6 +21,7 @@ import { scrubLookMs, scrubResumeMs } from "./check/scrubber.ts";
 import type { Goals } from "./classes/goals.ts";
 import { StorageSettings } from "./classes/storage-settings.ts";
 import { ReduceSettings } from "./dedupe/reduce-settings.ts";
+import { Discards } from "./discards/discards.ts";
 import type { DriveTable } from "./drive-table.ts";
 import { Feed } from "./feed/feed.ts";
 import { formatOrCheck } from "./format.ts";
@@ -127,6 +128,7 @@ export class Engine {
   readonly feed: Feed;
   readonly keep: Keep;
   readonly trash: Trash;
+  readonly discards: Discards;
   readonly trees: Trees;
   readonly quotas: Quotas;
   readonly rates: Rates;
@@ -193,6 +195,7 @@ export class Engine {
     this.savings = new SavingsCounts({ shards, views, clock });
     this.diffs = new Diffs({ shards, views, clock });
     this.schedules = this.#openSchedules();
+    this.discards = this.#openDiscards();
     this.feed = new Feed({ shards, inspection, paths: this.paths, clock });
 
     const { keep, feed, trash, schedules, heldSpace, savings, quotas, trees } = this;
@@ -212,7 +215,7 @@ export class Engine {
     this.cost = new DataCost(this);
     this.outlook = new StorageOutlook(this, clock);
     const features = { team: shards.team, keep, feed, trash, trashPurger, schedules, snapshots, heldSpace, savings, quotas, trees };
-    this.#own = addEngineWorkers(this.workers, features, work, scrubLookMs(options.scrubPeriodMs));
+    this.#own = addEngineWorkers(this.workers, { ...features, discarder: this.discards.worker }, work, scrubLookMs(options.scrubPeriodMs));
   }
 
   /** Only for tests and the simulator, which drive single steps and plant bugs. */
@@ -245,6 +248,12 @@ export class Engine {
       clock,
       logger,
     });
+  }
+
+  #openDiscards(): Discards {
+    const { shards, views, snapshots, schedules, trash, keep } = this;
+    const { leases, directories } = keep;
+    return new Discards({ shards, views, snapshots, schedules, trash, leases, directories, clock: this.#parts.clock });
   }
 
   get #ports(): EnginePorts {

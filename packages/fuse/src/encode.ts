@@ -5,7 +5,7 @@
  * flags (4 each). fuse_entry_out: nodeid 8, generation 8, entry valid 8, attributes valid 8, their nanoseconds 4 each, fuse_attr.
  * fuse_statx is statx(2)'s. Every word of a structure is written, since the memory holds older replies.
  */
-import { assert, rootInode, shownInode, type InodeNumber } from "@cfs/core";
+import { assert, rootInode, statInode, type InodeNumber } from "@cfs/core";
 import type { Attributes, Entry } from "@cfs/vfs";
 import { rootNodeId, typeBitsByKind } from "./protocol.ts";
 
@@ -31,7 +31,7 @@ function put64(words: Uint32Array, at: number, value: number): void {
 }
 
 export function encodeShownInode(words: Uint32Array, at: number, ino: InodeNumber, shownIno: bigint | undefined): void {
-  if (shownIno === undefined) return put64(words, at, shownInode(ino));
+  if (shownIno === undefined) return put64(words, at, statInode(ino));
   words[at] = Number(shownIno & 0xffff_ffffn);
   words[at + 1] = Number(shownIno >> 32n);
 }

@@ -206,4 +206,4 @@ export { listInodeNumbers } from "./state/state-scans.ts";
 export { groupOfNew } from "./operations/make-node.ts";
 export { trashTimeUs } from "./trash/note-removal.ts";
 export { goesWithWork, isOwnWork, isStash, isVersionRecord, knowsDrafts, makesDraftOfFile, stashName } from "./drafts/draft-rules.ts";
-export { rulesWithClasses, rulesWithTenures } from "./rules-version.ts";
+export { rulesWithClasses, rulesWithDiscards, rulesWithTenures } from "./rules-version.ts";

@@ -19,7 +19,9 @@ function retentionText(request: RetentionSetRequest, { kind }: RetentionInfo): s
   return `set ${request.path} to lock ${includesExisting ? "all its" : "new"} files ${period}${wait}`;
 }
 
-export const directoryCalls: CallsAbout<"policy" | "trash" | "quota" | "retention" | "reduce" | "cache" | "snapshot" | "schedule"> = {
+export const directoryCalls: CallsAbout<
+  "policy" | "trash" | "quota" | "retention" | "reduce" | "cache" | "snapshot" | "schedule" | "tree"
+> = {
   policySet: {
     role: "admin",
     isRepeatable: true,
@@ -80,6 +82,7 @@ export const directoryCalls: CallsAbout<"policy" | "trash" | "quota" | "retentio
   },
   cacheRemove: { role: "admin", audit: "remove cache", event: ({ path }) => `made the cache ${path} an ordinary directory` },
   cacheList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
+  treeDiscard: { role: "admin", audit: "discard directory", event: ({ path }) => `discarded ${path}` },
   snapshotCreate: { role: "admin", isResumable: true, audit: "create snapshot", event: null },
   snapshotList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: ({ waitMs }) => quickMs + waitMs },
   snapshotDelete: { role: "admin", isResumable: true, audit: "delete snapshot", event: null },

@@ -23,7 +23,8 @@ function bytesText({ progress }: WorkerReport): string {
 
 function progressText(worker: WorkerReport): string {
   const walked = worker.walkedCount === 0 ? "" : `${formatCount(worker.walkedCount)} visited`;
-  return [walked, bytesText(worker)].filter((text) => text !== "").join(", ");
+  const waiting = worker.waitingCount === 0 ? "" : `${formatCount(worker.waitingCount)} unfinished`;
+  return [walked, waiting, bytesText(worker)].filter((text) => text !== "").join(", ");
 }
 
 function printWorkers(workers: readonly WorkerReport[], ui: Ui): void {

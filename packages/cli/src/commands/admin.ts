@@ -10,6 +10,7 @@ import { adminAuthorityCommand } from "./admin-authority.ts";
 import { adminCacheCommand } from "./admin-cache.ts";
 import { adminClientCommand } from "./admin-client.ts";
 import { adminDashboardCommand } from "./admin-dashboard.ts";
+import { adminDiscardCommand } from "./admin-discard.ts";
 import { adminDriveCommand } from "./admin-drive.ts";
 import { adminEncryptionCommand } from "./admin-encryption.ts";
 import { adminEventsCommand } from "./admin-events.ts";
@@ -108,6 +109,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminTrashCommand(ui))
     .addCommand(adminRetentionCommand(ui))
     .addCommand(adminCacheCommand(ui))
+    .addCommand(adminDiscardCommand(ui))
     .addCommand(adminTopUsersCommand(ui))
     .addCommand(adminTopDirsCommand(ui))
     .addCommand(adminFindCommand(ui))

@@ -59,6 +59,10 @@ export class Schedules {
     return (this.#known ??= read);
   }
 
+  async roots(): Promise<InodeNumber[]> {
+    return (await this.#all()).map(({ root }) => root);
+  }
+
   get count(): number {
     return this.#known?.length ?? 0;
   }

@@ -3,7 +3,7 @@
  * at the root of the file system. Symbolic links are not followed: only a mount knows where they
  * lead.
  */
-import { CfsError, rootInode } from "@cfs/core";
+import { CfsError, discardsInode, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { live } from "@cfs/namespace";
 import type { Snapshot } from "@cfs/namespace";
@@ -14,6 +14,8 @@ export type Directory = Pick<Snapshot, "root" | "path">;
 
 const nameBytesMax = 255;
 const pathBytesMax = 4_095;
+/** Damage can close a circle of directories. */
+const depthMax = 100_000;
 
 /** `text` is as people write it, or bytes. Throws INVALID, NOT_FOUND or NOT_DIRECTORY. */
 export async function directoryAt(views: Pick<Views, "dirent">, cut: number, text: string | Uint8Array): Promise<Directory> {
@@ -51,9 +53,24 @@ export async function directoryOrNull(views: Pick<Views, "dirent">, cut: number,
   }
 }
 
-/** In the live tree. The trash may still have it. */
+/** In the live tree. False for a directory that has been removed. */
+export async function isAtOrBelow(views: Pick<Views, "inode">, directory: InodeNumber, top: InodeNumber): Promise<boolean> {
+  for (let [at, depth] = [directory, 0]; at !== top; depth++) {
+    const inode = at === rootInode || depth === depthMax ? null : await views.inode(live, at);
+    if (inode === null || inode.nlink === 0 || inode.parent === 0) return false;
+    at = inode.parent;
+  }
+  return true;
+}
+
+/** The directory still exists, and the servers are deleting it. */
+export function isDiscarded(views: Pick<Views, "inode">, directory: InodeNumber): Promise<boolean> {
+  return isAtOrBelow(views, directory, discardsInode);
+}
+
+/** In the live tree. The trash, or the folder of discards, may still have it. */
 export async function isDeleted(views: Pick<Views, "inode">, directory: InodeNumber): Promise<boolean> {
-  return ((await views.inode(live, directory))?.nlink ?? 0) === 0;
+  return ((await views.inode(live, directory))?.nlink ?? 0) === 0 || (await isDiscarded(views, directory));
 }
 
 /** The directory that stands at the path of a deleted one. Null while the old one exists. */

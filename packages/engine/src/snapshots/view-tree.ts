@@ -2,7 +2,7 @@
  * The tree below one directory, at a cut or live: finds the paths of inodes, and walks. A path is
  * bytes, and leads from that directory, whose own path is empty. Any other begins with a slash.
  */
-import { CfsError, rootInode } from "@cfs/core";
+import { CfsError, discardsInode, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { Inode, NamedDirent } from "@cfs/namespace";
 import { namePages } from "../walk/pages.ts";
@@ -47,13 +47,13 @@ export class ViewTree {
     this.root = root;
   }
 
-  /** Null if the directory is not in this tree. */
+  /** Null if the directory is not in this tree. A discarded one is in none. */
   async pathOfDirectory(directory: InodeNumber): Promise<string | null> {
     const below: Inode[] = [];
     let path: string | null = null;
     for (let at = directory; below.length < depthMax;) {
       const known = at === this.root ? "" : this.#paths.get(at);
-      const inode = known !== undefined || at === rootInode ? null : await this.#views.inode(this.cut, at);
+      const inode = known !== undefined || at === rootInode || at === discardsInode ? null : await this.#views.inode(this.cut, at);
       path = known ?? null;
       if (inode === null || inode.nlink === 0 || inode.parent === 0) break;
       below.push(inode);

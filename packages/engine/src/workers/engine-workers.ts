@@ -1,6 +1,7 @@
 /**
  * The background work of an engine. It closes in this order: later workers wait for earlier ones.
  */
+import type { Discarder } from "../discards/discarder.ts";
 import type { Feed } from "../feed/feed.ts";
 import type { Keep } from "../keep/keep.ts";
 import type { Quotas } from "../quotas/quotas.ts";
@@ -22,6 +23,7 @@ export interface Features {
   readonly feed: Feed;
   readonly trash: Trash;
   readonly trashPurger: TrashPurger;
+  readonly discarder: Discarder;
   readonly schedules: Schedules;
   readonly snapshots: Snapshots;
   readonly heldSpace: HeldSpace;
@@ -31,7 +33,7 @@ export interface Features {
 }
 
 type Named<Name extends string> = Readonly<Record<Name, Worker>>;
-type HistoryWorkers = Named<"retention" | "caches" | "feed" | "trash" | "scheduler" | "versions" | "trimmer">;
+type HistoryWorkers = Named<"retention" | "caches" | "feed" | "trash" | "discarder" | "scheduler" | "versions" | "trimmer">;
 type TreeWorkers = Named<"mover" | "deduper" | "recompressor" | "savings" | "quotas" | "trees">;
 type RepairWorkers = Named<"scrubber" | "comparer" | "repairer" | "healer">;
 type SpaceWorkers = Named<"sweeper" | "reclaimer" | "defragmenter" | "compactor" | "references" | "packer">;
@@ -40,7 +42,7 @@ type Add = (name: string, plan: Omit<WorkerPlan, "name">) => Worker;
 
 /** Those that decide how long files and their history stay. */
 function addHistoryWorkers(add: Add, features: Features, { versionSweeper }: SegmentWork): HistoryWorkers {
-  const { team, keep, feed, trash, trashPurger, schedules, snapshots, heldSpace } = features;
+  const { team, keep, feed, trash, trashPurger, discarder, schedules, snapshots, heldSpace } = features;
   return {
     retention: add("retention", {
       task: "locks new files, and ends the locks whose date has come",
@@ -70,6 +72,14 @@ function addHistoryWorkers(add: Add, features: Features, { versionSweeper }: Seg
         if (team.isCoordinator) await trash.followPaths();
       },
       walk: trashPurger.walk,
+    }),
+    discarder: add("discarder", {
+      task: "deletes discarded directories",
+      intervalMs: 500,
+      step: () => (team.isCoordinator ? discarder.round() : "done"),
+      waitingCount: () => discarder.treeCount,
+      walk: discarder.walk,
+      close: async () => keep.leases.close(),
     }),
     scheduler: add("scheduler", {
       task: "makes and deletes the snapshots of schedules",

@@ -26,6 +26,8 @@ export interface WorkerPlan {
   readonly needsAllShards?: false;
   /** Since the epoch began. Absent where the work has no size. */
   readonly progress?: () => Pick<Progress, "doneBytes" | "remainingBytes">;
+  /** Jobs that have not ended, where the work has no size in bytes. */
+  readonly waitingCount?: () => number;
   /** The worker reports its progress, and closes it. */
   readonly walk?: Walk;
   /** True while failures have a cause that the log has told already. */
@@ -129,6 +131,7 @@ export class Worker {
       // A stopped worker does not count what waits for it.
       progress: this.#plan.progress === undefined || defect !== undefined ? null : { ...progress, remainingMs: remainingMs ?? 0 },
       walkedCount: this.#plan.walk?.doneCount ?? 0,
+      waitingCount: this.#plan.waitingCount?.() ?? 0,
       failures: this.#failureCount,
       lastError: defect ?? this.#last?.error ?? "",
       lastErrorMs: defect === undefined ? (this.#last?.timeMs ?? 0) : 0,

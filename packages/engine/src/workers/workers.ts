@@ -9,8 +9,8 @@ import { Worker } from "./worker.ts";
 import type { WorkerParts, WorkerPlan } from "./worker.ts";
 
 interface WorkersCalls {
-  /** An older release does not count its walks. */
-  workerReports(): readonly Omit<WorkerReport, "walkedCount">[];
+  /** An older release does not count its walks and jobs. */
+  workerReports(): readonly Omit<WorkerReport, "walkedCount" | "waitingCount">[];
   workerStart(name: string): Promise<boolean>;
 }
 
@@ -62,7 +62,9 @@ export class Workers {
     const nodes = this.#team.present;
     const answers = await Promise.allSettled(nodes.map((node) => this.#callsOf(node).workerReports()));
     return {
-      workers: answers.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : [])).map((one) => ({ walkedCount: 0, ...one })),
+      workers: answers
+        .flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []))
+        .map((one) => ({ walkedCount: 0, waitingCount: 0, ...one })),
       silentNodes: nodes.filter((_, at) => answers[at]?.status === "rejected"),
     };
   }

@@ -3,6 +3,7 @@
  *
  * Source: link(2), unlink(2), rmdir(2); the order of the checks is Linux's, so that the first errno is the same.
  */
+import { discardsInode } from "@cfs/core";
 import type { ErrorCode } from "@cfs/core";
 import { isAppendOnly, isImmutable, isSealed } from "../access/inode-flags.ts";
 import { isStickyRefusal, mayAccess, mayExecute, mayWrite } from "../access/permission.ts";
@@ -23,7 +24,7 @@ export function removeError(state: State, parent: Inode, victim: Inode, caller: 
   if (isImmutable(parent)) return "NOT_PERMITTED";
   if (!mayAccess(state, parent, caller, mayWrite | mayExecute)) return "ACCESS_DENIED";
   if (isAppendOnly(parent) || isSealed(victim) || isStickyRefusal(parent, victim, caller)) return "NOT_PERMITTED";
-  return isKeptTop(victim) ? "BUSY" : null;
+  return isKeptTop(victim) || victim.ino === discardsInode ? "BUSY" : null;
 }
 
 export function link(state: State, command: Link): Outcome {

@@ -8,9 +8,10 @@ import type { ErrorCode, InodeNumber } from "@cfs/core";
 import { inheritedFlags, isImmutable } from "../access/inode-flags.ts";
 import { mayAccess, mayExecute, mayWrite } from "../access/permission.ts";
 import type { Moment, Rename } from "../commands.ts";
+import { entersDiscards, isDiscard } from "../drafts/discard-rules.ts";
 import { nameCame, nameMoved } from "../effects.ts";
 import type { Parties } from "../effects.ts";
-import { borderError, isCached } from "../keep/cache-marks.ts";
+import { borderError, isCached, isKeptTop } from "../keep/cache-marks.ts";
 import { nameError } from "../names/names.ts";
 import { done, fail } from "../outcome.ts";
 import { loseEntry, loseSubdirectory } from "../state/counters.ts";
@@ -72,12 +73,13 @@ function kindError(moved: Inode, target: Inode): ErrorCode | null {
   return null;
 }
 
-function accessError(state: State, parties: Parties, command: Rename): ErrorCode | null {
+function accessError(state: State, parties: Parties, command: Rename, context: ApplyContext): ErrorCode | null {
   const { parent, newParent, moved, target } = parties;
   const { caller } = command;
   const isExchange = (command.flags & renameExchange) !== 0;
-  const fromError = removeError(state, parent, moved, caller);
-  if (fromError !== null) return fromError;
+  const isCacheDiscard = isDiscard(parties, context) && isCached(moved) && isKeptTop(moved);
+  const fromError = borderError(parent, newParent) ?? removeError(state, parent, moved, caller);
+  if (fromError !== null && !(fromError === "BUSY" && isCacheDiscard)) return fromError;
   if (target === null) {
     if (isImmutable(newParent)) return "NOT_PERMITTED";
     if (!mayAccess(state, newParent, caller, mayWrite)) return "ACCESS_DENIED";
@@ -164,7 +166,8 @@ export function rename(state: State, command: Rename, context: ApplyContext): Ou
   if (loop !== null) return fail(loop);
   const { parent, newParent, moved, target } = parties;
   if (moved.ino === target?.ino) return done;
-  const error = borderError(parent, newParent) ?? accessError(state, parties, command) ?? limitError(state, parties, command, context);
+  if (entersDiscards(state, parties, isExchange, context)) return fail("NOT_PERMITTED");
+  const error = accessError(state, parties, command, context) ?? limitError(state, parties, command, context);
   if (error !== null) return fail(error);
 
   state.changeInode(parent);

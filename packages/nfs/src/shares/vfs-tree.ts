@@ -3,7 +3,7 @@
  *
  * Id: | inode count 8 | shard key 4 | generation 4 |
  */
-import { CfsError, inodeNumber, RecentMap, rootInode, shardKeyOf, shownInode } from "@cfs/core";
+import { CfsError, inodeOfStat, RecentMap, rootInode, shardKeyOf, statInode } from "@cfs/core";
 import type { FileLock, InodeNumber, Name } from "@cfs/core";
 import type { Awaitable, Caller, Entry, FileSystemStatistics, Finding, GuardedVfs, NewNode, ReadResult, Rejection } from "@cfs/vfs";
 import { XdrWriter } from "../rpc/xdr-format.ts";
@@ -276,11 +276,11 @@ function foundOf({ attributes }: Entry): Found {
 }
 
 function idOf(ino: InodeNumber, generation: number): FileId {
-  return idWriter.rewind(0).u64(shownInode(ino)).u32(shardKeyOf(ino)).u32(generation).text();
+  return idWriter.rewind(0).u64(statInode(ino)).u32(shardKeyOf(ino)).u32(generation).text();
 }
 
 export function inoOf(id: FileId): InodeNumber {
-  return inodeNumber(wordOf(id, 0) * 2 ** 32 + wordOf(id, 4), wordOf(id, 8));
+  return inodeOfStat(wordOf(id, 0) * 2 ** 32 + wordOf(id, 4), wordOf(id, 8));
 }
 
 function wordOf(id: FileId, at: number): number {

@@ -21,6 +21,7 @@ import type { Webhooks } from "../feed/webhooks.ts";
 import { Policies } from "../policies/policies.ts";
 import { cacheCalls } from "./cache-calls.ts";
 import { clientNamed } from "./client-named.ts";
+import { discardCalls } from "./discard-calls.ts";
 import { encryptionCalls } from "./encryption-calls.ts";
 import type { EncryptionParts } from "./encryption-calls.ts";
 import { fileInfo } from "./file-info.ts";
@@ -69,6 +70,7 @@ export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" |
     ...keyCalls(parts),
     ...retentionCalls(engine, policies),
     ...cacheCalls(engine, policies),
+    ...discardCalls(engine, policies),
     ...feedCalls(engine, parts.webhooks),
     ...snapshotCalls(engine, policies, parts.tier),
     snapshotRestoreSettings: ({ name }) => policies.inTurn(() => restoreSettings(parts, name)),

@@ -38,6 +38,7 @@ export interface HealthFacts extends ClusterFacts {
   /** For how long an open file has been waiting for its lock, behind its time. */
   readonly retentionOverdueSec?: number;
   readonly cacheWarnings?: readonly string[];
+  readonly discardWarnings?: readonly string[];
   /** File data that only snapshots hold. */
   readonly heldBytes?: number;
   readonly silentMounts?: readonly Pick<Client, "clientId" | "host" | "mountpoint">[];
@@ -227,6 +228,7 @@ function warningsOf(facts: HealthFacts): Reason[] {
   found.push(...ofLines("latency-missed", facts.latencyWarnings ?? [], "more latency targets are missed"));
   found.push(...ofLines("schedule", facts.scheduleWarnings ?? [], "more schedules fail"));
   found.push(...ofLines("cache-too-large", facts.cacheWarnings ?? [], "more caches are too large"));
+  found.push(...ofLines("discard-waits", facts.discardWarnings ?? [], "more discarded directories wait"));
   if ((facts.retentionOverdueSec ?? 0) > 3_600)
     found.push(reason("lock-overdue", "a file has been due for its lock for over an hour", { advice: "a program keeps it open" }));
   return [...found, ...(facts.tierWarnings ?? []).map((line) => reasonOfLine("tier", line))];

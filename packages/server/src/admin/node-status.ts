@@ -164,6 +164,7 @@ export class NodeStatus {
       scheduleWarnings: engine.schedules.warnings,
       retentionOverdueSec: this.retention.overdueSec,
       cacheWarnings: engine.keep.caches.warnings,
+      discardWarnings: engine.discards.worker.warnings,
       heldBytes: this.snapshots.heldBytes,
       silentMounts: engine.sessions.sessions.filter(({ isSuspended }) => isSuspended),
       latencyWarnings: latencyWarnings(engine),

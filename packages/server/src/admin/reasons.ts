@@ -33,7 +33,7 @@ export type ReasonCode =
   | "replica-differs"
   | "setting-unmet" | "class-full" | "moving" | "move-blocked" | "auto-saves"
   | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "tier" | "schedule"
-  | "lock-overdue" | "cache-too-large" | "tenant-full" | "tenant-no-quota" | "partly-encrypted"
+  | "lock-overdue" | "cache-too-large" | "discard-waits" | "tenant-full" | "tenant-no-quota" | "partly-encrypted"
   | "server-overloaded" | "mixed-releases" | "in-epochs" | "upgrade-unfinished"
   | "site-stopped" | "site-lag" | "site-conflicts" | "site-skew" | "site-paused" | "server-maintenance"
   | "healing" | "server-draining" | "server-drained" | "drive-draining" | "drive-slow" | "mount-detour" | "mount-silent"
@@ -147,6 +147,7 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "latency-missed": { level: "warning", page: "rates.md#latency-targets", command: "cfs admin rate list", story: lasting("no latency target is missed any more") },
   "lock-overdue": { level: "warning", page: "retention.md#a-default-for-new-files", command: "cfs admin retention list", story: lasting("no file is overdue for its lock any more") },
   "cache-too-large": { level: "warning", page: "caches.md#when-files-go", command: "cfs admin cache list", story: lasting("no cache is too large any more") },
+  "discard-waits": { level: "warning", page: "discard.md#what-stays", command: "cfs admin workers", story: lasting("no discarded directory waits any more") },
   "setting-unmet": { level: "warning", page: codes, command: "cfs policy list", story: lasting("% has no unmet setting any more") },
   "class-full": { level: "note", page: codes, command: "cfs admin space", story: lasting("the class % does not spill any more") },
   "moving": { level: "note", page: codes, command: "cfs admin space" },

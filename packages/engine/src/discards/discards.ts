@@ -1,0 +1,90 @@
+/**
+ * Takes a directory out of the tree at once, on the coordinator (docs/internals/discards.md).
+ *
+ * Invariant: one rename decides, and no check reads what lies below the directory.
+ */
+import { CfsError, gatewayFolders, isDraftPath, rootInode, Serial } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
+import { isCached, isKeptTop, isOwnWork, isStash, live, lostFoundNames, rulesWithDiscards } from "@cfs/namespace";
+import type { Inode } from "@cfs/namespace";
+import { shownName } from "../check/paths.ts";
+import type { Snapshots } from "../snapshots/snapshots.ts";
+import { directoryAt, isAtOrBelow } from "../snapshots/view-paths.ts";
+import type { Directory } from "../snapshots/view-paths.ts";
+import { discardedName, DiscardSteps, placeOf } from "./discard-steps.ts";
+import type { DiscardStepsParts } from "./discard-steps.ts";
+import { Discarder } from "./discarder.ts";
+import { SettledDirectories } from "./settled-directories.ts";
+import type { SettledDirectoriesParts } from "./settled-directories.ts";
+
+export type DiscardsParts = SettledDirectoriesParts &
+  Omit<DiscardStepsParts, "views"> & { readonly snapshots: Pick<Snapshots, "flushMounts"> };
+
+/** Both are bytes. */
+export interface Discarded {
+  readonly path: string;
+  /** Where the tree lies until it is deleted. */
+  readonly place: string;
+}
+
+const ownFolders: readonly string[] = Object.values(gatewayFolders);
+
+function refuse(code: CfsError["code"], problem: string, next: string): never {
+  throw new CfsError(code, problem, { details: { next } });
+}
+
+export class Discards {
+  readonly worker: Discarder;
+  readonly settled: SettledDirectories;
+  readonly #parts: DiscardsParts;
+  readonly #steps: DiscardSteps;
+  readonly #turns = new Serial();
+
+  constructor(parts: DiscardsParts) {
+    this.#parts = parts;
+    this.#steps = new DiscardSteps(parts);
+    this.settled = new SettledDirectories(parts);
+    this.worker = new Discarder({ ...parts, steps: this.#steps, settled: this.settled });
+  }
+
+  /** Durable when it resolves. `text` is a path from the root of the file system. */
+  async discard(text: string): Promise<Discarded> {
+    const { shards, views, snapshots } = this.#parts;
+    if ((shards.first.state.superblock()?.rulesVersion ?? 1) < rulesWithDiscards)
+      refuse("NOT_SUPPORTED", "a server of this cluster still runs an older release", "finish the upgrade of all servers");
+    // The path then means what programs see.
+    await snapshots.flushMounts();
+    return this.#turns.run(async () => {
+      const directory = await directoryAt(views, live, text);
+      const { root: ino, path } = directory;
+      const changed = (): never =>
+        refuse("AGAIN", `a program has moved ${shownName(path)} meanwhile, so nothing was discarded`, "try again");
+      const inode = (await views.inode(live, ino)) ?? changed();
+      await this.#mustAllow(directory, inode);
+      await this.#steps.makeFolder();
+      const top = { ino, name: path.slice(path.lastIndexOf("/") + 1) as Name, kind: "directory" } as const;
+      const isOfTenant = shards.first.state.trees.chainOf(inode.tree).some(({ uses }) => uses.includes("tenant"));
+      const isMoved = await this.#steps.move(inode.parent as InodeNumber, top, isOfTenant).catch((reason: unknown) => {
+        if (CfsError.from(reason).code !== "NOT_PERMITTED") throw reason;
+        refuse("NOT_PERMITTED", `${shownName(path)} or its parent is immutable or append-only`, "take the flag away with chattr");
+      });
+      if (!isMoved) changed();
+      return { path, place: await placeOf(views, discardedName(top)) };
+    });
+  }
+
+  async #mustAllow({ root, path }: Directory, inode: Inode): Promise<void> {
+    const { views } = this.#parts;
+    const shown = shownName(path);
+    if (root === rootInode) refuse("NOT_PERMITTED", "the root of the file system cannot be discarded", "name a directory in it");
+    const names = path.split("/").slice(1) as Name[];
+    const [first, last] = [names[0] as Name, names.at(-1) as Name];
+    const isOwn = ownFolders.includes(first) || isOwnWork({ ino: rootInode, uid: 0 }, first) || names.includes(".cfs-s3" as Name);
+    if (isOwn || isDraftPath(path) || isStash(inode, last) || (names.length === 1 && lostFoundNames.includes(first)))
+      refuse("NOT_PERMITTED", `${shown} belongs to cfs itself`, "use the command of the service that has made it");
+    if (isCached(inode) && !isKeptTop(inode))
+      refuse("NOT_PERMITTED", `${shown} lies in a cache, which nothing can leave`, "discard the whole cache, or use rm -r");
+    for (const [guarded, { what, next }] of this.settled.guarded())
+      if (await isAtOrBelow(views, guarded, root)) refuse("NOT_PERMITTED", `${shown} ${guarded === root ? "is" : "has"} ${what}`, next);
+  }
+}
