@@ -1,4 +1,5 @@
 /** The driver for Kubernetes. */
+export { startController } from "./controller/controller.ts";
 export { serveCsi } from "./csi-server.ts";
 export { driverName } from "./identity.ts";
 export type * from "./messages.ts";

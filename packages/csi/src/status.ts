@@ -61,3 +61,8 @@ export function required<Value>(value: Value | null, field: string): Value {
   if (value !== null && value !== "" && !(Array.isArray(value) && value.length === 0)) return value;
   throw refusal("INVALID", `the request has no ${field}`, "the caller must set this field");
 }
+
+/** After such a failure Kubernetes takes it that the work may go on, and repeats the call. */
+export function isPassing(reason: unknown): boolean {
+  return ["ABORTED", "UNAVAILABLE", "DEADLINE_EXCEEDED"].includes(statusOf(reason).name);
+}

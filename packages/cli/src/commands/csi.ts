@@ -5,8 +5,9 @@
 import { Command } from "commander";
 import type { Ui } from "../output/output.ts";
 import type { CommandFactory, Ended } from "../program.ts";
+import { csiControllerCommand } from "./csi-controller.ts";
 
-const processes: readonly CommandFactory[] = [];
+const processes: readonly CommandFactory[] = [csiControllerCommand];
 
 export function csiCommand(ui: Ui, ended: Ended): Command {
   const command = new Command("csi").description("give volumes to the pods of Kubernetes").helpOption("-h, --help", "show this help");

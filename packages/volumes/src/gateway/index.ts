@@ -1,6 +1,7 @@
 /** The composition root of `cfs gateway nbd` and `cfs volume`. */
 export type { CallVerb } from "../api/verbs.ts";
 export type { VolumeInfo } from "../volumes.ts";
+export { openVolumes } from "./backends.ts";
 export type { StoreChoice } from "./backends.ts";
 export type { Endpoint } from "./listen.ts";
 export { startNbdGateway } from "./nbd-gateway.ts";

@@ -1,0 +1,83 @@
+/**
+ * The controller's way to the cluster: directories and their attributes through a session, and the
+ * admin calls. It needs no kernel mount, and follows no symbolic link.
+ */
+import type { ConnectedVfs } from "@cfs/client";
+import { CfsError, rootInode } from "@cfs/core";
+import type { ErrorCode, InodeNumber, Name } from "@cfs/core";
+import type { UnaryMethod } from "@cfs/rpc";
+import { namesIn } from "@cfs/vfs";
+import type { Awaitable, Caller } from "@cfs/vfs";
+import { refusal } from "../status.ts";
+
+export const superuser: Caller = { uid: 0, gid: 0, pid: 0, groups: null };
+const callTimeoutMs = 120_000;
+/** A change of the leader takes less, and calls wait for it. */
+const awayMsMax = 5_000;
+
+/** Null if `work` fails with one of the codes. */
+export async function unless<Result>(codes: readonly ErrorCode[], work: () => Awaitable<Result>): Promise<Result | null> {
+  try {
+    return await work();
+  } catch (reason) {
+    if (codes.includes(CfsError.from(reason).code)) return null;
+    throw reason;
+  }
+}
+
+export function namesOf(path: string): Name[] {
+  return Buffer.from(path).toString("latin1").split("/").slice(1) as Name[];
+}
+
+export class ClusterLink {
+  readonly connected: ConnectedVfs;
+  /** Aborts when the controller stops. */
+  readonly signal: AbortSignal;
+
+  constructor(connected: ConnectedVfs, signal: AbortSignal) {
+    this.connected = connected;
+    this.signal = signal;
+  }
+
+  /** A session would wait for ever, and Kubernetes would never show the cause. */
+  mustBeUp(): void {
+    const awayMs = this.connected.waitingMs();
+    if (awayMs > awayMsMax)
+      throw refusal("UNREACHABLE", `no server of cfs has answered for ${Math.round(awayMs / 1000)} s`, "see: cfs admin status");
+  }
+
+  admin<Request, Reply>(method: UnaryMethod<Request, Reply>, request: Request): Promise<Reply> {
+    return this.connected.ways.call(method, request, { timeoutMs: callTimeoutMs, signal: this.signal });
+  }
+
+  /** Null if there is no directory with this name. */
+  async child(parent: InodeNumber, name: string): Promise<InodeNumber | null> {
+    const { vfs, remote } = this.connected;
+    remote.checkLeases();
+    const entry = await unless(["NOT_FOUND"], () => vfs.lookup(parent, name as Name, superuser));
+    if (entry === null) return null;
+    vfs.forget(entry.attributes.ino, 1);
+    return entry.attributes.kind === "directory" ? entry.attributes.ino : null;
+  }
+
+  async find(path: string): Promise<InodeNumber | null> {
+    let at: InodeNumber | null = rootInode;
+    for (const name of namesOf(path)) at = at === null ? null : await this.child(at, name);
+    return at;
+  }
+
+  /** Finds the directory, or makes it. */
+  async ensure(parent: InodeNumber, name: string, mode: number): Promise<InodeNumber> {
+    const { vfs } = this.connected;
+    const node = { kind: "directory", mode, umask: 0, rdev: 0, target: null } as const;
+    const made = await unless(["EXISTS"], () => vfs.makeNode(parent, name as Name, node, superuser));
+    if (made !== null) vfs.forget(made.attributes.ino, 1);
+    const found = await this.child(parent, name);
+    if (found === null) throw refusal("EXISTS", `${name} is in the way, because it is no directory`, "rename it in a mount");
+    return found;
+  }
+
+  async namesIn(directory: InodeNumber): Promise<string[]> {
+    return (await namesIn(this.connected.vfs, directory, superuser)).filter((name) => name !== "." && name !== "..");
+  }
+}
