@@ -249,7 +249,6 @@ describe.skipIf(whyNoMounts() !== null)("the controller", () => {
     const volumeId = await csi.create("fenced");
     const request = { volumeId, nodeId, volumeCapability: capability() };
     await csi.call("controllerPublishVolume", request);
-    await expect(csi.call("controllerPublishVolume", { ...request, nodeId: "unknown" })).rejects.toThrow(/^NOT_FOUND.*no session/);
     const lost = await cluster.mount({ name: "lost" });
     await writeFile(join(lost.path, volumeId, "file"), "old", { flush: true });
     lost.signal("SIGSTOP");

@@ -7,7 +7,6 @@ import { blockPrefix, parseVolumeId, readVolumeId } from "../volume-id.ts";
 import type { VolumeId } from "../volume-id.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 import { checkedKey } from "./names.ts";
-import { mustKnowNode } from "./node-sessions.ts";
 import { accessOf, checkedRange, kindOf, mustBeKind, ownParameters, settingsFrom } from "./requests.ts";
 import { conflict, missing } from "./volume-kind.ts";
 import type { VolumeKind } from "./volume-kind.ts";
@@ -108,14 +107,14 @@ function volumeCalls(
 }
 
 function nodeCalls(parts: ControllerParts): Pick<ControllerService, `controller${"Publish" | "Unpublish"}Volume`> {
-  const { kinds, link } = parts;
+  const { kinds } = parts;
   return {
     async controllerPublishVolume({ volumeId, nodeId, volumeCapability, readonly }) {
       required(nodeId, "node id");
       const access = accessOf(required(volumeCapability, "volume capability"));
       await existing(parts, volumeId);
       mustBeKind(parseVolumeId(volumeId).kind, access.kind, `the volume ${volumeId}`);
-      await mustKnowNode(link, nodeId);
+      // A node has no session before its first volume, so any id may be that of a node.
       return { publishContext: await kinds[access.kind].attach(volumeId, nodeId, readonly || access.isReadOnly) };
     },
     async controllerUnpublishVolume({ volumeId, nodeId }) {

@@ -8,7 +8,6 @@ import { setTimeout as delay } from "node:timers/promises";
 import { adminService } from "@cfs/api";
 import type { Client } from "@cfs/api";
 import type { Logger } from "@cfs/core";
-import { quoted, refusal } from "../status.ts";
 import { unless } from "./cluster-link.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 
@@ -18,11 +17,6 @@ const lookMs = 500;
 
 async function sessionsOf(link: ClusterLink, nodeId: string): Promise<Client[]> {
   return (await link.admin(adminService.clientList, {})).clients.filter(({ host }) => host === nodeId);
-}
-
-export async function mustKnowNode(link: ClusterLink, nodeId: string): Promise<void> {
-  if ((await sessionsOf(link, nodeId)).length > 0) return;
-  throw refusal("NOT_FOUND", `the node ${quoted(nodeId)} has no session with cfs`, "see the log of `cfs csi node` there");
 }
 
 export async function fenceNode(link: ClusterLink, nodeId: string, logger: Logger): Promise<void> {
