@@ -65,14 +65,26 @@ export async function renew(
   options: EnrolOptions,
 ): Promise<NewCertificate> {
   const { key, request } = await createRequest();
+  return firstAnswer(addresses, options, async (address) => ({
+    ...(await callUnary({ clock, security }, address, trustService.renew, { certificateRequest: request }, options)),
+    key,
+  }));
+}
+
+/** The certificate from the first of these servers that gives one. */
+export async function firstAnswer<Answer>(
+  addresses: readonly Address[],
+  options: EnrolOptions,
+  ask: (address: Address) => Promise<Answer>,
+): Promise<Answer> {
   let failure: CfsError | null = null;
   for (const address of addresses) {
     try {
-      return { ...(await callUnary({ clock, security }, address, trustService.renew, { certificateRequest: request }, options)), key };
+      return await ask(address);
     } catch (reason) {
       options.signal?.throwIfAborted();
       // The answer of a server says more than the silence of another.
-      if (failure === null || failure.code === "UNREACHABLE") failure = CfsError.from(reason);
+      if (failure === null || failure.code === "UNREACHABLE" || failure.code === "TIMED_OUT") failure = CfsError.from(reason);
     }
   }
   throw failure ?? new CfsError("UNREACHABLE", "no server is known that could renew the certificate");

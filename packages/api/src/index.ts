@@ -1,11 +1,11 @@
 /** The gRPC services of a cluster, with their messages. */
 export { adminCalls, nodeCalls } from "./calls/admin-calls.ts";
 export { quickMs } from "./calls/definition.ts";
-export type { Audited } from "./calls/definition.ts";
+export type { Audited, Managed } from "./calls/definition.ts";
 export { accessByMethod, dashboardCalls, trustCalls } from "./calls/service-calls.ts";
 export { serviceClient } from "./calls/service-client.ts";
 export type { ServiceClient } from "./calls/service-client.ts";
-export { datesOf, enrol, renew } from "./enrolment.ts";
+export { datesOf, enrol, firstAnswer, renew } from "./enrolment.ts";
 export type { EnrolOptions, NewCertificate } from "./enrolment.ts";
 export type * from "./generated/messages.ts";
 // @cfs/namespace and @cfs/trust have types with the names of these two.

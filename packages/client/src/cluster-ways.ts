@@ -60,9 +60,13 @@ export class ClusterWays {
 
   /** To HOST:PORT. Without an address: to the coordinator, as far as it is known. */
   readonly session = async (signal: AbortSignal, wanted?: string): Promise<Connection> => {
-    if (wanted === undefined) await this.#certificate?.renewIfEnded(signal);
     const connect = (address: Address): Promise<Connection> => this.#routes.connect(address, { timeoutMs, signal });
-    return wanted === undefined ? this.servers.connect(connect) : connect(addressOf(wanted));
+    try {
+      if (wanted === undefined) await this.#certificate?.renewIfEnded(signal);
+      return await (wanted === undefined ? this.servers.connect(connect) : connect(addressOf(wanted)));
+    } catch (reason) {
+      throw this.#certificate?.judgeFailure(reason) ?? reason;
+    }
   };
 
   readonly blocks = async (address: string, signal: AbortSignal): Promise<Connection> =>

@@ -17,9 +17,11 @@ import { PackMemory } from "./direct/pack-memory.ts";
 import { ReadCache } from "./direct/read-cache.ts";
 import { keepChanges, replayLeft } from "./kept-files.ts";
 import { OwnCertificate } from "./own-certificate.ts";
+import type { OwnCertificateParts } from "./own-certificate.ts";
 import { PayloadMemory } from "./payload-memory.ts";
 import { resumeSession } from "./resumed-session.ts";
 import type { OpenedSession, Supervised } from "./resumed-session.ts";
+import { hasIdentityToken } from "./trade-identity.ts";
 
 export interface ConnectOptions extends TransportOptions {
   readonly server: ServerAddress;
@@ -69,6 +71,7 @@ export interface ConnectedVfs {
 
 const connectTimeoutMs = 5_000;
 const retryMs = 200;
+const enrolAgainMs = 2_000;
 /**
  * Longer than any lease (server: leaseMs), and shorter than the patience of the mounting process.
  */
@@ -92,6 +95,20 @@ function sessionOptionsOf({ server, name, isAlone = false, isRepeatable }: Conne
   return { server: serverText(server), host: hostname(), mountpoint: name, retryMs, isAlone, isRepeatable };
 }
 
+/** A worker that takes over in a new pod has no certificate yet. It waits as for its session. */
+async function keepCertificate(parts: OwnCertificateParts, { home, server, supervised }: ConnectOptions): Promise<OwnCertificate | null> {
+  for (let isFirst = true; ; isFirst = false) {
+    try {
+      return await OwnCertificate.keep(parts, home, server, { timeoutMs: connectTimeoutMs, renewsLater: supervised?.isResumed });
+    } catch (reason) {
+      if (supervised?.isResumed !== true || !hasIdentityToken() || !(reason instanceof CfsError)) throw reason;
+      if (isFirst) parts.logger.warn("this worker waits for a certificate", { reason: reason.text });
+      supervised.onWaiting(reason.text);
+      await delay(enrolAgainMs);
+    }
+  }
+}
+
 export async function connectVfs(
   { clock, machineClock, logger }: { readonly clock: Clock; readonly machineClock: Clock; readonly logger: Logger },
   options: ConnectOptions,
@@ -100,8 +117,7 @@ export async function connectVfs(
   const choice = await TransportChoice.open({ clock, logger, random: systemRandom() }, options);
   const { nodeSecurity, home, server, supervised } = options;
   const handOver = supervised?.handOver;
-  const opening = { timeoutMs: connectTimeoutMs, renewsLater: supervised?.isResumed };
-  const certificate = nodeSecurity ? null : await OwnCertificate.keep({ clock, logger }, home, server, opening);
+  const certificate = nodeSecurity ? null : await keepCertificate({ clock, logger }, options);
   const ways = new ClusterWays({ clock, logger, pool: memory, choice, certificate, nodeSecurity, handOver, home }, server);
   const keeping = supervised?.keeping ?? (options.settings?.isReadOnly === true || nodeSecurity ? null : keepChanges(logger));
   const [conflicts, ids] = [[] as Conflict[], certificate?.ids ?? null];

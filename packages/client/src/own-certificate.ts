@@ -3,7 +3,7 @@
  *
  * It is renewed when two thirds of its time are over, and when the authorities of the cluster
  * change. Each process takes what another one of this user has renewed meanwhile from the file that
- * they share.
+ * they share. A process with an identity token enrols by itself if it has no good certificate.
  */
 import { datesOf, renew, trustService } from "@cfs/api";
 import type { EnrolOptions } from "@cfs/api";
@@ -14,6 +14,7 @@ import type { Address, ClientSecurity, ServerAddress } from "@cfs/rpc";
 import { CredentialStore, isGrant, isLoopback, keyringLabel } from "@cfs/trust";
 import type { ClientCredentials } from "@cfs/trust";
 import { chooseCertificate } from "./choose-certificate.ts";
+import { hasIdentityToken, tradeIdentity } from "./trade-identity.ts";
 import { renewByTicket } from "./trade-ticket.ts";
 
 export interface OwnCertificateParts {
@@ -24,7 +25,7 @@ export interface OwnCertificateParts {
 interface OpenOptions extends EnrolOptions {
   /**
    * For a worker that takes over a mount. It must neither fail nor linger here: `renewIfEnded`
-   * follows.
+   * follows. Only a first certificate by an identity token cannot be left for later.
    */
   readonly renewsLater?: boolean | undefined;
 }
@@ -35,6 +36,10 @@ const renewTimeoutMs = 10_000;
 const ticketAgainMs = 3_000;
 /** The clock of a server may be ahead by so much. */
 const endingSec = 300;
+/** The refusal of a certificate that looks good brings a new one so often at most. */
+const doubtEveryMs = 30_000;
+
+const isAboutKey = (reason: unknown): reason is CfsError => reason instanceof CfsError && reason.code.startsWith("KEY_");
 
 export class OwnCertificate {
   readonly #parts: OwnCertificateParts;
@@ -47,6 +52,8 @@ export class OwnCertificate {
   #saved: string | undefined;
   #security: ClientSecurity;
   #noTicket: { readonly reason: unknown; readonly untilMs: number } | null = null;
+  #isDoubted = false;
+  #doubtAfterMs = 0;
 
   private constructor(parts: OwnCertificateParts, store: CredentialStore, server: ServerAddress, credentials: ClientCredentials) {
     this.#parts = parts;
@@ -68,6 +75,29 @@ export class OwnCertificate {
     server: ServerAddress,
     { renewsLater = false, ...options }: OpenOptions,
   ): Promise<OwnCertificate | null> {
+    if (!hasIdentityToken()) return OwnCertificate.#openSaved(parts, home, server, renewsLater, options);
+    try {
+      const saved = await OwnCertificate.#openSaved(parts, home, server, renewsLater, options);
+      // The cluster may have revoked or forgotten it, or another cluster may have the address.
+      if (saved !== null && !renewsLater)
+        await saved.#label(options).catch((reason: unknown) => isAboutKey(reason) && Promise.reject(reason));
+      if (saved !== null) return saved;
+    } catch (reason) {
+      if (!isAboutKey(reason)) throw reason;
+    }
+    const credentials = await tradeIdentity(parts.clock, [server, ...(server.others ?? [])], null, options);
+    const certificate = new OwnCertificate(parts, new CredentialStore(home), server, credentials);
+    certificate.#save();
+    return certificate;
+  }
+
+  static async #openSaved(
+    parts: OwnCertificateParts,
+    home: string,
+    server: ServerAddress,
+    renewsLater: boolean,
+    options: EnrolOptions,
+  ): Promise<OwnCertificate | null> {
     const chosen = await chooseCertificate(parts.clock, [home], server, options);
     if (chosen === null) return null;
     const certificate = new OwnCertificate(parts, new CredentialStore(home), server, chosen.credentials);
@@ -88,12 +118,29 @@ export class OwnCertificate {
    */
   async renewIfEnded(signal: AbortSignal): Promise<void> {
     this.#reload();
-    if (this.#parts.clock.wallTime().sec < datesOf(this.#credentials.certificate).untilSec - endingSec) return;
+    if (!this.#isDoubted && this.#parts.clock.wallTime().sec < datesOf(this.#credentials.certificate).untilSec - endingSec) return;
     const options = { timeoutMs: renewTimeoutMs, signal };
-    await (this.#credentials.kerberosHosts === undefined ? this.#renew(options) : this.#awaitTicket(options));
+    const { kerberosHosts, isByIdentity = false } = this.#credentials;
+    const wasDoubted = this.#isDoubted;
+    // The refusal may have come from one server that was behind, so the certificate gets a new try.
+    this.#isDoubted = false;
+    if (wasDoubted) this.#doubtAfterMs = this.#parts.clock.monotonicMs() + doubtEveryMs;
+    await (kerberosHosts === undefined && !isByIdentity ? this.#renew(options) : this.#awaitTicket(options));
   }
 
-  /** A mount may wait days for kinit, so its attempts pause. Only a revocation ends that. */
+  /** An identity token also replaces a certificate that the cluster has forgotten. */
+  #isReplaceable(refusal: unknown): refusal is CfsError {
+    return this.#credentials.isByIdentity === true && isAboutKey(refusal) && refusal.code !== "KEY_REVOKED";
+  }
+
+  /** What a mount shall make of a connection that has failed: it must not give up too early. */
+  judgeFailure(reason: unknown): unknown {
+    if (!this.#isReplaceable(reason)) return reason;
+    this.#isDoubted = this.#parts.clock.monotonicMs() >= this.#doubtAfterMs;
+    return new CfsError("UNREACHABLE", reason.text, { details: reason.details });
+  }
+
+  /** A mount may wait days for a ticket, so its attempts pause. Only a revocation ends that. */
   async #awaitTicket(options: EnrolOptions): Promise<void> {
     const nowMs = this.#parts.clock.monotonicMs();
     if (this.#noTicket !== null && nowMs < this.#noTicket.untilMs) throw this.#noTicket.reason;
@@ -101,8 +148,8 @@ export class OwnCertificate {
       await this.#renew(options);
       this.#noTicket = null;
     } catch (reason) {
-      if (this.#noTicket === null)
-        this.#parts.logger.warn("the certificate waits for a ticket; run kinit", { reason: CfsError.from(reason).text });
+      const proof = this.#credentials.isByIdentity === true ? "an identity token that a server takes" : "a ticket; run kinit";
+      if (this.#noTicket === null) this.#parts.logger.warn(`the certificate waits for ${proof}`, { reason: CfsError.from(reason).text });
       this.#noTicket = { reason, untilMs: nowMs + ticketAgainMs };
       // Without a ticket there is nothing to ask, and each refusal would fill the audit log.
       if (CfsError.from(reason).code === "NO_KEY") throw reason;
@@ -174,7 +221,10 @@ export class OwnCertificate {
   /** Renews the certificate if that is due, or if the cluster has other authorities now. */
   async follow(options: EnrolOptions): Promise<void> {
     await this.#renewWhenDue(options);
-    if ((await this.#label(options)) !== keyringLabel(this.#credentials.authorities)) await this.#renew(options);
+    const label = await this.#label(options).catch((reason: unknown) => {
+      if (!this.#isReplaceable(reason)) throw reason;
+    });
+    if (label !== keyringLabel(this.#credentials.authorities)) await this.#renew(options);
   }
 
   async #label(options: EnrolOptions): Promise<string> {
@@ -190,6 +240,7 @@ export class OwnCertificate {
 
   async #next(options: EnrolOptions): Promise<ClientCredentials> {
     if (this.#credentials.kerberosHosts !== undefined) return renewByTicket(this.#parts.clock, this.#servers, this.#credentials, options);
+    if (this.#credentials.isByIdentity === true) return tradeIdentity(this.#parts.clock, this.#servers, this.#credentials, options);
     const { key, certificate, authorities, grants, addresses } = await renew(this.#parts, this.#servers, this.#security, options);
     const all = [...new Set([...this.#credentials.addresses, ...addresses])];
     return { ...this.#credentials, key, certificate, authorities, grants: grants.filter(isGrant), addresses: all };
@@ -197,8 +248,21 @@ export class OwnCertificate {
 
   async #renew(options: EnrolOptions): Promise<void> {
     this.#use(await this.#next(options));
-    this.#store.save(this.#credentials);
+    this.#save();
     this.#parts.logger.info("renewed the certificate of this machine");
+  }
+
+  #save(): void {
+    const credentials = this.#credentials;
+    if (credentials.isByIdentity !== true) return this.#store.save(credentials);
+    try {
+      // A certificate of another kind may be the only administrator's, and nothing brings it back.
+      const other = this.#store.load(credentials.clusterId);
+      if (other === null || other.isByIdentity === true) this.#store.save(credentials);
+    } catch (reason) {
+      // The home of a pod may be read-only, and the next process can enrol by itself.
+      this.#parts.logger.warn("the certificate of this machine is not saved", { reason: CfsError.from(reason).message });
+    }
   }
 
   async close(): Promise<void> {

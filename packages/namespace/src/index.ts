@@ -112,6 +112,9 @@ export { capabilityName, hasXattrNamespace, xattrListBytesMax, xattrNameBytesMax
 export type * from "./trust/access-key-records.ts";
 export { sitesMax } from "./trust/site-records.ts";
 export { accessKeysMax } from "./trust/access-key-records.ts";
+export { ruleOfTicket } from "./trust/apply-principals.ts";
+export type * from "./trust/issuer-records.ts";
+export { issuersMax, subjectRuleFor, subjectRulesMax } from "./trust/issuer-records.ts";
 export type * from "./trust/principal-records.ts";
 export { principalRulesMax, ruleFor } from "./trust/principal-records.ts";
 export type * from "./trust/rate-records.ts";
@@ -148,6 +151,7 @@ export { renameExchange } from "./operations/rename.ts";
 export { segmentVersion as segmentFormat } from "./format/content-format.ts";
 export { tieredVersion as tieredSegmentFormat } from "./format/content-format.ts";
 export {
+  rulesWithIssuers,
   rulesWithKerberos,
   rulesWithMaintenance,
   rulesWithBatches,

@@ -37,3 +37,4 @@ export { serveUnary } from "./unary-server.ts";
 export { jsonOf, structOf } from "./struct-json.ts";
 export { fabricVersion } from "./fabric/control-format.ts";
 export type { LineageJudge } from "./shown-lineage.ts";
+export { allowedLookup, linkLocalRefusal } from "./link-local.ts";

@@ -34,6 +34,7 @@ import { openService } from "./service.ts";
 import type { Service, ServiceOptions, ServiceParts } from "./service.ts";
 import { SiteHost } from "./sites/site-host.ts";
 import { auditedCalls } from "./trust/audited-calls.ts";
+import { managedCalls } from "./trust/managed-calls.ts";
 import type { TrustLog } from "./trust/cluster-trust.ts";
 import type { NodeTrust } from "./trust/node-trust.ts";
 import { trustLogOf } from "./trust/trust-log.ts";
@@ -351,7 +352,7 @@ export class Node {
    */
   adminCalls(onShutdown: () => void): Handlers<AdminService> {
     const [calls, trust] = [withCheckedCallers(withVisibleWaits(this.#calls(onShutdown))), this.#parts.trust()];
-    return auditedCalls(calls, { audit: trust?.audit ?? null, onAction: (action) => this.#insight.onAction(action) });
+    return auditedCalls(managedCalls(calls), { audit: trust?.audit ?? null, onAction: (action) => this.#insight.onAction(action) });
   }
 
   /** The services Admin and Maintenance. */

@@ -1,6 +1,7 @@
 /** Who may call a method. The definition of each call, in `@cfs/api`, has such a rule. */
 import { tenantIdOf } from "@cfs/core";
 import type { PeerIdentity } from "./identity.ts";
+import { managedPathOf } from "./managed-path.ts";
 
 export interface Access {
   /**
@@ -10,6 +11,8 @@ export interface Access {
   readonly role: "anyone" | "renewal" | "enrolled" | "client" | "node" | "root" | "admin";
   /** The machine of a tenant may call it too, if it has the role. The method must confine it. */
   readonly isOpenToTenants?: true;
+  /** How the call is confined for the grant `manage:PATH`. Without it, that grant opens nothing. */
+  readonly managed?: object;
 }
 
 /** Sessions confine a tenant, blocks need a ticket from a session, a relay only passes TLS on. */
@@ -38,6 +41,7 @@ export function mayCall(identity: PeerIdentity | null, access: Access | undefine
       return identity.role === role;
     case "root":
     case "admin":
+      if (access.managed !== undefined && managedPathOf(identity.grants) !== null) return true;
       // A node passes on what it has allowed a client.
       return identity.role === "node" || identity.grants.includes(role);
   }

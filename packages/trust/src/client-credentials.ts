@@ -24,6 +24,8 @@ export interface ClientCredentials {
    * name if that is listed, and otherwise by the first one.
    */
   readonly kerberosHosts?: readonly string[];
+  /** Only an identity token renews it. */
+  readonly isByIdentity?: true;
 }
 
 export function encodeCredentials(credentials: ClientCredentials): string {
@@ -44,5 +46,6 @@ export function decodeCredentials(text: string, path: string): ClientCredentials
     key: fields.text("key"),
     certificate: fields.text("certificate"),
     ...(fields.has("kerberosHosts") && { kerberosHosts: fields.texts("kerberosHosts") }),
+    ...(fields.has("isByIdentity") && { isByIdentity: true as const }),
   };
 }

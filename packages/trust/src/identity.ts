@@ -8,6 +8,7 @@
  * exactly one cluster, one role and one id.
  */
 import { isTenantGrant, parseIdsGrant } from "@cfs/core";
+import { isManageGrant } from "./managed-path.ts";
 
 export const roles = ["node", "client"] as const;
 export type Role = (typeof roles)[number];
@@ -15,11 +16,14 @@ export type Role = (typeof roles)[number];
 /**
  * root: user 0 of this machine is root in the file system. admin: may manage the cluster.
  * ids:FIRST-LAST: the machine may act as these users and groups only.
+ * manage:PATH: it may make some admin calls below this directory.
  * tenant:ID: it reaches only the directory of this tenant. A release that does not know a grant
  * rejects the whole certificate, so it never takes this machine for one without that limit.
  */
 export const grantNames = ["admin", "root"] as const;
-export type Grant = (typeof grantNames)[number] | `ids:${number}-${number}` | `tenant:${string}`;
+export type Grant = (typeof grantNames)[number] | `ids:${number}-${number}` | `tenant:${string}` | `manage:${string}`;
+/** For messages. */
+export const grantKinds = "admin, root, ids:FIRST-LAST and manage:PATH";
 
 /** Who is at the other end of a connection. */
 export interface PeerIdentity {
@@ -34,10 +38,10 @@ export interface NamedIdentity extends PeerIdentity {
 }
 
 const pattern =
-  /^cfs:\/\/(?<clusterId>[0-9a-f]{32})\/(?<role>node|client)\/(?<id>[0-9a-f]{32})(?:\?grants=(?<grants>[a-z0-9:-]+(?:\+[a-z0-9:-]+)*))?$/;
+  /^cfs:\/\/(?<clusterId>[0-9a-f]{32})\/(?<role>node|client)\/(?<id>[0-9a-f]{32})(?:\?grants=(?<grants>[\w:./-]+(?:\+[\w:./-]+)*))?$/;
 
 export function isGrant(text: string): text is Grant {
-  return (grantNames as readonly string[]).includes(text) || parseIdsGrant(text) !== null || isTenantGrant(text);
+  return (grantNames as readonly string[]).includes(text) || parseIdsGrant(text) !== null || isTenantGrant(text) || isManageGrant(text);
 }
 
 export function identityUri({ clusterId, role, id, grants }: NamedIdentity): string {

@@ -11,7 +11,7 @@ export const lifetimes = {
   tokenMax: 604_800,
   /** A day. */
   client: 86_400,
-  /** An hour, for a client that has come with a ticket of Kerberos. */
+  /** An hour, for a client that has come with a ticket of Kerberos or an identity token. */
   ticket: 3_600,
   /** 30 days. */
   node: 2_592_000,

@@ -16,8 +16,21 @@ function limitParts(limits: { readonly [Field in keyof TenantLimits]?: number | 
 }
 
 export const clientCalls: CallsAbout<"client" | "rate" | "tenant" | "key"> = {
-  clientList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
-  clientEvict: { role: "admin", worksWhileDark: true, timeoutMs: quickMs, audit: "evict client", event: null },
+  clientList: {
+    role: "admin",
+    ...reading,
+    isInDashboard: true,
+    timeoutMs: quickMs,
+    managed: { pathOf: () => null, shown: (reply, isManaged) => ({ ...reply, waits: reply.waits.filter(({ path }) => isManaged(path)) }) },
+  },
+  clientEvict: {
+    role: "admin",
+    managed: { pathOf: () => null, demands: () => ({ onlyIfAway: true }) },
+    worksWhileDark: true,
+    timeoutMs: quickMs,
+    audit: "evict client",
+    event: null,
+  },
   rateSet: {
     role: "admin",
     isRepeatable: true,

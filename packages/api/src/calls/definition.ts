@@ -59,7 +59,21 @@ interface Unaudited {
   readonly isInDashboard?: true;
 }
 
-export type AdminCall<Request = never, Reply = never> = Call<Request> & Conduct & (Audited<Request, Reply> | Unaudited);
+/**
+ * Opens a unary call to the grant `manage:PATH`, and confines it. The node that was asked applies
+ * this, because the coordinator does not know who is behind a call that is passed on.
+ */
+export interface Managed<Request, Reply> {
+  /** What the request is about. It must lie strictly below PATH. Null: it names nothing. */
+  readonly pathOf: (request: Request) => string | null;
+  /** Fields that are set in the request, for what only the coordinator can check. */
+  readonly demands?: (directory: string) => Partial<Request>;
+  /** Leaves out what does not lie below PATH. */
+  readonly shown?: (reply: Reply, isManaged: (path: string) => boolean) => Reply;
+}
+
+export type AdminCall<Request = never, Reply = never> = Call<Request> & { readonly managed?: Managed<Request, Reply> } & Conduct &
+  (Audited<Request, Reply> | Unaudited);
 
 /** The event of a stream gets its last message, if it has one. */
 export type AdminCalls = {

@@ -19,15 +19,18 @@ function retentionText(request: RetentionSetRequest, { kind }: RetentionInfo): s
   return `set ${request.path} to lock ${includesExisting ? "all its" : "new"} files ${period}${wait}`;
 }
 
+const atPath = { pathOf: ({ path }: { readonly path: string }): string => path };
+
 export const directoryCalls: CallsAbout<"policy" | "trash" | "quota" | "retention" | "reduce" | "cache" | "snapshot" | "schedule"> = {
   policySet: {
     role: "admin",
     isRepeatable: true,
+    managed: atPath,
     audit: "set policy",
     event: ({ path, set, unset }) => withParts(`set the policy of ${path}`, [...set, ...unset.map((name) => `no ${name}`)]),
   },
   policyPlan: { role: "admin", isRepeatable: true, audit: null },
-  policyShow: { role: "admin", ...reading },
+  policyShow: { role: "admin", ...reading, managed: atPath },
   policyList: { role: "admin", ...reading, isInDashboard: true },
   trashSet: {
     role: "admin",
@@ -50,7 +53,15 @@ export const directoryCalls: CallsAbout<"policy" | "trash" | "quota" | "retentio
         setting("grace", graceSec?.value, formatDuration),
       ]),
   },
-  quotaList: { role: "admin", ...reading, isInDashboard: true },
+  quotaList: {
+    role: "admin",
+    ...reading,
+    isInDashboard: true,
+    managed: {
+      pathOf: ({ target }) => (target ? (target.kind === "directory" ? target.path : "the quota of a user or group") : null),
+      shown: (reply, isManaged) => ({ ...reply, quotas: reply.quotas.filter(({ kind, path }) => kind === "directory" && isManaged(path)) }),
+    },
+  },
   quotaRemove: { role: "admin", audit: "remove quota", event: ({ target }) => `removed the quota of ${quotaName(target)}` },
   retentionSet: { role: "admin", audit: "set retention", event: retentionText },
   retentionHold: { role: "admin", audit: "set legal hold", event: (request) => `put a legal hold on ${locked(request)}` },
@@ -80,9 +91,27 @@ export const directoryCalls: CallsAbout<"policy" | "trash" | "quota" | "retentio
   },
   cacheRemove: { role: "admin", audit: "remove cache", event: ({ path }) => `made the cache ${path} an ordinary directory` },
   cacheList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
-  snapshotCreate: { role: "admin", isResumable: true, audit: "create snapshot", event: null },
-  snapshotList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: ({ waitMs }) => quickMs + waitMs },
-  snapshotDelete: { role: "admin", isResumable: true, audit: "delete snapshot", event: null },
+  snapshotCreate: { role: "admin", isResumable: true, managed: atPath, audit: "create snapshot", event: null },
+  snapshotList: {
+    role: "admin",
+    ...reading,
+    isInDashboard: true,
+    timeoutMs: ({ waitMs }) => quickMs + waitMs,
+    managed: {
+      pathOf: () => null,
+      shown(reply, isManaged) {
+        const snapshots = reply.snapshots.filter(({ path }) => isManaged(path));
+        return { ...reply, snapshots, heldBytes: snapshots.reduce((sum, { ownBytes }) => sum + ownBytes, 0) };
+      },
+    },
+  },
+  snapshotDelete: {
+    role: "admin",
+    isResumable: true,
+    managed: { pathOf: () => null, demands: (below) => ({ below }) },
+    audit: "delete snapshot",
+    event: null,
+  },
   snapshotRestoreSettings: {
     role: "admin",
     audit: "restore settings",

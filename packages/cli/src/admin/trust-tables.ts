@@ -1,6 +1,6 @@
 /** Tokens and certificates as tables for people. */
-import type { EnrolmentRecord, Tenant, Token, WireRole } from "@cfs/api";
-import { shownText, tenantGrant } from "@cfs/core";
+import type { EnrolmentRecord, PrincipalRuleInfo, Tenant, Token, WireRole } from "@cfs/api";
+import { formatCount, shownText, tenantGrant } from "@cfs/core";
 import type { Ui } from "../output/output.ts";
 
 const wordByRole: Readonly<Record<WireRole, string>> = { ROLE_UNSPECIFIED: "unknown", ROLE_NODE: "node", ROLE_CLIENT: "client" };
@@ -19,6 +19,15 @@ export function grantsText(grants: readonly string[], tenants: readonly Tenant[]
     return tenant === undefined ? grant : `tenant:${tenant.name}`;
   };
   return grants.map(named).join(",");
+}
+
+/** Of a rule for principals or for subjects. */
+export function ruleCells({ pattern, isDenied, grants, machines }: PrincipalRuleInfo, tenants: readonly Tenant[]): string[] {
+  return [shownText(pattern), isDenied ? "denied" : "allowed", grantsText(grants, tenants), formatCount(machines)];
+}
+
+export function lostText(count: number): string {
+  return `${count <= 0 ? "no machine has" : count === 1 ? "1 machine has" : `${formatCount(count)} machines have`} lost access`;
 }
 
 export function printTokens(tokens: readonly Token[], tenants: readonly Tenant[], nowSec: number, ui: Ui): void {

@@ -24,6 +24,7 @@ function printState({ authorities, behind }: AuthorityListReply, ui: Ui): void {
       dateOf(until),
     ]),
   );
+  ui.print(`for identity tokens: CFS_AUTHORITY=${authorities.map(({ fingerprint }) => fingerprint).join(",")}`);
   for (const { id, name } of behind) ui.print(`the last step has not reached ${id.slice(0, 8)} (${shownText(name)})`);
   if (behind.length > 0) ui.note("servers follow within seconds and mounts within a minute; look again: cfs admin authority list");
   if (authorities.length > 1) ui.note(`the next step: cfs admin authority ${authorities[0]?.isNew === true ? "retire" : "switch"}`);

@@ -1,22 +1,16 @@
 /** `cfs admin principal allow|deny|remove|list`: who may mount with a ticket of Kerberos. */
 import type { PrincipalSetRequest } from "@cfs/api";
-import { formatCount, shownText, tenantGrant } from "@cfs/core";
-import type { Grant } from "@cfs/trust";
+import { shownText } from "@cfs/core";
 import type { Command } from "commander";
 import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
-import { grantsText } from "../admin/trust-tables.ts";
+import { lostText, ruleCells } from "../admin/trust-tables.ts";
 import { flag } from "../input/parse.ts";
 import { hasSmallRealm, parsePrincipals, smallRealmNote } from "../input/principal.ts";
 import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
-import { tenantNamed, tenantsBehind } from "./admin-tenant.ts";
-import { grantOption } from "./admin-token.ts";
+import { tenantsBehind } from "./admin-tenant.ts";
+import { type GrantFlags, grantOption, grantsOf } from "./admin-token.ts";
 import { newCommand } from "./command.ts";
-
-interface AllowFlags extends ServerFlags {
-  readonly tenant?: string;
-  readonly grant?: readonly Grant[];
-}
 
 /** A rule with a typo is valid and fits nobody, so the answer says what it has done. */
 async function runDeny(pattern: string, { server }: ServerFlags, ui: Ui): Promise<void> {
@@ -27,13 +21,12 @@ async function runDeny(pattern: string, { server }: ServerFlags, ui: Ui): Promis
     await admin.principalSet(rule);
     return before - (await machineCount());
   });
-  const who = lostCount <= 0 ? "no machine has" : lostCount === 1 ? "1 machine has" : `${formatCount(lostCount)} machines have`;
-  ui.result(rule, () => ui.print(`${shownText(pattern)} is denied; ${who} lost access`));
+  ui.result(rule, () => ui.print(`${shownText(pattern)} is denied; ${lostText(lostCount)}`));
   if (lostCount <= 0) ui.note("capitals matter, and a narrower rule comes first; see: cfs admin principal list");
 }
 
-async function runAllow(pattern: string, { server, grant = [], tenant }: AllowFlags, ui: Ui): Promise<void> {
-  const grants = tenant === undefined ? grant : [...grant, tenantGrant((await tenantNamed(tenant, { server }, ui)).id)];
+async function runAllow(pattern: string, flags: GrantFlags, ui: Ui): Promise<void> {
+  const [{ server, grant = [] }, grants] = [flags, await grantsOf(flags, ui)];
   const rule: PrincipalSetRequest = { pattern, grants, isDenied: false };
   await withAdmin(server, ui, (admin) => admin.principalSet(rule));
   ui.result(rule, () => ui.print(`${shownText(pattern)} may mount: cfs mount --kerberos --server HOST DIR`));
@@ -53,12 +46,7 @@ async function runList({ server }: ServerFlags, ui: Ui): Promise<void> {
     if (rules.length === 0) return ui.print("no principal may mount; allow one: cfs admin principal allow NAME@REALM");
     ui.table(
       ["principal", "access", "grants", right("machines")],
-      rules.map((rule) => [
-        shownText(rule.pattern),
-        rule.isDenied ? "denied" : "allowed",
-        grantsText(rule.grants, tenants),
-        formatCount(rule.machines),
-      ]),
+      rules.map((rule) => ruleCells(rule, tenants)),
     );
   });
 }
@@ -97,7 +85,7 @@ export function adminPrincipalCommand(ui: Ui): Command {
     description: "say who may mount with a Kerberos ticket",
     examples: [["cfs admin principal allow alice@EXAMPLE.COM", "then she can use: cfs mount --kerberos"]],
   })
-    .addCommand(allow.action((pattern: string, flags: AllowFlags) => runAllow(pattern, flags, ui)))
+    .addCommand(allow.action((pattern: string, flags: GrantFlags) => runAllow(pattern, flags, ui)))
     .addCommand(deny.action((pattern: string, flags: ServerFlags) => runDeny(pattern, flags, ui)))
     .addCommand(remove.action((pattern: string, flags: ServerFlags) => runRemove(pattern, flags, ui)))
     .addCommand(list.action((flags: ServerFlags) => runList(flags, ui)));

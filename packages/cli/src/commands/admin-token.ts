@@ -9,29 +9,39 @@ import type { Ui } from "../output/output.ts";
 import { tenantNamed, tenantsBehind } from "./admin-tenant.ts";
 import { newCommand } from "./command.ts";
 
-interface CreateFlags extends ServerFlags {
-  readonly client?: true;
-  readonly node?: true;
-  readonly ttl?: number;
+export interface GrantFlags extends ServerFlags {
   readonly tenant?: string;
   readonly grant?: readonly Grant[];
 }
 
+interface CreateFlags extends GrantFlags {
+  readonly client?: true;
+  readonly node?: true;
+  readonly ttl?: number;
+}
+
 function parseGrant(text: string): Grant {
   if (isGrant(text)) return text;
-  throw new UsageError(`"${text}" is not a grant; expected ${grantNames.join(", ")} or ids:FIRST-LAST (from 1 on)`);
+  if (text.startsWith("manage:"))
+    throw new UsageError(`"${text}" needs a path below /, such as manage:/k8s, with up to 200 letters, digits, ".", "_", "-" and "/"`);
+  throw new UsageError(`"${text}" is not a grant; expected ${grantNames.join(", ")}, manage:PATH or ids:FIRST-LAST (from 1 on)`);
 }
 
 export function grantOption(): Option {
   return new Option(
     "--grant <name>",
-    "root: its root user is root in the file system; admin: it may manage the cluster; ids:FIRST-LAST: it has only these users and groups",
+    "root: its root user is root in the file system; admin: it may manage the cluster; ids:FIRST-LAST: it has only these users and groups; manage:PATH: it may manage settings and snapshots below PATH",
   ).argParser(repeatedFlag(parseGrant));
 }
 
-export async function runTokenCreate({ server, client, node, ttl, grant = [], tenant }: CreateFlags, ui: Ui): Promise<void> {
+export async function grantsOf({ server, grant = [], tenant }: GrantFlags, ui: Ui): Promise<readonly Grant[]> {
+  return tenant === undefined ? grant : [...grant, tenantGrant((await tenantNamed(tenant, { server }, ui)).id)];
+}
+
+export async function runTokenCreate(flags: CreateFlags, ui: Ui): Promise<void> {
+  const { server, client, node, ttl, grant = [], tenant } = flags;
   if (client === node) throw new UsageError("say what the token is for: either --client or --node");
-  const grants = tenant === undefined ? grant : [...grant, tenantGrant((await tenantNamed(tenant, { server }, ui)).id)];
+  const grants = await grantsOf(flags, ui);
   const ttlSeconds = ttl === undefined ? lifetimes.token : Math.ceil(ttl / 1000);
   const { token, record } = await withAdmin(server, ui, (admin) =>
     admin.tokenCreate({ role: node === true ? "ROLE_NODE" : "ROLE_CLIENT", grants, ttlSeconds }),

@@ -21,6 +21,7 @@ import { adminMaintenanceCommand } from "./admin-maintenance.ts";
 import { adminNodeCommand } from "./admin-node.ts";
 import { adminFindCommand, adminQueryCommand, adminStaleCommand } from "./admin-query.ts";
 import { adminPlanCommand } from "./admin-plan.ts";
+import { adminIssuerCommand } from "./admin-issuer.ts";
 import { adminPrincipalCommand } from "./admin-principal.ts";
 import { adminQuotaCommand } from "./admin-quota.ts";
 import { adminRateCommand } from "./admin-rate.ts";
@@ -122,6 +123,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminClientCommand(ui))
     .addCommand(adminTokenCommand(ui))
     .addCommand(adminPrincipalCommand(ui))
+    .addCommand(adminIssuerCommand(ui))
     .addCommand(adminAuthorityCommand(ui))
     .addCommand(adminAuditCommand(ui, ended))
     .addCommand(adminShutdownCommand(ui));

@@ -57,10 +57,16 @@ const accessKeys = fc.record({
 
 const rules = fc.record({ pattern: fc.string(), grants, isDenied: fc.boolean() });
 const tickets = fc.record({ principal: fc.string(), untilSec: safe });
+const identities = fc.record({ principal: fc.string(), untilSec: safe, issuer: fc.string() });
+const settings = { name: fc.string(), url: fc.string(), audience: fc.string(), keys: fc.string(), keysUrl: fc.string(), ca: fc.string() };
+const ruleMaps = fc.array(rules, { maxLength: 1 }).map((list) => new Map(list.map((one) => [one.pattern, one])));
 
 export const trustBooks: Arbitrary<TrustBook> = fc.record({
-  principals: fc.array(rules, { maxLength: 1 }).map((list) => new Map(list.map((one) => [one.pattern, one]))),
-  tickets: fc.array(fc.tuple(hex(16), tickets), { maxLength: 1 }).map((list) => new Map(list)),
+  issuers: fc
+    .array(fc.record({ ...settings, rules: ruleMaps }), { maxLength: 1 })
+    .map((list) => new Map(list.map((one) => [one.name, one]))),
+  principals: ruleMaps,
+  tickets: fc.array(fc.tuple(hex(16), fc.oneof(tickets, identities)), { maxLength: 2 }).map((list) => new Map(list)),
   accessKeys: fc.array(accessKeys, { maxLength: 2 }).map((list) => new Map(list.map((one) => [one.id, one]))),
   sites: fc.array(fc.tuple(hex(16), fc.string()), { maxLength: 2 }).map((list) => new Map(list)),
   tokens: fc.array(tokens, { maxLength: 4 }).map((list) => new Map(list.map((token) => [token.hash, token]))),
@@ -85,6 +91,11 @@ export const trustChanges: Arbitrary<TrustChange> = fc.oneof(
   fc.record({ kind: fc.constant("setPrincipal" as const), rule: rules }),
   fc.record({ kind: fc.constant("dropPrincipal" as const), pattern: fc.string() }),
   fc.record({ kind: fc.constant("enrolByTicket" as const), ticket: tickets, enrolment: enrolments }),
+  fc.record({ kind: fc.constant("enrolByIdentity" as const), ticket: identities, enrolment: enrolments }),
+  fc.record({ kind: fc.constant("setIssuer" as const), settings: fc.record(settings) }),
+  fc.record({ kind: fc.constant("dropIssuer" as const), issuer: fc.string() }),
+  fc.record({ kind: fc.constant("setSubject" as const), issuer: fc.string(), rule: rules }),
+  fc.record({ kind: fc.constant("dropSubject" as const), issuer: fc.string(), pattern: fc.string() }),
   fc.record({ kind: fc.constant("setRate" as const), entry: rates }),
   fc.record({ kind: fc.constant("addTenant" as const), tenant: tenants }),
   fc.record({ kind: fc.constant("moveTenant" as const), id: hex(16), root: fc.nat().map((ino) => ino as InodeNumber), path: fc.string() }),

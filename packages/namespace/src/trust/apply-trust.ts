@@ -4,10 +4,11 @@
  */
 import { tenantIdOf } from "@cfs/core";
 import { done, fail } from "../outcome.ts";
-import { rulesWithKerberos, rulesWithMovedTenants, rulesWithSites, rulesWithTenants } from "../rules-version.ts";
+import { rulesWithIssuers, rulesWithKerberos, rulesWithMovedTenants, rulesWithSites, rulesWithTenants } from "../rules-version.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
 import { accessKeysMax } from "./access-key-records.ts";
 import type { AccessKeyRecord } from "./access-key-records.ts";
+import { changeIssuer, judgeIssuer } from "./apply-issuers.ts";
 import { changeRule, denyTenant, enrolByTicket, judgeRule, judgeTicket } from "./apply-principals.ts";
 import { rateEntriesMax, setsNothing } from "./rate-records.ts";
 import { sitesMax } from "./site-records.ts";
@@ -27,6 +28,7 @@ export function changeTrust(state: State, { change, nowSec }: ChangeTrust): Outc
   if (change.kind === "setSite" && (content.superblock()?.rulesVersion ?? 1) < rulesWithSites) return fail("NOT_SUPPORTED");
   if (change.kind === "setPrincipal" && (content.superblock()?.rulesVersion ?? 1) < rulesWithKerberos) return fail("NOT_SUPPORTED");
   if (change.kind === "moveTenant" && (content.superblock()?.rulesVersion ?? 1) < rulesWithMovedTenants) return fail("NOT_SUPPORTED");
+  if (change.kind === "setIssuer" && (content.superblock()?.rulesVersion ?? 1) < rulesWithIssuers) return fail("NOT_SUPPORTED");
   const book = content.trust();
   const outcome = judge(book, change, nowSec);
   if (outcome.errno !== 0) return outcome;
@@ -39,7 +41,7 @@ export function changeTrust(state: State, { change, nowSec }: ChangeTrust): Outc
 
 /** The keyring that the sender has used. A node whose copy is old must issue nothing from it. */
 function keyringOf(change: TrustChange): string | null {
-  if (change.kind === "enrol" || change.kind === "enrolByTicket") return change.enrolment.keyring;
+  if ("enrolment" in change) return change.enrolment.keyring;
   if (change.kind === "keyring") return change.before;
   return change.kind === "renew" ? change.keyring : null;
 }
@@ -59,7 +61,13 @@ function judge(book: TrustBook, change: TrustChange, nowSec: number): Outcome {
     case "setPrincipal":
     case "dropPrincipal":
       return judgeRule(book, change);
+    case "setIssuer":
+    case "dropIssuer":
+    case "setSubject":
+    case "dropSubject":
+      return judgeIssuer(book, change);
     case "enrolByTicket":
+    case "enrolByIdentity":
       return judgeTicket(book, change, nowSec);
     case "addKey":
       return judgeKey(book, change.key);
@@ -130,7 +138,13 @@ function carryOut(content: ContentState, change: TrustChange, nowSec: number): v
     case "setPrincipal":
     case "dropPrincipal":
       return changeRule(book, change, nowSec);
+    case "setIssuer":
+    case "dropIssuer":
+    case "setSubject":
+    case "dropSubject":
+      return changeIssuer(book, change, nowSec);
     case "enrolByTicket":
+    case "enrolByIdentity":
       return enrolByTicket(book, change, nowSec);
     case "addKey":
       return void book.accessKeys.set(change.key.id, change.key);

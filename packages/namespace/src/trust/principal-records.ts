@@ -7,8 +7,10 @@ export interface PrincipalRule {
   readonly isDenied: boolean;
 }
 
-/** Of an enrolment that a ticket has made. Only another ticket renews it. */
+/** Of an enrolment that a ticket or an identity token has made. Only another one renews it. */
 export interface TicketRecord {
+  /** The name of the issuer of an identity token. Then `principal` is its subject. */
+  readonly issuer?: string;
   readonly principal: string;
   /** Its newest certificate ends then, and its connections too. */
   readonly untilSec: number;

@@ -7,6 +7,9 @@
  *                 version 4, only with access keys, goes on: | count v | access key | … |
  *                 version 5, only with sites, goes on: | count v | id, text | … |
  *                 version 6, only with Kerberos: | count v | rule | … | count v | id 16, ticket | … |
+ *                 version 7, only with issuers: | count v | issuer, count v, rule … | … |
+ *                 | count v | id 16, ticket, name of its issuer | … |
+ *     issuer      | name | url | audience | keys | url of the keys | authorities |
  *     rule        | pattern | grants | denied 1 |
  *     ticket      | principal | until v |
  *     access key  | id | name | uid v | gid v | count v | group v | … | tenant 0 or 1, id 16 |
@@ -25,6 +28,7 @@ import type { InodeNumber } from "@cfs/core";
 import { readList } from "../format/content-format.ts";
 import { corrupt } from "../format/record-format.ts";
 import type { AccessKeyRecord } from "./access-key-records.ts";
+import type { Issuer, IssuerSettings } from "./issuer-records.ts";
 import type { PrincipalRule, TicketRecord } from "./principal-records.ts";
 import type { RateEntry } from "./rate-records.ts";
 import type { Tenant, TenantLimits } from "./tenant-records.ts";
@@ -35,6 +39,7 @@ const tenantVersion = 3;
 const keyVersion = 4;
 const siteVersion = 5;
 const kerberosVersion = 6;
+const issuerVersion = 7;
 const hashBytes = 32;
 const idBytes = 16;
 const shared = new ByteWriter(1024);
@@ -59,6 +64,11 @@ const kinds: readonly TrustChange["kind"][] = [
   "dropPrincipal",
   "enrolByTicket",
   "moveTenant",
+  "setIssuer",
+  "dropIssuer",
+  "setSubject",
+  "dropSubject",
+  "enrolByIdentity",
 ];
 
 function writeHex(writer: ByteWriter, text: string): ByteWriter {
@@ -193,12 +203,45 @@ function readRule(reader: ByteReader): PrincipalRule {
   return { pattern: reader.utf8(), grants: readTexts(reader), isDenied: readOptional(reader, () => true) ?? false };
 }
 
-function writeTicket(writer: ByteWriter, { principal, untilSec }: TicketRecord): ByteWriter {
-  return writer.utf8(principal).varint(untilSec);
+function writeTicket(writer: ByteWriter, { principal, untilSec, issuer }: TicketRecord): ByteWriter {
+  writer.utf8(principal).varint(untilSec);
+  return issuer === undefined ? writer : writer.utf8(issuer);
 }
 
 function readTicket(reader: ByteReader): TicketRecord {
   return { principal: reader.utf8(), untilSec: reader.varint() };
+}
+
+function readIdentityTicket(reader: ByteReader): TicketRecord {
+  return { ...readTicket(reader), issuer: reader.utf8() };
+}
+
+function writeTickets(writer: ByteWriter, tickets: readonly (readonly [string, TicketRecord])[]): void {
+  writer.varint(tickets.length);
+  for (const [id, ticket] of tickets) writeTicket(writeHex(writer, id), ticket);
+}
+
+function readTickets(reader: ByteReader, read: typeof readTicket): (readonly [string, TicketRecord])[] {
+  return readList(reader, reader.varint(), () => [readHex(reader, idBytes), read(reader)] as const);
+}
+
+function writeSettings(writer: ByteWriter, { name, url, audience, keys, keysUrl, ca }: IssuerSettings): ByteWriter {
+  return writer.utf8(name).utf8(url).utf8(audience).utf8(keys).utf8(keysUrl).utf8(ca);
+}
+
+function readSettings(reader: ByteReader): IssuerSettings {
+  return {
+    name: reader.utf8(),
+    url: reader.utf8(),
+    audience: reader.utf8(),
+    keys: reader.utf8(),
+    keysUrl: reader.utf8(),
+    ca: reader.utf8(),
+  };
+}
+
+function readIssuer(reader: ByteReader): Issuer {
+  return { ...readSettings(reader), rules: new Map(readList(reader, reader.varint(), readRule).map((one) => [one.pattern, one])) };
 }
 
 export function emptyTrustBook(): TrustBook {
@@ -213,17 +256,19 @@ export function emptyTrustBook(): TrustBook {
     sites: new Map(),
     principals: new Map(),
     tickets: new Map(),
+    issuers: new Map(),
   };
 }
 
 /** The oldest one that has room for all, so that earlier releases can read it. */
-function versionOf({ tenants, rates, accessKeys, sites, principals, tickets }: TrustBook): number {
+function versionOf({ tenants, rates, accessKeys, sites, principals, tickets, issuers }: TrustBook): number {
+  if (issuers.size > 0 || [...tickets.values()].some(({ issuer }) => issuer !== undefined)) return issuerVersion;
   if (principals.size + tickets.size > 0) return kerberosVersion;
   return sites.size > 0 ? siteVersion : accessKeys.size > 0 ? keyVersion : tenants.size + rates.size > 0 ? tenantVersion : plainVersion;
 }
 
 export function encodeTrustBook(book: TrustBook): Uint8Array {
-  const { tokens, enrolments, audited, keyring, tenants, rates, accessKeys, sites, principals, tickets } = book;
+  const { tokens, enrolments, audited, keyring, tenants, rates, accessKeys, sites, principals, tickets, issuers } = book;
   const version = versionOf(book);
   shared.begin().u8(version).varint(tokens.size);
   for (const token of tokens.values()) writeToken(shared, token);
@@ -247,15 +292,24 @@ export function encodeTrustBook(book: TrustBook): Uint8Array {
   if (version === siteVersion) return shared.take();
   shared.varint(principals.size);
   for (const rule of principals.values()) writeRule(shared, rule);
-  shared.varint(tickets.size);
-  for (const [id, ticket] of tickets) writeTicket(writeHex(shared, id), ticket);
+  const { ofKerberos = [], ofIssuers = [] } = Object.groupBy(tickets, ([, { issuer }]) =>
+    issuer === undefined ? "ofKerberos" : "ofIssuers",
+  );
+  writeTickets(shared, ofKerberos);
+  if (version === kerberosVersion) return shared.take();
+  shared.varint(issuers.size);
+  for (const issuer of issuers.values()) {
+    writeSettings(shared, issuer).varint(issuer.rules.size);
+    for (const rule of issuer.rules.values()) writeRule(shared, rule);
+  }
+  writeTickets(shared, ofIssuers);
   return shared.take();
 }
 
 export function decodeTrustBook(bytes: Uint8Array): TrustBook {
   const reader = new ByteReader(bytes, "the trust book");
   const version = reader.u8();
-  if (version < plainVersion || version > kerberosVersion) corrupt("the trust book has an unknown version");
+  if (version < plainVersion || version > issuerVersion) corrupt("the trust book has an unknown version");
   const tokens = readList(reader, reader.varint(), readToken);
   const enrolments = readList(reader, reader.varint(), readEnrolment);
   const audited = new Map(readList(reader, reader.varint(), () => [readHex(reader, idBytes), reader.varint()] as const));
@@ -265,8 +319,9 @@ export function decodeTrustBook(bytes: Uint8Array): TrustBook {
   const accessKeys = version >= keyVersion ? readList(reader, reader.varint(), readKey) : [];
   const sites = version >= siteVersion ? readList(reader, reader.varint(), () => [reader.utf8(), reader.utf8()] as const) : [];
   const principals = version >= kerberosVersion ? readList(reader, reader.varint(), readRule) : [];
-  const tickets =
-    version >= kerberosVersion ? readList(reader, reader.varint(), () => [readHex(reader, idBytes), readTicket(reader)] as const) : [];
+  const tickets = version >= kerberosVersion ? readTickets(reader, readTicket) : [];
+  const issuers = version >= issuerVersion ? readList(reader, reader.varint(), readIssuer) : [];
+  const ofIssuers = version >= issuerVersion ? readTickets(reader, readIdentityTicket) : [];
   reader.end();
   return {
     tokens: new Map(tokens.map((token) => [token.hash, token])),
@@ -278,19 +333,21 @@ export function decodeTrustBook(bytes: Uint8Array): TrustBook {
     accessKeys: new Map(accessKeys.map((one) => [one.id, one])),
     sites: new Map(sites),
     principals: new Map(principals.map((one) => [one.pattern, one])),
-    tickets: new Map(tickets),
+    tickets: new Map([...tickets, ...ofIssuers]),
+    issuers: new Map(issuers.map((one) => [one.name, one])),
   };
 }
 
 /**
- * What a new cluster takes over from this book: the tenants, the rules for principals, and the
- * rates that belong to no certificate. Null if that is nothing.
+ * What a new cluster takes over from this book: the tenants, the rules for principals, the issuers,
+ * and the rates that belong to no certificate. Null if that is nothing.
  */
 export function bequeathedTrust(bytes: Uint8Array): Uint8Array | null {
   const book = decodeTrustBook(bytes);
   const rates = new Map([...book.rates].filter(([key]) => !/^client:[0-9a-f]{32}$/.test(key)));
-  const { tenants, principals } = book;
-  return tenants.size + principals.size + rates.size === 0 ? null : encodeTrustBook({ ...emptyTrustBook(), tenants, principals, rates });
+  const { tenants, principals, issuers } = book;
+  if (tenants.size + principals.size + issuers.size + rates.size === 0) return null;
+  return encodeTrustBook({ ...emptyTrustBook(), tenants, principals, issuers, rates });
 }
 
 export function writeChangeTrust(writer: ByteWriter, { nowSec, change }: ChangeTrust): void {
@@ -323,7 +380,16 @@ export function writeChangeTrust(writer: ByteWriter, { nowSec, change }: ChangeT
       return writeRule(writer, change.rule);
     case "dropPrincipal":
       return void writer.utf8(change.pattern);
+    case "setIssuer":
+      return void writeSettings(writer, change.settings);
+    case "dropIssuer":
+      return void writer.utf8(change.issuer);
+    case "setSubject":
+      return writeRule(writer.utf8(change.issuer), change.rule);
+    case "dropSubject":
+      return void writer.utf8(change.issuer).utf8(change.pattern);
     case "enrolByTicket":
+    case "enrolByIdentity":
       return writeEnrolment(writeTicket(writer, change.ticket), change.enrolment);
     case "setRate":
       return writeRate(writer, change.entry);
@@ -370,6 +436,16 @@ function readChange(reader: ByteReader): TrustChange {
       return { kind, pattern: reader.utf8() };
     case "enrolByTicket":
       return { kind, ticket: readTicket(reader), enrolment: readEnrolment(reader) };
+    case "enrolByIdentity":
+      return { kind, ticket: readIdentityTicket(reader), enrolment: readEnrolment(reader) };
+    case "setIssuer":
+      return { kind, settings: readSettings(reader) };
+    case "dropIssuer":
+      return { kind, issuer: reader.utf8() };
+    case "setSubject":
+      return { kind, issuer: reader.utf8(), rule: readRule(reader) };
+    case "dropSubject":
+      return { kind, issuer: reader.utf8(), pattern: reader.utf8() };
     case "setRate":
       return { kind, entry: readRate(reader) };
     case "addTenant":

@@ -6,6 +6,7 @@
  * it shows.
  */
 import type { AccessKeyChange, AccessKeyRecord } from "./access-key-records.ts";
+import type { Issuer, IssuerChange } from "./issuer-records.ts";
 import type { PrincipalChange, PrincipalRule, TicketRecord } from "./principal-records.ts";
 import type { RateChange, RateEntry } from "./rate-records.ts";
 import type { SiteChange } from "./site-records.ts";
@@ -65,6 +66,8 @@ export interface TrustBook {
   readonly principals: Map<string, PrincipalRule>;
   /** By the id of the enrolment. */
   readonly tickets: Map<string, TicketRecord>;
+  /** By name. */
+  readonly issuers: Map<string, Issuer>;
 }
 
 /** The whole book is one record. */
@@ -75,7 +78,8 @@ export const auditLinesMax = 10_000;
 
 /** Makes the enrolment, or renews it. */
 export interface EnrolByTicket {
-  readonly kind: "enrolByTicket";
+  /** The second one if the ticket has an issuer. */
+  readonly kind: "enrolByTicket" | "enrolByIdentity";
   readonly enrolment: Enrolment;
   readonly ticket: TicketRecord;
 }
@@ -93,6 +97,7 @@ export type TrustChange =
   | { readonly kind: "revoke"; readonly id: string }
   | AccessKeyChange
   | EnrolByTicket
+  | IssuerChange
   | PrincipalChange
   | SiteChange
   | RateChange

@@ -93,8 +93,10 @@ export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" |
       const [waits] = await Promise.all([parts.waits.report(), status.askNodes()]);
       return { clients: status.clients, waits };
     },
-    clientEvict: async ({ client: named }) => {
+    clientEvict: async ({ client: named, onlyIfAway = false }) => {
       const client = clientNamed(status.clients, named);
+      if (onlyIfAway && client.isConnected && !client.isSuspended)
+        throw new CfsError("NOT_PERMITTED", `client ${client.clientId} is connected; only an administrator evicts such a one`);
       await engine.sessions.evict(client.clientId as ClientId, "this client was evicted: cfs admin client evict");
       return { client };
     },

@@ -1,5 +1,5 @@
 /** The admin calls about snapshots, on the coordinator. */
-import type { ScheduleInfo, SnapshotInfo } from "@cfs/api";
+import type { ScheduleInfo, SnapshotDeleteRequest, SnapshotInfo } from "@cfs/api";
 import type { ServingCalls } from "@cfs/cluster";
 import { CfsError, snapshotName, UsageError } from "@cfs/core";
 import type { Name } from "@cfs/core";
@@ -8,8 +8,10 @@ import type { Engine, ScheduleReport } from "@cfs/engine";
 import type { Snapshot } from "@cfs/namespace";
 import type { NamedMount } from "@cfs/session/server";
 import type { TierHost } from "@cfs/tier";
+import { isBelow } from "@cfs/trust";
 import type { Policies } from "../policies/policies.ts";
 import { recordsAt } from "../policies/policy-paths.ts";
+import { notManaged } from "../trust/managed-calls.ts";
 
 type SnapshotCalls = Pick<
   ServingCalls,
@@ -62,10 +64,12 @@ async function create(
   return { snapshot: snapshotInfo(snapshot), unflushed };
 }
 
-async function remove({ snapshots }: Engine, request: { readonly name: string }): Promise<Snapshot> {
+async function remove({ snapshots }: Engine, request: SnapshotDeleteRequest): Promise<Snapshot> {
   const begun = removals.get(request);
   if (begun !== undefined && !(await snapshots.list()).some(({ cut }) => cut === begun.cut)) return begun;
   const snapshot = begun ?? (await snapshots.named(nameOf(request.name)));
+  if (request.below !== undefined && !isBelow(shownName(snapshot.path), request.below))
+    throw notManaged(`the snapshot ${snapshot.name}`, request.below);
   removals.set(request, snapshot);
   return snapshots.remove(snapshot.name, snapshot.cut);
 }

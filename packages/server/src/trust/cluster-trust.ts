@@ -7,9 +7,19 @@
  */
 import { CfsError, errnoByCode, isTenantGrant } from "@cfs/core";
 import type { Clock, ErrorCode, Random } from "@cfs/core";
-import { rulesWithKerberos } from "@cfs/namespace";
-import type { ChangeTrust, Enrolment, Outcome, TokenRecord, TrustBook, TrustChange } from "@cfs/namespace";
-import { formatToken, fingerprintOf, isGrant, issueCertificate, keyringLabel, lifetimes, newSecret, secretHash } from "@cfs/trust";
+import { rulesWithIssuers, rulesWithKerberos } from "@cfs/namespace";
+import type { ChangeTrust, Enrolment, Outcome, TicketRecord, TokenRecord, TrustBook, TrustChange } from "@cfs/namespace";
+import {
+  formatToken,
+  fingerprintOf,
+  isGrant,
+  isManageGrant,
+  issueCertificate,
+  keyringLabel,
+  lifetimes,
+  newSecret,
+  secretHash,
+} from "@cfs/trust";
 import type { Grant, Keyring, KeyringEntry, NodeSecrets, PeerIdentity, Role } from "@cfs/trust";
 import type { AuthorityKeys } from "./authority-secret.ts";
 
@@ -70,6 +80,17 @@ export class ClusterTrust {
 
   get knowsKerberos(): boolean {
     return (this.#parts.log.rulesVersion ?? rulesWithKerberos) >= rulesWithKerberos;
+  }
+
+  /** An older node can read neither such a command nor such a certificate. */
+  mustKnowIssuers(what: string): void {
+    if ((this.#parts.log.rulesVersion ?? rulesWithIssuers) < rulesWithIssuers)
+      throw new CfsError("NOT_SUPPORTED", `some servers run a release without ${what}; upgrade all servers first`);
+  }
+
+  mustBeGrantable(grants: readonly Grant[]): void {
+    mustFitTogether(grants);
+    if (grants.some(isManageGrant)) this.mustKnowIssuers("the grant manage:PATH");
   }
 
   /** This node can issue certificates. */
@@ -133,7 +154,7 @@ export class ClusterTrust {
     if (ttlSec < 1 || ttlSec > lifetimes.tokenMax)
       throw new CfsError("INVALID", `a token is good for 1 second to ${lifetimes.tokenMax / 86_400} days`);
     if (role === "node" && grants.length > 0) throw new CfsError("INVALID", "grants are for clients; a node has all that it needs");
-    mustFitTogether(grants);
+    this.mustBeGrantable(grants);
     const secret = newSecret(this.#parts.random);
     const createdSec = this.#nowSec;
     const token: TokenRecord = {
@@ -191,7 +212,8 @@ export class ClusterTrust {
     // As it is now: a certificate keeps no grant that the cluster has taken back.
     const known = this.book.enrolments.get(identity.id);
     if (known === undefined || known.role !== identity.role) throw unknownPeer(identity);
-    if (this.book.tickets.has(identity.id)) throw needsTicket(identity);
+    const ticket = this.book.tickets.get(identity.id);
+    if (ticket !== undefined) throw needsTicket(identity, ticket);
     const next = { ...identity, grants: known.grants.filter(isGrant) };
     const issued = await this.issue(next, request, nowSec);
     const untilSec = nowSec + lifetimes[identity.role] + lifetimes.renewal;
@@ -234,15 +256,19 @@ export class ClusterTrust {
     if (known === undefined || known.role !== identity.role) return unknownPeer(identity);
     if (known.revokedSec !== null) return revokedPeer(identity);
     const ticket = tickets.get(identity.id);
-    return ticket !== undefined && this.#nowSec >= ticket.untilSec ? needsTicket(identity) : null;
+    return ticket !== undefined && this.#nowSec >= ticket.untilSec ? needsTicket(identity, ticket) : null;
   }
 }
 
-export function mustFitTogether(grants: readonly Grant[]): void {
+function mustFitTogether(grants: readonly Grant[]): void {
   const others = grants.filter((grant) => !isTenantGrant(grant));
   if (grants.length > others.length + 1) throw new CfsError("INVALID", "a token belongs to one tenant at most");
   if (grants.length > others.length && others.includes("admin"))
     throw new CfsError("INVALID", "the machine of a tenant cannot have the grant admin, which would lift its limit");
+  const managedCount = new Set(others.filter(isManageGrant)).size;
+  if (managedCount > 1) throw new CfsError("INVALID", "a machine manages one directory at most; name one that has the others below it");
+  if (managedCount > 0 && grants.length > others.length)
+    throw new CfsError("INVALID", "the machine of a tenant cannot have the grant manage:PATH, because it makes no admin calls");
   if (others.length > 1 && others.some((grant) => grant.startsWith("ids:")))
     throw new CfsError("INVALID", "a range of ids must be the only grant, because any other one would lift its limit");
 }
@@ -267,8 +293,9 @@ export function revokedPeer(identity: PeerIdentity): CfsError {
   return new CfsError("KEY_REVOKED", `the certificate of ${peerName(identity)} was revoked`);
 }
 
-function needsTicket(identity: PeerIdentity): CfsError {
-  return new CfsError("KEY_EXPIRED", `${peerName(identity)} needs a new ticket of Kerberos; run kinit`);
+function needsTicket(identity: PeerIdentity, { issuer }: TicketRecord): CfsError {
+  const proof = issuer === undefined ? "ticket of Kerberos; run kinit" : "identity token; see CFS_IDENTITY_TOKEN_FILE";
+  return new CfsError("KEY_EXPIRED", `${peerName(identity)} needs a new ${proof}`);
 }
 
 function tokenError(code: ErrorCode, token: TokenRecord | undefined): CfsError {

@@ -25,6 +25,7 @@ import { AuthorityKeys } from "./authority-secret.ts";
 import { replyOf, secretsOf } from "./certificate-reply.ts";
 import { certificatesOf, ClusterTrust } from "./cluster-trust.ts";
 import type { ClusterTrustParts } from "./cluster-trust.ts";
+import { IdentityDesk } from "./identity-desk.ts";
 import { PeerCheck } from "./peer-check.ts";
 import { localNames, reachableAt } from "./reachable.ts";
 import { SecretsFiles } from "./secrets-files.ts";
@@ -78,6 +79,7 @@ export class NodeTrust {
   readonly check: PeerCheck;
   readonly rotation: AuthorityRotation;
   readonly tickets: TicketDesk;
+  readonly identities: IdentityDesk;
   readonly #keys: AuthorityKeys;
   readonly #shipments: Periodic;
   readonly #parts: NodeTrustParts;
@@ -117,6 +119,7 @@ export class NodeTrust {
     this.cluster = cluster;
     this.audit = audit;
     this.tickets = new TicketDesk({ ...parts, cluster, keytab: known.keytab, logger: sparingLogger(parts.logger, parts.clock) });
+    this.identities = new IdentityDesk({ ...parts, cluster, logger: sparingLogger(parts.logger, parts.clock) });
     this.check = new PeerCheck({ trust: cluster, clock: parts.clock, audit });
     this.#rechecks = new Periodic(parts, { intervalMs: recheckMs, failure: "checking connections failed" }, () => this.recheck());
     const admissions = { intervalMs: admitEveryMs, failure: "the user who runs this server got no certificate for cfs admin" };

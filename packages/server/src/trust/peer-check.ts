@@ -106,7 +106,9 @@ export class PeerCheck implements ServerSecurity {
 
   /** A connection outlives the certificate that it began with, as long as its owner renews. */
   #standing({ identity }: JudgedPeer): CfsError | null {
-    return this.#parts.trust.standing(identity);
+    const standing = this.#parts.trust.standing(identity);
+    // A mount takes KEY_REJECTED as final here. But an identity token replaces a forgotten enrolment.
+    return standing?.code === "KEY_REJECTED" ? new CfsError("UNREACHABLE", standing.text) : standing;
   }
 
   failed(reason: string, peer: string): void {

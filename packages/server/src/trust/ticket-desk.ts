@@ -10,9 +10,9 @@ import { principalRulesMax, ruleFor } from "@cfs/namespace";
 import type { PrincipalChange, PrincipalRule } from "@cfs/namespace";
 import { GssError, gssFaultTexts } from "@cfs/native";
 import type { AcceptedTicket, GssFault, Keytab } from "@cfs/native";
-import { isGrant, lifetimes, principalProblem, ticketBinding } from "@cfs/trust";
-import { labelOf, mustFitTogether, revokedPeer } from "./cluster-trust.ts";
+import { lifetimes, principalProblem, ticketBinding } from "@cfs/trust";
 import type { ClusterTrust, IssuedCertificate } from "./cluster-trust.ts";
+import { checkedRule, enrolShortly, machinesByRule } from "./short-certificates.ts";
 
 export interface TicketDeskParts {
   readonly cluster: ClusterTrust;
@@ -68,40 +68,24 @@ export class TicketDesk {
     rule: PrincipalRule,
   ): Promise<IssuedCertificate> {
     const { cluster, clock } = this.#parts;
-    const known = cluster.book.tickets.get(request.id)?.principal === principal ? cluster.book.enrolments.get(request.id) : undefined;
+    const last = cluster.book.tickets.get(request.id);
+    const known = last?.principal === principal && last.issuer === undefined ? cluster.book.enrolments.get(request.id) : undefined;
     if (request.isRenewal && known === undefined) {
       const details = { next: "run kinit for the principal that has mounted, or mount again with --kerberos" };
       throw new CfsError("KEY_REJECTED", `the cluster does not know this certificate as one of ${principal}`, { details });
     }
     const id = request.isRenewal || known?.revokedSec === null ? request.id : cluster.newId();
-    const identity = { role: "client" as const, id, grants: rule.grants.filter(isGrant) };
     const sinceSec = clock.wallTime().sec;
-    const untilSec = sinceSec + Math.min(lifetimeSeconds, lifetimes.ticket);
-    const issued = await cluster.issue(identity, request.certificateRequest, sinceSec, untilSec);
-    const rest = {
-      name: request.name,
-      sinceSec,
-      untilSec: untilSec + lifetimes.renewal,
-      revokedSec: null,
-      keyring: labelOf(issued.keyring),
-    };
-    const refusal = await cluster.change({ kind: "enrolByTicket", enrolment: { ...identity, ...rest }, ticket: { principal, untilSec } });
-    if (refusal === null) return issued;
-    if (refusal === "KEY_REVOKED") throw revokedPeer(identity);
-    if (refusal === "NO_SPACE") throw new CfsError(refusal, `the cluster has too many machines with tickets, or too many of ${principal}`);
-    throw new CfsError("AGAIN", `the rule for ${principal} has just changed; try again`);
+    const ticket = { principal, untilSec: sinceSec + Math.min(lifetimeSeconds, lifetimes.ticket) };
+    const { name, certificateRequest } = request;
+    return enrolShortly(cluster, { id, name, certificateRequest, rule, ticket, sinceSec, memorySec: lifetimes.renewal });
   }
 
-  async setRule({ pattern, grants, isDenied }: PrincipalRule): Promise<void> {
-    const problem = principalProblem(pattern);
+  async setRule(given: PrincipalRule): Promise<void> {
+    const problem = principalProblem(given.pattern);
     if (problem !== null) throw new CfsError("INVALID", problem);
-    if (!grants.every(isGrant)) throw new CfsError("INVALID", "a grant is unknown; there are admin, root and ids:FIRST-LAST");
-    const distinct = isDenied ? [] : [...new Set(grants)].sort();
-    mustFitTogether(distinct);
-    await this.#change(
-      { kind: "setPrincipal", rule: { pattern, grants: distinct, isDenied } },
-      "no such tenant; see: cfs admin tenant list",
-    );
+    const rule = checkedRule(this.#parts.cluster, given);
+    await this.#change({ kind: "setPrincipal", rule }, "no such tenant; see: cfs admin tenant list");
   }
 
   async dropRule(pattern: string): Promise<void> {
@@ -119,10 +103,8 @@ export class TicketDesk {
   }
 
   list(): PrincipalRuleInfo[] {
-    const { principals, tickets, enrolments } = this.#parts.cluster.book;
-    const nowSec = this.#parts.clock.wallTime().sec;
-    const active = [...tickets].filter(([id, { untilSec }]) => untilSec > nowSec && enrolments.get(id)?.revokedSec === null);
-    const byRule = Map.groupBy(active, ([, { principal }]) => ruleFor(principals, principal));
-    return [...principals.values()].map((rule) => ({ ...rule, machines: byRule.get(rule)?.length ?? 0 }));
+    const { book } = this.#parts.cluster;
+    const counts = machinesByRule(book, this.#parts.clock.wallTime().sec);
+    return [...book.principals.values()].map((rule) => ({ ...rule, machines: counts.get(rule) ?? 0 }));
   }
 }

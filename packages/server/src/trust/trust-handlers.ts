@@ -2,7 +2,7 @@
  * The service cfs.v1.Trust of a node: wire records in and out, and a line in the audit log for
  * each.
  */
-import { X509Certificate } from "node:crypto";
+import { createHash, X509Certificate } from "node:crypto";
 import type {
   AuditReply,
   AuthorityListReply,
@@ -17,17 +17,18 @@ import { CfsError } from "@cfs/core";
 import { auditLinesMax } from "@cfs/namespace";
 import type { Enrolment, TokenRecord } from "@cfs/namespace";
 import type { CallContext, Handlers } from "@cfs/rpc";
-import { fingerprintOf, isGrant, lifetimes } from "@cfs/trust";
+import { fingerprintOf, grantKinds, isGrant, lifetimes } from "@cfs/trust";
 import type { Role } from "@cfs/trust";
 import { clientNamed } from "../admin/client-named.ts";
 import { replyOf } from "./certificate-reply.ts";
 import { peerName } from "./cluster-trust.ts";
 import type { ClusterTrust, IssuedCertificate } from "./cluster-trust.ts";
+import type { TradedIdentity } from "./identity-desk.ts";
 import type { NodeTrust } from "./node-trust.ts";
 import type { TradedTicket } from "./ticket-desk.ts";
 
 export interface TrustHandlerParts {
-  readonly trust: Pick<NodeTrust, "cluster" | "audit" | "check" | "recheck" | "rotation" | "secretsFor" | "tickets">;
+  readonly trust: Pick<NodeTrust, "cluster" | "audit" | "check" | "recheck" | "rotation" | "secretsFor" | "tickets" | "identities">;
   /** The mounts that have a session. */
   readonly mounts: () => readonly Client[];
 }
@@ -49,8 +50,8 @@ export function tokenRecord({ hash, role, grants, createdSec, untilSec, usedBy }
 }
 
 function enrolmentRecord({ book }: ClusterTrust, { id, role, grants, name, sinceSec, untilSec, revokedSec }: Enrolment): EnrolmentRecord {
-  const principal = book.tickets.get(id)?.principal ?? "";
-  return { id, grants, name, principal, role: wireRoles[role], since: sinceSec, until: untilSec, revoked: revokedSec ?? 0 };
+  const { principal = "", issuer } = book.tickets.get(id) ?? {};
+  return { id, grants, name, principal, issuer, role: wireRoles[role], since: sinceSec, until: untilSec, revoked: revokedSec ?? 0 };
 }
 
 /** People may name the mount instead of the certificate that it has shown. */
@@ -134,6 +135,49 @@ async function* auditPieces({ cluster, audit }: TrustHandlerParts["trust"]): Asy
 const ofIssued = ({ identity }: IssuedCertificate): string => peerName(identity);
 const ofToken = ({ hash }: TokenRecord): string => `token ${hash.slice(0, 8)}`;
 
+/** Ends the connections of who has lost a right by it. */
+async function changeRules<T>(trust: TrustHandlerParts["trust"], context: CallContext, act: Omit<Act<T>, "nameOf">): Promise<T> {
+  const object = act.object.slice(0, 500);
+  const result = await audited(trust, context, { ...act, object, nameOf: () => object });
+  trust.recheck();
+  return result;
+}
+
+type IssuerMethod = "enrolByIdentity" | `issuer${"Set" | "RuleSet" | "Remove" | "List"}`;
+
+function issuerHandlers(trust: TrustHandlerParts["trust"]): Pick<Handlers<TrustService>, IssuerMethod> {
+  const { cluster, identities } = trust;
+  return {
+    enrolByIdentity: async (request, context) => {
+      const traded = await audited<TradedIdentity>(trust, context, {
+        did: context.identity === null ? "enrol by identity token" : "renew by identity token",
+        object: JSON.stringify(request.name.slice(0, 64)),
+        run: () => identities.trade(request, context.identity, context.peer),
+        nameOf: (one) => `${ofIssued(one)} of ${one.subject} at ${one.issuer}`,
+      });
+      return replyOf(cluster, traded);
+    },
+    issuerSet: async (settings, context) => {
+      const { name, url, audience, keys, keysUrl } = settings;
+      const source = keys === "" ? keysUrl || "discovery" : `stored ${createHash("sha256").update(keys).digest("hex").slice(0, 16)}`;
+      const object = `${name} ${url} audience ${audience} keys ${source}`;
+      await changeRules(trust, context, { did: "set issuer", object, run: () => identities.set(settings) });
+      return {};
+    },
+    issuerRuleSet: async ({ issuer, ...rule }, context) => {
+      const [did, object] = [rule.isDenied ? "deny subject" : "allow subject", [issuer, rule.pattern, ...rule.grants].join(" ")];
+      await changeRules(trust, context, { did, object, run: () => identities.setRule(issuer, rule) });
+      return {};
+    },
+    issuerRemove: async ({ issuer, pattern }, context) => {
+      const act =
+        pattern === undefined ? { did: "remove issuer", object: issuer } : { did: "remove subject", object: `${issuer} ${pattern}` };
+      return { wasThere: await changeRules(trust, context, { ...act, run: () => identities.remove(issuer, pattern) }) };
+    },
+    issuerList: async () => ({ issuers: identities.list() }),
+  };
+}
+
 type KerberosMethod = "enrolByTicket" | "principalSet" | "principalRemove" | "principalList";
 
 function kerberosHandlers(trust: TrustHandlerParts["trust"]): Pick<Handlers<TrustService>, KerberosMethod> {
@@ -144,8 +188,7 @@ function kerberosHandlers(trust: TrustHandlerParts["trust"]): Pick<Handlers<Trus
     object: string,
     run: () => Promise<void>,
   ): Promise<Record<string, never>> => {
-    await audited(trust, context, { did, object, run, nameOf: () => object });
-    trust.recheck();
+    await changeRules(trust, context, { did, object, run });
     return {};
   };
   return {
@@ -159,7 +202,7 @@ function kerberosHandlers(trust: TrustHandlerParts["trust"]): Pick<Handlers<Trus
       return { issued: replyOf(cluster, traded), answer: traded.answer, signature: traded.signature };
     },
     principalSet: (rule, context) => {
-      const object = [rule.pattern, ...rule.grants].join(" ").slice(0, 500);
+      const object = [rule.pattern, ...rule.grants].join(" ");
       return changeRule(context, rule.isDenied ? "deny principal" : "allow principal", object, () => tickets.setRule(rule));
     },
     principalRemove: ({ pattern }, context) => changeRule(context, "remove principal", pattern, () => tickets.dropRule(pattern)),
@@ -171,6 +214,7 @@ export function trustHandlers({ trust, mounts }: TrustHandlerParts): Handlers<Tr
   const { cluster } = trust;
   return {
     ...kerberosHandlers(trust),
+    ...issuerHandlers(trust),
     enrol: async ({ secret, role, name, certificateRequest: request, id, voucher }, context) => {
       const wish = { secret, role: roleOf(role), name, request, id: id === "" ? null : id };
       const object = JSON.stringify(name.slice(0, 64));
@@ -187,8 +231,7 @@ export function trustHandlers({ trust, mounts }: TrustHandlerParts): Handlers<Tr
       return replyOf(cluster, await audited(trust, context, { did: "renew", object: peerName(identity), run, nameOf: ofIssued }));
     },
     tokenCreate: async ({ role, grants, ttlSeconds }, context) => {
-      if (!grants.every(isGrant))
-        throw new CfsError("INVALID", `unknown grant in ${grants.join(", ")}; there are admin, root and ids:FIRST-LAST`);
+      if (!grants.every(isGrant)) throw new CfsError("INVALID", `unknown grant in ${grants.join(", ")}; there are ${grantKinds}`);
       const run = (): ReturnType<ClusterTrust["createToken"]> =>
         cluster.createToken(roleOf(role), grants, ttlSeconds === 0 ? lifetimes.token : ttlSeconds);
       const nameOf = (made: { readonly token: TokenRecord }): string => ofToken(made.token);

@@ -30,3 +30,5 @@ export class TestAuthority {
     return { key, certificate: await issueCertificate({ authority: this.own, random: this.#random }, identity, request, validity) };
   }
 }
+
+export { TestIssuer } from "./test-issuer.ts";
