@@ -21,7 +21,9 @@ function retentionText(request: RetentionSetRequest, { kind }: RetentionInfo): s
 
 const atPath = { pathOf: ({ path }: { readonly path: string }): string => path };
 
-export const directoryCalls: CallsAbout<"policy" | "trash" | "quota" | "retention" | "reduce" | "cache" | "snapshot" | "schedule"> = {
+export const directoryCalls: CallsAbout<
+  "policy" | "trash" | "quota" | "retention" | "reduce" | "cache" | "snapshot" | "schedule" | "tree"
+> = {
   policySet: {
     role: "admin",
     isRepeatable: true,
@@ -91,6 +93,7 @@ export const directoryCalls: CallsAbout<"policy" | "trash" | "quota" | "retentio
   },
   cacheRemove: { role: "admin", audit: "remove cache", event: ({ path }) => `made the cache ${path} an ordinary directory` },
   cacheList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
+  treeDiscard: { role: "admin", audit: "discard directory", event: ({ path }) => `discarded ${path}` },
   snapshotCreate: { role: "admin", isResumable: true, managed: atPath, audit: "create snapshot", event: null },
   snapshotList: {
     role: "admin",
