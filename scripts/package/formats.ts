@@ -1,12 +1,14 @@
 /** Wraps the tree as an archive, an npm package, a Debian package or an RPM package. */
 import { mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
+import type { Architecture } from "./architectures.ts";
 import { glibcVersion } from "./symbols.ts";
-import { put, textOf, tool } from "./tools.ts";
+import { put, tarFlags, textOf, tool } from "./tools.ts";
 import type { Release } from "./tools.ts";
 import { gzipped } from "./tree.ts";
 
 export interface Order extends Release {
+  readonly architecture: Architecture;
   readonly tree: string;
   /** An empty folder on the file system of the tree. The package is left there. */
   readonly work: string;
@@ -14,7 +16,6 @@ export interface Order extends Release {
   readonly isFast: boolean;
 }
 
-const [machine, debianMachine] = process.arch === "x64" ? ["x86_64", "amd64"] : ["aarch64", "arm64"];
 const maintainer = process.env["CFS_MAINTAINER"] ?? "The cfs authors <cfs@example.org>";
 const needrestartPath = "/etc/needrestart/conf.d/cfs.conf";
 const summary = "POSIX file system from drives and machines";
@@ -25,20 +26,19 @@ const explanation = [
 ];
 
 /** The files are hard links, so they must never be changed in place. */
-function linkTree({ tree, work }: Order, path: string): string {
+export function linkTree({ tree, work }: Order, path: string): string {
   mkdirSync(join(work, path), { recursive: true });
   tool("cp", ["-al", `${tree}/.`, join(work, path)]);
   return join(work, path);
 }
 
 function tar({ work, date, isFast }: Order, folder: string, name: string): string {
-  const same = ["--sort=name", "--owner=0", "--group=0", "--numeric-owner", `--mtime=${date.toISOString()}`];
-  tool("tar", [...same, "-I", `gzip -n -${isFast ? 1 : 6}`, "-cf", name, folder], { cwd: work });
+  tool("tar", [...tarFlags(date), "-I", `gzip -n -${isFast ? 1 : 6}`, "-cf", name, folder], { cwd: work });
   return name;
 }
 
 function archive(order: Order): string {
-  const name = `cfs-${order.version}-linux-${machine}`;
+  const name = `cfs-${order.version}-linux-${order.architecture.machine}`;
   linkTree(order, name);
   return tar(order, name, `${name}.tar.gz`);
 }
@@ -49,14 +49,14 @@ function npm(order: Order): string {
   const folder = linkTree(order, "package");
   // npm makes its own link to the launcher.
   tool("rm", ["-r", join(folder, "bin")]);
-  const needs = { os: ["linux"], cpu: [process.arch], libc: ["glibc"], engines: { node: ">=20" } };
+  const needs = { os: ["linux"], cpu: [order.architecture.cpu], libc: ["glibc"], engines: { node: ">=20" } };
   const manifest = { name: "cfs", version, description, license: "MIT", private: true, bin: { cfs: "lib/cfs/cfs" }, ...needs };
   put(join(folder, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
   return tar(order, "package", `cfs-${version}.tgz`);
 }
 
 function deb(order: Order): string {
-  const { version, date, work, isFast } = order;
+  const { version, architecture, date, work, isFast } = order;
   const usr = linkTree(order, "root/usr");
   const top = join(work, "root");
   mkdirSync(join(top, "etc/cfs"), { recursive: true });
@@ -70,7 +70,7 @@ function deb(order: Order): string {
   const fields = {
     Package: "cfs",
     Version: version,
-    Architecture: debianMachine,
+    Architecture: architecture.name,
     Maintainer: maintainer,
     "Installed-Size": Number.parseInt(tool("du", ["-sk", "--apparent-size", usr])),
     Depends: `libc6 (>= ${glibcVersion}), fuse3, passwd`,
@@ -86,12 +86,12 @@ function deb(order: Order): string {
     `#!/bin/sh\nset -e\n[ "$1" = ${action} ] || exit 0\n${textOf(`deploy/package/${name}.sh`)}`;
   put(join(top, "DEBIAN/postinst"), script("configure", "installed"), 0o755);
   put(join(top, "DEBIAN/prerm"), script("remove", "removing"), 0o755);
-  const name = `cfs_${version}_${debianMachine}.deb`;
+  const name = `cfs_${version}_${architecture.name}.deb`;
   tool("dpkg-deb", ["--root-owner-group", ...(isFast ? ["-Zgzip", "-z1"] : ["-Zxz"]), "--build", top, join(work, name)]);
   return name;
 }
 
-function rpm({ version, work, tree, isFast }: Order): string {
+function rpm({ version, architecture: { machine }, work, tree, isFast }: Order): string {
   const name = `cfs-${version}-1.${machine}.rpm`;
   const spec = `Name: cfs
 Version: ${version}
@@ -131,7 +131,14 @@ ${textOf("deploy/package/removing.sh")}
   const macros = [`_topdir ${work}`, `_rpmdir ${work}`, `_rpmfilename ${name}`, `_binary_payload ${isFast ? "w0.ufdio" : "w12.zstdio"}`];
   // The files are ready: nothing may strip them again, or link them into /usr/lib/.build-id.
   macros.push("__os_install_post %{nil}", "debug_package %{nil}", "_build_id_links none", "_buildhost localhost");
-  tool("rpmbuild", ["-bb", "--quiet", ...macros.flatMap((macro) => ["--define", macro]), join(work, "cfs.spec")]);
+  tool("rpmbuild", [
+    "-bb",
+    "--quiet",
+    "--target",
+    `${machine}-linux`,
+    ...macros.flatMap((macro) => ["--define", macro]),
+    join(work, "cfs.spec"),
+  ]);
   return name;
 }
 

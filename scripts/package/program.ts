@@ -3,7 +3,8 @@
  * code names. It runs from any place. It still needs the libraries of this machine, until
  * libraries.ts has given it its own.
  */
-import { copyFileSync, cpSync, mkdirSync } from "node:fs";
+import { copyFileSync, cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { homedir } from "node:os";
 import { basename, dirname, join, relative } from "node:path";
 import { rocksEnvPath } from "../build-rocks-env.ts";
 import { bundle, starterOf } from "./bundle.ts";
@@ -26,6 +27,17 @@ export function launcherFlags(): string[] {
   return flags.split(" ");
 }
 
+/**
+ * For its panics, Rust notes the path of each source. Those of other crates lie in the home of the
+ * person who builds. Slashes of the same length replace that part.
+ */
+export function withoutCargoHome(binary: Buffer, cargoHome: string): Buffer {
+  const start = Buffer.from(join(cargoHome, "registry/src/"));
+  for (let at = binary.indexOf(start); at >= 0; at = binary.indexOf(start, at))
+    binary.fill("/", at, binary.indexOf("/", at + start.length));
+  return binary;
+}
+
 export async function makeProgram(folder: string, { version, commit }: Release): Promise<Bundle> {
   const bundled = await bundle();
   mkdirSync(join(folder, "native"), { recursive: true });
@@ -38,6 +50,9 @@ export async function makeProgram(folder: string, { version, commit }: Release):
   put(join(folder, "cfs"), textOf("cfs"), 0o755);
   tool("strip", ["-o", join(folder, "node"), process.execPath]);
   for (const path of [addonPath, supervisorPath]) tool("strip", ["-o", join(folder, path), join(root, path)]);
+  const cargoHome = process.env["CARGO_HOME"] ?? join(homedir(), ".cargo");
+  for (const path of [addonPath, supervisorPath].map((each) => join(folder, each)))
+    writeFileSync(path, withoutCargoHome(readFileSync(path), cargoHome));
   for (const path of duckdbPaths) tool("strip", ["-o", join(folder, path), join(duckdbFolder(), basename(path))]);
   return bundled;
 }

@@ -51,6 +51,9 @@ const needs = [
   { apt: "fuse3", dnf: "fuse3", for: "run", found: () => onPath("fusermount3") },
   { apt: "dpkg", dnf: "dpkg", for: "package", found: () => onPath("dpkg-deb") },
   { apt: "rpm", dnf: "rpm-build", for: "package", found: () => onPath("rpmbuild") },
+  // Only the image needs it. Without apt, the other formats can still be built.
+  { apt: "mmdebstrap", for: "package", found: () => onPath("mmdebstrap") || !onPath("apt-get") },
+  { apt: "skopeo", for: "test:system", found: () => onPath("skopeo") },
   { apt: "debootstrap", for: "test:system", found: () => onPath("debootstrap") },
   { apt: "lintian", for: "test:system", found: () => onPath("lintian") },
   { apt: "attr", for: "test", found: () => onPath("setfattr") },
