@@ -5,16 +5,19 @@
 import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { ownArchitecture } from "./package/architectures.ts";
+import { architecturesOf, ownArchitecture } from "./package/architectures.ts";
 import { formats } from "./package/formats.ts";
+import type { Order } from "./package/formats.ts";
 import { image } from "./package/image.ts";
+import { checkCrossTools, machineCodeFor } from "./package/machine-code.ts";
 import { makeProgram } from "./package/program.ts";
 import { PackageProblem, put, root, thisRelease, tool } from "./package/tools.ts";
 import { makeTree } from "./package/tree.ts";
 
 const names = [...Object.keys(formats), "image"];
-const usage = `npm run package -- [${names.join("|")}]… [--out DIR] [--fast] [--version VERSION] [--local DIR]`;
-const options = { out: { type: "string" }, fast: { type: "boolean" }, version: { type: "string" }, local: { type: "string" } } as const;
+const usage = `npm run package -- [${names.join("|")}]… [--arch amd64|arm64|all] [--out DIR] [--fast] [--version VERSION] [--local DIR]`;
+const text = { type: "string" } as const;
+const options = { arch: text, out: text, fast: { type: "boolean" }, version: text, local: text } as const;
 
 async function main(): Promise<void> {
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
@@ -24,22 +27,36 @@ async function main(): Promise<void> {
   if (!/^\d+\.\d+\.\d+$/.test(release.version)) throw new PackageProblem(`a version has the form 1.2.3, not "${release.version}"`);
   process.umask(0o022);
   if (values.local !== undefined) {
-    await makeProgram(resolve(values.local), release);
+    if (values.arch !== undefined) throw new PackageProblem("--local builds for this machine, so it takes no --arch");
+    await makeProgram(resolve(values.local), release, machineCodeFor(ownArchitecture));
     return;
   }
+  const architectures = architecturesOf(values.arch);
+  for (const architecture of architectures) checkCrossTools(architecture);
   const out = resolve(values.out ?? join(root, "dist"));
   mkdirSync(out, { recursive: true });
   const scratch = mkdtempSync(join(out, ".work-"));
   try {
-    const tree = join(scratch, "tree");
-    await makeTree(tree, release);
-    for (const [format, make] of Object.entries({ ...formats, image: (order: Parameters<typeof image>[0][0]) => image([order]) })) {
-      if (positionals.length > 0 && !positionals.includes(format)) continue;
-      const work = join(scratch, format);
-      const name = make({ ...release, architecture: ownArchitecture, tree, work, isFast: values.fast === true });
+    const publish = (work: string, name: string): void => {
       renameSync(join(work, name), join(out, name));
       console.log(join(out, name));
+    };
+    const isWanted = (format: string): boolean => positionals.length === 0 || positionals.includes(format);
+    const forImage: Order[] = [];
+    for (const architecture of architectures) {
+      const tree = join(scratch, architecture.name, "tree");
+      const orderOf = (format: string): Order => ({
+        ...release,
+        architecture,
+        tree,
+        work: join(tree, "..", format),
+        isFast: values.fast === true,
+      });
+      await makeTree(tree, release, architecture);
+      for (const [format, make] of Object.entries(formats)) if (isWanted(format)) publish(orderOf(format).work, make(orderOf(format)));
+      forImage.push(orderOf("image"));
     }
+    if (isWanted("image")) publish(scratch, image(forImage, release, scratch));
     const packages = readdirSync(out).filter((name) => /^cfs.*\.(gz|tar|tgz|deb|rpm)$/.test(name));
     put(join(out, "SHA256SUMS"), tool("sha256sum", packages, { cwd: out }));
   } finally {

@@ -1,5 +1,5 @@
 /** The processors that cfs is packaged for, and what each tool calls them. */
-import { PackageProblem } from "./tools.ts";
+import { PackageProblem, tool } from "./tools.ts";
 
 export interface Architecture {
   /** For Debian, OCI images and `--arch`. */
@@ -21,4 +21,20 @@ export function architecturesOf(value: string = ownArchitecture.name): Architect
   if (ownArchitecture === arm64 && found.includes(amd64))
     throw new PackageProblem("an arm64 machine builds only for arm64; build on x86-64, which builds for both");
   return found;
+}
+
+export function rustTarget({ machine }: Architecture): string {
+  return `${machine}-unknown-linux-gnu`;
+}
+
+/** The name of a program of GCC or binutils that works on files of the architecture. */
+export function compilerTool(architecture: Architecture, name: "gcc" | "g++" | "strip"): string {
+  return architecture === ownArchitecture ? name : `${architecture.machine}-linux-gnu-${name}`;
+}
+
+/** Runs a program of the architecture. QEMU takes the C library from the cross compiler. */
+export function runOn(architecture: Architecture, program: string, args: readonly string[], input = ""): string {
+  if (architecture === ownArchitecture) return tool(program, args, { input });
+  const { machine } = architecture;
+  return tool(`qemu-${machine}`, ["-L", `/usr/${machine}-linux-gnu`, program, ...args], { input });
 }

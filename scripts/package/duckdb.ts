@@ -15,10 +15,14 @@ export function duckdbFolder(): string {
   return realpathSync(join(realpathSync(join(api, "../node-bindings")), `../node-bindings-linux-${process.arch}`));
 }
 
+export function duckdbVersion(): string {
+  return (JSON.parse(readFileSync(join(duckdbFolder(), "package.json"), "utf8")) as { version: string }).version;
+}
+
 /** The file that names the licences of the libraries in libduckdb.so. Its npm package has none. */
 export function duckdbNotices(): string {
   const path = join(root, "scripts/package/duckdb-notices.txt");
-  const { version } = JSON.parse(readFileSync(join(duckdbFolder(), "package.json"), "utf8")) as { version: string };
+  const version = duckdbVersion();
   if (readFileSync(path, "utf8").includes(`DuckDB ${version.replace(/-.*/, "")},`)) return path;
   throw new PackageProblem(`${path} is not for DuckDB ${version}; take the licences from its sources`);
 }

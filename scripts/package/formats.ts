@@ -1,6 +1,7 @@
 /** Wraps the tree as an archive, an npm package, a Debian package or an RPM package. */
 import { mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
+import { amd64 } from "./architectures.ts";
 import type { Architecture } from "./architectures.ts";
 import { glibcVersion } from "./symbols.ts";
 import { put, tarFlags, textOf, tool } from "./tools.ts";
@@ -52,7 +53,7 @@ function npm(order: Order): string {
   const needs = { os: ["linux"], cpu: [order.architecture.cpu], libc: ["glibc"], engines: { node: ">=20" } };
   const manifest = { name: "cfs", version, description, license: "MIT", private: true, bin: { cfs: "lib/cfs/cfs" }, ...needs };
   put(join(folder, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
-  return tar(order, "package", `cfs-${version}.tgz`);
+  return tar(order, "package", `cfs-${version}${order.architecture === amd64 ? "" : `-${order.architecture.cpu}`}.tgz`);
 }
 
 function deb(order: Order): string {

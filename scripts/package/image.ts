@@ -13,6 +13,7 @@ import { linkTree } from "./formats.ts";
 import type { Order } from "./formats.ts";
 import { baseLayer, imageHome, imageUser } from "./image-base.ts";
 import { put, tarFlags, textOf, tool } from "./tools.ts";
+import type { Release } from "./tools.ts";
 
 const oci = "application/vnd.oci.image";
 
@@ -69,9 +70,8 @@ function addManifest(layout: string, order: Order): object {
   return { ...addJson(layout, "manifest", { config, layers: layers.map(({ blob }) => blob) }), platform };
 }
 
-/** One image for the architectures of all orders. Returns the name of its file in the first. */
-export function image(orders: readonly [Order, ...Order[]]): string {
-  const [{ version, date, work }] = orders;
+/** One image for the architectures of all orders. Returns the name of its file in `work`. */
+export function image(orders: readonly Order[], { version, date }: Release, work: string): string {
   const layout = join(work, "layout");
   const index = addJson(layout, "index", { manifests: orders.map((order) => addManifest(layout, order)) });
   // containerd and Docker read the first name, podman and skopeo the second.

@@ -1,10 +1,11 @@
 /** The licences of all that a package contains: Node, npm packages, crates and libraries. */
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { rustTarget } from "./architectures.ts";
 import type { Bundle } from "./bundle.ts";
-import { duckdbFolder, duckdbNotices } from "./duckdb.ts";
-import { licenceFilesOf } from "./libraries.ts";
-import type { CondaPackage } from "./libraries.ts";
+import { duckdbNotices } from "./duckdb.ts";
+import type { Library } from "./library-folder.ts";
+import type { MachineCode } from "./machine-code.ts";
 import { PackageProblem, root, tool } from "./tools.ts";
 
 interface Part {
@@ -18,19 +19,18 @@ function licenceFilesIn(folder: string): string[] {
   return entries.filter((each) => each.isFile() && /^(licen[cs]e|copying|notice)/i.test(each.name)).map(({ name }) => join(folder, name));
 }
 
-function npmParts({ moduleIds }: Bundle): Part[] {
+function npmParts({ moduleIds }: Bundle, duckdbFolder: string): Part[] {
   const folders = new Set(moduleIds.flatMap((id) => /^\/.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(id) ?? []));
-  return [...folders, duckdbFolder()].map((folder) => {
+  return [...folders, duckdbFolder].map((folder) => {
     const { name, version, license } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8")) as Record<string, string>;
     return { name: `npm ${name} ${version}`, license, files: licenceFilesIn(folder) };
   });
 }
 
-function crateParts(): Part[] {
+function crateParts(target: string): Part[] {
   const cargo = (...args: string[]): string => tool("cargo", [...args, "--locked"], { cwd: join(root, "native") });
-  const linked = cargo("tree", "--package=cfs-addon", "--edges=normal,no-proc-macro", "--prefix=none").split("\n");
-  const host = tool("rustc", ["--print=host-tuple"]).trim();
-  const { packages } = JSON.parse(cargo("metadata", "--format-version=1", `--filter-platform=${host}`)) as {
+  const linked = cargo("tree", "--package=cfs-addon", "--edges=normal,no-proc-macro", "--prefix=none", `--target=${target}`).split("\n");
+  const { packages } = JSON.parse(cargo("metadata", "--format-version=1", `--filter-platform=${target}`)) as {
     packages: { name: string; version: string; license: string | null; source: string | null; manifest_path: string }[];
   };
   return packages
@@ -43,18 +43,16 @@ function crateParts(): Part[] {
 }
 
 /** Each text stands once, below the names of all parts that have it. */
-export function licenceText(bundled: Bundle, libraries: readonly CondaPackage[]): string {
-  const node = join(root, `.toolchain/node_modules/node/node_modules/node-linux-${process.arch}`);
+export function licenceText(bundled: Bundle, code: MachineCode, libraries: readonly Library[]): string {
   const parts: Part[] = [
     { name: "cfs", license: "MIT", files: [join(root, "LICENSE")] },
-    { name: `Node ${process.versions.node}`, license: "MIT and others", files: licenceFilesIn(node) },
+    { name: `Node ${process.versions.node}`, license: "MIT and others", files: licenceFilesIn(code.nodeFolder) },
     { name: "the standard library of Rust", license: "MIT OR Apache-2.0", files: [] },
     { name: "the libraries inside DuckDB", license: null, files: [duckdbNotices()] },
-    ...libraries.map((each) => {
-      const name = `conda-forge ${each.name} ${each.version} ${each.build} (sha256 ${each.sha256})`;
-      return { name, license: each.license, files: licenceFilesOf(each) };
-    }),
-    ...[...npmParts(bundled), ...crateParts()].toSorted((one, other) => (one.name < other.name ? -1 : 1)),
+    ...libraries.map(({ name, license, licenceFiles }) => ({ name, license, files: licenceFiles })),
+    ...[...npmParts(bundled, code.duckdbFolder), ...crateParts(rustTarget(code.architecture))].toSorted((one, other) =>
+      one.name < other.name ? -1 : 1,
+    ),
   ];
   const unknown = parts.find(({ license, files }) => typeof license !== "string" && files.length === 0);
   if (unknown !== undefined) throw new PackageProblem(`${unknown.name} names no licence, so it cannot be shipped`);

@@ -11,8 +11,9 @@
 import { writeFileSync } from "node:fs";
 import { decode } from "@jridgewell/sourcemap-codec";
 import type { OutputChunk } from "rolldown";
+import { runOn } from "./architectures.ts";
 import type { Bundle } from "./bundle.ts";
-import { tool } from "./tools.ts";
+import type { MachineCode } from "./machine-code.ts";
 
 /**
  * V8 accepts a cache only from the same Node with the same flags, so a process of its own does it.
@@ -37,9 +38,14 @@ function linesOf({ map }: OutputChunk): string {
   return [sources, ...lines].map((line) => JSON.stringify(line)).join("\n");
 }
 
-export function writePack(path: string, { chunks, entries }: Bundle, nodeFlags: readonly string[]): void {
+export function writePack(
+  path: string,
+  { chunks, entries }: Bundle,
+  { architecture, node }: MachineCode,
+  nodeFlags: readonly string[],
+): void {
   const codes = chunks.map(({ code }) => `(function (exports, require, module, cfsRoot) {${code}\n})`);
-  const caches = JSON.parse(tool(process.execPath, [...nodeFlags, "-e", compiler], { input: JSON.stringify(codes) })) as string[];
+  const caches = JSON.parse(runOn(architecture, node, [...nodeFlags, "-e", compiler], JSON.stringify(codes))) as string[];
   const parts: Buffer[] = [];
   let sizeBytes = 0;
   const add = (part: Buffer): number[] => {

@@ -4,8 +4,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { architecturesOf, arm64, ownArchitecture } from "./architectures.ts";
 import { bundle, withOwnFiles } from "./bundle.ts";
 import { duckdbNotices } from "./duckdb.ts";
+import { withoutCargoHome } from "./program.ts";
 import { unmetNeeds } from "./symbols.ts";
 
 test("a file that needs a newer glibc, or a library that is not shipped, is found", () => {
@@ -28,6 +30,17 @@ test("the sources can be bundled, with their workers and files", async () => {
   const { entries, files } = await bundle();
   expect(Object.keys(entries)).toContain("packages/mount/src/worker-main.ts");
   expect(files).toContain("packages/api/proto/");
+});
+
+test("--arch takes the usual names of an architecture", () => {
+  expect(architecturesOf()).toEqual([ownArchitecture]);
+  for (const name of ["arm64", "aarch64"]) expect(architecturesOf(name)).toEqual([arm64]);
+  for (const name of ["", "arm", "amd64,arm64"]) expect(() => architecturesOf(name)).toThrow("use amd64, arm64 or all");
+});
+
+test("the paths of crates lose the home of the builder, and keep their length", () => {
+  const binary = Buffer.from("a/u/c/registry/src/x-1/ring/a.rs/u/c/registry/src/x-1/b.rs/u/c");
+  expect(withoutCargoHome(binary, "/u/c").toString()).toBe(`a${"/".repeat(22)}ring/a.rs${"/".repeat(22)}b.rs/u/c`);
 });
 
 test("the notices of DuckDB's libraries are those of the version in use", () => {

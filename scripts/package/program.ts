@@ -7,9 +7,11 @@ import { copyFileSync, cpSync, mkdirSync, readFileSync, writeFileSync } from "no
 import { homedir } from "node:os";
 import { basename, dirname, join, relative } from "node:path";
 import { rocksEnvPath } from "../build-rocks-env.ts";
+import { compilerTool } from "./architectures.ts";
 import { bundle, starterOf } from "./bundle.ts";
 import type { Bundle } from "./bundle.ts";
-import { duckdbFolder, duckdbPaths } from "./duckdb.ts";
+import { duckdbPaths } from "./duckdb.ts";
+import type { MachineCode } from "./machine-code.ts";
 import { writePack } from "./pack-file.ts";
 import { PackageProblem, put, root, textOf, tool } from "./tools.ts";
 import type { Release } from "./tools.ts";
@@ -38,21 +40,23 @@ export function withoutCargoHome(binary: Buffer, cargoHome: string): Buffer {
   return binary;
 }
 
-export async function makeProgram(folder: string, { version, commit }: Release): Promise<Bundle> {
+export async function makeProgram(folder: string, { version, commit }: Release, code: MachineCode): Promise<Bundle> {
   const bundled = await bundle();
   mkdirSync(join(folder, "native"), { recursive: true });
-  writePack(join(folder, "program.pack"), bundled, launcherFlags());
+  writePack(join(folder, "program.pack"), bundled, code, launcherFlags());
   copyFileSync(join(import.meta.dirname, "loader.cjs"), join(folder, "loader.cjs"));
   for (const path of Object.keys(bundled.entries))
     put(join(folder, starterOf(path)), `require("${relative(dirname(path), "loader.cjs")}")("${path}");\n`);
   for (const path of bundled.files) if (!notCopied.has(path)) cpSync(join(root, path), join(folder, path), { recursive: true });
   put(join(folder, "package.json"), `${JSON.stringify({ version, gitHead: commit })}\n`);
   put(join(folder, "cfs"), textOf("cfs"), 0o755);
-  tool("strip", ["-o", join(folder, "node"), process.execPath]);
-  for (const path of [addonPath, supervisorPath]) tool("strip", ["-o", join(folder, path), join(root, path)]);
+  const strip = (from: string, path: string): string => tool(compilerTool(code.architecture, "strip"), ["-o", join(folder, path), from]);
+  strip(code.node, "node");
+  for (const path of duckdbPaths) strip(join(code.duckdbFolder, basename(path)), path);
   const cargoHome = process.env["CARGO_HOME"] ?? join(homedir(), ".cargo");
-  for (const path of [addonPath, supervisorPath].map((each) => join(folder, each)))
-    writeFileSync(path, withoutCargoHome(readFileSync(path), cargoHome));
-  for (const path of duckdbPaths) tool("strip", ["-o", join(folder, path), join(duckdbFolder(), basename(path))]);
+  for (const [path, from] of Object.entries({ [addonPath]: code.addon, [supervisorPath]: code.supervisor })) {
+    strip(from, path);
+    writeFileSync(join(folder, path), withoutCargoHome(readFileSync(join(folder, path)), cargoHome));
+  }
   return bundled;
 }

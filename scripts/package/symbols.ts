@@ -5,6 +5,8 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { rocksEnvPath } from "../build-rocks-env.ts";
+import { runOn } from "./architectures.ts";
+import type { Architecture } from "./architectures.ts";
 import { addonPath, binaryPaths } from "./program.ts";
 import { PackageProblem, tool } from "./tools.ts";
 
@@ -33,7 +35,7 @@ export function unmetNeeds(file: string, lib: string): string[] {
   return [...tooNew, ...libraries.filter((name) => !glibcLibraries.test(name) && !isShipped(name))];
 }
 
-export function checkSymbols(folder: string): void {
+export function checkSymbols(folder: string, architecture: Architecture): void {
   const lib = join(folder, "lib");
   for (const file of [...binaryPaths, ...readdirSync(lib).map((name) => `lib/${name}`)]) {
     const unmet = unmetNeeds(join(folder, file), lib);
@@ -44,7 +46,7 @@ export function checkSymbols(folder: string): void {
   // Fails if a bundled library lacks a function that the addon calls.
   const bindNow = 'process.dlopen({ exports: {} }, process.argv[1], require("node:os").constants.dlopen.RTLD_NOW)';
   for (const addon of binaryPaths.filter((path) => path.endsWith(".node")))
-    tool(join(folder, "node"), ["-e", bindNow, join(folder, addon)]);
+    runOn(architecture, join(folder, "node"), ["-e", bindNow, join(folder, addon)]);
   const loadEnv = "const problem = require(process.argv[1]).rocksEncryptionProblem(process.argv[2]); if (problem) throw problem";
-  tool(join(folder, "node"), ["-e", loadEnv, join(folder, addonPath), join(folder, rocksEnvPath)]);
+  runOn(architecture, join(folder, "node"), ["-e", loadEnv, join(folder, addonPath), join(folder, rocksEnvPath)]);
 }

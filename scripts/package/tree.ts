@@ -2,10 +2,12 @@
 import { cpSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
+import type { Architecture } from "./architectures.ts";
 import { describedCommands } from "./commands.ts";
 import { completions } from "./completions.ts";
 import { addLibraries } from "./libraries.ts";
 import { licenceText } from "./licences.ts";
+import { machineCodeFor } from "./machine-code.ts";
 import { manualPages } from "./manual.ts";
 import { makeProgram } from "./program.ts";
 import { checkSymbols } from "./symbols.ts";
@@ -27,12 +29,13 @@ function addDocuments(share: string, release: Release): void {
   cpSync(join(root, "docs/operating"), join(share, "doc/cfs/operating"), { recursive: true });
 }
 
-export async function makeTree(tree: string, release: Release): Promise<void> {
+export async function makeTree(tree: string, release: Release, architecture: Architecture): Promise<void> {
   const program = join(tree, "lib/cfs");
-  const bundled = await makeProgram(program, release);
-  const libraries = addLibraries(program);
-  checkSymbols(program);
-  put(join(tree, "share/doc/cfs/licences.txt"), licenceText(bundled, libraries));
+  const code = machineCodeFor(architecture);
+  const bundled = await makeProgram(program, release, code);
+  const libraries = addLibraries(program, architecture);
+  checkSymbols(program, architecture);
+  put(join(tree, "share/doc/cfs/licences.txt"), licenceText(bundled, code, libraries));
   addDocuments(join(tree, "share"), release);
   for (const unit of readdirSync(join(root, "deploy")).filter((name) => /\.(?:service|target)$/.test(name)))
     put(join(tree, "lib/systemd/system", unit), textOf(`deploy/${unit}`));
