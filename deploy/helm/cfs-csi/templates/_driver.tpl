@@ -1,0 +1,100 @@
+{{/* What the templates of the driver share. The chart cfs uses some of it too. */}}
+
+{{/* The beginning of all names. */}}
+{{- define "cfs-csi.name" -}}
+{{ .Release.Name | trimSuffix "-csi" }}-csi
+{{- end }}
+
+{{/* The chart cfs replaces these two. */}}
+{{- define "cfs-csi.server" -}}
+{{ required "the address of the cfs cluster is missing; add: --set server=HOST:9400" .Values.server }}
+{{- end }}
+
+{{- define "cfs-csi.authorityConfigMap" -}}
+{{- if and .Values.authority .Values.authorityConfigMap }}
+{{- fail "authority and authorityConfigMap are both set; keep one of them" }}
+{{- else if not (or .Values.authority .Values.authorityConfigMap) }}
+{{- fail "the fingerprint of the cfs cluster is missing; add: --set authority=FINGERPRINT (from: cfs admin authority list --json), or --set authorityConfigMap=NAME" }}
+{{- end }}
+{{- .Values.authorityConfigMap | default (printf "%s-authority" (include "cfs-csi.name" .)) }}
+{{- end }}
+
+{{/* These take a list: the scope of a chart, and the name of a component. */}}
+{{- define "cfs-csi.selector" -}}
+app.kubernetes.io/name: cfs-csi
+app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+app.kubernetes.io/component: {{ last . }}
+{{- end }}
+
+{{- define "cfs-csi.metadata" -}}
+name: {{ include "cfs-csi.name" (first .) }}-{{ last . }}
+namespace: {{ (first .).Release.Namespace | quote }}
+labels:
+  {{- include "cfs-csi.selector" . | nindent 2 }}
+{{- end }}
+
+{{- define "cfs-csi.image" -}}
+{{- $image := (.Values.global).image | default .Values.image -}}
+image: {{ printf "%s:%s" $image.repository ($image.tag | default .Chart.AppVersion) | quote }}
+imagePullPolicy: {{ $image.pullPolicy }}
+{{- end }}
+
+{{- define "cfs-csi.pullSecrets" -}}
+imagePullSecrets:
+  {{- range ((.Values.global).image | default .Values.image).pullSecrets }}
+  - name: {{ quote . }}
+  {{- else }} []
+  {{- end }}
+{{- end }}
+
+{{/* Takes the values of a component. */}}
+{{- define "cfs-csi.placement" -}}
+priorityClassName: {{ quote .priorityClassName }}
+nodeSelector: {{ merge (dict "kubernetes.io/os" "linux") .nodeSelector | toJson }}
+tolerations: {{ toJson .tolerations }}
+{{- end }}
+
+{{- define "cfs-csi.confined" -}}
+allowPrivilegeEscalation: false
+readOnlyRootFilesystem: true
+capabilities: { drop: [ALL] }
+{{- end }}
+
+{{/* With these two, a client of cfs enrols by its service account. */}}
+{{- define "cfs-csi.identityEnv" -}}
+- { name: CFS_IDENTITY_TOKEN_FILE, value: /identity/token }
+- { name: CFS_AUTHORITY_FILE, value: /identity/authority }
+{{- end }}
+
+{{- define "cfs-csi.identityVolume" -}}
+- name: identity
+  projected:
+    sources:
+      - serviceAccountToken: { audience: cfs, expirationSeconds: 3600, path: token }
+      - configMap:
+          name: {{ include "cfs-csi.authorityConfigMap" . | quote }}
+          items: [{ key: authority, path: authority }]
+{{- end }}
+
+{{/* A restart does not help against servers that are away, so liveness asks only for the port. */}}
+{{- define "cfs-csi.probes" -}}
+ports: [{ name: metrics, containerPort: 9500 }]
+startupProbe: { tcpSocket: { port: metrics }, periodSeconds: 2, failureThreshold: 150 }
+livenessProbe: { tcpSocket: { port: metrics }, periodSeconds: 20, timeoutSeconds: 10, failureThreshold: 6 }
+readinessProbe: { httpGet: { path: /healthz, port: metrics }, periodSeconds: 10, timeoutSeconds: 10 }
+{{- end }}
+
+{{/* Not empty where snapshots are possible. */}}
+{{- define "cfs-csi.hasSnapshots" -}}
+{{ if .Capabilities.APIVersions.Has "snapshot.storage.k8s.io/v1/VolumeSnapshotClass" }}true{{ end }}
+{{- end }}
+
+{{/* Takes the values `monitors`, and the job that the alerts of cfs expect. */}}
+{{- define "cfs-csi.scrape" -}}
+podMetricsEndpoints:
+  - port: metrics
+    relabelings:
+      - { action: replace, targetLabel: job, replacement: {{ last . }} }
+      - { action: replace, targetLabel: cluster, replacement: {{ quote (first .).cluster }} }
+      - { action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name] }
+{{- end }}

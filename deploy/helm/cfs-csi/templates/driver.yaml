@@ -1,0 +1,59 @@
+apiVersion: storage.k8s.io/v1
+kind: CSIDriver
+metadata:
+  name: cfs.csi
+spec:
+  attachRequired: {{ .Values.sidecars.attacher.enabled }}
+  podInfoOnMount: false
+  fsGroupPolicy: File
+  volumeLifecycleModes: [Persistent]
+{{- if .Values.authority }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "cfs-csi.metadata" (list . "authority") | nindent 2 }}
+data:
+  authority: {{ quote .Values.authority }}
+{{- end }}
+{{- with .Values.storageClass }}
+{{- if .enabled }}
+---
+apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata:
+  name: {{ quote .name }}
+  annotations:
+    storageclass.kubernetes.io/is-default-class: {{ quote .isDefault }}
+provisioner: cfs.csi
+reclaimPolicy: {{ .reclaimPolicy }}
+allowVolumeExpansion: true
+volumeBindingMode: Immediate
+parameters: {{ toJson .parameters }}
+mountOptions: {{ toJson .mountOptions }}
+{{- end }}
+{{- end }}
+{{- if and .Values.snapshotClass.enabled (include "cfs-csi.hasSnapshots" .) }}
+---
+apiVersion: snapshot.storage.k8s.io/v1
+kind: VolumeSnapshotClass
+metadata:
+  name: {{ quote .Values.snapshotClass.name }}
+driver: cfs.csi
+deletionPolicy: {{ .Values.snapshotClass.deletionPolicy }}
+{{- end }}
+{{- if and .Values.monitors.enabled (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1/PodMonitor") }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ include "cfs-csi.name" . }}
+  namespace: {{ quote .Release.Namespace }}
+  labels: {{ toJson .Values.monitors.labels }}
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: cfs-csi
+      app.kubernetes.io/instance: {{ quote .Release.Name }}
+  {{- include "cfs-csi.scrape" (list .Values.monitors "cfs-frontends") | nindent 2 }}
+{{- end }}

@@ -1,0 +1,103 @@
+{{- $state := printf "%s/plugins/cfs.csi" .Values.kubeletDir }}
+{{- /* Apart from the state: a container that mounts a directory also holds the mounts below it. */}}
+{{- $sockets := printf "%s/plugins/cfs.csi-socket" .Values.kubeletDir }}
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  {{- include "cfs-csi.metadata" (list . "node") | nindent 2 }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "cfs-csi.selector" (list . "node") | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "cfs-csi.selector" (list . "node") | nindent 8 }}
+    spec:
+      serviceAccountName: {{ include "cfs-csi.name" . }}-node
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 120
+      {{- include "cfs-csi.placement" .Values.node | nindent 6 }}
+      {{- include "cfs-csi.pullSecrets" . | nindent 6 }}
+      containers:
+        - name: cfs
+          {{- include "cfs-csi.image" . | nindent 10 }}
+          args:
+            - csi
+            - node
+            - --endpoint=unix:///csi/csi.sock
+            - {{ printf "--server=%s" (include "cfs-csi.server" .) | quote }}
+            - --node-id=$(NODE_NAME)
+            - {{ printf "--state-dir=%s" $state | quote }}
+            - --http=0.0.0.0:9500
+          env:
+            - { name: NODE_NAME, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
+            - { name: HOME, value: /var/lib/cfs }
+            {{- include "cfs-csi.identityEnv" . | nindent 12 }}
+          {{- include "cfs-csi.probes" . | nindent 10 }}
+          resources: {{ toJson .Values.node.resources }}
+          securityContext: { privileged: true, runAsUser: 0, runAsGroup: 0 }
+          volumeMounts:
+            # It has the state directory. A second shared mount of that would double each mount.
+            - { name: kubelet, mountPath: {{ quote .Values.kubeletDir }}, mountPropagation: Bidirectional }
+            - { name: socket, mountPath: /csi }
+            - { name: dev, mountPath: /dev }
+            - { name: home, mountPath: /var/lib/cfs }
+            - { name: identity, mountPath: /identity, readOnly: true }
+        {{- if .Values.sidecars.registrar.enabled }}
+        - name: registrar
+          image: {{ quote .Values.sidecars.registrar.image }}
+          args:
+            - --csi-address=/csi/csi.sock
+            - {{ printf "--kubelet-registration-path=%s/csi.sock" $sockets | quote }}
+          resources: {{ toJson .Values.sidecars.resources }}
+          securityContext:
+            runAsUser: 0
+            {{- include "cfs-csi.confined" . | nindent 12 }}
+          volumeMounts:
+            - { name: socket, mountPath: /csi }
+            - { name: registration, mountPath: /registration }
+        {{- end }}
+      volumes:
+        - { name: kubelet, hostPath: { path: {{ quote .Values.kubeletDir }}, type: Directory } }
+        - { name: socket, hostPath: { path: {{ quote $sockets }}, type: DirectoryOrCreate } }
+        - { name: registration, hostPath: { path: {{ printf "%s/plugins_registry" .Values.kubeletDir | quote }}, type: Directory } }
+        - { name: dev, hostPath: { path: /dev, type: Directory } }
+        # The next pod goes on with the sessions of this one, and needs its certificate for that.
+        - { name: home, hostPath: { path: {{ printf "%s-home" $state | quote }}, type: DirectoryOrCreate } }
+        {{- include "cfs-csi.identityVolume" . | nindent 8 }}
+---
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  {{- include "cfs-csi.metadata" (list . "keeper") | nindent 2 }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "cfs-csi.selector" (list . "keeper") | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "cfs-csi.selector" (list . "keeper") | nindent 8 }}
+    spec:
+      serviceAccountName: {{ include "cfs-csi.name" . }}-keeper
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: {{ int .Values.keeper.terminationGracePeriodSeconds }}
+      {{- include "cfs-csi.placement" .Values.node | nindent 6 }}
+      {{- include "cfs-csi.pullSecrets" . | nindent 6 }}
+      containers:
+        # It has no probe, because no failed probe is worth the mounts that it holds.
+        - name: cfs
+          {{- include "cfs-csi.image" . | nindent 10 }}
+          args:
+            - csi
+            - keeper
+            - {{ printf "--state-dir=%s" $state | quote }}
+          resources: {{ toJson .Values.keeper.resources }}
+          securityContext: { privileged: true, runAsUser: 0, runAsGroup: 0 }
+          volumeMounts:
+            - { name: state, mountPath: {{ quote $state }}, mountPropagation: Bidirectional }
+      volumes:
+        - { name: state, hostPath: { path: {{ quote $state }}, type: DirectoryOrCreate } }

@@ -1,0 +1,69 @@
+# The servers of the cfs cluster: HOST:PORT, or several with commas between them.
+server: ""
+# The fingerprint of the cluster's authority, from `cfs admin authority list --json`. It is no secret.
+authority: ""
+# Instead of `authority`: a ConfigMap of this namespace that has the fingerprint in its key "authority".
+authorityConfigMap: ""
+# The directory of cfs in which the driver makes volumes.
+root: /k8s
+# The --root-dir of the kubelets.
+kubeletDir: /var/lib/kubelet
+
+image:
+  repository: localhost/cfs
+  # Empty: the version of this chart.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # Names of Secrets.
+  pullSecrets: []
+
+controller:
+  priorityClassName: system-cluster-critical
+  resources: { requests: { cpu: 20m, memory: 128Mi } }
+  nodeSelector: {}
+  tolerations: []
+
+# The keeper runs wherever the node part runs, so it has the same selector, tolerations and priority.
+node:
+  priorityClassName: system-node-critical
+  # The mount of the node runs in this pod, and sizes its caches by a limit of memory.
+  resources: { requests: { cpu: 100m, memory: 512Mi } }
+  nodeSelector: {}
+  tolerations: [{ operator: Exists }]
+
+keeper:
+  # A keeper that is told to stop leaves as soon as no mount needs it. After this time it is killed.
+  terminationGracePeriodSeconds: 86400
+  resources: { requests: { cpu: 5m, memory: 64Mi } }
+
+sidecars:
+  provisioner: { enabled: true, image: "registry.k8s.io/sig-storage/csi-provisioner:v5.2.0" }
+  # Without it, Kubernetes attaches nothing: block volumes do not work, and no lost node is fenced.
+  attacher: { enabled: true, image: "registry.k8s.io/sig-storage/csi-attacher:v4.8.1" }
+  resizer: { enabled: true, image: "registry.k8s.io/sig-storage/csi-resizer:v1.13.2" }
+  # It runs only where the API of VolumeSnapshots exists.
+  snapshotter: { enabled: true, image: "registry.k8s.io/sig-storage/csi-snapshotter:v8.2.1" }
+  registrar: { enabled: true, image: "registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.13.0" }
+  resources: { requests: { cpu: 5m, memory: 32Mi } }
+
+storageClass:
+  enabled: true
+  name: cfs
+  isDefault: false
+  reclaimPolicy: Delete
+  parameters: {}
+  mountOptions: []
+
+# Made only where the API of VolumeSnapshots exists.
+snapshotClass:
+  enabled: true
+  name: cfs
+  deletionPolicy: Delete
+
+# Made only where the API of the Prometheus operator exists.
+monitors:
+  enabled: true
+  # The labels by which your Prometheus chooses its monitors.
+  labels: {}
+  # The label "cluster" of all figures. The alerts and dashboards of cfs need it.
+  cluster: main

@@ -1,0 +1,98 @@
+{{- $ports := dict "s3" 9000 "nfs" 2049 }}
+{{- range $kind, $port := $ports }}
+{{- $gateway := get $.Values $kind }}
+{{- if $gateway.enabled }}
+{{- $args := list }}
+{{- if eq $kind "s3" }}
+{{- $args = list (printf "--root=%s" $gateway.root) }}
+{{- if $gateway.tlsSecret }}
+{{- $args = concat $args (list "--tls-cert=/tls/tls.crt" "--tls-key=/tls/tls.key") }}
+{{- end }}
+{{- else }}
+{{- $args = list (printf "--path=%s" $gateway.path) "--name=/cfs" (printf "--squash=%s" $gateway.squash) "--no-portmapper" }}
+{{- range $gateway.allow }}
+{{- $args = append $args (printf "--allow=%s" .) }}
+{{- else }}
+{{- fail "nobody could mount the NFS gateway; name the networks of its clients: --set nfs.allow={10.0.0.0/8}" }}
+{{- end }}
+{{- end }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "cfs.metadata" (list $ $kind) | nindent 2 }}
+spec:
+  type: {{ $gateway.serviceType }}
+  {{- if ne $gateway.serviceType "ClusterIP" }}
+  # The gateway judges clients by their own addresses.
+  externalTrafficPolicy: Local
+  {{- end }}
+  selector:
+    {{- include "cfs.selector" (list $ $kind) | nindent 4 }}
+  ports: [{ name: {{ $kind }}, port: {{ $port }} }]
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  {{- include "cfs.metadata" (list $ $kind) | nindent 2 }}
+spec:
+  {{- if eq $kind "s3" }}
+  replicas: {{ int $gateway.replicas }}
+  {{- else }}
+  replicas: 1
+  strategy: { type: Recreate }
+  {{- end }}
+  selector:
+    matchLabels:
+      {{- include "cfs.selector" (list $ $kind) | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "cfs.selector" (list $ $kind) | nindent 8 }}
+    spec:
+      serviceAccountName: {{ include "cfs.name" $ }}-gateway
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 60
+      {{- include "cfs-csi.placement" $gateway | nindent 6 }}
+      {{- include "cfs-csi.pullSecrets" $ | nindent 6 }}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 9400
+        runAsGroup: 9400
+        seccompProfile: { type: RuntimeDefault }
+      containers:
+        - name: cfs
+          {{- include "cfs-csi.image" $ | nindent 10 }}
+          args:
+            - gateway
+            - {{ $kind }}
+            - --server={{ include "cfs-csi.server" $ }}
+            - --listen=0.0.0.0:{{ $port }}
+            - --http=0.0.0.0:9500
+            {{- include "cfs.args" (concat $args $gateway.extraArgs) | indent 12 }}
+          env:
+            - { name: HOME, value: /var/lib/cfs }
+            {{- include "cfs-csi.identityEnv" $ | nindent 12 }}
+          ports:
+            - { name: {{ $kind }}, containerPort: {{ $port }} }
+            - { name: metrics, containerPort: 9500 }
+          readinessProbe: { tcpSocket: { port: {{ $kind }} }, periodSeconds: 5, timeoutSeconds: 10 }
+          resources: {{ toJson $gateway.resources }}
+          securityContext:
+            {{- include "cfs-csi.confined" $ | nindent 12 }}
+          volumeMounts:
+            - { name: home, mountPath: /var/lib/cfs }
+            - { name: tmp, mountPath: /tmp }
+            - { name: identity, mountPath: /identity, readOnly: true }
+            {{- if $gateway.tlsSecret }}
+            - { name: tls, mountPath: /tls, readOnly: true }
+            {{- end }}
+      volumes:
+        - { name: home, emptyDir: { medium: Memory } }
+        - { name: tmp, emptyDir: {} }
+        {{- include "cfs-csi.identityVolume" $ | nindent 8 }}
+        {{- with $gateway.tlsSecret }}
+        - { name: tls, secret: { secretName: {{ quote . }} } }
+        {{- end }}
+{{- end }}
+{{- end }}
