@@ -15,7 +15,7 @@ export { NodeReports } from "./maintenance/node-reports.ts";
 export type { ConnectionDetails } from "./maintenance/node-reports.ts";
 export { spareUnitsOf } from "./maintenance/stop-risk.ts";
 export { Members } from "./members.ts";
-export type { MembersParts } from "./members.ts";
+export type { MembersParts, Seeds } from "./members.ts";
 export { NodeBook } from "./node-book.ts";
 export type { NodeCard } from "./node-book.ts";
 export { directProbe } from "./peers/direct-probe.ts";

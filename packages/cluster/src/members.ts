@@ -1,10 +1,14 @@
 /**
  * Which nodes are alive, by SWIM (docs/internals/membership.md). It finds nodes that hang or whose
  * cable is cut: their streams look open for a while.
+ *
+ * Packets name their sender by its number address, and a name may get another one at any time, as
+ * that of a pod does. So the own name and those of missing nodes are looked up again and again.
  */
 import { createHash } from "node:crypto";
 import { lookup } from "node:dns/promises";
-import { CfsError, Periodic } from "@cfs/core";
+import { isIP, isIPv4 } from "node:net";
+import { CfsError, Periodic, waitAtMost } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import { nodeAead, nodeHash, noMetadata, SwimAgent } from "@cfs/membership";
 import { addressOf, addressText } from "@cfs/rpc";
@@ -19,7 +23,12 @@ export interface MembersParts extends Pick<CheckedDeathsParts, "probe"> {
   readonly logger: Logger;
   /** The id of a node that is alive again, or not any more. */
   readonly onMember: (nodeId: string, isAlive: boolean) => void;
+  /** The number addresses of a name. Default: what this machine resolves. */
+  readonly resolve?: (host: string) => Promise<readonly string[]>;
 }
+
+/** By the id of each other node, its HOST:PORT at the moment. */
+export type Seeds = () => ReadonlyMap<string, string>;
 
 export interface MembersOptions {
   readonly clusterId: string;
@@ -27,14 +36,17 @@ export interface MembersOptions {
   readonly listen: Address;
   /** HOST:PORT, where others reach this node. */
   readonly address: string;
-  /** Of other nodes. */
-  readonly seeds: readonly string[];
+  readonly seeds: Seeds;
   /** The secrets of the cluster at the moment; the first one seals. Null without certificates. */
   readonly keys: () => readonly string[] | null;
 }
 
 const joinTimeoutMs = 30_000;
 const followKeysMs = 250;
+const followNamesMs = 2_000;
+/** In one round. Each holds a thread while a name server is silent. */
+const lookupsMax = 8;
+const lookupCloseMs = 200;
 /**
  * A loose timer makes ticks of 250 ms of this. The deadlines lie a little before a tick, so that
  * none of them waits for the next one.
@@ -56,61 +68,105 @@ function followKeys({ keys: ring }: SwimAgent, options: MembersOptions): void {
   for (const id of ring.ids) if (keys.every((key) => key.id !== id)) ring.remove(id);
 }
 
-/** Packets name their sender by its number address, so a name is looked up once. */
-async function numeric(address: string): Promise<string> {
-  const { host, port } = addressOf(address);
-  return addressText({ host: (await lookup(host)).address, port });
-}
-
 export class Members {
-  readonly #agent: SwimAgent;
+  readonly #parts: MembersParts;
+  readonly #options: MembersOptions;
   readonly #network: UdpNetwork;
   readonly #rotations: Periodic;
+  readonly #lookups: Periodic;
   readonly #deaths: CheckedDeaths;
+  /** The ids of the nodes that the agent takes for alive. */
+  readonly #living = new Set<string>();
+  /** Null until the own name has resolved. */
+  #own: { readonly agent: SwimAgent; readonly address: string } | null = null;
+  #isClosed = false;
 
-  private constructor(agent: SwimAgent, network: UdpNetwork, rotations: Periodic, deaths: CheckedDeaths) {
-    this.#deaths = deaths;
-    this.#rotations = rotations;
-    this.#agent = agent;
+  private constructor(parts: MembersParts, options: MembersOptions, network: UdpNetwork) {
+    this.#parts = parts;
+    this.#options = options;
     this.#network = network;
-  }
-
-  static async open({ clock, random, logger, onMember, probe }: MembersParts, options: MembersOptions): Promise<Members> {
-    const { clusterId, nodeId, listen } = options;
-    const address = await numeric(options.address);
-    // The name of a lost host may be gone. That node finds the others when it is back.
-    const seeds = (await Promise.allSettled(options.seeds.map(numeric))).flatMap((one) => (one.status === "fulfilled" ? one.value : []));
-    const network = await UdpNetwork.open(listen, logger);
-    const agent = new SwimAgent(
-      { clock, random, network, aead: nodeAead, hash: nodeHash, logger },
-      { name: nodeId, address, clusterId, keys: gossipKeys(options), metadata: noMetadata, swim },
-    );
-    const deaths = new CheckedDeaths({ clock, logger, onMember, probe });
-    agent.onEvent((event) => {
-      if (event.type === "joined" || event.type === "refuted") deaths.note(event.member.name, true);
-      if (event.type === "failed" || event.type === "left") deaths.note(event.member.name, false);
-      if (event.type === "reaped") deaths.forget(event.member.name);
-    });
-    agent.start();
-    agent.join(seeds, { timeoutMs: joinTimeoutMs }).catch((reason: unknown) => {
-      // It goes on asking.
-      logger.info("no other node has answered about who is alive", { reason: CfsError.from(reason).message });
-    });
-    const often = { intervalMs: followKeysMs, failure: "the keys of the gossip were not updated" };
+    this.#deaths = new CheckedDeaths(parts);
     let followed: string | null = null;
-    const rotations = new Periodic({ clock, logger }, often, async () => {
+    this.#rotations = new Periodic(parts, { intervalMs: followKeysMs, failure: "the keys of the gossip were not updated" }, async () => {
       const secrets = JSON.stringify(options.keys());
-      if (secrets !== followed) followKeys(agent, options);
+      if (secrets !== followed && this.#own !== null) followKeys(this.#own.agent, options);
       followed = secrets;
     });
-    rotations.start();
-    return new Members(agent, network, rotations, deaths);
+    const often = { intervalMs: followNamesMs, failure: "the names of nodes were not looked up" };
+    this.#lookups = new Periodic(parts, often, () => this.#followNames());
+  }
+
+  static async open(parts: MembersParts, options: MembersOptions): Promise<Members> {
+    const members = new Members(parts, options, await UdpNetwork.open(options.listen, parts.logger));
+    members.#rotations.start();
+    members.#lookups.start(0);
+    return members;
+  }
+
+  /** Empty for a name that is unknown now, such as that of a lost host. */
+  async #numeric(address: string): Promise<string[]> {
+    const { host, port } = addressOf(address);
+    const family = isIPv4(this.#options.listen.host) ? 4 : 0;
+    const { resolve = async (name) => (await lookup(name, { all: true, family })).map((one) => one.address) } = this.#parts;
+    try {
+      return (isIP(host) === 0 ? await resolve(host) : [host]).map((one) => addressText({ host: one, port }));
+    } catch (reason) {
+      this.#parts.logger.debug("the name of a node has no address", { host, reason: CfsError.from(reason).message });
+      return [];
+    }
+  }
+
+  async #followNames(): Promise<void> {
+    const { random, logger } = this.#parts;
+    const found = await this.#numeric(this.#options.address);
+    if (this.#isClosed) return;
+    const [address] = found;
+    const isNew = address !== undefined && !found.includes(this.#own?.address ?? "");
+    if (isNew) this.#begin(address);
+    const missing = [...this.#options.seeds()].flatMap(([id, seed]) => (this.#living.has(id) ? [] : [seed]));
+    const { numbers = [], names = [] } = Object.groupBy(missing, (seed) => (isIP(addressOf(seed).host) === 0 ? "names" : "numbers"));
+    // The agent itself goes on asking the addresses that it has.
+    if (this.#own === null || (!isNew && names.length === 0)) return;
+    const first = Math.floor(random.next() * names.length);
+    const some = [...names.slice(first), ...names.slice(0, first)].slice(0, lookupsMax);
+    const seeds = [...numbers, ...(await Promise.all(some.map((name) => this.#numeric(name)))).flat()];
+    this.#own.agent.join(seeds, { timeoutMs: joinTimeoutMs }).catch((reason: unknown) => {
+      // It goes on asking.
+      logger[isNew ? "info" : "debug"]("no other node has answered about who is alive", { reason: CfsError.from(reason).message });
+    });
+  }
+
+  /** To the others, a new agent is a node that has restarted at this address. */
+  #begin(address: string): void {
+    const { clock, random, logger } = this.#parts;
+    const { clusterId, nodeId } = this.#options;
+    this.#own?.agent.close();
+    this.#living.clear();
+    const agent = new SwimAgent(
+      { clock, random, network: this.#network, aead: nodeAead, hash: nodeHash, logger },
+      { name: nodeId, address, clusterId, keys: gossipKeys(this.#options), metadata: noMetadata, swim },
+    );
+    agent.onEvent((event) => {
+      if (event.type === "joined" || event.type === "refuted") this.#note(event.member.name, true);
+      if (event.type === "failed" || event.type === "left") this.#note(event.member.name, false);
+      if (event.type === "reaped") this.#deaths.forget(event.member.name);
+    });
+    agent.start();
+    this.#own = { agent, address };
+  }
+
+  #note(nodeId: string, isAlive: boolean): void {
+    if (isAlive) this.#living.add(nodeId);
+    else this.#living.delete(nodeId);
+    this.#deaths.note(nodeId, isAlive);
   }
 
   /** At once: the others notice that this node is gone, or hear it from its streams. */
   async close(): Promise<void> {
-    this.#agent.close();
-    await Promise.all([this.#rotations.close(), this.#deaths.close()]);
+    this.#isClosed = true;
+    this.#own?.agent.close();
+    const lookups = waitAtMost(this.#parts.clock, lookupCloseMs, this.#lookups.close());
+    await Promise.all([lookups, this.#rotations.close(), this.#deaths.close()]);
     await this.#network.close();
   }
 }

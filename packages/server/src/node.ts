@@ -7,7 +7,7 @@ import type { AdminService, Client } from "@cfs/api";
 import { withCheckedCallers } from "@cfs/catalog";
 import type { Catalog } from "@cfs/catalog";
 import { callsOfNode, directProbe, enterBy, JournalMarks, lostMajority, Members, Neighbours, PeerLinks, Serving } from "@cfs/cluster";
-import type { Holders, MembersParts, NodeCard, ReplicaOverview, ServingCallsParts } from "@cfs/cluster";
+import type { Holders, MembersParts, NodeCard, ReplicaOverview, Seeds, ServingCallsParts } from "@cfs/cluster";
 import { CfsError, ownVersion, stopStep } from "@cfs/core";
 import type { Clock, Logger, Random, SteadyClock } from "@cfs/core";
 import type { BlockThreads, DrivePresence, OpenDrives, Tickets } from "@cfs/drives";
@@ -403,7 +403,7 @@ export class Node {
     });
   }
 
-  #openMembers(seeds: readonly string[], onMember: MembersParts["onMember"]): Promise<Members> {
+  #openMembers(seeds: Seeds, onMember: MembersParts["onMember"]): Promise<Members> {
     const { clusterId, nodeId } = this.#parts.drives;
     return Members.open(
       { ...this.#parts, onMember, probe: directProbe({ ...this.#callsParts, replicas: this.#replicas, links: this.#links }) },

@@ -10,7 +10,7 @@ import type { Clock, Logger } from "@cfs/core";
 import { smallClusterNodesMax } from "@cfs/engine";
 import type { Replicas } from "@cfs/engine";
 import type { PeerId } from "@cfs/replication";
-import type { Members } from "../members.ts";
+import type { Members, Seeds } from "../members.ts";
 import { isEntered } from "../node-book.ts";
 import type { NodeCard } from "../node-book.ts";
 import { metadataNodes, metadataSeats, nodesToPlan } from "../replicas/replica-plan.ts";
@@ -26,7 +26,7 @@ export interface NeighboursParts {
   /** Has the coordinator enter it in the tables. */
   readonly enter: (card: NodeCard) => Promise<void>;
   /** Begins to find out who is alive, by asking these nodes first. */
-  readonly openMembers: (seeds: readonly string[], onMember: (nodeId: string, isAlive: boolean) => void) => Promise<Pick<Members, "close">>;
+  readonly openMembers: (seeds: Seeds, onMember: (nodeId: string, isAlive: boolean) => void) => Promise<Pick<Members, "close">>;
   /** `why` continues "server 2 …". */
   readonly onDown: (node: number, why: string) => void;
   /** The addresses of all nodes have changed. */
@@ -176,8 +176,11 @@ export class Neighbours {
   async #openMembers(): Promise<void> {
     const { replicas, openMembers, logger } = this.#parts;
     if (this.#hasOpened) return;
-    const seeds = [...this.#addresses].flatMap(([node, address]) => (node === replicas.self ? [] : [address]));
-    if (seeds.length === 0) return;
+    const seeds: Seeds = () => {
+      const others = (replicas.map?.nodes ?? []).filter(({ number }) => number !== replicas.self && this.#addresses.has(number));
+      return new Map(others.map(({ id, address }) => [id, address]));
+    };
+    if (seeds().size === 0) return;
     this.#hasOpened = true;
     const onMember = (nodeId: string, isAlive: boolean): void => {
       this.#alive.set(nodeId, isAlive);
