@@ -63,6 +63,11 @@ export interface RpcServerOptions {
   readonly routes: readonly Route[];
   /** What the server shows to each client of a stream. Default: nothing. */
   readonly lineage?: () => string;
+  /**
+   * Why this server is not the one that a peer means by the HOST:PORT that it has dialled. Asked
+   * for streams, and for the calls of nodes. Default: it always is.
+   */
+  readonly misdirected?: (dialled: string, service: StreamService | null) => CfsError | null;
   /** Milliseconds between keep-alive pings, 0 for none. Default 5000. */
   readonly keepAliveMs?: number;
   /** How long `close` waits for peers before it cuts. Default 2000. */
@@ -84,6 +89,9 @@ export class RpcServer implements Listener {
   /** For clients on this machine. */
   readonly #locals: LocalListener[] = [];
   readonly #lineage: (() => string) | undefined;
+  readonly #misdirected: NonNullable<RpcServerOptions["misdirected"]>;
+  /** What the last stream or call of a session was for, because the server may learn more later. */
+  readonly #dialled: WeakMap<NativeSession, readonly [string, StreamService | null]> = new WeakMap();
   readonly #clock: Clock;
   readonly #pool: PayloadPool;
   readonly #choice: TransportChoice;
@@ -111,6 +119,7 @@ export class RpcServer implements Listener {
     this.#pool = parts.pool ?? plainPayloadPool;
     this.#choice = parts.choice ?? new TransportChoice();
     this.#lineage = options.lineage;
+    this.#misdirected = options.misdirected ?? (() => null);
     this.#onConnection = options.onConnection;
     this.#routes = new Map(options.routes.map((route) => [route.path, route]));
     this.#keepAliveMs = options.keepAliveMs ?? 5000;
@@ -178,12 +187,17 @@ export class RpcServer implements Listener {
     cancelCut();
   }
 
-  /** Ends the connections whose owners have no access any more. */
+  /** Ends the connections whose owners have no access any more, or mean another server. */
   recheck(): void {
     for (const [session, known] of this.#sessions) {
-      const reason = known?.farewell() ?? null;
+      const reason = known?.farewell() ?? this.#whyNotMeant(session);
       if (reason !== null) session.cut(reason);
     }
+  }
+
+  #whyNotMeant(session: NativeSession): CfsError | null {
+    const dialled = this.#dialled.get(session);
+    return dialled === undefined ? null : this.#misdirected(...dialled);
   }
 
   #accept(socket: Socket): void {
@@ -273,7 +287,10 @@ export class RpcServer implements Listener {
       stream.resume();
       return;
     }
-    const refusal = this.#closing.signal.aborted ? new CfsError("UNREACHABLE", "this server is closing") : (known?.refusal(path) ?? null);
+    if (service !== undefined || identity?.role === "node") this.#dialled.set(session, [headers[":authority"] ?? "", service ?? null]);
+    const refusal = this.#closing.signal.aborted
+      ? new CfsError("UNREACHABLE", "this server is closing")
+      : (known?.refusal(path) ?? this.#whyNotMeant(session));
     if (refusal !== null) {
       refuse(stream, refusal, this.#shown);
     } else if (service !== undefined) {

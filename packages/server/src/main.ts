@@ -41,12 +41,13 @@ import { openOrJoin } from "./open-or-join.ts";
 import { connectionsOfThisProcess, spareFilesOfThisProcess } from "./process-limits.ts";
 import { serveHttp } from "./serve-http.ts";
 import { smallFileRule } from "./small-file-rule.ts";
+import { staleNames } from "./stale-names.ts";
 import { StartTimes } from "./start-times.ts";
 import { endAtDefects, openWorkerGuard } from "./stopped-workers.ts";
 import { withKeySecrets } from "./trust/key-secrets.ts";
 import { NodeTrust, serveAlone } from "./trust/node-trust.ts";
 import type { FirstTokens, NodeTrustOptions } from "./trust/node-trust.ts";
-import { ownAddress } from "./trust/reachable.ts";
+import { ownAddress, reachableAt } from "./trust/reachable.ts";
 import { trustHandlers } from "./trust/trust-handlers.ts";
 
 export interface ServerOptions
@@ -227,7 +228,7 @@ async function openTrust(
   return trust;
 }
 
-interface ListenOptions extends Pick<ServerOptions, "home" | "authoritySecret"> {
+interface ListenOptions extends Pick<ServerOptions, "home" | "authoritySecret" | "advertise"> {
   readonly listen: Address;
   readonly connectionsMax: number;
   readonly routes: readonly Route[];
@@ -247,6 +248,7 @@ async function listen(node: Node, parts: NodeParts, options: ListenOptions): Pro
     onConnection: (connection, service) => node.accept(connection, service),
     routes: [...node.routes(admin), ...trusting, ...routes],
     lineage: () => shownLineage(node.memberView, parts.drives.clusterId),
+    misdirected: staleNames(node.memberView.replicas, reachableAt(address, options.advertise)),
     connectionsMax,
   });
 }
