@@ -9,6 +9,8 @@ x-server: &server
     CFS_SERVER: 172.29.94.11:9400,172.29.94.12:9400,172.29.94.13:9400
   init: true
   restart: unless-stopped
+  # The usual profile refuses io_uring, and the servers would use slower threads.
+  security_opt: ["seccomp=helm/cfs/files/seccomp.json"]
   stop_grace_period: 60s
   ulimits: { nofile: 65536, core: 0 }
 

@@ -17,7 +17,8 @@ spec:
       serviceAccountName: {{ include "cfs-csi.name" . }}-node
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 120
+      # After SIGTERM it waits up to an hour until a keeper holds its mount.
+      terminationGracePeriodSeconds: 3720
       {{- include "cfs-csi.placement" .Values.node | nindent 6 }}
       {{- include "cfs-csi.pullSecrets" . | nindent 6 }}
       containers:
