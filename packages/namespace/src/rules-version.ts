@@ -9,7 +9,7 @@
 import { CfsError } from "@cfs/core";
 
 /** This release knows all rules from version 1 up to this one. */
-export const rulesVersionMax: number = 8;
+export const rulesVersionMax: number = 9;
 /** The first version with the S3 tier. */
 export const rulesWithTier: number = 2;
 /** The first version in which a transaction may have several commands. */
@@ -66,10 +66,15 @@ export const rulesWithLineage: number = 8;
 export const rulesWithBundles: number = 8;
 /** The first version in which all servers list many directories for one request. */
 export const rulesWithFirstPages: number = 8;
+/** The first version in which a server may make the folder of discarded trees. */
+export const rulesWithDiscards: number = 8;
 /** The first version with classes of drives, and with codes that directories choose. */
 export const rulesWithClasses: number = 8;
 /** The first version in which each shard fails over by itself. */
 export const rulesWithTenures: number = 8;
+
+/** The first version with issuers of identity tokens, and with the grant `manage:PATH`. */
+export const rulesWithIssuers: number = 9;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

@@ -10,6 +10,7 @@ import { adminAuthorityCommand } from "./admin-authority.ts";
 import { adminCacheCommand } from "./admin-cache.ts";
 import { adminClientCommand } from "./admin-client.ts";
 import { adminDashboardCommand } from "./admin-dashboard.ts";
+import { adminDiscardCommand } from "./admin-discard.ts";
 import { adminDriveCommand } from "./admin-drive.ts";
 import { adminEncryptionCommand } from "./admin-encryption.ts";
 import { adminEventsCommand } from "./admin-events.ts";
@@ -21,6 +22,7 @@ import { adminMaintenanceCommand } from "./admin-maintenance.ts";
 import { adminNodeCommand } from "./admin-node.ts";
 import { adminFindCommand, adminQueryCommand, adminStaleCommand } from "./admin-query.ts";
 import { adminPlanCommand } from "./admin-plan.ts";
+import { adminIssuerCommand } from "./admin-issuer.ts";
 import { adminPrincipalCommand } from "./admin-principal.ts";
 import { adminQuotaCommand } from "./admin-quota.ts";
 import { adminRateCommand } from "./admin-rate.ts";
@@ -108,6 +110,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminTrashCommand(ui))
     .addCommand(adminRetentionCommand(ui))
     .addCommand(adminCacheCommand(ui))
+    .addCommand(adminDiscardCommand(ui))
     .addCommand(adminTopUsersCommand(ui))
     .addCommand(adminTopDirsCommand(ui))
     .addCommand(adminFindCommand(ui))
@@ -122,6 +125,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminClientCommand(ui))
     .addCommand(adminTokenCommand(ui))
     .addCommand(adminPrincipalCommand(ui))
+    .addCommand(adminIssuerCommand(ui))
     .addCommand(adminAuthorityCommand(ui))
     .addCommand(adminAuditCommand(ui, ended))
     .addCommand(adminShutdownCommand(ui));

@@ -21,6 +21,7 @@ import type { Webhooks } from "../feed/webhooks.ts";
 import { Policies } from "../policies/policies.ts";
 import { cacheCalls } from "./cache-calls.ts";
 import { clientNamed } from "./client-named.ts";
+import { discardCalls } from "./discard-calls.ts";
 import { encryptionCalls } from "./encryption-calls.ts";
 import type { EncryptionParts } from "./encryption-calls.ts";
 import { fileInfo } from "./file-info.ts";
@@ -69,6 +70,7 @@ export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" |
     ...keyCalls(parts),
     ...retentionCalls(engine, policies),
     ...cacheCalls(engine, policies),
+    ...discardCalls(engine, policies),
     ...feedCalls(engine, parts.webhooks),
     ...snapshotCalls(engine, policies, parts.tier),
     snapshotRestoreSettings: ({ name }) => policies.inTurn(() => restoreSettings(parts, name)),
@@ -93,8 +95,10 @@ export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" |
       const [waits] = await Promise.all([parts.waits.report(), status.askNodes()]);
       return { clients: status.clients, waits };
     },
-    clientEvict: async ({ client: named }) => {
+    clientEvict: async ({ client: named, onlyIfAway = false }) => {
       const client = clientNamed(status.clients, named);
+      if (onlyIfAway && client.isConnected && !client.isSuspended)
+        throw new CfsError("NOT_PERMITTED", `client ${client.clientId} is connected; only an administrator evicts such a one`);
       await engine.sessions.evict(client.clientId as ClientId, "this client was evicted: cfs admin client evict");
       return { client };
     },
