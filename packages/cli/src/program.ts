@@ -30,6 +30,7 @@ const commands: Readonly<Record<string, () => Promise<CommandFactory>>> = {
   umount: async () => (await import("./commands/umount.ts")).umountCommand,
   gateway: async () => (await import("./commands/gateway.ts")).gatewayCommand,
   csi: async () => (await import("./commands/csi.ts")).csiCommand,
+  kubernetes: async () => (await import("./commands/kubernetes.ts")).kubernetesCommand,
   conduit: async () => (await import("./commands/conduit.ts")).conduitCommand,
   status: async () => (await import("./commands/status.ts")).statusCommand,
   info: async () => (await import("./commands/info.ts")).infoCommand,

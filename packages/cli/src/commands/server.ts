@@ -222,9 +222,14 @@ export function sizeThreadPool(): void {
 
 interface StartExtras extends Pick<ServerStartFlags, "thenStop"> {
   readonly keyFile?: string;
+  readonly onRunning?: () => void;
 }
 
-export async function runServerStart(options: ServerOptions, ui: Ui, { keyFile = "", thenStop }: StartExtras = {}): Promise<void> {
+export async function runServerStart(
+  options: ServerOptions,
+  ui: Ui,
+  { keyFile = "", thenStop, onRunning }: StartExtras = {},
+): Promise<void> {
   mustBeOutsideCfs(options.data);
   mustBeFinished(options.data);
   sizeThreadPool();
@@ -263,6 +268,7 @@ export async function runServerStart(options: ServerOptions, ui: Ui, { keyFile =
     ui.print("tokens for more machines: cfs admin token create --help");
   });
   notifyReady(ui);
+  onRunning?.();
   await untilEnded(server, thenStop === true ? AbortSignal.abort() : ui.signal);
   endStopped();
 }
@@ -320,7 +326,7 @@ export function withServerFlags(command: Command, drives: "<dir>" | "<dir...>" =
   return withServerTraceFlags(withTransportFlags(withServerIndexFlags(withDriveKeyFlags(command))));
 }
 
-function withShards(command: Command): Command {
+export function withShards(command: Command): Command {
   return command.option(
     "--shards <count>",
     "parts that a new file system is divided into; this never changes (default: 256)",

@@ -1,0 +1,141 @@
+/** Needs root. `cfs kubernetes server` as three real processes, with a small API server. */
+import type { ChildProcess } from "node:child_process";
+import { randomInt } from "node:crypto";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { freePort, whyNoMounts } from "@cfs/testkit";
+import { afterAll, beforeAll, describe, expect, onTestFailed, test } from "vitest";
+import { TestIssuer } from "@cfs/trust/testing";
+import { ended, NamedMachines } from "./src/named-machines.ts";
+import { SmallApi } from "./src/small-api.ts";
+
+const whyNot = whyNoMounts();
+if (whyNot !== null) console.warn(`skipped: servers in pods (${whyNot})`);
+const patiently = { timeout: 150_000, interval: 500 };
+const [configMap, secret] = ["configmaps", "secrets"].map((kind) => `/api/v1/namespaces/test/${kind}/cfs-authority`) as [string, string];
+const network = `127.${randomInt(1, 255)}.${randomInt(1, 255)}`;
+const issuer = new TestIssuer("https://kubernetes.default.svc");
+const all = [0, 1, 2];
+const children = new Map<number, ChildProcess>();
+let [machines, api, port, probesPort] = [] as unknown as [NamedMachines, SmallApi, number, number];
+
+const hostOf = (pod: number): string => `${network}.${pod + 1}`;
+const driveOf = (pod: number): string => machines.directory(`drive${pod}`);
+const logOf = (pod: number): string => readFileSync(machines.logPath(`cfs-${pod}`), "utf8");
+const published = (): { authority: string; clusterId: string } | undefined =>
+  (api.objects.get(configMap) as { data: never } | undefined)?.data;
+
+function tokenFile(account: string): string {
+  const [path, nowSec] = [join(machines.base, `${account}.token`), Math.floor(Date.now() / 1000)];
+  if (!existsSync(path)) writeFileSync(path, issuer.token(nowSec, { sub: `system:serviceaccount:test:${account}`, exp: nowSec + 3_600 }));
+  return path;
+}
+
+/** A new pod: it has only its drive. */
+function start(pod: number): void {
+  const name = `cfs-${pod}`;
+  for (const path of [machines.directory(`${name}-home`), machines.logPath(name)]) rmSync(path, { recursive: true, force: true });
+  const flags = {
+    data: driveOf(pod),
+    listen: `${hostOf(pod)}:${port}`,
+    advertise: `${name}.cfs.test:${port}`,
+    probes: `${hostOf(pod)}:${probesPort}`,
+    "stateful-set": "cfs",
+    objects: "cfs-authority",
+    "identity-token": tokenFile("cfs"),
+    "node-name": `node${pod}`,
+    "zone-label": "zone",
+    allow: "system:serviceaccount:test:driver=root,manage:/k8s",
+    "account-dir": machines.directory("account"),
+    shards: 2,
+  };
+  const words = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
+  children.set(pod, machines.spawn({ name, hostName: name, env: api.env }, ["kubernetes", "server", "--no-index", ...words]));
+}
+
+async function stop(pods: readonly number[], signal: NodeJS.Signals): Promise<unknown[]> {
+  return Promise.all(pods.map((pod) => ended(children.get(pod) as ChildProcess, signal)));
+}
+
+async function areReady(pods: readonly number[]): Promise<void> {
+  const statusOf = async (pod: number): Promise<number> => (await fetch(`http://${hostOf(pod)}:${probesPort}/ready`)).status;
+  await expect.poll(() => Promise.all(pods.map(statusOf)), patiently).toEqual(pods.map(() => 200));
+}
+
+async function admin<T>(pod: number, ...words: string[]): Promise<T> {
+  const { stdout } = await machines.cfs({ name: `cfs-${pod}` }, ["admin", ...words, "--json", `--server=${hostOf(pod)}:${port}`]);
+  return JSON.parse(stdout) as T;
+}
+
+function step(name: string, work: () => Promise<void>): void {
+  test(name, { timeout: 400_000 }, async () => {
+    onTestFailed(() => console.error(machines.report()));
+    await work();
+  });
+}
+
+describe.skipIf(whyNot !== null)("servers in pods", () => {
+  beforeAll(async () => {
+    [machines, port, probesPort] = [await NamedMachines.start(), await freePort(), await freePort()];
+    api = await SmallApi.start(machines.directory("account"));
+    api.objects.set("/openid/v1/jwks", JSON.parse(issuer.keys) as object);
+    api.objects.set("/apis/apps/v1/namespaces/test/statefulsets/cfs", { spec: { replicas: 3 } });
+    for (const pod of all) api.objects.set(`/api/v1/nodes/node${pod}`, { metadata: { labels: { zone: `z${pod}` } } });
+    for (const pod of all) machines.setName(`cfs-${pod}.cfs.test`, hostOf(pod));
+  });
+
+  afterAll(async () => {
+    await machines[Symbol.asyncDispose]();
+    await api[Symbol.asyncDispose]();
+  });
+
+  step("make one cluster, which trusts the service accounts", async () => {
+    all.forEach(start);
+    await areReady(all);
+    const { nodes } = await admin<{ nodes: { labels: string[] }[] }>(2, "node", "list");
+    expect(nodes.map(({ labels }) => labels.toSorted().join()).toSorted()).toEqual(all.map((pod) => `host=node${pod},zone=z${pod}`));
+    const env = { CFS_IDENTITY_TOKEN_FILE: tokenFile("driver"), CFS_AUTHORITY: published()?.authority };
+    const server = `--server=cfs-1.cfs.test:${port}`;
+    expect(await machines.cfs({ name: "driver", env }, ["admin", "client", "list", server])).toMatchObject({ code: 0 });
+    expect(await machines.cfs({ name: "driver", env }, ["admin", "token", "list", server])).toMatchObject({ code: 1 });
+    expect(all.map(logOf).join()).not.toMatch(/cfs-(?:node|client)-/);
+  });
+
+  step("are in maintenance from a stop until they are back", async () => {
+    await expect
+      .poll(async () => (await admin<{ verdict: object }>(1, "status")).verdict, patiently)
+      .toMatchObject({ mayFail: { servers: 1 } });
+    expect(await stop([0], "SIGTERM")).toEqual([0]);
+    expect(await admin(1, "maintenance", "list")).toMatchObject({ servers: [{ number: 1, leads: 0 }] });
+    start(0);
+    await areReady([0]);
+    expect(await admin(1, "maintenance", "list")).toMatchObject({ servers: [] });
+  });
+
+  step("make no second cluster when the first has lost its drive, and the ConfigMap is gone", async () => {
+    const [before, secretBefore] = [published(), api.objects.get(secret)];
+    await stop(all, "SIGKILL");
+    api.objects.delete(configMap);
+    rmSync(driveOf(0), { recursive: true });
+    start(0);
+    await expect.poll(() => logOf(0), patiently).toContain("does not run or has data");
+    [1, 2].forEach(start);
+    await expect.poll(() => logOf(0), patiently).toContain("cfs admin node remove 1");
+    expect([published(), api.objects.get(secret)]).toEqual([before, secretBefore]);
+    expect(await admin(0, "status")).toMatchObject({ clusterId: before?.clusterId });
+    await expect.poll(() => admin(0, "node", "remove", "1"), { ...patiently, interval: 3_000 }).not.toHaveProperty("error");
+    await areReady(all);
+  });
+
+  step("wait for their drives when all are empty", async () => {
+    await stop(all, "SIGKILL");
+    api.objects.set("/apis/apps/v1/namespaces/test/statefulsets/cfs", { spec: { replicas: 1 } });
+    rmSync(driveOf(0), { recursive: true });
+    start(0);
+    await expect.poll(() => logOf(0), patiently).toContain("kubectl delete configmap cfs-authority");
+    expect(existsSync(join(driveOf(0), "identity.json"))).toBe(false);
+    api.objects.delete(configMap);
+    await areReady([0]);
+    expect(await stop([0], "SIGTERM")).toEqual([0]);
+  });
+});
