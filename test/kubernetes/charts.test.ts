@@ -1,0 +1,167 @@
+/** Needs micromamba. What Helm makes of the two charts, without a cluster. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { programArguments, run } from "@cfs/testkit";
+import type { CommandResult } from "@cfs/testkit";
+import { beforeAll, expect, test } from "vitest";
+import { parseAllDocuments } from "yaml";
+import { kubernetesTools } from "./src/kube-tools.ts";
+
+type Chart = "cfs" | "cfs-csi";
+
+interface Container {
+  readonly name: string;
+  readonly image: string;
+  readonly command?: readonly string[];
+  readonly args?: readonly string[];
+  readonly volumeMounts: readonly { readonly name: string }[];
+}
+
+interface Rendered {
+  readonly kind: string;
+  readonly metadata: { readonly name: string };
+  readonly parameters?: object;
+  readonly spec?: {
+    readonly volumeClaimTemplates?: readonly Pick<Rendered, "metadata">[];
+    readonly template?: {
+      readonly spec: {
+        readonly serviceAccountName: string;
+        readonly nodeSelector: object;
+        readonly containers: readonly Container[];
+        readonly initContainers?: readonly Container[];
+        readonly volumes: readonly { readonly name: string }[];
+      };
+    };
+  };
+}
+
+const root = join(import.meta.dirname, "../..");
+const timeoutMs = 60_000;
+const outside = { server: "nas.example.org:9400", authority: "ab".repeat(32) };
+const gateways = { s3: { enabled: true, tlsSecret: "tls" }, nfs: { enabled: true, allow: ["10.0.0.0/8"] } };
+const apis = ["snapshot.storage.k8s.io/v1/VolumeSnapshotClass", "monitoring.coreos.com/v1/PodMonitor"].map(
+  (api) => `--api-versions=${api}`,
+);
+let tools = "";
+
+beforeAll(() => {
+  tools = kubernetesTools();
+}, 900_000);
+
+function helm(words: readonly string[], chart: Chart, values: object, ...flags: string[]): Promise<CommandResult> {
+  const args = [...words, join(root, "deploy/helm", chart), `--set-json=${JSON.stringify(values)}`, ...flags];
+  return run(join(tools, "helm"), args, { timeoutMs, env: { ...process.env, KUBECONFIG: "/dev/null" } });
+}
+
+async function render(chart: Chart, values: object, ...flags: string[]): Promise<Rendered[]> {
+  const { code, stdout, stderr } = await helm(["template", chart], chart, values, ...flags);
+  expect(code, stderr).toBe(0);
+  const documents = parseAllDocuments(stdout);
+  expect(documents.flatMap(({ errors }) => errors)).toEqual([]);
+  return documents.map((one) => one.toJS() as Rendered | null).filter((one) => one !== null);
+}
+
+const containersOf = (all: readonly Rendered[]): Container[] => all.flatMap(({ spec }) => spec?.template?.spec.containers ?? []);
+const namesOf = (all: readonly Rendered[]): string[] => all.map(({ kind, metadata }) => `${kind} ${metadata.name}`);
+
+test.for<[Chart, object]>([
+  ["cfs", gateways],
+  ["cfs-csi", outside],
+])("%s passes helm lint, and has the version of cfs", async ([chart, values]) => {
+  expect(await helm(["lint", "--strict"], chart, values)).toMatchObject({ code: 0 });
+  const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string };
+  const own = containersOf(await render(chart, values)).filter(({ name }) => name === "cfs");
+  expect(new Set(own.map(({ image }) => image))).toEqual(new Set([`localhost/cfs:${version}`]));
+});
+
+test.for<[Chart, object, string]>([
+  ["cfs-csi", { authority: outside.authority }, "--set server=HOST:9400"],
+  ["cfs-csi", { server: outside.server }, "cfs admin authority list"],
+  ["cfs-csi", { ...outside, authorityConfigMap: "both" }, "keep one of them"],
+  ["cfs-csi", { ...outside, authority: "abc" }, "/authority"],
+  ["cfs-csi", { ...outside, server: "a:1 --root=/" }, "/server"],
+  ["cfs-csi", { ...outside, root: "/k8s/../etc" }, "/root"],
+  ["cfs-csi", { ...outside, root: "/" }, "/root"],
+  ["cfs-csi", { ...outside, kubeletDir: "/var/$(HOME)" }, "/kubeletDir"],
+  ["cfs-csi", { ...outside, sever: "a" }, "sever"],
+  ["cfs", { servers: { replicas: 0 } }, "/servers/replicas"],
+  ["cfs", { servers: { maintenance: "169h" } }, "/servers/maintenance"],
+  ["cfs", { servers: { drives: { size: "100" } } }, "/servers/drives/size"],
+  ["cfs", { servers: { drives: { storageClassName: "cfs" } } }, "in cfs itself"],
+  ["cfs", { global: { clusterDomain: "a\nkind: Pod" } }, "/global/clusterDomain"],
+  ["cfs", { driver: { root: "/a,admin" } }, "/root"],
+  ["cfs", { driver: { server: "a:1" } }, "install the chart cfs-csi"],
+  ["cfs", { driver: { storageClass: { isDefault: true } } }, "set servers.drives.storageClassName"],
+  ["cfs", { nfs: { enabled: true } }, "nfs.allow"],
+])("%s refuses %j", async ([chart, values, hint]) => {
+  const { code, stderr } = await helm(["template", chart], chart, values);
+  expect(code).toBe(1);
+  expect(stderr).toContain(hint);
+});
+
+test("hostile values stay text", async () => {
+  const text = `"'\n---\nkind: Pod\n{{ fail "run" }} # $(HOME) \\ [`;
+  const valuesWith = (one: string): object => ({
+    servers: { extraArgs: [`--label=${one}`], nodeSelector: { [one]: one } },
+    s3: { enabled: true, root: `/${one}` },
+    driver: { storageClass: { parameters: { [one]: one }, mountOptions: [one] }, monitors: { labels: { a: one } } },
+  });
+  const all = await render("cfs", valuesWith(text), ...apis);
+  expect(namesOf(all)).toEqual(namesOf(await render("cfs", valuesWith("plain"), ...apis)));
+  expect(all.find(({ kind }) => kind === "StorageClass")).toMatchObject({ parameters: { [text]: text }, mountOptions: [text] });
+  expect(all.find(({ kind }) => kind === "StatefulSet")?.spec?.template?.spec.nodeSelector).toMatchObject({ [text]: text });
+  // The kubelet makes "$" of "$$".
+  const escaped = text.split("$").join("$$");
+  expect(containersOf(all).flatMap(({ args }) => args)).toEqual(expect.arrayContaining([`--label=${escaped}`, `--root=/${escaped}`]));
+});
+
+test("cfs knows each command and flag of the pods", async () => {
+  const all = [...(await render("cfs", gateways, ...apis)), ...(await render("cfs-csi", outside))];
+  const lines = containersOf(all).flatMap(({ name, args = [] }) => (name === "cfs" ? [args] : []));
+  const byCommand = Map.groupBy(lines, (args) => args.slice(0, 2).join(" "));
+  expect([...byCommand.keys()].toSorted()).toEqual([
+    "csi controller",
+    "csi keeper",
+    "csi node",
+    "gateway nfs",
+    "gateway s3",
+    "kubernetes server",
+  ]);
+  for (const [command, same] of byCommand) {
+    const { stdout } = await run(process.execPath, programArguments([...command.split(" "), "--help"]), { timeoutMs });
+    expect(stdout).toContain(`Usage: cfs ${command} `);
+    const known = stdout.match(/(?<=^ {2}(?:--?[\w-]+, )?)--[\w-]+/gm);
+    for (const word of same.flatMap((args) => args.slice(2))) expect(known, command).toContain(word.split("=")[0]);
+  }
+});
+
+test("each pod finds its account and its volumes", async () => {
+  const all = await render("cfs", { ...gateways, servers: { drives: { count: 3 } } }, ...apis);
+  for (const { spec: { template, volumeClaimTemplates = [] } = {} } of all) {
+    if (template === undefined) continue;
+    const { serviceAccountName, containers, initContainers = [], volumes } = template.spec;
+    expect(namesOf(all)).toContain(`ServiceAccount ${serviceAccountName}`);
+    const mounted = [...containers, ...initContainers].flatMap(({ volumeMounts }) => volumeMounts.map(({ name }) => name));
+    expect(new Set(mounted)).toEqual(
+      new Set([...volumes, ...volumeClaimTemplates.map(({ metadata }) => metadata)].map(({ name }) => name)),
+    );
+  }
+});
+
+test("snapshots and monitors come with their APIs, and each sidecar can be turned off", async () => {
+  const [without, withApis] = [await render("cfs-csi", outside), await render("cfs-csi", outside, ...apis)];
+  expect(namesOf(withApis).filter((name) => !namesOf(without).includes(name))).toEqual(["PodMonitor cfs-csi", "VolumeSnapshotClass cfs"]);
+  const sidecarsOf = (all: Rendered[]): string[] => containersOf(all).flatMap(({ name }) => (name === "cfs" ? [] : [name]));
+  expect(sidecarsOf(withApis).filter((name) => !sidecarsOf(without).includes(name))).toEqual(["snapshotter"]);
+  const sidecars = Object.fromEntries(sidecarsOf(withApis).map((name) => [name, { enabled: false }]));
+  const bare = await render("cfs-csi", { ...outside, sidecars }, ...apis);
+  expect(sidecarsOf(bare)).toEqual([]);
+  expect(bare.find(({ kind }) => kind === "CSIDriver")?.spec).toMatchObject({ attachRequired: false });
+});
+
+test("a release owns nothing that holds data or keys", async () => {
+  const all = await render("cfs", gateways, ...apis);
+  expect(namesOf(all).filter((name) => /^(?:Secret|PersistentVolume|ConfigMap cfs-authority)/.test(name))).toEqual([]);
+  const persistentVolumeClaimRetentionPolicy = { whenDeleted: "Retain", whenScaled: "Retain" };
+  expect(all.find(({ kind }) => kind === "StatefulSet")?.spec).toMatchObject({ persistentVolumeClaimRetentionPolicy });
+});
