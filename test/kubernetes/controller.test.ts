@@ -184,7 +184,8 @@ describe.skipIf(whyNoMounts() !== null)("the controller", () => {
     const id = await second.create("stalled", fromVolume(source));
     await writeFile(at(id, "file"), "from a pod");
     csi.order = "";
-    await expect.poll(() => csi.create("stalled", fromVolume(source))).toBe(id);
+    expect(await csi.create("stalled", fromVolume(source)).catch(String)).toMatch(/ABORTED: another controller/);
+    expect(await csi.create("stalled", fromVolume(source))).toBe(id);
     expect([await readFile(at(id, "file"), "utf8"), await readdir(at(dirname(id)))]).toEqual(["from a pod", ["data"]]);
     expect(await second.stop()).toBe(0);
   });

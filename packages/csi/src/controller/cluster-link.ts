@@ -66,10 +66,10 @@ export class ClusterLink {
     return at;
   }
 
-  /** Finds the directory, or makes it. */
-  async ensure(parent: InodeNumber, name: string, mode: number): Promise<InodeNumber> {
+  /** Finds the directory, or makes it. `beside`: an inode whose shard it goes to. */
+  async ensure(parent: InodeNumber, name: string, mode: number, beside?: InodeNumber): Promise<InodeNumber> {
     const { vfs } = this.connected;
-    const node = { kind: "directory", mode, umask: 0, rdev: 0, target: null } as const;
+    const node = { kind: "directory", mode, umask: 0, rdev: 0, target: null, ...(beside === undefined ? {} : { beside }) } as const;
     const made = await unless(["EXISTS"], () => vfs.makeNode(parent, name as Name, node, superuser));
     if (made !== null) vfs.forget(made.attributes.ino, 1);
     const found = await this.child(parent, name);

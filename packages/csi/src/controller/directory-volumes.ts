@@ -10,7 +10,7 @@ import { adminService } from "@cfs/api";
 import type { SnapshotInfo } from "@cfs/api";
 import { restoreSnapshot } from "@cfs/client";
 import { CfsError, formatBytes } from "@cfs/core";
-import type { Logger, Name } from "@cfs/core";
+import type { InodeNumber, Logger, Name } from "@cfs/core";
 import type { CapacityRange, Snapshot, Strings, Volume, VolumeEntry } from "../messages.ts";
 import { isPassing, refusal, statusOf } from "../status.ts";
 import { namesOf, superuser, unless } from "./cluster-link.ts";
@@ -99,20 +99,30 @@ export class DirectoryVolumes implements VolumeKind {
 
   /** Each attempt has a directory of its own, so a stalled controller cannot touch the volume. */
   async #copy(holder: Holder, source: Source, signal: AbortSignal): Promise<void> {
-    const { connected } = this.#link;
     const path = this.records.holderPath(holder.key);
     for (const name of await this.#link.namesIn(holder.ino)) if (name.startsWith(copyPrefix)) await this.#discard(`${path}/${name}`);
     if ((await this.#link.child(holder.ino, dataName)) !== null) return;
     const content = await this.#snapshots.contentOf(await this.#snapshotFor(holder.key, source));
     const name = (copyPrefix + randomBytes(8).toString("hex")) as Name;
-    const to = namesOf(`${path}/${name}`);
+    await this.#link.ensure(holder.ino, name, 0o700, content.inode as InodeNumber);
+    try {
+      await this.#fill(namesOf(`${path}/${name}`), content, signal);
+      await this.#link.connected.vfs.rename(holder.ino, name, holder.ino, dataName as Name, renameNoReplace, superuser);
+    } catch (reason) {
+      // The volume must then not be undone.
+      const isTakenOver = CfsError.from(reason).code === "EXISTS" || (await this.#link.child(holder.ino, name)) === null;
+      throw isTakenOver ? refusal("AGAIN", `another controller makes the volume ${holder.key}`, "try again") : reason;
+    }
+  }
+
+  async #fill(to: readonly Name[], content: Parameters<typeof restoreSnapshot>[1], signal: AbortSignal): Promise<void> {
+    const { connected } = this.#link;
     const { problems, problemCount } = await restoreSnapshot(connected, content, { to }, { signal, onProgress: () => undefined });
     const [first] = problems;
     if (first !== undefined) {
       const code = first.code === "QUOTA" ? "QUOTA" : "IO";
       throw refusal(code, `${problemCount} entries were not copied, such as ${first.path}: ${first.message}`, "remove the cause");
     }
-    await connected.vfs.rename(holder.ino, name, holder.ino, dataName as Name, renameNoReplace, superuser);
   }
 
   async #snapshotFor(key: string, { kind, id }: Source): Promise<SnapshotInfo> {
