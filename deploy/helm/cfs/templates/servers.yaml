@@ -92,7 +92,7 @@ spec:
         # Not fsGroup: it would visit all files, and open the keys among them to the group.
         - name: own-drives
           {{- include "cfs-csi.image" . | nindent 10 }}
-          command: [install, -d, -o, "9400", -g, "9400", -m, "700", /run/cfs{{ range $drives }}, /srv/cfs/{{ . }}{{ end }}]
+          command: [install, -d, -o, "9400", -g, "9400", -m, "700", /run/cfs{{ range $drives }}, /srv/cfs/{{ . }}, /srv/cfs/{{ . }}/drive{{ end }}]
           resources: {{ toJson $servers.resources }}
           securityContext:
             runAsUser: 0
