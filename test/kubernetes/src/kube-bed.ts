@@ -54,7 +54,7 @@ export class KubeBed {
       const outer = readFileSync(join(bed.base, "pid"), "utf8").trim();
       bed.#pid = readFileSync(`/proc/${outer}/task/${outer}/children`, "utf8").trim();
       await bed.importImage(programImage(bed.base, "localhost/pause:1", pauseProgram(bed.base)));
-      await bed.kubectl("wait", "--for=create", "node/node1", "serviceaccount/default", "--timeout=200s");
+      for (const object of ["node/node1", "serviceaccount/default"]) await bed.kubectl("wait", "--for=create", object, "--timeout=200s");
       await bed.kubectl("wait", "--for=condition=Ready", "node/node1", "--timeout=200s");
       return bed;
     } catch (reason) {

@@ -44,6 +44,8 @@ spec:
             - { name: kubelet, mountPath: {{ quote .Values.kubeletDir }}, mountPropagation: Bidirectional }
             - { name: socket, mountPath: /csi }
             - { name: dev, mountPath: /dev }
+            # The pod's own can be read only, and the mount raises its read-ahead there.
+            - { name: sys, mountPath: /sys }
             - { name: home, mountPath: /var/lib/cfs }
             - { name: identity, mountPath: /identity, readOnly: true }
         {{- if .Values.sidecars.registrar.enabled }}
@@ -65,6 +67,7 @@ spec:
         - { name: socket, hostPath: { path: {{ quote $sockets }}, type: DirectoryOrCreate } }
         - { name: registration, hostPath: { path: {{ printf "%s/plugins_registry" .Values.kubeletDir | quote }}, type: Directory } }
         - { name: dev, hostPath: { path: /dev, type: Directory } }
+        - { name: sys, hostPath: { path: /sys, type: Directory } }
         # The next pod goes on with the sessions of this one, and needs its certificate for that.
         - { name: home, hostPath: { path: {{ printf "%s-home" $state | quote }}, type: DirectoryOrCreate } }
         {{- include "cfs-csi.identityVolume" . | nindent 8 }}
