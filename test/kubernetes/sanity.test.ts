@@ -15,7 +15,7 @@ const release = "v5.4.0";
 const folder = join(import.meta.dirname, "../../.toolchain", `csi-sanity-${release}`);
 const program = join(folder, "csi-sanity");
 const buildTimeoutMs = 600_000;
-/** A node has no session before its first volume, so the controller cannot know which ones exist. */
+/** A node has no session before its first volume, so the controller cannot know the nodes. */
 const unmet = "should fail when the node does not exist";
 
 const whyNot = whyNoMounts() ?? (existsSync(program) || spawnSync("go", ["version"]).status === 0 ? null : "Go is missing");

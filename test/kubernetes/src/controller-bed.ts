@@ -66,7 +66,10 @@ export class TestController {
   /** Resolves with the exit code. */
   async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<number | null> {
     const child = this.#child;
-    if (child?.exitCode === null && child.signalCode === null) await Promise.all([once(child, "exit"), child.kill(signal)]);
+    if (child?.exitCode === null && child.signalCode === null) {
+      child.kill(signal);
+      await once(child, "exit");
+    }
     return child?.exitCode ?? null;
   }
 

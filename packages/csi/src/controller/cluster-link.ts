@@ -4,7 +4,7 @@
  */
 import type { ConnectedVfs } from "@cfs/client";
 import { CfsError, rootInode } from "@cfs/core";
-import type { ErrorCode, InodeNumber, Name } from "@cfs/core";
+import type { Clock, ErrorCode, InodeNumber, Name, Random } from "@cfs/core";
 import type { UnaryMethod } from "@cfs/rpc";
 import { namesIn } from "@cfs/vfs";
 import type { Awaitable, Caller } from "@cfs/vfs";
@@ -33,8 +33,12 @@ export class ClusterLink {
   readonly connected: ConnectedVfs;
   /** Aborts when the controller stops. */
   readonly signal: AbortSignal;
+  readonly clock: Clock;
+  readonly random: Random;
 
-  constructor(connected: ConnectedVfs, signal: AbortSignal) {
+  constructor(connected: ConnectedVfs, signal: AbortSignal, { clock, random }: Pick<ClusterLink, "clock" | "random">) {
+    this.clock = clock;
+    this.random = random;
     this.connected = connected;
     this.signal = signal;
   }

@@ -1,5 +1,6 @@
 /** The composition root of `cfs csi controller`. */
 import { connectGateway } from "@cfs/client";
+import { systemClock, systemRandom } from "@cfs/core";
 import type { Address, Logger } from "@cfs/core";
 import type { ServerAddress } from "@cfs/rpc";
 import type { Volumes } from "@cfs/volumes";
@@ -41,7 +42,7 @@ export async function startController(
     return volumes;
   };
   const stopping = new AbortController();
-  const link = new ClusterLink(connected, stopping.signal);
+  const link = new ClusterLink(connected, stopping.signal, { clock: systemClock(), random: systemRandom() });
   const directory = stack.adopt(new DirectoryVolumes(link, root, logger), (volumes) => volumes.close());
   stack.defer(() => stopping.abort(refusal("INTERRUPTED", "the controller stops", "try again")));
   await directory.records.folder();

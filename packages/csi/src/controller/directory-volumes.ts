@@ -5,7 +5,6 @@
  * Invariants: only a holder with the record of its own key is discarded. A copy gets the name
  * `data` when it is complete, and nothing copies into a directory with that name.
  */
-import { randomBytes } from "node:crypto";
 import { adminService } from "@cfs/api";
 import type { SnapshotInfo } from "@cfs/api";
 import { restoreSnapshot } from "@cfs/client";
@@ -103,7 +102,7 @@ export class DirectoryVolumes implements VolumeKind {
     for (const name of await this.#link.namesIn(holder.ino)) if (name.startsWith(copyPrefix)) await this.#discard(`${path}/${name}`);
     if ((await this.#link.child(holder.ino, dataName)) !== null) return;
     const content = await this.#snapshots.contentOf(await this.#snapshotFor(holder.key, source));
-    const name = (copyPrefix + randomBytes(8).toString("hex")) as Name;
+    const name = (copyPrefix + Buffer.from(this.#link.random.bytes(new Uint8Array(8))).toString("hex")) as Name;
     await this.#link.ensure(holder.ino, name, 0o700, content.inode as InodeNumber);
     try {
       await this.#fill(namesOf(`${path}/${name}`), content, signal);

@@ -4,9 +4,9 @@
  * A node that was cut off sends its changes when it comes back. They must not land in a volume that
  * a pod on another node has taken over. Invariant: a session that answers is never evicted.
  */
-import { setTimeout as delay } from "node:timers/promises";
 import { adminService } from "@cfs/api";
 import type { Client } from "@cfs/api";
+import { pause } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { unless } from "./cluster-link.ts";
 import type { ClusterLink } from "./cluster-link.ts";
@@ -26,7 +26,7 @@ export async function fenceNode(link: ClusterLink, nodeId: string, logger: Logge
     (await sessionsOf(link, nodeId)).filter(({ isConnected, isSuspended }) => isSuspended || !isConnected).map(({ clientId }) => clientId);
   let ids = await silentIds();
   for (let look = 0; look < lookCount && ids.length > 0; look++) {
-    await delay(lookMs, undefined, { signal: link.signal });
+    await pause(link.clock, lookMs);
     const still = await silentIds();
     ids = ids.filter((id) => still.includes(id));
   }
