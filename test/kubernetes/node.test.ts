@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
-import { chmod, mkdir, readdir, readFile, stat, symlink, writeFile } from "node:fs/promises";
+import { chmod, mkdir, open, readdir, readFile, stat, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { mountAt } from "@cfs/core";
@@ -230,6 +230,35 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
     }
     await expect.poll(() => publish("/k8s/b", "b"), patiently).toEqual({});
     expect(await readFile(join(other.path, "k8s/b/late"), "utf8")).toBe("sent");
+  });
+
+  test("frees a killed worker that waits for a page, and leaves none behind after SIGTERM", async () => {
+    await writeFile(join(other.path, "k8s/a/unread"), "read late", { flush: true });
+    await using file = await open(at("a/unread"));
+    const untilWaiting = (workerCount: number): Promise<void> =>
+      expect.poll(() => node.log().split("operations wait").length, patiently).toBeGreaterThan(workerCount);
+    await file.stat();
+    process.kill(cluster.serverPid, "SIGSTOP");
+    const reading = file.read(Buffer.alloc(9), 0, 9, 0);
+    let stuck: Pod;
+    try {
+      await node.signal("SIGKILL");
+      // Its worker drops the pages of open files, and the read has locked one.
+      stuck = node = await bed.startNode();
+      await untilWaiting(1);
+      void stuck.signal("SIGKILL");
+      node = await bed.startNode();
+      await untilWaiting(1);
+      void node.signal("SIGTERM");
+      await untilWaiting(2);
+      expect([stuck.hasEnded(), node.hasEnded()]).toEqual([false, false]);
+    } finally {
+      process.kill(cluster.serverPid, "SIGCONT");
+    }
+    expect(await node.ended).toBe(0);
+    await stuck.ended;
+    node = await bed.startNode();
+    expect((await reading).buffer.toString()).toBe("read late");
   });
 
   test("replaces the mount after both pods have died", async () => {

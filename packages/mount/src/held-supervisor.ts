@@ -8,7 +8,7 @@
  */
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
-import { closeSync, existsSync, mkdirSync, readdirSync } from "node:fs";
+import { closeSync, mkdirSync, readdirSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { fuseUnmount, makeMemoryFile, supervisorPath } from "@cfs/native";
 import { queryMount } from "./control-socket.ts";
@@ -24,7 +24,6 @@ export interface MountDescriptors {
 
 const lookMs = 20;
 const endLooksMax = 100;
-const stopAttemptsMax = 5;
 
 export class HeldSupervisor {
   /** Resolves when the supervisor has ended. `isMountOver` says whether another one must follow. */
@@ -82,25 +81,28 @@ export class HeldSupervisor {
    * until a worker has ended with all its threads.
    */
   async stop(): Promise<void> {
-    for (let attempt = 0; attempt < stopAttemptsMax; attempt++) {
+    for (;;) {
       const answer = await queryMount({ mountpoint: this.#mountpoint, options: "" });
       const pid = answer.kind === "answers" && answer.status.pid === this.#child.pid ? answer.status.workerPid : undefined;
       // A paused supervisor reaps no worker, so its number stays valid.
-      if (pid === undefined || !this.#child.kill("SIGSTOP") || (await endsWholly(pid))) break;
+      if (pid === undefined || !this.#child.kill("SIGSTOP") || threadCountOf(pid) === 0) break;
+      process.kill(pid, "SIGKILL");
+      for (let look = 0; look < endLooksMax && threadCountOf(pid) > 1; look++) await delay(lookMs);
+      if (threadCountOf(pid) <= 1) break;
       this.#child.kill("SIGCONT");
-      await delay(lookMs * endLooksMax * (attempt + 1));
+      // The next worker frees it when it has a server.
+      while (threadCountOf(pid) > 1 && this.#child.exitCode === null && this.#child.signalCode === null) await delay(lookMs);
     }
     await this.kill();
   }
 }
 
-async function endsWholly(pid: number): Promise<boolean> {
-  const threads = `/proc/${pid}/task`;
-  if (!existsSync(threads)) return true;
-  process.kill(pid, "SIGKILL");
-  for (let look = 0; look < endLooksMax; look++) {
-    if (!existsSync(threads) || readdirSync(threads).length <= 1) return true;
-    await delay(lookMs);
+/** 1 for a process that has ended and is not reaped. */
+function threadCountOf(pid: number): number {
+  try {
+    return readdirSync(`/proc/${pid}/task`).length;
+  } catch {
+    // It is reaped.
+    return 0;
   }
-  return false;
 }

@@ -50,7 +50,8 @@ export class Targets {
   }
 
   some(isWanted: (published: Published) => boolean): boolean {
-    return this.#byTarget.values().some(isWanted);
+    for (const published of this.#byTarget.values()) if (isWanted(published)) return true;
+    return false;
   }
 
   /** The path as the kernel names it. Null if its parent does not exist. */
