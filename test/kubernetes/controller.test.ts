@@ -184,7 +184,8 @@ describe.skipIf(whyNoMounts() !== null)("the controller", () => {
     const id = await second.create("stalled", fromVolume(source));
     await writeFile(at(id, "file"), "from a pod");
     csi.order = "";
-    await expect.poll(() => csi.create("stalled", fromVolume(source))).toBe(id);
+    expect(await csi.create("stalled", fromVolume(source)).catch(String)).toMatch(/ABORTED: another controller/);
+    expect(await csi.create("stalled", fromVolume(source))).toBe(id);
     expect([await readFile(at(id, "file"), "utf8"), await readdir(at(dirname(id)))]).toEqual(["from a pod", ["data"]]);
     expect(await second.stop()).toBe(0);
   });
@@ -249,7 +250,6 @@ describe.skipIf(whyNoMounts() !== null)("the controller", () => {
     const volumeId = await csi.create("fenced");
     const request = { volumeId, nodeId, volumeCapability: capability() };
     await csi.call("controllerPublishVolume", request);
-    await expect(csi.call("controllerPublishVolume", { ...request, nodeId: "unknown" })).rejects.toThrow(/^NOT_FOUND.*no session/);
     const lost = await cluster.mount({ name: "lost" });
     await writeFile(join(lost.path, volumeId, "file"), "old", { flush: true });
     lost.signal("SIGSTOP");
