@@ -134,7 +134,10 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
     for (const path of ["a/link/secret", "a/.snapshots/all/link/secret"])
       await expect(readFile(at(path))).rejects.toMatchObject({ code: "ENOENT" });
     expect((await stat(join(bed.stateDirectory, "node"))).mode & 0o777).toBe(0o700);
-    expect(await cluster.cfs(["du", at("a")])).toMatchObject({ stdout: "", stderr: expect.stringContaining("takes no commands") });
+    expect(await cluster.cfs(["du", at("a")])).toMatchObject({
+      stdout: "",
+      stderr: expect.stringContaining("takes no commands") as string,
+    });
   });
 
   test("gives the top of a volume to a group, once", async () => {
@@ -220,7 +223,9 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
       await unpublish("/k8s/b", "b");
       expect(existsSync(at("b"))).toBe(false);
       const condition = async (): Promise<unknown> => (await statistics("/k8s/a", "a")).volumeCondition;
-      await expect.poll(condition, patiently).toMatchObject({ abnormal: true, message: expect.stringContaining("the servers have") });
+      await expect
+        .poll(condition, patiently)
+        .toMatchObject({ abnormal: true, message: expect.stringContaining("the servers have") as string });
       await node.signal("SIGKILL");
       node = await bed.startNode();
       await unpublish("/k8s/größe 1", "with space");
@@ -246,10 +251,10 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
       // Its worker drops the pages of open files, and the read has locked one.
       stuck = node = await bed.startNode();
       await untilWaiting(1);
-      void stuck.signal("SIGKILL");
+      process.kill(stuck.pid, "SIGKILL");
       node = await bed.startNode();
       await untilWaiting(1);
-      void node.signal("SIGTERM");
+      process.kill(node.pid, "SIGTERM");
       await untilWaiting(2);
       expect([stuck.hasEnded(), node.hasEnded()]).toEqual([false, false]);
     } finally {
@@ -264,7 +269,7 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
   test("replaces the mount after both pods have died", async () => {
     await Promise.all([keeper.signal("SIGKILL"), node.signal("SIGKILL")]);
     [node, keeper] = await Promise.all([bed.startNode(), bed.startKeeper()]);
-    const ended = { volumeCondition: { abnormal: true, message: expect.stringContaining("restart the pod") } };
+    const ended = { volumeCondition: { abnormal: true, message: expect.stringContaining("restart the pod") as string } };
     expect(await statistics("/k8s/a", "a")).toMatchObject(ended);
     await publish("/k8s/a", "a");
     expect(await readFile(at("a/hello"), "utf8")).toBe("world");

@@ -17,8 +17,8 @@ const retryMs = 200;
 
 export class KeeperLink {
   /**
-   * What an earlier node has left with the keeper; the caller owns it. Empty only if the keeper says
-   * so or does not run, because a mount that nobody holds is replaced.
+   * What an earlier node has left with the keeper; the caller owns it. Empty only if the keeper
+   * says so or does not run, because a mount that nobody holds is replaced.
    */
   readonly inherited: Promise<readonly HeldMount[]>;
   isLeaving = false;

@@ -104,7 +104,8 @@ export class NodeMounts {
   }
 
   #add(supervised: Supervised): void {
-    // The kernel gives a number again only when its mount is gone, so an earlier one is about to end.
+    // The kernel gives a number again only when its mount is gone, so an earlier one is about to
+    // end.
     this.#byDevice.set(supervised.mount.device, supervised);
     void this.#supervise(supervised);
   }

@@ -39,7 +39,9 @@ export function openStateDirectory(path: string): StateDirectory {
   return { folder, mountpoint: `${folder}/mnt`, keeperSocket };
 }
 
-/** Waits until no other process has this role. Returns the locked descriptor, or null at `signal`. */
+/**
+ * Waits until no other process has this role. Returns the locked descriptor, or null at `signal`.
+ */
 export async function takeRole(
   { folder }: StateDirectory,
   role: "node" | "keeper",
