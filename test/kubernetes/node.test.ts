@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
-import { chmod, mkdir, readdir, readFile, stat, symlink, writeFile } from "node:fs/promises";
+import { chmod, mkdir, open, readdir, readFile, stat, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { mountAt } from "@cfs/core";
@@ -134,7 +134,10 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
     for (const path of ["a/link/secret", "a/.snapshots/all/link/secret"])
       await expect(readFile(at(path))).rejects.toMatchObject({ code: "ENOENT" });
     expect((await stat(join(bed.stateDirectory, "node"))).mode & 0o777).toBe(0o700);
-    expect(await cluster.cfs(["du", at("a")])).toMatchObject({ stdout: "", stderr: expect.stringContaining("takes no commands") });
+    expect(await cluster.cfs(["du", at("a")])).toMatchObject({
+      stdout: "",
+      stderr: expect.stringContaining("takes no commands") as string,
+    });
   });
 
   test("gives the top of a volume to a group, once", async () => {
@@ -220,7 +223,9 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
       await unpublish("/k8s/b", "b");
       expect(existsSync(at("b"))).toBe(false);
       const condition = async (): Promise<unknown> => (await statistics("/k8s/a", "a")).volumeCondition;
-      await expect.poll(condition, patiently).toMatchObject({ abnormal: true, message: expect.stringContaining("the servers have") });
+      await expect
+        .poll(condition, patiently)
+        .toMatchObject({ abnormal: true, message: expect.stringContaining("the servers have") as string });
       await node.signal("SIGKILL");
       node = await bed.startNode();
       await unpublish("/k8s/größe 1", "with space");
@@ -232,10 +237,39 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
     expect(await readFile(join(other.path, "k8s/b/late"), "utf8")).toBe("sent");
   });
 
+  test("frees a killed worker that waits for a page, and leaves none behind after SIGTERM", async () => {
+    await writeFile(join(other.path, "k8s/a/unread"), "read late", { flush: true });
+    await using file = await open(at("a/unread"));
+    const untilWaiting = (workerCount: number): Promise<void> =>
+      expect.poll(() => node.log().split("operations wait").length, patiently).toBeGreaterThan(workerCount);
+    await file.stat();
+    process.kill(cluster.serverPid, "SIGSTOP");
+    const reading = file.read(Buffer.alloc(9), 0, 9, 0);
+    let stuck: Pod;
+    try {
+      await node.signal("SIGKILL");
+      // Its worker drops the pages of open files, and the read has locked one.
+      stuck = node = await bed.startNode();
+      await untilWaiting(1);
+      process.kill(stuck.pid, "SIGKILL");
+      node = await bed.startNode();
+      await untilWaiting(1);
+      process.kill(node.pid, "SIGTERM");
+      await untilWaiting(2);
+      expect([stuck.hasEnded(), node.hasEnded()]).toEqual([false, false]);
+    } finally {
+      process.kill(cluster.serverPid, "SIGCONT");
+    }
+    expect(await node.ended).toBe(0);
+    await stuck.ended;
+    node = await bed.startNode();
+    expect((await reading).buffer.toString()).toBe("read late");
+  });
+
   test("replaces the mount after both pods have died", async () => {
     await Promise.all([keeper.signal("SIGKILL"), node.signal("SIGKILL")]);
     [node, keeper] = await Promise.all([bed.startNode(), bed.startKeeper()]);
-    const ended = { volumeCondition: { abnormal: true, message: expect.stringContaining("restart the pod") } };
+    const ended = { volumeCondition: { abnormal: true, message: expect.stringContaining("restart the pod") as string } };
     expect(await statistics("/k8s/a", "a")).toMatchObject(ended);
     await publish("/k8s/a", "a");
     expect(await readFile(at("a/hello"), "utf8")).toBe("world");
