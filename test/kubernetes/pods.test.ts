@@ -96,8 +96,10 @@ describe.skipIf(whyNot !== null)("servers in pods", () => {
     expect(nodes.map(({ labels }) => labels.toSorted().join()).toSorted()).toEqual(all.map((pod) => `host=node${pod},zone=z${pod}`));
     const env = { CFS_IDENTITY_TOKEN_FILE: tokenFile("driver"), CFS_AUTHORITY: published()?.authority };
     const server = `--server=cfs-1.cfs.test:${port}`;
-    expect(await machines.cfs({ name: "driver", env }, ["admin", "client", "list", server])).toMatchObject({ code: 0 });
-    expect(await machines.cfs({ name: "driver", env }, ["admin", "token", "list", server])).toMatchObject({ code: 1 });
+    const asDriver = async (...words: string[]): Promise<unknown> =>
+      JSON.parse((await machines.cfs({ name: "driver", env }, ["admin", ...words, server, "--json"])).stdout);
+    expect(await asDriver("status")).toMatchObject({ clusterId: published()?.clusterId });
+    expect(await asDriver("token", "list")).toMatchObject({ error: { code: expect.stringMatching(/DENIED|PERMITTED/) as string } });
     expect(all.map(logOf).join()).not.toMatch(/cfs-(?:node|client)-/);
   });
 

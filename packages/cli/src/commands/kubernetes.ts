@@ -76,8 +76,10 @@ function serverCommand(ui: Ui): Command {
     name: "server",
     description: "run a server in a pod of a StatefulSet; it makes or joins the cluster, and hands its work over before it stops",
     examples: [
-      ["helm install cfs deploy/helm/cfs", "the chart runs this command"],
-      ["helm upgrade cfs deploy/helm/cfs --set servers.extraArgs={--log=debug}", "gives it more flags"],
+      [
+        "cfs kubernetes server --data /srv/d1 --advertise cfs-0.cfs:9400 --stateful-set cfs --objects cfs-authority --identity-token /identity/token --node-name n1",
+        "the first pod; the chart deploy/helm/cfs sets these flags",
+      ],
     ],
   });
   const duration = (flags: string, help: string, parse: (text: string) => number, usual: string): Option =>
@@ -103,6 +105,6 @@ export function kubernetesCommand(ui: Ui): Command {
   return newCommand({
     name: "kubernetes",
     description: "what the Helm chart cfs runs in its pods",
-    examples: [["helm install cfs deploy/helm/cfs", "servers, the driver and a StorageClass"]],
+    examples: [["cfs kubernetes server --help", "the flags that the chart takes in servers.extraArgs"]],
   }).addCommand(serverCommand(ui));
 }

@@ -4,7 +4,8 @@ import { firstAnswer, quickMs, trustService } from "@cfs/api";
 import { CfsError, SteadyClock, systemClock } from "@cfs/core";
 import type { Address } from "@cfs/core";
 import { callUnary, clusterSecurity, tokenSecurity } from "@cfs/rpc";
-import { createRequest } from "@cfs/trust";
+import type { ClientSecurity } from "@cfs/rpc";
+import { createRequest, fingerprintOf } from "@cfs/trust";
 import { z } from "zod";
 import type { AdminClient } from "../admin/admin-client.ts";
 import { readText } from "./kube-api.ts";
@@ -44,12 +45,17 @@ export async function trustAccounts(pod: Pod, admin: AdminClient, before: string
 }
 
 /** The certificate for this stays in memory, and ends within an hour. */
-export async function nodeTokenFor(pod: Pod, authority: string, seeds: readonly Address[], signal: AbortSignal): Promise<string> {
+export async function nodeTokenFor(pod: Pod, fingerprints: string, seeds: readonly Address[], signal: AbortSignal): Promise<string> {
   using clock = new SteadyClock(systemClock());
   const options = { timeoutMs: quickMs, signal };
   const { key, request: certificateRequest } = await createRequest();
   const request = { token: readText(pod.identityToken), name: hostname(), certificateRequest };
-  const stranger = { clock, security: tokenSecurity(clock, { authority }) };
+  const check: ClientSecurity["check"] = (chain) => {
+    const known = fingerprints.split(",");
+    const authority = chain.map((one) => fingerprintOf(one)).find((one) => known.includes(one)) ?? "";
+    tokenSecurity(clock, { authority }).check(chain);
+  };
+  const stranger = { clock, security: { credentials: null, check } };
   return await firstAnswer(seeds, options, async (seed) => {
     const issued = await callUnary(stranger, seed, trustService.enrolByIdentity, request, options);
     const security = clusterSecurity(clock, issued.clusterId, { ...issued, key });

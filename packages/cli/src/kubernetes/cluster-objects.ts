@@ -13,7 +13,7 @@ import type { KubeApi } from "./kube-api.ts";
 
 export interface Published {
   readonly clusterId: string;
-  /** The fingerprint of the authority that issues. */
+  /** The fingerprints of the authorities, with commas. There are two during a rotation. */
   readonly authority: string;
 }
 

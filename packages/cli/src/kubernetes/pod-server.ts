@@ -34,7 +34,7 @@ const labelChars = 64;
 const nodeShape = z.object({ metadata: z.object({ labels: z.record(z.string(), z.string()).optional() }) });
 
 /** The name of a node can be longer than the value of a label. */
-export function hostLabel(nodeName: string): string {
+function hostLabel(nodeName: string): string {
   if (nodeName.length <= labelChars) return `host=${nodeName}`;
   return `host=${nodeName.slice(0, labelChars - 9)}-${createHash("sha256").update(nodeName).digest("hex").slice(0, 8)}`;
 }
@@ -80,9 +80,9 @@ async function keepUp(pod: Pod, home: string, signal: AbortSignal): Promise<neve
         // First, because whoever sees the fingerprint tries to enrol.
         trusted = await trustAccounts(pod, admin, trusted);
         const [{ clusterId }, { authorities }] = await Promise.all([admin.status(), admin.authorityList()]);
-        await objects.publish({ clusterId, authority: authorities[0]?.fingerprint ?? "" });
+        await objects.publish({ clusterId, authority: authorities.map(({ fingerprint }) => fingerprint).join() });
         const own = new CredentialStore(home).load(clusterId);
-        if (isFirst && own !== null) await revokeEarlierPods(admin, [own.id]);
+        if (isFirst && own !== null) await revokeEarlierPods(admin, own.id);
       });
     });
     await delay(upkeepMs, undefined, { signal });

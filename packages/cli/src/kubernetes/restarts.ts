@@ -27,7 +27,7 @@ async function servers(admin: AdminClient): Promise<{ readonly all: Servers; rea
 }
 
 /** Null if the next pod may go. Some clusters never have a spare server, and need updates too. */
-export function whyUnready({ isServing, mayFail, reasons }: Verdict): string | null {
+function whyUnready({ isServing, mayFail, reasons }: Verdict): string | null {
   if (!isServing) return reasons[0]?.text ?? "no server serves";
   const cause = reasons.find(({ code }) => unsettled.has(code));
   return (mayFail?.servers ?? 0) > 0 ? null : (cause?.text ?? null);
@@ -52,10 +52,10 @@ export async function comeBack(pod: Pod, signal: AbortSignal): Promise<void> {
 }
 
 /** Each pod gets a new certificate for `cfs admin`. Old ones would hold up a new authority. */
-export async function revokeEarlierPods(admin: AdminClient, ownIds: readonly string[]): Promise<void> {
+export async function revokeEarlierPods(admin: AdminClient, ownId: string): Promise<void> {
   const name = `${hostname()} (user of the server)`;
   const named = (await admin.enrolmentList()).enrolments.filter((one) => one.name === name && one.revoked === 0);
-  for (const { id } of named) if (!ownIds.includes(id)) await admin.enrolmentRevoke({ id });
+  for (const { id } of named) if (id !== ownId) await admin.enrolmentRevoke({ id });
 }
 
 /** Hands the work of this server over. Throws if `signal` aborts before that is done. */
