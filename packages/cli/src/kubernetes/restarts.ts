@@ -40,7 +40,8 @@ export async function comeBack(pod: Pod, signal: AbortSignal): Promise<void> {
     withAdmin(local, { signal }, async (admin) => {
       const { all, own } = await servers(admin);
       if (own.state !== "NODE_UP") throw new CfsError("AGAIN", "the others do not reach this server yet");
-      if (own.maintenanceUntilSec > 0) await admin.maintenanceStop({ number: own.number });
+      // Always, because the table of this server may be behind.
+      await admin.maintenanceStop({ number: own.number });
       for (const { number } of all.filter((one) => one.address === own.address && one.number !== own.number))
         logger.warn("this pod had other drives before", { next: `if they are lost: cfs admin node remove ${number}` });
     }),
