@@ -9,7 +9,7 @@ import { open, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { whyNoMounts } from "@cfs/testkit";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Network } from "../troubles/network.ts";
 import type { Host } from "../troubles/network.ts";
 import { ended, NamedMachines } from "./src/named-machines.ts";
@@ -37,7 +37,7 @@ class Server {
   async start(...words: string[]): Promise<void> {
     const flags = ["--data", this.#machines.directory(this.name), "--advertise", `${this.name}:9400`, "--no-index"];
     this.#child = this.#machines.spawn({ name: this.name, networkOf: this.host.pid }, ["server", ...words, ...flags]);
-    await expect.poll(() => this.log, patiently).toContain("with 1 drive");
+    await vi.waitUntil(() => this.log.includes("with 1 drive"), patiently);
   }
 
   async json<T>(...args: string[]): Promise<T> {
@@ -66,11 +66,11 @@ class Server {
 class Writer {
   readonly files = new Map<string, Buffer>();
   readonly #done: Promise<void>;
-  #failure: unknown = null;
+  #failure: Error | null = null;
   #isStopped = false;
 
   constructor(directory: string) {
-    this.#done = this.#run(directory).catch((reason: unknown) => void (this.#failure = reason));
+    this.#done = this.#run(directory).catch((reason: unknown) => void (this.#failure = reason as Error));
   }
 
   async #run(directory: string): Promise<void> {
@@ -84,14 +84,14 @@ class Writer {
 
   async goesOn(): Promise<void> {
     const count = this.files.size + 9;
-    await expect.poll(() => this.#failure !== null || this.files.size >= count, patiently).toBe(true);
-    expect(this.#failure).toBeNull();
+    await vi.waitUntil(() => this.#failure !== null || this.files.size >= count, patiently);
+    if (this.#failure !== null) throw this.#failure;
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#done;
-    expect(this.#failure).toBeNull();
+    if (this.#failure !== null) throw this.#failure;
   }
 }
 

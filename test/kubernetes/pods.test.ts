@@ -4,7 +4,7 @@ import { randomInt } from "node:crypto";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort, whyNoMounts } from "@cfs/testkit";
-import { afterAll, beforeAll, describe, expect, onTestFailed, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFailed, test } from "vitest";
 import { TestIssuer } from "@cfs/trust/testing";
 import { ended, NamedMachines } from "./src/named-machines.ts";
 import { SmallApi } from "./src/small-api.ts";
@@ -67,14 +67,7 @@ async function admin<T>(pod: number, ...words: string[]): Promise<T> {
   return JSON.parse(stdout) as T;
 }
 
-function step(name: string, work: () => Promise<void>): void {
-  test(name, { timeout: 400_000 }, async () => {
-    onTestFailed(() => console.error(machines.report()));
-    await work();
-  });
-}
-
-describe.skipIf(whyNot !== null)("servers in pods", () => {
+describe.skipIf(whyNot !== null)("servers in pods", { timeout: 400_000 }, () => {
   beforeAll(async () => {
     [machines, port, probesPort] = [await NamedMachines.start(), await freePort(), await freePort()];
     api = await SmallApi.start(machines.directory("account"));
@@ -84,12 +77,14 @@ describe.skipIf(whyNot !== null)("servers in pods", () => {
     for (const pod of all) machines.setName(`cfs-${pod}.cfs.test`, hostOf(pod));
   });
 
+  beforeEach(() => onTestFailed(() => console.error(machines.report())));
+
   afterAll(async () => {
     await machines[Symbol.asyncDispose]();
     await api[Symbol.asyncDispose]();
   });
 
-  step("make one cluster, which trusts the service accounts", async () => {
+  test("make one cluster, which trusts the service accounts", async () => {
     all.forEach(start);
     await areReady(all);
     const { nodes } = await admin<{ nodes: { labels: string[] }[] }>(2, "node", "list");
@@ -103,7 +98,7 @@ describe.skipIf(whyNot !== null)("servers in pods", () => {
     expect(all.map(logOf).join()).not.toMatch(/cfs-(?:node|client)-/);
   });
 
-  step("are in maintenance from a stop until they are back", async () => {
+  test("are in maintenance from a stop until they are back", async () => {
     await expect
       .poll(async () => (await admin<{ verdict: object }>(1, "status")).verdict, patiently)
       .toMatchObject({ mayFail: { servers: 1 } });
@@ -114,7 +109,7 @@ describe.skipIf(whyNot !== null)("servers in pods", () => {
     expect(await admin(1, "maintenance", "list")).toMatchObject({ servers: [] });
   });
 
-  step("make no second cluster when the first has lost its drive, and the ConfigMap is gone", async () => {
+  test("make no second cluster when the first has lost its drive, and the ConfigMap is gone", async () => {
     const [before, secretBefore] = [published(), api.objects.get(secret)];
     await stop(all, "SIGKILL");
     api.objects.delete(configMap);
@@ -129,7 +124,7 @@ describe.skipIf(whyNot !== null)("servers in pods", () => {
     await areReady(all);
   });
 
-  step("wait for their drives when all are empty", async () => {
+  test("wait for their drives when all are empty", async () => {
     await stop(all, "SIGKILL");
     api.objects.set("/apis/apps/v1/namespaces/test/statefulsets/cfs", { spec: { replicas: 1 } });
     rmSync(driveOf(0), { recursive: true });

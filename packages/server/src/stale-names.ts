@@ -3,7 +3,7 @@
  * Every server of the cluster passes the check of certificates, so the caller cannot notice that.
  * It would take the answers of one server for those of another, as long as the connection lasts.
  *
- * So a server refuses whoever has dialled the name of another one, and the caller looks it up again.
+ * So a server refuses whoever has dialled the name of another one. The caller looks it up again.
  */
 import { isIP } from "node:net";
 import { CfsError } from "@cfs/core";

@@ -1,4 +1,4 @@
-/** The trust of the cluster in the service accounts of Kubernetes, and a join by such an account. */
+/** The trust of the cluster in service accounts of Kubernetes, and a join by such an account. */
 import { hostname } from "node:os";
 import { firstAnswer, quickMs, trustService } from "@cfs/api";
 import { CfsError, SteadyClock, systemClock } from "@cfs/core";

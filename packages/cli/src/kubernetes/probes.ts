@@ -27,8 +27,8 @@ export async function serveProbes(address: Address, state: Readonly<PodState>): 
   });
   server.maxConnections = connectionsMax;
   server.setTimeout(timeoutMs);
-  await once(server.listen(address.port, address.host), "listening").catch((reason: NodeJS.ErrnoException) => {
-    throw addressError(address, reason);
+  await once(server.listen(address.port, address.host), "listening").catch((reason: unknown) => {
+    throw addressError(address, reason as NodeJS.ErrnoException);
   });
   return server;
 }
