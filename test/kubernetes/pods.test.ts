@@ -99,13 +99,11 @@ describe.skipIf(whyNot !== null)("servers in pods", { timeout: 400_000 }, () => 
   });
 
   test("are in maintenance from a stop until they are back", async () => {
-    await expect
-      .poll(async () => (await admin<{ verdict: object }>(1, "status")).verdict, patiently)
-      .toMatchObject({ mayFail: { servers: 1 } });
-    expect(await stop([0], "SIGTERM")).toEqual([0]);
-    expect(await admin(1, "maintenance", "list")).toMatchObject({ servers: [{ number: 1, leads: 0 }] });
-    start(0);
-    await areReady([0]);
+    // Not the coordinator, which answers many calls for the others.
+    expect(await stop([2], "SIGTERM")).toEqual([0]);
+    expect(await admin(1, "maintenance", "list")).toMatchObject({ servers: [{ address: `cfs-2.cfs.test:${port}`, leads: 0 }] });
+    start(2);
+    await areReady([2]);
     expect(await admin(1, "maintenance", "list")).toMatchObject({ servers: [] });
   });
 

@@ -222,7 +222,8 @@ export function sizeThreadPool(): void {
 
 interface StartExtras extends Pick<ServerStartFlags, "thenStop"> {
   readonly keyFile?: string;
-  readonly onRunning?: () => void;
+  /** Gets the number of the server in its cluster. */
+  readonly onRunning?: (node: number) => void;
 }
 
 export async function runServerStart(
@@ -268,7 +269,7 @@ export async function runServerStart(
     ui.print("tokens for more machines: cfs admin token create --help");
   });
   notifyReady(ui);
-  onRunning?.();
+  onRunning?.(node);
   await untilEnded(server, thenStop === true ? AbortSignal.abort() : ui.signal);
   endStopped();
 }

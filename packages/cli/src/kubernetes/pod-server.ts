@@ -18,7 +18,7 @@ import { passingErrors } from "../output/follow-work.ts";
 import { Ui } from "../output/output.ts";
 import { trustAccounts } from "./account-trust.ts";
 import { chooseFirstStart } from "./first-start.ts";
-import { keepTrying, type Pod } from "./pod.ts";
+import { keepTrying, type Pod, type RunningPod } from "./pod.ts";
 import { comeBack, handOver, revokeEarlierPods } from "./restarts.ts";
 
 export interface Placement {
@@ -90,7 +90,7 @@ async function keepUp(pod: Pod, home: string, signal: AbortSignal): Promise<neve
 }
 
 /** Runs beside the server until `signal` aborts, and then hands its work over. */
-async function accompany(pod: Pod, home: string, { stopWaitMs }: Placement, signal: AbortSignal, ended: AbortSignal): Promise<void> {
+async function accompany(pod: RunningPod, home: string, { stopWaitMs }: Placement, signal: AbortSignal, ended: AbortSignal): Promise<void> {
   const { logger, state } = pod;
   const running = AbortSignal.any([signal, ended]);
   const becomeReady = async (): Promise<void> => {
@@ -114,11 +114,11 @@ async function accompany(pod: Pod, home: string, { stopWaitMs }: Placement, sign
 
 /** Resolves with false if a join has failed for a reason that may pass. */
 async function runOnce(pod: Pod, options: ServerOptions, placement: Placement, ui: Ui): Promise<boolean> {
-  const [stop, ended, running] = [new AbortController(), new AbortController(), Promise.withResolvers<boolean>()];
+  const [stop, ended, running] = [new AbortController(), new AbortController(), Promise.withResolvers<number>()];
   // The first server would print tokens, and many people may read the log of a pod.
   const stdout = { write: (): void => undefined, isTerminal: false, columns: 80 };
   const quiet = new Ui({ stdout, stderr: ui.stderr, env: {}, signal: stop.signal, nowMs: ui.nowMs });
-  const server = runServerStart(options, quiet, { onRunning: () => running.resolve(true) }).finally(() => ended.abort());
+  const server = runServerStart(options, quiet, { onRunning: running.resolve }).finally(() => ended.abort());
   try {
     await Promise.race([running.promise, server]);
   } catch (reason) {
@@ -126,7 +126,8 @@ async function runOnce(pod: Pod, options: ServerOptions, placement: Placement, u
     pod.logger.warn("this server has not joined, and tries again", { reason: reason.message });
     return false;
   }
-  await Promise.all([server, accompany(pod, options.home, placement, ui.signal, ended.signal).finally(() => stop.abort())]);
+  const own = { ...pod, node: await running.promise };
+  await Promise.all([server, accompany(own, options.home, placement, ui.signal, ended.signal).finally(() => stop.abort())]);
   return true;
 }
 

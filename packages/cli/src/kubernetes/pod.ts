@@ -30,6 +30,11 @@ export interface Pod {
   readonly maintenanceMs: number;
 }
 
+export interface RunningPod extends Pod {
+  /** The number of its server. */
+  readonly node: number;
+}
+
 const againMs = 1_000;
 const againMaxMs = 5_000;
 

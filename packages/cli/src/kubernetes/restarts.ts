@@ -3,7 +3,7 @@ import { hostname } from "node:os";
 import type { Verdict } from "@cfs/api";
 import { CfsError } from "@cfs/core";
 import { type AdminClient, withAdmin } from "../admin/admin-client.ts";
-import { keepTrying, type Pod } from "./pod.ts";
+import { keepTrying, type RunningPod } from "./pod.ts";
 
 /** A cluster of fewer servers can spare none. */
 const serversForSpare = 3;
@@ -19,9 +19,9 @@ const unsettled: ReadonlySet<string> = new Set([
 
 type Servers = Awaited<ReturnType<AdminClient["nodeList"]>>["nodes"];
 
-async function servers(admin: AdminClient): Promise<{ readonly all: Servers; readonly own: Servers[number] }> {
-  const [{ nodeId }, { nodes }] = await Promise.all([admin.status(), admin.nodeList()]);
-  const own = nodes.find((one) => one.nodeId === nodeId);
+async function servers(admin: AdminClient, node: number): Promise<{ readonly all: Servers; readonly own: Servers[number] }> {
+  const { nodes } = await admin.nodeList();
+  const own = nodes.find((one) => one.number === node);
   if (own === undefined) throw new CfsError("AGAIN", "the cluster does not list this server yet");
   return { all: nodes, own };
 }
@@ -34,11 +34,11 @@ function whyUnready({ isServing, mayFail, reasons }: Verdict): string | null {
 }
 
 /** Ends the maintenance of this server, and waits until the cluster has got over its absence. */
-export async function comeBack(pod: Pod, signal: AbortSignal): Promise<void> {
-  const { logger, local } = pod;
+export async function comeBack(pod: RunningPod, signal: AbortSignal): Promise<void> {
+  const { logger, local, node } = pod;
   await keepTrying(logger, signal, "for the cluster", () =>
     withAdmin(local, { signal }, async (admin) => {
-      const { all, own } = await servers(admin);
+      const { all, own } = await servers(admin, node);
       if (own.state !== "NODE_UP") throw new CfsError("AGAIN", "the others do not reach this server yet");
       // Always, because the table of this server may be behind.
       await admin.maintenanceStop({ number: own.number });
@@ -60,11 +60,11 @@ export async function revokeEarlierPods(admin: AdminClient, ownId: string): Prom
 }
 
 /** Hands the work of this server over. Throws if `signal` aborts before that is done. */
-export async function handOver({ logger, local, maintenanceMs }: Pod, signal: AbortSignal): Promise<void> {
+export async function handOver({ logger, local, node, maintenanceMs }: RunningPod, signal: AbortSignal): Promise<void> {
   const ask = <T>(what: string, work: (admin: AdminClient) => Promise<T>): Promise<T> =>
     keepTrying(logger, signal, what, () => withAdmin(local, { signal }, work));
   const number = await ask("for maintenance", async (admin) => {
-    const { all, own } = await servers(admin);
+    const { all, own } = await servers(admin, node);
     if (all.length < serversForSpare) return null;
     const durationSec = Math.ceil(maintenanceMs / 1000);
     // An administrator may have asked for longer.
