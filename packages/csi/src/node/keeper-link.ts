@@ -34,7 +34,9 @@ export class KeeperLink {
   constructor(socketPath: string, logger: Logger) {
     const { promise, resolve } = Promise.withResolvers<readonly HeldMount[]>();
     [this.inherited, this.#inherit, this.#logger] = [promise, resolve, logger];
-    void this.#keepConnected(socketPath);
+    this.#keepConnected(socketPath).catch((reason: unknown) =>
+      logger.error("no keeper is sought any more", { reason: CfsError.from(reason).text }),
+    );
   }
 
   /** A keeper has confirmed the last `hold`. */

@@ -107,7 +107,9 @@ export class NodeMounts {
     // The kernel gives a number again only when its mount is gone, so an earlier one is about to
     // end.
     this.#byDevice.set(supervised.mount.device, supervised);
-    void this.#supervise(supervised);
+    this.#supervise(supervised).catch((reason: unknown) =>
+      this.#parts.logger.error("a mount gets no further supervisor", { reason: CfsError.from(reason).text }),
+    );
   }
 
   /** It never gives up: programs wait, and the next release may be able to serve them. */

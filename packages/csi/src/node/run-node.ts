@@ -85,8 +85,8 @@ export async function runNode(options: NodeOptions): Promise<void> {
   const isSent = async (): Promise<boolean> => mounts.current === null || (await mounts.status())?.undurableCommands === 0;
   if (!volumes.isAnyPublished && (await until(clock.monotonicMs() + unmountMs, isSent))) {
     await mounts.unmount();
+    mounts.need(false);
     await until(clock.monotonicMs() + unmountMs, () => mounts.count === 0);
-  }
-  if (!(await until(options.keeperWaitMs, () => mounts.count === 0 || keeper.isHeld)))
+  } else if (!(await until(options.keeperWaitMs, () => mounts.count === 0 || keeper.isHeld)))
     logger.error("no keeper has come, so the mount ends; pods that use its volumes must be restarted");
 }
