@@ -93,7 +93,7 @@ export const directoryCalls: CallsAbout<
   },
   cacheRemove: { role: "admin", audit: "remove cache", event: ({ path }) => `made the cache ${path} an ordinary directory` },
   cacheList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
-  treeDiscard: { role: "admin", audit: "discard directory", event: ({ path }) => `discarded ${path}` },
+  treeDiscard: { role: "admin", managed: atPath, audit: "discard directory", event: ({ path }) => `discarded ${path}` },
   snapshotCreate: { role: "admin", isResumable: true, managed: atPath, audit: "create snapshot", event: null },
   snapshotList: {
     role: "admin",

@@ -24,7 +24,17 @@ const ofClients = [
   "Admin/TierStatus",
   "Admin/IndexUsage",
 ];
-const managed = ["PolicySet", "PolicyShow", "QuotaList", "SnapshotCreate", "SnapshotList", "SnapshotDelete", "ClientList", "ClientEvict"];
+const managed = [
+  "TreeDiscard",
+  "PolicySet",
+  "PolicyShow",
+  "QuotaList",
+  "SnapshotCreate",
+  "SnapshotList",
+  "SnapshotDelete",
+  "ClientList",
+  "ClientEvict",
+];
 const ofNodes = all.filter((name) => /^(Raft|Drives|Shards|Maintenance)\/|^Admin\/(NodeJoin|TrustChange)$/.test(name));
 
 test.each<[string, PeerIdentity | null, string[]]>([
