@@ -29,6 +29,6 @@ export { claimedIssuer, identityTokenCharsMax, shownClaim, tokenFaults, TokenRef
 export { checkedIssuer, keysUrlOf, subjectProblem } from "./issuer-settings.ts";
 export { parseKeySet } from "./key-set.ts";
 export type { KeySet } from "./key-set.ts";
-export { isBelow, isManageGrant, managedPathOf } from "./managed-path.ts";
+export { isBelow, isManageGrant, managedPathOf, notManaged } from "./managed-path.ts";
 export { principalProblem } from "./principal-name.ts";
 export { kerberosService, ticketBinding } from "./ticket-binding.ts";

@@ -3,6 +3,8 @@
  *
  * Texts decide. That is enough, because the server follows no symbolic link in the path of a call.
  */
+import { CfsError } from "@cfs/core";
+
 const prefix = "manage:";
 const pathCharsMax = 200;
 
@@ -22,4 +24,10 @@ export function isBelow(path: string, directory: string): boolean {
   const start = directory === "/" ? directory : `${directory}/`;
   const names = path.slice(start.length).replace(/\/$/, "").split("/");
   return path.startsWith(start) && names.every((name) => !["", ".", ".."].includes(name) && !name.includes("\\"));
+}
+
+export function notManaged(what: string, directory: string): CfsError {
+  return new CfsError("NOT_PERMITTED", `this machine manages only what is below ${directory}, and not ${what}`, {
+    details: { next: 'name a path below it, without ".", ".." and backslashes; or ask an administrator' },
+  });
 }

@@ -26,7 +26,7 @@ export function judgeIssuer(book: TrustBook, change: IssuerChange): Outcome {
 export function changeIssuer({ issuers, tickets, enrolments }: TrustBook, change: IssuerChange, nowSec: number): void {
   const name = change.kind === "setIssuer" ? change.settings.name : change.issuer;
   const before = issuers.get(name);
-  if (change.kind === "setIssuer") issuers.set(name, { ...change.settings, rules: before?.rules ?? new Map() });
+  if (change.kind === "setIssuer") issuers.set(name, { ...change.settings, rules: before?.rules ?? new Map<string, PrincipalRule>() });
   else if (change.kind === "setSubject") before?.rules.set(change.rule.pattern, change.rule);
   else if (change.kind === "dropSubject") before?.rules.delete(change.pattern);
   else issuers.delete(name);

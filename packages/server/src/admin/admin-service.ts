@@ -20,7 +20,7 @@ import { feedCalls } from "../feed/feed-calls.ts";
 import type { Webhooks } from "../feed/webhooks.ts";
 import { Policies } from "../policies/policies.ts";
 import { cacheCalls } from "./cache-calls.ts";
-import { clientNamed } from "./client-named.ts";
+import { clientNamed, mustBeAway } from "./client-named.ts";
 import { discardCalls } from "./discard-calls.ts";
 import { encryptionCalls } from "./encryption-calls.ts";
 import type { EncryptionParts } from "./encryption-calls.ts";
@@ -97,8 +97,7 @@ export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" |
     },
     clientEvict: async ({ client: named, onlyIfAway = false }) => {
       const client = clientNamed(status.clients, named);
-      if (onlyIfAway && client.isConnected && !client.isSuspended)
-        throw new CfsError("NOT_PERMITTED", `client ${client.clientId} is connected; only an administrator evicts such a one`);
+      if (onlyIfAway) mustBeAway(client);
       await engine.sessions.evict(client.clientId as ClientId, "this client was evicted: cfs admin client evict");
       return { client };
     },

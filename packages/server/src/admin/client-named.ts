@@ -14,3 +14,7 @@ export function clientNamed(clients: readonly Client[], named: string): Client {
     throw new CfsError("INVALID", `${found.length} mounts are called ${JSON.stringify(named)}: use the id of the client`);
   return first;
 }
+
+export function mustBeAway({ clientId, isConnected, isSuspended }: Client): void {
+  if (isConnected && !isSuspended) throw new CfsError("NOT_PERMITTED", `client ${clientId} is connected; only an administrator evicts it`);
+}

@@ -8,10 +8,9 @@ import type { Engine, ScheduleReport } from "@cfs/engine";
 import type { Snapshot } from "@cfs/namespace";
 import type { NamedMount } from "@cfs/session/server";
 import type { TierHost } from "@cfs/tier";
-import { isBelow } from "@cfs/trust";
+import { isBelow, notManaged } from "@cfs/trust";
 import type { Policies } from "../policies/policies.ts";
 import { recordsAt } from "../policies/policy-paths.ts";
-import { notManaged } from "../trust/managed-calls.ts";
 
 type SnapshotCalls = Pick<
   ServingCalls,

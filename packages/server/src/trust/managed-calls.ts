@@ -4,17 +4,11 @@
  */
 import { adminCallNames, adminCalls, adminService } from "@cfs/api";
 import type { AdminService, Managed } from "@cfs/api";
-import { assert, CfsError } from "@cfs/core";
+import { assert } from "@cfs/core";
 import type { CallContext, Handlers } from "@cfs/rpc";
-import { isBelow, managedPathOf, shownClaim } from "@cfs/trust";
+import { isBelow, managedPathOf, notManaged, shownClaim } from "@cfs/trust";
 
 type Unary = (request: object, context: CallContext) => Promise<unknown>;
-
-export function notManaged(what: string, directory: string): CfsError {
-  return new CfsError("NOT_PERMITTED", `this machine manages only what is below ${directory}, and not ${what}`, {
-    details: { next: 'name a path below it, without ".", ".." and backslashes; or ask an administrator' },
-  });
-}
 
 function confined(call: Unary, { pathOf, demands, shown }: Managed<object, unknown>): Unary {
   return async (request, context) => {

@@ -107,7 +107,7 @@ export class PeerCheck implements ServerSecurity {
   /** A connection outlives the certificate that it began with, as long as its owner renews. */
   #standing({ identity }: JudgedPeer): CfsError | null {
     const standing = this.#parts.trust.standing(identity);
-    // A mount takes KEY_REJECTED as final here. But an identity token replaces a forgotten enrolment.
+    // KEY_REJECTED would end a mount, whose identity token can replace a forgotten enrolment.
     return standing?.code === "KEY_REJECTED" ? new CfsError("UNREACHABLE", standing.text) : standing;
   }
 
