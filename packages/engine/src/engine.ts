@@ -251,9 +251,9 @@ export class Engine {
   }
 
   #openDiscards(): Discards {
-    const { shards, views, snapshots, schedules, trash, keep } = this;
+    const { shards, views, snapshots, schedules, trash, quotas, keep } = this;
     const { leases, directories } = keep;
-    return new Discards({ shards, views, snapshots, schedules, trash, leases, directories, clock: this.#parts.clock });
+    return new Discards({ shards, views, snapshots, schedules, trash, quotas, leases, directories, clock: this.#parts.clock });
   }
 
   get #ports(): EnginePorts {

@@ -125,6 +125,10 @@ export class DiscardSteps {
     return this.#parts.leases.during(keys, async () => {
       if (!(await this.#has(parent, top))) return false;
       await this.#rename(parent, top, discardsInode);
+      // The other shards of a transaction carry out their part after its answer.
+      const { shards } = this.#parts;
+      for (const ino of [top.ino, discardsInode])
+        await shards.access(shardOf(ino, shards.count)).read({ kind: "inode", ino, withInline: false });
       return true;
     });
   }

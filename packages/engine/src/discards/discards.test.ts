@@ -47,7 +47,7 @@ test("a wide and deep tree over two shards goes, and a file with a name outside 
   const during = vi.spyOn(keep.leases, "during");
   expect(await discards.discard("/top/")).toEqual({ path: "/top", place: `/.cfs-draft-discard-0/${top}-top` });
   expect(await namesIn(rootInode)).toEqual([".cfs-draft-discard-0", "d1", "shared"]);
-  await expect.poll(() => isDeleted(views, top), patiently).toBe(true);
+  expect(await isDeleted(views, top)).toBe(true);
   await whenEmpty();
   // The root, the folder, d1 and the shared file.
   expect([bed.engine.shards.usage().inodes, (await views.inode(live, shared))?.nlink]).toEqual([4, 1]);
@@ -124,6 +124,25 @@ test("what must stay is refused, and nothing changes", slow, async () => {
   };
   for (const [path, text] of Object.entries(refusals)) await expect(discards.discard(path)).rejects.toThrow(text);
   expect(await namesIn(rootInode)).toEqual(before);
+});
+
+test("the directory of a tenant is refused, and one inside it goes under a lease on its slot", slow, async () => {
+  await using bed = await EngineBed.start({ shardCount: 2 });
+  const { make, whenEmpty } = toolsOf(bed);
+  const { discards, trees, keep } = bed.engine;
+  const root = await make(await make(rootInode, "teams", "directory"), "a", "directory");
+  await make(await make(root, "old", "directory", 1), "f", "file");
+  await trees.make(root, "/teams/a", "tenant");
+  await trees.whenCounted(root);
+  const limits = { bytesPerSec: 0, opsPerSec: 0, weight: 0, latencyMs: 0 };
+  const tenant = { id: "a".repeat(32), name: "a", root, path: "/teams/a", createdSec: 1, ...limits };
+  await bed.run({ type: "changeTrust", nowSec: 1, change: { kind: "addTenant", tenant } });
+  for (const path of ["/teams", "/teams/a"]) await expect(discards.discard(path)).rejects.toThrow("the directory of the tenant a");
+  const during = vi.spyOn(keep.leases, "during");
+  await discards.discard("/teams/a/old");
+  expect(during.mock.calls.map(([keys]) => keys)).toContainEqual([root, 1, discardsInode]);
+  await whenEmpty();
+  expect([await trees.usageOf(root), await bed.check()]).toEqual([{ bytes: 0, inodes: 1 }, []]);
 });
 
 test("no name gets a tree deleted, no client moves one in, and what is moved out stays", slow, async () => {

@@ -8,6 +8,7 @@ import type { InodeNumber, Name } from "@cfs/core";
 import { isCached, isKeptTop, isOwnWork, isStash, live, lostFoundNames, rulesWithDiscards } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { shownName } from "../check/paths.ts";
+import type { Quotas } from "../quotas/quotas.ts";
 import type { Snapshots } from "../snapshots/snapshots.ts";
 import { directoryAt, isAtOrBelow } from "../snapshots/view-paths.ts";
 import type { Directory } from "../snapshots/view-paths.ts";
@@ -17,8 +18,10 @@ import { Discarder } from "./discarder.ts";
 import { SettledDirectories } from "./settled-directories.ts";
 import type { SettledDirectoriesParts } from "./settled-directories.ts";
 
-export type DiscardsParts = SettledDirectoriesParts &
-  Omit<DiscardStepsParts, "views"> & { readonly snapshots: Pick<Snapshots, "flushMounts"> };
+export interface DiscardsParts extends SettledDirectoriesParts, Pick<DiscardStepsParts, "leases" | "clock"> {
+  readonly snapshots: Pick<Snapshots, "flushMounts">;
+  readonly quotas: Pick<Quotas, "hide">;
+}
 
 /** Both are bytes. */
 export interface Discarded {
@@ -69,6 +72,7 @@ export class Discards {
         refuse("NOT_PERMITTED", `${shownName(path)} or its parent is immutable or append-only`, "take the flag away with chattr");
       });
       if (!isMoved) changed();
+      this.#parts.quotas.hide(ino);
       return { path, place: await placeOf(views, discardedName(top)) };
     });
   }

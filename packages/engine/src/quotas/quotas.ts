@@ -14,6 +14,7 @@ import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
 import type { Tenure } from "../shards/tenures.ts";
 import type { Snapshots } from "../snapshots/snapshots.ts";
+import { isDiscarded } from "../snapshots/view-paths.ts";
 import type { Views } from "../snapshots/views.ts";
 import type { Trees } from "../trees/trees.ts";
 import { pagesOf } from "../walk/pages.ts";
@@ -324,12 +325,26 @@ export class Quotas implements QuotaPort {
     this.#areBarsSent = true;
   }
 
+  /** The quota of a discarded directory is not listed. Root may still move that out again. */
+  async #hideIfDiscarded(root: InodeNumber): Promise<void> {
+    const ledger = this.#ledgers.get(accountName({ kind: "directory", id: root }));
+    if (ledger === undefined) return;
+    if (await isDiscarded(this.#parts.views, root)) this.#dormant.add(ledger);
+    else this.#dormant.delete(ledger);
+  }
+
+  /** For a directory that was just discarded. The worker would find that only later. */
+  hide(root: InodeNumber): void {
+    const ledger = this.#ledgers.get(accountName({ kind: "directory", id: root }));
+    if (ledger !== undefined) this.#dormant.add(ledger);
+  }
+
   /** The trash keeps the inode, and so the quota of a directory that may come back. */
   async #removeIfGone(quota: Quota): Promise<void> {
     const { views, shards, snapshots, logger } = this.#parts;
     const root = quota.id as InodeNumber;
-    if ((await views.inode(live, root)) !== null) return;
     const ledger = this.#ledgers.get(accountName(quota));
+    if ((await views.inode(live, root)) !== null) return this.#hideIfDiscarded(root);
     if (ledger !== undefined && (await snapshots.canRestore(root))) return void this.#dormant.add(ledger);
     const path = shards.first.state.trees.get(root)?.path ?? "";
     if (await this.remove(quota)) logger.info("a directory was deleted, and its quota with it", { path });
