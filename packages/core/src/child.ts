@@ -12,6 +12,7 @@ import { Channel } from "./channel.ts";
 import type { Answer, Message } from "./channel.ts";
 import type { CfsError } from "./errors.ts";
 import type { Clock } from "./ports.ts";
+import { usableCoreCount } from "./usable-resources.ts";
 
 export interface ChildProgram {
   readonly url: URL;
@@ -35,6 +36,8 @@ export interface ChildEnd {
 
 const nodeFlags = ["--conditions=cfs-source", "--disable-warning=ExperimentalWarning", "--disable-sigusr1"];
 const commonVariables = ["PATH", "NODE_COMPILE_CACHE"];
+/** The default of Node. */
+const v8ThreadsMax = 4;
 const silenceMsMax = 120_000;
 const watchEveryMs = 2_000;
 const hung = "it has hung for 2 minutes";
@@ -49,7 +52,7 @@ export class Child<Calls extends object> {
   constructor({ clock, answer }: { readonly clock: Clock; readonly answer: Answer }, program: ChildProgram) {
     const passed = Object.entries(process.env).filter(([name]) => commonVariables.includes(name) || program.passedVariables.test(name));
     const child = fork(program.url, [program.argument], {
-      execArgv: [...nodeFlags, ...program.heapFlags],
+      execArgv: [...nodeFlags, `--v8-pool-size=${Math.min(v8ThreadsMax, usableCoreCount())}`, ...program.heapFlags],
       env: { ...Object.fromEntries(passed), ...program.env },
       cwd: "/",
       serialization: "advanced",

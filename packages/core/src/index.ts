@@ -90,7 +90,7 @@ export { hostCountOf, hostLabel, hostNameOf } from "./host-label.ts";
 export { FrameLog } from "./frame-log.ts";
 export { compareReleases, readRelease, releasesOf, serverReleasesText } from "./releases.ts";
 export type { ServerRelease } from "./releases.ts";
-export { usableMemoryBytes } from "./usable-memory.ts";
+export { cgroupCores, usableCoreCount, usableMemoryBytes, withinMemory } from "./usable-resources.ts";
 export { ownVersion, packagedCommit } from "./own-version.ts";
 export { nameByTime, snapshotName } from "./snapshot-names.ts";
 export { RecentMap } from "./recent-map.ts";

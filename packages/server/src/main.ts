@@ -3,10 +3,21 @@
  * is the reverse. What runs on it is in node.ts, and what it runs in one epoch is in
  * service.ts.
  */
-import { availableParallelism } from "node:os";
 import { trustService } from "@cfs/api";
 import type { JoinOptions } from "@cfs/cluster";
-import { CfsError, jsonLogger, mustBeOutsideCfs, SteadyClock, stopStep, systemClock, systemRandom, waitAtMost } from "@cfs/core";
+import {
+  CfsError,
+  cgroupCores,
+  jsonLogger,
+  mustBeOutsideCfs,
+  SteadyClock,
+  stopStep,
+  systemClock,
+  systemRandom,
+  usableCoreCount,
+  usableMemoryBytes,
+  waitAtMost,
+} from "@cfs/core";
 import type { Logger, LogLevel } from "@cfs/core";
 import {
   BlockThreads,
@@ -39,6 +50,7 @@ import { Node } from "./node.ts";
 import type { NodeOptions, NodeParts } from "./node.ts";
 import { openOrJoin } from "./open-or-join.ts";
 import { connectionsOfThisProcess, spareFilesOfThisProcess } from "./process-limits.ts";
+import { mustHaveMemory, resourceWarnings } from "./resource-limits.ts";
 import { serveHttp } from "./serve-http.ts";
 import { smallFileRule } from "./small-file-rule.ts";
 import { StartTimes } from "./start-times.ts";
@@ -165,7 +177,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const tokens = trust === null ? serveAlone(rpc, options.home, logger) : await trust.serve(rpc);
   stack.defer(watchRemoval(node.memberView, (reason) => onFailed(reason)));
   failedEarly.signal.throwIfAborted();
-  watchThisProcess(stack, parts);
+  watchThisProcess(stack, parts, options);
   times.done("servicesMs");
   const { clusterId, node: number, list } = drives;
   logger.info(node.isServing ? "serving" : "running", { ...rpc.address, node: number, drives: list.length, clusterId, ...times.fields });
@@ -204,7 +216,7 @@ function openDirectReads(
 ): Pick<NodeParts, "tickets" | "blockThreads"> {
   const tickets = new Tickets({ clock, secret: () => trust()?.gossipKeys[0] ?? null });
   // A thread takes four descriptors from those that are kept for local connections.
-  const threadCount = Math.min(options.driveThreads ?? availableParallelism(), Math.floor(options.connectionsMax / 16));
+  const threadCount = Math.min(options.driveThreads ?? usableCoreCount(), Math.floor(options.connectionsMax / 16));
   const blockThreads = stack.adopt(new BlockThreads({ io, tickets, clock, logger }, { threadCount }), (threads) => threads.close());
   logger.info("reads of mounts", { by: blockThreads.description });
   return { tickets, blockThreads };
@@ -268,6 +280,7 @@ export function withSafeAddress(options: ServerOptions, logger: Logger): ServerO
 export async function checkMachine(options: ServerOptions): Promise<number> {
   const { data, listen, http, shardCount } = options;
   mustBeOutsideCfs(data);
+  mustHaveMemory(usableMemoryBytes());
   if (hasCertificates(options)) await mustBePrivate(data);
   else if (!isLoopback(listen.host)) {
     throw new CfsError("INVALID", `only a cluster is reached from other machines, and --listen is ${listen.host}`, {
@@ -286,7 +299,9 @@ export async function checkMachine(options: ServerOptions): Promise<number> {
   return connectionsMax;
 }
 
-function watchThisProcess(stack: AsyncDisposableStack, { clock, logger, loopWatch }: NodeParts): void {
+function watchThisProcess(stack: AsyncDisposableStack, { clock, logger, loopWatch }: NodeParts, { index }: ServerOptions): void {
+  const resources = { memoryBytes: usableMemoryBytes(), cores: cgroupCores(), indexBytes: index?.memoryBytes ?? 0 };
+  for (const { message, next } of resourceWarnings(resources)) logger.warn(message, { next });
   loopWatch.start();
   stack.use(new MemoryTrim({ clock, logger, residentBytes: process.memoryUsage.rss, trim: trimMemory }));
 }

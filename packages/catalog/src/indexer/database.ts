@@ -6,9 +6,8 @@
  * its settings. Work stops before the disk is full.
  */
 import { mkdirSync, readdirSync, rmSync, statfsSync, statSync } from "node:fs";
-import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import { CfsError, formatBytes, formatDuration } from "@cfs/core";
+import { CfsError, formatBytes, formatDuration, usableCoreCount } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { DuckDBInstance } from "@duckdb/node-api";
 import type { DuckDBConnection } from "@duckdb/node-api";
@@ -76,7 +75,7 @@ export class Database {
     const limitBytes = Math.floor(0.6 * (memoryBytes - ownBytes));
     const instance = await DuckDBInstance.create(join(directory, "index.duckdb"), {
       memory_limit: `${limitBytes}B`,
-      threads: String(Math.max(1, Math.min(threadsMax, availableParallelism(), Math.floor(limitBytes / threadBytes)))),
+      threads: String(Math.max(1, Math.min(threadsMax, usableCoreCount(), Math.floor(limitBytes / threadBytes)))),
       // DuckDB 2.0.0 can deadlock with these threads when a Parquet file is given up.
       async_threads: "0",
       temp_directory: spilled,

@@ -1,6 +1,7 @@
 /** The flags of a server about its index of all files. */
 import { homedir } from "node:os";
 import { isAbsolute, join, resolve } from "node:path";
+import { withinMemory } from "@cfs/core";
 import type { ServerOptions } from "@cfs/server";
 import type { Command } from "commander";
 import { flag, parsePath, parseSize, within } from "./parse.ts";
@@ -20,7 +21,7 @@ export function withServerIndexFlags(command: Command): Command {
       "where the index of all files is kept (default: ~/.cache/cfs/index; with a drive key, in memory)",
       flag(parsePath),
     )
-    .option("--index-memory <size>", "the memory limit of the indexer (default: 1G)", flag(parseIndexMemory))
+    .option("--index-memory <size>", "the memory limit of the indexer (default: 1G, or half of less than 2G)", flag(parseIndexMemory))
     .option("--no-index", "never start the indexer; cfs du and cfs admin query then fail");
 }
 
@@ -31,10 +32,15 @@ function cacheDirectory(): string {
   return join(isAbsolute(ofUser) ? ofUser : join(homedir(), ".cache"), "cfs");
 }
 
+/** The server needs the other half. */
+function indexBytesDefault(): number {
+  return Math.max(parseSize("512M"), withinMemory(2 ** 30, 1 / 2));
+}
+
 /** `inFile` resolves a path of the configuration file. */
 export function indexOptions(flags: ServerIndexFlags, file: ServerIndexFlags, inFile: (text: string) => string): ServerOptions["index"] {
   if (flags.index === false || file.index === false) return undefined;
   const directory = flags.indexDir ?? (file.indexDir === undefined ? join(cacheDirectory(), "index") : inFile(file.indexDir));
   const isDefault = (flags.indexDir ?? file.indexDir) === undefined;
-  return { directory: resolve(directory), isDefault, memoryBytes: flags.indexMemory ?? file.indexMemory ?? 2 ** 30 };
+  return { directory: resolve(directory), isDefault, memoryBytes: flags.indexMemory ?? file.indexMemory ?? indexBytesDefault() };
 }

@@ -1,6 +1,6 @@
 /** Reads what host-plan.ts needs to know of this machine, and finds the files for its plan. */
-import { availableParallelism, hostname } from "node:os";
-import { CfsError, hostNameOf, usableMemoryBytes } from "@cfs/core";
+import { hostname } from "node:os";
+import { CfsError, hostNameOf, usableCoreCount, usableMemoryBytes } from "@cfs/core";
 import { holdFileSystem } from "@cfs/trust";
 import { serverOptions } from "../commands/server.ts";
 import { configuredInstances, type Instance, instanceAt, onlyInstance, textOf } from "./config-files.ts";
@@ -33,7 +33,7 @@ export async function planServers(flags: ServerSetupFlags): Promise<PlannedServe
   const { data = [] } = flags;
   const plan = planHost(flags, {
     name: known.map(hostNameOf)[0] ?? ownName(),
-    coreCount: availableParallelism(),
+    coreCount: usableCoreCount(),
     memoryBytes: usableMemoryBytes(),
     hasSystemd: hasSystemd(),
     shares: isAlone ? [data] : isConfigured ? known.map((one) => one.data) : sharesOnDrives(data),

@@ -7,7 +7,7 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
 import type { AddressInfo, Socket } from "node:net";
-import { CfsError } from "@cfs/core";
+import { CfsError, withinMemory } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { descriptorCalls, listenForDatagrams } from "@cfs/native";
 import type { Datagram } from "@cfs/native";
@@ -26,7 +26,7 @@ export interface RpcServerParts {
   readonly isKnown: (address: string) => boolean;
 }
 
-const heldBytesMax = 128 << 20;
+const heldBytesMax = withinMemory(128 << 20, 1 / 8);
 const callsPerConnection = 32;
 const datagramsMax = 256;
 /** Enough to ask for a mount, and to get the refusal. */

@@ -1,6 +1,7 @@
 /**
  * Reads a range of an open file in pieces, and ahead as far as the memory of all readers allows.
  */
+import { withinMemory } from "@cfs/core";
 import type { ReadResult } from "@cfs/vfs";
 import { S3Error } from "../http/s3-error.ts";
 import type { ByteRange } from "../objects/byte-range.ts";
@@ -13,7 +14,7 @@ export interface OpenHandle extends Pick<Bucket, "store" | "vfs"> {
 const pieceBytes = 1 << 20;
 const piecesAheadMax = 4;
 /** Beyond this for all readers together, each holds one small piece. Slow clients keep theirs. */
-const heldBytesMax = 256 << 20;
+const heldBytesMax = withinMemory(256 << 20, 1 / 8);
 const smallPieceBytes = 64 << 10;
 /** A server that has much more to send copies it to its heap, which takes four times the CPU. */
 const readingBytesMax = 8 << 20;

@@ -6,7 +6,7 @@
  * and a replicator whose node does not coordinate gets no snapshot and no orders.
  */
 import type { Reason, SiteInfo } from "@cfs/api";
-import { BackOff, callOn, CfsError, pause, Serial, waitAtMost } from "@cfs/core";
+import { BackOff, callOn, CfsError, pause, Serial, waitAtMost, withinMemory } from "@cfs/core";
 import type { Address, ClientId, Clock, Logger } from "@cfs/core";
 import { Child } from "@cfs/core/child";
 import type { ChildProgram } from "@cfs/core/child";
@@ -43,7 +43,7 @@ const replicator: ChildProgram = {
   url: replicatorProgram,
   argument: String(protocolVersion),
   // With a small heap, each few MiB of buffers would cost a full collection.
-  heapFlags: ["--initial-old-space-size=128", "--max-old-space-size=4096"],
+  heapFlags: ["--initial-old-space-size=128", `--max-old-space-size=${Math.floor(withinMemory(2 ** 32, 1 / 2) / 2 ** 20)}`],
   passedVariables: /^GLIBC_TUNABLES$/,
   errorOf: ({ why }) =>
     new CfsError("IO", `the replicator has ended: ${why.split("\n")[0]}`, { details: { next: "see: cfs admin site status" } }),

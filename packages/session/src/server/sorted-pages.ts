@@ -5,6 +5,7 @@
  * changing comes without its inode. The client asks for that one by itself, which recalls the
  * lease.
  */
+import { withinMemory } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import { SortedNames } from "@cfs/namespace";
 import type { SortedDirents } from "@cfs/namespace";
@@ -24,7 +25,7 @@ const preparedNamesMin = 2_048;
 
 export class SortedPages {
   readonly #parts: SortedPagesParts;
-  readonly #names = new SortedNames();
+  readonly #names = new SortedNames({ bytesMax: withinMemory(192 << 20, 1 / 5) });
 
   constructor(parts: SortedPagesParts) {
     this.#parts = parts;

@@ -2,8 +2,10 @@
  * Buffers for the data of requests. A new large buffer costs a page fault for every 4 KiB, so they
  * are used again. Each has a power of two of bytes for data, and space for a header before that.
  */
+import { withinMemory } from "@cfs/core";
+
 export const headroomBytes = 64;
-const keptBytesMax = 128 << 20;
+const keptBytesMax = withinMemory(128 << 20, 1 / 8);
 
 export interface DataBuffer {
   readonly whole: Buffer;
