@@ -154,8 +154,7 @@ export class Engine {
     this.#parts = parts;
     this.log = parts.log.log;
     this.figures = parts.log.figures;
-    this.shards = shards;
-    this.sharing = sharing;
+    [this.shards, this.sharing] = [shards, sharing];
     this.table = table;
     this.segments = table.segments;
     this.others = table.others;

@@ -150,7 +150,6 @@ export async function openService(
   const webhooks = new Webhooks({ engine, notices: parts.sites.notices, clock, logger });
   atStop("webhooks", () => webhooks.close());
   const cluster = { webhooks, drives, nodes, book, reports, keeper, nodeCalls, pairs: new PairBook(engine, clock) };
-  engine.discards.settled.sharedRoots = () => cluster.pairs.all.map(({ root }) => root);
   stack.defer(parts.sites.attach(cluster.pairs));
   const calls = adminHandlers({ ...parts, ...cluster, insight, layouts, engine, tier, status, waits });
   const more = { ...siteCalls({ ...parts, ...cluster }), ...maintenanceCalls({ ...parts, ...cluster, engine, turns }) };

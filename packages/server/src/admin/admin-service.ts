@@ -19,6 +19,7 @@ import type { TierHost } from "@cfs/tier";
 import { feedCalls } from "../feed/feed-calls.ts";
 import type { Webhooks } from "../feed/webhooks.ts";
 import { Policies } from "../policies/policies.ts";
+import type { PairBook } from "../sites/pair-book.ts";
 import { cacheCalls } from "./cache-calls.ts";
 import { clientNamed } from "./client-named.ts";
 import { discardCalls } from "./discard-calls.ts";
@@ -48,6 +49,7 @@ export interface AdminParts
   readonly tier: TierHost;
   readonly catalog: Catalog;
   readonly book: NodeBook;
+  readonly pairs: PairBook;
   readonly webhooks: Webhooks;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -70,7 +72,7 @@ export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" |
     ...keyCalls(parts),
     ...retentionCalls(engine, policies),
     ...cacheCalls(engine, policies),
-    ...discardCalls(engine, policies),
+    ...discardCalls(engine, policies, parts.pairs),
     ...feedCalls(engine, parts.webhooks),
     ...snapshotCalls(engine, policies, parts.tier),
     snapshotRestoreSettings: ({ name }) => policies.inTurn(() => restoreSettings(parts, name)),

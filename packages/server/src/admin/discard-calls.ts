@@ -3,8 +3,10 @@ import type { ServingCalls } from "@cfs/cluster";
 import { shownName } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
 import type { Policies } from "../policies/policies.ts";
+import type { PairBook } from "../sites/pair-book.ts";
 
-export function discardCalls({ discards }: Engine, policies: Policies): Pick<ServingCalls, "treeDiscard"> {
+export function discardCalls({ discards }: Engine, policies: Policies, pairs: PairBook): Pick<ServingCalls, "treeDiscard"> {
+  discards.settled.sharedRoots = () => pairs.all.map(({ root }) => root);
   return {
     treeDiscard: async (request) => {
       // No directory in the tree gets a retention default between the check and the rename.
