@@ -154,8 +154,7 @@ export class Engine {
     this.#parts = parts;
     this.log = parts.log.log;
     this.figures = parts.log.figures;
-    this.shards = shards;
-    this.sharing = sharing;
+    [this.shards, this.sharing] = [shards, sharing];
     this.table = table;
     this.segments = table.segments;
     this.others = table.others;
@@ -251,9 +250,9 @@ export class Engine {
   }
 
   #openDiscards(): Discards {
-    const { shards, views, snapshots, schedules, trash, keep } = this;
+    const { shards, views, snapshots, schedules, trash, quotas, keep } = this;
     const { leases, directories } = keep;
-    return new Discards({ shards, views, snapshots, schedules, trash, leases, directories, clock: this.#parts.clock });
+    return new Discards({ shards, views, snapshots, schedules, trash, quotas, leases, directories, clock: this.#parts.clock });
   }
 
   get #ports(): EnginePorts {

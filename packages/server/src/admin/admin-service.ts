@@ -19,8 +19,9 @@ import type { TierHost } from "@cfs/tier";
 import { feedCalls } from "../feed/feed-calls.ts";
 import type { Webhooks } from "../feed/webhooks.ts";
 import { Policies } from "../policies/policies.ts";
+import type { PairBook } from "../sites/pair-book.ts";
 import { cacheCalls } from "./cache-calls.ts";
-import { clientNamed } from "./client-named.ts";
+import { clientNamed, mustBeAway } from "./client-named.ts";
 import { discardCalls } from "./discard-calls.ts";
 import { encryptionCalls } from "./encryption-calls.ts";
 import type { EncryptionParts } from "./encryption-calls.ts";
@@ -48,6 +49,7 @@ export interface AdminParts
   readonly tier: TierHost;
   readonly catalog: Catalog;
   readonly book: NodeBook;
+  readonly pairs: PairBook;
   readonly webhooks: Webhooks;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -70,7 +72,7 @@ export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" |
     ...keyCalls(parts),
     ...retentionCalls(engine, policies),
     ...cacheCalls(engine, policies),
-    ...discardCalls(engine, policies),
+    ...discardCalls(engine, policies, parts.pairs),
     ...feedCalls(engine, parts.webhooks),
     ...snapshotCalls(engine, policies, parts.tier),
     snapshotRestoreSettings: ({ name }) => policies.inTurn(() => restoreSettings(parts, name)),
@@ -97,8 +99,7 @@ export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" |
     },
     clientEvict: async ({ client: named, onlyIfAway = false }) => {
       const client = clientNamed(status.clients, named);
-      if (onlyIfAway && client.isConnected && !client.isSuspended)
-        throw new CfsError("NOT_PERMITTED", `client ${client.clientId} is connected; only an administrator evicts such a one`);
+      if (onlyIfAway) mustBeAway(client);
       await engine.sessions.evict(client.clientId as ClientId, "this client was evicted: cfs admin client evict");
       return { client };
     },
