@@ -41,7 +41,7 @@ describe.skipIf(whyNoMounts() !== null)("the controller", () => {
   beforeAll(async () => {
     cluster = await Cluster.start({ drives: 1, serverFlags: ["--shards", "2", "--no-index"] });
     httpPort = await freePort();
-    csi = new TestController(cluster, { hasSteps: true, flags: ["--http", `127.0.0.1:${httpPort}`] });
+    csi = new TestController(cluster, { hasSteps: true, flags: ["--http", `127.0.0.1:${httpPort}`, "--fence-after", "2s"] });
     [mount] = await Promise.all([cluster.mount(), csi.start()]);
   });
   afterAll(() => cluster.destroy());
@@ -257,7 +257,8 @@ describe.skipIf(whyNoMounts() !== null)("the controller", () => {
       await writeFile(at(volumeId, "file"), "new", { flush: true });
       await csi.call("controllerUnpublishVolume", { volumeId, nodeId: "another" });
       expect(await cfs("admin", "client", "list")).toContain(lost.path);
-      await csi.call("controllerUnpublishVolume", request);
+      const detach = () => csi.call("controllerUnpublishVolume", request).then(() => "free", String);
+      await expect.poll(detach, { interval: 500 }).toBe("free");
       const clients = await cfs("admin", "client", "list");
       expect([clients.includes(lost.path), clients.includes(mount.path)]).toEqual([false, true]);
     } finally {

@@ -1,18 +1,19 @@
 /** `cfs csi controller`: makes volumes and snapshots for Kubernetes, until it is stopped. */
 import { once } from "node:events";
 import { jsonLogger, type LogLevel } from "@cfs/core";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { type ServerFlags, serverOption } from "../admin/admin-client.ts";
 import { certificateHome } from "../admin/certificate-home.ts";
 import { type EndpointFlags, endpointOption } from "../input/csi-endpoint.ts";
 import { type HttpFlags, httpOption } from "../input/http-option.ts";
 import { logLevelOption } from "../input/log-level-option.ts";
-import { flag, UsageError } from "../input/parse.ts";
+import { flag, parseDuration, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
 interface ControllerFlags extends ServerFlags, EndpointFlags, HttpFlags {
   readonly root: string;
+  readonly fenceAfter: number;
   readonly logLevel: LogLevel;
 }
 
@@ -27,11 +28,12 @@ function parseRoot(text: string): string {
   );
 }
 
-async function runController({ endpoint, server, root, http, logLevel }: ControllerFlags, ui: Ui): Promise<void> {
+async function runController({ endpoint, server, root, fenceAfter, http, logLevel }: ControllerFlags, ui: Ui): Promise<void> {
   const { driverName, startController } = await import("@cfs/csi");
   const logger = jsonLogger((line) => ui.stderr.write(line), logLevel);
   const home = await certificateHome(server, "admin");
-  await using _controller = await startController(logger, { socketPath: endpoint, http: http ?? null, server, home, root });
+  const options = { socketPath: endpoint, http: http ?? null, server, home, root, fenceAfterMs: fenceAfter };
+  await using _controller = await startController(logger, options);
   ui.result({ driver: driverName, endpoint, root }, () =>
     ui.print(`the controller of ${driverName} keeps volumes in ${root}, and listens at ${endpoint}`),
   );
@@ -50,6 +52,11 @@ export function csiControllerCommand(ui: Ui): Command {
     .addOption(endpointOption())
     .addOption(serverOption())
     .option("--root <directory>", "the directory of cfs that gets the volumes; keep it for good", flag(parseRoot), "/k8s")
+    .addOption(
+      new Option("--fence-after <duration>", "a detach ends the session of a node that has been silent for so long")
+        .argParser(flag(parseDuration))
+        .default(300_000, "5m"),
+    )
     .addOption(httpOption())
     .addOption(logLevelOption())
     .action((flags: ControllerFlags) => runController(flags, ui));

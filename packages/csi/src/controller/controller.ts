@@ -10,6 +10,7 @@ import { BlockVolumes } from "./block-volumes.ts";
 import { ClusterLink } from "./cluster-link.ts";
 import { controllerService } from "./controller-service.ts";
 import { DirectoryVolumes } from "./directory-volumes.ts";
+import { NodeSessions } from "./node-sessions.ts";
 
 export interface ControllerOptions {
   readonly socketPath: string;
@@ -19,13 +20,15 @@ export interface ControllerOptions {
   readonly home: string;
   /** A plain absolute path of at most 64 characters, so that each id fits into 128 bytes. */
   readonly root: string;
+  /** A detach evicts a node that has been silent for so long. */
+  readonly fenceAfterMs: number;
 }
 
 const sessionName = "CSI controller";
 
 export async function startController(
   logger: Logger,
-  { socketPath, http, server, home, root }: ControllerOptions,
+  { socketPath, http, server, home, root, fenceAfterMs }: ControllerOptions,
 ): Promise<AsyncDisposable> {
   await using stack = new AsyncDisposableStack();
   // Kubernetes repeats what a killed controller had begun, so no later process sends its changes.
@@ -43,7 +46,8 @@ export async function startController(
   };
   const stopping = new AbortController();
   const link = new ClusterLink(connected, stopping.signal, { clock: systemClock(), random: systemRandom() });
-  const directory = stack.adopt(new DirectoryVolumes(link, root, logger), (volumes) => volumes.close());
+  const sessions = stack.adopt(new NodeSessions(link, logger, fenceAfterMs), (open) => open.close());
+  const directory = stack.adopt(new DirectoryVolumes(link, root, logger, sessions), (volumes) => volumes.close());
   stack.defer(() => stopping.abort(refusal("INTERRUPTED", "the controller stops", "try again")));
   await directory.records.folder();
   const kinds = { directory, block: new BlockVolumes(link, root, openBlocks) };

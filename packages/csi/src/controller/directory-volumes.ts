@@ -16,7 +16,7 @@ import { namesOf, superuser, unless } from "./cluster-link.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 import { Creations } from "./creations.ts";
 import { isKey, prefixOf } from "./names.ts";
-import { fenceNode } from "./node-sessions.ts";
+import type { NodeSessions } from "./node-sessions.ts";
 import { isCache, isInRange, sizeFor } from "./requests.ts";
 import { TreeSnapshots } from "./tree-snapshots.ts";
 import { conflict, contentSourceOf, entryOf, foreign, missing } from "./volume-kind.ts";
@@ -37,11 +37,13 @@ export class DirectoryVolumes implements VolumeKind {
   readonly records: VolumeRecords;
   readonly #link: ClusterLink;
   readonly #logger: Logger;
+  readonly #sessions: NodeSessions;
   readonly #prefix: string;
   readonly #snapshots: TreeSnapshots;
   readonly #creations = new Creations();
 
-  constructor(link: ClusterLink, root: string, logger: Logger) {
+  constructor(link: ClusterLink, root: string, logger: Logger, sessions: NodeSessions) {
+    this.#sessions = sessions;
     this.#link = link;
     this.#logger = logger;
     this.#prefix = prefixOf(root);
@@ -227,7 +229,7 @@ export class DirectoryVolumes implements VolumeKind {
   }
 
   detach(_id: string, nodeId: string): Promise<void> {
-    return fenceNode(this.#link, nodeId, this.#logger);
+    return this.#sessions.fence(nodeId);
   }
 
   snapshotIdOf(key: string): string {

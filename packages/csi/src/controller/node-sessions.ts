@@ -1,37 +1,78 @@
 /**
- * The sessions of a node of Kubernetes, which carry its id as their host name.
+ * The sessions of the nodes of Kubernetes, which carry the id of their node as host name.
  *
  * A node that was cut off sends its changes when it comes back. They must not land in a volume that
- * a pod on another node has taken over. Invariant: a session that answers is never evicted.
+ * a pod on another node has taken over. But an eviction fails all volumes of the node, and a session
+ * is also silent while the pod of its driver is replaced. So a detach waits.
+ * Invariant: a session is evicted only after it was silent at each look for `fenceAfterMs`.
  */
 import { adminService } from "@cfs/api";
-import type { Client } from "@cfs/api";
-import { pause } from "@cfs/core";
+import { Periodic } from "@cfs/core";
 import type { Logger } from "@cfs/core";
+import { refusal } from "../status.ts";
 import { unless } from "./cluster-link.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 
-/** An eviction loses unsent changes of all volumes, so a node gets 5 s to come back. */
-const lookCount = 10;
-const lookMs = 500;
-
-async function sessionsOf(link: ClusterLink, nodeId: string): Promise<Client[]> {
-  return (await link.admin(adminService.clientList, {})).clients.filter(({ host }) => host === nodeId);
+interface Seen {
+  readonly host: string;
+  /** Null while it answers. */
+  readonly silentMs: number | null;
 }
 
-export async function fenceNode(link: ClusterLink, nodeId: string, logger: Logger): Promise<void> {
-  // After its start, a server has no host name for the sessions that have not come back.
-  if (nodeId === "") return;
-  const silentIds = async (): Promise<string[]> =>
-    (await sessionsOf(link, nodeId)).filter(({ isConnected, isSuspended }) => isSuspended || !isConnected).map(({ clientId }) => clientId);
-  let ids = await silentIds();
-  for (let look = 0; look < lookCount && ids.length > 0; look++) {
-    await pause(link.clock, lookMs);
-    const still = await silentIds();
-    ids = ids.filter((id) => still.includes(id));
+/** Kubernetes gives a lost node minutes. With these looks, that time counts here too. */
+const lookMs = 30_000;
+
+export class NodeSessions {
+  readonly #link: Pick<ClusterLink, "admin" | "clock">;
+  readonly #logger: Logger;
+  readonly #fenceAfterMs: number;
+  readonly #looks: Periodic;
+  /** By client id. */
+  #seen = new Map<string, Seen>();
+  #seenMs = 0;
+
+  constructor(link: Pick<ClusterLink, "admin" | "clock">, logger: Logger, fenceAfterMs: number) {
+    this.#link = link;
+    this.#logger = logger;
+    this.#fenceAfterMs = fenceAfterMs;
+    const options = { intervalMs: lookMs, failure: "the sessions of the nodes cannot be listed" };
+    this.#looks = new Periodic({ clock: link.clock, logger }, options, () => this.#look());
+    this.#looks.start();
   }
-  for (const client of ids) {
-    await unless(["NOT_FOUND"], () => link.admin(adminService.clientEvict, { client }));
-    logger.warn("the session of a silent node was evicted, and its unsent changes are lost", { nodeId, clientId: client });
+
+  async #look(): Promise<void> {
+    const { clients } = await this.#link.admin(adminService.clientList, {});
+    const [before, nowMs] = [this.#seen, this.#link.clock.monotonicMs()];
+    // While the servers are away, no node can answer.
+    const passedMs = nowMs - this.#seenMs > 2 * lookMs ? 0 : nowMs - this.#seenMs;
+    this.#seen = new Map();
+    this.#seenMs = nowMs;
+    for (const { clientId, host, isConnected, isSuspended } of clients) {
+      const last = before.get(clientId);
+      const silentMs = isConnected && !isSuspended ? null : (last?.silentMs ?? -passedMs) + passedMs;
+      // After its start, a server has no host name for the sessions that have not come back.
+      this.#seen.set(clientId, { host: host === "" ? (last?.host ?? "") : host, silentMs });
+    }
+  }
+
+  /** Resolves when each session of the node answers or has ended. */
+  async fence(nodeId: string): Promise<void> {
+    if (nodeId === "") return;
+    await this.#look();
+    const silent = [...this.#seen].flatMap(([client, { host, silentMs }]) =>
+      host === nodeId && silentMs !== null ? { client, silentMs } : [],
+    );
+    for (const { client, silentMs } of silent) {
+      if (silentMs < this.#fenceAfterMs) {
+        const next = `the volume is free when it answers, or in ${Math.ceil((this.#fenceAfterMs - silentMs) / 1000)} s`;
+        throw refusal("UNREACHABLE", `the node ${nodeId} is silent, and may have unsent changes`, next);
+      }
+      await unless(["NOT_FOUND"], () => this.#link.admin(adminService.clientEvict, { client, onlyIfAway: true }));
+      this.#logger.warn("the session of a silent node was evicted, and its unsent changes are lost", { nodeId, clientId: client });
+    }
+  }
+
+  close(): Promise<void> {
+    return this.#looks.close();
   }
 }
