@@ -66,6 +66,14 @@ impl Layout {
         self.slots_offset + slot * self.slot_bytes + PAGE_BYTES - HEAD_BYTES
     }
 
+    /// Offset and length of what gets pages before a request comes. It begins at a page of the
+    /// kernel, as madvise(2) demands. On arm64 those may have 16 or 64 KiB.
+    fn backed_part(&self, slot: usize, kernel_page_bytes: usize) -> (usize, usize) {
+        let offset = self.slots_offset + slot * self.slot_bytes;
+        let before = offset % kernel_page_bytes;
+        (offset - before, before + if slot < 2 { self.slot_bytes } else { 2 * PAGE_BYTES })
+    }
+
     /// The longest request that a slot takes.
     pub fn request_bytes(&self) -> usize {
         self.slot_bytes - PAGE_BYTES + HEAD_BYTES
@@ -91,10 +99,12 @@ impl Region {
     /// In a file that outlives this process, and is long enough.
     pub fn in_file(layout: Layout, fd: i32, offset: i64) -> Result<Self, FuseError> {
         let region = Self::map(layout, libc::MAP_SHARED, fd, offset)?;
+        // SAFETY: sysconf has no preconditions.
+        let kernel_page_bytes = unsafe { libc::sysconf(libc::_SC_PAGESIZE) } as usize;
         // The kernel gives a killed process no new page, and fails the request that needed it.
         for slot in 0..layout.slot_count {
-            let length = if slot < 2 { layout.slot_bytes } else { 2 * PAGE_BYTES };
-            let address = region.pointer().wrapping_add(layout.slots_offset + slot * layout.slot_bytes);
+            let (offset, length) = layout.backed_part(slot, kernel_page_bytes);
+            let address = region.pointer().wrapping_add(offset);
             // SAFETY: this advice changes no byte, and the kernel checks the range.
             unsafe { libc::madvise(address.cast(), length, libc::MADV_POPULATE_WRITE) };
         }
@@ -150,6 +160,19 @@ impl Drop for Region {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_start_of_each_slot_is_backed_with_pages_of_any_size() {
+        let layout = Layout::new(40, 1 << 20, 100, 1 << 20).expect("fits");
+        for page_bytes in [4 << 10, 16 << 10, 64 << 10] {
+            for slot in 0..layout.slot_count {
+                let (offset, length) = layout.backed_part(slot, page_bytes);
+                assert_eq!(offset % page_bytes, 0);
+                assert!(offset <= layout.request_offset(slot) && offset + length <= layout.total_bytes);
+                assert!(offset + length >= layout.request_offset(slot) + HEAD_BYTES + PAGE_BYTES);
+            }
+        }
+    }
 
     #[test]
     fn payload_of_a_write_is_page_aligned() {

@@ -95,8 +95,11 @@ impl SharedFile {
             return Err(last_errno());
         }
         // One call is faster than a fault for each page. Kernels before 5.14 reject it.
+        // SAFETY: sysconf has no preconditions.
+        let before = offset % unsafe { libc::sysconf(libc::_SC_PAGESIZE) };
+        let page = self.pointer.as_ptr().wrapping_add((offset - before) as usize);
         // SAFETY: this advice changes no byte, and the kernel checks the range.
-        unsafe { libc::madvise(self.pointer.as_ptr().wrapping_add(offset as usize).cast(), length as usize, libc::MADV_POPULATE_WRITE) };
+        unsafe { libc::madvise(page.cast(), (before + length) as usize, libc::MADV_POPULATE_WRITE) };
         Ok(())
     }
 
