@@ -34,7 +34,7 @@ function configure(folder: string): void {
   }
   const slim = `rm -rf usr/share/man usr/share/info usr/share/locale usr/share/lintian usr/lib/*/gconv
     find usr/share/doc -type f ! -name copyright -delete
-    chmod -R ug-s . && chmod 755 . && chmod 1777 tmp var/tmp`;
+    chmod -R ug-s,go-w . && chmod 755 . && chmod 1777 tmp var/tmp`;
   tool("sh", ["-ec", slim], { cwd: folder });
 }
 

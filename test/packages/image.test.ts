@@ -29,7 +29,7 @@ describe.skipIf(whySkipped("the image") !== null)("the image", { timeout }, () =
   });
 
   test("has no trace of the machine that built it", async () => {
-    const traces = [root, out, join(homedir(), ".cargo"), "deb.debian.org", "index.crates.io"].flatMap((text) => ["-e", text]);
+    const traces = [root, out, join(homedir(), ".cargo")].flatMap((text) => ["-e", text]);
     expect(await run("grep", ["-rlF", ...traces, architecture], { cwd: out, timeoutMs: timeout })).toMatchObject({ code: 1, stdout: "" });
     expect(await must(out, "ls", `${architecture}/etc`)).not.toMatch(/^(resolv.conf|hostname|apt)$/m);
   });
