@@ -27,7 +27,11 @@ function toolsOf(bed: EngineBed) {
   };
   const link = (ino: InodeNumber, parent: InodeNumber, name: string): Promise<void> =>
     bed.run({ type: "link", ino, parent, name: name as Name, ...change }, shardOf(parent, 2));
-  const whenEmpty = (): Promise<void> => expect.poll(() => namesIn(discardsInode), patiently).toEqual([]);
+  const whenEmpty = async (): Promise<void> => {
+    await expect.poll(() => namesIn(discardsInode), patiently).toEqual([]);
+    // The other shard of the last transaction can still have to finish it.
+    await bed.engine.inspection.whileQuiet(async () => undefined);
+  };
   /** The file stays until `sharing.closed`. */
   const open = (ino: InodeNumber): void =>
     bed.engine.sharing.release(mount, { type: "release", lease: { key: ino, mode: "none", number: 1 }, openFiles: [ino] });
@@ -50,7 +54,8 @@ test("a wide and deep tree over two shards goes, and a file with a name outside 
   expect(await isDeleted(views, top)).toBe(true);
   await whenEmpty();
   // The root, the folder, d1 and the shared file.
-  expect([bed.engine.shards.usage().inodes, (await views.inode(live, shared))?.nlink]).toEqual([4, 1]);
+  expect(bed.engine.shards.usage().inodes).toBe(4);
+  expect((await views.inode(live, shared))?.nlink).toBe(1);
   // Only the pages of the top are larger than the longest way.
   expect(Math.max(...during.mock.calls.map(([inos]) => (inos[0] === top ? 0 : inos.length)))).toBeLessThan(40);
   expect(await bed.check()).toEqual([]);
@@ -142,7 +147,8 @@ test("the directory of a tenant is refused, and one inside it goes under a lease
   await discards.discard("/teams/a/old");
   expect(during.mock.calls.map(([keys]) => keys)).toContainEqual([root, 1, discardsInode]);
   await whenEmpty();
-  expect([await trees.usageOf(root), await bed.check()]).toEqual([{ bytes: 0, inodes: 1 }, []]);
+  expect(await trees.usageOf(root)).toEqual({ bytes: 0, inodes: 1 });
+  expect(await bed.check()).toEqual([]);
 });
 
 test("no name gets a tree deleted, no client moves one in, and what is moved out stays", slow, async () => {
