@@ -1,11 +1,16 @@
 /** The admin call that discards a directory, on the coordinator. */
 import type { ServingCalls } from "@cfs/cluster";
+import type { InodeNumber } from "@cfs/core";
 import { shownName } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
 import type { Policies } from "../policies/policies.ts";
-import type { PairBook } from "../sites/pair-book.ts";
 
-export function discardCalls({ discards }: Engine, policies: Policies, pairs: PairBook): Pick<ServingCalls, "treeDiscard"> {
+/** The directories that this cluster shares with other sites. */
+export interface SharedRoots {
+  readonly all: readonly { readonly root: InodeNumber }[];
+}
+
+export function discardCalls({ discards }: Engine, policies: Policies, pairs: SharedRoots): Pick<ServingCalls, "treeDiscard"> {
   discards.settled.sharedRoots = () => pairs.all.map(({ root }) => root);
   return {
     treeDiscard: async (request) => {
