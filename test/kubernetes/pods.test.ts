@@ -98,6 +98,18 @@ describe.skipIf(whyNot !== null)("servers in pods", { timeout: 400_000 }, () => 
     expect(all.map(logOf).join()).not.toMatch(/cfs-(?:node|client)-/);
   });
 
+  test.for([
+    ["s3", "--root=/buckets"],
+    ["nfs", "--path=/", "--name=/cfs", "--squash=root", "--no-portmapper", "--allow=10.0.0.0/8"],
+  ])("let the gateway %s in, which has the flags of the chart", async ([kind = "", ...flags]) => {
+    const [env, listen] = [{ CFS_IDENTITY_TOKEN_FILE: tokenFile("driver"), CFS_AUTHORITY: published()?.authority }, await freePort()];
+    const servers = all.map((pod) => `cfs-${pod}.cfs.test:${port}`).join();
+    const gateway = machines.spawn({ name: kind, env }, ["gateway", kind, `--server=${servers}`, `--listen=127.0.0.1:${listen}`, ...flags]);
+    const isServing = (): boolean => /http:\/\/|mount -t nfs/.test(readFileSync(machines.logPath(kind), "utf8"));
+    await expect.poll(() => gateway.exitCode !== null || isServing(), patiently).toBe(true);
+    expect(await ended(gateway, "SIGTERM")).toBe(0);
+  });
+
   test("are in maintenance from a stop until they are back", async () => {
     // Not the coordinator, which answers many calls for the others.
     expect(await stop([2], "SIGTERM")).toEqual([0]);
