@@ -3,7 +3,6 @@ name: cfs
 
 x-server: &server
   image: localhost/cfs
-  build: { context: .., dockerfile: deploy/Containerfile }
   entrypoint: container-server
   environment:
     CFS_SERVER: 172.29.94.11:9400,172.29.94.12:9400,172.29.94.13:9400

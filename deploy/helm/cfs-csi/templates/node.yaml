@@ -19,6 +19,8 @@ spec:
       enableServiceLinks: false
       # After SIGTERM it waits up to an hour until a keeper holds its mount.
       terminationGracePeriodSeconds: 3720
+      # A mount that cannot see its callers caches names only for seconds.
+      hostPID: true
       {{- include "cfs-csi.placement" .Values.node | nindent 6 }}
       {{- include "cfs-csi.pullSecrets" . | nindent 6 }}
       containers:
