@@ -53,6 +53,10 @@ const needs = [
   { apt: "rpm", dnf: "rpm-build", for: "package", found: () => onPath("rpmbuild") },
   // Only the image needs it. Without apt, the other formats can still be built.
   { apt: "mmdebstrap", for: "package", found: () => onPath("mmdebstrap") || !onPath("apt-get") },
+  { apt: "containerd", for: "test:system", isService: true, found: () => onPath("containerd") },
+  { apt: "runc", for: "test:system", found: () => onPath("runc") },
+  { apt: "containernetworking-plugins", for: "test:system", found: () => existsSync("/usr/lib/cni/bridge") },
+  { apt: "dnsmasq-base", for: "test:system", found: () => onPath("dnsmasq") },
   { apt: "skopeo", for: "test:system", found: () => onPath("skopeo") },
   { apt: "debootstrap", for: "test:system", found: () => onPath("debootstrap") },
   { apt: "lintian", for: "test:system", found: () => onPath("lintian") },
