@@ -2,8 +2,8 @@
  * The sessions of the nodes of Kubernetes, which carry the id of their node as host name.
  *
  * A node that was cut off sends its changes when it comes back. They must not land in a volume that
- * a pod on another node has taken over. But an eviction fails all volumes of the node, and a session
- * is also silent while the pod of its driver is replaced. So a detach waits.
+ * a pod on another node has taken over. But an eviction fails all volumes of the node, and a
+ * session is also silent while the pod of its driver is replaced. So a detach waits.
  * Invariant: a session is evicted only after it was silent at each look for `fenceAfterMs`.
  */
 import { adminService } from "@cfs/api";
