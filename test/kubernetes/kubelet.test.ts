@@ -28,6 +28,8 @@ const values = [
   "driver.sidecars.registrar.image=localhost/csi-node-driver-registrar:1",
 ].flatMap((value) => ["--set", value]);
 
+const patiently = { interval: 1_000, timeout: 300_000 };
+
 let bed: KubeBed;
 
 const helm = (verb: string, ...more: string[]) => bed.must("helm", verb, "cfs", join(root, "deploy/helm/cfs"), ...values, ...more);
@@ -64,7 +66,8 @@ describe.skipIf(whyNoKubernetes() !== null)("in Kubernetes", { timeout: 900_000 
     const { programs, definitions } = await buildSidecars();
     bed = await KubeBed.start();
     const words = scriptArguments(join(root, "scripts/package.ts"), ["image", "--fast", "--out", bed.base]);
-    expect(await run(process.execPath, words, { timeoutMs: 900_000 })).toMatchObject({ code: 0 });
+    const { code, stderr } = await run(process.execPath, words, { timeoutMs: 900_000 });
+    if (code !== 0) throw new Error(`the image was not built: ${stderr}`);
     await bed.importImage(join(bed.base, `cfs-${ownVersion()}-image.tar`));
     for (const name of readdirSync(programs).filter((one) => one.startsWith("csi-")))
       await bed.importImage(programImage(bed.base, `localhost/${name}:1`, join(programs, name)));
@@ -97,7 +100,7 @@ describe.skipIf(whyNoKubernetes() !== null)("in Kubernetes", { timeout: 900_000 
       { apiVersion: "storage.k8s.io/v1", kind: "StorageClass", metadata, provisioner: "cfs.csi", parameters: { trash: "soon" } },
       claim("wrong", "1Gi", { storageClassName: "wrong" }),
     );
-    await bed.until("the cause is shown", async () => /InvalidArgument.*trash.*soon/.test(await bed.kubectl("describe", "pvc/wrong")));
+    await expect.poll(() => bed.kubectl("describe", "pvc/wrong"), patiently).toMatch(/InvalidArgument.*trash.*soon/);
     await bed.kubectl("delete", "pvc/wrong");
   });
 
@@ -108,9 +111,9 @@ describe.skipIf(whyNoKubernetes() !== null)("in Kubernetes", { timeout: 900_000 
     await shell("one", "echo new >/data/note");
     await bed.kubectl("patch", "pvc/data", "--patch", '{"spec": {"resources": {"requests": {"storage": "200Mi"}}}}');
     await waitFor("jsonpath={.status.capacity.storage}=200Mi", "pvc/data");
-    await bed.until("the pod sees the size", async () => (await shell("two", "df --output=size -BM /data")).includes("200M"));
+    await expect.poll(() => shell("two", "df --output=size -BM /data"), patiently).toContain("200M");
     const statistics = () => bed.kubectl("get", "--raw", "/api/v1/nodes/node1/proxy/stats/summary");
-    await bed.until("the kubelet has the size", async () => (await statistics()).includes(`"capacityBytes": ${200 << 20}`));
+    await expect.poll(statistics, patiently).toContain(`"capacityBytes": ${200 << 20}`);
   });
 
   test("writers see no error when the pods of the driver are killed", async () => {
@@ -122,6 +125,7 @@ describe.skipIf(whyNoKubernetes() !== null)("in Kubernetes", { timeout: 900_000 
       await rolledOut();
       await writersGoOn();
     }
+    expect(await bed.kubectl("get", "pods", ...writers, "--output=jsonpath={..phase}")).toBe("Running Running");
   });
 
   test("nor in an upgrade, which also gives each server another address", async () => {

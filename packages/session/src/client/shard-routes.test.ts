@@ -17,10 +17,10 @@ async function pausesMs(nextEpoch: (count: number) => number): Promise<number[]>
     join: () => Promise.resolve(joined[joined.push(newLane()) - 1]),
     signal: new AbortController().signal,
   };
-  const routes = new ShardRoutes(parts as never, routesOf(1) as never, new Map([["first:1", newLane() as never]]), 0);
+  const routes = new ShardRoutes(parts as never, routesOf(1), new Map([["first:1", newLane() as never]]), 0);
   for (let count = 1; count <= 4; count++) {
     await setImmediate();
-    routes.follow(routesOf(nextEpoch(count)) as never);
+    routes.follow(routesOf(nextEpoch(count)));
     routes.ended(joined.at(-1) as never);
   }
   await setImmediate();
