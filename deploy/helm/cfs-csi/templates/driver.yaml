@@ -29,7 +29,10 @@ provisioner: cfs.csi
 reclaimPolicy: {{ .reclaimPolicy }}
 allowVolumeExpansion: true
 volumeBindingMode: Immediate
-parameters: {{ toJson .parameters }}
+{{- /* To the API server, an empty map is a change of none, and parameters cannot change. */}}
+{{- with .parameters }}
+parameters: {{ toJson . }}
+{{- end }}
 mountOptions: {{ toJson .mountOptions }}
 {{- end }}
 {{- end }}
