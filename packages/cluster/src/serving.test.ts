@@ -12,7 +12,7 @@ function nodeOf(self: number, votersOfSecond: readonly number[], clock: ManualCl
     return { configuration: { voters, votersOutgoing: [] }, lastTerm: 1, stableIndex: voters.length, role: "follower" };
   };
   const map = { nodes: [1, 2, 3, 4, 5].map((number) => ({ number, state: "active" })) };
-  const replicas = { self, leader: 1, term: 1, groups: [1, 2], map, driver: { status } };
+  const replicas = { self, leader: 1, term: 1, groups: [1, 2], map, driver: { status }, machineClock: clock };
   return new Serving({ replicas, clock, logger: silentLogger, isUp: (node: number) => node <= 3 } as unknown as ServingParts<never>);
 }
 
