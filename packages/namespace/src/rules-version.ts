@@ -66,13 +66,13 @@ export const rulesWithLineage: number = 8;
 export const rulesWithBundles: number = 8;
 /** The first version in which all servers list many directories for one request. */
 export const rulesWithFirstPages: number = 8;
-/** The first version in which a server may make the folder of discarded trees. */
-export const rulesWithDiscards: number = 8;
 /** The first version with classes of drives, and with codes that directories choose. */
 export const rulesWithClasses: number = 8;
 /** The first version in which each shard fails over by itself. */
 export const rulesWithTenures: number = 8;
 
+/** The first version in which a server may make the folder of discarded trees. */
+export const rulesWithDiscards: number = 9;
 /** The first version with issuers of identity tokens, and with the grant `manage:PATH`. */
 export const rulesWithIssuers: number = 9;
 

@@ -184,3 +184,21 @@ test("no name gets a tree deleted, no client moves one in, and what is moved out
   expect(await namesIn(imitation)).toEqual([`${named}-named`]);
   expect(await bed.check()).toEqual([]);
 });
+
+test("no restore from the trash leads into a discarded directory", slow, async () => {
+  await using bed = await EngineBed.start({ shardCount: 2 });
+  const { make, open } = toolsOf(bed);
+  const { discards, trash } = bed.engine;
+  await trash.change(() => [{ root: rootInode, path: "/", keepMs: 3_600_000 }]);
+  const top = await make(rootInode, "top", "directory");
+  open(await make(top, "open", "file"));
+  await make(top, "f", "file");
+  await bed.run({ type: "unlink", parent: top, name: "f" as Name, directory: false, ...change, time: { sec: 2 ** 32, nsec: 0 } }, 0);
+  const areParentsLive = async (): Promise<boolean[]> =>
+    (await trash.answer({ action: "list", caller: change.caller, path: "", parent: 0, after: null })).entries.map(
+      (one) => one.isParentLive,
+    );
+  expect(await areParentsLive()).toEqual([true]);
+  await discards.discard("/top");
+  expect(await areParentsLive()).toEqual([]);
+});
