@@ -171,6 +171,10 @@ describe.skipIf(whyNot !== null)("a cluster with an issuer", () => {
       await expect(manager.snapshotCreate({ name: "more", path })).rejects.toThrow(refusal);
       await expect(manager.treeDiscard({ path })).rejects.toThrow(refusal);
     }
+    const unlock = { path: "/k8s/a", set: [], unset: ["retention"], mayShorten: true };
+    await manager.policySet({ ...limit, path: "/k8s/a", set: ["retention=1d"] });
+    await expect(manager.policySet(unlock)).rejects.toThrow(/retention/);
+    await all.policySet(unlock);
     const page = { target: null, after: "", onlyFullest: false };
     const lists = [(await manager.quotaList(page)).quotas, (await manager.snapshotList({ waitMs: 0 })).snapshots];
     expect(lists.flat().map(({ path }) => path)).toEqual(["/k8s/a", "/k8s/a"]);

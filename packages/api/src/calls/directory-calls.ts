@@ -27,7 +27,7 @@ export const directoryCalls: CallsAbout<
   policySet: {
     role: "admin",
     isRepeatable: true,
-    managed: atPath,
+    managed: { ...atPath, demands: () => ({ mayShorten: false }) },
     audit: "set policy",
     event: ({ path, set, unset }) => withParts(`set the policy of ${path}`, [...set, ...unset.map((name) => `no ${name}`)]),
   },
