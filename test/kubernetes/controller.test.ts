@@ -250,7 +250,7 @@ describe.skipIf(whyNoMounts() !== null)("the controller", () => {
     const volumeId = await csi.create("fenced");
     const request = { volumeId, nodeId, volumeCapability: capability() };
     await csi.call("controllerPublishVolume", request);
-    const lost = await cluster.mount({ name: "lost" });
+    const lost = await cluster.mount({ name: "lost/node/mnt" });
     await writeFile(join(lost.path, volumeId, "file"), "old", { flush: true });
     lost.signal("SIGSTOP");
     try {

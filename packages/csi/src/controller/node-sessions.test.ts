@@ -4,7 +4,11 @@ import { expect, test } from "vitest";
 import { NodeSessions } from "./node-sessions.ts";
 
 function bed() {
-  const state = { nowMs: 1e6, evicted: [] as string[], client: { clientId: "a", host: "n1", isConnected: true, isSuspended: false } };
+  const state = {
+    nowMs: 1e6,
+    evicted: [] as string[],
+    client: { clientId: "a", host: "n1", mountpoint: "/state/node/mnt", isConnected: true, isSuspended: false },
+  };
   const admin = (method: unknown, { client }: { client: string }) =>
     Promise.resolve(method === adminService.clientList ? { clients: [state.client] } : state.evicted.push(client));
   const clock = { monotonicMs: () => state.nowMs, after: () => () => undefined };
@@ -37,4 +41,8 @@ test("an outage of the servers is no silence of the node", async () => {
   const detachAfter = bed();
   await detachAfter(1, { isConnected: false });
   expect(await detachAfter(3_600)).toContain("n1 is silent");
+});
+
+test("another mount of the same host holds up no detach", async () => {
+  expect(await bed()(1, { mountpoint: "/mnt/cfs", isSuspended: true })).toBe("free");
 });

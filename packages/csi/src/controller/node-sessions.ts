@@ -19,6 +19,8 @@ interface Seen {
   readonly silentMs: number | null;
 }
 
+/** Other mounts of the same host are not ours to evict (node/state-directory.ts). */
+const nodeMountEnd = "/node/mnt";
 /** Kubernetes gives a lost node minutes. With these looks, that time counts here too. */
 const lookMs = 30_000;
 
@@ -47,11 +49,12 @@ export class NodeSessions {
     const passedMs = nowMs - this.#seenMs > 2 * lookMs ? 0 : nowMs - this.#seenMs;
     this.#seen = new Map();
     this.#seenMs = nowMs;
-    for (const { clientId, host, isConnected, isSuspended } of clients) {
+    for (const { clientId, host, mountpoint, isConnected, isSuspended } of clients) {
       const last = before.get(clientId);
       const silentMs = isConnected && !isSuspended ? null : (last?.silentMs ?? -passedMs) + passedMs;
       // After its start, a server has no host name for the sessions that have not come back.
-      this.#seen.set(clientId, { host: host === "" ? (last?.host ?? "") : host, silentMs });
+      if (host === "") this.#seen.set(clientId, { host: last?.host ?? "", silentMs });
+      else if (mountpoint.endsWith(nodeMountEnd)) this.#seen.set(clientId, { host, silentMs });
     }
   }
 
