@@ -35,11 +35,11 @@ export async function openBeneath(top: string, path: string): Promise<number> {
 }
 
 /** The new mount has exactly these flags from its start. The file system is not asked. */
-export function bindMount(directory: number, target: string, flags: readonly BindFlag[]): void {
+export function bindMount(source: number, target: string, flags: readonly BindFlag[]): void {
   const set = flags.reduce((sum, flag) => sum | attributes[flag], 0);
   // Kernels before 5.14 refuse the bit of nosymfollow, also to clear it.
   const clear = (attributes.ro | attributes.nosuid | attributes.nodev | attributes.noexec) & ~set;
-  checked(addon().mountBind(directory, terminated(target), set, clear), `nothing can be mounted at ${target}`);
+  checked(addon().mountBind(source, terminated(target), set, clear), `nothing can be mounted at ${target}`);
 }
 
 /** MAJOR:MINOR of the mount at exactly this path, or null. That file system is not asked. */

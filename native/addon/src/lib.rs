@@ -21,6 +21,8 @@ mod fuse;
 mod gss;
 mod local;
 #[cfg(not(test))]
+mod loop_device;
+#[cfg(not(test))]
 mod memory;
 mod pack;
 #[cfg(not(test))]
