@@ -182,7 +182,7 @@ export class FuseSession {
       isJudgedForFlags: (this.#negotiated?.minor ?? 0) >= minorThatJudgesFlags,
       invalidate: (what) => this.invalidate(what),
       invalidateAll: () => this.#invalidator.invalidateInodes(this.#vfs.knownToKernel()),
-      shutDown: () => this.#shutDown(),
+      shutDown: () => this.shutDown("a program has shut the mount down"),
       directWrites: this.#directWrites,
       caller: (request) => callers.callerOf(request),
       changer: (request, ino) => callers.changerOf(request, ino),
@@ -267,13 +267,13 @@ export class FuseSession {
     this.#end(0);
   }
 
-  /** A program asked for it (FS_IOC_SHUTDOWN). */
+  /** A program asked for it (FS_IOC_SHUTDOWN), or the owner of this session did. */
   get isShutDown(): boolean {
     return this.#isShutDown;
   }
 
-  #shutDown(): void {
-    this.#logger.warn("a program has shut the mount down: every call fails until it is unmounted and mounted again");
+  shutDown(cause: string): void {
+    this.#logger.warn(`${cause}: every call fails until it is unmounted and mounted again`);
     this.#isShutDown = true;
     this.#kept?.handOver.note("isShutDown", true);
     for (const pending of this.#pending.values()) if (pending.name !== "IOCTL") this.#answerError(pending, errno.EIO);

@@ -22,7 +22,7 @@ import { isNobodyThere, listenOn } from "@cfs/rpc";
 import { takeOrder } from "./control-orders.ts";
 import type { Order } from "./control-orders.ts";
 import type { MountFlag } from "./mount-flags.ts";
-import { ownerOf, runDirectoriesOf, runDirectory, socketName } from "./socket-paths.ts";
+import { closerOf, ownerOf, runDirectoriesOf, runDirectory, socketName } from "./socket-paths.ts";
 import type { Phase } from "./socket-paths.ts";
 import { noHistory } from "./supervision.ts";
 import type { WorkerHistory } from "./supervision.ts";
@@ -153,10 +153,11 @@ export async function serveControl(
       cause,
     });
   }
+  const stop = closerOf(server, path);
   return {
     close(last) {
       if (last !== undefined) for (const asker of askers) asker.write(`${JSON.stringify(last)}\n`);
-      server.close();
+      stop();
     },
   };
 }

@@ -1,7 +1,8 @@
 /** Where the sockets of a mount lie: those for its status (control-socket.ts), and for calls. */
 import { createHash } from "node:crypto";
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";
+import type { Server } from "node:net";
 import type { MountEntry } from "@cfs/core";
 
 const ownUid = process.getuid?.() ?? 0;
@@ -31,6 +32,16 @@ export function socketName(mountpoint: string, phase: Phase): string {
 
 export function supervisorSocket(mountpoint: string): string {
   return `${runDirectory()}/${socketName(mountpoint, "supervised")}`;
+}
+
+/**
+ * Returns how to stop a server that has just begun to listen. A close removes whatever has its
+ * path, and after a lazy unmount that can be the socket of the next mount.
+ */
+export function closerOf(server: Server, path: string): () => void {
+  const inode = (): number | undefined => statSync(path, { throwIfNoEntry: false })?.ino;
+  const own = inode();
+  return () => void ((inode() ?? own) === own ? server.close() : server.unref());
 }
 
 /** All users may enter it, so it is not root's run directory. */

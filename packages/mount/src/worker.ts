@@ -115,13 +115,14 @@ export async function startWorker(
     },
   );
   vfs.load.hints = session;
+  const isEvicted = supervision && isHeldMount ? endWithSession(remote, session, supervision.handOver) : (): boolean => false;
   if (!traces) vfs.permits.taker = connected.reader.answerNatively(device.reads(), (bytes, tookMs) => metrics?.countRead(bytes, tookMs));
   await (takeOver ? takeOver.serve(session, vfs) : session.start());
   await session.ready;
   if (supervision?.isResumed !== true) await setReadAhead(config.mountpoint, readAheadBytes, logger);
   const calls = control.isInTree ? await serveMountCalls({ ...config, isHeld: isHeldMount }, connected, logger) : null;
   control.serves(
-    () => mountStatus(config, connected, session.isShutDown),
+    () => mountStatus(config, connected, isEvicted() ? evictedReason : session.isShutDown ? shutDownReason : null),
     async (words) => takeOver?.leaveTo(words, connected),
   );
   logger.info("mounted", { mountpoint: config.mountpoint, server: serverText(config.server) });
@@ -142,6 +143,25 @@ export async function startWorker(
     for (const part of [device, clock]) part.close();
   });
   return workerOf(config, connected, session, ended);
+}
+
+/**
+ * The volumes of an evicted node may be in use elsewhere. So a held mount does not go on with a new
+ * session, as others do. Returns whether its first session has ended.
+ */
+function endWithSession(remote: ConnectedVfs["remote"], session: FuseSession, handOver: HandOver): () => boolean {
+  if (handOver.fact("clientId") === undefined) handOver.note("clientId", remote.clientId);
+  const [first, listener] = [handOver.fact("clientId"), remote.listener];
+  const shutDown = (): void => session.shutDown("the session of the mount has ended");
+  remote.listener = listener && {
+    ...listener,
+    onSessionLost(message) {
+      shutDown();
+      listener.onSessionLost(message);
+    },
+  };
+  if (remote.clientId !== first) shutDown();
+  return () => remote.clientId !== first;
 }
 
 function workerOf(config: WorkerConfig, connected: ConnectedVfs, session: FuseSession, ended: Promise<void>): Worker {
@@ -211,15 +231,16 @@ function fuseOptions(config: WorkerConfig): SessionOptions {
   };
 }
 
+const evictedReason = "the servers have ended its session: every call fails with EIO";
 const shutDownReason = "a program has shut it down (FS_IOC_SHUTDOWN): every call fails with EIO until it is unmounted and mounted again";
 
-function mountStatus(config: WorkerConfig, connected: ConnectedVfs, isShutDown: boolean): MountStatus {
+function mountStatus(config: WorkerConfig, connected: ConnectedVfs, whyShutDown: string | null): MountStatus {
   const { remote, reader, writer, vfs } = connected;
   const { state } = remote;
   return {
     ...startingStatus({ ...config, server: serverText(config.server) }),
-    state: isShutDown ? "closing" : ({ connected: "connected", connecting: "waiting", closed: "closing" } as const)[state.kind],
-    reason: isShutDown ? shutDownReason : state.kind === "connecting" ? state.lastError : "",
+    state: whyShutDown !== null ? "closing" : ({ connected: "connected", connecting: "waiting", closed: "closing" } as const)[state.kind],
+    reason: whyShutDown ?? (state.kind === "connecting" ? state.lastError : ""),
     waitingSeconds: connected.waitingMs() / 1000,
     undurableCommands: remote.undurableCount,
     undurableBytes: vfs.holdings.undurableBytes,

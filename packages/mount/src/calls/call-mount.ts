@@ -37,6 +37,7 @@ const repeatableMethods: ReadonlySet<string> = new Set([
   "clone",
   "directoryPrepare",
   "directorySpace",
+  "imageSpace",
   "prefix",
   "quota",
   "servers",

@@ -11,6 +11,7 @@ import type { Socket } from "node:net";
 import { dirname } from "node:path";
 import { CfsError, shownText } from "@cfs/core";
 import { listenOn } from "@cfs/rpc";
+import { closerOf } from "../socket-paths.ts";
 import { callerOf, peerOf } from "./call-access.ts";
 import type { CallAccess, Peer } from "./call-access.ts";
 import { parseCall, requestBytesMax } from "./mount-call.ts";
@@ -44,9 +45,10 @@ export async function serveCalls(path: string, access: CallAccess, methods: Call
   chmodSync(path, access.allowsOthers ? 0o666 : 0o600);
   // A caller that cannot be accepted must not end the mount.
   server.on("error", () => undefined).unref();
+  const stop = closerOf(server, path);
   return {
     async close() {
-      server.close();
+      stop();
       for (const socket of calls.keys()) socket.destroy();
       await Promise.all([...calls.values()].map(({ ended }) => ended));
     },

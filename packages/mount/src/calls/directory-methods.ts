@@ -1,6 +1,6 @@
 /**
- * What the holder of a mount asks about a directory. It cannot ask through the kernel: a thread
- * that waits for a request cannot be killed, and would keep its pod from ending.
+ * What the holder of a mount asks about a volume. It cannot ask through the kernel: a thread that
+ * waits for a request cannot be killed, and would keep its pod from ending.
  */
 import type { ConnectedVfs } from "@cfs/client";
 import { CfsError } from "@cfs/core";
@@ -22,6 +22,13 @@ export function directoryMethods({ vfs }: Pick<ConnectedVfs, "vfs">): CallMethod
   return {
     /** As statfs(2). */
     directorySpace: async (call) => vfs.statistics((await directoryOf(call)).ino),
+    /** It also loads the statistics, for which a new loop device asks. */
+    async imageSpace({ args, caller }) {
+      const { inode } = await resolvePath(tree, args.path("path"), caller);
+      if (inode.kind !== "file") throw new CfsError("NOT_FOUND", `${args.text("path")} is a ${inode.kind}, and no image`);
+      const [{ attributes }] = await Promise.all([vfs.getAttributes(inode.ino, true), vfs.statistics(inode.ino)]);
+      return { sizeBytes: attributes.sizeBytes, allocatedBytes: attributes.allocatedBytes };
+    },
     /** With `gid`, that group may use the directory, and new files get it. This happens once. */
     async directoryPrepare(call) {
       const { ino, gid, mode } = await directoryOf(call);
