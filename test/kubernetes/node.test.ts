@@ -1,14 +1,11 @@
 /** `cfs csi node` and `cfs csi keeper` as pods, with a real server. Needs root and FUSE. */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { chmod, mkdir, open, readdir, readFile, stat, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { mountAt } from "@cfs/core";
 import type { NodeGetVolumeStatsResponse } from "@cfs/csi";
 import { openBeneath } from "@cfs/native";
-import { Cluster } from "@cfs/testkit";
+import { Cluster, programArguments } from "@cfs/testkit";
 import type { ClusterMount } from "@cfs/testkit";
 import { status } from "@grpc/grpc-js";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
@@ -56,28 +53,6 @@ async function untilHeld(): Promise<void> {
   await expect.poll(() => heldBy(keeper), patiently).toBe(2);
 }
 
-async function sessionsOfNode(): Promise<string[]> {
-  const { stdout } = await cluster.cfsMust(["admin", "client", "list", "--json", "--server", cluster.address]);
-  const { clients } = JSON.parse(stdout) as { clients: { host: string; clientId: string }[] };
-  return clients.filter(({ host }) => host === "node-1").map(({ clientId }) => clientId);
-}
-
-/** `goOn` returns when it has made another round. */
-function startWriter(directory: string): { goOn(): Promise<void>; end(): Promise<number> } {
-  const child = spawn("python3", [join(import.meta.dirname, "src/node-writer.py"), directory], { env: cluster.environment });
-  const [lines, closed] = [createInterface({ input: child.stdout })[Symbol.asyncIterator](), once(child, "close")];
-  let errors = "";
-  child.stderr.on("data", (text: Buffer) => (errors += text.toString()));
-  child.stdin.on("error", (error) => (errors += error.message));
-  const next = async (): Promise<number> => {
-    const line = await lines.next();
-    if (line.done !== true) return Number(line.value);
-    await closed;
-    throw new Error(`the writer has failed: ${errors}`);
-  };
-  return { goOn: async () => void (child.stdin.write("\n"), await next()), end: () => (child.stdin.end(), next()) };
-}
-
 async function start(): Promise<void> {
   cluster = await Cluster.start({ serverFlags: ["--shards", "2", "--no-index"] });
   [other, bed] = await Promise.all([cluster.mount({ name: "other" }), NodeBed.start(cluster)]);
@@ -91,13 +66,13 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
   beforeEach(({ onTestFailed }) => onTestFailed(() => console.error(bed.pods.map((pod) => pod.log().slice(-1_200)).join("\n\n"))));
   afterAll(() => cluster?.[Symbol.asyncDispose](), timeout);
 
-  test("mounts once, at the first use, and repeats nothing", async () => {
+  test("mounts once, at its start, and repeats nothing", async () => {
     expect(await bed.call("nodeGetInfo", {})).toMatchObject({ nodeId: "node-1" });
-    expect(mountAt(ownMount())).toBeNull();
+    await expect.poll(() => bed.sessions(), patiently).toHaveLength(1);
     await Promise.all([publish("/k8s/a", "a"), publish("/k8s/größe 1", "with space", { mountFlags: ["noexec,suid"] }, { readonly: true })]);
     await publish("/k8s/a", "a");
     expect(readFileSync("/proc/self/mounts", "utf8").split(` ${at("a")} `)).toHaveLength(2);
-    expect(await sessionsOfNode()).toHaveLength(1);
+    expect(await bed.sessions()).toHaveLength(1);
     expect(mountAt(at("a"))?.options).toMatch(/^rw,nosuid,nodev,relatime/);
     expect(mountAt(at("with space"))?.options).toMatch(/^ro,nodev,noexec/);
     await writeFile(at("a/hello"), "world");
@@ -107,7 +82,7 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
     await expect(publish("/k8s/a", "a", {}, { readonly: true })).rejects.toMatchObject({ code: status.ALREADY_EXISTS });
   });
 
-  test("refuses links, unknown options, block volumes and wrong targets", async () => {
+  test("refuses links, unknown options and wrong targets", async () => {
     await symlink("../b", at("a/link"));
     await symlink("..", at("a/up"));
     for (const id of ["/k8s/a/link", "/k8s/a/up/b", "/k8s/a/../b", "/k8s/none", "/k8s/a/hello", "/"])
@@ -117,7 +92,6 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
     const invalid = { code: status.INVALID_ARGUMENT };
     await expect(publish("/k8s/a", "x", { mountFlags: ["remount"] })).rejects.toMatchObject(invalid);
     await expect(publish("/k8s/a", "x", { volumeMountGroup: "-1" })).rejects.toMatchObject(invalid);
-    await expect(publish("block:disk", "x", {}, { volumeCapability: { block: {} } })).rejects.toMatchObject(invalid);
     await expect(publish("/k8s/a", "x", {}, { targetPath: "relative" })).rejects.toMatchObject(invalid);
     await expect(unpublish("/k8s/a", "cfs.csi/node/mnt")).rejects.toMatchObject(invalid);
     expect(existsSync(at("x"))).toBe(false);
@@ -172,7 +146,7 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
   });
 
   test("keeps a writer, its open files and its lock through the end of either pod, and of both", async () => {
-    const [writer, sessions] = [startWriter(at("a")), await sessionsOfNode()];
+    const [writer, sessions] = [bed.startWriter(at("a")), await bed.sessions()];
     await Promise.all([writer.goOn(), untilHeld()]);
     await node.signal("SIGKILL");
     node = await bed.startNode();
@@ -211,7 +185,7 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
     expect((await cluster.run("python3", ["-c", locker, join(other.path, "k8s/a/log")])).stderr).toContain("BlockingIOError");
     const count = await writer.end();
     expect(await readFile(join(other.path, "k8s/a/log"), "utf8")).toBe(Array.from({ length: count }, (_, line) => `${line}\n`).join(""));
-    expect(await sessionsOfNode()).toEqual(sessions);
+    expect(await bed.sessions()).toEqual(sessions);
     await publish("/k8s/größe 1", "with space", { mountFlags: ["noexec", "suid", "ro"] });
     expect(await statistics("/k8s/a", "a")).toMatchObject({ volumeCondition: { abnormal: false } });
   });
@@ -292,15 +266,58 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
     await node.signal("SIGKILL");
     await cluster.run("umount", ["--force", "--no-canonicalize", "--internal-only", at("b")]);
     node = await bed.startNode();
-    await expect.poll(() => heldBy(keeper), patiently).toBe(0);
+    await expect.poll(() => node.log(), patiently).toContain('"mounted"');
+    await untilHeld();
     await publish("/k8s/b", "b");
     expect(await readFile(at("b/secret"), "utf8")).toBe("of b");
+  });
+
+  test("fails the volumes of an evicted mount, also in its next worker, and mounts again", async () => {
+    const evict = async (): Promise<void> => {
+      for (const client of await bed.sessions()) await cluster.cfsMust(["admin", "client", "evict", client, "--server", cluster.address]);
+    };
+    const withoutNode = async (): Promise<void> => {
+      await node.signal("SIGKILL");
+      await evict();
+      node = await bed.startNode();
+    };
+    for (const how of [evict, withoutNode]) {
+      await how();
+      await expect.poll(() => heldBy(keeper), patiently).toBe(4);
+      await expect(writeFile(at("b/stale"), "")).rejects.toMatchObject({ code: "EIO" });
+      expect((await statistics("/k8s/b", "b")).volumeCondition?.message).toContain("restart the pod");
+      await unpublish("/k8s/b", "b");
+      await untilHeld();
+      await publish("/k8s/b", "b");
+    }
   });
 
   test("leaves nothing when no volume is published", async () => {
     await unpublish("/k8s/b", "b");
     expect(await Promise.all([node.signal("SIGTERM"), keeper.signal("SIGTERM")])).toEqual([0, 0]);
     expect(mountAt(ownMount())).toBeNull();
+  });
+
+  test("starts, registers and leaves without a server, and mounts when that is back", async () => {
+    process.kill(cluster.serverPid, "SIGSTOP");
+    try {
+      [node, keeper] = await Promise.all([bed.startNode(), bed.startKeeper()]);
+      await unpublish("/k8s/b", "b");
+      expect(await Promise.all([node.signal("SIGTERM"), keeper.signal("SIGTERM")])).toEqual([0, 0]);
+      node = await bed.startNode();
+      expect(await bed.call("nodeGetInfo", {})).toMatchObject({ nodeId: "node-1" });
+      await expect.poll(() => node.log(), patiently).toContain("the node cannot mount");
+    } finally {
+      process.kill(cluster.serverPid, "SIGCONT");
+    }
+    await expect.poll(() => node.log(), patiently).toContain('"mounted"');
+    expect(await node.signal("SIGTERM")).toBe(0);
+    expect(mountAt(ownMount())).toBeNull();
+  });
+
+  test("says that a directory cannot be made", async () => {
+    const { stderr } = await cluster.run(process.execPath, programArguments(["csi", "keeper", "--state-dir", "/proc/x"]), 30_000);
+    expect(stderr).toContain("name another --state-dir");
   });
 
   test("waits only so long for a keeper", async () => {

@@ -6,7 +6,7 @@
  * caller has given up.
  */
 import { once } from "node:events";
-import { chmod, lstat, mkdir, rm } from "node:fs/promises";
+import { chmod, lstat, rm } from "node:fs/promises";
 import { connect } from "node:net";
 import { dirname } from "node:path";
 import { CfsError, LatencyFigures, systemClock, waitAtMost } from "@cfs/core";
@@ -15,6 +15,7 @@ import { MetricSet, serveMetrics } from "@cfs/metrics";
 import { Server, ServerCredentials, status } from "@grpc/grpc-js";
 import type { handleUnaryCall } from "@grpc/grpc-js";
 import { identityService } from "./identity.ts";
+import { makeDirectories } from "./make-directories.ts";
 import { methodsOf } from "./services.ts";
 import type { ControllerService, Handler, NodeService, ServiceName } from "./services.ts";
 import { quoted, refusal, statusOf } from "./status.ts";
@@ -120,7 +121,11 @@ async function clearSocket(path: string): Promise<void> {
 }
 
 async function listen(server: Server, path: string): Promise<void> {
-  await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+  try {
+    makeDirectories(dirname(path));
+  } catch (reason) {
+    throw refusal("IO", `the directory of ${path} cannot be made (${(reason as NodeJS.ErrnoException).code})`, "name another --endpoint");
+  }
   await clearSocket(path);
   await new Promise<void>((resolve, reject) => {
     server.bindAsync(`unix:${path}`, ServerCredentials.createInsecure(), (error) => {

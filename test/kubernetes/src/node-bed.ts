@@ -6,6 +6,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, mkdirSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { methodsOf } from "@cfs/csi";
 import type { NodeService } from "@cfs/csi";
 import { programArguments } from "@cfs/testkit";
@@ -74,6 +75,32 @@ export class NodeBed {
 
   startKeeper(): Promise<Pod> {
     return this.#start(["keeper"]);
+  }
+
+  async sessions(): Promise<string[]> {
+    const { stdout } = await this.#cluster.cfsMust(["admin", "client", "list", "--json", "--server", this.#cluster.address]);
+    const { clients } = JSON.parse(stdout) as { clients: { host: string; clientId: string }[] };
+    return clients.filter(({ host }) => host === "node-1").map(({ clientId }) => clientId);
+  }
+
+  /** `goOn` returns when it has made another round. */
+  startWriter(directory: string): { goOn(): Promise<void>; end(): Promise<number> } {
+    const child = spawn("python3", [join(import.meta.dirname, "node-writer.py"), directory], { env: this.#cluster.environment });
+    const [lines, closed] = [createInterface({ input: child.stdout })[Symbol.asyncIterator](), once(child, "close")];
+    let errors = "";
+    child.stderr.on("data", (text: Buffer) => (errors += text.toString()));
+    child.stdin.on("error", (error) => (errors += error.message));
+    const next = async (): Promise<number> => {
+      const line = await lines.next();
+      if (line.done !== true) return Number(line.value);
+      await closed;
+      throw new Error(`the writer has failed: ${errors}`);
+    };
+    return { goOn: async () => void (child.stdin.write("\n"), await next()), end: () => (child.stdin.end(), next().finally(() => closed)) };
+  }
+
+  workerOf(node: Pod): number {
+    return childOf(childOf(node.pid));
   }
 
   async #start(words: readonly string[]): Promise<Pod> {

@@ -1,18 +1,18 @@
 /**
  * The mount of a node, with a supervisor as long as it lives.
  *
- * There is one, at the mount point. If somebody unmounts it there, it goes on serving its published
- * volumes and ends with the last of them. New volumes then get a new mount.
+ * There is one, at the mount point, from the start on. If it is unmounted there, it goes on serving
+ * its published volumes and ends with the last of them. The node then makes a new one.
  * Invariant: the keeper is told of each mount before a volume uses it, and before it is released.
  */
 import { mkdirSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { CfsError } from "@cfs/core";
+import { BackOff, CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { HeldSupervisor, isMountOver, queryMount } from "@cfs/mount";
 import type { MountOptions, MountStatus } from "@cfs/mount";
 import { deviceMountedAt, fuseUnmount } from "@cfs/native";
-import { refusal } from "../status.ts";
+import { refusal, statusOf } from "../status.ts";
 import type { KeeperLink } from "./keeper-link.ts";
 import { mountsMax, release } from "./keeper-messages.ts";
 import type { HeldMount } from "./keeper-messages.ts";
@@ -30,12 +30,17 @@ interface Supervised {
 }
 
 const restartMs = 500;
+const lookMs = 1_000;
+const retryMsMax = 15_000;
 
 export class NodeMounts {
+  /** Resolves when the node has had a mount. */
+  readonly firstMounted: Promise<void>;
   readonly mountpoint: string;
   readonly #parts: NodeMountsParts;
   readonly #byDevice = new Map<string, Supervised>();
   readonly #stopped = new AbortController();
+  readonly #keeping: Promise<void>;
   #mounting: Promise<string> | null = null;
   #isNeeded: boolean;
 
@@ -47,6 +52,36 @@ export class NodeMounts {
     for (const mount of living) this.#add({ mount, supervisor: this.#resume(mount) });
     this.#tellKeeper();
     release(inherited.filter((mount) => !living.includes(mount)));
+    const first = Promise.withResolvers<void>();
+    [this.firstMounted, this.#keeping] = [first.promise, this.#keepMounted(first.resolve)];
+  }
+
+  /** The controller knows a node by the session of its mount. It never rejects. */
+  async #keepMounted(onMounted: () => void): Promise<void> {
+    const [{ signal }, backOff] = [this.#stopped, new BackOff(restartMs, retryMsMax)];
+    while (!signal.aborted) {
+      let pauseMs = lookMs;
+      try {
+        await this.#retireIfFailed();
+        await this.ensure();
+        onMounted();
+        backOff.reset();
+      } catch (reason) {
+        pauseMs = backOff.next();
+        if (!signal.aborted)
+          this.#parts.logger.warn("the node cannot mount, and tries again", { reason: statusOf(reason).message, pauseMs });
+      }
+      await Promise.allSettled([delay(pauseMs, undefined, { signal })]);
+    }
+  }
+
+  /** A mount that was evicted, shut out or shut down fails every call until its end. */
+  async #retireIfFailed(): Promise<void> {
+    const device = this.current;
+    const status = device === null ? null : await this.status();
+    if (status?.state !== "closing" || this.current !== device) return;
+    this.#parts.logger.error("the mount has failed and is replaced; pods that use it must be restarted", { reason: status.reason });
+    await this.unmount();
   }
 
   get count(): number {
@@ -85,7 +120,7 @@ export class NodeMounts {
   async #mount(): Promise<string> {
     const { options, lockFd, logger } = this.#parts;
     if (this.count === mountsMax)
-      throw refusal("BUSY", `${this.mountpoint} was unmounted ${mountsMax} times while pods used it`, "restart the pods of this node");
+      throw refusal("BUSY", `${this.mountpoint} was replaced ${mountsMax} times while pods used it`, "restart the pods of this node");
     while (deviceMountedAt(this.mountpoint) !== null) {
       logger.warn("a mount whose processes have ended is replaced; pods that used it must be restarted");
       await fuseUnmount(this.mountpoint, { lazy: true });
@@ -139,7 +174,7 @@ export class NodeMounts {
   /** Starts no more mounts and supervisors. */
   async settle(): Promise<void> {
     this.#stopped.abort(refusal("UNREACHABLE", "the driver is stopping", "try again when the next one runs"));
-    await Promise.allSettled([this.#mounting]);
+    await Promise.allSettled([this.#mounting, this.#keeping]);
   }
 
   /** The worker ends when it has sent all, and nothing else shows the mount. */

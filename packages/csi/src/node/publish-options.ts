@@ -3,8 +3,10 @@ import { bindFlags } from "@cfs/native";
 import type { BindFlag } from "@cfs/native";
 import type { NodePublishVolumeRequest } from "../messages.ts";
 import { quoted, refusal, required } from "../status.ts";
+import type { VolumeId } from "../volume-id.ts";
 
 export interface PublishOptions {
+  readonly kind: VolumeId["kind"];
   readonly flags: readonly BindFlag[];
   /** Null leaves the directory as it is. */
   readonly gid: number | null;
@@ -24,13 +26,10 @@ const effects: ReadonlyMap<string, readonly [BindFlag, boolean]> = new Map([
 ]);
 const gidMax = 0xffff_fffe;
 
-export function blockRefusal(): Error {
-  return refusal("NOT_SUPPORTED", "this driver publishes no block volumes", "use volumeMode: Filesystem");
-}
-
 export function publishOptions({ volumeCapability, readonly }: NodePublishVolumeRequest): PublishOptions {
   const capability = required(volumeCapability, "volume capability");
-  if (capability.block !== null) throw blockRefusal();
+  const isReadOnly = readonly || capability.accessMode?.mode.endsWith("_READER_ONLY") === true;
+  if (capability.block !== null) return { kind: "block", flags: isReadOnly ? ["ro"] : [], gid: null };
   const { mountFlags, volumeMountGroup: group } = required(capability.mount, "access type");
   const flags = new Set<BindFlag>(["nosuid", "nodev"]);
   for (const word of mountFlags.flatMap((words) => words.split(","))) {
@@ -39,8 +38,12 @@ export function publishOptions({ volumeCapability, readonly }: NodePublishVolume
       throw refusal("INVALID", `the mount option ${quoted(word)} is not allowed`, `use only ${[...effects.keys()].join(", ")}`);
     flags[effect[1] ? "add" : "delete"](effect[0]);
   }
-  if (readonly || capability.accessMode?.mode.endsWith("_READER_ONLY") === true) flags.add("ro");
+  if (isReadOnly) flags.add("ro");
   if (group !== "" && !(/^\d{1,10}$/.test(group) && Number(group) <= gidMax))
     throw refusal("INVALID", `${quoted(group)} is no group id`, `give fsGroup a number from 0 to ${gidMax}`);
-  return { flags: bindFlags.filter((flag) => flags.has(flag)), gid: group === "" || flags.has("ro") ? null : Number(group) };
+  return {
+    kind: "directory",
+    flags: bindFlags.filter((flag) => flags.has(flag)),
+    gid: group === "" || flags.has("ro") ? null : Number(group),
+  };
 }

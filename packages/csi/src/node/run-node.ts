@@ -5,6 +5,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { SteadyClock, systemClock } from "@cfs/core";
 import type { Address, Logger } from "@cfs/core";
 import type { MountOptions } from "@cfs/mount";
+import { becomeIoFlusher } from "@cfs/native";
 import { serveCsi } from "../csi-server.ts";
 import { KeeperLink } from "./keeper-link.ts";
 import { NodeMounts } from "./node-mounts.ts";
@@ -57,6 +58,8 @@ export async function runNode(options: NodeOptions): Promise<void> {
   if (lockFd === null) return;
   await using stack = new AsyncDisposableStack();
   stack.adopt(lockFd, closeSync);
+  // Workers inherit it. One that waited for a loop device to free memory would wait for itself.
+  if (!becomeIoFlusher()) logger.warn("without CAP_SYS_RESOURCE, block volumes can hang when this machine lacks memory");
   const keeper = stack.use(new KeeperLink(state.keeperSocket, logger));
   // In the same turn as the signal, so that no keeper is let go after it.
   signal.addEventListener("abort", () => (keeper.isLeaving = true), { once: true });
@@ -64,8 +67,8 @@ export async function runNode(options: NodeOptions): Promise<void> {
   if (inherited === null) return;
   const mounts = stack.use(new NodeMounts({ keeper, logger, lockFd, options: mountOptions(options, state.mountpoint) }, inherited));
   const targets = new Targets(state.folder);
-  const volumes = new NodeVolumes(mounts, targets);
-  const server = stack.use(await serveCsi({ ...options, services: { node: nodeService(options.nodeId, volumes) } }));
+  const volumes = stack.use(new NodeVolumes(mounts, targets, state.folder, logger));
+  const server = stack.use(await serveCsi({ ...options, services: { node: nodeService(options.nodeId, volumes, mounts.firstMounted) } }));
   server.metrics.gauge("cfs_csi_keeper_holds", "1 if a keeper holds the mount of this node", () => Number(keeper.isHeld));
   options.onReady();
   await stopped;
@@ -80,7 +83,7 @@ export async function runNode(options: NodeOptions): Promise<void> {
   // It serves meanwhile, so that the kubelet can still unpublish.
   await until(options.keeperWaitMs, () => keeper.isHeld || !volumes.isAnyPublished);
   await server[Symbol.asyncDispose]();
-  await mounts.settle();
+  await Promise.all([volumes[Symbol.asyncDispose](), mounts.settle()]);
   mounts.need(true);
   const isSent = async (): Promise<boolean> => mounts.current === null || (await mounts.status())?.undurableCommands === 0;
   if (!volumes.isAnyPublished && (await until(clock.monotonicMs() + unmountMs, isSent))) {

@@ -2,12 +2,13 @@
  * The directory that `cfs csi node` and `cfs csi keeper` share. All their files lie in a folder of
  * it that only root may enter, because the mount shows the whole file system.
  */
-import { chmodSync, closeSync, mkdirSync, openSync, realpathSync } from "node:fs";
+import { chmodSync, closeSync, openSync, realpathSync } from "node:fs";
 import { constants } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { tryLock } from "@cfs/native/files";
+import { makeDirectories } from "../make-directories.ts";
 import { refusal } from "../status.ts";
 
 export interface StateDirectory {
@@ -23,7 +24,7 @@ export function openStateDirectory(path: string): StateDirectory {
   if (process.geteuid?.() !== 0) throw refusal("NOT_PERMITTED", "this command needs root", "run it in a privileged container");
   let folder = `${path}/node`;
   try {
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    makeDirectories(folder);
     chmodSync(folder, 0o700);
     folder = realpathSync(folder);
   } catch (cause) {

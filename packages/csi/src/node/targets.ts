@@ -1,19 +1,25 @@
 /**
- * The places at which volumes are published: bind mounts of directories of the node's mount.
+ * The places at which volumes are published: bind mounts of directories of the node's mount, or of
+ * the nodes of its loop devices.
  *
  * The kernel's table is the only record. It is read at the start, and then only for a mount that
  * this process has not made. Invariant: nothing here sends a request to a mount.
  */
-import { mkdirSync, readFileSync, realpathSync, rmdirSync } from "node:fs";
+import { lstatSync, mkdirSync, readFileSync, realpathSync, rmdirSync, unlinkSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { CfsError, isInside, unescapeOctal } from "@cfs/core";
 import { bindFlags, bindMount, deviceMountedAt, fuseUnmount } from "@cfs/native";
 import type { BindFlag } from "@cfs/native";
 import { quoted, refusal, required } from "../status.ts";
+import { loopFolderName, readLoopName } from "./loop-names.ts";
+import type { LoopName } from "./loop-names.ts";
 
 export interface Published {
-  /** The directory in cfs. */
+  /** The directory or the image in cfs. */
   readonly path: string;
+  /** Null for a directory. */
+  readonly loop: LoopName | null;
+  /** Of the mount that has `path`. */
   readonly device: string;
   /** In the order of `bindFlags`. */
   readonly flags: readonly BindFlag[];
@@ -42,10 +48,14 @@ export class Targets {
   readTable(): void {
     this.#byTarget.clear();
     for (const line of readFileSync("/proc/self/mountinfo", "utf8").split("\n")) {
-      if (!line.includes(" - fuse.cfs ")) continue;
+      const isDirectory = line.includes(" - fuse.cfs ");
+      if (!isDirectory && !line.includes(`/${loopFolderName}/`)) continue;
       const [, , device = "", root = "", target = "", options = ""] = line.split(" ").map(unescapeOctal);
       const flags = bindFlags.filter((flag) => options.split(",").includes(flag));
-      if (root !== "/") this.#byTarget.set(target, { path: root.replace(/\/\/deleted$/, ""), device, flags });
+      const path = root.replace(/\/\/deleted$/, "");
+      const loop = isDirectory ? null : readLoopName(basename(path));
+      if (loop !== null) this.#byTarget.set(target, { path: loop.path, loop, device: loop.device, flags: loop.isReadOnly ? ["ro"] : [] });
+      else if (isDirectory && root !== "/") this.#byTarget.set(target, { path, loop, device, flags });
     }
   }
 
@@ -84,25 +94,29 @@ export class Targets {
     if (device === null) this.#byTarget.delete(target);
     else if (this.#byTarget.get(target)?.device !== device) this.readTable();
     const published = this.#byTarget.get(target) ?? null;
-    if (device === null || published?.device === device) return published;
+    // The node of a loop device lies on another file system, so the table has just been read.
+    if (device === null || (published !== null && (published.loop !== null || published.device === device))) return published;
     throw refusal("BUSY", `${quoted(target)} has a mount that is no volume of cfs`, "unmount it, or use another target path");
   }
 
-  bind(directoryFd: number, target: string, published: Published): void {
+  bind(sourceFd: number, target: string, published: Published): void {
     try {
-      mkdirSync(target, { mode: 0o750 });
+      if (published.loop === null) mkdirSync(target, { mode: 0o750 });
+      else writeFileSync(target, "", { flag: "wx", mode: 0o600 });
     } catch (cause) {
       if (codeOf(cause) !== "EEXIST") throw failure(`${quoted(target)} cannot be made`, cause);
     }
-    bindMount(directoryFd, target, published.flags);
+    bindMount(sourceFd, target, published.flags);
     this.#byTarget.set(target, published);
   }
 
-  /** It removes only an empty directory, so no file of a volume can be lost. */
+  /** It removes only an empty directory or an empty file, so no data can be lost. */
   async remove(target: string): Promise<void> {
     while (this.at(target) !== null) await fuseUnmount(target, { lazy: true });
     try {
-      rmdirSync(target);
+      const found = lstatSync(target);
+      if (found.isFile() && found.size === 0) unlinkSync(target);
+      else rmdirSync(target);
     } catch (cause) {
       if (codeOf(cause) !== "ENOENT") throw failure(`${quoted(target)} is unmounted, but cannot be removed`, cause);
     }
