@@ -50,7 +50,13 @@ export const clientCalls: CallsAbout<"client" | "rate" | "tenant" | "key"> = {
     audit: "set tenant",
     event: ({ name, limits }) => withParts(`set the limits of the tenant ${name}`, limitParts(limits)),
   },
-  tenantList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
+  tenantList: {
+    role: "admin",
+    ...reading,
+    isInDashboard: true,
+    timeoutMs: quickMs,
+    managed: { pathOf: () => null, shown: ({ tenants }, isManaged) => ({ tenants: tenants.filter(({ path }) => isManaged(path)) }) },
+  },
   tenantRemove: { role: "admin", audit: "remove tenant", event: ({ name }) => `removed the tenant ${name}` },
   keyCreate: {
     role: "admin",

@@ -34,6 +34,7 @@ const managed = [
   "SnapshotDelete",
   "ClientList",
   "ClientEvict",
+  "TenantList",
 ];
 const ofNodes = all.filter((name) => /^(Raft|Drives|Shards|Maintenance)\/|^Admin\/(NodeJoin|TrustChange)$/.test(name));
 

@@ -27,9 +27,9 @@ export function tenantNamed({ tenants }: TrustBook, name: string): Tenant {
 
 function recordsOf({ enrolments }: TrustBook, tenants: readonly Tenant[]): TenantRecord[] {
   const machines = Map.groupBy(enrolments.values(), ({ grants, revokedSec }) => (revokedSec === null ? tenantIdOf(grants) : ""));
-  return tenants.map(({ id, name, path, createdSec, bytesPerSec, opsPerSec, weight, latencyMs }) => {
+  return tenants.map(({ id, name, root, path, createdSec, bytesPerSec, opsPerSec, weight, latencyMs }) => {
     const limits = { bytesPerSec, opsPerSec, weight, latencyMs };
-    return { id, name, path: shownName(path), createdSec, limits, machineCount: machines.get(id)?.length ?? 0 };
+    return { id, name, path: shownName(path), createdSec, limits, machineCount: machines.get(id)?.length ?? 0, inode: root };
   });
 }
 
