@@ -353,9 +353,6 @@ importers:
       '@cfs/vfs':
         specifier: workspace:*
         version: link:../vfs
-      '@cfs/volumes':
-        specifier: workspace:*
-        version: link:../volumes
       '@grpc/grpc-js':
         specifier: 1.14.7
         version: 1.14.7

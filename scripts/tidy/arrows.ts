@@ -56,7 +56,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   s3: ["core", "metrics", "native", "trust", "namespace", "storage", "rpc", "api", "vfs", "session", "client"],
   mount: ["core", "metrics", "native", "traces", "rpc", "api", "vfs", "session", "fuse", "client"],
   smb: ["core", "metrics", "rpc", "client", "mount"],
-  csi: ["core", "metrics", "native", "rpc", "api", "vfs", "client", "volumes", "mount"],
+  csi: ["core", "metrics", "native", "rpc", "api", "vfs", "client", "mount"],
   sync: ["core", "native", "object-store"],
   dashboard: ["core", "api", "server"],
   cli: [

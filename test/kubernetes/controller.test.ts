@@ -1,13 +1,10 @@
 /** Needs root and FUSE. `cfs csi controller` with a real server; a mount shows what it has done. */
-import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { once } from "node:events";
-import { existsSync } from "node:fs";
-import { mkdir, readdir, readFile, rename, stat, statfs, symlink, writeFile } from "node:fs/promises";
+import { constants, existsSync } from "node:fs";
+import { mkdir, open, readdir, readFile, rename, rm, stat, statfs, symlink, truncate, writeFile } from "node:fs/promises";
 import { hostname } from "node:os";
 import { dirname, join } from "node:path";
-import { Cluster, type ClusterMount, freePort, programArguments, whyNoMounts } from "@cfs/testkit";
-import { command, commandFlag, TestClient } from "@cfs/volumes/nbd/testing";
+import { Cluster, type ClusterMount, freePort, whyNoMounts } from "@cfs/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { capability, fromSnapshot, fromVolume, sized, TestController } from "./src/controller-bed.ts";
 
@@ -27,14 +24,21 @@ async function sizeOf(id: string): Promise<number> {
   return blocks * bsize;
 }
 
-const write = (disk: TestClient, data: Buffer): Promise<number> => disk.request(command.write, 0, data, commandFlag.fua);
+const block = { volumeCapabilities: [capability("block")] };
+const imageOf = (id: string): string => at(id.slice("block:".length));
+const conditionOf = async (volumeId: string) => (await csi.call("controllerGetVolume", { volumeId })).status?.volumeCondition;
 
-/** Resolves with its port. The testbed ends it. */
-async function startGateway(): Promise<number> {
-  const port = await freePort();
-  const args = programArguments(["gateway", "nbd", "--server", cluster.address, "--listen", `127.0.0.1:${port}`]);
-  await once(spawn(process.execPath, args, { env: cluster.environment, stdio: ["ignore", "pipe", "ignore"] }).stdout, "data");
-  return port;
+async function writeAt(path: string, offsetBytes: number, data: Buffer): Promise<void> {
+  await using file = await open(path, "r+");
+  await file.write(data, 0, data.length, offsetBytes);
+  await file.sync();
+}
+
+async function killed(step: string, call: () => Promise<unknown>): Promise<void> {
+  csi.order = `kill ${step}`;
+  await expect(call(), step).rejects.toThrow(/^UNAVAILABLE/);
+  await csi.stop("SIGKILL");
+  await csi.start();
 }
 
 describe.skipIf(whyNoMounts() !== null)("the controller", () => {
@@ -57,7 +61,7 @@ describe.skipIf(whyNoMounts() !== null)("the controller", () => {
     expect([(await stat(at(volumeId))).mode & 0o777, (await stat(at(dirname(volumeId)))).mode & 0o777]).toEqual([0o777, 0o700]);
     expect(await sizeOf(volumeId)).toBe(4 * mib);
 
-    const condition = async () => (await csi.call("controllerGetVolume", { volumeId })).status?.volumeCondition;
+    const condition = () => conditionOf(volumeId);
     await writeFile(at(volumeId, "a"), randomBytes(4 * mib), { flush: true });
     await expect(writeFile(at(volumeId, "b"), randomBytes(mib))).rejects.toThrow(/-122|EDQUOT/);
     await expect.poll(condition).toMatchObject({ abnormal: true, message: expect.stringContaining("it is full") as string });
@@ -80,7 +84,15 @@ describe.skipIf(whyNoMounts() !== null)("the controller", () => {
     [{ parameters: { "cache.ttl": "1h", trash: "1d" } }, /^INVALID_ARGUMENT.*go to no trash/],
     [{ parameters: { "quota.soft-bytes": "2G" } }, /^INVALID_ARGUMENT.*is not below/],
     [{ parameters: { redundancy: "8+3" } }, /^INVALID_ARGUMENT.*add drives/],
-    [{ volumeCapabilities: [capability("block", "MULTI_NODE_MULTI_WRITER")] }, /^INVALID_ARGUMENT.*one writer/],
+    [{ ...block, parameters: { retention: "1d" } }, /^INVALID_ARGUMENT.*would lock the disk/],
+    [{ ...block, parameters: { "cache.ttl": "1d" } }, /^INVALID_ARGUMENT.*would delete the disk/],
+    [{ ...block, parameters: { "quota.soft-bytes": "1M" } }, /^INVALID_ARGUMENT.*the size of the disk is its limit/],
+    [{ ...block, parameters: { trash: "1d" } }, /^INVALID_ARGUMENT.*no trash/],
+    [{ ...block, ...sized(2 ** 52 + 1) }, /^OUT_OF_RANGE/],
+    [{ ...block, ...sized(1, 4095) }, /^OUT_OF_RANGE/],
+    [{ parameters: { tenant: "../volumes" } }, /^INVALID_ARGUMENT.*is no name/],
+    [{ parameters: { tenant: "" } }, /^INVALID_ARGUMENT.*is no name/],
+    [{ name: "n".repeat(48), parameters: { tenant: "t".repeat(63) } }, /^INVALID_ARGUMENT.*128 bytes/],
     [{ volumeCapabilities: [{ ...capability(), mount: { fsType: "ext4" } }] }, /^INVALID_ARGUMENT.*ext4/],
     [{ name: "n".repeat(129) }, /^INVALID_ARGUMENT.*129 bytes/],
     [sized(-1), /^INVALID_ARGUMENT/],
@@ -193,12 +205,6 @@ describe.skipIf(whyNoMounts() !== null)("the controller", () => {
   test("a clone, an expansion and a deletion get through a kill behind each step", async () => {
     const source = await csi.create("kill-source", sized(4 * mib));
     await writeFile(at(source, "file"), "kept");
-    const killed = async (step: string, call: () => Promise<unknown>): Promise<void> => {
-      csi.order = `kill ${step}`;
-      await expect(call(), step).rejects.toThrow(/^UNAVAILABLE/);
-      await csi.stop("SIGKILL");
-      await csi.start();
-    };
     const create = (): Promise<string> => csi.create("killed", fromVolume(source));
     for (const step of ["directory", "record", "SnapshotCreate", "copy", "rename", "SnapshotDelete"]) await killed(step, create);
     const volumeId = await create();
@@ -212,38 +218,111 @@ describe.skipIf(whyNoMounts() !== null)("the controller", () => {
     expect(await holders()).not.toContain("killed");
   });
 
-  test("a block volume has one writer, whom a detach cuts off, and snapshots that outlive it", async () => {
-    const [block, volumeCapability] = [{ volumeCapabilities: [capability("block")] }, capability("block")];
-    const volumeId = await csi.create("disk", { ...block, ...sized(mib + 1) });
-    expect(await csi.create("disk", { ...block, ...sized(mib + 1) })).toBe(volumeId);
+  test("a block volume is a sparse image that can be rewritten in full, and only grows", async () => {
+    const request = { ...block, ...sized(4 * mib - 1), parameters: { dedupe: "on" } };
+    const volumeId = await csi.create("disk", request);
+    expect([volumeId, await csi.create("disk", request)]).toEqual(["block:/k8s/volumes/disk/data/disk", volumeId]);
     await expect(csi.create("disk")).rejects.toThrow(/^ALREADY_EXISTS.*volumeMode/);
-    const port = await startGateway();
-    const publish = async (id: string): Promise<string> =>
-      (await csi.call("controllerPublishVolume", { volumeId: id, nodeId, volumeCapability })).publishContext["export"] ?? "";
-    const exportName = await publish(volumeId);
-    expect(await publish(volumeId)).toBe(exportName);
-    const data = randomBytes(4096);
-    await using disk = await TestClient.open(port, exportName);
-    expect(await write(disk, data)).toBe(0);
-    const snapshotId = await csi.snapshot("disk-monday", volumeId);
-    expect(await write(disk, randomBytes(4096))).toBe(0);
-    expect(await csi.call("controllerExpandVolume", { volumeId, ...sized(2 * mib) })).toMatchObject({ capacityBytes: 2 * mib });
-    await expect(csi.call("deleteVolume", { volumeId })).rejects.toThrow(/^FAILED_PRECONDITION.*attached/);
-    await csi.call("controllerUnpublishVolume", { volumeId, nodeId: "another" });
-    expect(await write(disk, randomBytes(4096))).toBe(0);
-    for (let round = 0; round < 2; round++) await csi.call("controllerUnpublishVolume", { volumeId, nodeId });
-    expect(await write(disk, data)).not.toBe(0);
-    await disk[Symbol.asyncDispose]();
+    expect(await cfs("policy", "show", "/k8s/volumes/disk/data")).toMatch(/dedupe.*on/);
+    const image = imageOf(volumeId);
+    const { size, mode, blocks } = await stat(image);
+    expect([size, mode & 0o777, blocks <= 8]).toEqual([4 * mib, 0o600, true]);
+    const data = randomBytes(4 * mib);
+    for (const bytes of [randomBytes(4 * mib), data]) await writeAt(image, 0, bytes);
+    expect(await conditionOf(volumeId)).toMatchObject({ abnormal: false });
+
+    const expand = (sizeMib: number) => csi.call("controllerExpandVolume", { volumeId, ...sized(sizeMib * mib) });
+    for (const sizeMib of [6, 6, 2]) expect(await expand(sizeMib)).toEqual({ capacityBytes: 6 * mib, nodeExpansionRequired: true });
+    csi.order = "hold open";
+    const stalled = expand(7);
+    await expect.poll(() => csi.order).toBe("held open");
+    await truncate(image, 8 * mib);
+    await writeAt(image, 4 * mib, data);
+    csi.order = "";
+    await stalled;
+    expect((await readFile(image)).equals(Buffer.concat([data, data]))).toBe(true);
+
+    const validate = (more: object) => csi.call("validateVolumeCapabilities", { volumeId, ...more });
+    expect((await validate({ volumeCapabilities: [capability("block", "MULTI_NODE_MULTI_WRITER")] })).confirmed).not.toBeNull();
+    expect((await validate({ volumeCapabilities: [capability()] })).message).toContain("volumeMode Block");
+    expect((await csi.call("listVolumes", {})).entries.map(({ volume }) => volume?.volumeId)).toContain(volumeId);
+    await expect(csi.call("deleteVolume", { volumeId: "/k8s/volumes/disk/data" })).rejects.toThrow(/^FAILED_PRECONDITION/);
+    await truncate(image, mib);
+    expect((await conditionOf(volumeId))?.message).toContain("cut short");
+    await rm(image);
+    expect((await conditionOf(volumeId))?.message).toContain("moved or deleted");
+    for (let round = 0; round < 2; round++) await csi.call("deleteVolume", { volumeId });
+    expect(await holders()).not.toContain("disk");
+  });
+
+  test("direct I/O on an image sees what another mount has written, without a flush", async () => {
+    const volumeId = await csi.create("shared-disk", { volumeCapabilities: [capability("block", "MULTI_NODE_MULTI_WRITER")] });
+    const other = await cluster.mount({ name: "other" });
+    const flags = constants.O_RDWR | constants.O_DIRECT;
+    await using one = await open(imageOf(volumeId), flags);
+    await using two = await open(imageOf(volumeId).replace(mount.path, other.path), flags);
+    for (let round = 0; round < 10; round++) {
+      const [writer, reader, data] = round % 2 === 0 ? [one, two, randomBytes(4096)] : [two, one, randomBytes(4096)];
+      await writer.write(data, 0, 4096, 8192);
+      expect((await reader.read(Buffer.alloc(4096), 0, 4096, 8192)).buffer).toEqual(data);
+    }
+  });
+
+  test("the copy of a block volume keeps its holes, can be larger, and needs the same mode", async () => {
+    const [tib, data] = [2 ** 40, randomBytes(mib)];
+    const volumeId = await csi.create("sparse", { ...block, ...sized(tib) });
+    await writeAt(imageOf(volumeId), tib / 2, data);
+    const snapshotId = await csi.snapshot("sparse-monday", volumeId);
+    expect(await csi.snapshot("sparse-monday", volumeId)).toBe(snapshotId);
+    await cfs("admin", "snapshot", "create", "/k8s/volumes/sparse/data", "--name", "as-scheduled");
+    const clone = await csi.create("sparse-clone", { ...block, ...fromVolume(volumeId) });
+    await writeAt(imageOf(volumeId), tib / 2, randomBytes(mib));
+    const files = await csi.create("files");
+    for (const source of [fromSnapshot(snapshotId), fromVolume(volumeId)])
+      await expect(csi.create("mixed", source)).rejects.toThrow(/^INVALID_ARGUMENT.*volumeMode Block/);
+    for (const source of [fromSnapshot(await csi.snapshot("files", files)), fromVolume(files)])
+      await expect(csi.create("mixed", { ...block, ...source })).rejects.toThrow(/^INVALID_ARGUMENT.*volumeMode Filesystem/);
     await csi.call("deleteVolume", { volumeId });
 
-    await expect(csi.create("files", fromSnapshot(snapshotId))).rejects.toThrow(/^INVALID_ARGUMENT.*Block/);
-    await expect(publish(snapshotId)).rejects.toThrow(/^NOT_FOUND/);
-    const restored = await csi.create("disk-2", { ...block, ...fromSnapshot(snapshotId), ...sized(4 * mib) });
-    await csi.call("deleteSnapshot", { snapshotId });
-    await using again = await TestClient.open(port, await publish(restored));
-    expect([(await again.read(0, 4096)).equals(data), (await again.read(3 * mib, 4096)).equals(Buffer.alloc(4096))]).toEqual([true, true]);
-    await cfs("volume", "create", "by-hand", "--size", "1M");
-    await expect(csi.call("deleteVolume", { volumeId: "block:by-hand" })).rejects.toThrow(/^FAILED_PRECONDITION/);
+    const { entries } = await csi.call("listSnapshots", { sourceVolumeId: volumeId });
+    expect(entries).toMatchObject([{ snapshot: { snapshotId, sourceVolumeId: volumeId, sizeBytes: tib } }]);
+    await expect(csi.create("mixed", { ...block, ...fromSnapshot(snapshotId), ...sized(mib, mib) })).rejects.toThrow(/^OUT_OF_RANGE/);
+    const larger = await csi.create("larger", { ...block, ...fromSnapshot(snapshotId), ...sized(2 * tib) });
+    const scheduled = await csi.create("scheduled", { ...block, ...fromSnapshot("as-scheduled") });
+    for (const id of [clone, larger, scheduled]) {
+      await using file = await open(imageOf(id));
+      const [{ size, blocks }, { buffer }] = [await file.stat(), await file.read(Buffer.alloc(mib), 0, mib, tib / 2)];
+      expect([size, blocks * 512 < 2 * mib, buffer.equals(data)]).toEqual([id === larger ? 2 * tib : tib, true, true]);
+    }
+  });
+
+  test("any raw image is a static block volume, and no image is made below a retention", async () => {
+    await writeFile(at("/raw.img"), Buffer.alloc(8192));
+    await symlink("raw.img", at("/link.img"));
+    const volumeId = "block:/raw.img";
+    expect((await csi.call("controllerGetVolume", { volumeId })).volume?.capacityBytes).toBe(8192);
+    for (const id of ["block:/link.img", "block:/k8s", "/raw.img"]) await expect(conditionOf(id)).rejects.toThrow(/^NOT_FOUND/);
+    await expect(csi.call("deleteVolume", { volumeId })).rejects.toThrow(/^FAILED_PRECONDITION/);
+    await expect(csi.call("controllerExpandVolume", { volumeId, ...sized(mib) })).rejects.toThrow(/^FAILED_PRECONDITION/);
+    await expect(csi.snapshot("raw", volumeId)).rejects.toThrow(/^INVALID_ARGUMENT.*static block volume/);
+    await cfs("policy", "set", "/k8s", "retention=1d");
+    await expect(csi.create("locked-disk", block)).rejects.toThrow(/^INVALID_ARGUMENT.*retention.* of \/k8s, because it would lock/);
+    await cfs("policy", "unset", "/k8s", "retention");
+  });
+
+  test("a block volume, its larger clone and its expansion get through a kill behind each step", async () => {
+    const make = (): Promise<string> => csi.create("killed-disk", { ...block, ...sized(mib) });
+    for (const step of ["open", "allocate"]) await killed(step, make);
+    const [source, data] = [await make(), randomBytes(mib)];
+    await writeAt(imageOf(source), 0, data);
+    const clone = (): Promise<string> => csi.create("killed-copy", { ...block, ...fromVolume(source), ...sized(2 * mib) });
+    for (const step of ["rename", "allocate"]) await killed(step, clone);
+    const volumeId = await clone();
+    expect((await stat(imageOf(volumeId))).size).toBe(2 * mib);
+    const expand = () => csi.call("controllerExpandVolume", { volumeId, ...sized(3 * mib) });
+    await killed("allocate", expand);
+    expect((await expand()).capacityBytes).toBe(3 * mib);
+    expect((await readFile(imageOf(volumeId))).equals(Buffer.concat([data], 3 * mib))).toBe(true);
   });
 
   test("a detach evicts the silent session of its node, and no other", async () => {

@@ -42,3 +42,4 @@ around(CachedVfs.prototype, "rename", async (self, _, call) => {
   await reached("copy");
   return behind("rename", call, self as CachedVfs);
 });
+for (const step of ["open", "allocate"]) around(CachedVfs.prototype, step, (self, _, call) => behind(step, call, self as CachedVfs));

@@ -7,8 +7,9 @@ import { CfsError, rootInode } from "@cfs/core";
 import type { Clock, ErrorCode, InodeNumber, Name, Random } from "@cfs/core";
 import type { UnaryMethod } from "@cfs/rpc";
 import { namesIn } from "@cfs/vfs";
-import type { Awaitable, Caller } from "@cfs/vfs";
+import type { Attributes, Awaitable, Caller } from "@cfs/vfs";
 import { refusal } from "../status.ts";
+import type { VolumeId } from "../volume-id.ts";
 
 export const superuser: Caller = { uid: 0, gid: 0, pid: 0, groups: null };
 const callTimeoutMs = 120_000;
@@ -54,20 +55,36 @@ export class ClusterLink {
     return this.connected.ways.call(method, request, { timeoutMs: callTimeoutMs, signal: this.signal });
   }
 
-  /** Null if there is no directory with this name. */
-  async child(parent: InodeNumber, name: string): Promise<InodeNumber | null> {
+  async #lookUp(parent: InodeNumber, name: string): Promise<Attributes | null> {
     const { vfs, remote } = this.connected;
     remote.checkLeases();
-    const entry = await unless(["NOT_FOUND"], () => vfs.lookup(parent, name as Name, superuser));
-    if (entry === null) return null;
-    vfs.forget(entry.attributes.ino, 1);
-    return entry.attributes.kind === "directory" ? entry.attributes.ino : null;
+    const entry = await unless(["NOT_FOUND", "STALE_HANDLE"], () => vfs.lookup(parent, name as Name, superuser));
+    if (entry !== null) vfs.forget(entry.attributes.ino, 1);
+    return entry?.attributes ?? null;
   }
 
+  /** Null if there is no directory with this name. */
+  async child(parent: InodeNumber, name: string): Promise<InodeNumber | null> {
+    const found = await this.#lookUp(parent, name);
+    return found?.kind === "directory" ? found.ino : null;
+  }
+
+  /** Null if there is no directory with this path. */
   async find(path: string): Promise<InodeNumber | null> {
     let at: InodeNumber | null = rootInode;
     for (const name of namesOf(path)) at = at === null ? null : await this.child(at, name);
     return at;
+  }
+
+  /** Null if there is no regular file with this path. */
+  async file(path: string): Promise<Attributes | null> {
+    const parent = await this.find(path.slice(0, path.lastIndexOf("/")));
+    const found = parent === null ? null : await this.#lookUp(parent, namesOf(path).at(-1) as Name);
+    return found?.kind === "file" ? found : null;
+  }
+
+  async has({ kind, path }: VolumeId): Promise<boolean> {
+    return (kind === "block" ? await this.file(path) : await this.find(path)) !== null;
   }
 
   /** Finds the directory, or makes it. `beside`: an inode whose shard it goes to. */

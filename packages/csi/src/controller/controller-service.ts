@@ -1,21 +1,27 @@
-/** The Controller service: checks each request, and passes it to the kind of its volume. */
+/** The Controller service: checks each request, and passes it to the part that does the work. */
 import { CfsError } from "@cfs/core";
 import type * as csi from "../messages.ts";
 import type { ControllerService, Handler } from "../services.ts";
 import { quoted, refusal, required, statusOf } from "../status.ts";
-import { blockPrefix, parseVolumeId, readVolumeId } from "../volume-id.ts";
-import type { VolumeId } from "../volume-id.ts";
+import { parseVolumeId, readVolumeId } from "../volume-id.ts";
 import type { ClusterLink } from "./cluster-link.ts";
+import { mustSuitImage } from "./images.ts";
+import type { Layout } from "./layout.ts";
 import { checkedKey } from "./names.ts";
-import { accessOf, checkedRange, kindOf, mustBeKind, ownParameters, settingsFrom } from "./requests.ts";
-import { conflict, missing } from "./volume-kind.ts";
-import type { VolumeKind } from "./volume-kind.ts";
+import type { NodeSessions } from "./node-sessions.ts";
+import { missing } from "./replies.ts";
+import { checkedRange, kindOf, mustBeKind, ownParameters, settingsFrom, tenantFrom } from "./requests.ts";
+import { tenantDirectory } from "./tenants.ts";
+import type { TreeSnapshots } from "./tree-snapshots.ts";
 import type { Source } from "./volume-records.ts";
+import type { Volumes } from "./volumes.ts";
 
 export interface ControllerParts {
   readonly link: ClusterLink;
-  readonly root: string;
-  readonly kinds: Readonly<Record<VolumeId["kind"], VolumeKind>>;
+  readonly layout: Layout;
+  readonly volumes: Volumes;
+  readonly snapshots: TreeSnapshots;
+  readonly sessions: NodeSessions;
 }
 
 const announced: readonly csi.ControllerRpcType[] = [
@@ -34,46 +40,32 @@ const announced: readonly csi.ControllerRpcType[] = [
 const pageEntriesMax = 1000;
 const tokenPrefix = "after:";
 
-const kindOfSnapshot = (id: string): VolumeId["kind"] => (id.startsWith(blockPrefix) ? "block" : "directory");
-
-async function sourceOf(
-  { kinds }: ControllerParts,
-  content: csi.VolumeContentSource | null,
-  kind: VolumeId["kind"],
-): Promise<Source | null> {
+function sourceOf(content: csi.VolumeContentSource | null): Source | null {
   if (content === null) return null;
-  if (content.snapshot !== null) {
-    const id = required(content.snapshot.snapshotId, "snapshot id");
-    const actual = kindOfSnapshot(id);
-    if (actual !== kind && (await kinds[actual].findSnapshot(id)) !== null) mustBeKind(actual, kind, `the snapshot ${id}`);
-    return { kind: "snapshot", id };
-  }
-  const id = required(content.volume, "snapshot or volume in its source").volumeId;
-  mustBeKind(parseVolumeId(id).kind, kind, `the volume ${id}`);
-  return { kind: "volume", id };
+  if (content.snapshot !== null) return { kind: "snapshot", id: required(content.snapshot.snapshotId, "snapshot id") };
+  return { kind: "volume", id: required(content.volume, "snapshot or volume in its source").volumeId };
 }
 
 /** A token names the last id of its page, so it stays valid when that entry is deleted. */
 async function pageOf<Entry>(
   { maxEntries, startingToken }: csi.ListVolumesRequest,
-  lists: (after: string) => readonly AsyncIterable<Entry>[],
+  list: (after: string) => AsyncIterable<Entry>,
   idOf: (entry: Entry) => string,
 ): Promise<{ entries: Entry[]; nextToken: string }> {
   if (maxEntries < 0) throw refusal("INVALID", "the number of entries is negative", "use 0 for any number");
   if (startingToken !== "" && !startingToken.startsWith(tokenPrefix))
     throw refusal("AGAIN", `${quoted(startingToken)} is no token of this driver`, "begin the list again");
   const entries: Entry[] = [];
-  for (const list of lists(startingToken.slice(tokenPrefix.length)))
-    for await (const entry of list) {
-      if (entries.length === Math.min(maxEntries || Infinity, pageEntriesMax))
-        return { entries, nextToken: tokenPrefix + idOf(entries.at(-1) as Entry) };
-      entries.push(entry);
-    }
+  for await (const entry of list(startingToken.slice(tokenPrefix.length))) {
+    if (entries.length === Math.min(maxEntries || Infinity, pageEntriesMax))
+      return { entries, nextToken: tokenPrefix + idOf(entries.at(-1) as Entry) };
+    entries.push(entry);
+  }
   return { entries, nextToken: "" };
 }
 
-async function existing({ kinds }: ControllerParts, id: string): Promise<csi.VolumeEntry> {
-  const entry = await kinds[parseVolumeId(id).kind].find(id);
+async function existing({ volumes }: ControllerParts, id: string): Promise<csi.VolumeEntry> {
+  const entry = await volumes.find(id);
   if (entry === null) throw missing("volume", id);
   return entry;
 }
@@ -81,86 +73,79 @@ async function existing({ kinds }: ControllerParts, id: string): Promise<csi.Vol
 function volumeCalls(
   parts: ControllerParts,
 ): Pick<ControllerService, "createVolume" | "deleteVolume" | `controller${"Expand" | "Get"}Volume`> {
-  const { kinds } = parts;
+  const { volumes } = parts;
   return {
     async createVolume({ name, capacityRange, volumeCapabilities, parameters, volumeContentSource, mutableParameters }, { signal }) {
       const [key, kind] = [checkedKey(name), kindOf(volumeCapabilities)];
       if (Object.keys(mutableParameters).length > 0)
         throw refusal("INVALID", "the driver has no mutable parameters", "remove the VolumeAttributesClass from the claim");
-      const [range, settings] = [checkedRange(capacityRange), settingsFrom(parameters)];
-      const source = await sourceOf(parts, volumeContentSource, kind);
-      if (await kinds[kind === "block" ? "directory" : "block"].hasKey(key)) throw conflict("volume", key, "another volumeMode");
-      return { volume: await kinds[kind].create({ name, key, range, settings, source }, signal) };
+      const [range, tenant, settings] = [checkedRange(capacityRange), tenantFrom(parameters), settingsFrom(parameters)];
+      if (kind === "block") mustSuitImage(settings);
+      return { volume: await volumes.create({ name, key, kind, tenant, range, settings, source: sourceOf(volumeContentSource) }, signal) };
     },
     async deleteVolume({ volumeId }) {
-      const id = readVolumeId(required(volumeId, "volume id"));
-      if (id !== null) await kinds[id.kind].delete(volumeId);
+      if (readVolumeId(required(volumeId, "volume id")) !== null) await volumes.delete(volumeId);
       return {};
     },
     async controllerExpandVolume({ volumeId, capacityRange }) {
       const range = checkedRange(required(capacityRange, "capacity range"));
       const { kind } = parseVolumeId(volumeId);
-      return { capacityBytes: await kinds[kind].expand(volumeId, range), nodeExpansionRequired: kind === "block" };
+      return { capacityBytes: await volumes.expand(volumeId, range), nodeExpansionRequired: kind === "block" };
     },
     controllerGetVolume: ({ volumeId }) => existing(parts, volumeId),
   };
 }
 
+/** Any number of nodes can use a volume, and Kubernetes keeps to the access mode. */
 function nodeCalls(parts: ControllerParts): Pick<ControllerService, `controller${"Publish" | "Unpublish"}Volume`> {
-  const { kinds } = parts;
+  const { link, sessions } = parts;
   return {
-    async controllerPublishVolume({ volumeId, nodeId, volumeCapability, readonly }) {
+    async controllerPublishVolume({ volumeId, nodeId, volumeCapability }) {
       required(nodeId, "node id");
-      const access = accessOf(required(volumeCapability, "volume capability"));
+      const [kind, id] = [kindOf([required(volumeCapability, "volume capability")]), parseVolumeId(volumeId)];
       await existing(parts, volumeId);
-      mustBeKind(parseVolumeId(volumeId).kind, access.kind, `the volume ${volumeId}`);
-      // A node has no session before its first volume, so any id may be that of a node.
-      return { publishContext: await kinds[access.kind].attach(volumeId, nodeId, readonly || access.isReadOnly) };
+      mustBeKind(id.kind, kind, `the volume ${volumeId}`);
+      if (!(await link.has(id))) throw refusal("NOT_FOUND", `${id.path} is gone`, "restore it from a snapshot");
+      return { publishContext: {} };
     },
     async controllerUnpublishVolume({ volumeId, nodeId }) {
-      const id = readVolumeId(required(volumeId, "volume id"));
-      if (id !== null) await kinds[id.kind].detach(volumeId, nodeId);
+      if (readVolumeId(required(volumeId, "volume id")) !== null) await sessions.fence(nodeId);
       return {};
     },
   };
 }
 
-function snapshotCalls({ kinds }: ControllerParts): Pick<ControllerService, "createSnapshot" | "deleteSnapshot" | "listSnapshots"> {
-  // The ids of block volumes sort before the others.
-  const all = [kinds.block, kinds.directory];
+function snapshotCalls(parts: ControllerParts): Pick<ControllerService, "createSnapshot" | "deleteSnapshot" | "listSnapshots"> {
+  const { volumes, snapshots } = parts;
   return {
     async createSnapshot({ name, sourceVolumeId, parameters }) {
-      const [key, { kind }] = [checkedKey(name), parseVolumeId(sourceVolumeId)];
+      const key = checkedKey(name);
       const [unknown] = ownParameters(parameters)[0] ?? [];
       if (unknown !== undefined)
         throw refusal("INVALID", `a snapshot has no parameter ${quoted(unknown)}`, "remove it from the VolumeSnapshotClass");
-      for (const one of all) {
-        const snapshot = await one.findSnapshot(one.snapshotIdOf(key));
-        if (snapshot?.sourceVolumeId === sourceVolumeId) return { snapshot };
-        if (snapshot !== null) throw conflict("snapshot", key, `the source ${snapshot.sourceVolumeId}`);
-      }
-      return { snapshot: await kinds[kind].createSnapshot(key, sourceVolumeId) };
+      return { snapshot: await volumes.snapshot(key, required(sourceVolumeId, "volume id")) };
     },
     async deleteSnapshot({ snapshotId }) {
-      await kinds[kindOfSnapshot(required(snapshotId, "snapshot id"))].deleteSnapshot(snapshotId);
+      await snapshots.delete(required(snapshotId, "snapshot id"));
       return {};
     },
     async listSnapshots(request) {
       const { snapshotId, sourceVolumeId } = request;
       if (snapshotId !== "") {
-        const snapshot = await kinds[kindOfSnapshot(snapshotId)].findSnapshot(snapshotId);
+        const info = await snapshots.find(snapshotId);
+        const snapshot = info && (await snapshots.describe(info));
         const isWanted = snapshot !== null && (sourceVolumeId === "" || sourceVolumeId === snapshot.sourceVolumeId);
         return { entries: isWanted ? [{ snapshot }] : [], nextToken: "" };
       }
-      const lists = (after: string): AsyncIterable<csi.Snapshot>[] => all.map((one) => one.snapshotsAfter(after, sourceVolumeId));
-      const { entries, nextToken } = await pageOf(request, lists, (snapshot) => snapshot.snapshotId);
+      const list = (after: string): AsyncIterable<csi.Snapshot> => snapshots.after(after, sourceVolumeId);
+      const { entries, nextToken } = await pageOf(request, list, (snapshot) => snapshot.snapshotId);
       return { entries: entries.map((snapshot) => ({ snapshot })), nextToken };
     },
   };
 }
 
 function questions(parts: ControllerParts): Pick<ControllerService, "validateVolumeCapabilities" | "listVolumes" | "getCapacity"> {
-  const { kinds, link, root } = parts;
+  const { volumes, link, layout } = parts;
   return {
     async validateVolumeCapabilities({ volumeId, volumeCapabilities, parameters, volumeContext }) {
       required(volumeCapabilities, "volume capabilities");
@@ -178,12 +163,14 @@ function questions(parts: ControllerParts): Pick<ControllerService, "validateVol
     listVolumes: (request) =>
       pageOf(
         request,
-        (after) => [kinds.directory.after(after), kinds.block.after(after)],
+        (after) => volumes.after(after),
         ({ volume }) => volume?.volumeId ?? "",
       ),
     async getCapacity({ parameters }) {
       settingsFrom(parameters);
-      const { blocksAvailable, blockSizeBytes } = await link.connected.vfs.statistics((await link.find(root)) ?? undefined);
+      const tenant = tenantFrom(parameters);
+      const ino = tenant === null ? await link.find(layout.root) : await tenantDirectory(link, layout, tenant);
+      const { blocksAvailable, blockSizeBytes } = await link.connected.vfs.statistics(ino ?? undefined);
       return { availableCapacity: blocksAvailable * blockSizeBytes };
     },
   };

@@ -26,8 +26,8 @@ export function checkedKey(name: string): string {
 }
 
 /**
- * Snapshots and block volumes have one name space in the whole file system. This prefix marks those
- * of one controller, so several clusters of Kubernetes can share cfs, each with its own root.
+ * Snapshots have one name space in the whole file system. This prefix marks those of one
+ * controller, so several clusters of Kubernetes can share cfs, each with its own root.
  */
 export function prefixOf(root: string): string {
   return `csi-${hash("sha256", root).slice(0, 8)}-`;

@@ -3,7 +3,18 @@ import { formatBytes, parseSettings, patchedSettings, policyNames, policyTable, 
 import type { SettingsPatch } from "@cfs/core";
 import type { CapacityRange, Mode, Strings, VolumeCapability } from "../messages.ts";
 import { quoted, refusal, required } from "../status.ts";
-import type { VolumeId } from "../volume-id.ts";
+import { checkedImageSize, imageUnitBytes } from "./images.ts";
+import type { Kind, Place } from "./layout.ts";
+import type { Source } from "./volume-records.ts";
+
+/** A checked CreateVolume. */
+export interface Wish extends Place {
+  readonly name: string;
+  readonly kind: Kind;
+  readonly range: CapacityRange;
+  readonly settings: readonly string[];
+  readonly source: Source | null;
+}
 
 const defaultSizeBytes = 2 ** 30;
 const parametersMax = 64;
@@ -11,41 +22,34 @@ const parameterLengthMax = 200;
 /** The sidecars add such keys, and nothing here depends on them. */
 const reservedPrefix = "csi.storage.k8s.io/";
 
-const isReadOnlyByMode: Readonly<Partial<Record<Mode, boolean>>> = {
-  SINGLE_NODE_WRITER: false,
-  SINGLE_NODE_SINGLE_WRITER: false,
-  SINGLE_NODE_MULTI_WRITER: false,
-  SINGLE_NODE_READER_ONLY: true,
-  MULTI_NODE_READER_ONLY: true,
-  MULTI_NODE_SINGLE_WRITER: false,
-  MULTI_NODE_MULTI_WRITER: false,
-};
-
-export interface Access {
-  readonly kind: VolumeId["kind"];
-  readonly isReadOnly: boolean;
-}
+/** A call sees what the calls of all other mounts did, so images too can have many writers. */
+const modes: readonly Mode[] = [
+  "SINGLE_NODE_WRITER",
+  "SINGLE_NODE_SINGLE_WRITER",
+  "SINGLE_NODE_MULTI_WRITER",
+  "SINGLE_NODE_READER_ONLY",
+  "MULTI_NODE_READER_ONLY",
+  "MULTI_NODE_SINGLE_WRITER",
+  "MULTI_NODE_MULTI_WRITER",
+];
 
 /** INVALID for a malformed capability, and NOT_SUPPORTED for one that no volume has. */
-export function accessOf({ block, mount, accessMode }: VolumeCapability): Access {
+function kindOfOne({ block, mount, accessMode }: VolumeCapability): Kind {
   if ((block === null) === (mount === null)) throw refusal("INVALID", "a capability is not either block or mount", "set one of the two");
   const { mode } = required(accessMode, "access mode");
-  const isReadOnly = isReadOnlyByMode[mode];
-  if (isReadOnly === undefined) throw refusal("NOT_SUPPORTED", `the access mode ${mode} is not known`, "use one of CSI 1.11");
+  if (!modes.includes(mode)) throw refusal("NOT_SUPPORTED", `the access mode ${mode} is not known`, "use one of CSI 1.11");
   if (mount !== null && mount.fsType !== "" && mount.fsType !== "cfs")
     throw refusal("NOT_SUPPORTED", `a volume of cfs cannot have the type ${quoted(mount.fsType)}`, "leave fsType out");
-  if (block !== null && mode.startsWith("MULTI_NODE") && !isReadOnly)
-    throw refusal("NOT_SUPPORTED", "a block volume has only one writer", "use ReadWriteOnce, or volumeMode: Filesystem");
-  return { kind: block === null ? "directory" : "block", isReadOnly };
+  return block === null ? "directory" : "block";
 }
 
-export function kindOf(capabilities: readonly VolumeCapability[]): VolumeId["kind"] {
-  const kinds = new Set(required(capabilities, "volume capabilities").map((one) => accessOf(one).kind));
+export function kindOf(capabilities: readonly VolumeCapability[]): Kind {
+  const kinds = new Set(required(capabilities, "volume capabilities").map(kindOfOne));
   if (kinds.size > 1) throw refusal("NOT_SUPPORTED", "a volume cannot be both a block device and a file system", "ask for one of the two");
   return kinds.has("block") ? "block" : "directory";
 }
 
-export function mustBeKind(actual: VolumeId["kind"], wanted: VolumeId["kind"], what: string): void {
+export function mustBeKind(actual: Kind, wanted: Kind, what: string): void {
   const mode = actual === "block" ? "Block" : "Filesystem";
   if (actual !== wanted) throw refusal("NOT_SUPPORTED", `${what} has the volumeMode ${mode}`, "use that mode in the claim");
 }
@@ -64,10 +68,11 @@ export function isInRange(sizeBytes: number, { requiredBytes, limitBytes }: Capa
 }
 
 /** `leastBytes`: the size of the source or of the volume so far; 0 if there is none. */
-export function sizeFor(range: CapacityRange, leastBytes: number, unitBytes = 1): number {
+export function sizeFor(range: CapacityRange, leastBytes: number, kind: Kind): number {
+  const unitBytes = kind === "block" ? imageUnitBytes : 1;
   const freeBytes = Math.floor(Math.min(defaultSizeBytes, range.limitBytes || Infinity) / unitBytes) * unitBytes || unitBytes;
   const sizeBytes = Math.ceil((Math.max(range.requiredBytes, leastBytes) || freeBytes) / unitBytes) * unitBytes;
-  if (isInRange(sizeBytes, range)) return sizeBytes;
+  if (isInRange(sizeBytes, range)) return kind === "block" ? checkedImageSize(sizeBytes) : sizeBytes;
   throw refusal(
     "RANGE",
     `the volume needs ${formatBytes(sizeBytes)}, and the limit is ${formatBytes(range.limitBytes)}`,
@@ -80,13 +85,19 @@ export function ownParameters(parameters: Strings): [string, string][] {
 }
 
 function patchOf(parameters: Strings): SettingsPatch {
-  const own = ownParameters(parameters);
+  const own = ownParameters(parameters).filter(([name]) => name !== "tenant");
   if (own.length > parametersMax || own.some(([name, value]) => name.length + value.length > parameterLengthMax))
     throw new UsageError(`the limit is ${parametersMax} parameters of ${parameterLengthMax} characters each`);
   return parseSettings(own.map(([name, value]) => `${settingNamed(name).name}=${value}`));
 }
 
-/** The parameters of a StorageClass as sorted words like trash=7d, each in its one spelling. */
+/** The name becomes part of a path and of a command, so it has the form that the servers ask for. */
+export function tenantFrom({ tenant }: Strings): string | null {
+  if (tenant === undefined || /^[a-z0-9][a-z0-9._-]{0,62}$/i.test(tenant)) return tenant ?? null;
+  throw refusal("INVALID", `the tenant ${quoted(tenant)} of the StorageClass is no name`, "see: cfs admin tenant list");
+}
+
+/** The other parameters of a StorageClass as sorted words like trash=7d, each in its one spelling. */
 export function settingsFrom(parameters: Strings): string[] {
   const wrong = (cause: string): Error =>
     refusal("INVALID", `a parameter of the StorageClass is wrong: ${cause}`, "see: cfs policy set --help");

@@ -1,79 +1,83 @@
 /**
- * Where the file-system volumes of a controller lie (docs/internals/csi.md).
+ * What the controller knows of its volumes: JSON in the attribute trusted.cfs.csi of the directory
+ * ROOT/volumes/KEY. That is the holder of the volume, unless it belongs to a tenant. The holder in
+ * a tenant's directory has a copy of the record, for snapshots.
  *
- *     ROOT/volumes/KEY         the holder; its attribute trusted.cfs.csi is the record, as JSON
- *     ROOT/volumes/KEY/data    what pods see; this path is the id of the volume
- *
- * Invariant: a pod reaches only `data`, so it can neither change nor forge a record.
+ * Invariant: neither a pod nor a tenant reaches a record. Of a copy only `Shape` is read.
  */
 import { rootInode } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { refusal } from "../status.ts";
+import { readVolumeId } from "../volume-id.ts";
 import { namesOf, superuser, unless } from "./cluster-link.ts";
 import type { ClusterLink } from "./cluster-link.ts";
-import { isKey, keyOf } from "./names.ts";
+import type { Kind, Layout, Place } from "./layout.ts";
+import { keyOf } from "./names.ts";
 
 export interface Source {
   readonly kind: "snapshot" | "volume";
   readonly id: string;
 }
 
-export interface VolumeRecord {
+export interface Shape {
+  readonly kind: Kind;
+  readonly sizeBytes: number;
+}
+
+export interface VolumeRecord extends Shape {
   readonly format: 1;
   /** As Kubernetes gave it. */
   readonly name: string;
-  readonly sizeBytes: number;
+  readonly tenant: string | null;
   /** Words like trash=7d. */
   readonly settings: readonly string[];
   readonly source: Source | null;
-  /** It has its content, its quota and its settings. Only then does anybody learn its id. */
+  /** It has its content, its size and its settings. Only then does anybody learn its id. */
   readonly isReady: boolean;
 }
 
-export interface Holder {
-  readonly key: string;
+export interface OwnVolume extends Place {
+  /** The directory that has the record. */
   readonly ino: InodeNumber;
   readonly record: VolumeRecord;
 }
 
 export const recordName = "trusted.cfs.csi";
-export const dataName = "data";
 const xattrCreate = 1;
 const pageEntries = 256;
 
 /** Null for the record of another key, which somebody has copied or moved there. */
-export function decodeRecord(key: string, bytes: Uint8Array | null): VolumeRecord | null {
+function decode(key: string, ino: InodeNumber, bytes: Uint8Array | null): OwnVolume | null {
   if (bytes === null) return null;
   const record = JSON.parse(Buffer.from(bytes).toString()) as VolumeRecord;
   if (record.format !== 1) throw refusal("BUSY", `a later release has made the volume ${key}`, "upgrade the controller");
-  return keyOf(record.name) === key ? record : null;
+  return keyOf(record.name) === key ? { key, tenant: record.tenant, ino, record } : null;
+}
+
+/** A tenant may have written these bytes. Null unless they make sense. */
+export function shapeIn(bytes: Uint8Array | null): Shape | null {
+  try {
+    const { kind, sizeBytes } = JSON.parse(Buffer.from(bytes ?? []).toString()) as Partial<Record<keyof Shape, unknown>>;
+    const isSize = typeof sizeBytes === "number" && Number.isSafeInteger(sizeBytes) && sizeBytes > 0;
+    return isSize && (kind === "block" || kind === "directory") ? { kind, sizeBytes } : null;
+  } catch {
+    return null;
+  }
 }
 
 export class VolumeRecords {
   readonly #link: ClusterLink;
+  readonly #layout: Layout;
   readonly #folder: string;
 
-  constructor(link: ClusterLink, root: string) {
+  constructor(link: ClusterLink, layout: Layout) {
     this.#link = link;
-    this.#folder = `${root}/volumes`;
+    this.#layout = layout;
+    this.#folder = layout.folder(null);
   }
 
-  holderPath(key: string): string {
+  pathOf(key: string): string {
     return `${this.#folder}/${key}`;
-  }
-
-  idOf(key: string): string {
-    return `${this.holderPath(key)}/${dataName}`;
-  }
-
-  /** Null for a path that is not the place of a holder. */
-  keyOfHolder(path: string): string | null {
-    const key = path.slice(this.#folder.length + 1);
-    return isKey(key) && path === this.holderPath(key) ? key : null;
-  }
-
-  keyOfId(id: string): string | null {
-    return id.endsWith(`/${dataName}`) ? this.keyOfHolder(id.slice(0, -dataName.length - 1)) : null;
   }
 
   /** Makes it if it is missing. Volumes are open to all users, so only root may enter it. */
@@ -86,42 +90,56 @@ export class VolumeRecords {
     throw refusal("ACCESS_DENIED", `${this.#folder} does not belong to root`, "rename it in a mount, or name another --root");
   }
 
-  async find(key: string | null): Promise<Holder | null> {
-    const ino = key === null ? null : await this.#link.find(this.holderPath(key));
-    if (key === null || ino === null) return null;
-    const record = decodeRecord(key, await unless(["NO_DATA"], () => this.#link.connected.vfs.getXattr(ino, recordName)));
-    return record && { key, ino, record };
+  async find(key: string): Promise<OwnVolume | null> {
+    const ino = await this.#link.find(this.pathOf(key));
+    return ino === null ? null : decode(key, ino, await unless(["NO_DATA"], () => this.#link.connected.vfs.getXattr(ino, recordName)));
   }
 
-  /** An empty holder without a record is what a kill between the two steps leaves. */
-  async add(key: string, record: VolumeRecord): Promise<Holder> {
+  #keyOfId(id: string): string | null {
+    return this.#layout.placeAt(readVolumeId(id)?.path ?? "")?.key ?? null;
+  }
+
+  /** Null unless the controller has made a volume with exactly this id. */
+  async withId(id: string): Promise<OwnVolume | null> {
+    const key = this.#keyOfId(id);
+    const volume = key === null ? null : await this.find(key);
+    return volume !== null && this.#layout.id(volume, volume.record.kind) === id ? volume : null;
+  }
+
+  /** An empty directory without a record is what a kill between the two steps leaves. */
+  async add(key: string, record: VolumeRecord): Promise<OwnVolume> {
+    for (const path of new Set([this.pathOf(key), this.#layout.holder({ key, tenant: record.tenant })])) {
+      const old = await this.#link.find(path);
+      if (old !== null && (await this.#link.connected.vfs.liveTree.existing(old)).entryCount > 0)
+        throw refusal("EXISTS", `${path} exists, and the driver has not made it`, "rename it in a mount");
+    }
     const ino = await this.#link.ensure(await this.folder(), key, 0o700);
-    if ((await this.#link.namesIn(ino)).length > 0)
-      throw refusal("EXISTS", `${this.holderPath(key)} exists, and the driver has not made it`, "rename it in a mount");
-    return this.save({ key, ino, record }, xattrCreate);
+    return this.save({ key, tenant: record.tenant, ino, record }, xattrCreate);
   }
 
   /** Durable when it resolves. */
-  async save(holder: Holder, flags = 0): Promise<Holder> {
+  async save(volume: OwnVolume, flags = 0): Promise<OwnVolume> {
     const { vfs } = this.#link.connected;
-    const text = JSON.stringify(holder.record);
-    await vfs.setXattr(holder.ino, recordName, Buffer.from(text), flags, false, superuser);
+    const text = JSON.stringify(volume.record);
+    const holder = volume.tenant === null ? null : await this.#link.find(this.#layout.holder(volume));
+    if (holder !== null) await vfs.setXattr(holder, recordName, Buffer.from(text), 0, false, superuser);
+    await vfs.setXattr(volume.ino, recordName, Buffer.from(text), flags, false, superuser);
     await vfs.whenDurable();
     // The servers may have refused the change.
-    if (JSON.stringify((await this.find(holder.key))?.record) === text) return holder;
-    throw refusal("AGAIN", `another controller has changed the volume ${holder.key}`, "try again");
+    if (JSON.stringify((await this.find(volume.key))?.record) === text) return volume;
+    throw refusal("AGAIN", `another controller has changed the volume ${volume.key}`, "try again");
   }
 
-  /** In the order of their ids, from behind that id. */
-  async *after(id: string): AsyncGenerator<Holder, void> {
+  /** In the order of their keys, from behind the volume with that id. */
+  async *after(id: string): AsyncGenerator<OwnVolume, void> {
     const folder = await this.#link.find(this.#folder);
-    const key = this.keyOfId(id);
+    const key = this.#keyOfId(id);
     let from: string | null = key === null ? "" : `${key}/\x01`;
     while (folder !== null && from !== null) {
       const page = await this.#link.connected.vfs.sorted.page(folder, { from, limit: pageEntries, xattrName: recordName }, superuser);
       for (const { name, attributes, xattr } of page.entries) {
-        const record = decodeRecord(name, xattr);
-        if (record !== null) yield { key: name, ino: attributes.ino, record };
+        const volume = decode(name, attributes.ino, xattr);
+        if (volume !== null) yield volume;
       }
       from = page.next;
     }
