@@ -14,6 +14,7 @@ let cluster: Cluster;
 let mount: ClusterMount;
 let csi: TestController;
 let httpPort: number;
+let serverHttpPort: number;
 
 const at = (id: string, ...names: string[]): string => join(mount.path, id, ...names);
 const cfs = async (...words: string[]): Promise<string> => (await cluster.cfsMust([...words, "--server", cluster.address])).stdout;
@@ -34,6 +35,12 @@ async function writeAt(path: string, offsetBytes: number, data: Buffer): Promise
   await file.sync();
 }
 
+/** All file data that the server has ever written to its drives. */
+async function writtenBytes(): Promise<number> {
+  const text = await (await fetch(`http://127.0.0.1:${serverHttpPort}/metrics`)).text();
+  return Number(/^cfs_segment_written_bytes_total\S* (\S+)/m.exec(text)?.[1]);
+}
+
 async function killed(step: string, call: () => Promise<unknown>): Promise<void> {
   csi.order = `kill ${step}`;
   await expect(call(), step).rejects.toThrow(/^UNAVAILABLE/);
@@ -43,7 +50,8 @@ async function killed(step: string, call: () => Promise<unknown>): Promise<void>
 
 describe.skipIf(whyNoMounts() !== null)("the controller", () => {
   beforeAll(async () => {
-    cluster = await Cluster.start({ drives: 1, serverFlags: ["--shards", "2", "--no-index"] });
+    serverHttpPort = await freePort();
+    cluster = await Cluster.start({ drives: 1, serverFlags: ["--shards", "2", "--no-index", "--http", `127.0.0.1:${serverHttpPort}`] });
     httpPort = await freePort();
     csi = new TestController(cluster, { hasSteps: true, flags: ["--http", `127.0.0.1:${httpPort}`, "--fence-after", "2s"] });
     [mount] = await Promise.all([cluster.mount(), csi.start()]);
@@ -268,7 +276,7 @@ describe.skipIf(whyNoMounts() !== null)("the controller", () => {
     }
   });
 
-  test("the copy of a block volume keeps its holes, can be larger, and needs the same mode", async () => {
+  test("the copy of a block volume shares its data, keeps its holes, can be larger, and needs the same mode", async () => {
     const [tib, data] = [2 ** 40, randomBytes(mib)];
     const volumeId = await csi.create("sparse", { ...block, ...sized(tib) });
     await writeAt(imageOf(volumeId), tib / 2, data);
@@ -287,7 +295,9 @@ describe.skipIf(whyNoMounts() !== null)("the controller", () => {
     const { entries } = await csi.call("listSnapshots", { sourceVolumeId: volumeId });
     expect(entries).toMatchObject([{ snapshot: { snapshotId, sourceVolumeId: volumeId, sizeBytes: tib } }]);
     await expect(csi.create("mixed", { ...block, ...fromSnapshot(snapshotId), ...sized(mib, mib) })).rejects.toThrow(/^OUT_OF_RANGE/);
+    const beforeBytes = await writtenBytes();
     const larger = await csi.create("larger", { ...block, ...fromSnapshot(snapshotId), ...sized(2 * tib) });
+    expect([beforeBytes > mib, (await writtenBytes()) - beforeBytes < mib]).toEqual([true, true]);
     const scheduled = await csi.create("scheduled", { ...block, ...fromSnapshot("as-scheduled") });
     for (const id of [clone, larger, scheduled]) {
       await using file = await open(imageOf(id));
@@ -325,11 +335,13 @@ describe.skipIf(whyNoMounts() !== null)("the controller", () => {
     expect((await readFile(imageOf(volumeId))).equals(Buffer.concat([data], 3 * mib))).toBe(true);
   });
 
-  test("a detach evicts the silent session of its node, and no other", async () => {
+  test("an attach needs the session of a driver, and a detach evicts only that, when it is silent", async () => {
     const volumeId = await csi.create("fenced");
     const request = { volumeId, nodeId, volumeCapability: capability() };
-    await csi.call("controllerPublishVolume", request);
+    const attach = () => csi.call("controllerPublishVolume", request);
+    await expect(attach()).rejects.toThrow(/^NOT_FOUND.*has no session/);
     const lost = await cluster.mount({ name: "lost/node/mnt" });
+    await attach();
     await writeFile(join(lost.path, volumeId, "file"), "old", { flush: true });
     lost.signal("SIGSTOP");
     try {
@@ -340,6 +352,7 @@ describe.skipIf(whyNoMounts() !== null)("the controller", () => {
       await expect.poll(detach, { interval: 500 }).toBe("free");
       const clients = await cfs("admin", "client", "list");
       expect([clients.includes(lost.path), clients.includes(mount.path)]).toEqual([false, true]);
+      await expect(attach()).rejects.toThrow(/^NOT_FOUND.*has no session/);
     } finally {
       lost.signal("SIGCONT");
     }

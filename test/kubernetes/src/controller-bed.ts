@@ -12,6 +12,8 @@ type Name = keyof ControllerService;
 export type Request<Method extends Name> = Loose<Parameters<ControllerService[Method]>[0]>;
 type Reply<Method extends Name> = Awaited<ReturnType<ControllerService[Method]>>;
 
+type Bed = Pick<Cluster, "base" | "address" | "environment">;
+
 const methods = methodsOf("Controller");
 
 export function capability(type: "mount" | "block" = "mount", mode: Mode = "SINGLE_NODE_WRITER"): Loose<VolumeCapability> {
@@ -29,11 +31,11 @@ export class TestController {
   readonly socketPath: string;
   readonly logPath: string;
   readonly #stepFile: string;
-  readonly #cluster: Cluster;
+  readonly #cluster: Bed;
   readonly #options: ControllerOptions;
   #child: ChildProcess | null = null;
 
-  constructor(cluster: Cluster, options: ControllerOptions = {}) {
+  constructor(cluster: Bed, options: ControllerOptions = {}) {
     const base = join(cluster.base, options.name ?? "controller");
     [this.socketPath, this.logPath, this.#stepFile] = [`${base}.sock`, `${base}.log`, `${base}.step`];
     [this.#cluster, this.#options] = [cluster, options];

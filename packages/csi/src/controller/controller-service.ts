@@ -106,6 +106,7 @@ function nodeCalls(parts: ControllerParts): Pick<ControllerService, `controller$
       await existing(parts, volumeId);
       mustBeKind(id.kind, kind, `the volume ${volumeId}`);
       if (!(await link.has(id))) throw refusal("NOT_FOUND", `${id.path} is gone`, "restore it from a snapshot");
+      await sessions.mustKnow(nodeId);
       return { publishContext: {} };
     },
     async controllerUnpublishVolume({ volumeId, nodeId }) {

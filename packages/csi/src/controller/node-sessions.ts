@@ -9,12 +9,13 @@
 import { adminService } from "@cfs/api";
 import { Periodic } from "@cfs/core";
 import type { Logger } from "@cfs/core";
-import { refusal } from "../status.ts";
+import { quoted, refusal } from "../status.ts";
 import { unless } from "./cluster-link.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 
 interface Seen {
-  readonly host: string;
+  /** Empty if it is no session of a driver. Null while that is not known. */
+  readonly nodeId: string | null;
   /** Null while it answers. */
   readonly silentMs: number | null;
 }
@@ -49,21 +50,33 @@ export class NodeSessions {
     const passedMs = nowMs - this.#seenMs > 2 * lookMs ? 0 : nowMs - this.#seenMs;
     this.#seen = new Map();
     this.#seenMs = nowMs;
-    for (const { clientId, host, mountpoint, isConnected, isSuspended } of clients) {
+    for (const { clientId, host, mountpoint, tenantId = "", isConnected, isSuspended } of clients) {
       const last = before.get(clientId);
       const silentMs = isConnected && !isSuspended ? null : (last?.silentMs ?? -passedMs) + passedMs;
+      // A machine states its own host name, and that of a tenant must not hold up a detach.
+      const isDriver = tenantId === "" && mountpoint.endsWith(nodeMountEnd);
       // After its start, a server has no host name for the sessions that have not come back.
-      if (host === "") this.#seen.set(clientId, { host: last?.host ?? "", silentMs });
-      else if (mountpoint.endsWith(nodeMountEnd)) this.#seen.set(clientId, { host, silentMs });
+      if (host === "" && tenantId === "") this.#seen.set(clientId, { nodeId: last?.nodeId ?? null, silentMs });
+      else this.#seen.set(clientId, { nodeId: isDriver ? host : "", silentMs });
     }
+  }
+
+  /** A silent session counts, because the pod of its driver may be restarting. */
+  async mustKnow(nodeId: string): Promise<void> {
+    await this.#look();
+    const nodeIds = new Set(this.#seen.values().map((seen) => seen.nodeId));
+    if (nodeIds.has(nodeId)) return;
+    const [cause, next] = [`the node ${quoted(nodeId)} has no session in cfs`, "see the log of the driver's pod on that node"];
+    if (!nodeIds.has(null)) throw refusal("NOT_FOUND", cause, next);
+    throw refusal("UNREACHABLE", `${cause}, unless it is one that has not come back since a server started`, next);
   }
 
   /** Resolves when each session of the node answers or has ended. */
   async fence(nodeId: string): Promise<void> {
     if (nodeId === "") return;
     await this.#look();
-    const silent = [...this.#seen].flatMap(([client, { host, silentMs }]) =>
-      host === nodeId && silentMs !== null ? { client, silentMs } : [],
+    const silent = [...this.#seen].flatMap(([client, { nodeId: own, silentMs }]) =>
+      own === nodeId && silentMs !== null ? { client, silentMs } : [],
     );
     for (const { client, silentMs } of silent) {
       if (silentMs < this.#fenceAfterMs) {

@@ -33,6 +33,7 @@ export interface VolumeParts {
 }
 
 const copyPrefix = "copy-";
+const holderEntriesMax = 100;
 const renameNoReplace = 1;
 
 /** Which directory the snapshot of a volume takes. */
@@ -132,7 +133,9 @@ export class VolumeMaker {
   /** Each attempt has a directory of its own, so a stalled controller cannot touch the volume. */
   async #copy(volume: OwnVolume, holder: InodeNumber, source: Source, signal: AbortSignal): Promise<void> {
     const path = this.#parts.layout.holder(volume);
-    // A tenant can put other names there.
+    // A tenant can put any names there, and any number of them.
+    if ((await this.#link.connected.vfs.liveTree.existing(holder)).entryCount > holderEntriesMax)
+      throw refusal("BUSY", `${path} has more than ${holderEntriesMax} entries`, "keep other files out of it");
     for (const name of await this.#link.namesIn(holder)) if (/^copy-[0-9a-f]{16}$/.test(name)) await this.#discard(`${path}/${name}`);
     if ((await this.#link.child(holder, dataName)) !== null) return;
     const content = await this.#parts.snapshots.contentOf(await this.#snapshotFor(volume, source), volume.record.kind);
