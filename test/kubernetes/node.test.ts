@@ -315,6 +315,33 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
     expect(mountAt(ownMount())).toBeNull();
   });
 
+  test("leaves its unsent changes to the keeper, and else both pods leave without a server", async () => {
+    [node, keeper] = await Promise.all([bed.startNode(), bed.startKeeper()]);
+    await publish("/k8s/b", "b");
+    const file = await open(at("b/unsent"), "w");
+    await Promise.all([file.write("first"), untilHeld()]);
+    process.kill(cluster.serverPid, "SIGSTOP");
+    try {
+      await file.write(" and last");
+      await file.close();
+      await unpublish("/k8s/b", "b");
+      await node.signal("SIGKILL");
+      node = await bed.startNode();
+      await expect.poll(() => node.log(), patiently).toContain("operations wait");
+      expect(await node.signal("SIGTERM")).toBe(0);
+      expect([mountAt(ownMount()) !== null, heldBy(keeper)]).toEqual([true, 2]);
+    } finally {
+      process.kill(cluster.serverPid, "SIGCONT");
+    }
+    node = await bed.startNode();
+    await expect.poll(() => node.log(), patiently).toContain('"mounted"');
+    expect(await readFile(join(other.path, "k8s/b/unsent"), "utf8")).toBe("first and last");
+    process.kill(cluster.serverPid, "SIGSTOP");
+    const codes = await Promise.all([node.signal("SIGTERM"), keeper.signal("SIGTERM")]);
+    process.kill(cluster.serverPid, "SIGCONT");
+    expect([codes, mountAt(ownMount())]).toEqual([[0, 0], null]);
+  });
+
   test("says that a directory cannot be made", async () => {
     const { stderr } = await cluster.run(process.execPath, programArguments(["csi", "keeper", "--state-dir", "/proc/x"]), 30_000);
     expect(stderr).toContain("name another --state-dir");

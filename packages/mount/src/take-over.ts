@@ -7,11 +7,12 @@ import type { Clock, Logger } from "@cfs/core";
 import { forgetInheritedCaches, KeptRequests } from "@cfs/fuse";
 import type { FuseSession, Negotiated } from "@cfs/fuse";
 import { FuseDevice, SharedMemory } from "@cfs/native";
-import { keptMemoryBytes } from "@cfs/session/client";
+import { keptMemoryBytes, readKept } from "@cfs/session/client";
 import { handOverAreas } from "@cfs/vfs";
 import type { Vfs } from "@cfs/vfs";
 import { workerFds } from "./supervision.ts";
 import type { Supervision } from "./supervision.ts";
+import type { WorkerControl } from "./worker-control.ts";
 
 export interface TakeOverParts {
   readonly supervision: Supervision;
@@ -41,8 +42,9 @@ export class TakeOver {
   }
 
   /** Before the worker connects. */
-  async prepare(onWaiting: Supervised["onWaiting"]): Promise<Supervised> {
+  async prepare(control: Pick<WorkerControl, "waits" | "inherits">): Promise<Supervised> {
     const { supervision, clock, logger } = this.#parts;
+    const onWaiting = (reason: string): void => control.waits(reason);
     const supervised = { handOver: supervision.handOver, isResumed: supervision.isResumed, keeping: this.keeping, onWaiting };
     if (!supervision.isResumed) return supervised;
     const { restartCount, lastRestart } = supervision.history;
@@ -55,6 +57,7 @@ export class TakeOver {
         "/dev/shm had no free space for the last changes, so programs cannot go on; enlarge it, and mount again",
       );
     }
+    control.inherits(readKept(this.keeping.kept.memory)?.changes.length ?? 0);
     await this.requests.collect(this.keeping.kept.inventory());
     await waitAtMost(clock, forgetMs, (this.#forgotten = forgetInheritedCaches(this.requests, clock)));
     return supervised;

@@ -24,6 +24,7 @@ export class WorkerControl {
   readonly #config: WorkerConfig;
   #socket: Control | null = null;
   #waitsFor = "";
+  #inheritedCount = 0;
   #serving: { readonly status: () => MountStatus; readonly leaveTo: LeaveTo } | null = null;
   #isUpgrading = false;
 
@@ -57,6 +58,11 @@ export class WorkerControl {
     this.#waitsFor = reason;
   }
 
+  /** The changes of the last worker count as not durable until this one serves. */
+  inherits(changeCount: number): void {
+    this.#inheritedCount = changeCount;
+  }
+
   serves(status: () => MountStatus, leaveTo: LeaveTo): void {
     this.#serving = { status, leaveTo };
   }
@@ -69,6 +75,7 @@ export class WorkerControl {
     const { supervision, clock } = this.#parts;
     const status = this.#serving?.status() ?? {
       ...startingStatus({ ...this.#config, server: serverText(this.#config.server) }),
+      undurableCommands: this.#inheritedCount,
       ...(this.#waitsFor !== "" && { state: "waiting" as const, reason: this.#waitsFor, waitingSeconds: clock.monotonicMs() / 1000 }),
     };
     return { ...status, ...supervision?.history, pid: supervision?.pid ?? status.pid };

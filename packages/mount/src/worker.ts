@@ -86,7 +86,7 @@ export async function startWorker(
   // A held mount outlives its supervisor, so nothing may end it then.
   const guard = control.isInTree && !isHeldMount ? startAbortGuard(config.mountpoint, logger, supervision?.pid) : null;
   const takeOver = supervision && new TakeOver({ supervision, clock, logger }, config.changesPath);
-  const supervised = await takeOver?.prepare((reason) => control.waits(reason));
+  const supervised = await takeOver?.prepare(control);
   const metrics = await serveMetrics(config, logger, supervision);
   const traces = await startTraces(logger, { ...config, service: "cfs-mount", fields: { mountpoint: config.mountpoint } });
   const mayMapDirect = (): boolean => session.negotiated?.flags.includes("directIoAllowMmap") === true;
@@ -103,8 +103,7 @@ export async function startWorker(
   const { vfs, remote } = connected;
   const notice = supervision && !isHeldMount ? startDeathNotice(supervision.pid, { ...config, clientId: remote.clientId }, logger) : null;
   const shown = await shownVfs(connected, clock, config, supervision?.handOver);
-  const device = takeOver?.device ?? new FuseDevice({ fd: workerFds.fuse, ownsFd: true });
-  const kept = takeOver?.requests;
+  const [device, kept] = [takeOver?.device ?? new FuseDevice({ fd: workerFds.fuse, ownsFd: true }), takeOver?.requests];
   const session = new FuseSession(
     { vfs: tracedVfs(shown), device: metrics?.measure(kept ?? device, connected, clock) ?? kept ?? device, kept, clock, logger },
     {

@@ -96,7 +96,8 @@ export class NodeBed {
       await closed;
       throw new Error(`the writer has failed: ${errors}`);
     };
-    return { goOn: async () => void (child.stdin.write("\n"), await next()), end: () => (child.stdin.end(), next().finally(() => closed)) };
+    const end = async (): Promise<number> => (child.stdin.end(), (await Promise.all([next(), closed]))[0]);
+    return { goOn: async () => void (child.stdin.write("\n"), await next()), end };
   }
 
   workerOf(node: Pod): number {
