@@ -4,7 +4,7 @@ import { constants, existsSync } from "node:fs";
 import { mkdir, open, readdir, readFile, rename, rm, stat, statfs, symlink, truncate, writeFile } from "node:fs/promises";
 import { hostname } from "node:os";
 import { dirname, join } from "node:path";
-import { Cluster, type ClusterMount, freePort, whyNoMounts } from "@cfs/testkit";
+import { Cluster, type ClusterMount, freePort, NodeCluster, whyNoMounts } from "@cfs/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { capability, fromSnapshot, fromVolume, sized, TestController } from "./src/controller-bed.ts";
 
@@ -371,4 +371,29 @@ describe.skipIf(whyNoMounts() !== null)("the controller", () => {
     await expect.poll(() => csi.create("after")).toBe("/k8s/volumes/after/data");
     expect(await csi.stop()).toBe(0);
   });
+});
+
+test.skipIf(whyNoMounts() !== null)("with several servers, no node is called unknown after the loss of the coordinator", async () => {
+  await using servers = await NodeCluster.start({ drives: 1, serverFlags: ["--shards", "2", "--no-index"] });
+  const coordinator = await servers.serving();
+  const [one, other] = servers.nodes.filter((node) => node !== coordinator);
+  const controller = new TestController({ base: servers.base, environment: servers.environment, address: one?.address ?? "" });
+  const [driver] = await Promise.all([servers.mount("driver/node/mnt", other), controller.start()]);
+  const request = { volumeId: await controller.create("pvc"), volumeCapability: capability() };
+  const attach = (id: string) => controller.call("controllerPublishVolume", { ...request, nodeId: id }).then(() => "attached", String);
+  expect([await attach(nodeId), await attach("nobody")]).toEqual(["attached", expect.stringContaining("NOT_FOUND")]);
+
+  await controller.stop();
+  driver.signal("SIGSTOP");
+  try {
+    await coordinator.end("SIGKILL");
+    await servers.until((all) => all.some(({ role, address }) => role === "ROLE_COORDINATES" && address !== coordinator.address));
+    await controller.start();
+    // The new coordinator may or may not have the host name of the silent mount.
+    expect(await attach(nodeId)).toMatch(/^attached$|UNAVAILABLE.*has not come back/);
+  } finally {
+    driver.signal("SIGCONT");
+  }
+  await expect.poll(() => attach(nodeId), { interval: 500 }).toBe("attached");
+  await expect.poll(() => attach("nobody"), { interval: 500 }).toContain("NOT_FOUND");
 });

@@ -64,7 +64,7 @@ export class NodeSessions {
   /** A silent session counts, because the pod of its driver may be restarting. */
   async mustKnow(nodeId: string): Promise<void> {
     await this.#look();
-    const nodeIds = new Set(this.#seen.values().map((seen) => seen.nodeId));
+    const nodeIds = new Set(Array.from(this.#seen.values(), (seen) => seen.nodeId));
     if (nodeIds.has(nodeId)) return;
     const [cause, next] = [`the node ${quoted(nodeId)} has no session in cfs`, "see the log of the driver's pod on that node"];
     if (!nodeIds.has(null)) throw refusal("NOT_FOUND", cause, next);

@@ -91,13 +91,13 @@ function patchOf(parameters: Strings): SettingsPatch {
   return parseSettings(own.map(([name, value]) => `${settingNamed(name).name}=${value}`));
 }
 
-/** The name becomes part of a path and of a command, so it has the form that the servers ask for. */
+/** The name becomes part of a path and of a command, so it must have the servers' form. */
 export function tenantFrom({ tenant }: Strings): string | null {
   if (tenant === undefined || /^[a-z0-9][a-z0-9._-]{0,62}$/i.test(tenant)) return tenant ?? null;
   throw refusal("INVALID", `the tenant ${quoted(tenant)} of the StorageClass is no name`, "see: cfs admin tenant list");
 }
 
-/** The other parameters of a StorageClass as sorted words like trash=7d, each in its one spelling. */
+/** The settings of a StorageClass as sorted words like trash=7d, each in its one spelling. */
 export function settingsFrom(parameters: Strings): string[] {
   const wrong = (cause: string): Error =>
     refusal("INVALID", `a parameter of the StorageClass is wrong: ${cause}`, "see: cfs policy set --help");
