@@ -15,8 +15,6 @@ const release = "v5.4.0";
 const folder = join(import.meta.dirname, "../../.toolchain", `csi-sanity-${release}`);
 const program = join(folder, "csi-sanity");
 const buildTimeoutMs = 600_000;
-/** A node has no session before its first volume, so the controller cannot know the nodes. */
-const unmet = "should fail when the node does not exist";
 
 const whyNot = whyNoMounts() ?? (existsSync(program) || spawnSync("go", ["version"]).status === 0 ? null : "Go is missing");
 if (whyNot !== null) console.warn(`csi-sanity is left out: ${whyNot}`);
@@ -39,8 +37,8 @@ async function start(...words: string[]): Promise<void> {
   expect(child.exitCode, `cfs csi ${words[0]}`).toBeNull();
 }
 
-/** Resolves with the number of cases that have passed. */
-async function sanity(type: "mount" | "block", skipped: string): Promise<number> {
+/** Resolves with how many cases have passed. It skips only what the driver does not announce. */
+async function sanity(type: "mount" | "block"): Promise<number> {
   const base = join(cluster.base, type);
   await mkdir(base);
   const flags = {
@@ -49,7 +47,6 @@ async function sanity(type: "mount" | "block", skipped: string): Promise<number>
     "csi.mountdir": join(base, "target"),
     "csi.stagingdir": join(base, "staging"),
     "csi.testvolumeaccesstype": type,
-    "ginkgo.skip": skipped,
     "ginkgo.no-color": "true",
   };
   const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
@@ -69,13 +66,13 @@ describe.skipIf(whyNot !== null)("csi-sanity", () => {
   afterAll(() => cluster.destroy());
 
   test("passes with file systems, and nothing is left", async () => {
-    expect(await sanity("mount", unmet)).toBeGreaterThanOrEqual(65);
+    expect(await sanity("mount")).toBeGreaterThanOrEqual(66);
     expect(await readdir(join((await cluster.mount()).path, "k8s/volumes"))).toEqual([]);
     expect((await controller.call("listSnapshots", {})).entries).toEqual([]);
   });
 
-  test("passes with block volumes, as far as the controller goes", async () => {
-    expect(await sanity("block", `${unmet}|Node Service|volume lifecycle`)).toBeGreaterThanOrEqual(49);
+  test("passes with block volumes, and nothing is left", async () => {
+    expect(await sanity("block")).toBeGreaterThanOrEqual(66);
     expect((await controller.call("listVolumes", {})).entries).toEqual([]);
   });
 });
