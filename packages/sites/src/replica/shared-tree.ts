@@ -1,5 +1,5 @@
 /** The shared directory at a cut, or live: what is inside it, and under which name. */
-import { inParallel, RecentMap, rootInode } from "@cfs/core";
+import { discardsInode, inParallel, RecentMap, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { live } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
@@ -63,9 +63,9 @@ export class SharedTree {
     return inode?.nlink === 0 ? null : inode;
   }
 
-  /** Null unless it is a directory inside. */
+  /** Null unless it is a directory inside. A discarded one is not, also if the root is shared. */
   async directory(ino: InodeNumber | null, depth = 0): Promise<Inode | null> {
-    if (ino === null || depth > depthMax) return null;
+    if (ino === null || ino === discardsInode || depth > depthMax) return null;
     return this.#kept(this.#directories, ino, async () => {
       const inode = await this.inode(ino);
       if (inode === null || ino === this.root) return inode;
