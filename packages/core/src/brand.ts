@@ -31,8 +31,11 @@ export type SegmentId = Brand<number, "SegmentId">;
 
 export const shardKeyCount = 65_536;
 export const rootInode: InodeNumber = 65_536 as InodeNumber;
-/** The folder of discarded trees. It has the count of the root, which no session is granted. */
-export const discardsInode: InodeNumber = (65_536 + 61_440) as InodeNumber;
+/**
+ * The folder of discarded trees. It has the last count, which no session is granted. Mounts of
+ * release 0.2.0 show the count, and would show a loop if another directory had it too.
+ */
+export const discardsInode: InodeNumber = ((2 ** 37 - 1) * 65_536 + 61_440) as InodeNumber;
 
 export function inodeNumber(count: number, shardKey: number): InodeNumber {
   assert(Number.isSafeInteger(count * shardKeyCount + shardKey), "an inode number is a safe integer");
@@ -54,7 +57,7 @@ export function shownInode(ino: InodeNumber): number {
   return Math.floor(ino / shardKeyCount);
 }
 
-/** `shownInode` for a kernel. find and du would take a second directory with 1 for a loop. */
+/** `shownInode` for a kernel. 32-bit programs could not list a root with a larger number in it. */
 export function statInode(ino: InodeNumber): number {
   return ino === discardsInode ? 0xffff_fffe : shownInode(ino);
 }

@@ -1,5 +1,5 @@
 /** Inodes one by one with what hangs on them: entries of directories, extended attributes, inline data, the orphan list. */
-import { shardKeyCount } from "@cfs/core";
+import { discardsInode, shardKeyCount } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import {
   inodeKey,
@@ -75,7 +75,7 @@ export function inodeMend(
 function checkInode(run: CheckRun, inode: Inode, around: Around): void {
   const report = (message: string, ...mends: readonly ProblemMend[]): void => run.report("inode", inode.ino, message, ...mends);
   const count = Math.floor(inode.ino / shardKeyCount);
-  if (count >= run.superblock.nextInodeCount)
+  if (count >= run.superblock.nextInodeCount && inode.ino !== discardsInode)
     report("its number was never assigned", { kind: "counters", nextInodeCount: count + 1, nextSegment: 0 });
   if (inode.kind === "directory") {
     if (inode.entryCount !== around.entries)

@@ -22,7 +22,7 @@ export const formatVersion = 1;
  * ends.
  */
 export const grantCountMax = 1_000_000;
-/** Inode counts are numbers of 53 bits less the 16 of the slot. */
+/** Inode counts are numbers of 53 bits less the 16 of the slot. `discardsInode` has the last. */
 const inodeCountMax: number = 2 ** 37 - 1;
 
 function areDrivesInOrder(drives: readonly DriveRecord[]): boolean {

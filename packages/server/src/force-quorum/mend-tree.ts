@@ -3,7 +3,7 @@
  *
  * Invariant: no inode that counts a link is dropped. Only names go that lead nowhere.
  */
-import { rootInode, shownInode } from "@cfs/core";
+import { discardsInode, rootInode, shownInode } from "@cfs/core";
 import { checkState, listSnapshots, live, nameOfLost, shardOf } from "@cfs/namespace";
 import { beginPhase } from "@cfs/tier/recovery";
 import type { Job } from "@cfs/tier/recovery";
@@ -51,7 +51,7 @@ export async function mendTree(parts: MendParts): Promise<{ readonly fileCount: 
     lost: (path, reason, name) => {
       report({ kind: "lost", path: shownPath(path), reason });
       if (name === undefined) return;
-      found.lostCountMax = Math.max(found.lostCountMax, shownInode(name.ino));
+      if (name.ino !== discardsInode) found.lostCountMax = Math.max(found.lostCountMax, shownInode(name.ino));
       if (tree.cut === live) tree.stateOf(name.parent).setDirent(name.parent, name.name, null);
     },
   });

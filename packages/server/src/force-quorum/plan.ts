@@ -2,7 +2,7 @@
  * Builds the whole state of the repaired cluster in a scratch store, from the newest replica of
  * each shard. So the list of losses describes exactly what a yes puts in place.
  */
-import { CfsError, shownInode } from "@cfs/core";
+import { CfsError, discardsInode, shownInode } from "@cfs/core";
 import { treeTableOf } from "@cfs/engine";
 import { mustKnowRules, tierKey, tierStampsKey } from "@cfs/namespace";
 import type { SnapshotKv } from "@cfs/namespace";
@@ -125,7 +125,8 @@ export async function draftRepair(parts: PlanParts): Promise<Draft> {
   if (bucket !== null) await data.useBucket(bucket, shards, shardsFromBucket, job);
   const { fileCount, lostCountMax } = await mendTree({ ...parts, shards, data });
   // A new directory must never get the number of a lost one that a tenant or a quota still names.
-  const countMin = [...(await treeTableOf(first.state)).values()].reduce((max, { root }) => Math.max(max, shownInode(root)), lostCountMax);
+  const roots = [...(await treeTableOf(first.state)).keys()].filter((root) => root !== discardsInode);
+  const countMin = roots.reduce((max, root) => Math.max(max, shownInode(root)), lostCountMax);
   const indexes: number[] = [];
   for (const shard of shards)
     indexes.push(await shard.seal(Math.max(0, ...offersFor(shard.number).map(({ facts }) => facts.index)), countMin));

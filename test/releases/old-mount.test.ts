@@ -1,0 +1,43 @@
+/** A mount of release 0.2.0 beside the folder of discards. Needs root, FUSE and the history of the repository. */
+import { mkdir, open, readdir, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { run, whyNoMounts, withNodes } from "@cfs/testkit";
+import { expect, test } from "vitest";
+import { buildMs, builtRelease } from "./built-release.ts";
+
+const why = whyNoMounts();
+if (why !== null) console.warn(`skipped: ${why}`);
+
+const patiently = { timeout: 120_000, interval: 100 };
+
+test.skipIf(why !== null)("find, du, cp and rm on a mount of 0.2.0 see no loop after a discard", { timeout: buildMs }, async () => {
+  const release = await builtRelease("04833741");
+  await withNodes({ nodes: 1, drives: 1, serverFlags: ["--shards", "2", "--no-index"] }, async (cluster) => {
+    const [server, mnt] = [cluster.nodes[0]?.address ?? "", join(cluster.base, "old")];
+    const must = async (program: string, ...words: string[]): Promise<string> => {
+      const { code, stdout, stderr } = await run(program, words, { env: cluster.environment, timeoutMs: 60_000 });
+      expect.soft({ program, code, stderr: program === release ? "" : stderr }).toEqual({ program, code: 0, stderr: "" });
+      return stdout;
+    };
+    await using stack = new AsyncDisposableStack();
+    await mkdir(mnt);
+    stack.defer(async () => void (await must(release, "umount", mnt)));
+    await must(release, "mount", "--server", server, mnt);
+    for (const name of ["gone", "kept"]) await mkdir(join(mnt, name));
+    for (const name of ["gone/f", "kept/f"]) await writeFile(join(mnt, name), name);
+    await using opened = await open(join(mnt, "gone/open"), "w");
+    const { stdout } = await cluster.cfsMust(["admin", "discard", "/gone", "--yes", "--json", "--server", server]);
+    const place = join(mnt, (JSON.parse(stdout) as { place: string }).place);
+    await expect.poll(() => readdir(place), patiently).toEqual(["open"]);
+
+    const numbers = (await must("find", mnt, "-printf", "%i\n")).trim().split("\n");
+    expect.soft([numbers.length, new Set(numbers).size]).toEqual([6, 6]);
+    expect.soft(await must("du", "--inodes", "-s", mnt)).toMatch(/^6\s/);
+    await must("cp", "-a", mnt, join(cluster.base, "backup"));
+    await opened.close();
+    await expect.poll(() => readdir(join(place, "..")), patiently).toEqual([]);
+    await must("find", mnt, "-mindepth", "1", "!", "-name", ".cfs-draft-*", "-delete");
+    expect(await readdir(mnt)).toEqual([".cfs-draft-discard-0"]);
+    await cluster.cfsMust(["fsck", "--server", server]);
+  });
+});
