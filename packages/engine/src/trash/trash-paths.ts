@@ -3,7 +3,7 @@
  *
  * Invariant: a path has no name from a directory that the caller may not enter.
  */
-import { rootInode } from "@cfs/core";
+import { discardsInode, rootInode } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { live } from "@cfs/namespace";
 import type { Caller } from "@cfs/namespace";
@@ -20,6 +20,8 @@ export interface Place {
   /** As bytes; empty for the root. */
   readonly path: string;
   readonly isLive: boolean;
+  /** What came back to this place would be deleted for good. */
+  readonly isDiscarded: boolean;
 }
 
 /** It bounds a reply, and ends a circle of directories. */
@@ -45,12 +47,12 @@ export class TrashPaths {
   async #find(ino: InodeNumber, depth: number): Promise<Place | null> {
     const facts = await this.#parts.all.directory(ino, this.#caller);
     if (facts?.mayEnter !== true || facts.parent === 0) return null;
-    if (ino === rootInode) return { path: "", isLive: true };
+    if (ino === rootInode) return { path: "", isLive: true, isDiscarded: false };
     const above = await this.of(facts.parent, depth + 1);
     if (above === null) return null;
     const name = facts.isLive ? await nameOfDirectory(this.#parts.views, live, { ...facts, ino }) : facts.lastName;
     return name === null || above.path.length + name.length >= pathBytesMax
       ? null
-      : { path: `${above.path}/${name}`, isLive: facts.isLive };
+      : { path: `${above.path}/${name}`, isLive: facts.isLive, isDiscarded: above.isDiscarded || ino === discardsInode };
   }
 }

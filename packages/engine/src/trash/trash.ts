@@ -203,10 +203,11 @@ export class Trash implements TrashPort {
 async function placed(entries: readonly ListedTrash[], paths: TrashPaths, prefix: string): Promise<ListedTrash[]> {
   const found: ListedTrash[] = [];
   for (const entry of entries) {
-    const place = await paths.of(entry.parent);
-    const path = place === null ? "" : `${place.path}/${entry.name}`;
+    const home = await paths.of(entry.parent);
     // The worker is about to purge it.
-    if (entry.expiresMs === 0 && isDraftPath(path)) continue;
+    if (entry.expiresMs === 0 && home !== null && isDraftPath(`${home.path}/${entry.name}`)) continue;
+    const place = home?.isDiscarded === true ? null : home;
+    const path = place === null ? "" : `${place.path}/${entry.name}`;
     if (prefix === "" || path === prefix || path.startsWith(`${prefix}/`))
       found.push({ ...entry, path, isParentLive: place?.isLive === true });
   }
