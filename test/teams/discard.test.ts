@@ -3,7 +3,7 @@
  * with a kill in the middle. With CFS_LONG=1 the shards are on three servers.
  */
 import { randomBytes } from "node:crypto";
-import { link, mkdir, open, readdir, readFile, rename, stat, symlink, writeFile } from "node:fs/promises";
+import { link, mkdir, open, readdir, readFile, rename, rm, stat, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { adminService } from "@cfs/api";
 import { systemClock } from "@cfs/core";
@@ -64,7 +64,8 @@ test.skipIf(why !== null)("a discarded tree goes through a kill, and its snapsho
     await cluster.restart(coordinator);
 
     await expect.poll(async () => (await readdir(join(mnt, place))).sort(), patiently).toEqual(["held", "open"]);
-    await expect.poll(quotas, patiently).toEqual([["/k8s", 1]]);
+    // The two files that stay count, with their directory. So does the file with a name outside.
+    await expect.poll(quotas, patiently).toEqual([["/k8s", 5]]);
     await expect(call(adminService.treeDiscard, { path: "/k8s/v" })).rejects.toMatchObject({ code: "NOT_FOUND" });
     const status = async (): Promise<string> => (await cluster.cfs(["admin", "status", "--server", server])).stdout;
     await expect.poll(status, patiently).toMatch(/-v still has 1 file that retention/);
@@ -87,8 +88,36 @@ test.skipIf(why !== null)("a discarded tree goes through a kill, and its snapsho
 
     expect(await admin("discard", volume, "--yes")).toBe("discarded /k8s/v\n");
     await expect.poll(() => readdir(folder), patiently).toEqual([]);
+    await rm(join(mnt, "outside"));
     await expect.poll(quotas, patiently).toEqual([["/k8s", 1]]);
     await vi.waitFor(() => cluster.cfsMust(["fsck", "--server", server]), patiently);
+  }),
+);
+
+test.skipIf(why !== null)("a restore of the root brings back a tree that is only half deleted", { timeout: 300_000 }, () =>
+  withNodes({ ...options, nodes: 1 }, async (cluster) => {
+    const { server, call, admin } = toolsOf(cluster);
+    const mnt = (await cluster.mount()).path;
+    const names = ["v/in/open", "v/in/plain", "v/linked"];
+    await mkdir(join(mnt, "v/in"), { recursive: true });
+    for (const name of names) await writeFile(join(mnt, name), large);
+    await link(join(mnt, "v/in/open"), join(mnt, "v/in/twin"));
+    await link(join(mnt, "v/linked"), join(mnt, "outside"));
+    await admin("snapshot", "create", "/", "--name", "before");
+    await using opened = await open(join(mnt, "v/in/open"), "r+");
+    const { place } = await call(adminService.treeDiscard, { path: "/v" });
+    await expect
+      .poll(async () => (await readdir(join(mnt, place), { recursive: true })).sort(), patiently)
+      .toEqual(["in", "in/open", "in/twin"]);
+    await admin("snapshot", "create", "/", "--name", "middle");
+    expect(await readdir(join(mnt, ".snapshots/middle"))).toEqual(["outside"]);
+
+    await admin("snapshot", "restore", "before", "--yes");
+    await opened.close();
+    await expect.poll(() => readdir(join(mnt, place, "..")), patiently).toEqual([]);
+    for (const name of [...names, "v/in/twin", "outside"]) expect(large.equals(await readFile(join(mnt, name))), name).toBe(true);
+    for (const name of ["v/in/twin", "outside"]) expect((await stat(join(mnt, name))).nlink, name).toBe(2);
+    await cluster.cfsMust(["fsck", "--server", server]);
   }),
 );
 

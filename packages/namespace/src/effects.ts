@@ -9,6 +9,7 @@
 import { assert } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import type { Rename } from "./commands.ts";
+import { keepsTree } from "./drafts/discard-rules.ts";
 import { noteChange, noteName, noteRename } from "./feed/note-events.ts";
 import type { Change, ChangeKind } from "./feed/note-events.ts";
 import { noteArrival } from "./keep/note-arrival.ts";
@@ -35,7 +36,7 @@ export interface Parties {
  */
 export function nameCame(state: State, inode: Inode, directory: Inode, name: Name | null, arrival: Arrival): void {
   if (state.content === null) return;
-  followName(state, inode, directory);
+  if (!keepsTree(directory, arrival)) followName(state, inode, directory);
   if (name === null) return;
   const { how } = arrival;
   if (how === "made" || how === "linked") {

@@ -5,7 +5,7 @@
  * and the folder of discards, and after that way was read again. So a tree that somebody has moved
  * out, also on a mount that has not sent that yet, loses nothing more.
  */
-import { CfsError, discardsInode, draftName, rootInode, slotOfKey } from "@cfs/core";
+import { CfsError, discardsInode, draftName, rootInode } from "@cfs/core";
 import type { Clock, ErrorCode, InodeNumber, Name } from "@cfs/core";
 import { isCached, isKeptTop, live, nameBytesMax, shardOf } from "@cfs/namespace";
 import type { Caller, Moment, NamedDirent, Rename } from "@cfs/namespace";
@@ -34,7 +34,7 @@ export interface Tally {
 }
 
 interface StepCalls {
-  discardMove(parent: InodeNumber, top: Entry, isOfTenant: boolean): Promise<boolean>;
+  discardMove(parent: InodeNumber, top: Entry): Promise<boolean>;
   discardNames(way: Way, entries: readonly Entry[]): Promise<Tally | null>;
   discardLift(way: Way, entry: Entry): Promise<boolean>;
 }
@@ -62,7 +62,7 @@ export class DiscardSteps {
     this.#parts = parts;
     this.#callsOf = parts.shards.team.offer<StepCalls>(
       {
-        discardMove: (parent, top, isOfTenant) => this.#move(parent, top, isOfTenant),
+        discardMove: (parent, top) => this.#move(parent, top),
         discardNames: (way, entries) => this.#remove(way, entries),
         discardLift: (way, entry) => this.#lift(way, entry),
       },
@@ -84,8 +84,8 @@ export class DiscardSteps {
   }
 
   /** Into the folder. False if the name does not lead to this directory any more. */
-  move(parent: InodeNumber, top: Entry, isOfTenant: boolean): Promise<boolean> {
-    return this.#at(parent).discardMove(parent, top, isOfTenant);
+  move(parent: InodeNumber, top: Entry): Promise<boolean> {
+    return this.#at(parent).discardMove(parent, top);
   }
 
   /** Files, or empty directories. Null if the way is not there any more. */
@@ -118,11 +118,8 @@ export class DiscardSteps {
     return shards.commit(shardOf(parent, shards.count), command, "the directory stays in its place");
   }
 
-  /** An inode changes its tenant only under a lease on its whole slot. */
-  #move(parent: InodeNumber, top: Entry, isOfTenant: boolean): Promise<boolean> {
-    const slot = slotOfKey(top.ino) as InodeNumber;
-    const keys = [parent, top.ino, discardsInode].map((ino) => (isOfTenant && slotOfKey(ino) === slot ? slot : ino));
-    return this.#parts.leases.during(keys, async () => {
+  #move(parent: InodeNumber, top: Entry): Promise<boolean> {
+    return this.#parts.leases.during([parent, top.ino, discardsInode], async () => {
       if (!(await this.#has(parent, top))) return false;
       await this.#rename(parent, top, discardsInode);
       // The other shards of a transaction carry out their part after its answer.

@@ -131,23 +131,39 @@ test("what must stay is refused, and nothing changes", slow, async () => {
   expect(await namesIn(rootInode)).toEqual(before);
 });
 
-test("the directory of a tenant is refused, and one inside it goes under a lease on its slot", slow, async () => {
+test("the directory of a tenant and its folders are refused, and a tree inside stays the tenant's to its end", slow, async () => {
   await using bed = await EngineBed.start({ shardCount: 2 });
-  const { make, whenEmpty } = toolsOf(bed);
-  const { discards, trees, keep } = bed.engine;
+  const { make, link, namesIn, whenEmpty, open } = toolsOf(bed);
+  const { discards, trees, sharing, views } = bed.engine;
   const root = await make(await make(rootInode, "teams", "directory"), "a", "directory");
-  await make(await make(root, "old", "directory", 1), "f", "file");
+  const [old, volume] = [await make(root, "old", "directory", 1), await make(root, "volume", "directory")];
+  const [opened, inVolume, linked] = [await make(old, "f", "file"), await make(volume, "f", "file"), await make(old, "linked", "file")];
+  await link(linked, root, "kept");
+  await make(await make(root, ".volumes", "directory"), "data", "directory");
+  await make(root, "lost+found", "directory");
   await trees.make(root, "/teams/a", "tenant");
   await trees.whenCounted(root);
+  await trees.make(volume, "/teams/a/volume", "quota");
   const limits = { bytesPerSec: 0, opsPerSec: 0, weight: 0, latencyMs: 0 };
   const tenant = { id: "a".repeat(32), name: "a", root, path: "/teams/a", createdSec: 1, ...limits };
   await bed.run({ type: "changeTrust", nowSec: 1, change: { kind: "addTenant", tenant } });
   for (const path of ["/teams", "/teams/a"]) await expect(discards.discard(path)).rejects.toThrow("the directory of the tenant a");
-  const during = vi.spyOn(keep.leases, "during");
-  await discards.discard("/teams/a/old");
-  expect(during.mock.calls.map(([keys]) => keys)).toContainEqual([root, 1, discardsInode]);
+  for (const name of [".volumes", ".volumes/data", "lost+found"])
+    await expect(discards.discard(`/teams/a/${name}`)).rejects.toThrow("belongs to cfs");
+  for (const ino of [opened, inVolume]) open(ino);
+  for (const name of ["old", "volume"]) await discards.discard(`/teams/a/${name}`);
+  await expect.poll(() => namesIn(old), patiently).toEqual(["f"]);
+  // This walk passes the folder of discards.
+  await trees.make(rootInode, "/", "quota");
+  await trees.whenCounted(rootInode);
+  expect(await Promise.all([opened, linked, inVolume].map((ino) => trees.treeOf(ino)))).toEqual([root, root, volume]);
+  expect((await trees.usageOf(root)).inodes).toBe(9);
+  await expect(discards.mustBeOverIn(tenant)).rejects.toThrow("was discarded from /teams/a, and is not deleted yet");
+  await discards.mustBeOverIn(await directoryAt(views, live, "/d1"));
+  for (const ino of [opened, inVolume]) sharing.closed(mount, ino);
   await whenEmpty();
-  expect(await trees.usageOf(root)).toEqual({ bytes: 0, inodes: 1 });
+  await discards.mustBeOverIn(tenant);
+  expect([await trees.usageOf(root), await trees.treeOf(linked)]).toEqual([{ bytes: 0, inodes: 5 }, root]);
   expect(await bed.check()).toEqual([]);
 });
 
@@ -185,20 +201,28 @@ test("no name gets a tree deleted, no client moves one in, and what is moved out
   expect(await bed.check()).toEqual([]);
 });
 
-test("no restore from the trash leads into a discarded directory", slow, async () => {
+test("an entry of the trash outlives its discarded directory, and no restore leads there", slow, async () => {
   await using bed = await EngineBed.start({ shardCount: 2 });
-  const { make, open } = toolsOf(bed);
-  const { discards, trash } = bed.engine;
+  const { make, open, whenEmpty } = toolsOf(bed);
+  const { discards, trash, sharing } = bed.engine;
   await trash.change(() => [{ root: rootInode, path: "/", keepMs: 3_600_000 }]);
   const top = await make(rootInode, "top", "directory");
-  open(await make(top, "open", "file"));
+  const opened = await make(top, "open", "file");
+  open(opened);
   await make(top, "f", "file");
   await bed.run({ type: "unlink", parent: top, name: "f" as Name, directory: false, ...change, time: { sec: 2 ** 32, nsec: 0 } }, 0);
-  const areParentsLive = async (): Promise<boolean[]> =>
-    (await trash.answer({ action: "list", caller: change.caller, path: "", parent: 0, after: null })).entries.map(
-      (one) => one.isParentLive,
-    );
-  expect(await areParentsLive()).toEqual([true]);
+  const listed = async (): Promise<unknown[]> =>
+    (await trash.answer({ action: "list", caller: change.caller, path: "", parent: 0, after: null })).entries.map((one) => [
+      one.name,
+      one.path,
+      one.isParentLive,
+    ]);
+  expect(await listed()).toEqual([["f", "/top/f", true]]);
   await discards.discard("/top");
-  expect(await areParentsLive()).toEqual([]);
+  expect(await listed()).toEqual([["f", "", false]]);
+  sharing.closed(mount, opened);
+  await whenEmpty();
+  await trash.whenJudged();
+  expect(await listed()).toEqual([["f", "", false]]);
+  expect(await bed.check()).toEqual([]);
 });

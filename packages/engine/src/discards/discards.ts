@@ -3,7 +3,7 @@
  *
  * Invariant: one rename decides, and no check reads what lies below the directory.
  */
-import { CfsError, gatewayFolders, isDraftPath, rootInode, Serial } from "@cfs/core";
+import { CfsError, discardsInode, gatewayFolders, isDraftPath, rootInode, Serial } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { isCached, isKeptTop, isOwnWork, isStash, live, lostFoundNames, rulesWithDiscards } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
@@ -12,6 +12,7 @@ import type { Quotas } from "../quotas/quotas.ts";
 import type { Snapshots } from "../snapshots/snapshots.ts";
 import { directoryAt, isAtOrBelow } from "../snapshots/view-paths.ts";
 import type { Directory } from "../snapshots/view-paths.ts";
+import { namePages } from "../walk/pages.ts";
 import { discardedName, DiscardSteps, placeOf } from "./discard-steps.ts";
 import type { DiscardStepsParts } from "./discard-steps.ts";
 import { Discarder } from "./discarder.ts";
@@ -52,11 +53,13 @@ export class Discards {
 
   /** Durable when it resolves. `text` is a path from the root of the file system. */
   async discard(text: string): Promise<Discarded> {
-    const { shards, views, snapshots } = this.#parts;
+    const { shards, views, snapshots, trash } = this.#parts;
     if ((shards.first.state.superblock()?.rulesVersion ?? 1) < rulesWithDiscards)
       refuse("NOT_SUPPORTED", "a server of this cluster still runs an older release", "finish the upgrade of all servers");
     // The path then means what programs see.
     await snapshots.flushMounts();
+    // An entry that is judged later would count as a part of the discard, and be purged.
+    if (trash.roots.length > 0) await trash.whenJudged();
     return this.#turns.run(async () => {
       const directory = await directoryAt(views, live, text);
       const { root: ino, path } = directory;
@@ -66,8 +69,7 @@ export class Discards {
       await this.#mustAllow(directory, inode);
       await this.#steps.makeFolder();
       const top = { ino, name: path.slice(path.lastIndexOf("/") + 1) as Name, kind: "directory" } as const;
-      const isOfTenant = shards.first.state.trees.chainOf(inode.tree).some(({ uses }) => uses.includes("tenant"));
-      const isMoved = await this.#steps.move(inode.parent as InodeNumber, top, isOfTenant).catch((reason: unknown) => {
+      const isMoved = await this.#steps.move(inode.parent as InodeNumber, top).catch((reason: unknown) => {
         if (CfsError.from(reason).code !== "NOT_PERMITTED") throw reason;
         refuse("NOT_PERMITTED", `${shownName(path)} or its parent is immutable or append-only`, "take the flag away with chattr");
       });
@@ -77,14 +79,39 @@ export class Discards {
     });
   }
 
+  /** A discarded directory stays in its tree, so a new tenant there could read what is left. */
+  async mustBeOverIn({ root, path }: Directory): Promise<void> {
+    const { shards, views } = this.#parts;
+    if ((await views.inode(live, discardsInode)) === null) return;
+    for await (const { items } of namePages(views, live, { ino: discardsInode })) {
+      for (const { ino, name } of items) {
+        if (!shards.first.state.trees.isWithin((await views.inode(live, ino))?.tree, root)) continue;
+        const problem = `${shownName(await placeOf(views, name))} was discarded from ${shownName(path)}, and is not deleted yet`;
+        refuse("BUSY", problem, "wait for the discarder in: cfs admin workers; or choose a new directory");
+      }
+    }
+  }
+
+  /** The root has them, and so has the directory of each tenant. */
+  async #isServiceFolder(names: readonly Name[]): Promise<boolean> {
+    const { shards, views } = this.#parts;
+    const tops = new Set([rootInode, ...[...shards.first.state.trust().tenants.values()].map(({ root }) => root)]);
+    let at: InodeNumber | undefined = rootInode;
+    for (const [level, name] of names.entries()) {
+      if (at === undefined) break;
+      if (tops.has(at) && (ownFolders.includes(name) || (level === names.length - 1 && lostFoundNames.includes(name)))) return true;
+      at = (await views.dirent(live, at, name))?.ino;
+    }
+    return false;
+  }
+
   async #mustAllow({ root, path }: Directory, inode: Inode): Promise<void> {
     const { views } = this.#parts;
     const shown = shownName(path);
     if (root === rootInode) refuse("NOT_PERMITTED", "the root of the file system cannot be discarded", "name a directory in it");
     const names = path.split("/").slice(1) as Name[];
-    const [first, last] = [names[0] as Name, names.at(-1) as Name];
-    const isOwn = ownFolders.includes(first) || isOwnWork({ ino: rootInode, uid: 0 }, first) || names.includes(".cfs-s3" as Name);
-    if (isOwn || isDraftPath(path) || isStash(inode, last) || (names.length === 1 && lostFoundNames.includes(first)))
+    const isOwn = isOwnWork({ ino: rootInode, uid: 0 }, names[0] as Name) || names.includes(".cfs-s3" as Name);
+    if (isOwn || isDraftPath(path) || isStash(inode, names.at(-1) as Name) || (await this.#isServiceFolder(names)))
       refuse("NOT_PERMITTED", `${shown} belongs to cfs itself`, "use the command of the service that has made it");
     if (isCached(inode) && !isKeptTop(inode))
       refuse("NOT_PERMITTED", `${shown} lies in a cache, which nothing can leave`, "discard the whole cache, or use rm -r");

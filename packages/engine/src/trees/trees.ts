@@ -5,7 +5,7 @@
  * Invariant: only this class ends walks, one turn after the other. So when a turn finds no walk in
  * any shard, there was none at its start, and every inode has its tree.
  */
-import { CfsError, rootInode, Serial } from "@cfs/core";
+import { CfsError, discardsInode, rootInode, Serial } from "@cfs/core";
 import type { InodeNumber, StorageSetting } from "@cfs/core";
 import { live, rulesWithSnapshots, treeItemsMax, treesMax } from "@cfs/namespace";
 import type { ReduceSetting, Tree, TreeChange, Amount, TreeUse } from "@cfs/namespace";
@@ -236,7 +236,7 @@ export class Trees {
     const table = await this.#settled();
     for (const { directory, parent } of pages) {
       const tree = table.get(directory);
-      if (tree === undefined || directory === rootInode || parent === 0) continue;
+      if (tree === undefined || directory === rootInode || parent === 0 || parent === discardsInode) continue;
       const outer = (await this.#all.treeOf(parent)) ?? tree.outer;
       if (outer !== tree.outer) await this.#change([{ ...tree, outer }]);
     }

@@ -8,11 +8,18 @@
 import { discardsInode } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import type { Parties } from "../effects.ts";
+import type { Arrival } from "../names/names.ts";
+import type { Inode } from "../state/records.ts";
 import type { ApplyContext, State } from "../state/state.ts";
 
 /** Such a rename also takes the top of a cache from its place. */
 export function isDiscard({ newParent, target }: Parties, { clientId }: ApplyContext): boolean {
   return newParent.ino === discardsInode && clientId === null && target === null;
+}
+
+/** A discarded directory stays with its tenant and under its quotas, as one that `rm -r` empties. */
+export function keepsTree(directory: Inode, { how }: Arrival): boolean {
+  return directory.ino === discardsInode && how === "moved";
 }
 
 /** It reads only what the check for loops has read. */

@@ -5,6 +5,7 @@
  * that crosses a border gets a walk. Invariant: a step judges by itself, because its sender has
  * listed the directory before, and a rename may have come in between.
  */
+import { discardsInode } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { done, fail, postponed } from "../outcome.ts";
 import { rulesWithSnapshots } from "../rules-version.ts";
@@ -45,8 +46,9 @@ export function followName(state: State, inode: Inode, directory: Inode): void {
   setTree(state, inode, directory.tree);
 }
 
+/** A discarded directory keeps the tree that it had. */
 function mayBeIn({ ino, kind, nlink, parent, home }: Inode, directory: InodeNumber): boolean {
-  if (nlink === 0 || ino === directory) return false;
+  if (nlink === 0 || ino === directory || directory === discardsInode) return false;
   return kind === "directory" ? parent === directory : nlink > 1 || home === undefined || home.parent === directory;
 }
 

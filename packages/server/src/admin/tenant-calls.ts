@@ -111,10 +111,13 @@ export function tenantCalls(parts: TenantCallsParts): Pick<ServingCalls, "tenant
       const tenant = { id, name, root: directory.root, path: directory.path, createdSec: clock.wallTime().sec, ...limits };
       await creations.run(async () => {
         mustFit(book(), tenant);
-        await makeTree(engine, tenant).catch(async (reason: unknown) => {
+        try {
+          await makeTree(engine, tenant);
+          await engine.discards.mustBeOverIn(directory);
+        } catch (reason) {
           await engine.trees.release(tenant.root, "tenant");
           throw reason;
-        });
+        }
         await change({ kind: "addTenant", tenant });
       });
       await engine.rates.publish();
