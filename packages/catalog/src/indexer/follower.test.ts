@@ -53,6 +53,31 @@ test("a draft and what is below it are files only when it is finished", async ()
   expect(await directories()).toEqual([["/"], ["/"], ["/d"]]);
 });
 
+test("a discarded tree is gone at once, but not its file that has a name outside", async () => {
+  await using bed = await EngineBed.start({ driveCount: 1 });
+  const top = await bed.makeDirectory("top");
+  const [ino] = [await bed.create(0, await bed.makeDirectory("in", top)), await bed.create(0, top)];
+  await bed.run({ type: "link", ino, parent: rootInode, name: "kept" as Name, ...change });
+  using index = await IndexBed.start(new FileScan(bed.engine, systemClock()));
+  await index.catchUp();
+  const { discards } = bed.engine;
+  const resting = vi.spyOn(discards.worker, "round").mockResolvedValue();
+  await discards.discard("/top");
+  await bed.write({ ino, offsetBytes: 0, lengthBytes: 9_000 });
+  using built = await IndexBed.start(new FileScan(bed.engine, systemClock()));
+  const expectRows = async (links: number, files: number): Promise<void> => {
+    for (const one of [index, built]) {
+      await one.catchUp();
+      expect(await one.rows("SELECT path, size, links FROM inodes WHERE name <> ''")).toEqual([["/kept", 9_000, links]]);
+      expect((await one.questions.users(1, everything)).total.files).toBe(files);
+    }
+  };
+  await expectRows(2, 2);
+  resting.mockRestore();
+  await discards.worker.round();
+  await expectRows(1, 1);
+});
+
 test("a directory of several pages is read whole, and other tools read the Parquet file", async () => {
   await using bed = await EngineBed.start({ driveCount: 1 });
   const [ino, count] = [await bed.create(), 2 * pageRecords + 7];

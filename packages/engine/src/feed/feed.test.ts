@@ -1,6 +1,7 @@
 /** The feed on a real engine: positions, pages, gaps, and the end of old events. */
-import { rootInode } from "@cfs/core";
+import { discardsInode, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
+import { live } from "@cfs/namespace";
 import type { WatchEvent } from "@cfs/namespace";
 import { expect, test, vi } from "vitest";
 import { EngineBed } from "../testing/engine-bed.ts";
@@ -86,4 +87,23 @@ test("a reader is told of a gap: after a repair, when events have expired, and a
   expect(await pageCount(bed)).toBe(0);
   expect((await watch(bed, next)).isGap).toBe(true);
   expect(await bed.check()).toEqual([]);
+});
+
+test("a discard is one deleted directory, also for a reader below it and for one that comes late", async () => {
+  await using bed = await EngineBed.start({ shardCount: 2 });
+  const { discards, feed, views } = bed.engine;
+  const inner = await bed.makeDirectory("in", await bed.makeDirectory("top"));
+  const since = await feed.start();
+  await bed.makeDirectory("early", inner);
+  await bed.create(1, inner);
+  await discards.discard("/top");
+  await expect.poll(async () => (await views.inode(live, discardsInode))?.entryCount, soon).toBe(0);
+  const lines = ["created /top/in/early", expect.stringMatching(/^created \/top\/in\/f/), "deleted /top"];
+  for (const path of ["", "/top", "/top/in"]) expect((await watch(bed, since, path)).lines).toEqual(lines);
+  const stranger = { caller: { uid: 7, gid: 7, groups: [] }, path: "/top/in", since };
+  expect((await feed.watch(stranger, { waitMs: 0, eventsMax: 100 })).events.at(-1)).toMatchObject({
+    kind: "deleted",
+    path: "/top",
+    from: "",
+  });
 });
