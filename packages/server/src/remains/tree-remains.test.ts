@@ -10,7 +10,7 @@ test("a discarded tree stays in its folder, and does not come back as a lost one
   vi.spyOn(discards.worker, "round").mockResolvedValue();
   const { place } = await discards.discard("/top");
   const [tree, paths] = [new TreeRemains(shards.list.map(({ state }) => state)), [] as string[]];
-  const visitor = { enter: async (_: unknown, path: string) => paths.push(path) > 0, lost: vi.fn() };
+  const visitor = { enter: async (_: unknown, path: string) => paths.push(path) > 0, lost: vi.fn<() => void>() };
   await tree.walk(visitor);
   await tree.walkNameless(visitor, () => "/nameless");
   expect([paths, visitor.lost.mock.calls]).toEqual([["", "/.cfs-draft-discard-0", place, `${place}/in`], []]);
