@@ -1,4 +1,4 @@
-/** A mount of release 0.2.0 beside the folder of discards. Needs root, FUSE and the history of the repository. */
+/** Needs root, FUSE and the history of the repository. A mount of 0.2.0 beside a discard. */
 import { mkdir, open, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { run, whyNoMounts, withNodes } from "@cfs/testkit";

@@ -1,4 +1,4 @@
-/** Needs root and FUSE. A discard inside the directory of a tenant, whose mount still uses the tree. */
+/** Needs root and FUSE. A discard in the directory of a tenant, whose mount still uses it. */
 import { randomBytes } from "node:crypto";
 import { link, mkdir, open, readdir, readFile, stat, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";

@@ -17,7 +17,7 @@ export function isDiscard({ newParent, target }: Parties, { clientId }: ApplyCon
   return newParent.ino === discardsInode && clientId === null && target === null;
 }
 
-/** A discarded directory stays with its tenant and under its quotas, as one that `rm -r` empties. */
+/** A discarded directory stays with its tenant and under its quotas, as during `rm -r`. */
 export function keepsTree(directory: Inode, { how }: Arrival): boolean {
   return directory.ino === discardsInode && how === "moved";
 }

@@ -1,4 +1,4 @@
-/** Replicas beside discarded directories, which the servers delete long after their name has gone. */
+/** Replicas beside discarded directories, which the servers have not deleted yet. */
 import { rootInode } from "@cfs/core";
 import { script, SiteBed } from "@cfs/testkit/sim";
 import type { SimSite } from "@cfs/testkit/sim";
