@@ -37,3 +37,15 @@ test("a tree that is made around another one includes it, in all shards", async 
   for (const { state } of shards.list) expect(state.trees.chainOf(inner).map(({ path }) => path)).toEqual(["/d1", "/"]);
   await expect(trees.make(ino, "/d1/f", "quota")).rejects.toMatchObject({ code: "NOT_DIRECTORY" });
 });
+
+test("the worker counts new trees, and drops one only when it has no use and no directory", async () => {
+  await using bed = await EngineBed.start();
+  const { trees } = bed.engine;
+  for (const name of ["gone", "unused", "used"]) await trees.make(await bed.makeDirectory(name), `/${name}`, "tenant");
+  const counted = async (): Promise<string[]> => (await trees.listAll()).flatMap(({ path, isCounted }) => (isCounted ? path : [])).sort();
+  await expect.poll(counted).toEqual(["/gone", "/unused", "/used"]);
+  for (const { root, path } of await trees.list()) if (path !== "/used") await trees.release(root, "tenant");
+  const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } };
+  await bed.run({ type: "unlink", parent: rootInode, name: "gone" as Name, directory: true, ...change });
+  await expect.poll(counted).toEqual(["/unused", "/used"]);
+});

@@ -43,6 +43,9 @@ export class Trees {
   #table: Map<InodeNumber, Tree> | null = null;
   /** By tree: those directly inside it. */
   readonly #inner = new Map<InodeNumber | 0, Set<InodeNumber>>();
+  /** Those that the worker has work with, so that a round does not read the whole table. */
+  readonly #uncounted = new Map<InodeNumber, Tree>();
+  readonly #unused = new Map<InodeNumber, Tree>();
   /** Hears that the places which mounts have learnt may be wrong now. */
   onChange: () => void = () => undefined;
   #turn = 0;
@@ -68,13 +71,20 @@ export class Trees {
       if (state.trees.number > 0) await this.#all.settle(state.trees.number);
       for (const { root, isCounted } of table.values()) if (!isCounted) await this.#plant(root);
     }
-    this.#inner.clear();
-    for (const tree of table.values()) this.#nest(tree);
+    for (const index of [this.#inner, this.#uncounted, this.#unused]) index.clear();
+    for (const tree of table.values()) this.#index(tree);
     return (this.#table = table);
   }
 
-  #nest({ root, outer }: Tree): void {
+  #index(tree: Tree): void {
+    const { root, outer, isCounted, uses } = tree;
     this.#inner.set(outer, (this.#inner.get(outer) ?? new Set<InodeNumber>()).add(root));
+    if (!isCounted) this.#uncounted.set(root, tree);
+    if (uses.length === 0) this.#unused.set(root, tree);
+  }
+
+  #unindex(root: InodeNumber): void {
+    for (const index of [this.#inner.get(this.#table?.get(root)?.outer ?? 0), this.#uncounted, this.#unused]) index?.delete(root);
   }
 
   /** The tree and all that are nested in it. Only after another call has resolved. */
@@ -102,11 +112,11 @@ export class Trees {
     const change = { number: first.state.trees.number + 1, trees, dropped };
     await changeTreesIn(first, { kind: "table", ...change });
     await this.#all.copy(change);
-    for (const root of [...dropped, ...trees.map((tree) => tree.root)]) this.#inner.get(this.#table?.get(root)?.outer ?? 0)?.delete(root);
+    for (const root of [...dropped, ...trees.map((tree) => tree.root)]) this.#unindex(root);
     for (const root of dropped) this.#table?.delete(root);
     for (const tree of trees) {
       this.#table?.set(tree.root, tree);
-      this.#nest(tree);
+      this.#index(tree);
     }
     this.onChange();
   }
@@ -225,9 +235,9 @@ export class Trees {
   async *#openWork(): Pages<InodeNumber, { readonly pages: readonly WalkPage[]; readonly counted: readonly Tree[] }> {
     for (;;) {
       const pages = await this.#all.walks();
-      const ended = pages.length > 0 ? [] : [...(await this.#settled()).values()].filter(({ isCounted }) => !isCounted);
+      const ended = pages.length > 0 ? [] : [...this.#uncounted.values().take(changedMax)];
       if (pages.length + ended.length === 0) return;
-      const counted = ended.slice(0, changedMax).map((tree) => ({ ...tree, isCounted: true }));
+      const counted = ended.map((tree) => ({ ...tree, isCounted: true }));
       yield { items: pages.flatMap(({ inos }) => inos), pages, counted };
     }
   }
@@ -262,7 +272,7 @@ export class Trees {
 
   /** Looks at one tree without a use. It goes when its directory and all its inodes are gone. */
   async #dropIfGone(table: ReadonlyMap<InodeNumber, Tree>): Promise<void> {
-    const next = (this.#visited ??= [...table.values()].filter(({ uses }) => uses.length === 0).values()).next();
+    const next = (this.#visited ??= [...this.#unused.values()].values()).next();
     if (next.done === true) return void (this.#visited = null);
     const { root } = next.value;
     if (table.get(root)?.uses.length !== 0 || (await this.#all.treeOf(root)) !== null) return;
