@@ -242,6 +242,12 @@ export class Quotas implements QuotaPort {
     return [...this.#ledgers.values()].map(({ quota }) => quota).filter(({ kind }) => kind === "directory");
   }
 
+  /** Null if it has none. `count` is that of all quotas, of any kind. */
+  async ofDirectory(root: InodeNumber): Promise<{ readonly quota: Quota | null; readonly count: number }> {
+    await this.#loaded();
+    return { quota: this.#ledgers.get(accountName({ kind: "directory", id: root }))?.quota ?? null, count: this.#ledgers.size };
+  }
+
   /** As the worker has last seen it. Null without a quota, and before its first round. */
   lastReport(account: Account): QuotaReport | null {
     const ledger = this.#ledgers.get(accountName(account));

@@ -6,6 +6,7 @@ import { EngineBed } from "@cfs/engine/testing";
 import { beforeAll, expect, test, vi } from "vitest";
 import { Policies } from "./policies.ts";
 import { pathOfSpelling, spelledPath } from "./policy-paths.ts";
+import { policyStores } from "./policy-stores.ts";
 
 const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } };
 
@@ -97,6 +98,19 @@ test("a plan counts all wishes together, and makes room first", async () => {
     "limit is 1999",
   );
   expect(await plan(`/e ${large}`, "/d snapshots.keep=999")).toEqual(["/d snapshots.keep", "/e snapshots.every"]);
+});
+
+test("a change of a quota reads no other quota, but counts them all", async () => {
+  for (const name of ["q1", "q2", "q3"]) await bed.makeDirectory(name);
+  const { quotas } = bed.engine;
+  using listing = vi.spyOn(quotas, "listOfDirectories");
+  await set("/q1 quota.bytes=1G");
+  expect((await set("/q1 quota.bytes=2G"))[0]?.changes).toEqual([{ name: "quota.bytes", before: "1G", after: "2G" }]);
+  expect(listing).not.toHaveBeenCalled();
+  using _ = vi.spyOn(policyStores.quota.room, "max", "get").mockReturnValue((await quotas.list()).length + 1);
+  expect(await plan("/q1 quota.bytes=3G", "/q2 quota.bytes=1G")).toHaveLength(2);
+  await expect(plan("/q2 quota.bytes=1G", "/q3 quota.bytes=1G")).rejects.toThrow("quotas, and the limit is");
+  expect(await plan("/q2 quota.bytes=1G", "/q3 quota.bytes=1G", "/q1 quota.bytes")).toHaveLength(3);
 });
 
 test("the trash of a deleted directory is listed until it is unset", async () => {

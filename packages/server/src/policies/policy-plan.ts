@@ -75,6 +75,8 @@ export class PolicyPlan {
   readonly #engine: Engine;
   /** As they are after the steps that have been checked. */
   readonly #records = new Map<PolicyName, Map<InodeNumber, PolicyRecord>>();
+  /** With `readOne`, `#records` has only the named directories. The others use this much room. */
+  readonly #unread = new Map<PolicyName, number>();
   readonly #named = new Set<InodeNumber>();
 
   private constructor(engine: Engine) {
@@ -102,6 +104,17 @@ export class PolicyPlan {
     return records;
   }
 
+  async #settingsAt(policy: PolicyName, directory: Directory): Promise<Settings | null> {
+    const store = policyStores[policy];
+    const one = await store.readOne?.(this.#engine, directory.root);
+    if (one === undefined) return (await this.#recordsOf(policy)).get(directory.root)?.settings ?? null;
+    const records = this.#records.get(policy) ?? new Map<InodeNumber, PolicyRecord>();
+    if (one.settings !== null) records.set(directory.root, { ...directory, settings: one.settings });
+    this.#records.set(policy, records);
+    this.#unread.set(policy, one.used - store.room.usedBy(records));
+    return one.settings;
+  }
+
   async #stepsOf({ path: text, set, unset }: PolicyWish): Promise<Step[]> {
     const { views } = this.#engine;
     const given = about(text, () => parseSettings(set, unset));
@@ -123,7 +136,7 @@ export class PolicyPlan {
     if (this.#named.has(directory.root)) throw new CfsError("INVALID", `${spelledPath(directory.path)} is named twice; keep one`);
     this.#named.add(directory.root);
     for (const policy of policies) {
-      const before = (await this.#recordsOf(policy)).get(directory.root)?.settings ?? null;
+      const before = await this.#settingsAt(policy, directory);
       steps.push({ policy, directory, before, after: about(text, () => patchedSettings(policy, before ?? {}, given)), given });
     }
     return steps.filter((step) => changesOf(step).length > 0);
@@ -152,7 +165,8 @@ export class PolicyPlan {
     if (after === null) records.delete(directory.root);
     else {
       records.set(directory.root, { ...directory, settings: after });
-      if (growthOf({ ...step, before: null }) > 0) about(spelledPath(directory.path), () => mustHaveRoom(policy, records));
+      if (growthOf({ ...step, before: null }) > 0)
+        about(spelledPath(directory.path), () => mustHaveRoom(policy, records, this.#unread.get(policy)));
       await this.#mustAgree(step);
     }
     await policyStores[policy].check?.(this.#engine, directory, after !== null);

@@ -24,6 +24,11 @@ interface Room {
 export interface PolicyStore {
   readonly room: Room;
   read(engine: Engine): PolicyRecord[] | Promise<PolicyRecord[]>;
+  /**
+   * The settings of one directory, and the room that all records use. A plan then reads no others.
+   * Only for a policy that is not passed on, and whose checks look at no other directory.
+   */
+  readOne?(engine: Engine, root: InodeNumber): Promise<{ readonly settings: Settings | null; readonly used: number }>;
   /** `settings` is whole and checked. `given` is the part that the administrator has named. */
   write(engine: Engine, directory: Directory, settings: Settings, given: SettingsPatch): Promise<unknown>;
   remove(engine: Engine, directory: Directory): Promise<unknown>;
@@ -65,6 +70,11 @@ export const policyStores: Readonly<Record<PolicyName, PolicyStore>> = {
     room: roomFor(quotasMax, "quotas"),
     read: async ({ quotas }) =>
       (await quotas.listOfDirectories()).map((quota) => ({ root: quota.id as InodeNumber, path: "", settings: quotaSettings(quota) })),
+    // Each volume of Kubernetes has a quota.
+    readOne: async ({ quotas }, root) => {
+      const { quota, count } = await quotas.ofDirectory(root);
+      return { settings: quota && quotaSettings(quota), used: count };
+    },
     write: ({ quotas }, { root: id, path }, settings) =>
       quotas.set({ kind: "directory", id }, path, (old) => quotaOf({ kind: "directory", id }, old, settings)),
     remove: ({ quotas }, { root: id }) => quotas.remove({ kind: "directory", id }),
@@ -177,9 +187,10 @@ export async function readRecords(engine: Engine, policy: PolicyName): Promise<M
   return records;
 }
 
-export function mustHaveRoom(policy: PolicyName, records: PolicyRecords): void {
+/** `unread`: the room that the other records use. */
+export function mustHaveRoom(policy: PolicyName, records: PolicyRecords, unread = 0): void {
   const { max, unit, code, usedBy } = policyStores[policy].room;
-  const used = usedBy(records);
+  const used = unread + usedBy(records);
   const next = "remove or lower other settings; see: cfs policy list";
   if (used > max) throw new CfsError(code, `this would make ${used} ${unit}, and the limit is ${max}`, { details: { next } });
 }
