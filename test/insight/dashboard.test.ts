@@ -66,14 +66,37 @@ async function visitTeams(page: Page): Promise<void> {
   }
 }
 
+/** A legal hold keeps the discard under way for as long as the test needs. */
+async function visitIssuersAndDiscards(page: Page, admin: (line: string) => Promise<string>): Promise<void> {
+  await open(page, "Mounts");
+  await expectText(page, "Trusted issuers", "No machine comes in");
+  await admin("issuer set k8s --url https://127.0.0.1:1 --audience <b>cfs");
+  const lines = ["issuer allow k8s team-a:* --tenant a", "issuer deny k8s team-a:<i>guest", "retention hold /<b>old/held"];
+  await Promise.all(lines.map(admin));
+  await admin("discard /<b>old --yes");
+  await page.reload();
+  await expectText(page, "Trusted issuers", /k8s\s+https:\/\/127.0.0.1:1\s+<b>cfs\s+by discovery/);
+  await expectText(page, "Trusted issuers", /k8s\s+team-a:\*\s.*tenant:a\b.*\s0/);
+  await expectText(page, "Trusted issuers", /team-a:<i>guest\s+denied/);
+  await expectAccessible(page);
+  await open(page, "Space");
+  await expectText(page, "Discarded directories", /Names visited\s+\d\s+1\s+[1-9][^]*-<b>old still has 1 file that retention/);
+  await expectAccessible(page);
+  const [, place] = /directory (\S+) still/.exec(await page.getByRole("region", { name: "Discarded directories" }).innerText()) ?? [];
+  await admin(`retention release ${place}/held`);
+  await expectText(page, "Discarded directories", "No directory is being deleted");
+}
+
 /** `admin` runs a line of cfs admin. */
 async function setUpTeams(node: TestNode, home: string, admin: (line: string) => Promise<string>): Promise<void> {
   await expect.poll(() => readFile(node.logPath, "utf8"), { timeout: 60_000 }).toContain("this node serves");
   const connected = await connectGateway(silentLogger, { server: addressOf(node.address), home, name: "test" });
   try {
     const caller = { uid: 0, gid: 0, pid: 0, groups: null };
-    for (const name of ["team", "records", "kv"])
-      await connected.vfs.makeNode(rootInode, name as Name, { kind: "directory", mode: 0o755, umask: 0, rdev: 0, target: null }, caller);
+    const directory = { kind: "directory", mode: 0o755, umask: 0, rdev: 0, target: null } as const;
+    for (const name of ["team", "records", "kv"]) await connected.vfs.makeNode(rootInode, name as Name, directory, caller);
+    const { attributes } = await connected.vfs.makeNode(rootInode, "<b>old" as Name, directory, caller);
+    await connected.vfs.makeNode(attributes.ino, "held" as Name, { ...directory, kind: "file" }, caller);
   } finally {
     await connected.close();
   }
@@ -181,6 +204,7 @@ describe.skipIf(whySkipped("the dashboard") !== null)("the dashboard", () => {
       const { page, troubles } = await openTab(browser, urlOf(await admin("dashboard --json")).replace("http:", "https:"));
       await expectText(page, "Servers", /2\s+of 2 up/);
       await visitTeams(page);
+      await visitIssuersAndDiscards(page, admin);
       const [spares] = await Promise.all([page.waitForResponse("**/spare-links"), page.reload()]);
       const [spare] = (await spares.json()) as { url: string }[];
       const second = await openTab(browser, spare?.url ?? "");

@@ -2,8 +2,10 @@
 import type { FunctionComponent } from "preact";
 import { AccessKeysPanel } from "./panels/access-keys.tsx";
 import { ClassesPanel } from "./panels/classes.tsx";
+import { DiscardsPanel } from "./panels/discards.tsx";
 import { EncryptionPanel } from "./panels/encryption.tsx";
 import { EventsPanel, RecentEventsPanel } from "./panels/events.tsx";
+import { IssuersPanel } from "./panels/issuers.tsx";
 import { CachesPanel, RetentionPanel } from "./panels/keep.tsx";
 import { LoadPanel } from "./panels/load.tsx";
 import { MountsPanel, WaitsPanel } from "./panels/mounts.tsx";
@@ -58,14 +60,14 @@ export const pages: readonly Page[] = [
     path: "space",
     title: "Space",
     icon: "space",
-    panels: [TrendPanel, SpacePartsPanel, ClassesPanel, ReducePanel, QuotasPanel, TierPanel, CachesPanel],
+    panels: [TrendPanel, SpacePartsPanel, ClassesPanel, ReducePanel, QuotasPanel, TierPanel, CachesPanel, DiscardsPanel],
   },
   { path: "usage", title: "Usage", icon: "usage", panels: [PathPanel, TreeMapPanel, UsersPanel, AgesPanel, SqlPanel] },
   {
     path: "mounts",
     title: "Mounts",
     icon: "mounts",
-    panels: [LoadPanel, MountsPanel, WaitsPanel, TenantsPanel, RatesPanel, AccessKeysPanel],
+    panels: [LoadPanel, MountsPanel, WaitsPanel, TenantsPanel, RatesPanel, AccessKeysPanel, IssuersPanel],
   },
   { path: "snapshots", title: "Snapshots", icon: "snapshots", panels: [SnapshotsPanel, SchedulesPanel, TrashPanel, RetentionPanel] },
   { path: "policies", title: "Policies", icon: "policies", panels: [PoliciesPanel] },

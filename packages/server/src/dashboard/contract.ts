@@ -2,6 +2,7 @@
  * What the dashboard's page and its server say to each other, as JSON in POST requests below
  * /dashboard/api/. The page of a server comes from that server, so this may change in any release.
  */
+import type { IssuerInfo } from "@cfs/api";
 
 /** It needs no sign-in, because the command that gives a link must name this server. */
 export interface AddressReply {
@@ -18,6 +19,12 @@ export interface SignInReply {
 export interface SpareLink {
   readonly node: number;
   readonly url: string;
+}
+
+/** Grants have the names of tenants in place of their ids. */
+export interface IssuersReply {
+  readonly hasCertificates: boolean;
+  readonly issuers: readonly IssuerInfo[];
 }
 
 /** The body of each answer whose status is not 200. With 401, the browser is not signed in. */

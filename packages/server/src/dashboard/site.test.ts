@@ -65,7 +65,7 @@ async function serve({ hasTrust = true } = {}) {
 
 test("without a sign-in, only the page, the address, health and metrics are served", async () => {
   const { ask, status, handler } = await serve();
-  for (const name of [...readMethods, "spare-links", "sign-out"]) expect(await status({}, name), name).toBe(401);
+  for (const name of [...readMethods, "spare-links", "issuers", "sign-out"]) expect(await status({}, name), name).toBe(401);
   expect(handler).not.toHaveBeenCalled();
   const page = await ask("/dashboard/servers");
   expect(page).toMatchObject({ status: 200, text: "page", headers: { "referrer-policy": "no-referrer" } });
@@ -127,7 +127,7 @@ test("only a server gets links for others, with their roles and their remaining 
   const visitor = { id: admin.id, grants: ["root"], remainingMs: 1_000 };
   await expect(link(admin, visitor)).rejects.toThrow("only a server");
   const both = await signIn(await link({ ...admin, role: "node" }, visitor));
-  expect([await status(both, "nodeList"), await status(both, "clientList")]).toEqual([200, 403]);
+  expect([await status(both, "nodeList"), await status(both, "clientList"), await status(both, "issuers")]).toEqual([200, 403, 403]);
   clock.advance(1_000);
   expect(await status(both, "nodeList")).toBe(401);
 });

@@ -12,6 +12,7 @@ import { addressText } from "@cfs/rpc";
 import type { CallContext, Handlers } from "@cfs/rpc";
 import { peerName } from "../trust/cluster-trust.ts";
 import type { AddressReply, Refusal, SignInReply } from "./contract.ts";
+import { shownIssuers } from "./issuers.ts";
 import { jsonCall, readJson } from "./json-call.ts";
 import { lostAccess, spareLinks } from "./links.ts";
 import type { LinkParts } from "./links.ts";
@@ -118,6 +119,7 @@ export class DashboardSite {
       this.#setCookie(visit, "; Max-Age=0");
       return {};
     }
+    if (name === "issuers") return shownIssuers(this.#parts.trust, visitor);
     const gone = new AbortController();
     visit.response.once("close", () => gone.abort(new CfsError("INTERRUPTED", "the browser is gone")));
     const cancel = this.#parts.clock.after(callTimeoutMs, () => gone.abort(new CfsError("TIMED_OUT", "the call took too long")));
