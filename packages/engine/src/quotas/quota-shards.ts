@@ -3,6 +3,8 @@
  *
  * Nodes of older releases answer none of these calls, so callers first see that a quota was set.
  */
+import { pause } from "@cfs/core";
+import type { Clock } from "@cfs/core";
 import { treeItemsMax } from "@cfs/namespace";
 import type { Account, Amount, QuotaChange } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
@@ -27,7 +29,9 @@ interface QuotaCalls {
 
 /** Of one shard in one call. */
 const countedPagesMax = 32;
-const accountsPerCall = 2048;
+/** A node reads them without a pause, and each shard has one for an account. */
+const sumsPerCall = 4096;
+const accountsPerCallMax = 2048;
 
 export async function changeQuotasIn(shard: Shard, change: QuotaChange): Promise<void> {
   await shard.commit({ type: "changeQuotas", change }, `shard ${shard.id} rejected the step "${change.kind}" of quotas`);
@@ -48,12 +52,14 @@ async function countOwners(walk: Walk, shard: Shard): Promise<boolean> {
 
 export class QuotaShards {
   readonly #shards: Shards;
+  readonly #clock: Clock;
   readonly #callsOf: (node: number) => Called<QuotaCalls>;
   /** What the coordinator has last told this node. */
   bars: QuotaBars = { full: new Set(), overdrawn: new Set() };
 
-  constructor(shards: Shards, walk: Walk) {
+  constructor(shards: Shards, walk: Walk, clock: Clock) {
     this.#shards = shards;
+    this.#clock = clock;
     this.#callsOf = shards.team.offer<QuotaCalls>({
       quotaUsages: async (accounts) => {
         // A mount counts a transaction as durable before all its shards have finished it.
@@ -71,10 +77,17 @@ export class QuotaShards {
     return Promise.all(this.#shards.team.present.map((node) => call(this.#callsOf(node))));
   }
 
+  get accountsPerCall(): number {
+    return Math.min(accountsPerCallMax, Math.ceil(sumsPerCall / this.#shards.count));
+  }
+
   /** For each group of accounts their sum. */
   async usages(groups: readonly (readonly Account[])[]): Promise<Amount[]> {
     const [accounts, amounts] = [groups.flat(), [] as Amount[]];
+    const { accountsPerCall } = this;
     for (let first = 0; first < accounts.length; first += accountsPerCall) {
+      // A call to this node itself would give the event loop no turn.
+      if (first > 0) await pause(this.#clock, 0);
       const page = accounts.slice(first, first + accountsPerCall);
       const byNode = await this.#everywhere((calls) => calls.quotaUsages(page));
       for (const at of page.keys()) amounts.push(sumOfUsages(byNode.flatMap((own) => own[at] ?? [])));

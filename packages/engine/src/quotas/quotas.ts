@@ -4,7 +4,7 @@
  *
  * Invariant: the work of a round grows with the accounts that have changed, not with all quotas.
  */
-import { CfsError, Serial } from "@cfs/core";
+import { CfsError, pause, Serial } from "@cfs/core";
 import type { ClientId, Clock, InodeNumber, Logger } from "@cfs/core";
 import { accountName, limitInForce, live, measures, noAmount, quotasMax } from "@cfs/namespace";
 import type { Account, Amount, CreditAnswer, CreditWish, Quota, QuotaNews, QuotaReport } from "@cfs/namespace";
@@ -41,6 +41,8 @@ interface RoomCalls {
 const pageQuotas = 1024;
 /** Each round also looks at so many quotas whose usage has not changed. */
 const sweptMax = 32;
+/** And it reads so many of their sums again, in case a change was not told. Each shard has one. */
+const rereadSumsMax = 512;
 /** By tenure of the first shard: the ledgers of the last roster that has loaded them. */
 const lastLedgers = new WeakMap<Tenure, ReadonlyMap<string, QuotaLedger>>();
 
@@ -58,6 +60,7 @@ export class Quotas implements QuotaPort {
   readonly #dormant = new WeakSet<QuotaLedger>();
   #loading: Promise<void> | null = null;
   #sweep: Iterator<QuotaLedger, undefined> = this.#ledgers.values();
+  #reread: Iterator<QuotaLedger, undefined> = this.#ledgers.values();
   /** The next round looks at them. */
   readonly #due = new Set<QuotaLedger>();
   readonly #bars = { full: new Set<string>(), overdrawn: new Set<string>() };
@@ -68,7 +71,7 @@ export class Quotas implements QuotaPort {
 
   constructor(parts: QuotasParts) {
     this.#parts = parts;
-    this.#all = new QuotaShards(parts.shards, parts.trees.walk);
+    this.#all = new QuotaShards(parts.shards, parts.trees.walk, parts.clock);
     this.#credits = new QuotaCredits({
       ledgerOf: (account) => this.#ledgers.get(accountName(account)),
       withUsage: (ledgers, work) => this.#read(ledgers, work),
@@ -273,9 +276,8 @@ export class Quotas implements QuotaPort {
     if ((this.#parts.shards.first.state.quotas.count ?? 0) === 0) return;
     await this.#loaded();
     await this.#findDue();
-    const due = [...this.#due];
-    this.#due.clear();
-    await this.#read(due);
+    const swept = this.#swept();
+    const due = [...new Set([...(await this.#readDue()), ...swept])];
     await this.#judgeAll(due);
     if (!this.#parts.shards.team.isWhole) return;
     // A file with a name outside still counts when its directory is gone. So one other is tried.
@@ -291,11 +293,37 @@ export class Quotas implements QuotaPort {
       const ids = account.kind === "directory" ? trees.chainOf(account.id as InodeNumber).map(({ root }) => root) : [account.id];
       for (const ledger of ids.flatMap((id) => this.#ledgers.get(accountName({ ...account, id })) ?? [])) this.#due.add(ledger);
     }
-    for (let count = 0; count < sweptMax; count++) {
-      const { value } = this.#sweep.next();
-      if (value === undefined) return void (this.#sweep = this.#ledgers.values());
+    for (let count = 0; count < Math.min(sweptMax, rereadSumsMax / this.#parts.shards.count); count++) {
+      const { value } = this.#reread.next();
+      if (value === undefined) return void (this.#reread = this.#ledgers.values());
       this.#due.add(value);
     }
+  }
+
+  /** They are judged by the usage as last read. One that was never read is also due. */
+  #swept(): QuotaLedger[] {
+    const swept: QuotaLedger[] = [];
+    for (let next = this.#sweep.next(); next.done !== true; next = this.#sweep.next())
+      if (swept.push(next.value) === sweptMax) return swept;
+    this.#sweep = this.#ledgers.values();
+    return swept;
+  }
+
+  /** Under a new roster all are due. Mounts get their credit between two pages. */
+  async #readDue(): Promise<QuotaLedger[]> {
+    const due = [...this.#due];
+    this.#due.clear();
+    const { accountsPerCall } = this.#all;
+    try {
+      for (let first = 0; first < due.length; first += accountsPerCall) {
+        if (first > 0) await pause(this.#parts.clock, 0);
+        await this.#read(due.slice(first, first + accountsPerCall));
+      }
+    } catch (reason) {
+      for (const ledger of due) this.#due.add(ledger);
+      throw reason;
+    }
+    return due;
   }
 
   #judgeAll(ledgers: readonly QuotaLedger[]): Promise<void> {
