@@ -235,7 +235,7 @@ export class Trees {
   async *#openWork(): Pages<InodeNumber, { readonly pages: readonly WalkPage[]; readonly counted: readonly Tree[] }> {
     for (;;) {
       const pages = await this.#all.walks();
-      const ended = pages.length > 0 ? [] : [...this.#uncounted.values().take(changedMax)];
+      const ended = pages.length > 0 ? [] : [...this.#uncounted.values()].slice(0, changedMax);
       if (pages.length + ended.length === 0) return;
       const counted = ended.map((tree) => ({ ...tree, isCounted: true }));
       yield { items: pages.flatMap(({ inos }) => inos), pages, counted };
