@@ -13,7 +13,9 @@ export function shownIssuers(trust: Pick<NodeTrust, "cluster" | "identities"> | 
   if (trust === null) return { hasCertificates: false, issuers: [] };
   if (identity !== null && !mayCall(identity, trustCalls.issuerList))
     throw new CfsError("NOT_PERMITTED", `you may not call ${trustService.issuerList.path}`);
-  const names = new Map([...trust.cluster.book.tenants.values()].map(({ id, name }) => [tenantGrant(id), `tenant:${name}`]));
+  const names = new Map<string, string>(
+    [...trust.cluster.book.tenants.values()].map(({ id, name }) => [tenantGrant(id), `tenant:${name}`]),
+  );
   const issuers = trust.identities.list().map((issuer) => ({
     ...issuer,
     rules: issuer.rules.map((rule) => ({ ...rule, grants: rule.grants.map((grant) => names.get(grant) ?? grant) })),

@@ -25,7 +25,7 @@ export interface LinkParts {
   readonly logger: Logger;
   readonly signIns: SignIns;
   /** Null on a server without certificates. */
-  readonly trust: Pick<NodeTrust, "cluster" | "security" | "audit" | "check"> | null;
+  readonly trust: Pick<NodeTrust, "cluster" | "identities" | "security" | "audit" | "check"> | null;
 }
 
 export interface LinkPlaces {
