@@ -2,7 +2,7 @@
  * Needs root, FUSE, Python and a C compiler. Prints the figures of the CSI driver for
  * docs/benchmarks.md. test/bench/README.md explains the cases and their variables.
  *
- * The two sides of a figure run at the same time and take turns, because machines change their speed.
+ * The two sides of a figure take turns, because machines change their speed.
  */
 import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
@@ -25,7 +25,7 @@ const deletedFileCount = setting("DELETED_FILES", 1_000_000);
 const yardstickRounds = setting("ROUNDS", 3);
 const chunks = (process.env["CHUNKS"] ?? "A B C D").split(" ");
 
-const bench = test.skipIf(whyNoMounts() !== null);
+const isSkipped = whyNoMounts() !== null;
 const timeout = 1_800_000;
 const volumeBytes = 2 ** 40;
 const volumeCapability = capability("mount", "MULTI_NODE_MULTI_WRITER");
@@ -132,7 +132,7 @@ async function warmUp(driver: Driver, count: number): Promise<void> {
   }
 }
 
-bench("calls", { timeout }, async () => {
+test.skipIf(isSkipped)("calls", { timeout }, async () => {
   // The pods that start first do not get the mounts of the other node into their table.
   await using few = await Driver.start();
   await using many = await Driver.start();
@@ -147,11 +147,12 @@ bench("calls", { timeout }, async () => {
       createMs.push(await msOf(() => driver.create(`new-${round}`)));
       publishMs.push(await msOf(() => driver.publish(`new-${round}`)));
     }
+  expect([few, many].map(({ bed }) => bed.pods.some((pod) => pod.hasEnded()))).toEqual([false, false]);
   compare(`CreateVolume, ms, number ${volumeCount} and 10`, late!.createMs, early!.createMs, "at most 1.2");
   compare(`NodePublishVolume, ms, number ${volumeCount} and 10`, late!.publishMs, early!.publishMs, "at most 1.2");
 });
 
-bench("memory", { timeout }, async () => {
+test.skipIf(isSkipped)("memory", { timeout }, async () => {
   await using one = await Driver.start();
   await using many = await Driver.start();
   const sides = [
@@ -165,6 +166,7 @@ bench("memory", { timeout }, async () => {
         await writeFile(join(driver.pathOf(name), `file-${round}`), randomBytes(64 << 10), { flush: true });
     for (const { driver, totalsMiB } of sides) totalsMiB.push(driver.memoryMiB().reduce((sum, own) => sum + own));
   }
+  expect(many.memoryMiB()).toHaveLength(one.memoryMiB().length);
   for (const { driver, count } of sides) console.log(`MiB of each process with ${count}: ${driver.memoryMiB().map(Math.round).join(", ")}`);
   compare(`PSS of a node, MiB, with ${nodeVolumeCount} volumes and 1`, sides[0].totalsMiB, sides[1].totalsMiB, "at most 1.5");
 });
@@ -189,7 +191,7 @@ async function speedsIn(path: string, env: NodeJS.ProcessEnv): Promise<Map<strin
   return speeds;
 }
 
-bench("yardstick", { timeout }, async () => {
+test.skipIf(isSkipped)("yardstick", { timeout }, async () => {
   await using driver = await Driver.start();
   // The first quota of a cluster gives all its mounts more work. So this one has its own server.
   await using cluster = await Cluster.start();
@@ -205,13 +207,17 @@ bench("yardstick", { timeout }, async () => {
   const speedOf = (side: 0 | 1, step: string): number => median(sides[side].runs.map((speeds) => speeds.get(step) ?? NaN));
   const ratios = measured.map((step) => speedOf(0, step) / speedOf(1, step));
   const mean = ratios.reduce((product, ratio) => product * ratio) ** (1 / ratios.length);
+  expect(mean).toBeGreaterThan(0);
   console.log(measured.map((step, at) => `${step} ${ratios[at]?.toFixed(2)}`).join(", "));
   console.log(
     `a volume against a plain mount, mean of ${ratios.length} steps: ${mean.toFixed(2)}, goal at least 0.95; load ${loadavg()[0]}`,
   );
 });
 
-/** Empty files, 1,000 in each directory. A session is quicker than a mount, because it has no kernel. */
+/**
+ * Empty files, 1,000 in each directory. A session is quicker than a mount, because it has no
+ * kernel.
+ */
 async function fillBySession({ cluster }: Driver, id: string, directoryCount: number): Promise<void> {
   const connected = await connectGateway(silentLogger, { server: parseServers(cluster.address), home: cluster.base, name: "fill" });
   await using _ = { [Symbol.asyncDispose]: () => connected.close() };
@@ -238,7 +244,9 @@ for left in range(int(sys.argv[2]), 0, -1000):
     for number in range(min(left, 1000)): os.mknod(f"file-{number}", dir_fd=directory)
     os.close(directory)`;
 
-/** Through the mount of the node, so that it has the leases and the cache that a pod would leave. */
+/**
+ * Through the mount of the node, so that it has the leases and the cache that a pod would leave.
+ */
 async function fillUp({ cluster }: Driver, path: string, fileCount: number): Promise<void> {
   const inodeCount = (): Promise<number> => statfs(path).then(({ files, ffree }) => files - ffree);
   // With a directory for each 1,000 files, and the top.
@@ -248,7 +256,7 @@ async function fillUp({ cluster }: Driver, path: string, fileCount: number): Pro
   expect(await inodeCount()).toBeGreaterThanOrEqual(wanted);
 }
 
-bench("delete", { timeout }, async () => {
+test.skipIf(isSkipped)("delete", { timeout }, async () => {
   // The index would only slow the filling.
   await using driver = await Driver.start({ serverFlags: ["--no-index"] });
   const { path: root } = await driver.cluster.mount();
@@ -273,7 +281,8 @@ bench("delete", { timeout }, async () => {
     const name = (await readdir(discards)).find((one) => one.endsWith("-large"));
     expect(name, "the servers have deleted all files already; raise DELETED_FILES").toBeDefined();
     const place = join(discards, name ?? "");
-    // As mv does. During a rename, the kernel cannot correct the old place that it has for a directory.
+    // As mv does. During a rename, the kernel cannot correct the old place that it has for a
+    // directory.
     await stat(place);
     await rename(place, join(root, dirname(driver.ids.get("large") ?? "")));
     emptyMs.push(await deleteMs(`empty-${round}`, 0));
