@@ -1,7 +1,7 @@
 /** Trees in a real engine: the walk, nested sums, and the end of a use. */
 import { rootInode } from "@cfs/core";
 import type { Name } from "@cfs/core";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { EngineBed } from "../testing/engine-bed.ts";
 
 test("a tree counts what is there, and follows writes", async () => {
@@ -48,4 +48,20 @@ test("the worker counts new trees, and drops one only when it has no use and no 
   const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } };
   await bed.run({ type: "unlink", parent: rootInode, name: "gone" as Name, directory: true, ...change });
   await expect.poll(counted).toEqual(["/unused", "/used"]);
+});
+
+test("a new directory whose shard has not finished its transaction can become a tree", async () => {
+  await using bed = await EngineBed.start();
+  const { trees, shards } = bed.engine;
+  const root = await bed.makeDirectory("new");
+  const { first } = shards;
+  const read = first.state.inode.bind(first.state);
+  using hidden = vi.spyOn(first.state, "inode").mockImplementation((ino) => (ino === root ? null : read(ino)));
+  using locked = vi.spyOn(first, "whenUnlocked").mockImplementation((ino) => {
+    if (ino !== root) return null;
+    for (const spy of [hidden, locked]) spy.mockRestore();
+    return Promise.resolve();
+  });
+  await trees.make(root, "/new", "tenant");
+  expect((await trees.list()).map(({ path }) => path)).toEqual(["/new"]);
 });

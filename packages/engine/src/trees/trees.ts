@@ -156,6 +156,8 @@ export class Trees {
         details: { next: "finish the upgrade of all servers" },
       });
     }
+    // A new directory has its name before another shard has carried out its part. This waits.
+    await shards.access(this.#all.shardOf(root)).read({ kind: "inode", ino: root, withInline: false });
     const top = await views.inode(live, root);
     if (top === null || top.nlink === 0) throw new CfsError("NOT_FOUND", "the directory has been removed");
     if (top.kind !== "directory") throw new CfsError("NOT_DIRECTORY", "this is not a directory");
