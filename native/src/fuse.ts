@@ -48,7 +48,7 @@ export interface FuseMountOptions {
   /** Who owns the mount. Default: this process's. */
   readonly uid?: number;
   readonly gid?: number;
-  /** The longest READ in bytes; 0 lets the negotiated maximum rule. Default: 1 MiB in effect. */
+  /** The longest READ in bytes; 0, the default, lets the negotiated maximum rule. */
   readonly maxReadBytes?: number;
   readonly method?: FuseMountMethod;
 }
@@ -132,9 +132,6 @@ function addon(): FuseAddon {
   return loaded;
 }
 
-/** The session negotiates a count of pages, which is more than 1 MiB where pages are larger. */
-const maxReadBytesDefault = process.arch === "x64" ? 0 : 1 << 20;
-
 /** fusermount3 does not name these causes. */
 function helperHint(message: string): { readonly next?: string } {
   if (!message.includes("fusermount3")) return {};
@@ -159,7 +156,7 @@ export async function fuseMount(options: FuseMountOptions): Promise<number> {
     rootMode: options.rootMode ?? 0o040755,
     uid: options.uid ?? process.geteuid?.() ?? 0,
     gid: options.gid ?? process.getegid?.() ?? 0,
-    maxReadBytes: options.maxReadBytes ?? maxReadBytesDefault,
+    maxReadBytes: options.maxReadBytes ?? 0,
     method: options.method ?? "automatic",
   });
   if (errno !== 0) throw CfsError.fromErrno(errno, message, { details: { errno, mountpoint: options.mountpoint, ...helperHint(message) } });

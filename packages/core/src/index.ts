@@ -30,6 +30,7 @@ export type { IdRange } from "./id-range.ts";
 export { loadRowsMax, noLoad, weightOfLoad } from "./load-report.ts";
 export type { LoadCounts, LoadReport, LoadRow } from "./load-report.ts";
 export { Fifo } from "./fifo.ts";
+export { kernelPageBytes } from "./page-size.ts";
 export { Patience, patient, stretchOf } from "./patience.ts";
 export { Periodic } from "./periodic.ts";
 export type { PeriodicWork } from "./periodic.ts";

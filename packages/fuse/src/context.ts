@@ -36,6 +36,7 @@ export interface Context {
   readonly hasWritebackCache: boolean;
   readonly hasExtendedSetxattr: boolean;
   readonly maxReadBytes: number;
+  readonly pageBytes: number;
   /** Its ids may be `unnamedId`, except in requests that make something. */
   caller(request: Request): Caller;
   /** The same with its ids, where they decide what becomes of the set-id bits of `ino`. */

@@ -50,7 +50,6 @@ export interface Negotiated {
 }
 
 const flagNames = Object.keys(initFlag) as InitFlagName[];
-const pageBytes = 4096;
 const initInBytesFull = 64;
 
 export function decodeInit(request: Request): InitOffer {
@@ -74,7 +73,7 @@ export function negotiate(offer: InitOffer, wish: InitWish): Negotiated {
   const flags = wishedFlags(wish).filter((name) => offer.flags.has(name));
   return {
     minor: Math.min(offer.minor, protocolMinor),
-    maxWriteBytes: Math.max(pageBytes, Math.floor(wish.maxWriteBytes / pageBytes) * pageBytes),
+    maxWriteBytes: wish.maxWriteBytes,
     maxReadaheadBytes: Math.min(offer.maxReadaheadBytes, wish.maxReadaheadBytes),
     maxBackground: wish.maxBackground,
     congestionThreshold: wish.congestionThreshold,
@@ -114,7 +113,7 @@ function wishedFlags(wish: InitWish): InitFlagName[] {
 }
 
 /** Writes fuse_init_out at word index `at`: 16 words. */
-export function encodeInit(words: Uint32Array, at: number, negotiated: Negotiated): void {
+export function encodeInit(words: Uint32Array, at: number, negotiated: Negotiated, pageBytes: number): void {
   let low = 0;
   let upper = 0;
   for (const name of negotiated.flags) {

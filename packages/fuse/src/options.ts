@@ -1,6 +1,6 @@
 /** Options of a session: what each means, its unit, default and range. */
 import { release } from "node:os";
-import { CfsError, type IdRange } from "@cfs/core";
+import { CfsError, kernelPageBytes, type IdRange } from "@cfs/core";
 import type { Awaited } from "./awaited-change.ts";
 import { canReadStacks, isDying, isWalkingPath } from "./callers.ts";
 import type { DeviceLayout } from "./device.ts";
@@ -64,6 +64,8 @@ export interface SessionOptions {
   readonly isWalkingPath?: (threadId: number) => boolean | null;
   /** False: `isWalkingPath` never knows. Default: as /proc says. */
   readonly seesThreads?: boolean;
+  /** The size of a page of the kernel. Default: that of this machine. */
+  readonly pageBytes?: number;
   /** Default: as uname(2) reports it. */
   readonly kernelRelease?: string;
   /**
@@ -80,9 +82,8 @@ export interface SessionOptions {
   readonly trace?: boolean;
 }
 
-const pageBytes = 4096;
-
 export function completeOptions(options: SessionOptions, layout: DeviceLayout): Required<SessionOptions> {
+  const pageBytes = options.pageBytes ?? kernelPageBytes();
   const slotDataBytes = layout.requestBytesMax - inHeaderBytes - writeInBytes;
   const maxWriteBytes = options.maxWriteBytes ?? Math.min(1 << 20, slotDataBytes);
   if (maxWriteBytes % pageBytes !== 0 || maxWriteBytes < pageBytes || maxWriteBytes > slotDataBytes) {
@@ -118,6 +119,7 @@ export function completeOptions(options: SessionOptions, layout: DeviceLayout): 
     isDying: options.isDying ?? isDying,
     isWalkingPath: options.isWalkingPath ?? isWalkingPath,
     seesThreads: options.seesThreads ?? canReadStacks(),
+    pageBytes,
     kernelRelease: options.kernelRelease ?? release(),
     isOutOfReach: options.isOutOfReach ?? (() => false),
     beforeRequests: options.beforeRequests ?? (() => undefined),

@@ -179,6 +179,7 @@ export class FuseSession {
       hasWritebackCache: flags.includes("writebackCache"),
       hasExtendedSetxattr: flags.includes("setxattrExtended"),
       maxReadBytes,
+      pageBytes: this.#options.pageBytes,
       isJudgedForFlags: (this.#negotiated?.minor ?? 0) >= minorThatJudgesFlags,
       invalidate: (what) => this.invalidate(what),
       invalidateAll: () => this.#invalidator.invalidateInodes(this.#vfs.knownToKernel()),
@@ -361,7 +362,8 @@ export class FuseSession {
     const request = this.#request;
     if (this.#state !== "starting") throw new CfsError("INVALID", "a second FUSE INIT");
     const negotiated = negotiate(decodeInit(request), this.#options);
-    encodeInit(this.#replies.words, this.#replies.open(request.uniqueLow, request.uniqueHigh, initOutBytes), negotiated);
+    const at = this.#replies.open(request.uniqueLow, request.uniqueHigh, initOutBytes);
+    encodeInit(this.#replies.words, at, negotiated, this.#options.pageBytes);
     // The kernel acts on the reply while it is written; only then is the mount ready.
     this.#replies.flush();
     this.#serve(negotiated);

@@ -4,7 +4,7 @@
  */
 import { connectVfs, troublesOf } from "@cfs/client";
 import type { ConnectedVfs } from "@cfs/client";
-import { CfsError, jsonLogger, SteadyClock, systemClock } from "@cfs/core";
+import { CfsError, jsonLogger, kernelPageBytes, SteadyClock, systemClock } from "@cfs/core";
 import type { Address, ErrorCode, InodeNumber, Logger, LogLevel } from "@cfs/core";
 import { FuseSession, setReadAhead } from "@cfs/fuse";
 import type { SessionOptions } from "@cfs/fuse";
@@ -196,6 +196,7 @@ function vfsSettings({ flags, readOnly, cacheMode }: WorkerConfig): CachedVfsSet
     isReadOnly: readOnly,
     kernelOwnsTimes: cacheMode === "writeback",
     bypassPageCache: cacheMode === "none",
+    pageBytes: kernelPageBytes(),
   };
 }
 

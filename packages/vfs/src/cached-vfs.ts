@@ -112,7 +112,7 @@ export class CachedVfs implements GuardedVfs {
     const { remote, clock, logger, handOver } = parts;
     const options = withDefaults(settings);
     const leases: Leases = (this.leases = new Leases({
-      ...givingBack(clock, () => this.#forgetting),
+      ...givingBack(clock, options.pageBytes, () => this.#forgetting),
       take: (wanted) => remote.takeLeases(wanted),
       isDark: (key) => remote.dark?.has(key) === true,
       // Before late changes the kernel was told to forget everything, and it has got nothing since.

@@ -33,6 +33,8 @@ export interface CachedVfsOptions {
    * Linux 6.6). Default: true.
    */
   readonly mayMapDirect: () => boolean;
+  /** The size of a page of the front end's kernel. Default 4096. */
+  readonly pageBytes: number;
 }
 
 export const cachedVfsDefaults: CachedVfsOptions = {
@@ -47,6 +49,7 @@ export const cachedVfsDefaults: CachedVfsOptions = {
   kernelOwnsTimes: false,
   bypassPageCache: false,
   mayMapDirect: () => true,
+  pageBytes: 4096,
 };
 
 export type CachedVfsSettings = Partial<Omit<CachedVfsOptions, "cache">> & { readonly cache?: Partial<CacheBudgets> };

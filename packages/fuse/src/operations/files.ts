@@ -142,8 +142,7 @@ function writeOptions(context: Context, request: Request, appends: boolean): Wri
   return (flags & writeKillSetId) === 0 ? plain : { ...plain, killSetId: true, caller: context.changer(request, request.ino) };
 }
 
-const pageBytes = 4096;
-/** Only for kernels with larger pages, where the writer itself has locked what we wait for. */
+/** Only for a kernel that locks several pages as one: its writer may hold what we wait for. */
 const dropMsMax = 100;
 
 /**
@@ -152,8 +151,8 @@ const dropMsMax = 100;
  */
 async function dropAppendedPages(context: Context, ino: InodeNumber, offsetBytes: number, writing: Awaitable<number>): Promise<number> {
   const count = await writing;
-  const lengthBytes = count - ((offsetBytes + count) % pageBytes);
-  if (lengthBytes >= pageBytes)
+  const lengthBytes = count - ((offsetBytes + count) % context.pageBytes);
+  if (lengthBytes >= context.pageBytes)
     await waitAtMost(context.clock, dropMsMax, context.invalidate({ kind: "pages", ino, offsetBytes, lengthBytes }));
   context.invalidate({ kind: "pages", ino, offsetBytes, lengthBytes: 0 }).catch(() => undefined); // It never rejects.
   return count;

@@ -8,18 +8,21 @@ import type { Invalidation } from "../vfs.ts";
 /** Bytes of a file that the kernel may have in its page cache. */
 export type Pages = Invalidation & { readonly kind: "pages" };
 
-const pageBytes = 4096;
-
 export class PageGate {
+  readonly #pageBytes: number;
   #filled: Pages[] = [];
   /** A request has passed. A read may still be on its way to the server then. */
   wasPassed = false;
   #admitted: readonly Pages[] | "all" = "all";
   #changed: PromiseWithResolvers<void> = Promise.withResolvers();
 
+  constructor(pageBytes: number) {
+    this.#pageBytes = pageBytes;
+  }
+
   /** Throws MustWait if the request may not go on. */
   pass(pages: Pages): void {
-    if (this.#admitted !== "all" && !this.#admitted.some((other) => overlap(pages, other))) {
+    if (this.#admitted !== "all" && !this.#admitted.some((other) => overlap(pages, other, this.#pageBytes))) {
       const { promise } = this.#changed;
       throw new MustWait(() => promise);
     }
@@ -40,10 +43,10 @@ export class PageGate {
   }
 }
 
-function overlap(one: Pages, other: Pages): boolean {
-  return one.ino === other.ino && !isBefore(one, other) && !isBefore(other, one);
+function overlap(one: Pages, other: Pages, pageBytes: number): boolean {
+  return one.ino === other.ino && !isBefore(one, other, pageBytes) && !isBefore(other, one, pageBytes);
 }
 
-function isBefore(one: Pages, other: Pages): boolean {
+function isBefore(one: Pages, other: Pages, pageBytes: number): boolean {
   return Math.ceil((one.offsetBytes + one.lengthBytes) / pageBytes) <= Math.floor(other.offsetBytes / pageBytes);
 }

@@ -18,6 +18,8 @@ import type { Turns } from "./turns.ts";
 /** What giving a lease back needs of the caches, the kernel and the server. */
 export interface GivingBack extends Pick<SlotSplitsParts, "contentsOf" | "knownToKernel" | "forgetClosed"> {
   readonly clock: Clock;
+  /** The kernel locks so many bytes of a file as one. */
+  readonly pageBytes: number;
   readonly isOpen: (ino: LeaseKey) => boolean;
   /** Has the kernel forget what may not be kept of the key. */
   readonly forget: (key: LeaseKey, keep: LeaseMode, gate: PageGate) => Promise<void>;
@@ -161,7 +163,13 @@ export class Recalls {
   }
 
   #begin(key: LeaseKey, mode: LeaseMode, isWanted: boolean): void {
-    const recall = this.#pending.get(key) ?? { mode, isWanted, isUnderWay: false, gate: new PageGate(), given: Promise.withResolvers() };
+    const recall = this.#pending.get(key) ?? {
+      mode,
+      isWanted,
+      isUnderWay: false,
+      gate: new PageGate(this.#parts.pageBytes),
+      given: Promise.withResolvers(),
+    };
     if (recall.isUnderWay) return;
     if (leaseStrength[mode] < leaseStrength[recall.mode]) recall.mode = mode;
     recall.isWanted ||= isWanted;

@@ -59,7 +59,7 @@ test.each([
 });
 
 test.each([
-  ["a recall", (parts: SlotForgettingParts) => forgetLease(parts, 4, "none", new PageGate())],
+  ["a recall", (parts: SlotForgettingParts) => forgetLease(parts, 4, "none", new PageGate(4096))],
   ["the end of all leases", forgetAllSlots],
 ])("after %s, few invalidations of 100,000 inodes wait at a time, and a locked page stops no other", async (_what, forget) => {
   const inodes = Array.from({ length: 100_000 }, (_, count) => inodeNumber(count + 10, 4));
@@ -90,7 +90,7 @@ test("a release that cannot wait for locked pages still waits for the names", as
   };
   const parts = { clock, leases: { isTrusted: () => true, isBlocked: () => true }, references: { isOpen: () => true }, invalidate };
   let isReleased = false;
-  const released = forgetLease(parts as unknown as SlotForgettingParts, ino, "none", new PageGate()).then(() => (isReleased = true));
+  const released = forgetLease(parts as unknown as SlotForgettingParts, ino, "none", new PageGate(4096)).then(() => (isReleased = true));
   await clock.run(100);
   expect(isReleased).toBe(false);
   namesForgotten();

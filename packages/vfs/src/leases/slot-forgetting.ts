@@ -50,9 +50,10 @@ const stallMsMax = 2_000;
 export const invalidationsMax = 2_048;
 
 /** `partsOf`: the parts exist only after the leases do. */
-export function givingBack(clock: Clock, partsOf: () => SlotForgettingParts): GivingBack {
+export function givingBack(clock: Clock, pageBytes: number, partsOf: () => SlotForgettingParts): GivingBack {
   return {
     clock,
+    pageBytes,
     isOpen: (ino) => partsOf().references.isOpen(ino as InodeNumber),
     contentsOf: (slot) => contentsOf(partsOf(), slot),
     knownToKernel: (slot) => partsOf().references.lookedUpIn(slot),
