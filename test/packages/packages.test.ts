@@ -10,7 +10,8 @@ import { Collector } from "../insight/collector.ts";
 import { newSite, whyNoMachines } from "../install/machines.ts";
 import { RawClient } from "../nfs/raw-client.ts";
 import { patiently, Site } from "../nfs/site.ts";
-import { whySkipped } from "../settings.ts";
+import { isLong, whySkipped } from "../settings.ts";
+import { redHatRoot } from "./red-hat-root.ts";
 
 const root = join(import.meta.dirname, "../..");
 const timeout = 850_000;
@@ -38,11 +39,16 @@ function copyDebs(folder: string): void {
   copyFileSync(fileOf(".deb", join(out, "next")), join(folder, "new.deb"));
 }
 
-async function minimalDebian(): Promise<string> {
-  const kept = join(root, ".toolchain/debian-root");
+function runIn(folder: string, script: string): Promise<string> {
+  copyFileSync(join(import.meta.dirname, script), join(folder, "tmp", script));
+  return must("bash", join(import.meta.dirname, "in-root.sh"), folder, `/tmp/${script}`);
+}
+
+async function minimalDebian(release: string): Promise<string> {
+  const kept = join(root, `.toolchain/debian-${release}`);
   if (existsSync(kept)) return kept;
   rmSync(`${kept}.new`, { recursive: true, force: true });
-  await must("debootstrap", "--variant=minbase", "--include=fuse3,systemd", "bookworm", `${kept}.new`);
+  await must("debootstrap", "--variant=minbase", "--include=fuse3,systemd", release, `${kept}.new`);
   renameSync(`${kept}.new`, kept);
   return kept;
 }
@@ -81,11 +87,17 @@ describe.skipIf(whySkipped("the packages") !== null)("the packages", { timeout }
     expect(licences).toContain("re2, snappy, zstd");
   });
 
-  test("the Debian package serves, mounts, survives an upgrade, and leaves the data", async () => {
-    await must("cp", "-a", await minimalDebian(), "debian");
-    copyDebs(join(out, "debian/tmp"));
-    copyFileSync(join(import.meta.dirname, "debian.sh"), join(out, "debian/tmp/debian.sh"));
-    expect(await must("bash", join(import.meta.dirname, "in-root.sh"), "debian", "/tmp/debian.sh")).toMatch(/^uid=\d+\(cfs\)/m);
+  const releases = isLong ? ["bookworm", "trixie"] : ["bookworm"];
+  test.each(releases)("on %s the Debian package serves, mounts, survives an upgrade, and leaves the data", async (release) => {
+    await must("cp", "-a", await minimalDebian(release), release);
+    copyDebs(join(out, release, "tmp"));
+    expect(await runIn(join(out, release), "debian.sh")).toMatch(/^uid=\d+\(cfs\)/m);
+  });
+
+  test.each(isLong ? ["2.34", "2.39"] : ["2.34"])("with glibc %s of the RHEL family the RPM package serves and mounts", async (glibc) => {
+    const folder = await redHatRoot(out, glibc);
+    await must("rpm", "--root", folder, "--nodeps", "--noscripts", "--install", fileOf(".rpm"));
+    expect(await runIn(folder, "serve-and-mount.sh")).toContain("served and mounted");
   });
 
   test.skipIf(whyNoMachines() !== null)(
