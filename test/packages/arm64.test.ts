@@ -9,6 +9,7 @@ import { ownVersion } from "@cfs/core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { isLong, whySkipped } from "../settings.ts";
 import { buildInto, must, timeout, unpackImage } from "./image-archive.ts";
+import { redHatLibrary } from "./red-hat-root.ts";
 
 const what = "arm64 under QEMU";
 const why = process.arch === "x64" ? (isLong ? null : "it needs CFS_LONG=1") : "the other tests run on arm64 itself";
@@ -25,7 +26,7 @@ function withQemu(...command: string[]): Promise<string> {
 describe.skipIf(why !== null || whySkipped(what) !== null)("arm64 under QEMU", { timeout }, () => {
   beforeAll(async () => {
     out = mkdtempSync(join(tmpdir(), "cfs-arm64-"));
-    await buildInto(out, "--arch", "all", "image", "deb", "rpm");
+    await buildInto(out, "--arch", "all", "image", "deb", "rpm", "archive");
     for (const architecture of ["amd64", "arm64"]) await unpackImage(out, architecture);
   }, timeout);
   afterAll(() => rmSync(out, { recursive: true, force: true }));
@@ -38,6 +39,14 @@ describe.skipIf(why !== null || whySkipped(what) !== null)("arm64 under QEMU", {
     const licences = readFileSync(join(out, "arm64/usr/share/doc/cfs/licences.txt"), "utf8");
     // The later mentions stand above the texts.
     expect(licences.match(/^Debian librocksdb/gm)?.length).toBeGreaterThan(1);
+  });
+
+  test("the archive and the packages have the program of the image", async () => {
+    await must(out, "tar", "-xf", `cfs-${version}-linux-aarch64.tar.gz`);
+    await must(out, "dpkg-deb", "--extract", `cfs_${version}_arm64.deb`, "deb");
+    await must(out, "rpm", "--root", join(out, "rpm"), "--ignorearch", "--nodeps", "--noscripts", "-i", `cfs-${version}-1.aarch64.rpm`);
+    for (const top of [`cfs-${version}-linux-aarch64`, "deb/usr", "rpm/usr"])
+      for (const path of ["bin/cfs", "lib/cfs"]) expect(await must(out, "diff", "-r", join(top, path), join("arm64/usr", path))).toBe("");
   });
 
   test("the program can be loaded with pages of 64 KiB", async () => {
@@ -78,12 +87,13 @@ describe.skipIf(why !== null || whySkipped(what) !== null)("arm64 under QEMU", {
     expect(plain).toEqual([]);
   });
 
-  test("a server and a mount open the drives of x86-64, and the reverse", async () => {
+  test("with the glibc of AlmaLinux 9, a server and a mount open the drives of x86-64, and the reverse", async () => {
     const programs = ["amd64", "arm64", "amd64"].map((name) => join(out, name, "usr/bin/cfs"));
-    expect(await withQemu("bash", join(import.meta.dirname, "take-turns.sh"), ...programs)).toContain("3 turns");
+    const library = `QEMU_LD_PREFIX=${await redHatLibrary(out, "aarch64", "2.34")}`;
+    expect(await withQemu("env", library, "bash", join(import.meta.dirname, "take-turns.sh"), ...programs)).toContain("3 turns");
   });
 
-  test("the Rust tests pass, and those of io_uring on a kernel for arm64", async () => {
+  test("the Rust tests pass, and those of io_uring on a kernel for arm64 with pages of 16 KiB", async () => {
     const text = await must(out, "bash", join(import.meta.dirname, "arm64-native.sh"), "arm64");
     expect(text.match(/test result: ok\. [1-9]/g)?.length).toBeGreaterThan(10);
   });

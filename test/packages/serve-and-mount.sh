@@ -37,7 +37,6 @@ exec 3>&-
 same appended two/appended
 
 cfs admin query "SELECT size FROM files WHERE path = '/direct'" --format csv | grep -x 8388608
-ls -l /proc/$server/fd | grep io_uring || true
 cfs umount one
 cfs umount two
 kill $server
