@@ -66,13 +66,13 @@ describe.skipIf(whyNot !== null)("csi-sanity", () => {
   afterAll(() => cluster.destroy());
 
   test("passes with file systems, and nothing is left", async () => {
-    expect(await sanity("mount")).toBeGreaterThanOrEqual(66);
+    expect(await sanity("mount")).toBeGreaterThanOrEqual(70);
     expect(await readdir(join((await cluster.mount()).path, "k8s/volumes"))).toEqual([]);
     expect((await controller.call("listSnapshots", {})).entries).toEqual([]);
   });
 
   test("passes with block volumes, and nothing is left", async () => {
-    expect(await sanity("block")).toBeGreaterThanOrEqual(66);
+    expect(await sanity("block")).toBeGreaterThanOrEqual(70);
     expect((await controller.call("listVolumes", {})).entries).toEqual([]);
   });
 });
