@@ -13,11 +13,18 @@ import { programArguments } from "@cfs/testkit";
 import type { Cluster } from "@cfs/testkit";
 import { Client, credentials } from "@grpc/grpc-js";
 
-/** No mount of the pod may reach the machine, except those in the kubelet's directory. */
+/**
+ * No mount of the pod may reach the machine, except those in the kubelet's directory. The copies of
+ * other tests' mounts go, or they would outlive their umount. Some of them are shared, so they
+ * become private first.
+ */
 const podScript = `
 set -e
 for path in / /proc /run /dev /dev/shm; do if mountpoint -q $path; then mount --make-private $path; fi; done
 mount -t proc proc /proc
+findmnt -rno TARGET | grep "^$(dirname "$0")/cfs-" | grep -v "^$0/" | sort | while read -r path; do
+  { mount -c --make-rprivate "$path" && umount -c -l "$path"; } 2>/dev/null || true
+done
 mount -t tmpfs run /run
 mount -t tmpfs -o size=64m shm /dev/shm
 exec "$@"`;
@@ -109,7 +116,7 @@ export class NodeBed {
     const logFd = openSync(logPath, "a");
     const program = [process.execPath, ...programArguments(["csi", ...words, "--state-dir", this.stateDirectory])];
     const namespaces = ["--pid", "--fork", "--kill-child", "--mount", "--propagation", "unchanged"];
-    const child = spawn("unshare", [...namespaces, "sh", "-c", podScript, "pod", ...program], {
+    const child = spawn("unshare", [...namespaces, "sh", "-c", podScript, this.#cluster.base, ...program], {
       stdio: ["ignore", "pipe", logFd],
       env: this.#cluster.environment,
     });
