@@ -83,6 +83,16 @@ describe.skipIf(whyNoMounts() !== null)("the controller", () => {
     expect(await readdir(at(await csi.create("pvc-1")))).toEqual([]);
   });
 
+  test("a volume is abnormal when writes fail, although a little space is left", async () => {
+    const volumeId = await csi.create("nearly-full", { ...block, ...sized(64 * mib) });
+    await cfs("policy", "set", "/k8s/volumes/nearly-full", "quota.bytes=4M");
+    expect(await conditionOf(volumeId)).toMatchObject({ abnormal: false });
+    await writeAt(imageOf(volumeId), 0, randomBytes(4 * mib - mib / 8));
+    await expect(writeAt(imageOf(volumeId), 8 * mib, randomBytes(mib / 4))).rejects.toThrow(/-122|EDQUOT/);
+    await expect.poll(() => conditionOf(volumeId)).toMatchObject({ abnormal: true, message: expect.stringContaining("is full") as string });
+    await csi.call("deleteVolume", { volumeId });
+  });
+
   test.each([
     [{ parameters: { colour: "red" } }, /^INVALID_ARGUMENT.*"colour" is not a setting/],
     [{ parameters: { "trash=1d dedupe": "on" } }, /^INVALID_ARGUMENT.*is not a setting/],

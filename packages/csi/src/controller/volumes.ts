@@ -17,6 +17,10 @@ import { toSnapshot, VolumeMaker } from "./volume-maker.ts";
 import type { VolumeParts } from "./volume-maker.ts";
 import type { OwnVolume, VolumeRecord } from "./volume-records.ts";
 
+/** A write that does not fit is refused whole, so a full volume still shows a little free space. */
+const restBytes = 2 * 2 ** 20;
+const restShareMax = 0.05;
+
 function mustMatch({ key, kind, tenant, range, settings, source }: Wish, record: VolumeRecord): void {
   if (kind !== record.kind) throw conflict("volume", key, "another volumeMode");
   if (!isInRange(record.sizeBytes, range)) throw conflict("volume", key, `a size of ${formatBytes(record.sizeBytes)}`);
@@ -93,10 +97,11 @@ export class Volumes {
     const space = ino === null ? null : await unless(["STALE_HANDLE"], () => link.connected.vfs.statistics(ino));
     if (space === null) return `its ${kind === "block" ? "image" : "directory"} was moved or deleted outside of Kubernetes`;
     if (image !== null && image.sizeBytes < capacityBytes) return "its image was cut short outside of Kubernetes";
-    if (space.blocksFree === 0 && image !== null) return "the space around its image is full; see: cfs admin quota list";
-    if (space.blocksFree === 0)
+    const restBlocks = Math.min(restBytes / space.blockSizeBytes, space.blocks * restShareMax);
+    if (space.blocksFree <= restBlocks && image !== null) return "the space around its image is full; see: cfs admin quota list";
+    if (space.blocksFree <= restBlocks)
       return `${layout.tenantAt(path) === null ? "it" : "it or its tenant"} is full; delete files, or ask for a larger size`;
-    if (space.blocksAvailable === 0) return "the drives of cfs are full; see: cfs admin status";
+    if (space.blocksAvailable <= restBlocks) return "the drives of cfs are full; see: cfs admin status";
     return space.filesFree === 0 && image === null ? "it has as many files as its quota allows; delete some" : "";
   }
 
