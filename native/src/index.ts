@@ -81,5 +81,5 @@ export { supervisorPath } from "./binding.ts";
 export { bindFlags, bindMount, deviceMountedAt, openBeneath } from "./bind.ts";
 export type { BindFlag } from "./bind.ts";
 export { attachLoop, becomeIoFlusher, detachLoop, findFreeLoop, makeDeviceNode, resizeLoop } from "./loop.ts";
-export type { LoopImage } from "./loop.ts";
+export type { LoopAccess, LoopImage } from "./loop.ts";
 export { makeMemoryFile, passedFdsMax, PassingSocket } from "./passing.ts";

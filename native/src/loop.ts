@@ -12,7 +12,7 @@ import { descriptorCalls } from "./descriptor.ts";
 
 interface LoopAddon {
   loopFindFree(control: Uint8Array): Promise<number>;
-  loopAttach(node: Uint8Array, top: Uint8Array, path: Uint8Array, isReadOnly: boolean, limitBytes: number): Promise<number>;
+  loopAttach(node: Uint8Array, top: Uint8Array, path: Uint8Array, lock: number, limitBytes: number): Promise<number>;
   loopResize(node: Uint8Array, top: Uint8Array, path: Uint8Array): Promise<number>;
   loopDetach(node: Uint8Array): Promise<number>;
   threadBecomeFlusher(): number;
@@ -24,6 +24,10 @@ export interface LoopImage {
   readonly path: string;
 }
 
+/** A device that writes has a flock(2) on its image, for as long as it has the image. */
+export type LoopAccess = "read" | "shared" | "exclusive";
+
+const locks: Readonly<Record<LoopAccess, number>> = { read: 0, shared: 1, exclusive: 2 };
 const workingDirectory = -100;
 const addon = (): LoopAddon => loadAddon() as LoopAddon;
 const terminated = (path: string): Buffer => Buffer.from(`${path}\0`);
@@ -47,16 +51,14 @@ export async function findFreeLoop(controlNode: string): Promise<number> {
   return checked(await addon().loopFindFree(terminated(controlNode)), "the kernel gives no loop device", "load its module: modprobe loop");
 }
 
-/**
- * With direct I/O, and a shared flock(2) on the image for as long as the device has it. False if
- * another program has taken the device.
- */
-export async function attachLoop(node: string, { top, path }: LoopImage, isReadOnly: boolean, limitBytes: number): Promise<boolean> {
-  const result = await addon().loopAttach(terminated(node), terminated(top), terminated(path), isReadOnly, limitBytes);
+/** With direct I/O. False if another program has taken the device. */
+export async function attachLoop(node: string, { top, path }: LoopImage, access: LoopAccess, limitBytes: number): Promise<boolean> {
+  const result = await addon().loopAttach(terminated(node), terminated(top), terminated(path), locks[access], limitBytes);
   // ENXIO: it is just giving up a file, or was removed.
   if (result === -constants.errno.EBUSY || result === -constants.errno.ENXIO) return false;
-  const next = result === -constants.errno.EAGAIN ? "end the program that has locked this file" : undefined;
-  checked(result, `no loop device takes the file /${path}`, next);
+  if (result === -constants.errno.EAGAIN)
+    checked(result, `another machine or program uses the image /${path}`, "stop its pod, or end its mount: cfs admin client evict");
+  checked(result, `no loop device takes the file /${path}`);
   return true;
 }
 

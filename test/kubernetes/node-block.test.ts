@@ -1,4 +1,5 @@
 /** Block volumes of `cfs csi node`, with a real server. Needs root, FUSE, loop devices and ext4. */
+import { execFileSync } from "node:child_process";
 import { constants, existsSync, readdirSync, readFileSync } from "node:fs";
 import { mkdir, open, readFile, stat, symlink, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -230,6 +231,26 @@ describe.skipIf(whySkipped("block volumes") !== null || !hasLoops)("block volume
     await must("losetup", "--detach", `/dev/${taken}`);
     await publish("raw", "left");
     expect(await startOf(at("left"), 4)).toBe("late");
+  });
+
+  test("gives a disk to one writing node, unless it is ReadWriteMany", async () => {
+    const many = { volumeCapability: { block: {}, accessMode: { mode: "MULTI_NODE_MULTI_WRITER" } } };
+    const mayShare = async () => (await cluster.run("flock", ["--shared", "--nonblock", pathOf("moved"), "true"])).code === 0;
+    await makeImage("moved", mib);
+    await publish("moved", "single");
+    await publish("moved", "reader", { readonly: true });
+    expect(await mayShare()).toBe(false);
+    await unpublish("moved", "single");
+    await expect.poll(mayShare, patiently).toBe(true);
+
+    // As the device of another node does, it keeps a lock for as long as the file is open.
+    {
+      await using elsewhere = await open(pathOf("moved"));
+      execFileSync("flock", ["--shared", "3"], { stdio: ["ignore", "ignore", "ignore", elsewhere.fd] });
+      await expect(publish("moved", "single")).rejects.toThrow("another machine or program uses the image");
+      await publish("moved", "many", many);
+    }
+    for (const name of ["many", "reader"]) await unpublish("moved", name);
   });
 
   test("lets an evicted node write nothing, not even what had waited", async () => {

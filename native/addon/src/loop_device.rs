@@ -112,16 +112,19 @@ pub fn loop_find_free(control: &[u8]) -> Result<AsyncTask<ApartTask>> {
 }
 
 /// Gives a loop device the file `path` below `top`, with direct I/O and sectors of 512 bytes.
-/// The device keeps a shared lock on the file.
+/// The device keeps the flock(2) `lock` on the file. With 0 it has none, and only reads.
 #[napi]
-pub fn loop_attach(node: &[u8], top: &[u8], path: &[u8], is_read_only: bool, limit_bytes: i64) -> Result<AsyncTask<ApartTask>> {
+pub fn loop_attach(node: &[u8], top: &[u8], path: &[u8], lock: i32, limit_bytes: i64) -> Result<AsyncTask<ApartTask>> {
     let (node, top, path) = (owned(node)?, owned(top)?, owned(path)?);
     apart(move || {
+        let is_read_only = lock == 0;
         let access = if is_read_only { libc::O_RDONLY } else { libc::O_RDWR };
         // O_NONBLOCK: somebody may have put a FIFO there.
         let image = open_image(&top, &path, access | libc::O_DIRECT | libc::O_NONBLOCK)?;
-        // SAFETY: the call takes no pointers.
-        checked(unsafe { libc::flock(image.as_raw_fd(), libc::LOCK_SH | libc::LOCK_NB) })?;
+        if !is_read_only {
+            // SAFETY: the call takes no pointers.
+            checked(unsafe { libc::flock(image.as_raw_fd(), lock | libc::LOCK_NB) })?;
+        }
         let device = open_device(&node, true)?;
         let flags = LO_FLAGS_DIRECT_IO | if is_read_only { LO_FLAGS_READ_ONLY } else { 0 };
         let fd = image.as_raw_fd() as u32;

@@ -10,7 +10,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:f
 import { CfsError, Serial } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { attachLoop, detachLoop, findFreeLoop, makeDeviceNode, resizeLoop } from "@cfs/native";
-import type { LoopImage } from "@cfs/native";
+import type { LoopAccess, LoopImage } from "@cfs/native";
 import { quoted, refusal } from "../status.ts";
 import { loopFolderName, loopNameText, newTag, readLoopName } from "./loop-names.ts";
 import type { LoopName } from "./loop-names.ts";
@@ -22,8 +22,6 @@ export interface LoopDevicesParts {
   readonly targets: Targets;
   readonly logger: Logger;
 }
-
-type Wanted = Omit<LoopName, "tag" | "disk">;
 
 interface Known {
   readonly name: LoopName;
@@ -87,7 +85,8 @@ export class LoopDevices {
   }
 
   /** `show` must mount its node, or the next sweep detaches it. Only one call may run at a time. */
-  async provide(wanted: Wanted, show: (name: LoopName) => void): Promise<void> {
+  async provide(image: Pick<LoopName, "path" | "device">, access: LoopAccess, show: (name: LoopName) => void): Promise<void> {
+    const wanted = { ...image, isReadOnly: access === "read" };
     const found = this.of(wanted.path, wanted.device).filter(({ isReadOnly }) => isReadOnly === wanted.isReadOnly);
     const detaching = [...this.#known].filter(({ state }) => state === "detaching").map(({ name }) => name);
     // A second device would have a second cache.
@@ -105,7 +104,7 @@ export class LoopDevices {
       makeDeviceNode(this.nodeOf(name), "block", numbers);
       this.#known.add(known);
       try {
-        if (await attachLoop(this.nodeOf(name), this.#imageOf(name), name.isReadOnly, Number(name.tag))) return show(name);
+        if (await attachLoop(this.nodeOf(name), this.#imageOf(name), access, Number(name.tag))) return show(name);
       } finally {
         known.state = "settled";
       }

@@ -100,7 +100,7 @@ export class NodeVolumes {
 
   async publish(request: csi.NodePublishVolumeRequest, signal: AbortSignal): Promise<void> {
     required(request.volumeId, "volume id");
-    const [target, { kind, flags, gid }] = [this.#targets.resolve(request.targetPath), publishOptions(request)];
+    const [target, { kind, flags, gid, access }] = [this.#targets.resolve(request.targetPath), publishOptions(request)];
     const id = parseVolumeId(request.volumeId);
     if (id.kind !== kind)
       throw refusal(
@@ -133,8 +133,7 @@ export class NodeVolumes {
     await this.#opens.run(async () => {
       signal.throwIfAborted();
       if (kind === "directory") return show(await openBeneath(this.#mounts.mountpoint, id.names.join("/")), null);
-      const wanted = { path, device, isReadOnly: flags.includes("ro") };
-      return this.#loops.provide(wanted, (loop) => show(openSync(this.#loops.nodeOf(loop), openPathOnly), loop));
+      return this.#loops.provide({ path, device }, access, (loop) => show(openSync(this.#loops.nodeOf(loop), openPathOnly), loop));
     });
   }
 

@@ -1,6 +1,6 @@
 /** From the capability of a request to the flags and the group of its bind mount. */
 import { bindFlags } from "@cfs/native";
-import type { BindFlag } from "@cfs/native";
+import type { BindFlag, LoopAccess } from "@cfs/native";
 import type { NodePublishVolumeRequest } from "../messages.ts";
 import { quoted, refusal, required } from "../status.ts";
 import type { VolumeId } from "../volume-id.ts";
@@ -10,6 +10,8 @@ export interface PublishOptions {
   readonly flags: readonly BindFlag[];
   /** Null leaves the directory as it is. */
   readonly gid: number | null;
+  /** Kubernetes can move a volume while the old node still writes. Only an image is locked. */
+  readonly access: LoopAccess;
 }
 
 /** The others of mount(8), such as noatime and sync, hold for all volumes of a node or for none. */
@@ -29,7 +31,8 @@ const gidMax = 0xffff_fffe;
 export function publishOptions({ volumeCapability, readonly }: NodePublishVolumeRequest): PublishOptions {
   const capability = required(volumeCapability, "volume capability");
   const isReadOnly = readonly || capability.accessMode?.mode.endsWith("_READER_ONLY") === true;
-  if (capability.block !== null) return { kind: "block", flags: isReadOnly ? ["ro"] : [], gid: null };
+  const access = isReadOnly ? "read" : capability.accessMode?.mode === "MULTI_NODE_MULTI_WRITER" ? "shared" : "exclusive";
+  if (capability.block !== null) return { kind: "block", flags: isReadOnly ? ["ro"] : [], gid: null, access };
   const { mountFlags, volumeMountGroup: group } = required(capability.mount, "access type");
   const flags = new Set<BindFlag>(["nosuid", "nodev"]);
   for (const word of mountFlags.flatMap((words) => words.split(","))) {
@@ -43,6 +46,7 @@ export function publishOptions({ volumeCapability, readonly }: NodePublishVolume
     throw refusal("INVALID", `${quoted(group)} is no group id`, `give fsGroup a number from 0 to ${gidMax}`);
   return {
     kind: "directory",
+    access,
     flags: bindFlags.filter((flag) => flags.has(flag)),
     gid: group === "" || flags.has("ro") ? null : Number(group),
   };
