@@ -2,11 +2,12 @@
  * Needs root, FUSE, containerd and Go. The steps of docs/operating/kubernetes.md with a real
  * kubelet, the image of `npm run package` and the standard sidecars. Each test builds on the last.
  */
-import { readdirSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ownVersion } from "@cfs/core";
-import { run, scriptArguments } from "@cfs/testkit";
+import { programArguments, run, scriptArguments } from "@cfs/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { Attacher } from "./src/kube-attacher.ts";
 import { KubeBed, whyNoKubernetes } from "./src/kube-bed.ts";
 import { programImage } from "./src/kube-images.ts";
 import { claim, localVolume, pod, snapshot } from "./src/kube-objects.ts";
@@ -17,29 +18,49 @@ const image = `localhost/cfs:${ownVersion()}`;
 const writers = ["one", "two"];
 /** It ends at the first error. */
 const counting = "exec 3>>/data/$HOSTNAME; n=0; while echo $n >&3 && sync /data/$HOSTNAME; do n=$((n + 1)); sleep 0.5; done";
+const driverValues = [
+  ...["provisioner", "resizer", "snapshotter"].map((name) => `sidecars.${name}.image=localhost/csi-${name}:1`),
+  "sidecars.registrar.image=localhost/csi-node-driver-registrar:1",
+  // It only waits, and kube-attacher.ts makes its calls.
+  "sidecars.attacher.image=localhost/pause:1",
+];
 const values = [
   "servers.drives.storageClassName=local",
   "servers.antiAffinity=preferred",
   "servers.resources.requests.cpu=100m",
   "servers.extraArgs={--shards=4,--no-index}",
-  // Its module cannot be had here.
-  "driver.sidecars.attacher.enabled=false",
-  ...["provisioner", "resizer", "snapshotter"].map((name) => `driver.sidecars.${name}.image=localhost/csi-${name}:1`),
-  "driver.sidecars.registrar.image=localhost/csi-node-driver-registrar:1",
-].flatMap((value) => ["--set", value]);
+  ...driverValues.map((value) => `driver.${value}`),
+].map((value) => `--set=${value}`);
+/** Of the node itself, where the server outside of Kubernetes listens. */
+const nodeAddress = "10.244.0.1";
 
 const patiently = { interval: 1_000, timeout: 300_000 };
 
 let bed: KubeBed;
+let attacher: Attacher | undefined;
 
 const helm = (verb: string, ...more: string[]) => bed.must("helm", verb, "cfs", join(root, "deploy/helm/cfs"), ...values, ...more);
 const waitFor = (what: string, ...objects: string[]) => bed.kubectl("wait", `--for=${what}`, "--timeout=300s", ...objects);
 const shell = (name: string, script: string) => bed.kubectl("exec", name, "--", "sh", "-c", script);
 const failure = async (name: string, script: string) => (await bed.run("kubectl", "exec", name, "--", "sh", "-c", script)).stderr;
 
+const cfs = (...words: string[]) => bed.must(process.execPath, ...programArguments(words));
+const selectorOf = (part: string) => `--selector=app.kubernetes.io/component=${part}`;
+
 async function rolledOut(): Promise<void> {
-  for (const object of ["statefulset/cfs", "deployment/cfs-csi-controller", "daemonset/cfs-csi-node", "daemonset/cfs-csi-keeper"])
-    await bed.kubectl("rollout", "status", object, "--timeout=380s");
+  await bed.kubectl("rollout", "status", "statefulsets,deployments,daemonsets", "--timeout=380s");
+}
+
+async function uninstall(release: string): Promise<void> {
+  await bed.until("all volumes are detached", async () => (await bed.kubectl("get", "volumeattachments", "--output=name")) === "");
+  await bed.must("helm", "uninstall", release);
+  await bed.until("all pods are gone", async () => (await bed.kubectl("get", "pods", "--output=name")) === "");
+}
+
+/** The id of the container of cfs in a pod of the driver. */
+async function containerOf(part: string): Promise<string> {
+  const id = await bed.kubectl("get", "pods", selectorOf(part), '--output=jsonpath={..containerStatuses[?(@.name=="cfs")].containerID}');
+  return id.replace("containerd://", "");
 }
 
 async function startPod(name: string, options: Omit<Parameters<typeof pod>[1], "image">): Promise<void> {
@@ -61,23 +82,85 @@ async function writersGoOn(): Promise<void> {
   }
 }
 
-describe.skipIf(whyNoKubernetes() !== null)("in Kubernetes", { timeout: 900_000 }, () => {
-  beforeAll(async () => {
-    const { programs, definitions } = await buildSidecars();
-    bed = await KubeBed.start();
-    const words = scriptArguments(join(root, "scripts/package.ts"), ["image", "--fast", "--out", bed.base]);
-    const { code, stderr } = await run(process.execPath, words, { timeoutMs: 900_000 });
-    if (code !== 0) throw new Error(`the image was not built: ${stderr}`);
-    await bed.importImage(join(bed.base, `cfs-${ownVersion()}-image.tar`));
-    for (const name of readdirSync(programs).filter((one) => one.startsWith("csi-")))
-      await bed.importImage(programImage(bed.base, `localhost/${name}:1`, join(programs, name)));
-    await bed.kubectl("apply", "--kustomize", definitions);
-    await waitFor("condition=Established", "crd", "--all");
-    await bed.startDaemon(join(programs, "snapshot-controller"), "--kubeconfig", join(bed.base, "kubeconfig"));
-    await bed.apply(...["a", "b", "c"].map(localVolume));
-  }, 1_700_000);
-  afterAll(() => bed?.close());
+const isSkipped = whyNoKubernetes() !== null;
 
+beforeAll(async () => {
+  if (isSkipped) return;
+  const { programs, definitions } = await buildSidecars();
+  bed = await KubeBed.start();
+  const words = scriptArguments(join(root, "scripts/package.ts"), ["image", "--fast", "--out", bed.base]);
+  const { code, stderr } = await run(process.execPath, words, { timeoutMs: 900_000 });
+  if (code !== 0) throw new Error(`the image was not built: ${stderr}`);
+  await bed.importImage(join(bed.base, `cfs-${ownVersion()}-image.tar`));
+  for (const name of readdirSync(programs).filter((one) => one.startsWith("csi-")))
+    await bed.importImage(programImage(bed.base, `localhost/${name}:1`, join(programs, name)));
+  await bed.kubectl("apply", "--kustomize", definitions);
+  await waitFor("condition=Established", "crd", "--all");
+  await bed.startDaemon(join(programs, "snapshot-controller"), "--kubeconfig", join(bed.base, "kubeconfig"));
+  await bed.apply(...["a", "b", "c"].map(localVolume));
+  attacher = await Attacher.start(bed);
+}, 1_700_000);
+
+afterAll(async () => {
+  await attacher?.close();
+  await bed?.close();
+});
+
+describe.skipIf(isSkipped)("the chart cfs-csi, with a server outside", { timeout: 900_000 }, () => {
+  const volumeOf = (name: string) => bed.kubectl("get", `pvc/${name}`, "--output=jsonpath={.spec.volumeName}");
+
+  test("the commands that Helm prints are enough for a pod to write", async () => {
+    const flags = ["--data=/var/lib/outside", "--listen=0.0.0.0:9400", `--advertise=${nodeAddress}:9400`, "--shards=2", "--no-index"];
+    await bed.startDaemon(process.execPath, ...programArguments(["server", "init", ...flags]));
+    await bed.until(
+      "the server answers",
+      async () => (await bed.run(process.execPath, ...programArguments(["admin", "status"]))).code === 0,
+    );
+    const [authority] = /[0-9a-f]{64}/.exec(await cfs("admin", "authority", "list")) ?? [];
+    const own = [...driverValues, `server=${nodeAddress}:9400`, `authority=${authority}`, "controller.fenceAfter=10s"];
+    const notes = await bed.must("helm", "install", "cfs-csi", join(root, "deploy/helm/cfs-csi"), ...own.map((value) => `--set=${value}`));
+    // A person is slower than the pods.
+    await waitFor("jsonpath={.status.containerStatuses[?(@.name=='cfs')].lastState.terminated}", "pods", selectorOf("controller"));
+    const commands = notes.match(/(?<=^ {5})\S.*/gm) ?? [];
+    await bed.must("bash", "-ec", `PATH=$0:$PATH; cd; ${commands.join("\n")}`, root);
+    await rolledOut();
+    await bed.apply(claim("single", "100Mi", { accessModes: ["ReadWriteOnce"] }), claim("other", "100Mi"));
+    await Promise.all([startPod("first", { claimName: "single" }), startPod("neighbour", { claimName: "other" })]);
+    await shell("first", "echo early >/data/file && sync /data/file");
+    expect(await cfs("admin", "client", "list")).toContain("node1");
+    expect(await bed.kubectl("get", "volumeattachments", "--output=jsonpath={..attached}")).toBe("true true");
+  });
+
+  test("a detach waits for a node that is cut off, and then ends its session", async () => {
+    const pid = readFileSync(
+      bed.pathOf(`/run/containerd/io.containerd.runtime.v2.task/k8s.io/${await containerOf("node")}/init.pid`),
+      "utf8",
+    );
+    // The probes of the kubelet come from the same address, but from another port.
+    const cutOff = (verb: string) => bed.must("nsenter", "--target", pid, "--net", "ip", "rule", verb, "dport", "9400", "blackhole");
+    const attachment = `--output=jsonpath={.items[?(@.spec.source.persistentVolumeName=="${await volumeOf("single")}")].status}`;
+    await cutOff("add");
+    await shell("first", "echo late >>/data/file 2>/dev/null &");
+    await bed.kubectl("delete", "pod/first");
+    await expect.poll(() => bed.kubectl("get", "volumeattachments", attachment), patiently).toMatch(/UNAVAILABLE.*node1 is silent/);
+    await expect.poll(() => bed.kubectl("get", "volumeattachments", attachment), patiently).toBe("");
+    expect(await cfs("admin", "client", "list")).not.toContain("node1");
+    await cutOff("delete");
+    await startPod("second", { claimName: "single" });
+    expect(await shell("second", "echo next >>/data/file && sync /data/file && cat /data/file")).toBe("early\nnext\n");
+    expect(await failure("neighbour", "touch /data/file")).toMatch(/cannot touch/);
+  });
+
+  test("the driver leaves the node to that of another cluster", async () => {
+    const volumes = [`pv/${await volumeOf("single")}`, `pv/${await volumeOf("other")}`];
+    await bed.kubectl("delete", "pod/second", "pod/neighbour", "pvc/single", "pvc/other");
+    await waitFor("delete", ...volumes);
+    await uninstall("cfs-csi");
+    expect(await bed.must("findmnt", "--raw")).not.toContain("/plugins/cfs.csi/node");
+  });
+});
+
+describe.skipIf(isSkipped)("the chart cfs", { timeout: 900_000 }, () => {
   test("one command gives servers and a class, and two pods write to one volume", async () => {
     await helm("install");
     await rolledOut();
@@ -118,10 +201,8 @@ describe.skipIf(whyNoKubernetes() !== null)("in Kubernetes", { timeout: 900_000 
 
   test("writers see no error when the pods of the driver are killed", async () => {
     for (const part of ["node", "keeper", "node"]) {
-      const selector = `--selector=app.kubernetes.io/component=${part}`;
-      const id = await bed.kubectl("get", "pods", selector, '--output=jsonpath={..containerStatuses[?(@.name=="cfs")].containerID}');
-      await bed.must("ctr", "--namespace", "k8s.io", "tasks", "kill", "--all", "--signal", "KILL", id.replace("containerd://", ""));
-      await bed.kubectl("delete", "pods", selector);
+      await bed.must("ctr", "--namespace", "k8s.io", "tasks", "kill", "--all", "--signal", "KILL", await containerOf(part));
+      await bed.kubectl("delete", "pods", selectorOf(part));
       await rolledOut();
       await writersGoOn();
     }
@@ -155,8 +236,7 @@ describe.skipIf(whyNoKubernetes() !== null)("in Kubernetes", { timeout: 900_000 
   test("helm uninstall deletes no data", async () => {
     const count = await countOf("one", "two");
     await bed.kubectl("delete", "pods", ...writers, "part", "restored");
-    await bed.must("helm", "uninstall", "cfs");
-    await bed.until("all pods are gone", async () => (await bed.kubectl("get", "pods", "--output=name")) === "");
+    await uninstall("cfs");
     await helm("install");
     await rolledOut();
     await startPod("later", { claimName: "data" });

@@ -19,6 +19,9 @@ image:
   pullSecrets: []
 
 controller:
+  # A detach waits so long for a node that is silent, and then ends its session. All volumes of that
+  # node then fail, so the time must outlast the replacement of the driver's pod.
+  fenceAfter: 5m
   priorityClassName: system-cluster-critical
   resources: { requests: { cpu: 20m, memory: 128Mi } }
   nodeSelector: {}
@@ -39,7 +42,7 @@ keeper:
 
 sidecars:
   provisioner: { enabled: true, image: "registry.k8s.io/sig-storage/csi-provisioner:v5.2.0" }
-  # Without it, Kubernetes attaches nothing: block volumes do not work, and no lost node is fenced.
+  # Without it, no lost node is fenced. Kubernetes cannot change `enabled` later.
   attacher: { enabled: true, image: "registry.k8s.io/sig-storage/csi-attacher:v4.8.1" }
   resizer: { enabled: true, image: "registry.k8s.io/sig-storage/csi-resizer:v1.13.2" }
   # It runs only where the API of VolumeSnapshots exists.

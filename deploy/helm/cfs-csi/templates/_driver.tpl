@@ -74,6 +74,27 @@ capabilities: { drop: [ALL] }
       - configMap:
           name: {{ include "cfs-csi.authorityConfigMap" . | quote }}
           items: [{ key: authority, path: authority }]
+          optional: true
+{{- end }}
+
+{{/*
+Takes a list: the scope of a chart, and resources. The pod waits here until the ConfigMap exists.
+The kubelet looks for a missing variable every 10 to 15 s, but for a missing volume ever more
+seldom, up to 2 minutes. So the volume is optional, and the variable is not.
+*/}}
+{{- define "cfs-csi.awaitAuthority" -}}
+initContainers:
+  - name: await-authority
+    {{- include "cfs-csi.image" (first .) | nindent 4 }}
+    command: [sh, -c, "until [ -e /identity/authority ]; do sleep 0.2; done"]
+    env:
+      - name: AUTHORITY
+        valueFrom: { configMapKeyRef: { name: {{ include "cfs-csi.authorityConfigMap" (first .) | quote }}, key: authority } }
+    resources: {{ toJson (last .) }}
+    securityContext:
+      runAsUser: 9400
+      {{- include "cfs-csi.confined" . | nindent 6 }}
+    volumeMounts: [{ name: identity, mountPath: /identity, readOnly: true }]
 {{- end }}
 
 {{/* A restart does not help against servers that are away, so liveness asks only for the port. */}}

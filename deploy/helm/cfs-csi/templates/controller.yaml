@@ -27,6 +27,7 @@ spec:
         runAsUser: 9400
         runAsGroup: 9400
         seccompProfile: { type: RuntimeDefault }
+      {{- include "cfs-csi.awaitAuthority" (list . .Values.controller.resources) | nindent 6 }}
       containers:
         - name: cfs
           {{- include "cfs-csi.image" . | nindent 10 }}
@@ -36,6 +37,7 @@ spec:
             - --endpoint=unix:///csi/csi.sock
             - {{ printf "--server=%s" (include "cfs-csi.server" .) | quote }}
             - {{ printf "--root=%s" .Values.root | quote }}
+            - --fence-after={{ .Values.controller.fenceAfter }}
             - --http=0.0.0.0:9500
           env:
             - { name: HOME, value: /var/lib/cfs }

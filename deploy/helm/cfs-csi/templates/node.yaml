@@ -23,6 +23,7 @@ spec:
       hostPID: true
       {{- include "cfs-csi.placement" .Values.node | nindent 6 }}
       {{- include "cfs-csi.pullSecrets" . | nindent 6 }}
+      {{- include "cfs-csi.awaitAuthority" (list . .Values.node.resources) | nindent 6 }}
       containers:
         - name: cfs
           {{- include "cfs-csi.image" . | nindent 10 }}

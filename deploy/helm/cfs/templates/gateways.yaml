@@ -60,6 +60,7 @@ spec:
         runAsUser: 9400
         runAsGroup: 9400
         seccompProfile: { type: RuntimeDefault }
+      {{- include "cfs-csi.awaitAuthority" (list $ $gateway.resources) | nindent 6 }}
       containers:
         - name: cfs
           {{- include "cfs-csi.image" $ | nindent 10 }}
