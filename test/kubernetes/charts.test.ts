@@ -84,6 +84,11 @@ test.for<[Chart, object, string]>([
   ["cfs-csi", { ...outside, root: "/" }, "/root"],
   ["cfs-csi", { ...outside, kubeletDir: "/var/$(HOME)" }, "/kubeletDir"],
   ["cfs-csi", { ...outside, sever: "a" }, "sever"],
+  ["cfs-csi", { ...outside, server: "a:1,b:94000" }, "port 94000"],
+  ["cfs-csi", { ...outside, authority: null }, "cfs admin authority list"],
+  ["cfs-csi", { ...outside, image: { repository: "registry:5000/cfs:1" } }, "give that as image.tag"],
+  ["cfs-csi", { ...outside, controller: { fenceAfter: "0s" } }, "/controller/fenceAfter"],
+  ["cfs", { driver: { image: { tag: "next" } } }, "set global.image"],
   ["cfs", { servers: { replicas: 0 } }, "/servers/replicas"],
   ["cfs", { servers: { maintenance: "169h" } }, "/servers/maintenance"],
   ["cfs", { servers: { drives: { size: "100" } } }, "/servers/drives/size"],
@@ -97,6 +102,18 @@ test.for<[Chart, object, string]>([
   const { code, stderr } = await helm(["template", chart], chart, values);
   expect(code).toBe(1);
   expect(stderr).toContain(hint);
+});
+
+test("values may be left empty, parameters may be numbers, and global.image may be partial", async () => {
+  const empty = { priorityClassName: null, resources: null, nodeSelector: null, tolerations: null };
+  const servers = { ...empty, extraArgs: null, zoneLabel: null, drives: { storageClassName: null } };
+  const s3 = { ...empty, enabled: true, extraArgs: null, tlsSecret: null };
+  const driver = { node: empty, controller: empty, storageClass: { mountOptions: null, parameters: { "quota.inodes": 10_000_000 } } };
+  const all = await render("cfs", { servers, s3, driver, global: { image: { tag: null, pullSecrets: null } } });
+  expect(JSON.stringify(all)).not.toMatch(/<nil>|<no value>/);
+  expect(all.find(({ kind }) => kind === "StorageClass")?.parameters).toEqual({ "quota.inodes": "10000000" });
+  const partial = await render("cfs-csi", { ...outside, image: { repository: "registry:5000/cfs" }, global: { image: { tag: "next" } } });
+  expect(containersOf(partial).find(({ name }) => name === "cfs")?.image).toBe("registry:5000/cfs:next");
 });
 
 test("hostile values stay text", async () => {

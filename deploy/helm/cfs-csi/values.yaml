@@ -1,6 +1,7 @@
 # The servers of the cfs cluster: HOST:PORT, or several with commas between them.
+# After --set, each comma needs a backslash: --set 'server=a:9400\,b:9400'
 server: ""
-# The fingerprint of the cluster's authority, from `cfs admin authority list --json`. It is no secret.
+# The fingerprint of the cluster's authority, from `cfs admin authority list`. It is no secret.
 # While the authority is replaced, give both, with a comma between them.
 authority: ""
 # Instead of `authority`: a ConfigMap of this namespace that has the fingerprint in its key "authority".

@@ -7,6 +7,12 @@
 
 {{/* The chart cfs replaces these two. */}}
 {{- define "cfs-csi.server" -}}
+{{- range regexFindAll ":[0-9]+(,|$)" (.Values.server | default "") -1 }}
+{{- $port := trimAll ":," . | atoi }}
+{{- if or (lt $port 1) (gt $port 65535) }}
+{{- fail (printf "server has the port %d; use 1 to 65535, such as HOST:9400" $port) }}
+{{- end }}
+{{- end -}}
 {{ required "the address of the cfs cluster is missing; add: --set server=HOST:9400" .Values.server }}
 {{- end }}
 
@@ -14,7 +20,7 @@
 {{- if and .Values.authority .Values.authorityConfigMap }}
 {{- fail "authority and authorityConfigMap are both set; keep one of them" }}
 {{- else if not (or .Values.authority .Values.authorityConfigMap) }}
-{{- fail "the fingerprint of the cfs cluster is missing; add: --set authority=FINGERPRINT (from: cfs admin authority list --json), or --set authorityConfigMap=NAME" }}
+{{- fail "the fingerprint of the cfs cluster is missing; add: --set authority=FINGERPRINT (from: cfs admin authority list), or --set authorityConfigMap=NAME" }}
 {{- end }}
 {{- .Values.authorityConfigMap | default (printf "%s-authority" (include "cfs-csi.name" .)) }}
 {{- end }}
@@ -33,15 +39,23 @@ labels:
   {{- include "cfs-csi.selector" . | nindent 2 }}
 {{- end }}
 
+{{/* As JSON. Each field of global.image comes before that of image. */}}
+{{- define "cfs-csi.imageValues" -}}
+{{ merge dict ((.Values.global).image | default dict) (.Values.image | default dict) | toJson }}
+{{- end }}
+
 {{- define "cfs-csi.image" -}}
-{{- $image := (.Values.global).image | default .Values.image -}}
+{{- $image := include "cfs-csi.imageValues" . | fromJson -}}
+{{- if regexMatch ":[^/]*$" $image.repository }}
+{{- fail (printf "the repository %s ends with a tag; give that as image.tag" $image.repository) }}
+{{- end -}}
 image: {{ printf "%s:%s" $image.repository ($image.tag | default .Chart.AppVersion) | quote }}
 imagePullPolicy: {{ $image.pullPolicy }}
 {{- end }}
 
 {{- define "cfs-csi.pullSecrets" -}}
 imagePullSecrets:
-  {{- range ((.Values.global).image | default .Values.image).pullSecrets }}
+  {{- range (include "cfs-csi.imageValues" . | fromJson).pullSecrets }}
   - name: {{ quote . }}
   {{- else }} []
   {{- end }}
@@ -50,7 +64,7 @@ imagePullSecrets:
 {{/* Takes the values of a component. */}}
 {{- define "cfs-csi.placement" -}}
 priorityClassName: {{ quote .priorityClassName }}
-nodeSelector: {{ merge (dict "kubernetes.io/os" "linux") .nodeSelector | toJson }}
+nodeSelector: {{ merge (dict "kubernetes.io/os" "linux") (.nodeSelector | default dict) | toJson }}
 tolerations: {{ toJson .tolerations }}
 {{- end }}
 

@@ -1,5 +1,7 @@
 {{- $sidecars := .Values.sidecars }}
-{{- $flags := dict "provisioner" (list "--extra-create-metadata") "attacher" list "resizer" (list "--handle-volume-inuse-error=false") }}
+{{- $flags := dict "provisioner" (list "--extra-create-metadata") "resizer" (list "--handle-volume-inuse-error=false") }}
+{{- /* A refused detach is repeated. By default the pause would grow to 5 minutes. */}}
+{{- $_ := set $flags "attacher" (list "--retry-interval-max=30s") }}
 {{- if include "cfs-csi.hasSnapshots" . }}
 {{- $_ := set $flags "snapshotter" list }}
 {{- end }}

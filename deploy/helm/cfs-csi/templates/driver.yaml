@@ -31,7 +31,10 @@ allowVolumeExpansion: true
 volumeBindingMode: Immediate
 {{- /* To the API server, an empty map is a change of none, and parameters cannot change. */}}
 {{- with .parameters }}
-parameters: {{ toJson . }}
+parameters:
+  {{- range $name, $value := . }}
+  {{ toJson $name }}: {{ ternary $value (toJson $value) (kindIs "string" $value) | toJson }}
+  {{- end }}
 {{- end }}
 mountOptions: {{ toJson .mountOptions }}
 {{- end }}

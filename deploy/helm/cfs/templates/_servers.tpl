@@ -17,6 +17,11 @@
 {{- if or .Values.server .Values.authority .Values.authorityConfigMap }}
 {{- fail "the driver of this chart uses the servers of this chart; for other servers, install the chart cfs-csi" }}
 {{- end }}
+{{- with .Values.image }}
+{{- if or (ne .repository "localhost/cfs") .tag .pullSecrets (ne .pullPolicy "IfNotPresent") }}
+{{- fail "the driver has the image of the servers; set global.image instead of driver.image" }}
+{{- end }}
+{{- end }}
 {{- range until 3 }}{{ if . }},{{ end }}{{ include "cfs.name" $ }}-{{ . }}.{{ include "cfs.domain" $ }}:9400{{ end }}
 {{- end }}
 

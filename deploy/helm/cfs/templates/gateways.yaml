@@ -70,7 +70,7 @@ spec:
             - --server={{ include "cfs-csi.server" $ }}
             - --listen=0.0.0.0:{{ $port }}
             - --http=0.0.0.0:9500
-            {{- include "cfs.args" (concat $args $gateway.extraArgs) | indent 12 }}
+            {{- include "cfs.args" (concat $args ($gateway.extraArgs | default list)) | indent 12 }}
           env:
             - { name: HOME, value: /var/lib/cfs }
             {{- include "cfs-csi.identityEnv" $ | nindent 12 }}

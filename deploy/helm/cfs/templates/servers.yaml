@@ -5,7 +5,7 @@
 {{- $profile := printf "cfs-%s.json" (.Files.Get "files/seccomp.json" | sha256sum | trunc 12) }}
 {{- $accounts := printf "system:serviceaccount:%s" .Release.Namespace }}
 {{- $driver := include "cfs-csi.name" . }}
-{{- if and .Values.driver.storageClass.enabled (eq $servers.drives.storageClassName .Values.driver.storageClass.name) }}
+{{- if and .Values.driver.storageClass.enabled (eq ($servers.drives.storageClassName | default "") .Values.driver.storageClass.name) }}
 {{- fail "the servers cannot keep their drives in cfs itself; set servers.drives.storageClassName to a class of local volumes" }}
 {{- end }}
 {{- if and .Values.driver.storageClass.isDefault (not $servers.drives.storageClassName) }}
