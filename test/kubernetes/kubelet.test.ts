@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ownVersion } from "@cfs/core";
-import { programArguments, run, scriptArguments } from "@cfs/testkit";
+import { run, scriptArguments } from "@cfs/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Attacher } from "./src/kube-attacher.ts";
 import { KubeBed, whyNoKubernetes } from "./src/kube-bed.ts";
@@ -44,7 +44,7 @@ const waitFor = (what: string, ...objects: string[]) => bed.kubectl("wait", `--f
 const shell = (name: string, script: string) => bed.kubectl("exec", name, "--", "sh", "-c", script);
 const failure = async (name: string, script: string) => (await bed.run("kubectl", "exec", name, "--", "sh", "-c", script)).stderr;
 
-const cfs = (...words: string[]) => bed.must(process.execPath, ...programArguments(words));
+const cfs = (...words: string[]) => bed.must(join(root, "cfs"), ...words);
 const selectorOf = (part: string) => `--selector=app.kubernetes.io/component=${part}`;
 
 async function rolledOut(): Promise<void> {
@@ -107,26 +107,26 @@ afterAll(async () => {
 });
 
 describe.skipIf(isSkipped)("the chart cfs-csi, with a server outside", { timeout: 900_000 }, () => {
+  const [chart, lost] = [join(root, "deploy/helm/cfs-csi"), "node.kubernetes.io/out-of-service"];
   const volumeOf = (name: string) => bed.kubectl("get", `pvc/${name}`, "--output=jsonpath={.spec.volumeName}");
 
   test("the commands that Helm prints are enough for a pod to write", async () => {
     const flags = ["--data=/var/lib/outside", "--listen=0.0.0.0:9400", `--advertise=${nodeAddress}:9400`, "--shards=2", "--no-index"];
-    await bed.startDaemon(process.execPath, ...programArguments(["server", "init", ...flags]));
-    await bed.until(
-      "the server answers",
-      async () => (await bed.run(process.execPath, ...programArguments(["admin", "status"]))).code === 0,
-    );
-    const [authority] = /[0-9a-f]{64}/.exec(await cfs("admin", "authority", "list")) ?? [];
-    const own = [...driverValues, `server=${nodeAddress}:9400`, `authority=${authority}`, "controller.fenceAfter=10s"];
-    const notes = await bed.must("helm", "install", "cfs-csi", join(root, "deploy/helm/cfs-csi"), ...own.map((value) => `--set=${value}`));
+    await bed.must("mkdir", "/var/lib/outside");
+    await bed.startDaemon(join(root, "cfs"), "server", "init", ...flags);
+    await bed.until("the server runs", () => readFileSync(bed.pathOf("/var/log/cfs.log"), "utf8").includes("cfs serves on"));
+    const [authority] = /(?<=CFS_AUTHORITY=)\w+/.exec(await cfs("admin", "authority", "list")) ?? [];
+    const own = [...driverValues, `server=${nodeAddress}:9400`, `authority=${authority}`, "controller.tolerations[0].operator=Exists"];
+    const notes = await bed.must("helm", "install", "cfs-csi", chart, ...own.map((value) => `--set=${value}`));
     // A person is slower than the pods.
     await waitFor("jsonpath={.status.containerStatuses[?(@.name=='cfs')].lastState.terminated}", "pods", selectorOf("controller"));
     const commands = notes.match(/(?<=^ {5})\S.*/gm) ?? [];
     await bed.must("bash", "-ec", `PATH=$0:$PATH; cd; ${commands.join("\n")}`, root);
     await rolledOut();
     await bed.apply(claim("single", "100Mi", { accessModes: ["ReadWriteOnce"] }), claim("other", "100Mi"));
-    await Promise.all([startPod("first", { claimName: "single" }), startPod("neighbour", { claimName: "other" })]);
-    await shell("first", "echo early >/data/file && sync /data/file");
+    const script = "exec 3>>/data/file; trap 'echo late >&3' TERM; sleep infinity & wait";
+    await Promise.all([startPod("first", { claimName: "single", script }), startPod("neighbour", { claimName: "other" })]);
+    await shell("first", "echo early >>/data/file && sync /data/file");
     expect(await cfs("admin", "client", "list")).toContain("node1");
     expect(await bed.kubectl("get", "volumeattachments", "--output=jsonpath={..attached}")).toBe("true true");
   });
@@ -140,12 +140,16 @@ describe.skipIf(isSkipped)("the chart cfs-csi, with a server outside", { timeout
     const cutOff = (verb: string) => bed.must("nsenter", "--target", pid, "--net", "ip", "rule", verb, "dport", "9400", "blackhole");
     const attachment = `--output=jsonpath={.items[?(@.spec.source.persistentVolumeName=="${await volumeOf("single")}")].status}`;
     await cutOff("add");
-    await shell("first", "echo late >>/data/file 2>/dev/null &");
-    await bed.kubectl("delete", "pod/first");
+    await expect.poll(() => cfs("admin", "client", "list"), patiently).toMatch(/node1.*(suspended|away)/);
+    // What an administrator does about a lost node. The pod stays in its last write meanwhile.
+    await bed.kubectl("delete", "pod/first", "--force");
+    await bed.kubectl("taint", "node/node1", `${lost}=nodeshutdown:NoSchedule`);
     await expect.poll(() => bed.kubectl("get", "volumeattachments", attachment), patiently).toMatch(/UNAVAILABLE.*node1 is silent/);
+    await bed.must("helm", "upgrade", "cfs-csi", chart, "--reuse-values", "--set=controller.fenceAfter=1s");
     await expect.poll(() => bed.kubectl("get", "volumeattachments", attachment), patiently).toBe("");
     expect(await cfs("admin", "client", "list")).not.toContain("node1");
     await cutOff("delete");
+    await bed.kubectl("taint", "node/node1", `${lost}-`);
     await startPod("second", { claimName: "single" });
     expect(await shell("second", "echo next >>/data/file && sync /data/file && cat /data/file")).toBe("early\nnext\n");
     expect(await failure("neighbour", "touch /data/file")).toMatch(/cannot touch/);
