@@ -117,6 +117,15 @@ describe.skipIf(whyNot !== null)("a cluster with an issuer", () => {
     expect([(await enrol("one")).id === first.id, (await enrol("two")).id]).toEqual([false, second.id]);
   });
 
+  test("a certificate from other servers leads no machine back to them", async () => {
+    await enrol("moved");
+    // No server is there. In this form, the address counts as that of another machine.
+    const elsewhere = { host: "::ffff:127.0.0.1", port: await freePort() };
+    await expect(OwnCertificate.open({ clock, logger: silentLogger }, at("moved"), elsewhere, options)).rejects.toThrow(
+      `${elsewhere.port}`,
+    );
+  });
+
   test("refuses bad tokens with the reason, and audits that without the token", async () => {
     const nowSec = clock.wallTime().sec;
     const cases: [string, object, TestIssuer?][] = [

@@ -77,7 +77,10 @@ export class OwnCertificate {
   ): Promise<OwnCertificate | null> {
     if (!hasIdentityToken()) return OwnCertificate.#openSaved(parts, home, server, renewsLater, options);
     try {
-      const saved = await OwnCertificate.#openSaved(parts, home, server, renewsLater, options);
+      // A certificate from other servers may be of another cluster, and its addresses lead there.
+      const candidates = new CredentialStore(home).candidates(server);
+      const mayFit = renewsLater || candidates.some(({ credentials, isNamed }) => isNamed || credentials.isByIdentity !== true);
+      const saved = mayFit ? await OwnCertificate.#openSaved(parts, home, server, renewsLater, options) : null;
       // The cluster may have revoked or forgotten it, or another cluster may have the address.
       if (saved !== null && !renewsLater)
         await saved.#label(options).catch((reason: unknown) => isAboutKey(reason) && Promise.reject(reason));
