@@ -18,6 +18,10 @@ const image = `localhost/cfs:${ownVersion()}`;
 const writers = ["one", "two"];
 /** It ends at the first error. */
 const counting = "exec 3>>/data/$HOSTNAME; n=0; while echo $n >&3 && sync /data/$HOSTNAME; do n=$((n + 1)); sleep 0.5; done";
+/** The same with one block for each number. */
+const countingBlocks = `n=0; while printf '%-4095s\\n' $n | dd of=/disk bs=4096 seek=$n iflag=fullblock oflag=direct conv=fsync status=none
+  do n=$((n + 1)); sleep 0.5; done`;
+const asBlock = { volumeMode: "Block", accessModes: ["ReadWriteOnce"] };
 const driverValues = [
   ...["provisioner", "resizer", "snapshotter"].map((name) => `sidecars.${name}.image=localhost/csi-${name}:1`),
   "sidecars.registrar.image=localhost/csi-node-driver-registrar:1",
@@ -68,15 +72,16 @@ async function startPod(name: string, options: Omit<Parameters<typeof pod>[1], "
   await waitFor("condition=Ready", `pod/${name}`);
 }
 
-/** How far a writer has counted, as another pod sees it. No number may be missing. */
+/** How far a writer has counted, as a reader sees it. No number may be missing. */
 async function countOf(writer: string, reader: string): Promise<number> {
-  const numbers = (await shell(reader, `cat /data/${writer}`)).split("\n").slice(0, -1);
+  const script = writer === "raw" ? "dd if=/disk bs=8M count=1 iflag=direct | tr -d ' \\0'" : `cat /data/${writer}`;
+  const numbers = (await shell(reader, script)).split("\n").slice(0, -1);
   expect(numbers).toEqual(numbers.map((_, at) => String(at)));
   return numbers.length;
 }
 
 async function writersGoOn(): Promise<void> {
-  for (const [writer, reader] of [writers, writers.toReversed()] as [string, string][]) {
+  for (const [writer, reader] of [writers, writers.toReversed(), ["raw", "raw"]] as [string, string][]) {
     const before = await countOf(writer, reader);
     await bed.until(`${writer} goes on`, async () => (await countOf(writer, reader)) > before + 1);
   }
@@ -143,13 +148,13 @@ describe.skipIf(isSkipped)("the chart cfs-csi, with a server outside", { timeout
     await expect.poll(() => cfs("admin", "client", "list"), patiently).toMatch(/node1.*(suspended|away)/);
     // What an administrator does about a lost node. The pod stays in its last write meanwhile.
     await bed.kubectl("delete", "pod/first", "--force");
-    await bed.kubectl("taint", "node/node1", `${lost}=nodeshutdown:NoSchedule`);
+    await bed.kubectl("taint", "node", "node1", `${lost}=nodeshutdown:NoSchedule`);
     await expect.poll(() => bed.kubectl("get", "volumeattachments", attachment), patiently).toMatch(/UNAVAILABLE.*node1 is silent/);
     await bed.must("helm", "upgrade", "cfs-csi", chart, "--reuse-values", "--set=controller.fenceAfter=1s");
     await expect.poll(() => bed.kubectl("get", "volumeattachments", attachment), patiently).toBe("");
     expect(await cfs("admin", "client", "list")).not.toContain("node1");
     await cutOff("delete");
-    await bed.kubectl("taint", "node/node1", `${lost}-`);
+    await bed.kubectl("taint", "node", "node1", `${lost}-`);
     await startPod("second", { claimName: "single" });
     expect(await shell("second", "echo next >>/data/file && sync /data/file && cat /data/file")).toBe("early\nnext\n");
     expect(await failure("neighbour", "touch /data/file")).toMatch(/cannot touch/);
@@ -165,11 +170,12 @@ describe.skipIf(isSkipped)("the chart cfs-csi, with a server outside", { timeout
 });
 
 describe.skipIf(isSkipped)("the chart cfs", { timeout: 900_000 }, () => {
-  test("one command gives servers and a class, and two pods write to one volume", async () => {
+  test("one command gives servers and a class, two pods write to one volume, and a third to a device", async () => {
     await helm("install");
     await rolledOut();
-    await bed.apply(claim("data", "100Mi"));
-    for (const name of writers) await startPod(name, { claimName: "data", script: counting });
+    await bed.apply(claim("data", "100Mi"), claim("raw", "16Mi", asBlock));
+    const starts = writers.map((name) => startPod(name, { claimName: "data", script: counting }));
+    await Promise.all([...starts, startPod("raw", { claimName: "raw", script: countingBlocks, isBlock: true })]);
     await writersGoOn();
     expect(await shell("one", "stat -c %g /data/two; df --output=size -BM /data")).toMatch(/^2000\n.*\n *100M\n$/);
   });
@@ -203,6 +209,15 @@ describe.skipIf(isSkipped)("the chart cfs", { timeout: 900_000 }, () => {
     await expect.poll(statistics, patiently).toContain(`"capacityBytes": ${200 << 20}`);
   });
 
+  test("so does a block volume", async () => {
+    await bed.apply(snapshot("tuesday", "raw"));
+    await waitFor("jsonpath={.status.readyToUse}=true", "volumesnapshot/tuesday");
+    await bed.kubectl("patch", "pvc/raw", "--patch", '{"spec": {"resources": {"requests": {"storage": "32Mi"}}}}');
+    await waitFor("jsonpath={.status.capacity.storage}=32Mi", "pvc/raw");
+    expect(await shell("raw", "wc -c </disk")).toBe(`${32 << 20}\n`);
+    await shell("raw", "echo end | dd of=/disk bs=1M seek=31 conv=fsync");
+  });
+
   test("writers see no error when the pods of the driver are killed", async () => {
     for (const part of ["node", "keeper", "node"]) {
       await bed.must("ctr", "--namespace", "k8s.io", "tasks", "kill", "--all", "--signal", "KILL", await containerOf(part));
@@ -210,7 +225,7 @@ describe.skipIf(isSkipped)("the chart cfs", { timeout: 900_000 }, () => {
       await rolledOut();
       await writersGoOn();
     }
-    expect(await bed.kubectl("get", "pods", ...writers, "--output=jsonpath={..phase}")).toBe("Running Running");
+    expect(await bed.kubectl("get", "pods", ...writers, "raw", "--output=jsonpath={..phase}")).toBe("Running Running Running");
   });
 
   test("nor in an upgrade, which also gives each server another address", async () => {
@@ -223,13 +238,17 @@ describe.skipIf(isSkipped)("the chart cfs", { timeout: 900_000 }, () => {
     expect((await addresses()).split(" ").filter((address) => before.includes(address))).toEqual([]);
   });
 
-  test("the snapshot is restored, and the volume is cloned", async () => {
+  test("the snapshots are restored, and the volume is cloned", async () => {
     const fromSnapshot = { apiGroup: "snapshot.storage.k8s.io", kind: "VolumeSnapshot", name: "monday" };
     await bed.apply(
       claim("restored", "100Mi", { dataSource: fromSnapshot }),
       claim("cloned", "200Mi", { dataSource: { kind: "PersistentVolumeClaim", name: "data" } }),
+      claim("image", "16Mi", { ...asBlock, dataSource: { ...fromSnapshot, name: "tuesday" } }),
     );
-    for (const name of ["restored", "cloned"]) await startPod(name, { claimName: name });
+    await Promise.all(["restored", "cloned", "image"].map((name) => startPod(name, { claimName: name, isBlock: name === "image" })));
+    expect(await shell("image", "wc -c </disk")).toBe(`${16 << 20}\n`);
+    const [then, now] = [await countOf("raw", "image"), await countOf("raw", "raw")];
+    expect([then > 0, then < now]).toEqual([true, true]);
     expect([await shell("restored", "cat /data/note"), await shell("cloned", "cat /data/note")]).toEqual(["old\n", "new\n"]);
     expect(await countOf("one", "restored")).toBeGreaterThan(0);
     const volume = await bed.kubectl("get", "pvc/cloned", "--output=jsonpath={.spec.volumeName}");
@@ -238,12 +257,15 @@ describe.skipIf(isSkipped)("the chart cfs", { timeout: 900_000 }, () => {
   });
 
   test("helm uninstall deletes no data", async () => {
-    const count = await countOf("one", "two");
-    await bed.kubectl("delete", "pods", ...writers, "part", "restored");
+    const [count, blockCount] = [await countOf("one", "two"), await countOf("raw", "raw")];
+    await bed.kubectl("delete", "pods", ...writers, "part", "restored", "raw", "image");
     await uninstall("cfs");
+    expect(await bed.must("ls", "/var/lib/kubelet/plugins/cfs.csi/node/loops")).not.toContain(".loop");
     await helm("install");
     await rolledOut();
-    await startPod("later", { claimName: "data" });
+    await Promise.all([startPod("later", { claimName: "data" }), startPod("raw", { claimName: "raw", isBlock: true })]);
+    expect(await countOf("raw", "raw")).toBeGreaterThanOrEqual(blockCount);
+    expect(await shell("raw", "dd if=/disk bs=1M skip=31 | head -n 1")).toBe("end\n");
     expect(await countOf("one", "later")).toBeGreaterThanOrEqual(count);
     await bed.kubectl("exec", "cfs-0", "--", "cfs", "fsck");
   });

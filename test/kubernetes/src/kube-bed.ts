@@ -12,13 +12,23 @@ import { pauseProgram, programImage } from "./kube-images.ts";
 import { kubernetesTools } from "./kube-tools.ts";
 
 const commandMs = 400_000;
-/** It outlives a test that is killed. Cgroups can go only after their last process. */
+/**
+ * It outlives a test that is killed. Cgroups can go only after their last process. Loop devices
+ * belong to no namespace: the driver's lie on a mount of this node, and the kubelet's in its
+ * folder.
+ */
 const keeper = `
 base=$1
 unshare --net --mount --pid --uts --ipc --mount-proc --kill-child bash "$0" "$@" </dev/null &
 echo $! >"$base/pid"
 cat >/dev/null
+loops=$(cd /sys/block && for loop in loop*/loop; do
+  path=$(cat "$loop/backing_file") tag=$(cat "$loop/sizelimit")
+  compgen -G "$base/lib/kubelet/plugins/cfs.csi/node/loops/$tag.*" >/dev/null ||
+    [[ $path = /var/lib/kubelet/plugins/kubernetes.io/* && -e $base\${path#/var} ]] && echo "/dev/$(dirname "$loop")"
+done 2>/dev/null)
 kill -KILL $!
+[ -z "$loops" ] || losetup --detach $loops
 for attempt in {1..100}; do
   left=$(findmnt --noheadings --output TARGET --types cgroup,cgroup2 | sed "s|$|/$3|" | xargs ls -d 2>/dev/null)
   [ -z "$left" ] && break

@@ -12,15 +12,20 @@ export interface PodOptions {
   readonly script?: string;
   /** Further fields of the mount at /data. */
   readonly mount?: object;
+  /** The volume is the device /disk. The pod then runs as root, who owns that. */
+  readonly isBlock?: boolean;
 }
 
 /** It runs as a user who owns nothing, and is never started again. */
-export function pod(name: string, { image, claimName, script = "sleep infinity", mount = {} }: PodOptions): object {
+export function pod(name: string, { image, claimName, script = "sleep infinity", mount = {}, isBlock = false }: PodOptions): object {
+  const use = isBlock
+    ? { volumeDevices: [{ name: "data", devicePath: "/disk" }], securityContext: { runAsUser: 0 } }
+    : { volumeMounts: [{ name: "data", mountPath: "/data", ...mount }] };
   const spec = {
     restartPolicy: "Never",
     terminationGracePeriodSeconds: 1,
     securityContext: { runAsUser: 1234, runAsGroup: 1234, fsGroup: 2000 },
-    containers: [{ name, image, command: ["sh", "-c", script], volumeMounts: [{ name: "data", mountPath: "/data", ...mount }] }],
+    containers: [{ name, image, command: ["sh", "-c", script], ...use }],
     volumes: [{ name: "data", persistentVolumeClaim: { claimName } }],
   };
   return { apiVersion: "v1", kind: "Pod", metadata: { name }, spec };
