@@ -1,6 +1,7 @@
 # The servers of the cfs cluster: HOST:PORT, or several with commas between them.
+# After --set, each comma needs a backslash: --set 'server=a:9400\,b:9400'
 server: ""
-# The fingerprint of the cluster's authority, from `cfs admin authority list --json`. It is no secret.
+# The fingerprint of the cluster's authority, from `cfs admin authority list`. It is no secret.
 # While the authority is replaced, give both, with a comma between them.
 authority: ""
 # Instead of `authority`: a ConfigMap of this namespace that has the fingerprint in its key "authority".
@@ -19,6 +20,9 @@ image:
   pullSecrets: []
 
 controller:
+  # A detach waits so long for a node that is silent, and then ends its session. All volumes of that
+  # node then fail, so the time must outlast the replacement of the driver's pod.
+  fenceAfter: 5m
   priorityClassName: system-cluster-critical
   resources: { requests: { cpu: 20m, memory: 128Mi } }
   nodeSelector: {}
@@ -39,7 +43,7 @@ keeper:
 
 sidecars:
   provisioner: { enabled: true, image: "registry.k8s.io/sig-storage/csi-provisioner:v5.2.0" }
-  # Without it, Kubernetes attaches nothing: block volumes do not work, and no lost node is fenced.
+  # Without it, no lost node is fenced. Kubernetes cannot change `enabled` later.
   attacher: { enabled: true, image: "registry.k8s.io/sig-storage/csi-attacher:v4.8.1" }
   resizer: { enabled: true, image: "registry.k8s.io/sig-storage/csi-resizer:v1.13.2" }
   # It runs only where the API of VolumeSnapshots exists.

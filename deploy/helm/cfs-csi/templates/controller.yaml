@@ -1,5 +1,7 @@
 {{- $sidecars := .Values.sidecars }}
-{{- $flags := dict "provisioner" (list "--extra-create-metadata") "attacher" list "resizer" (list "--handle-volume-inuse-error=false") }}
+{{- $flags := dict "provisioner" (list "--extra-create-metadata") "resizer" (list "--handle-volume-inuse-error=false") }}
+{{- /* A refused detach is repeated. By default the pause would grow to 5 minutes. */}}
+{{- $_ := set $flags "attacher" (list "--retry-interval-max=30s") }}
 {{- if include "cfs-csi.hasSnapshots" . }}
 {{- $_ := set $flags "snapshotter" list }}
 {{- end }}
@@ -27,6 +29,7 @@ spec:
         runAsUser: 9400
         runAsGroup: 9400
         seccompProfile: { type: RuntimeDefault }
+      {{- include "cfs-csi.awaitAuthority" (list . .Values.controller.resources) | nindent 6 }}
       containers:
         - name: cfs
           {{- include "cfs-csi.image" . | nindent 10 }}
@@ -36,6 +39,7 @@ spec:
             - --endpoint=unix:///csi/csi.sock
             - {{ printf "--server=%s" (include "cfs-csi.server" .) | quote }}
             - {{ printf "--root=%s" .Values.root | quote }}
+            - --fence-after={{ .Values.controller.fenceAfter }}
             - --http=0.0.0.0:9500
           env:
             - { name: HOME, value: /var/lib/cfs }
