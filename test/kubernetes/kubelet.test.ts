@@ -260,7 +260,7 @@ describe.skipIf(isSkipped)("the chart cfs", { timeout: 900_000 }, () => {
     const [count, blockCount] = [await countOf("one", "two"), await countOf("raw", "raw")];
     await bed.kubectl("delete", "pods", ...writers, "part", "restored", "raw", "image");
     await uninstall("cfs");
-    expect(await bed.must("ls", "/var/lib/kubelet/plugins/cfs.csi/node/loops")).not.toContain(".loop");
+    expect(await bed.must("losetup", "--list")).not.toContain("/var/lib/kubelet/");
     await helm("install");
     await rolledOut();
     await Promise.all([startPod("later", { claimName: "data" }), startPod("raw", { claimName: "raw", isBlock: true })]);
