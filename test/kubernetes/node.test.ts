@@ -114,6 +114,16 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
     });
   });
 
+  test("lets no privileged pod shut down the mount of all pods", async () => {
+    await publish("/k8s/b", "privileged");
+    const shutDown = "import fcntl, os, sys; fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x8004587d, bytes(4))";
+    // The chart lets the driver see all processes.
+    const { stderr } = await cluster.run("nsenter", ["--target", `${node.pid}`, "--pid", "python3", "-c", shutDown, at("privileged")]);
+    expect(stderr).toContain("Operation not permitted");
+    await writeFile(at("privileged/goes-on"), "");
+    await unpublish("/k8s/b", "privileged");
+  });
+
   test("gives the top of a volume to a group, once", async () => {
     const top = join(other.path, "k8s/group");
     await writeFile(join(top, "old"), "");

@@ -111,12 +111,14 @@ describe.skipIf(whyNot !== null)("servers in pods", { timeout: 400_000 }, () => 
   });
 
   test("are in maintenance from a stop until they are back", async () => {
+    await admin(1, "issuer", "deny", "kubernetes", "system:serviceaccount:test:driver");
     // Not the coordinator, which answers many calls for the others.
     expect(await stop([2], "SIGTERM")).toEqual([0]);
     expect(await admin(1, "maintenance", "list")).toMatchObject({ servers: [{ address: `cfs-2.cfs.test:${port}`, leads: 0 }] });
     start(2);
     await areReady([2]);
     expect(await admin(1, "maintenance", "list")).toMatchObject({ servers: [] });
+    expect(JSON.stringify(await admin(1, "issuer", "list")), "a start undoes no denial").toContain('"isDenied":true');
   });
 
   test("make no second cluster when the first has lost its drive, and the ConfigMap is gone", async () => {

@@ -53,6 +53,13 @@ describe.skipIf(whyNoMounts() !== null)("the volumes of tenants", () => {
   }, 180_000);
   afterAll(() => site[Symbol.asyncDispose]());
 
+  test("no volume is made in a cache, where its files would expire", async () => {
+    await mkdir(at("/k8s/tenants/cached"));
+    await cfs("admin", "tenant", "create", "cached", "--path", "/k8s/tenants/cached");
+    await cfs("policy", "set", "/k8s/tenants/cached", "cache.ttl=1d");
+    await expect(csi.create("expires", { parameters: { tenant: "cached" } })).rejects.toThrow(/^INVALID_ARGUMENT.*in the cache/);
+  });
+
   test("a directory that is not the tenant's is refused, with what the administrator must do", async () => {
     const create = (tenant: string): Promise<string> => csi.create("wrong", { parameters: { tenant } });
     await expect(create("c")).rejects.toThrow(

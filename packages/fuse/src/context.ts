@@ -50,8 +50,8 @@ export interface Context {
   invalidate(what: Invalidation): Promise<void>;
   /** The same for everything that the kernel knows. */
   invalidateAll(): Promise<void>;
-  /** From now on every call fails with EIO. */
-  shutDown(): void;
+  /** From now on every call fails with EIO. Null if no program may cause that. */
+  readonly shutDown: (() => void) | null;
   readonly directWrites: DirectWrites;
   answer<T>(request: Request, result: Awaitable<T>, reply: ReplyWith<T>, undo: Undo<T> | null, wait?: Wait): void;
   /** The same, but `convert` gets the result first, even if the reply has to wait. */

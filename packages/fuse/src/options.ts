@@ -40,6 +40,8 @@ export interface SessionOptions {
   readonly explicitInvalidation?: boolean;
   /** The Vfs may name backing files. This excludes `writebackCache`. Default false. */
   readonly passthrough?: boolean;
+  /** Programs may shut the mount down (FS_IOC_SHUTDOWN). Default true. */
+  readonly mayShutDown?: boolean;
   /** Changes are refused with EROFS before they reach the Vfs. Default false. */
   readonly readOnly?: boolean;
   /** Changes that are answered only when they are durable. Default "none". */
@@ -110,6 +112,7 @@ export function completeOptions(options: SessionOptions, layout: DeviceLayout): 
     cacheSymlinks: options.cacheSymlinks ?? true,
     explicitInvalidation: options.explicitInvalidation ?? true,
     passthrough: options.passthrough ?? false,
+    mayShutDown: options.mayShutDown ?? true,
     readOnly: options.readOnly ?? false,
     awaited: options.awaited ?? "none",
     defaultPermissions: options.defaultPermissions ?? true,

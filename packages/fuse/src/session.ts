@@ -183,7 +183,7 @@ export class FuseSession {
       isJudgedForFlags: (this.#negotiated?.minor ?? 0) >= minorThatJudgesFlags,
       invalidate: (what) => this.invalidate(what),
       invalidateAll: () => this.#invalidator.invalidateInodes(this.#vfs.knownToKernel()),
-      shutDown: () => this.shutDown("a program has shut the mount down"),
+      shutDown: this.#options.mayShutDown ? () => this.shutDown("a program has shut the mount down") : null,
       directWrites: this.#directWrites,
       caller: (request) => callers.callerOf(request),
       changer: (request, ino) => callers.changerOf(request, ino),

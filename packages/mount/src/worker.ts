@@ -222,6 +222,7 @@ function vfsSettings({ flags, readOnly, cacheMode }: WorkerConfig): CachedVfsSet
 function fuseOptions(config: WorkerConfig): SessionOptions {
   return {
     readOnly: config.readOnly,
+    mayShutDown: !isHeldMount,
     writebackCache: config.cacheMode === "writeback",
     // Where writes pass by the kernel's inode, what it executes asks for the mode once more: see
     // open-files.ts.

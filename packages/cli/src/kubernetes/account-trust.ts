@@ -28,8 +28,9 @@ function ownClaims({ identityToken }: Pod): z.infer<typeof claimsShape> {
 }
 
 /**
- * Gives the cluster the keys of Kubernetes and the rules of this pod. It removes no rule, so an
- * administrator can add some. `before` is the last result; while that stays, nothing is written.
+ * Gives the cluster the keys of Kubernetes and the rules of this pod. It removes no rule and
+ * no denial, so an administrator can add some. `before` is the last result; while that stays,
+ * nothing is written.
  */
 export async function trustAccounts(pod: Pod, admin: AdminClient, before: string): Promise<string> {
   const { iss: url, sub: subject } = ownClaims(pod);
@@ -39,8 +40,10 @@ export async function trustAccounts(pod: Pod, admin: AdminClient, before: string
   const now = JSON.stringify(settings);
   if (now === before) return now;
   await admin.issuerSet(settings);
+  const rules = (await admin.issuerList()).issuers.find(({ name }) => name === issuer)?.rules ?? [];
   for (const { subject: pattern, grants } of [{ subject, grants: ["admin"] }, ...pod.rules])
-    await admin.issuerRuleSet({ issuer, pattern, grants, isDenied: false });
+    if (!rules.some((rule) => rule.pattern === pattern && rule.isDenied))
+      await admin.issuerRuleSet({ issuer, pattern, grants, isDenied: false });
   return now;
 }
 

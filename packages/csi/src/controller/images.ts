@@ -5,7 +5,6 @@
  * Invariant: an image never shrinks, even if a stalled call goes on after a later one.
  */
 import { constants } from "node:fs";
-import { adminService } from "@cfs/api";
 import { formatBytes } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { refusal } from "../status.ts";
@@ -37,8 +36,8 @@ export function mustSuitImage(settings: readonly string[]): void {
 }
 
 /** For the settings that an image would inherit in this directory. */
-export async function mustSuitImages(link: ClusterLink, path: string): Promise<void> {
-  for (const { name, from } of (await link.admin(adminService.policyShow, { path })).settings) {
+export function mustSuitImages(inherited: readonly { readonly name: string; readonly from: string }[], path: string): void {
+  for (const { name, from } of inherited) {
     const why = whyHarmful[policyOf(name)];
     if (why !== undefined)
       throw refusal("INVALID", `a block volume cannot lie below the ${name} of ${from}, because ${why}`, `see: cfs policy show ${path}`);

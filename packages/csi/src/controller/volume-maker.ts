@@ -82,10 +82,14 @@ export class VolumeMaker {
       throw refusal("INVALID", "a cache begins empty, so it cannot have a source", "use a StorageClass without cache settings");
     if (tenant !== null) await tenantDirectory(this.#link, layout, tenant);
     const sizeBytes = sizeFor(range, source === null ? 0 : await this.#checkSource(wish, source), kind);
-    if (kind === "block") {
-      await records.folder();
-      await mustSuitImages(this.#link, tenant === null ? layout.folder(null) : layout.base(tenant));
-    }
+    await records.folder();
+    const path = tenant === null ? layout.folder(null) : layout.base(tenant);
+    const { settings: inherited } = await this.#link.admin(adminService.policyShow, { path });
+    if (kind === "block") mustSuitImages(inherited, path);
+    // The claim has not asked for files that expire, and nothing can be discarded from a cache.
+    const cache = inherited.find((setting) => setting.name.startsWith("cache."));
+    if (cache !== undefined)
+      throw refusal("INVALID", `no volume can lie in the cache ${cache.from}`, "give the cache settings to a StorageClass instead");
     return records.add(key, { format: 1, name, kind, tenant, sizeBytes, settings, source, isReady: false });
   }
 

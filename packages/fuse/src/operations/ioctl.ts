@@ -86,6 +86,7 @@ const shutdownOfAll = 0;
 const shutdownWithoutLog = 2;
 
 async function shutDown(context: Context, threadId: number, address: number): Promise<void> {
+  if (context.shutDown === null) throw new CfsError("NOT_PERMITTED", "this mount also serves the volumes of other pods");
   if (isAdministrator(threadId) !== true)
     throw new CfsError("NOT_PERMITTED", "only a process with CAP_SYS_ADMIN that this mount can see may shut it down");
   // The number of the command says that nothing is read there, so the kernel passes only the
