@@ -4,12 +4,15 @@
  */
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import { writeFile } from "node:fs/promises";
+import { link, statfs, unlink, writeFile } from "node:fs/promises";
+import { release } from "node:os";
 import { join } from "node:path";
 import { Cluster } from "@cfs/testkit";
 import type { ClusterMount } from "@cfs/testkit";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { isLong, whySkipped } from "../settings.ts";
+
+const canPrune = release().localeCompare("6.18", "en", { numeric: true }) >= 0;
 
 describe.skipIf(whySkipped("the caches of the kernel") !== null)("beside another mount", () => {
   let cluster: Cluster;
@@ -42,6 +45,16 @@ describe.skipIf(whySkipped("the caches of the kernel") !== null)("beside another
   test("a descriptor reads all that was appended", () => expectRight("content.py", "grow", isLong ? 2_000 : 60));
 
   test("a descriptor follows cuts and extensions", () => expectRight("content.py", "resize", isLong ? 2_000 : 60));
+
+  test.skipIf(!canPrune)("a name that the other mount has removed does not keep a deleted file", async () => {
+    const usedInodes = () => statfs(there.path).then(({ files, ffree }) => files - ffree);
+    await writeFile(join(here.path, "first"), "");
+    await link(join(here.path, "first"), join(here.path, "second"));
+    await unlink(join(there.path, "first"));
+    const before = await usedInodes();
+    await unlink(join(here.path, "second"));
+    await expect.poll(usedInodes).toBeLessThan(before);
+  });
 
   test("they also stay when all leases end", async () => {
     const [ready, pipe] = [join(cluster.base, "ready"), join(cluster.base, "pipe")];

@@ -37,8 +37,17 @@ function encodeSize(ino: InodeNumber, sizeBytes: number): Buffer {
   return message;
 }
 
+/** fuse_notify_prune_out | count 4 | unused 12 |, node numbers. Linux before 6.18 refuses it. */
+function encodePrune(ino: InodeNumber): Buffer {
+  const message = header(outHeaderBytes + 24, notifyCode.prune);
+  message.writeUInt32LE(1, 16);
+  write64(message, 32, nodeOf(ino));
+  return message;
+}
+
 function encodeNotice(what: Notice, canExpireNames: boolean): Buffer {
   if (what.kind === "size") return encodeSize(what.ino, what.sizeBytes);
+  if (what.kind === "unused") return encodePrune(what.ino);
   if (what.kind !== "entry") {
     const message = header(outHeaderBytes + 24, notifyCode.invalidateInode);
     write64(message, 16, nodeOf(what.ino));
@@ -76,6 +85,7 @@ function keyOf(what: Notice): string {
     case "pages":
       return `${what.ino} from ${what.offsetBytes} for ${what.lengthBytes}`;
     case "size":
+    case "unused":
     case "inode":
     case "attributes":
       return `${what.ino} ${what.kind}`;

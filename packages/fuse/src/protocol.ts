@@ -164,7 +164,7 @@ export const getattrHandle = 0x1;
 /** fuse_rename2_in.flags */
 export const renameExchange = 0x2;
 
-export const notifyCode = { invalidateInode: 2, invalidateEntry: 3, store: 4 } as const;
+export const notifyCode = { invalidateInode: 2, invalidateEntry: 3, store: 4, prune: 9 } as const;
 /** fuse_notify_inval_entry_out.flags */
 export const expireOnly = 0x1;
 

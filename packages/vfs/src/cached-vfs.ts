@@ -127,7 +127,7 @@ export class CachedVfs implements GuardedVfs {
     const attempts = new Attempts((missing, forChange) => fetcher.fetch(missing, forChange), leases, handOver);
     const numbers = new InodeNumbers({ remote, logger, leases });
     const commands = new CommandRunner({ remote, clock, state, durability, numbers, attempts, handOver }, options);
-    const references = (this.#references = new References({ state, commands, entries, durability, handOver }));
+    const references = (this.#references = new References({ state, commands, entries, durability, handOver, clock, vfs: this }));
     const pool = new WriteMemory({ clock, logger, slabs: parts.slabs }, { bytesMax: options.poolBytesMax });
     const space = new SpaceGate({ remote, durability });
     const quotas = (this.quotas = new QuotaGate({ ...parts, remote: quotasOf(remote), durability, reap: () => references.reapDeferred() }));

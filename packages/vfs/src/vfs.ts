@@ -176,6 +176,8 @@ export type Invalidation =
   | { readonly kind: "entry"; readonly parent: InodeNumber; readonly name: Name }
   /** The names that lead to the inode, and the missing names in it. No other name has changed. */
   | { readonly kind: "namesOf"; readonly ino: InodeNumber }
+  /** The names of the inode that no program uses, so that the kernel can forget it. */
+  | { readonly kind: "unused"; readonly ino: InodeNumber }
   | { readonly kind: "names" };
 
 export interface WriteOptions {

@@ -3,7 +3,7 @@
  * has neither, it is reaped.
  */
 import { rootInode, shardKeyCount } from "@cfs/core";
-import type { InodeNumber } from "@cfs/core";
+import type { Clock, InodeNumber } from "@cfs/core";
 import { CountTable } from "../cache/count-table.ts";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
@@ -11,6 +11,7 @@ import { needsNone } from "../commands/durability.ts";
 import type { Durability } from "../commands/durability.ts";
 import type { HandOver } from "../hand-over/hand-over.ts";
 import type { Leases } from "../leases/leases.ts";
+import type { Vfs } from "../vfs.ts";
 import type { Entries } from "./entries.ts";
 
 export interface ReferencesParts {
@@ -19,13 +20,21 @@ export interface ReferencesParts {
   readonly entries: Entries;
   readonly durability: Durability;
   readonly handOver?: HandOver | undefined;
+  readonly clock: Clock;
+  readonly vfs: Pick<Vfs, "onInvalidate">;
 }
+
+/** As a rule, the kernel has forgotten a file long before this time after its unlink. */
+const pruneAfterMs = 1_000;
 
 export class References {
   readonly #state: PartialState;
   readonly #commands: CommandRunner;
   readonly #entries: Entries;
   readonly #durability: Durability;
+  readonly #clock: Clock;
+  readonly #vfs: ReferencesParts["vfs"];
+  #isPruneDue = false;
   readonly #lookups: CountTable;
   readonly #open: Map<InodeNumber, number> = new Map();
   /** Open files that the server knows of, because their lease was given back meanwhile. */
@@ -39,6 +48,8 @@ export class References {
 
   constructor(parts: ReferencesParts) {
     this.#durability = parts.durability;
+    this.#clock = parts.clock;
+    this.#vfs = parts.vfs;
     this.#entries = parts.entries;
     this.#state = parts.state;
     this.#lookups = parts.handOver?.lookups ?? new CountTable();
@@ -172,12 +183,27 @@ export class References {
   }
 
   #reapIfUnused(ino: InodeNumber): void {
-    if (!this.#isUnusedOrphan(ino)) return;
+    if (!this.#isUnusedOrphan(ino)) return this.#pruneSoon(ino);
     if (!this.#durability.isCrossing) return this.#commands.reap(ino);
     if (this.#deferred.push(ino) > 1) return;
     // A lost session has no orphans, so then this only empties the list.
     const reap = (): void => this.reapDeferred();
     this.#durability.whenDurable(needsNone).then(reap, reap);
+  }
+
+  /**
+   * The kernel keeps an expired name until somebody uses it. So a hard link that another mount has
+   * removed can hold an orphan, and its space, for as long as there is free memory.
+   */
+  #pruneSoon(ino: InodeNumber): void {
+    const { orphans } = this.#state;
+    if (this.#isPruneDue || orphans.size === 0 || !orphans.has(ino) || this.#vfs.onInvalidate === null) return;
+    this.#isPruneDue = true;
+    const prune = (): void => {
+      this.#isPruneDue = false;
+      for (const orphan of orphans) if (!this.#open.has(orphan)) this.#vfs.onInvalidate?.({ kind: "unused", ino: orphan });
+    };
+    this.#clock.after(pruneAfterMs, prune, "loose");
   }
 
   #isUnusedOrphan(ino: InodeNumber): boolean {
