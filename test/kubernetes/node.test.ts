@@ -276,9 +276,10 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
     await node.signal("SIGKILL");
     await cluster.run("umount", ["--force", "--no-canonicalize", "--internal-only", at("b")]);
     node = await bed.startNode();
-    await expect.poll(() => node.log(), patiently).toContain('"mounted"');
-    await untilHeld();
+    // Only a worker finds out that the connection is gone.
+    await expect.poll(() => node.log(), patiently).toMatch(/"unmounted"|is replaced/);
     await publish("/k8s/b", "b");
+    await untilHeld();
     expect(await readFile(at("b/secret"), "utf8")).toBe("of b");
   });
 

@@ -88,8 +88,10 @@ export class NodeMounts {
     return this.#byDevice.size;
   }
 
+  /** False from the moment at which its worker has seen its end. */
   serves(device: string): boolean {
-    return this.#byDevice.has(device);
+    const mount = this.#byDevice.get(device)?.mount;
+    return mount !== undefined && !isMountOver(mount.handOver);
   }
 
   /** The device at the mount point, if this node serves it. */

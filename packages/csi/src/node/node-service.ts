@@ -98,7 +98,18 @@ export class NodeVolumes {
     this.#tellNeed();
   }
 
+  /** A mount that this process has taken over may turn out to be aborted. The next one is tried. */
   async publish(request: csi.NodePublishVolumeRequest, signal: AbortSignal): Promise<void> {
+    const device = this.#mounts.current;
+    try {
+      await this.#publish(request, signal);
+    } catch (reason) {
+      if (device === null || this.#mounts.serves(device)) throw reason;
+      await this.#publish(request, signal);
+    }
+  }
+
+  async #publish(request: csi.NodePublishVolumeRequest, signal: AbortSignal): Promise<void> {
     required(request.volumeId, "volume id");
     const [target, { kind, flags, gid, access }] = [this.#targets.resolve(request.targetPath), publishOptions(request)];
     const id = parseVolumeId(request.volumeId);
