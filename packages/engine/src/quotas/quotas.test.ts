@@ -4,7 +4,8 @@ import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { EngineBed } from "../testing/engine-bed.ts";
 
 const shardCount = 64;
-const accounts = Array.from({ length: 100 }, (_, at): Account => ({ kind: "user", id: 1000 + at }));
+/** Four pages. The first two can be read without a turn in between, as the pause is a timer. */
+const accounts = Array.from({ length: 256 }, (_, at): Account => ({ kind: "user", id: 1000 + at }));
 let bed: EngineBed;
 
 beforeAll(async () => {
@@ -20,7 +21,7 @@ test("a round reads 512 sums that have not changed, and in time all of them", as
   const { quotas, shards } = bed.engine;
   using rounds = vi.spyOn(quotas, "round");
   using reads = vi.spyOn(shards.first.state.quotas, "usage");
-  for (let count = 0; count < 20; count++) await quotas.round();
+  for (let count = 0; count < 50; count++) await quotas.round();
   // The worker has rounds too, and one of them may have begun earlier.
   expect(reads.mock.calls.length * shardCount).toBeLessThanOrEqual(512 * (rounds.mock.calls.length + 1));
   expect(new Set(reads.mock.calls.map(([{ id }]) => id)).size).toBe(accounts.length);
