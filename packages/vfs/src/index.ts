@@ -68,3 +68,4 @@ export type { TreeEntry, TreeSource } from "./applier/tree-source.ts";
 export { HandOver, handOverAreas, handOverBytes, handOverVersion, mustKnowHandOver } from "./hand-over/hand-over.ts";
 export { decodeOwner, dropUnfinishedHandles, encodeOwner, keptHolders, keptOpenInodes, loseKeptSession } from "./hand-over/kept-handles.ts";
 export type { Shelf, ShelfRecord } from "./hand-over/shelves.ts";
+export type { ContentCache, StoredFile } from "./content-cache.ts";
