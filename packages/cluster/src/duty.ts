@@ -21,7 +21,7 @@ export interface Served {
 export interface DutyParts<Service extends Served>
   extends
     Pick<ReplicaKeeperParts, "areOthersMoving">,
-    Pick<RulesKeeperParts, "rulesVersionOf">,
+    Pick<RulesKeeperParts, "rulesVersionOf" | "random">,
     Pick<SlowLeaderParts, "onSlow">,
     ShardsParts,
     ShardsOptions {

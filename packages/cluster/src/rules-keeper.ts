@@ -3,15 +3,16 @@
  * knows it.
  */
 import { Periodic } from "@cfs/core";
-import type { Clock, Logger } from "@cfs/core";
+import type { Clock, Logger, Random } from "@cfs/core";
 import type { Shards } from "@cfs/engine";
-import { rulesVersionMax } from "@cfs/namespace";
+import { drawStamp, rulesVersionMax } from "@cfs/namespace";
 
 export interface RulesKeeperParts {
   readonly shards: Pick<Shards, "map" | "list">;
   /** Returns the newest rules that a node knows, or 0 while the node is not connected. */
   readonly rulesVersionOf: (node: number) => number;
   readonly clock: Clock;
+  readonly random: Random;
   readonly logger: Logger;
 }
 
@@ -23,12 +24,16 @@ export function keepRules(parts: RulesKeeperParts): Periodic {
   return looks;
 }
 
-async function raise({ shards, rulesVersionOf, logger }: RulesKeeperParts): Promise<void | "done"> {
+async function raise({ shards, rulesVersionOf, random, logger }: RulesKeeperParts): Promise<void | "done"> {
   const below = (version: number): Shards["list"] => shards.list.filter(({ state }) => (state.superblock()?.rulesVersion ?? 0) < version);
   if (below(rulesVersionMax).length === 0) return "done";
   const nodes = shards.map?.nodes.filter(({ state }) => state !== "removed") ?? [];
   const version = Math.min(rulesVersionMax, ...nodes.map(({ number }) => rulesVersionOf(number)));
   const behind = below(version);
-  await Promise.all(behind.map((shard) => shard.commit({ type: "raiseRules", version }, `shard ${shard.id} rejected rules ${version}`)));
+  await Promise.all(
+    behind.map((shard) =>
+      shard.commit({ type: "raiseRules", version, salt: drawStamp(random, version) }, `shard ${shard.id} rejected rules ${version}`),
+    ),
+  );
   if (behind.length > 0) logger.info("the shards of this node use new rules", { version });
 }

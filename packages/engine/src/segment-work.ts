@@ -2,10 +2,11 @@
  * What reads, writes, moves, verifies and frees the segments of a node in one epoch. It is a parts
  * list, and private to the engine: other packages get a `WorkView`.
  */
+import { CfsError } from "@cfs/core";
 import type { RebuildRequest } from "@cfs/api";
 import { CfsError } from "@cfs/core";
-import type { InodeNumber, Random } from "@cfs/core";
-import { shardOf } from "@cfs/namespace";
+import type { InodeNumber, Random, SegmentId } from "@cfs/core";
+import { drawStamp, shardOf, shardOfSegment } from "@cfs/namespace";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import { NativePacker } from "@cfs/storage";
 import type { SegmentPacker } from "@cfs/storage";
@@ -57,6 +58,8 @@ export interface SegmentWorkParts extends DriveTableParts, Pick<ScrubberParts, "
   /** Has a node rebuild a fragment on one of its own drives. */
   readonly rebuildAt: (node: number, request: RebuildRequest) => Promise<FragmentPlace>;
   readonly random: Random;
+  /** Default: `random`. Null makes segments without stamps: the simulator keeps its seeds so. */
+  readonly stampRandom?: Random | null;
 }
 
 /** What the engine gives. The functions work only after all its parts are built. */
@@ -137,7 +140,8 @@ export class SegmentWork implements WorkView {
     const isNodeAway = (): boolean => others.isAnyAway && parts.replicas.voters.length > 1;
     const unnamed = (this.unnamed = parts.unnamed);
     const goals = (this.goals = new Goals({ shards, store, clock }));
-    const writing = { store, goals, unnamed, nextSegment: (ino: InodeNumber) => unnamed.nextNumber(shardOf(ino, shards.count)) };
+    const newStamp = (id: SegmentId): string | undefined => this.#newStamp(id);
+    const writing = { store, goals, unnamed, newStamp, nextSegment: (ino: InodeNumber) => unnamed.nextNumber(shardOf(ino, shards.count)) };
     this.writer = new SegmentWriter({ ...writing, packer, pool, isNodeAway });
     this.pushed = new PushedSegments({ ...parts, ...parts.directReads, ...writing, inbox: parts.own.inbox });
     this.packQueue = new PackQueue(shards.count);
@@ -186,6 +190,15 @@ export class SegmentWork implements WorkView {
       isStopped,
       logger,
     });
+  }
+
+  #newStamp(id: SegmentId): string | undefined {
+    const { shards, random, stampRandom = random } = this.#parts;
+    // The writes of mounts outlive an engine, so its own list of shards may be old.
+    const superblock = shards.tenures.at(shardOfSegment(id))?.shard.state.superblock();
+    if (stampRandom === null) return undefined;
+    if (!superblock) throw new CfsError("AGAIN", `the shard of segment ${id} has another leader`);
+    return drawStamp(stampRandom, superblock.rulesVersion);
   }
 
   async #rebuild(segment: Segment, fragment: number, to: number): Promise<FragmentPlace | null> {

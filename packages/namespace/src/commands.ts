@@ -237,6 +237,8 @@ export interface NewSegment {
   readonly chunks: readonly ChunkShape[];
   /** Only with `rulesWithClasses`. */
   readonly hasOwnCode?: true;
+  /** Only with `rulesWithStamps`. */
+  readonly stamp?: string | undefined;
 }
 
 /**
@@ -315,6 +317,8 @@ export interface RecordHolders {
 export interface RaiseRules {
   readonly type: "raiseRules";
   readonly version: number;
+  /** From `rulesWithStamps` on, for a shard that may have segments (content/stamps.ts). */
+  readonly salt?: string | undefined;
 }
 
 /** A node joins, or what is known of it changes. */

@@ -15,6 +15,8 @@ export { isHeavy, stepsOf, truncateOnly } from "./operations/bounded-steps.ts";
 export { decodeCommand, decodeCommands, encodeCommand, encodeCommands, readCommand, writeCommand } from "./format/command-format.ts";
 export type * from "./commands.ts";
 export { decodeRegion, decodeSegment, encodeSegment, readList, readSource, writeSource } from "./format/content-format.ts";
+export { isSourceAt, reservedSource } from "./content/extents.ts";
+export { drawStamp } from "./content/stamps.ts";
 export { fragmentHeaderBytes } from "./content/segments.ts";
 export { firstNameCookie, hashAfterCookie, nameCookie, nameHash, nameHashMax } from "./names/cookie.ts";
 export {
@@ -26,6 +28,7 @@ export {
   rulesWithLineage,
   rulesWithRemoteVerify,
   rulesWithScrub,
+  rulesWithStamps,
   rulesWithSuspension,
   rulesWithTenants,
   rulesWithTier,

@@ -9,7 +9,7 @@
 import { CfsError } from "@cfs/core";
 
 /** This release knows all rules from version 1 up to this one. */
-export const rulesVersionMax: number = 9;
+export const rulesVersionMax: number = 10;
 /** The first version with the S3 tier. */
 export const rulesWithTier: number = 2;
 /** The first version in which a transaction may have several commands. */
@@ -75,6 +75,9 @@ export const rulesWithTenures: number = 8;
 export const rulesWithDiscards: number = 9;
 /** The first version with issuers of identity tokens, and with the grant `manage:PATH`. */
 export const rulesWithIssuers: number = 9;
+
+/** The first version with stamps of segments, and in which all servers name the blocks of files. */
+export const rulesWithStamps: number = 10;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

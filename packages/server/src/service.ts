@@ -104,7 +104,7 @@ export async function openService(
   atStop("the audit of locks", () => locks.close());
   const engine: Engine = await Engine.open(
     { ...parts, ...listenersOf(parts), drives: open, rebuildAt, verifyAt: verifyBy(nodeCalls), onLock: locks.note },
-    { ...options, clusterId, ...ownerOfRoot(options.home) },
+    { ...options, clusterId, isEncrypted: parts.keys.isOn, ...ownerOfRoot(options.home) },
   );
   atStop("the engine", () => engine.close());
   stack.defer(followOwnDrives(engine, parts));

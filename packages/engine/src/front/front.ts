@@ -46,6 +46,8 @@ export interface FrontParts extends DriveTableParts {
 export interface FrontOptions extends Omit<DriveTableOptions, "term"> {
   /** After so long the session of a silent mount ends. Default: 24 hours. */
   readonly sessionKeepMs?: number | undefined;
+  /** This node has a key for its drives. */
+  readonly isEncrypted?: boolean;
 }
 
 /** The sessions that have a record, for each shard that is about to be served. */
@@ -75,7 +77,8 @@ export class Front implements TenureListener {
   /** By index: drives that have come back, and how they were, until an engine has checked them. */
   readonly returnedDrives: Map<number, DrivePresence> = new Map();
 
-  private constructor(parts: FrontParts, built: Pick<Front, "table" | "capacity" | "reserved">, { sessionKeepMs }: FrontOptions) {
+  private constructor(parts: FrontParts, built: Pick<Front, "table" | "capacity" | "reserved">, options: FrontOptions) {
+    const { sessionKeepMs, isEncrypted = false } = options;
     const { shards, replicas, clock, random, logger, onConflict, sharing = new Sharing() } = parts;
     const [{ tenures, placement }, engines, pool] = [shards, this.#engines, payloadPool(parts.io.pool)];
     this.#clock = clock;
@@ -95,7 +98,7 @@ export class Front implements TenureListener {
     this.#peers = new SessionPeers({ tenures, engines, logs, sessions: () => this.sessions, sharing, addressOf, clock });
     this.sessions = new SessionServer({
       ...followingPorts(engines),
-      ...{ sharing, pool, clock, random, logger, sessionKeepMs, onConflict },
+      ...{ sharing, pool, clock, random, logger, sessionKeepMs, isEncrypted, onConflict },
       shards: logs,
       others: this.#peers,
       reader: this.#openReader(),

@@ -15,7 +15,7 @@ import type { ExpectedSegment, FragmentDigest, FragmentDrive, Target } from "@cf
 import { describeSegment } from "./segment-writer.ts";
 import type { SegmentWriterParts } from "./segment-writer.ts";
 
-export interface PushedSegmentsParts extends Pick<SegmentWriterParts, "store" | "goals" | "unnamed" | "nextSegment"> {
+export interface PushedSegmentsParts extends Pick<SegmentWriterParts, "store" | "goals" | "unnamed" | "nextSegment" | "newStamp"> {
   readonly inbox: FragmentInbox;
   /** Where mounts reach a node; null if that is not known. */
   readonly addressOf: (node: number) => string | null;
@@ -57,6 +57,7 @@ export class PushedSegments implements MountSegments {
     const id = expected.segment as SegmentId;
     // A drain that has begun since the allotment knows nothing of this segment.
     if (!drives.every((drive) => store.drive(drive.index) === drive && store.isWritable(drive.index))) throw unfit();
+    const stamp = this.#parts.newStamp(id);
     unnamed.add(id);
     const storing = drives.map((drive, index) => this.#order(drive, { ...expected, token, index }));
     const free = (): void => this.#free(id, storing);
@@ -79,7 +80,7 @@ export class PushedSegments implements MountSegments {
       const segment = { id, k: expected.k, m: expected.m, fragmentBytes, segmentBytes, places: receipts.map(({ place }) => place) };
       store.counts.fragmentsWritten += drives.length;
       store.counts.bytesWritten += drives.length * (fragmentBytes + fragmentBlockBytes);
-      return { ...describeSegment({ ...segment, ...(hasOwnCode && { hasOwnCode }) }, chunks, pieces.length), origins, free };
+      return { ...describeSegment({ ...segment, stamp, ...(hasOwnCode && { hasOwnCode }) }, chunks, pieces.length), origins, free };
     } catch (reason) {
       free();
       throw CfsError.from(reason).code === "STALE_HANDLE"

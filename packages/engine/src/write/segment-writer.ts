@@ -49,6 +49,8 @@ export interface SegmentWriterParts {
   readonly unnamed: Pick<UnnamedSegments, "add" | "delete">;
   /** Allots a segment number that was never used, of the shard that has the inode. */
   readonly nextSegment: (ino: InodeNumber) => SegmentId;
+  /** Undefined while the rules of its shard know no stamps. */
+  readonly newStamp: (id: SegmentId) => string | undefined;
   /** A node does not answer, in a cluster that promises to survive the loss of a node. */
   readonly isNodeAway: () => boolean;
 }
@@ -114,6 +116,7 @@ export class SegmentWriter {
     const [first] = pieces;
     assert(first !== undefined, "a segment has a piece");
     const id = nextSegment(first.ino);
+    const stamp = this.#parts.newStamp(id);
     const packed = await packer.pack(pieces, { id, generation: 1, k, m, isLarge, isHashed: false, ...effort });
     this.#parts.unnamed.add(id);
     try {
@@ -122,7 +125,7 @@ export class SegmentWriter {
       const segment = { id, k, m, fragmentBytes, segmentBytes, places, ...(layout.hasOwnCode && { hasOwnCode: true as const }) };
       this.hasOwnCodes ||= layout.hasOwnCode === true;
       if (!isUsual) await this.#mustBeWhole(segment);
-      return describeSegment(segment, chunks, pieces.length);
+      return describeSegment({ ...segment, stamp }, chunks, pieces.length);
     } catch (reason) {
       this.#parts.unnamed.delete(id);
       throw reason;

@@ -98,6 +98,7 @@ export function addSegment(state: State, content: ContentState, added: NewSegmen
   const plain: Segment = { id, generation: 1, k, m, fragmentBytes, segmentBytes, places, chunks, liveBytes: 0, isShared };
   const segment: Segment = areOfCaches(state, references) ? { ...plain, isOfCache: true } : plain;
   if (added.hasOwnCode) segment.hasOwnCode = true;
+  if (added.stamp !== undefined) segment.stamp = added.stamp;
   content.setSegment(id, segment);
   content.setCandidate(id, true);
   countSegment(content, segment, 1);

@@ -12,6 +12,7 @@ import { readChangeKeep, writeChangeKeep } from "../keep/keep-format.ts";
 import { readChangeQuotas, writeChangeQuotas } from "../quotas/quota-format.ts";
 import { readChangeSnapshots, writeChangeSnapshots } from "../snapshots/snapshot-format.ts";
 import { readCompareReplicas, writeCompareReplicas } from "../state/comparison.ts";
+import { readStamp, writeStamp } from "../content/stamps.ts";
 import { readChangeTier, writeChangeTier } from "../tier/tier-format.ts";
 import {
   readCrossing,
@@ -77,6 +78,8 @@ const formatOfOneNode = 50;
 const formatOfOneShard = 41;
 /** As `format`, with `isAuto`. */
 const formatWithAuto = 54;
+/** As `raiseRules`, with a salt. */
+const raiseRulesWithSalt = 96;
 
 function writeWriteSegment(writer: ByteWriter, command: WriteSegment): void {
   writeNewSegment(writer, command.segment);
@@ -149,8 +152,13 @@ function writeTransactionStep(writer: ByteWriter, command: TransactionStep): voi
   }
 }
 
+function typeNumberOf(command: ServerCommand): number {
+  if (command.type === "raiseRules" && command.salt !== undefined) return raiseRulesWithSalt;
+  return command.type === "format" && command.isAuto ? formatWithAuto : typeNumbers[command.type];
+}
+
 export function writeServerCommand(writer: ByteWriter, command: ServerCommand): void {
-  writer.u8(command.type === "format" && command.isAuto ? formatWithAuto : typeNumbers[command.type]);
+  writer.u8(typeNumberOf(command));
   switch (command.type) {
     case "openSession":
     case "closeSession":
@@ -181,7 +189,8 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
     case "recordHolders":
       return void writer.u8(Number(command.areRecorded));
     case "raiseRules":
-      return void writer.varint(command.version);
+      writer.varint(command.version);
+      return command.salt === undefined ? undefined : void writeStamp(writer, command.salt);
     case "setNode":
       return writeNode(writer, command.node);
     case "changeTrust":
@@ -267,6 +276,8 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       return { type: "recordHolders", areRecorded: readFlag(reader) };
     case typeNumbers.raiseRules:
       return { type: "raiseRules", version: reader.varint() };
+    case raiseRulesWithSalt:
+      return { type: "raiseRules", version: reader.varint(), salt: readStamp(reader) };
     case typeNumbers.setNode:
       return { type: "setNode", node: readNode(reader) };
     case typeNumbers.changeTrust:

@@ -11,7 +11,7 @@
  *              version 2 has nothing more: the file has bitmaps
  *     bitmap   | 256 bytes, the lowest bit first |
  *     segment  | id v | generation v | k 1 | m 1 | fragmentBytes v | segmentBytes v | k+m places | chunk count v | chunks | liveBytes v |
- *              | 1 isShared + 2 isOfCache + 4 isIndexed + 8 hasOwnCode, from version 3 on |
+ *              | 1 isShared + 2 isOfCache + 4 isIndexed + 8 hasOwnCode + 16 has a stamp, from version 3 on | stamp 16 |
  *              if it is indexed, for each chunk | 0 | or | 1 | tenant v | hash v |
  *              version 4 has | isEvicted 1 | before the places, and | hasCopy 1 | copy | at its end
  *     copy     | blob | offset v | tableBytes v |
@@ -25,6 +25,7 @@
  */
 import { ByteReader, ByteWriter, assert } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
+import { readStamp, writeStamp } from "../content/stamps.ts";
 import type { Fingerprint } from "../dedupe/dedupe-records.ts";
 import { bitmapBits, regionBytes } from "../state/records.ts";
 import type {
@@ -213,9 +214,9 @@ export function encodeSegment(segment: Segment): Uint8Array {
   for (const place of segment.places) writePlace(shared, place);
   shared.varint(segment.chunks.length);
   for (const chunk of segment.chunks) writeChunkShape(shared, chunk).varint(chunk.refs).varint(chunk.extentBytes);
-  shared
-    .varint(segment.liveBytes)
-    .u8(Number(segment.isShared) + (segment.isOfCache ? 2 : 0) + (segment.isIndexed ? 4 : 0) + (segment.hasOwnCode ? 8 : 0));
+  const flags = Number(segment.isShared) + (segment.isOfCache ? 2 : 0) + (segment.isIndexed ? 4 : 0) + (segment.hasOwnCode ? 8 : 0);
+  shared.varint(segment.liveBytes).u8(flags + (segment.stamp === undefined ? 0 : 16));
+  if (segment.stamp !== undefined) writeStamp(shared, segment.stamp);
   for (const { fingerprint } of segment.isIndexed ? segment.chunks : []) {
     shared.u8(Number(fingerprint !== undefined));
     if (fingerprint !== undefined) writeFingerprint(shared, fingerprint);
@@ -238,7 +239,8 @@ export function decodeSegment(bytes: Uint8Array): Segment {
   const chunks = readList(reader, reader.varint(), () => readChunk(reader, found));
   const liveBytes = reader.varint();
   const flags = found < 3 ? 1 : reader.u8();
-  if (flags > 15) corrupt("a segment has unknown flags");
+  if (flags > 31) corrupt("a segment has unknown flags");
+  const stamp = (flags & 16) === 0 ? null : readStamp(reader);
   const isShared = (flags & 1) !== 0;
   const isIndexed = (flags & 4) !== 0;
   if (isIndexed) for (const chunk of chunks) if (readMark(reader)) chunk.fingerprint = readFingerprint(reader);
@@ -248,6 +250,7 @@ export function decodeSegment(bytes: Uint8Array): Segment {
   const segment: Segment = (flags & 2) === 0 ? plain : { ...plain, isOfCache: true };
   if (isIndexed) segment.isIndexed = true;
   if ((flags & 8) !== 0) segment.hasOwnCode = true;
+  if (stamp !== null) segment.stamp = stamp;
   return copy === null ? segment : { ...segment, copy };
 }
 

@@ -27,6 +27,7 @@
  *     q|2                  the number of quotas           q|3            the count for owners
  *     y|0, y|1             retention: settings, sums      y|2, y|3 + due8|ino8  locked, waiting files
  *     c                    progress of the scrub          d              comparison of the replicas
+ *     b                    salt for segments without a stamp
  *
  * Invariant: one letter per kind of record, never used for another; every char code is 0 to 255.
  */
@@ -81,6 +82,7 @@ export const transactionsKey: KvKey = "P";
 export const tierKey: KvKey = "Q";
 export const tierStampsKey: KvKey = "Qs";
 export const trustKey: KvKey = "K";
+export const saltKey: KvKey = "b";
 export const scrubKey: KvKey = "c";
 export const comparisonKey: KvKey = "d";
 /** Reserved for the driver: how far the log is applied, written in the same batch as the records. */

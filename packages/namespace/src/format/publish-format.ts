@@ -1,6 +1,7 @@
 /** Binary form of new segments and of swaps, which several commands of the server carry. */
-import type { ByteReader, ByteWriter } from "@cfs/core";
+import type { ByteReader, ByteWriter, SegmentId } from "@cfs/core";
 import type { NewSegment, Swap } from "../commands.ts";
+import { readStamp, writeStamp } from "../content/stamps.ts";
 import {
   readChunkShape,
   readList,
@@ -17,6 +18,8 @@ type CodeOfSegment = Pick<NewSegment, "k" | "m" | "hasOwnCode">;
 
 /** In the byte of m. */
 const ownCodeFlag = 0x80;
+/** No segment has this number. The stamp and the real number follow it. */
+const stampMark = 0;
 
 export function writeCode(writer: ByteWriter, { k, m, hasOwnCode }: CodeOfSegment): ByteWriter {
   return writer.u8(k).u8(m | (hasOwnCode ? ownCodeFlag : 0));
@@ -28,6 +31,7 @@ export function readCode(reader: ByteReader): CodeOfSegment {
 }
 
 export function writeNewSegment(writer: ByteWriter, segment: NewSegment): void {
+  if (segment.stamp !== undefined) writeStamp(writer.varint(stampMark), segment.stamp);
   writeCode(writer.varint(segment.id), segment).varint(segment.fragmentBytes).varint(segment.segmentBytes);
   writer.varint(segment.places.length);
   for (const place of segment.places) writePlace(writer, place);
@@ -37,7 +41,8 @@ export function writeNewSegment(writer: ByteWriter, segment: NewSegment): void {
 }
 
 export function readNewSegment(reader: ByteReader): NewSegment {
-  const id = readSegmentId(reader);
+  const first = reader.varint();
+  const identity = first === stampMark ? { stamp: readStamp(reader), id: readSegmentId(reader) } : { id: first as SegmentId };
   const code = readCode(reader);
   const fragmentBytes = reader.varint();
   const segmentBytes = reader.varint();
@@ -47,7 +52,7 @@ export function readNewSegment(reader: ByteReader): NewSegment {
     if (reader.varint() !== 0) corrupt("a new segment has references");
     return shape;
   });
-  return { id, ...code, fragmentBytes, segmentBytes, places, chunks };
+  return { ...identity, ...code, fragmentBytes, segmentBytes, places, chunks };
 }
 
 export function writeSwap(writer: ByteWriter, swap: Swap): void {

@@ -10,7 +10,7 @@ import type { ClientId } from "@cfs/core";
 import type { Format, GrantInodes, RaiseRules, RecordHolders, SetDrive, SetNode, SetSuspension } from "../commands.ts";
 import { firstSegmentOf, shardCountMax, shardOf } from "../names/placement.ts";
 import { done, fail } from "../outcome.ts";
-import { mustKnowRules } from "../rules-version.ts";
+import { mustKnowRules, rulesWithStamps } from "../rules-version.ts";
 import { firstCount, grantAfter } from "../state/number-ranges.ts";
 import type { DriveRecord } from "../state/records.ts";
 import type { Outcome, State } from "../state/state.ts";
@@ -141,10 +141,11 @@ export function recordHolders(state: State, { areRecorded }: RecordHolders): Out
 }
 
 /** The version never falls. */
-export function raiseRules(state: State, { version }: RaiseRules): Outcome {
+export function raiseRules(state: State, { version, salt }: RaiseRules): Outcome {
   const superblock = state.content?.superblock() ?? null;
   if (state.content === null || superblock === null || version < superblock.rulesVersion) return fail("INVALID");
   mustKnowRules(version);
+  if (salt !== undefined && superblock.rulesVersion < rulesWithStamps) state.content.setSalt(salt);
   state.content.setSuperblock(superblock);
   superblock.rulesVersion = version;
   return done;

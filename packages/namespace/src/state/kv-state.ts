@@ -362,6 +362,14 @@ export class KvState implements State, ContentState {
     this.#findShard(superblock);
   }
 
+  salt(): string | null {
+    return this.#records.salts.get(keys.saltKey);
+  }
+
+  setSalt(salt: string): void {
+    this.#records.salts.set(keys.saltKey, salt);
+  }
+
   transactions(): TransactionBook {
     return this.#records.books.get(keys.transactionsKey) ?? { prepared: [], decisions: [] };
   }

@@ -2,6 +2,7 @@
 import type { ClientId, InodeNumber, SegmentId } from "@cfs/core";
 import { scrubCodec } from "../content/scrub-progress.ts";
 import type { ShardScrub } from "../content/scrub-progress.ts";
+import { decodeSalt, encodeSalt } from "../content/stamps.ts";
 import * as content from "../format/content-format.ts";
 import * as keys from "../format/keys.ts";
 import { decodeInode, decodeOrphan, encodeInode, encodeOrphan } from "../format/record-format.ts";
@@ -59,6 +60,7 @@ export type RecordCaches = {
   readonly sessions: RecordCache<ClientId, Session>;
   readonly superblocks: RecordCache<KvKey, Superblock>;
   readonly usages: RecordCache<KvKey, Usage>;
+  readonly salts: RecordCache<KvKey, string>;
   readonly scrubs: RecordCache<KvKey, ShardScrub>;
   readonly comparisons: RecordCache<KvKey, Comparison>;
   readonly books: RecordCache<KvKey, TransactionBook>;
@@ -100,6 +102,7 @@ export function recordCaches(kv: OrderedKv, max: KvStateOptions): RecordCaches {
     sessions: new RecordCache(kv, { keyOf: keys.sessionKey, encode: system.encodeSession, decode: system.decodeSession }, max.others),
     superblocks: new RecordCache(kv, { keyOf: sameKey, encode: system.encodeSuperblock, decode: system.decodeSuperblock }, loneCapacity),
     usages: new RecordCache(kv, { keyOf: sameKey, encode: system.encodeUsage, decode: system.decodeUsage }, loneCapacity),
+    salts: new RecordCache(kv, { keyOf: sameKey, encode: encodeSalt, decode: decodeSalt }, loneCapacity),
     scrubs: new RecordCache(kv, { keyOf: sameKey, ...scrubCodec }, loneCapacity),
     comparisons: new RecordCache(kv, { keyOf: sameKey, ...comparisonCodec }, loneCapacity),
     books: new RecordCache(kv, { keyOf: sameKey, encode: encodeBook, decode: decodeBook }, loneCapacity),

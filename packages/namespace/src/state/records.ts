@@ -181,6 +181,8 @@ export interface Segment {
   readonly isOfCache?: true;
   /** A setting has chosen its code. It has at most one fragment in each failure domain. */
   hasOwnCode?: true;
+  /** Random and secret. Set when it is made, or never (content/stamps.ts). */
+  stamp?: string;
   /** Present when the store has confirmed an upload. */
   readonly copy?: BlobCopy;
 }

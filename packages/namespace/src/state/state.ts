@@ -131,6 +131,7 @@ export interface ContentState {
   setSession(clientId: ClientId, session: Session | null): void;
   superblock(): Superblock | null;
   setSuperblock(superblock: Superblock): void;
+  setSalt(salt: string): void;
   usage(): Usage;
   setUsage(usage: Usage): void;
   transactions(): TransactionBook;

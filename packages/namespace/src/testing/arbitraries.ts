@@ -132,7 +132,10 @@ const places: Arbitrary<FragmentPlace> = fc.record({
 });
 const chunkShape = { storedOffsetBytes: safe, storedBytes: safe, rawBytes: safe, codec: fc.nat(255) };
 const chunks: Arbitrary<ChunkRecord> = fc.record({ ...chunkShape, refs: safe, extentBytes: safe });
-export const newSegments: Arbitrary<NewSegment> = fc.record({
+const stamps: Arbitrary<string> = fc.stringMatching(/^[0-9a-f]{32}$/);
+const maybeStamped = <Value>(plain: Arbitrary<Value>): Arbitrary<Value> =>
+  fc.tuple(plain, fc.option(stamps)).map(([value, stamp]) => (stamp === null ? value : { ...value, stamp }));
+const plainNewSegments: Arbitrary<NewSegment> = fc.record({
   id: segmentIds,
   k: fc.nat(255),
   m: fc.nat(127),
@@ -141,7 +144,7 @@ export const newSegments: Arbitrary<NewSegment> = fc.record({
   places: fc.array(places, { maxLength: 8 }),
   chunks: fc.array(fc.record(chunkShape), { maxLength: 8 }),
 });
-export const segments: Arbitrary<Segment> = fc
+const plainSegments: Arbitrary<Segment> = fc
   .record({
     id: segmentIds,
     generation: safe,
@@ -155,6 +158,8 @@ export const segments: Arbitrary<Segment> = fc
     isShared: fc.boolean(),
   })
   .map((segment) => ({ ...segment, places: segment.places.slice(0, segment.k + segment.m) }));
+export const newSegments: Arbitrary<NewSegment> = maybeStamped(plainNewSegments);
+export const segments: Arbitrary<Segment> = maybeStamped(plainSegments);
 
 const drives: Arbitrary<DriveRecord> = fc.record({
   index: safe,
@@ -386,7 +391,7 @@ export const commands: Arbitrary<Command> = fc.oneof(
   }),
   fc.record({ type: fc.constant("setDrive" as const), drive: drives }),
   fc.record({ type: fc.constant("recordHolders" as const), areRecorded: fc.boolean() }),
-  fc.record({ type: fc.constant("raiseRules" as const), version: fc.nat(1) }),
+  fc.record({ type: fc.constant("raiseRules" as const), version: fc.nat(1), salt: stamps }, { requiredKeys: ["type", "version"] }),
   fc.record({ type: fc.constant("setNode" as const), node: nodes }),
   fc.record({ type: fc.constant("changeTrust" as const), nowSec: safe, change: trustChanges }),
   fc.record({

@@ -1,8 +1,9 @@
 /** One shard of the repaired cluster, in a scratch store. It needs nothing from any old log. */
-import { assert, ByteWriter, silentLogger, systemClock } from "@cfs/core";
+import { assert, ByteWriter, silentLogger, systemClock, systemRandom } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import {
   appliedKey,
+  drawStamp,
   entriesPerRun,
   grantAfter,
   comparisonKey,
@@ -129,6 +130,7 @@ export class NewShard {
     const chunks = [{ storedOffsetBytes: 0, storedBytes: sizeBytes, rawBytes: sizeBytes, codec: 0 }];
     const segment = {
       id,
+      stamp: drawStamp(systemRandom(), this.superblock.rulesVersion),
       k: 1,
       m: 0,
       fragmentBytes: regionBytes,

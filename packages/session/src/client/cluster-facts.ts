@@ -1,8 +1,12 @@
 /** What a client knows of its cluster, as the server says when it welcomes the client. */
-import { rulesWithFirstPages, rulesWithTraces, shardOf } from "@cfs/namespace";
+import { assert, blockNamesMax } from "@cfs/core";
+import type { BlockNames, InodeNumber } from "@cfs/core";
+import { rulesWithFirstPages, rulesWithStamps, rulesWithTraces, shardOf } from "@cfs/namespace";
 import type { Placement } from "@cfs/namespace";
+import type { VfsWait } from "@cfs/vfs";
 import type { Welcome } from "./connections.ts";
 import { DarkShards } from "./dark-shards.ts";
+import { NameRequests } from "./name-requests.ts";
 import { SessionQueries } from "./session-queries.ts";
 
 export abstract class ClusterFacts extends SessionQueries {
@@ -10,10 +14,20 @@ export abstract class ClusterFacts extends SessionQueries {
   placement: Placement = { shardCount: 1, isScattered: false };
   top: Welcome["top"] = undefined;
   nodesTakeTraces = false;
+  /** All servers answer `fetchBlockNames`. */
+  namesBlocks: boolean = false;
+  /** After a welcome the cluster may have another history, with other files under the same cuts. */
+  welcomeCount: number = 0;
+  readonly #names: NameRequests = new NameRequests({
+    ask: (request) => this.ask(request),
+    shardOf: (ino) => shardOf(ino, this.placement.shardCount),
+  });
   #servers: readonly number[] = [];
   readonly dark: DarkShards = new DarkShards({ servers: [] });
 
   protected learn({ clusterId, placement, top, map, rulesVersion = 0 }: Welcome): void {
+    this.welcomeCount++;
+    this.namesBlocks = rulesVersion >= rulesWithStamps;
     this.clusterId = clusterId;
     this.placement = placement;
     this.top = top;
@@ -25,6 +39,18 @@ export abstract class ClusterFacts extends SessionQueries {
   protected follow(map: Welcome["map"]): void {
     this.dark.follow(map);
     this.#servers = map.servers;
+  }
+
+  /** Shards get new rules one by one, but only when all servers know them. */
+  protected followRules(rulesVersion: number = 0): void {
+    this.namesBlocks ||= rulesVersion >= rulesWithStamps;
+  }
+
+  /** It takes no lease and passes all commands, so the changes of the file must be durable. */
+  fetchBlockNames(cut: number, ino: InodeNumber, firstBlock: number, count: number, wait?: VfsWait): Promise<BlockNames> {
+    assert(count >= 0 && count <= blockNamesMax, "a call asks for at most `blockNamesMax` names");
+    const server = this.namesBlocks && !this.dark.has(ino) ? (this.serverOf?.(ino) ?? 0) : null;
+    return this.#names.namesOf({ cut, ino, firstBlock, count }, server, wait);
   }
 
   /** One dark directory must not hold up the others of its request. */

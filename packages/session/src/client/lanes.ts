@@ -321,7 +321,7 @@ function frameOf(message: ClientMessage): Frame {
 
 /** The vfs knows that no command on its way has changed what it asks for. */
 export function isHeld(request: Request): boolean {
-  if (isUnordered(request) || request.kind === "firstPages") return true;
+  if (isUnordered(request) || request.kind === "firstPages" || request.kind === "blockNames") return true;
   return (
     request.kind === "view" || request.kind === "snapshots" || ("lease" in request && request.lease !== "read" && request.lease !== "write")
   );

@@ -30,6 +30,7 @@ import type { Lane } from "./lane.ts";
 import type { Lanes } from "./lanes.ts";
 import { LeaseClock } from "./lease-clock.ts";
 import { MountLocks } from "./mount-locks.ts";
+import { isMisrouted } from "./name-requests.ts";
 import type { SegmentSender } from "./packed-writes.ts";
 import { Reconnects } from "./reconnects.ts";
 import { servedElsewhere } from "./server-addresses.ts";
@@ -233,6 +234,7 @@ export class SessionClient extends ClusterFacts implements Remote {
         this.#parts.onServers?.(message.serving, message.all, lane.answeredMs !== null);
         return lane.answeredMs === null ? this.#connections?.endLane(lane, servedElsewhere(message.serving)) : undefined;
       case "pong":
+        this.followRules(message.rulesVersion);
         return this.#lanes !== null && this.#leaseClock.renew(this.#lanes) ? this.#claims.claim() : undefined;
       default:
         return this.#rejected(lane, message);
@@ -377,6 +379,11 @@ export class SessionClient extends ClusterFacts implements Remote {
   #sendRequest(id: number, request: Request): boolean {
     const lanes = this.#lanes;
     if (lanes === null || this.#claims.isResuming || (this.hasLate && !forLateCommands.has(request.kind))) return false;
+    if (request.kind === "blockNames" && (!this.namesBlocks || isMisrouted(lanes, request))) {
+      // The caller may be walking through the waiting requests.
+      queueMicrotask(() => this.#requests.reject(id, new CfsError("AGAIN", "no one server can name these blocks now")));
+      return true;
+    }
     if (!lanes.takes(request)) return false;
     const isOfContent = request.kind === "read" || request.kind === "plan" || request.kind === "seek";
     const isFree = isOfContent ? !this.#stream.unsettled.change(request.ino) : isHeld(request);

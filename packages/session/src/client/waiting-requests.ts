@@ -100,13 +100,18 @@ export class WaitingRequests {
     }
   }
 
+  reject(id: number, error: CfsError): void {
+    this.#waiting.get(id)?.reject(error);
+    this.#waiting.delete(id);
+  }
+
   rejectAll(error: CfsError): void {
     for (const waiting of this.#waiting.values()) waiting.reject(error);
     this.#waiting.clear();
   }
 }
 
-function interrupted(): CfsError {
+export function interrupted(): CfsError {
   return new CfsError("INTERRUPTED", "the operation was interrupted");
 }
 

@@ -4,6 +4,8 @@ import type { ByteReader, ByteWriter, InodeNumber, Name, NamesMark, RecordLease,
 import { readCut } from "@cfs/namespace";
 import type { WatchQuery } from "@cfs/namespace";
 import type { AllotmentRequest } from "./allotment-format.ts";
+import { readBlockNamesRequest, writeBlockNamesRequest } from "./block-names-format.ts";
+import type { BlockNamesRequest } from "./block-names-format.ts";
 import { readFirstPagesRequest, writeFirstPagesRequest } from "./first-pages-format.ts";
 import type { FirstPagesRequest } from "./first-pages-format.ts";
 import { readLeases, readLock, writeLeases, writeLock } from "./lease-format.ts";
@@ -29,6 +31,7 @@ export interface PlanRequest {
 
 export type Request =
   | AllotmentRequest
+  | BlockNamesRequest
   | FirstPagesRequest
   | QuotaRequest
   | SortedRequest
@@ -86,6 +89,7 @@ const requestKinds = [
   "quotas",
   "sorted",
   "firstPages",
+  "blockNames",
 ] as const;
 
 interface RecordFlags {
@@ -149,11 +153,11 @@ export function encodeRequest(writer: ByteWriter, request: Request): void {
     case "firstPages":
       return writeFirstPagesRequest(writer, request);
     case "sorted":
-      writeSortedRequest(writer, request);
-      break;
+      return writeSortedRequest(writer, request);
+    case "blockNames":
+      return writeBlockNamesRequest(writer, request);
     case "watch":
-      writeWatchQuery(writer, request.query);
-      break;
+      return writeWatchQuery(writer, request.query);
     case "trash":
       writeTrashQuery(writer, request.query);
       break;
@@ -219,6 +223,8 @@ export function decodeRequest(reader: ByteReader, isInView = false): Request {
       return readQuotaRequest(reader, kind);
     case "firstPages":
       return readFirstPagesRequest(reader);
+    case "blockNames":
+      return readBlockNamesRequest(reader);
     case "sorted":
       return readSortedRequest(reader);
     case "watch":

@@ -17,6 +17,8 @@ export function placeOf(request: Request): number {
       return request.lock.ino;
     case "firstPages":
       return request.parents[0] ?? 0;
+    case "blockNames":
+      return request.files[0]?.ino ?? 0;
     case "grant":
       return request.shard;
     case "lease":

@@ -69,7 +69,8 @@ export type ServerMessage =
       readonly lostLocks: readonly LockedFile[] | "all";
       readonly shards?: readonly number[];
     }
-  | { readonly type: "pong"; readonly sentMs: number }
+  /** Rules can rise after the welcome. Older servers do not say them, and older clients skip them. */
+  | { readonly type: "pong"; readonly sentMs: number; readonly rulesVersion?: number }
   /** The server is about to stop, and waits a moment for what the client has. */
   | { readonly type: "leaving" }
   /** A snapshot is about to be made. With `holds` the mount sends no later change before `goOn`. */
@@ -129,7 +130,8 @@ export function encodeServerMessage(message: ServerMessage): Uint8Array {
     case "recall":
       return writeLease(writer.u8(5), message.lease).take();
     case "pong":
-      return writer.u8(6).varint(message.sentMs).take();
+      writer.u8(6).varint(message.sentMs);
+      return (message.rulesVersion === undefined ? writer : writer.varint(message.rulesVersion)).take();
     case "leased": {
       const { leases, lostLocks } = message;
       writeLeases(writer.u8(7), leases).varint(lostLocks === "all" ? 0 : lostLocks.length + 1);
@@ -206,7 +208,7 @@ export function decodeServerMessage(head: Uint8Array): ServerMessage {
     case 5:
       return { type: "recall", lease: readLease(reader) };
     case 6:
-      return { type: "pong", sentMs: reader.varint() };
+      return { type: "pong", sentMs: reader.varint(), ...(reader.remaining > 0 && { rulesVersion: reader.varint() }) };
     case 7:
       return readLeased(reader);
     case 8:

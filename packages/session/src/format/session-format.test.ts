@@ -37,6 +37,10 @@ const cut = fc.integer({ min: 1, max: 2 ** 32 - 1 });
 const liveRequest: fc.Arbitrary<Request> = fc.oneof(
   fc.record({ kind: fc.constant("lease" as const), leases: fc.array(lease) }),
   fc.record({ kind: fc.constant("lock" as const), lock }),
+  fc.record({
+    kind: fc.constant("blockNames" as const),
+    files: fc.array(fc.record({ cut: fc.nat(), ino, firstBlock: fc.nat(), count: fc.integer({ min: 1, max: 64 }) }), { maxLength: 8 }),
+  }),
   fc.record({ kind: fc.constant("firstPages" as const), parents: fc.array(ino) }),
   fc.record({
     kind: fc.constant("sorted" as const),

@@ -22,6 +22,8 @@ function costOfRequest(request: Request): FrameCost {
       return costOfRequest(request.request);
     case "firstPages":
       return { ...free, operations: Math.max(1, request.parents.length) };
+    case "blockNames":
+      return { ...free, operations: Math.max(1, request.files.length) };
     case "read":
       return transfer(Math.min(request.lengthBytes, lengthBytesMax));
     // A direct write pays before its bytes go to the nodes.

@@ -140,6 +140,9 @@ export class Confinement {
       case "grant":
         // A lease opens no inode, and counts only for those of the tenant (leases/reach.ts).
         return request;
+      case "blockNames":
+        // link-rules.ts asks for each file whether it may be read.
+        throw unlisted(request);
       case "path":
       case "trash":
       case "watch":

@@ -9,6 +9,7 @@ import type { ClientId, InodeNumber } from "@cfs/core";
 import { live, makesLostFound } from "@cfs/namespace";
 import type { ClientCommand, Inode, QuotaNews, Tenant } from "@cfs/namespace";
 import type { PeerIdentity } from "@cfs/rpc";
+import type { WantedBlocks } from "../format/block-names-format.ts";
 import { sessionVersionWithQuotas, sessionVersionWithTenants } from "../format/session-format.ts";
 import type { ClientMessage, Request } from "../format/session-format.ts";
 import type { Reach } from "../leases/reach.ts";
@@ -154,11 +155,19 @@ export class LinkRules {
 
   /** What may be answered of the request, or why nothing. */
   allowed(request: Request): Request | CfsError {
+    if (request.kind === "blockNames")
+      return { ...request, files: request.files.map((file) => (this.#mayRead(file) ? file : { ...file, count: 0 })) };
     if (request.kind !== "firstPages") return this.#allowed(request);
     return {
       ...request,
       parents: request.parents.filter((parent) => !(this.#allowed({ ...request, parents: [parent] }) instanceof CfsError)),
     };
+  }
+
+  /** A name opens its block in a shared cache, so it takes the same rights as the bytes. */
+  #mayRead({ cut, ino }: WantedBlocks): boolean {
+    const request: Request = { kind: "read", ino, offsetBytes: 0, lengthBytes: 0 };
+    return !(this.#allowed(cut === live ? request : { kind: "view", cut, request }) instanceof CfsError);
   }
 
   #allowed(request: Request): Request | CfsError {

@@ -5,14 +5,15 @@ import type { Connection } from "@cfs/rpc";
 import { encodeServerMessage } from "../format/server-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
 import { Pongs } from "./pongs.ts";
-import type { OtherServers } from "./ports.ts";
+import type { OtherServers, ShardLogs } from "./ports.ts";
+import { rulesVersionOf } from "./shard-logs.ts";
 
 /** The connection is paused while more payload than this waits. */
 const queuedBytesMax = 24 << 20;
 /** So many replies leave before the turn ends: the mount works on them while the server goes on. */
 const repliesPerMessage = 4;
 
-type LinkWireParts = Readonly<{ clock: Clock; logger: Logger; others?: Pick<OtherServers, "byShard"> }>;
+type LinkWireParts = Readonly<{ shards: ShardLogs; clock: Clock; logger: Logger; others?: Pick<OtherServers, "byShard"> }>;
 
 export class LinkWire {
   readonly #parts: LinkWireParts;
@@ -20,7 +21,8 @@ export class LinkWire {
   readonly #onFull: () => void;
   readonly #pongs: Pongs = new Pongs((sentMs) => {
     // A pong renews all leases of the mount, also those of other nodes.
-    if (this.#parts.others?.byShard?.isLicensed !== false) this.send({ type: "pong", sentMs });
+    if (this.#parts.others?.byShard?.isLicensed !== false)
+      this.send({ type: "pong", sentMs, rulesVersion: rulesVersionOf(this.#parts.shards) });
   });
   readonly #whilePaused: Periodic;
   #heardMs: number;

@@ -5,6 +5,7 @@
 import { assert, CfsError, isLeaseToWrite, pause } from "@cfs/core";
 import type { ClientId, Clock, GrantedLease, InodeNumber, Random, RecordLease } from "@cfs/core";
 import { cacheName, listDirectory, nameCookie, noAmount, promisedBytes, seek } from "@cfs/namespace";
+import { encodeBlockNames } from "../format/block-names-format.ts";
 import { encodePlan } from "../format/plan-format.ts";
 import { isUnordered } from "../format/quota-format.ts";
 import type { QuotaRequest } from "../format/quota-format.ts";
@@ -23,6 +24,7 @@ import { encodeTrashPage } from "../format/trash-format.ts";
 import { encodeSnapshotsReply, isViewed } from "../format/view-format.ts";
 import { encodeWatchPage } from "../format/watch-format.ts";
 import { honorReservations } from "../locks/reserved-locks.ts";
+import { nameBlocks } from "./block-names.ts";
 import { firstPagesOf } from "./first-pages.ts";
 import { answerLock } from "./lock-requests.ts";
 import { NewNames } from "./new-names.ts";
@@ -65,6 +67,8 @@ export interface AnswerPorts {
   readonly reader: FileReader;
   /** Without it plans are empty, and mounts send all reads here. */
   readonly planner?: FilePlanner;
+  /** Whether the drives of this node are. Without that knowledge no block gets a name. */
+  readonly isEncrypted?: boolean;
   readonly findPath?: FindPath;
   readonly onCacheUse?: (ino: InodeNumber) => void;
   readonly findSnapshots?: FindSnapshots;
@@ -128,7 +132,7 @@ export class RequestHandler {
   /** No command that came before has changed what is asked for: the answer waits for none. */
   needsNoOrder(request: Request, clientId: ClientId): boolean {
     if (request.kind === "names" || request.kind === "grant" || request.kind === "view" || request.kind === "snapshots") return true;
-    if (isUnordered(request) || request.kind === "firstPages") return true;
+    if (isUnordered(request) || request.kind === "firstPages" || request.kind === "blockNames") return true;
     if (!("lease" in request) || request.lease === "read" || request.lease === "write") return false;
     return request.lease !== "held" || this.#parts.sharing.mayRead(clientId, request.kind === "inode" ? request.ino : request.parent);
   }
@@ -163,6 +167,9 @@ export class RequestHandler {
         break;
       case "plan":
         send({ errno: 0, body: encodePlan(this.#parts.planner?.plan(request) ?? []) }, [], null);
+        break;
+      case "blockNames":
+        send({ errno: 0, body: this.#blockNames(request) }, [], null);
         break;
       case "allot":
       case "store":
@@ -210,6 +217,11 @@ export class RequestHandler {
       default:
         return answerQuotaRequest(this.#parts, request, clientId);
     }
+  }
+
+  #blockNames({ files }: Request & { kind: "blockNames" }): Uint8Array {
+    const { shards, isEncrypted } = this.#parts;
+    return encodeBlockNames({ isSecret: isEncrypted === true, files: isEncrypted === undefined ? [] : nameBlocks(shards, files) });
   }
 
   #inView({ cut, request }: Request & { kind: "view" }, send: SendReply): void {

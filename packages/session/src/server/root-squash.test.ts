@@ -7,6 +7,9 @@ import { applyCommand, copyRecord, KvState, MemoryKv, rulesWithSnapshots } from 
 import type { ClientCommand, Command } from "@cfs/namespace";
 import { beforeEach, expect, test } from "vitest";
 import type { Request } from "../format/session-format.ts";
+import type { Hello } from "./link-owner.ts";
+import { LinkRules } from "./link-rules.ts";
+import type { LinkRulesParts } from "./link-rules.ts";
 import type { ShardLogs } from "./ports.ts";
 import { squashedTo, RootSquash } from "./root-squash.ts";
 
@@ -52,6 +55,23 @@ test("content that only root may read is not sent, neither alone nor with an ino
   expect(squash.allowed(listing)).toMatchObject({ withInline: false });
   expect(() => squash.allowed({ kind: "firstPages", parents: [rootInode, secret] })).toThrow(/^ACCESS_DENIED/);
   expect(() => squash.allowed({ kind: "sorted", parent: rootInode, from: "", limit: 1, xattrName: "user.x" })).toThrow(/^ACCESS_DENIED/);
+});
+
+test.each([
+  [["root"], [1, 1, 1]],
+  [[], [0, 1, 0]],
+  [
+    ["root", "tenant:t"],
+    [1, 0, 0],
+  ],
+])("a machine with the grants %j gets the names only of blocks that it may read", (grants, counts) => {
+  Object.assign(state.inode(secret) ?? {}, { tree: rootInode });
+  const parts = { shards: { list: [{ state }] }, sharing: { onStandby: new Set() }, tenants: () => new Map([["t", { root: rootInode }]]) };
+  const rules = new LinkRules(parts as unknown as LinkRulesParts, { role: "client", id: "", grants });
+  rules.greet({ version: 99, isAlone: false, clientId } as Hello);
+  const file = { cut: 0, ino: open, firstBlock: 0, count: 1 };
+  const allowed = rules.allowed({ kind: "blockNames", files: [{ ...file, ino: secret }, file, { ...file, cut: 7 }] });
+  expect(allowed).toMatchObject({ files: counts.map((count) => ({ count })) });
 });
 
 test("a command that needs root is refused with the reason", async () => {

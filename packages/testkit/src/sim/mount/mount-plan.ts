@@ -50,6 +50,8 @@ export interface MountPlan {
   readonly olderMount?: "always" | "before" | "during" | undefined;
   /** Programs and faults rest once, for so long that idle lanes close. */
   readonly hasLull?: boolean;
+  /** Segments get stamps. They make entries longer, which would change what older seeds mean. */
+  readonly hasStamps?: boolean;
   /** How the file system is divided. */
   readonly placement: Placement;
   readonly serverCount: number;

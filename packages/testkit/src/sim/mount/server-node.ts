@@ -169,6 +169,7 @@ export class ServerNode {
     this.#own = own;
     const parts: NodeParts = {
       ...{ io, log, replicas, drives, own, clock, random, logger },
+      stampRandom: plan.hasStamps === true ? random.fork("stamps") : null,
       packer: new NativePacker(
         io.pool,
         clusterId,
