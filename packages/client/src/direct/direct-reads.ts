@@ -8,11 +8,12 @@
  */
 import { CfsError } from "@cfs/core";
 import type { FuseReads } from "@cfs/native";
-import type { PlannedSegment, PlanPiece } from "@cfs/session";
+import type { PlannedSegment } from "@cfs/session";
 import type { SessionClient } from "@cfs/session/client";
 import { FragmentReader, nativeCodec, ReadPace } from "@cfs/storage/reading";
 import type { StoredRange } from "@cfs/storage/reading";
 import type { DataReader, FileVersion, PermitTaker, ReadResult, VfsWait } from "@cfs/vfs";
+import { untilInterrupted } from "../until-interrupted.ts";
 import type { BlockLinksParts } from "./block-links.ts";
 import { nativeReadBytesMax, NativeReads } from "./native-reads.ts";
 import { NodeFragments } from "./node-fragments.ts";
@@ -111,14 +112,4 @@ export class DirectReads implements DataReader {
     this.#ahead.close();
     await Promise.all([this.#source.close(), this.#native?.close()]);
   }
-}
-
-/** A plan does not come while no node serves. A process that waits for it can still be killed. */
-function untilInterrupted(plan: Promise<readonly PlanPiece[]>, wait?: VfsWait): Promise<readonly PlanPiece[]> {
-  if (wait === undefined) return plan;
-  return new Promise((resolve, reject) => {
-    wait.onInterrupt = () => reject(new CfsError("INTERRUPTED", "the operation was interrupted"));
-    if (wait.isInterrupted) wait.onInterrupt();
-    plan.then(resolve, reject);
-  });
 }
