@@ -1,6 +1,7 @@
 /** What a `CachedVfs` is built on, and what it reports of itself. */
 import type { Clock, IdRange, Logger } from "@cfs/core";
 import type { Slabs } from "./commands/write-memory.ts";
+import type { ContentCache } from "./content-cache.ts";
 import type { HandOver } from "./hand-over/hand-over.ts";
 import type { DataReader, Remote } from "./remote.ts";
 
@@ -8,6 +9,8 @@ export interface CachedVfsParts {
   readonly remote: Remote;
   /** Reads the data of files. Default: the remote. */
   readonly reader?: DataReader;
+  /** Reads of files whose changes are durable go through it. */
+  readonly cache?: ContentCache | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Memory for the bytes of writes that are on their way. Default: ordinary memory. */

@@ -47,7 +47,7 @@ export type { Basis, SeenInode } from "./outages/basis.ts";
 export type { Conflict, Conflicts, Finding } from "./outages/conflicts.ts";
 export { BrowsingVfs } from "./snapshots/browsing-vfs.ts";
 export { shownNumberOf, SnapshotFiles, snapshotsName } from "./snapshots/snapshot-files.ts";
-export type { SnapshotFile, SnapshotPlace } from "./snapshots/snapshot-files.ts";
+export type { SnapshotFile, SnapshotOptions, SnapshotPlace } from "./snapshots/snapshot-files.ts";
 export type { SnapshotRemote } from "./snapshots/snapshot-records.ts";
 export { clone, unfinishedMark } from "./applier/clone.ts";
 export { gather } from "./gather/gather.ts";

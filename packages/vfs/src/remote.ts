@@ -164,6 +164,8 @@ export interface OpenWrite {
 
 export interface Remote extends Partial<QuotaRemote> {
   readonly backlog?: Backlog | null;
+  /** For so long the leases still count. */
+  readonly leaseLeftMs?: number;
   /** The vfs that listens; set before the first call. */
   listener: RemoteListener | null;
   /** How the file system is divided; fixed when it was made. */

@@ -21,6 +21,8 @@ export interface CachedInode {
   seq: number;
   /** The same without new access times. */
   changeSeq: number;
+  /** New with each such change, also one that joins a command. No other record has had it. */
+  version: number;
   /** The last command that read or changed it. */
   usedSeq: number;
   isUsed: boolean;
@@ -56,6 +58,7 @@ export class InodeCache {
   #changed: CachedInode[] = [];
   #inlineBytes = 0;
   #lastId = 0;
+  #lastVersion = 0;
   /** The last command that used an inode which is not here any more. */
   evictedSeq = 0;
   /** Hears of each record that changes or goes. Null: all go. */
@@ -166,6 +169,10 @@ export class InodeCache {
     return changed;
   }
 
+  droppedSeq(ino: InodeNumber): number {
+    return this.#dropped.get(ino) ?? 0;
+  }
+
   drop(ino: InodeNumber): void {
     const entry = this.#entries.get(ino);
     if (entry === undefined) return;
@@ -216,6 +223,7 @@ export class InodeCache {
       inode,
       seq,
       changeSeq: seq,
+      version: ++this.#lastVersion,
       usedSeq: seq,
       hasPages: false,
       isDense: false,
@@ -233,6 +241,7 @@ export class InodeCache {
 
   #stamp(entry: CachedInode, seq: number): void {
     entry.seq = entry.changeSeq = entry.usedSeq = seq;
+    entry.version = ++this.#lastVersion;
     this.#changed.push(entry);
     this.onChange(entry.ino);
   }

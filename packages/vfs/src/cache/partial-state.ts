@@ -197,6 +197,11 @@ export class PartialState implements State {
     return this.#inodes.changedAfter(seq);
   }
 
+  /** The last change of an earlier record of the inode. It may be 0 once that is durable. */
+  droppedSeq(ino: InodeNumber): number {
+    return this.#inodes.droppedSeq(ino);
+  }
+
   /** As `inode`, but null where that would throw. */
   leasedInode(ino: InodeNumber): Inode | null {
     return this.#leases.allows(ino, false) ? (this.#inodes.peek(ino)?.inode ?? null) : null;

@@ -148,9 +148,10 @@ export class FileContent {
 
   #applyAtime(inode: Inode, atime: Moment): void {
     const cached = this.#state.peekInode(inode.ino) as CachedInode;
-    const { changeSeq } = cached;
+    const { changeSeq, version } = cached;
     this.#commands.apply(atimeUpdateOf(inode, atime));
     cached.changeSeq = changeSeq;
+    cached.version = version;
   }
 
   /** The mode of the mount asks for a new access time, and no other mount may read the inode. */

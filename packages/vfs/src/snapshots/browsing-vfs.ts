@@ -9,6 +9,7 @@ import type { InodeNumber, Name } from "@cfs/core";
 import { capabilityName, live } from "@cfs/namespace";
 import type { CachedVfs } from "../cached-vfs.ts";
 import { quickError } from "../commands/quick-error.ts";
+import type { StoredFile } from "../content-cache.ts";
 import type { HandOver } from "../hand-over/hand-over.ts";
 import type { Created } from "../operations/open-files.ts";
 import type {
@@ -147,6 +148,11 @@ export class BrowsingVfs implements Vfs {
     return handle < snapshotHandleMin
       ? this.#live.read(handle, offsetBytes, lengthBytes, wait)
       : this.#past.read(handle, offsetBytes, lengthBytes, wait);
+  }
+
+  /** See `CachedVfs.storedFile`. */
+  storedFile(handle: number): Awaitable<StoredFile | null> {
+    return handle < snapshotHandleMin ? this.#live.storedFile(handle) : this.#files.storedFile(this.#past.placeOfHandle(handle));
   }
 
   write(handle: number, offsetBytes: number, data: Uint8Array, options: WriteOptions): Awaitable<number> {

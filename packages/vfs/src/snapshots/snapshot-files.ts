@@ -10,6 +10,7 @@ import { accessAclName, firstNameCookie, live, mayAccess, mayExecute, mayWrite, 
 import type { Inode } from "@cfs/namespace";
 import { emptyResult, memoryResult } from "../cache/read-results.ts";
 import { quickError } from "../commands/quick-error.ts";
+import type { ContentCache, StoredFile } from "../content-cache.ts";
 import { attributesOf } from "../operations/attributes.ts";
 import type { Attributes, Caller, FileKind, ReadResult, Vfs, VfsWait } from "../vfs.ts";
 import { namedByTime } from "./names-by-time.ts";
@@ -51,10 +52,18 @@ export function shownNumberOf({ cut, ino }: Pick<SnapshotPlace, "cut" | "ino">):
   return (BigInt(tag) << 37n) | BigInt(shownInode(ino));
 }
 
+export interface SnapshotOptions {
+  readonly cache?: ContentCache | undefined;
+  /** Memory for directories, on top of the default. */
+  readonly extraBytes?: number | undefined;
+}
+
 export class SnapshotFiles {
   readonly #records: SnapshotRecords;
+  readonly #cache: ContentCache | undefined;
 
-  constructor(remote: SnapshotRemote, clock: Clock, liveVfs: Pick<Vfs, "whenDurable">) {
+  constructor(remote: SnapshotRemote, clock: Clock, liveVfs: Pick<Vfs, "whenDurable">, options: SnapshotOptions = {}) {
+    this.#cache = options.cache;
     this.#records = new SnapshotRecords(remote, clock, () => liveVfs.whenDurable());
   }
 
@@ -163,11 +172,23 @@ export class SnapshotFiles {
     const { sizeBytes, hasExtents, inlineBytes } = await this.#records.inode(cut, ino);
     const lengthBytes = Math.min(wantedBytes, sizeBytes - offsetBytes);
     if (lengthBytes <= 0) return emptyResult;
+    if (hasExtents && this.#cache !== undefined) return this.#cache.read(this.#stored(cut, ino, sizeBytes), offsetBytes, lengthBytes, wait);
     if (hasExtents) return this.#records.ask(cut, (view) => view.read(ino, offsetBytes, lengthBytes, wait));
     if (offsetBytes >= inlineBytes) return memoryResult(null, lengthBytes);
     const inline = (await this.#records.ask(cut, (view) => view.fetchInode(ino, true)))?.inline ?? null;
     if (inline === null) throw quickError("IO", `the server has not sent the content of inode ${ino} of a snapshot`);
     return memoryResult(inline.subarray(offsetBytes, offsetBytes + lengthBytes), lengthBytes);
+  }
+
+  /** Null for what has no extents. */
+  async storedFile(place: SnapshotPlace): Promise<StoredFile | null> {
+    const inode = await this.inode(place);
+    return inode?.hasExtents === true ? this.#stored(place.cut, place.ino, inode.sizeBytes) : null;
+  }
+
+  #stored(cut: number, ino: InodeNumber, sizeBytes: number): StoredFile {
+    const fetch: StoredFile["fetch"] = (...range) => this.#records.ask(cut, (view) => view.read(ino, ...range));
+    return { cut, ino, version: 0, sizeBytes, directory: 0, isCurrent: () => true, fetch, async *neighbours() {} };
   }
 
   async seek({ cut, ino }: SnapshotPlace, offsetBytes: number, whence: number): Promise<number> {

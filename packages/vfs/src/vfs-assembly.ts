@@ -1,0 +1,162 @@
+/** Builds the parts of a `CachedVfs`, and connects them with each other and with the session. */
+import { CfsError } from "@cfs/core";
+import type { Logger } from "@cfs/core";
+import { LiveTree } from "./applier/live-tree.ts";
+import { Fetcher } from "./cache/fetcher.ts";
+import { LazyAtimes } from "./cache/lazy-atimes.ts";
+import { PartialState } from "./cache/partial-state.ts";
+import { DirectoryPrefetch } from "./cache/prefetch.ts";
+import { RecentStatistics } from "./cache/recent-statistics.ts";
+import { WalkAhead } from "./cache/walk-ahead.ts";
+import type { CachedVfsParts } from "./cached-vfs-parts.ts";
+import { Attempts } from "./commands/attempts.ts";
+import { CommandRunner } from "./commands/command-runner.ts";
+import { Durability } from "./commands/durability.ts";
+import { InodeNumbers } from "./commands/inode-numbers.ts";
+import { SendWindow } from "./commands/send-window.ts";
+import { SpaceGate } from "./commands/space-gate.ts";
+import { WriteMemory } from "./commands/write-memory.ts";
+import { WriteRuns } from "./commands/write-runs.ts";
+import { Leases } from "./leases/leases.ts";
+import { Seals } from "./leases/seals.ts";
+import { forgetLease, givingBack } from "./leases/slot-forgetting.ts";
+import type { SlotForgettingParts } from "./leases/slot-forgetting.ts";
+import { LoadMeter } from "./load-meter.ts";
+import { DirectoryListing } from "./operations/directory-listing.ts";
+import { Entries } from "./operations/entries.ts";
+import { FileContent } from "./operations/file-content.ts";
+import { FileLocks } from "./operations/file-locks.ts";
+import { FileRanges } from "./operations/file-ranges.ts";
+import { NameSwaps } from "./operations/name-swaps.ts";
+import { OpenFiles } from "./operations/open-files.ts";
+import { ReadPermits } from "./operations/read-permits.ts";
+import { References } from "./operations/references.ts";
+import { StoredFiles } from "./operations/stored-files.ts";
+import { Tree } from "./operations/tree.ts";
+import { Conflicts } from "./outages/conflicts.ts";
+import { LateChanges } from "./outages/late-changes.ts";
+import { sessionEvents } from "./outages/session-events.ts";
+import { QuotaGate } from "./quotas/quota-gate.ts";
+import { quotasOf } from "./quotas/quota-remote.ts";
+import type { Remote } from "./remote.ts";
+import { inlinePrefetchOptions, namePrefetchOptions, withDefaults } from "./vfs-options.ts";
+import type { CachedVfsOptions, CachedVfsSettings } from "./vfs-options.ts";
+import type { Invalidation } from "./vfs.ts";
+
+export abstract class VfsAssembly {
+  onInvalidate: ((what: Invalidation, done?: () => void) => void) | null = null;
+  /** Late changes of this mount that were not applied as they were made. */
+  readonly conflicts: Conflicts;
+  /** For clones and restores. */
+  readonly liveTree: LiveTree;
+  readonly load: LoadMeter;
+  readonly permits: ReadPermits;
+  readonly quotas: QuotaGate;
+  readonly listing: DirectoryListing;
+  readonly swaps: NameSwaps;
+  protected readonly remote: Remote;
+  protected readonly late: LateChanges;
+  protected readonly options: CachedVfsOptions;
+  protected readonly durability: Durability;
+  protected readonly lazyAtimes: LazyAtimes;
+  protected readonly recentStatistics: RecentStatistics;
+  protected readonly state: PartialState;
+  protected readonly fetcher: Fetcher;
+  protected readonly pool: WriteMemory;
+  protected readonly references: References;
+  protected readonly tree: Tree;
+  protected readonly openFiles: OpenFiles;
+  protected readonly content: FileContent;
+  protected readonly ranges: FileRanges;
+  protected readonly entries: Entries;
+  readonly leases: Leases;
+  protected readonly forgetting: SlotForgettingParts;
+  protected readonly locks: FileLocks;
+  protected readonly stored: StoredFiles;
+
+  constructor(parts: CachedVfsParts, settings: CachedVfsSettings = {}) {
+    const { remote, clock, logger, handOver } = parts;
+    const options = withDefaults(settings);
+    const leases: Leases = (this.leases = new Leases({
+      ...givingBack(clock, options.pageBytes, () => this.forgetting),
+      take: (wanted) => remote.takeLeases(wanted),
+      isDark: (key) => remote.dark?.has(key) === true,
+      // Before late changes the kernel was told to forget everything, and it has got nothing since.
+      forget: (key, keep, gate) => (this.late.isPending ? Promise.resolve() : forgetLease(this.forgetting, key, keep, gate)),
+    }));
+    const lazyAtimes = (this.lazyAtimes = new LazyAtimes(clock));
+    const entries = (this.entries = new Entries({ leases, lazyAtimes }, options));
+    const window = parts.isShared === true ? new SendWindow(clock) : null;
+    const durability = new Durability({ memoryBytesMax: options.writeBytesMax, writeCountMax: options.writeCountMax, window, remote });
+    const state = (this.state = new PartialState(options.cache, leases, () => durability.durableSeq, remote.top?.root));
+    const fetcher = new Fetcher({ remote, state, durability, leases });
+    const attempts = new Attempts((missing, forChange) => fetcher.fetch(missing, forChange), leases, handOver);
+    const numbers = new InodeNumbers({ remote, logger, leases });
+    const commands = new CommandRunner({ remote, clock, state, durability, numbers, attempts, handOver }, options);
+    const references = (this.references = new References({ state, commands, entries, durability, handOver, clock, vfs: this }));
+    const pool = new WriteMemory({ clock, logger, slabs: parts.slabs }, { bytesMax: options.poolBytesMax });
+    const space = new SpaceGate({ remote, durability });
+    const quotas = (this.quotas = new QuotaGate({ ...parts, remote: quotasOf(remote), durability, reap: () => references.reapDeferred() }));
+    const seals = new Seals(entries);
+    const reader = (this.stored = new StoredFiles({ ...parts, state, durability, attempts, fetcher, leases }, options.cache.inodes / 2));
+    const locks = (this.locks = new FileLocks(remote, handOver));
+    const runs = new WriteRuns({ remote, commands, durability, pool });
+    const content = new FileContent(
+      { ...parts, reader, state, commands, attempts, runs, space, leases, locks, seals, quotas, lazyAtimes },
+      options,
+    );
+    const tree = new Tree({ state, durability, commands, attempts, references, content, entries, seals, quotas, locks });
+    const forgetting: SlotForgettingParts = (this.forgetting = {
+      remote,
+      state,
+      durability,
+      references,
+      entries,
+      leases,
+      clock,
+      invalidate: (what, done) => (this.onInvalidate === null ? done() : this.onInvalidate(what, done)),
+    });
+    [this.remote, this.options] = [remote, options];
+    [this.durability, this.fetcher, this.pool] = [durability, fetcher, pool];
+    this.recentStatistics = new RecentStatistics({ remote, durability, clock });
+    [this.tree, this.content] = [tree, content];
+    this.openFiles = new OpenFiles(
+      { state, durability, commands, attempts, references, content, tree, entries, seals, leases, locks, remote, clock, handOver },
+      options,
+    );
+    this.ranges = new FileRanges({ remote, state, commands, attempts, space, content, seals, quotas, locks });
+    const walk = new WalkAhead({ fetcher, state, leases, clock }, Math.min(options.cache.inodes, options.cache.names) / 8);
+    this.listing = new DirectoryListing({ state, fetcher, attempts, references, content, entries, walk });
+    fetcher.namePrefetch = new DirectoryPrefetch({ fetcher, state, clock, logger }, namePrefetchOptions(options));
+    fetcher.inlinePrefetch = new DirectoryPrefetch({ fetcher, state, clock, logger }, inlinePrefetchOptions(options));
+    if (parts.inherited !== undefined) durability.inherit(parts.inherited);
+    this.#listenToParts(seals, logger);
+    const { errors } = this.openFiles;
+    const conflicts = (this.conflicts = new Conflicts({ remote, state, errors, clock, logger }));
+    this.swaps = new NameSwaps({ state, durability, commands, tree, errors });
+    const ids = parts.ids ?? null;
+    const late = (this.late = new LateChanges({ state, commands, attempts, content, durability, references, conflicts, logger, ids }));
+    this.liveTree = new LiveTree({ ...this.forgetting, fetcher, attempts, commands, tree, quotas, content, errors, ranges: this.ranges });
+    const invalidate = (what: Invalidation): void => this.onInvalidate?.(what);
+    const load = (this.load = new LoadMeter(clock));
+    const permits = (this.permits = new ReadPermits({ state, attempts, leases, content, load }));
+    const told = { forgetting, attempts, permits, content, numbers, locks, errors, late, conflicts };
+    remote.listener = sessionEvents({ ...told, logger, invalidate, load });
+  }
+
+  #listenToParts(seals: Seals, logger: Logger): void {
+    this.references.onClosed = (ino) => this.remote.closed(ino);
+    this.references.inherit();
+    this.durability.onWait = () => this.remote.hurry();
+    this.lazyAtimes.onDue = () => {
+      this.content
+        .sendAtimes()
+        .catch((reason: unknown) => logger.warn("access times were not sent", { reason: CfsError.from(reason).message }));
+    };
+    this.entries.onStaleAttributes = (ino, done) => {
+      if (this.onInvalidate === null) done?.();
+      else this.onInvalidate({ kind: "attributes", ino }, done);
+    };
+    seals.onRefusedPages = (ino) => this.onInvalidate?.({ kind: "inode", ino });
+  }
+}
