@@ -15,7 +15,7 @@ import { connect, createServer } from "node:net";
 import type { Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { troublesOf } from "@cfs/client";
-import type { SessionTroubles } from "@cfs/client";
+import type { CacheStatus, SessionTroubles } from "@cfs/client";
 import { CfsError, listCfsMounts, ownVersion, SteadyClock, systemClock } from "@cfs/core";
 import type { Clock, MountEntry } from "@cfs/core";
 import { isNobodyThere, listenOn } from "@cfs/rpc";
@@ -51,6 +51,8 @@ export interface MountStatus extends Partial<SessionTroubles>, Partial<WorkerHis
   /** File data that the mount has packed and sent to the nodes itself. */
   readonly directWriteBytes: number;
   readonly cacheMode: string;
+  /** The cache on a local disk, or null. A mount of an earlier release lacks the field. */
+  readonly cache?: CacheStatus | null;
   readonly readOnly: boolean;
   /** Flags of mount(8) that the mount began with. */
   readonly flags: readonly MountFlag[];
@@ -107,6 +109,7 @@ export function startingStatus(mount: Pick<MountStatus, "mountpoint" | "server" 
     directReadBytes: 0,
     directWriteBytes: 0,
     cacheMode,
+    cache: null,
     readOnly,
     flags,
     residentBytes: process.memoryUsage.rss(),

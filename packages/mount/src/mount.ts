@@ -12,6 +12,7 @@ import { resolve as resolvePath } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { openChangesFile } from "@cfs/client";
+import type { CacheOptions } from "@cfs/client";
 import { CfsError, isInside, listMounts, mountAt, placeOf, shellWord, SteadyClock, systemClock } from "@cfs/core";
 import type { Address, LogLevel, MountEntry } from "@cfs/core";
 import { fuseMount, fuseUnmount, supervisorPath } from "@cfs/native";
@@ -51,6 +52,8 @@ export interface MountOptions extends TransportOptions, TraceOptions {
   /** Further flags of mount(8), each at most once. */
   readonly flags: readonly MountFlag[];
   readonly cacheMode: CacheMode;
+  /** The cache on a local disk. */
+  readonly cache?: CacheOptions | undefined;
   /** The mount packs and encodes large writes to a cluster itself. */
   readonly hasDirectWrites: boolean;
   /** The mount outlives its worker. */
@@ -158,6 +161,16 @@ function checkProgram(mountpoint: string): void {
   );
 }
 
+/** A mount would wait for itself if its cache led into it. */
+export function checkCachePlace(directory: string, mountpoint: string): void {
+  const { path } = placeOf(directory);
+  const details = { next: "give the cache a directory of its own on a local disk" };
+  if (isInside(path, mountpoint))
+    throw new CfsError("INVALID", `the cache ${directory} is inside the mount point ${mountpoint}`, { details });
+  if (isInside(mountpoint, path))
+    throw new CfsError("INVALID", `the mount point ${mountpoint} is inside the cache ${directory}`, { details });
+}
+
 /**
  * Says within a few seconds whether the server is there, before the kernel knows of a mount; a
  * mount that hides its server's drives is refused.
@@ -176,6 +189,7 @@ export async function checkMount(options: MountOptions): Promise<string> {
   const mountpoint = await checkMountpoint(options.mountpoint);
   checkDevice();
   checkProgram(mountpoint);
+  if (options.cache) checkCachePlace(options.cache.directory, mountpoint);
   await checkServer(options, mountpoint);
   return mountpoint;
 }
@@ -291,6 +305,7 @@ export async function whenServing(
     logLevel,
     transport,
     isNetworkPrivate,
+    cache: options.cache,
     host: options.host,
     subdir: options.subdir,
     http: options.http,

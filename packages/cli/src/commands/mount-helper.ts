@@ -68,6 +68,9 @@ export async function runMountHelper(request: HelperRequest, ui: Pick<Ui, "signa
     dev: dev && isRoot,
     suid: suid && isRoot,
     cacheMode,
+    cacheDir: request.cacheDir,
+    cacheSize: request.cacheSize,
+    cachePassthrough: request.cachePassthrough,
     directWrites,
     supervisor: request.supervisor,
     logLevel,
@@ -96,6 +99,7 @@ export function mountHelperCommand(ui: Ui): Command {
       ["ln -s /opt/cfs/deploy/mount.fuse.cfs /sbin/mount.fuse.cfs", "install it once"],
       ["mount -t fuse.cfs 127.0.0.1:9400 /mnt/cfs -o ro", "then this works"],
       ["127.0.0.1:9400 /mnt/cfs fuse.cfs _netdev,nofail 0 0", "a line of /etc/fstab"],
+      ["127.0.0.1:9400 /mnt/cfs fuse.cfs _netdev,cache_dir=/nvme/cfs,cache_size=500G 0 0", "with a cache on a local disk"],
     ],
   })
     .argument("[words...]", "HOST:PORT MOUNTPOINT [-sfnv] [-o options]")

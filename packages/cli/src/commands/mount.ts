@@ -9,6 +9,7 @@ import { type Command, Option } from "commander";
 import { serverOption } from "../admin/admin-client.ts";
 import { certificateHome } from "../admin/certificate-home.ts";
 import { exitCodes } from "../exit.ts";
+import { type CacheFlags, cacheOptionsOf, withCacheFlags } from "../input/cache-flags.ts";
 import { chosenServer, tokenOption } from "../input/chosen-server.ts";
 import { type HttpFlags, httpOption } from "../input/http-option.ts";
 import { type KerberosFlags, useTicket, withKerberosFlags } from "../input/kerberos-flags.ts";
@@ -22,7 +23,7 @@ import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
 
-export interface MountFlags extends TransportFlags, HttpFlags, KerberosFlags, TraceOptions {
+export interface MountFlags extends CacheFlags, TransportFlags, HttpFlags, KerberosFlags, TraceOptions {
   readonly server: ServerAddress;
   /** Lets this machine into the cluster, once. */
   readonly token?: string;
@@ -55,6 +56,7 @@ export async function mountOptions(mountpoint: string, flags: Omit<MountFlags, "
     allowSetId: flags.suid,
     flags: flags.options ?? [],
     cacheMode: flags.cacheMode,
+    cache: cacheOptionsOf(flags),
     hasDirectWrites: flags.directWrites,
     hasSupervisor: flags.supervisor ?? true,
     uid: flags.uid ?? null,
@@ -127,6 +129,7 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
       ["cfs mount --kerberos --server files.example.com /mnt/cfs", "after kinit, with a ticket in place of a token"],
       ["cfs mount --subdir /projects/a /mnt/a", "only this directory"],
       ["cfs mount --ro --log /var/log/cfs.log /mnt/cfs", "read only, with a log file"],
+      ["cfs mount --cache-dir /nvme/cfs --cache-size 500G /mnt/cfs", "a second read of a file comes from the local disk"],
       ["cfs mount --http 127.0.0.1:9500 /mnt/cfs", "with metrics for Prometheus"],
       ["cfs mount --upgrade /mnt/cfs", "change a mount to this release; its programs go on"],
       ["mount -t fuse.cfs 10.0.0.5:9400 /mnt/cfs -o ro", "the same with mount(8); see: cfs mount-helper --help"],
@@ -159,6 +162,10 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
     .addOption(httpOption().env("CFS_MOUNT_HTTP"))
     .option("--no-supervisor", "start no new worker after a kill or a defect; the mount then fails")
     .option("--foreground", "stay in the foreground; Ctrl-C unmounts");
+  withCacheFlags(command).option(
+    "--no-cache-passthrough",
+    "verify each read from that cache; the kernel then reads no file there by itself",
+  );
   withTraceFlags(withTransportFlags(withKerberosFlags(command))).option(
     "--upgrade",
     "change the mount that is there to this release, without unmounting",

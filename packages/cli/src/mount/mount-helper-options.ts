@@ -11,6 +11,7 @@ import type { Address, LogLevel } from "@cfs/core";
 import { type CacheMode, cacheModes } from "@cfs/mount";
 import { parseTraceEndpoint, parseTraceLimit, parseTraceRatio } from "@cfs/traces";
 import type { TraceOptions } from "@cfs/traces";
+import { type CacheFlags, cacheOptionsOf, parseCacheSize } from "../input/cache-flags.ts";
 import type { HttpFlags } from "../input/http-option.ts";
 import { type KerberosFlags, parseKerberosHost } from "../input/kerberos-flags.ts";
 import { parsePath, parseServers, type ServerAddress, UsageError } from "../input/parse.ts";
@@ -20,7 +21,7 @@ import { parseMetrics } from "../nfs/values.ts";
 import { FlagWords } from "./mount-flag-words.ts";
 import { parseSubdir } from "./subdir.ts";
 
-export interface HelperRequest extends TransportFlags, HttpFlags, KerberosFlags, TraceOptions {
+export interface HelperRequest extends CacheFlags, TransportFlags, HttpFlags, KerberosFlags, TraceOptions {
   readonly server: ServerAddress;
   readonly mountpoint: string;
   readonly subdir?: string;
@@ -63,6 +64,9 @@ interface Draft {
   dev: boolean;
   suid: boolean;
   cacheMode: CacheMode;
+  cacheDir?: string;
+  cacheSize?: number;
+  cachePassthrough?: false;
   directWrites: boolean;
   supervisor?: false;
   uid: number | null;
@@ -94,12 +98,16 @@ const wordEffects: Readonly<Record<string, (draft: Draft) => void>> = {
   nodev: (draft) => void (draft.dev = false),
   suid: (draft) => void (draft.suid = true),
   nodirect_writes: (draft) => void (draft.directWrites = false),
+  nocache_passthrough: (draft) => void (draft.cachePassthrough = false),
   nosupervisor: (draft) => void (draft.supervisor = false),
   nosuid: (draft) => void (draft.suid = false),
 };
 
 const valueEffects: Readonly<Record<string, (draft: Draft, value: string) => void>> = {
   cache_mode: (draft, value) => void (draft.cacheMode = parseCacheMode(value)),
+  // mount(8) leaves the quotes around a path with a comma.
+  cache_dir: (draft, value) => void (draft.cacheDir = parsePath(value.replace(/^"(.*)"$/s, "$1"))),
+  cache_size: (draft, value) => void (draft.cacheSize = parseCacheSize(value)),
   uid: (draft, value) => void (draft.uid = parseOwnerId(value)),
   gid: (draft, value) => void (draft.gid = parseOwnerId(value)),
   log: (draft, value) => void (draft.log = parsePath(value)),
@@ -184,6 +192,8 @@ export function parseHelperArguments(args: readonly string[]): HelperRequest {
     if (!applyOption(draft, option) && !isSloppy)
       throw new UsageError(`unknown mount option "${option}"; docs/operating/cli.md lists those that there are`);
   }
+  // Here the message can name the option as fstab spells it.
+  cacheOptionsOf(draft, "cache_dir=DIR");
   const { flags, ...rest } = draft;
   const { source: servers, subdir } = splitSource(source);
   const origin = { server: parseServers(servers), ...(subdir !== undefined && { subdir: parseSubdir(subdir) }) };

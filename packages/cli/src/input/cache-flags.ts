@@ -1,0 +1,43 @@
+/** The flags by which mounts and gateways get a cache on a local disk. */
+import { resolve } from "node:path";
+import type { CacheOptions } from "@cfs/client";
+import type { Command } from "commander";
+import { flag, parsePath, parseSize, UsageError } from "./parse.ts";
+
+export interface CacheFlags {
+  readonly cacheDir?: string | undefined;
+  readonly cacheSize?: number | undefined;
+  /** Only mounts have it. */
+  readonly cachePassthrough?: boolean | undefined;
+}
+
+const sizeBytesMin = 16 * 2 ** 20;
+const sizeBytesMax = 100 * 2 ** 40;
+/** It suits a smaller disk too, because the cache leaves a reserve there. */
+const defaultSizeBytes = 100 * 2 ** 30;
+
+export function parseCacheSize(text: string): number {
+  const sizeBytes = parseSize(text);
+  if (sizeBytes >= sizeBytesMin && sizeBytes <= sizeBytesMax) return sizeBytes;
+  throw new UsageError(`a cache has 16M to 100T, not "${text}"; write the size with its unit, such as 500G`);
+}
+
+export function withCacheFlags(command: Command): Command {
+  return command
+    .option("--cache-dir <directory>", "keep file data that was read in this directory of a local disk", flag(parsePath))
+    .option("--cache-size <size>", "the most that it holds, 16M to 100T (default: 100G)", flag(parseCacheSize));
+}
+
+/** `spelling` is how the user names the directory at this place. */
+export function cacheOptionsOf(flags: CacheFlags, spelling: string = "--cache-dir DIR"): CacheOptions | undefined {
+  const { cacheDir, cacheSize, cachePassthrough } = flags;
+  if (cacheDir === undefined) {
+    if (cacheSize !== undefined) throw new UsageError("the cache has a size, but no directory", `add ${spelling}`);
+    return undefined;
+  }
+  return {
+    directory: resolve(cacheDir),
+    sizeBytes: cacheSize ?? defaultSizeBytes,
+    ...(cachePassthrough === false && { hasPassthrough: false }),
+  };
+}
