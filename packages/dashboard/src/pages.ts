@@ -2,6 +2,7 @@
 import type { FunctionComponent } from "preact";
 import { AccessKeysPanel } from "./panels/access-keys.tsx";
 import { ClassesPanel } from "./panels/classes.tsx";
+import { ClientCachesPanel } from "./panels/client-caches.tsx";
 import { DiscardsPanel } from "./panels/discards.tsx";
 import { EncryptionPanel } from "./panels/encryption.tsx";
 import { EventsPanel, RecentEventsPanel } from "./panels/events.tsx";
@@ -67,7 +68,7 @@ export const pages: readonly Page[] = [
     path: "mounts",
     title: "Mounts",
     icon: "mounts",
-    panels: [LoadPanel, MountsPanel, WaitsPanel, TenantsPanel, RatesPanel, AccessKeysPanel, IssuersPanel],
+    panels: [LoadPanel, MountsPanel, WaitsPanel, ClientCachesPanel, TenantsPanel, RatesPanel, AccessKeysPanel, IssuersPanel],
   },
   { path: "snapshots", title: "Snapshots", icon: "snapshots", panels: [SnapshotsPanel, SchedulesPanel, TrashPanel, RetentionPanel] },
   { path: "policies", title: "Policies", icon: "policies", panels: [PoliciesPanel] },

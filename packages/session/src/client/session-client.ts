@@ -11,6 +11,7 @@
  */
 import { CfsError, noLoad, Periodic, waitAtMost } from "@cfs/core";
 import type { ClientId, FileLock, GrantedLease, InodeNumber, ReleaseDetails } from "@cfs/core";
+import type { CacheReport } from "../format/cache-report-format.ts";
 import { Claims } from "./claims.ts";
 import { CommandStream } from "./command-stream.ts";
 import { decodeOrphans, orphansReplyId } from "../format/orphans-format.ts";
@@ -40,6 +41,7 @@ import { forLateCommands, WaitingRequests } from "./waiting-requests.ts";
 
 /** How often the server is asked for a sign of life, milliseconds. */
 const pingMs = 1_000;
+const pingsPerCacheReport = 5;
 
 /**
  * A new mount tries for so long to reach the other servers, once the coordinator has admitted it.
@@ -50,6 +52,9 @@ export class SessionClient extends ClusterFacts implements Remote {
   listener: RemoteListener | null = null;
   /** Stores large writes on the nodes. Writes that are sent again do not use it. */
   sender: SegmentSender | null = null;
+  /** A client with a cache on its local disk sets it. */
+  cacheReport: (() => CacheReport) | null = null;
+  #pingCount = 0;
   readonly #parts: SessionClientParts;
   readonly #options: SessionClientOptions;
   #connections: Connections | null = null;
@@ -288,6 +293,9 @@ export class SessionClient extends ClusterFacts implements Remote {
     // No server reports the progress of a command that was given up.
     if (this.#lanes?.dark.isEmpty === false) this.#stream.progress(this.#lanes);
     this.#locks.tick();
+    // An older server would end the connection.
+    if (this.cacheReport !== null && this.namesBlocks && this.#pingCount++ % pingsPerCacheReport === 0)
+      this.#lanes?.send(this.#lanes.first, { type: "cache", report: this.cacheReport() }, "none");
   }
 
   /**

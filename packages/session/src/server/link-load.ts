@@ -1,5 +1,6 @@
 /** The load of one connection: what the server sees of it, and what its mount reports. */
 import type { LoadCounts, LoadReport } from "@cfs/core";
+import type { CacheReport } from "../format/cache-report-format.ts";
 import { sessionVersionWithLoad } from "../format/load-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
 import type { NamedMount } from "./flushes.ts";
@@ -17,6 +18,8 @@ export class LinkLoad implements LoadCounts {
   writtenBytes = 0;
   /** Of the mount's hello. */
   version = 0;
+  /** The last report of a mount that has a cache on its local disk. */
+  cache: CacheReport | null = null;
   readonly #send: (message: ServerMessage) => void;
   #onReport: ((report: LoadReport) => void) | null = null;
 

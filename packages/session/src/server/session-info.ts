@@ -1,5 +1,6 @@
 /** What the sessions of a server tell its other parts about mounts. */
 import type { ClientId } from "@cfs/core";
+import type { CacheReport } from "../format/cache-report-format.ts";
 
 /** What a mount says about a late change that it could not apply. */
 export interface ConflictReport extends Pick<SessionInfo, "clientId" | "host" | "certificate"> {
@@ -24,6 +25,8 @@ export interface SessionInfo {
   readonly sinceMs: number;
   /** Slots that it may use. */
   readonly leases: number;
+  /** Null without a cache on its local disk, and while it is away. */
+  readonly cache: CacheReport | null;
 }
 
 /** The server has ended a session against the will of its mount. */

@@ -139,6 +139,7 @@ export class SessionLink {
       this.#wire.answerPing(message.sentMs);
       if (this.owesRoutes) this.tellRoutes();
     } else if (message.type === "version" || message.type === "died" || message.type === "stuck") this.#notice(message);
+    else if (message.type === "cache") this.load.cache = message.report;
     else this.#inOrder(message);
   }
 
@@ -154,7 +155,7 @@ export class SessionLink {
     if (notice.type === "died") this.#end(false);
   }
 
-  #inOrder(message: Exclude<ClientMessage, Notice | { readonly type: "hello" | "command" | "ping" }>): void {
+  #inOrder(message: Exclude<ClientMessage, Notice | { readonly type: "hello" | "command" | "ping" | "cache" }>): void {
     const { clientId, commands, requests } = this.#greeted();
     const { queue } = commands;
     const { sharing } = this.#parts;

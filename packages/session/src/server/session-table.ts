@@ -94,6 +94,7 @@ export class SessionTable {
       isSuspended,
       sinceMs,
       leases: this.#parts.sharing.leases.countOf(clientId),
+      cache: link?.load.cache ?? null,
     }));
   }
 
