@@ -33,6 +33,8 @@ type Mount = Pick<MountEntry, "mountpoint" | "options">;
 
 /** A second run of these does no harm. A second `trashRestore` would bring back older versions. */
 const repeatableMethods: ReadonlySet<string> = new Set([
+  "cachePins",
+  "cacheWarm",
   "caller",
   "clone",
   "directoryPrepare",

@@ -106,7 +106,8 @@ async function answer(socket: Socket, peer: Peer, access: CallAccess, methods: C
         details: { next: "mount it again with this release of cfs" },
       });
     }
-    write(socket, { type: "result", value: await run({ args, body, caller, signal, progress, send }) });
+    const isOwner = peer.uid === 0 || peer.uid === access.ownerUid;
+    write(socket, { type: "result", value: await run({ args, body, caller, isOwner, signal, progress, send }) });
   } catch (reason) {
     write(socket, errorReply(reason));
   }

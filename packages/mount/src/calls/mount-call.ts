@@ -3,7 +3,7 @@
  *
  * The command sends one JSON line with a method and its arguments. The mount answers with JSON
  * lines: progress and items, and then a result or an error. To close the connection cancels it.
- * Invariant: the arguments are the word of any local user. Only `caller` comes from the kernel.
+ * Invariant: the arguments are the word of any local user. The kernel says who calls.
  */
 import { CfsError } from "@cfs/core";
 import type { ErrorCode, Name } from "@cfs/core";
@@ -15,6 +15,8 @@ export interface MountCall {
   readonly body: Uint8Array;
   /** As the file system stores it. It has its groups, so the vfs judges all that it does. */
   readonly caller: Caller & { readonly groups: readonly number[] };
+  /** On this machine, the caller is root or the user who has mounted. */
+  readonly isOwner: boolean;
   /** Aborts when the command has gone, or the mount ends. */
   readonly signal: AbortSignal;
   /** Call it as often as you like. It is dropped while the command does not read. */

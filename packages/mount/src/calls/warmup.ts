@@ -1,0 +1,155 @@
+/**
+ * One run of `cfs warmup --local`. It walks the tree twice: to count, and then to fill the cache.
+ *
+ * Invariant: it opens each file as its caller. A tree that cannot fit evicts and unpins nothing.
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import type { ApplyResult, BlockCache } from "@cfs/client";
+import { CfsError, formatBytes } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
+import type { Attributes, BrowsingVfs, Vfs } from "@cfs/vfs";
+import { FileWalk, visitsMax } from "./file-walk.ts";
+import type { MountCall } from "./mount-call.ts";
+
+export interface WarmupParts {
+  /** As the kernel sees it: its root is the top of the mount. */
+  readonly shown: Vfs;
+  readonly browsing: BrowsingVfs;
+  readonly cache: BlockCache;
+}
+
+export type WarmupProgress =
+  | { readonly phase: "counting"; readonly doneCount: number; readonly totalCount: null }
+  | { readonly phase: "caching"; readonly doneBytes: number; readonly totalBytes: number };
+
+/** The paths of problems begin at the path of the call. */
+export interface WarmupResult extends Pick<ApplyResult, "problems" | "problemCount"> {
+  /** Files that the cache has now. */
+  readonly fileCount: number;
+  readonly cachedBytes: number;
+  readonly fetchedBytes: number;
+  /** Files that come with their attributes, and have no blocks. */
+  readonly tinyCount: number;
+}
+
+const tinyBytesMax = 4096;
+const problemsMax = 100;
+/** Further files with several names count once for each name. */
+const linkedMax = 1 << 20;
+const progressMs = 100;
+const retryMs = 500;
+const retriesOfFileMax = 20;
+
+export class Warmup {
+  readonly #parts: WarmupParts;
+  readonly #call: MountCall;
+  readonly #pin: string | undefined;
+  readonly #full = new AbortController();
+  readonly #signal: AbortSignal;
+  readonly #counts = { fileCount: 0, cachedBytes: 0, fetchedBytes: 0, tinyCount: 0, problemCount: 0 };
+  #doneBytes = 0;
+  #roomBytes = 0;
+  /** For all files together, so that many unsettled ones take no longer than a few. */
+  #retriesLeft = visitsMax * retriesOfFileMax;
+
+  constructor(parts: WarmupParts, call: MountCall, pin: string | undefined) {
+    this.#parts = parts;
+    this.#call = call;
+    this.#pin = pin;
+    this.#signal = AbortSignal.any([call.signal, this.#full.signal]);
+  }
+
+  async run(path: readonly Name[]): Promise<WarmupResult> {
+    const { shown: vfs, cache } = this.#parts;
+    const { caller, progress } = this.#call;
+    // Only what the servers have can be cached.
+    await vfs.whenDurable();
+    const { totalBytes, dataBytes } = await this.#count(path);
+    const { sizeBytes, pinnedBytes } = cache.status;
+    if (dataBytes > sizeBytes) {
+      const details = { next: "name a part of them, or mount with a larger --cache-size" };
+      throw new CfsError("NO_SPACE", `the files have ${formatBytes(dataBytes)}, and the cache holds ${formatBytes(sizeBytes)}`, {
+        details,
+      });
+    }
+    this.#roomBytes = sizeBytes - pinnedBytes;
+    // The pin must not keep what the path no longer has.
+    if (this.#pin !== undefined) await cache.store.unpin(this.#pin);
+    using _reports = setInterval(() => progress({ phase: "caching", doneBytes: this.#doneBytes, totalBytes }), progressMs);
+    const problems: WarmupResult["problems"][number][] = [];
+    const onProblem = (names: readonly Name[], { code, text }: CfsError): void => {
+      const below = Buffer.from(names.slice(path.length).join("/"), "latin1").toString();
+      if (this.#counts.problemCount++ < problemsMax) problems.push({ path: below, code, message: text });
+    };
+    await new FileWalk({ vfs, caller, signal: this.#signal, visit: (file) => this.#visit(file), onProblem }).run(path);
+    this.#signal.throwIfAborted();
+    return { ...this.#counts, problems };
+  }
+
+  async #count(path: readonly Name[]): Promise<{ readonly totalBytes: number; readonly dataBytes: number }> {
+    const { caller, signal, progress } = this.#call;
+    const sums = { doneCount: 0, totalBytes: 0, dataBytes: 0 };
+    const linked = new Set<InodeNumber | bigint>();
+    const visit = ({ ino, shownIno, nlink, sizeBytes, allocatedBytes }: Attributes): void => {
+      sums.doneCount++;
+      sums.totalBytes += sizeBytes;
+      if (sizeBytes > tinyBytesMax && !linked.has(shownIno ?? ino)) sums.dataBytes += Math.min(sizeBytes, allocatedBytes);
+      if (nlink > 1 && linked.size < linkedMax) linked.add(shownIno ?? ino);
+    };
+    using _reports = setInterval(() => progress({ phase: "counting", doneCount: sums.doneCount, totalCount: null }), progressMs);
+    // The second walk meets the same problems.
+    await new FileWalk({ vfs: this.#parts.shown, caller, signal, visit, onProblem: () => undefined }).run(path);
+    signal.throwIfAborted();
+    return sums;
+  }
+
+  async #visit(attributes: Attributes): Promise<void> {
+    const { browsing } = this.#parts;
+    const { handle } = await browsing.open(attributes.ino, 0, this.#call.caller);
+    try {
+      for (let retryCount = 0; !(await this.#warm(handle, attributes)); retryCount++) {
+        if (retryCount === retriesOfFileMax || this.#retriesLeft-- <= 0)
+          throw new CfsError("AGAIN", "it is being written, or the servers have not packed it yet; repeat the command later");
+        await delay(retryMs);
+        this.#signal.throwIfAborted();
+      }
+    } finally {
+      this.#doneBytes += attributes.sizeBytes;
+      await browsing.release(handle);
+    }
+  }
+
+  /** False if the file has not settled. */
+  async #warm(handle: number, { sizeBytes, allocatedBytes }: Attributes): Promise<boolean> {
+    const file = await this.#parts.browsing.storedFile(handle);
+    if (file === null) {
+      const isTiny = Math.min(sizeBytes, allocatedBytes) <= tinyBytesMax;
+      if (isTiny) this.#counts.tinyCount++;
+      return isTiny;
+    }
+    let seenBytes = 0;
+    const onBytes = (bytes: number, isFetched: boolean): void => {
+      seenBytes += bytes;
+      this.#doneBytes += bytes;
+      if (isFetched) this.#counts.fetchedBytes += bytes;
+      // From here on it would evict its own beginning.
+      if (this.#pin === undefined && this.#counts.fetchedBytes > this.#roomBytes) this.#giveUp();
+    };
+    const warmed = this.#parts.cache.warm(file, { pin: this.#pin, signal: this.#signal, onBytes });
+    const outcome = await warmed.finally(() => (this.#doneBytes -= seenBytes));
+    if (outcome === "full") this.#giveUp();
+    this.#signal.throwIfAborted();
+    if (outcome !== "cached") return false;
+    this.#counts.fileCount++;
+    this.#counts.cachedBytes += file.sizeBytes;
+    return true;
+  }
+
+  #giveUp(): void {
+    const { trouble, pinnedBytes, sizeBytes } = this.#parts.cache.status;
+    const why = trouble || `${formatBytes(pinnedBytes)} of its ${formatBytes(sizeBytes)} are pinned`;
+    const rest = this.#pin === undefined ? "" : "; a part of this path stays pinned until --unpin";
+    const next = `remove pins (--pins lists them), make room on its disk, or mount with a larger --cache-size${rest}`;
+    this.#full.abort(new CfsError("NO_SPACE", `the cache does not take all files: ${why}`, { details: { next } }));
+  }
+}
