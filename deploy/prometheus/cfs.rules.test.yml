@@ -240,6 +240,8 @@ tests:
       - { series: 'cfs_client_conflicts_total{cluster="fine-CfsClientConflicts"}', values: 0 5x69 }
       - { series: 'cfs_client_detours{cluster="CfsClientDetour"}', values: 1x70 }
       - { series: 'cfs_client_detours{cluster="fine-CfsClientDetour"}', values: 0x69 1 }
+      - { series: 'cfs_client_disk_cache_up{cluster="CfsClientCacheTrouble"}', values: 0x70 }
+      - { series: 'cfs_client_disk_cache_up{cluster="fine-CfsClientCacheTrouble"}', values: 1x69 0 }
       - { series: 'cfs_frontend_errors_total{cluster="CfsProgramsGetErrors",error="EIO"}', values: 0x65 1x5 }
       - { series: 'cfs_frontend_errors_total{cluster="fine-CfsProgramsGetErrors",error="EIO"}', values: 0x70 }
       - { series: 'cfs_frontend_errors_total{cluster="fine-CfsProgramsGetErrors",error="ENOENT"}', values: 0+9x70 }
@@ -263,6 +265,7 @@ tests:
           - { labels: '{alertname="CfsMountStuck",cluster="CfsMountStuck"}', value: 1 }
           - { labels: '{alertname="CfsClientConflicts",cluster="CfsClientConflicts"}', value: 1 }
           - { labels: '{alertname="CfsClientDetour",cluster="CfsClientDetour"}', value: 1 }
+          - { labels: '{alertname="CfsClientCacheTrouble",cluster="CfsClientCacheTrouble"}', value: 1 }
           - { labels: '{alertname="CfsProgramsGetErrors",cluster="CfsProgramsGetErrors"}', value: 1 }
           - { labels: '{alertname="CfsS3ClientsGetErrors",cluster="CfsS3ClientsGetErrors"}', value: 1 }
           - { labels: '{alertname="CfsPoolDriveMissing",cluster="CfsPoolDriveMissing"}', value: 1 }

@@ -355,6 +355,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reaches {{ $value }} servers only through another one."
           runbook_url: file:///usr/share/doc/cfs/operating/servers.md#a-mount-does-not-reach-one-server
+      - alert: CfsClientCacheTrouble
+        expr: cfs_client_disk_cache_up == 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The cache of {{ $labels.instance }} on its local disk does not work fully."
+          runbook_url: file:///usr/share/doc/cfs/operating/training.md#the-cache
       - alert: CfsProgramsGetErrors
         expr: increase(cfs_frontend_errors_total{error=~"EIO|ENOSPC"}[15m]) > 0
         labels: { severity: warning }

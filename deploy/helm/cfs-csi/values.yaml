@@ -35,6 +35,9 @@ node:
   resources: { requests: { cpu: 100m, memory: 512Mi } }
   nodeSelector: {}
   tolerations: [{ operator: Exists }]
+  # A cache of file data in this directory of each node, such as /nvme/cfs. Empty: none.
+  # The mount of a node keeps the cache with which it began, until the node is drained.
+  cache: { hostPath: "", size: 100Gi }
 
 keeper:
   # A keeper that is told to stop leaves as soon as no mount needs it. After this time it is killed.

@@ -11,6 +11,7 @@ export { DirectWrites } from "./direct/direct-writes.ts";
 export { troublesOf } from "./session-troubles.ts";
 export { clonePath, gatherPath, restoreSnapshot } from "./tree-copies.ts";
 export type { ApplyProgress, ApplyResult } from "@cfs/vfs";
+export { cacheStatusOf } from "./cache/joined-status.ts";
 export { addSessionMetrics } from "./session-metrics.ts";
 export { linesOfPage } from "@cfs/session";
 export type { FeedLine, FeedPage, WatchEvent } from "@cfs/session";

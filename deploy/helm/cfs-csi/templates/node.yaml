@@ -1,6 +1,8 @@
 {{- $state := printf "%s/plugins/cfs.csi" .Values.kubeletDir }}
 {{- /* Apart from the state: a container that mounts a directory also holds the mounts below it. */}}
 {{- $sockets := printf "%s/plugins/cfs.csi-socket" .Values.kubeletDir }}
+{{- /* After --reuse-values the key can be missing. */}}
+{{- $cache := .Values.node.cache | default dict }}
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -35,6 +37,12 @@ spec:
             - --node-id=$(NODE_NAME)
             - {{ printf "--state-dir=%s" $state | quote }}
             - --http=0.0.0.0:9500
+            {{- if $cache.hostPath }}
+            - --cache-dir=/cache
+            {{- with $cache.size }}
+            - --cache-size={{ . }}
+            {{- end }}
+            {{- end }}
           env:
             - { name: NODE_NAME, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
             - { name: HOME, value: /var/lib/cfs }
@@ -51,6 +59,9 @@ spec:
             - { name: sys, mountPath: /sys }
             - { name: home, mountPath: /var/lib/cfs }
             - { name: identity, mountPath: /identity, readOnly: true }
+            {{- if $cache.hostPath }}
+            - { name: cache, mountPath: /cache }
+            {{- end }}
         {{- if .Values.sidecars.registrar.enabled }}
         - name: registrar
           image: {{ quote .Values.sidecars.registrar.image }}
@@ -73,6 +84,9 @@ spec:
         - { name: sys, hostPath: { path: /sys, type: Directory } }
         # The next pod goes on with the sessions of this one, and needs its certificate for that.
         - { name: home, hostPath: { path: {{ printf "%s-home" $state | quote }}, type: DirectoryOrCreate } }
+        {{- if $cache.hostPath }}
+        - { name: cache, hostPath: { path: {{ quote $cache.hostPath }}, type: DirectoryOrCreate } }
+        {{- end }}
         {{- include "cfs-csi.identityVolume" . | nindent 8 }}
 ---
 apiVersion: apps/v1

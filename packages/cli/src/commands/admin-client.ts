@@ -6,6 +6,7 @@ import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { printClients } from "../admin/server-status.ts";
 import { printEnrolments } from "../admin/trust-tables.ts";
 import { formatAddress, parseHexId } from "../input/parse.ts";
+import { printClientCaches } from "../mount/cache-text.ts";
 import { printWaits } from "../mount/mount-waits.ts";
 import type { Ui } from "../output/output.ts";
 import { tenantsBehind } from "./admin-tenant.ts";
@@ -20,6 +21,7 @@ export async function runClientList({ server }: ServerFlags, ui: Ui): Promise<vo
     if (clients.length === 0) ui.print(`nobody has mounted ${formatAddress(server)}`);
     else printClients(clients, ui);
     printWaits(waits, clients, ui);
+    printClientCaches(clients, ui);
     if (certificates.length === 0) return;
     ui.print();
     printEnrolments(certificates, tenants, ui);

@@ -3,6 +3,7 @@ import { homedir } from "node:os";
 import { jsonLogger, type LogLevel, shownText } from "@cfs/core";
 import { type Command, Option } from "commander";
 import { type ServerFlags, serverOption } from "../admin/admin-client.ts";
+import { type CacheFlags, cacheOptionsOf, withCacheFlags } from "../input/cache-flags.ts";
 import { type EndpointFlags, endpointOption } from "../input/csi-endpoint.ts";
 import { type HttpFlags, httpOption } from "../input/http-option.ts";
 import { logLevelOption } from "../input/log-level-option.ts";
@@ -11,7 +12,7 @@ import { type StateDirFlags, stateDirOption } from "../input/state-dir-option.ts
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
-interface NodeFlags extends EndpointFlags, ServerFlags, StateDirFlags, HttpFlags {
+interface NodeFlags extends CacheFlags, EndpointFlags, ServerFlags, StateDirFlags, HttpFlags {
   readonly nodeId: string;
   readonly keeperWait: number;
   readonly logLevel: LogLevel;
@@ -24,7 +25,7 @@ function parseNodeId(text: string): string {
 }
 
 export function csiNodeCommand(ui: Ui): Command {
-  return newCommand({
+  const command = newCommand({
     name: "node",
     description: "mount volumes for the pods of this node, until SIGTERM",
     examples: [
@@ -44,19 +45,19 @@ export function csiNodeCommand(ui: Ui): Command {
         .default(3_600_000, "1h"),
     )
     .addOption(httpOption())
-    .addOption(logLevelOption())
-    .action(async ({ endpoint, server, nodeId, stateDir, keeperWait, http, logLevel }: NodeFlags) => {
-      const { runNode } = await import("@cfs/csi/node");
-      await runNode({
-        socketPath: endpoint,
-        http: http ?? null,
-        nodeId,
-        stateDirectory: stateDir,
-        mount: { server, home: homedir(), logLevel },
-        keeperWaitMs: keeperWait,
-        logger: jsonLogger((line) => ui.stderr.write(line), logLevel),
-        signal: ui.signal,
-        onReady: () => ui.result({ endpoint, nodeId }, () => ui.print(`serving the node ${nodeId} at ${shownText(endpoint)}`)),
-      });
+    .addOption(logLevelOption());
+  return withCacheFlags(command).action(async ({ endpoint, server, nodeId, stateDir, keeperWait, http, logLevel, ...flags }: NodeFlags) => {
+    const { runNode } = await import("@cfs/csi/node");
+    await runNode({
+      socketPath: endpoint,
+      http: http ?? null,
+      nodeId,
+      stateDirectory: stateDir,
+      mount: { server, home: homedir(), logLevel, cache: cacheOptionsOf(flags) },
+      keeperWaitMs: keeperWait,
+      logger: jsonLogger((line) => ui.stderr.write(line), logLevel),
+      signal: ui.signal,
+      onReady: () => ui.result({ endpoint, nodeId }, () => ui.print(`serving the node ${nodeId} at ${shownText(endpoint)}`)),
     });
+  });
 }

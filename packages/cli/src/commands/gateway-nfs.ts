@@ -1,6 +1,7 @@
 /** `cfs gateway nfs`: serves a directory, a cfs server, or the shares of a file over NFS. */
 import { type Command, Option } from "commander";
 import { serverOption } from "../admin/admin-client.ts";
+import { withCacheFlags } from "../input/cache-flags.ts";
 import { chosenServer, tokenOption } from "../input/chosen-server.ts";
 import { httpOption } from "../input/http-option.ts";
 import { logLevelOption } from "../input/log-level-option.ts";
@@ -50,6 +51,7 @@ export function nfsCommand(ui: Ui): Command {
       ["cfs gateway nfs --token TOKEN --path /home", "share a directory of a cluster"],
       ["cfs gateway nfs --keytab /etc/krb5.keytab --sec krb5p --allow '*'", "only with Kerberos, and encrypted"],
       ["cfs gateway nfs --pnfs --allow 192.168.1.0/24", "on several machines: clients read from all of them"],
+      ["cfs gateway nfs --cache-dir /nvme/cfs --cache-size 500G", "a second read comes from the local disk"],
       ["cfs gateway nfs --config nfs.yaml", "several shares; see: cfs gateway nfs check --help"],
     ],
   })
@@ -84,7 +86,7 @@ export function nfsCommand(ui: Ui): Command {
     )
     .option("--state <directory>", "what the gateway keeps over a restart (default: ~/.local/state/cfs/nfs)", flag(parsePath))
     .addOption(logLevelOption());
-  addPeersFlags(command);
+  addPeersFlags(withCacheFlags(command));
   for (const child of subcommands(() => command.opts<Actions.NfsFlags>(), ui)) command.addCommand(child);
   return withTraceFlags(withKerberosFlags(command)).action(async (given: string | undefined, flags: Actions.NfsFlags) => {
     const { config, contentPath: directory = given } = flags;
@@ -152,7 +154,7 @@ function subcommands(flags: () => Actions.NfsFlags, ui: Ui): Command[] {
     }).action(async () => (await actions()).printSchema(ui)),
     newCommand({
       name: "status",
-      description: "show the service, the grace period and the pNFS gateways of a running gateway",
+      description: "show the service, the grace period, the cache and the pNFS gateways of a running gateway",
       examples: [["cfs gateway nfs status", "of the gateway on port 2049; --listen, --config and --state name another"]],
     }).action(async () => (await actions()).showStatus(flags(), ui)),
     newCommand({

@@ -1,6 +1,7 @@
 /** `cfs gateway s3`: serves the directories below one root as buckets of the S3 API. */
 import type { Command } from "commander";
 import { serverOption } from "../admin/admin-client.ts";
+import { withCacheFlags } from "../input/cache-flags.ts";
 import { chosenServer, tokenOption } from "../input/chosen-server.ts";
 import { httpOption } from "../input/http-option.ts";
 import { logLevelOption } from "../input/log-level-option.ts";
@@ -35,6 +36,7 @@ export function s3GatewayCommand(ui: Ui): Command {
     examples: [
       ["cfs gateway s3", "serve /buckets to this machine; for a key, see: cfs admin key create --help"],
       ["cfs gateway s3 --listen 0.0.0.0:9000 --tls-cert s3.crt --tls-key s3.key", "serve other machines"],
+      ["cfs gateway s3 --cache-dir /nvme/cfs --cache-size 500G", "a second GET comes from the local disk"],
     ],
   })
     .addOption(serverOption())
@@ -49,9 +51,11 @@ export function s3GatewayCommand(ui: Ui): Command {
     .addOption(httpOption())
     .option("--stop-timeout <duration>", "how long a stop waits for requests and servers (default: 30s)", flag(parseStopTimeout))
     .addOption(logLevelOption());
-  return command.action(async ({ listen = defaultListen, ...flags }: Omit<S3Flags, "listen"> & { readonly listen?: Address }) => {
-    if ((flags.tlsCert === undefined) !== (flags.tlsKey === undefined)) throw new UsageError("HTTPS needs both --tls-cert and --tls-key");
-    const { serve } = await import("../s3/serve.ts");
-    await serve(await chosenServer(command, ui), { ...flags, listen }, ui);
-  });
+  return withCacheFlags(command).action(
+    async ({ listen = defaultListen, ...flags }: Omit<S3Flags, "listen"> & { readonly listen?: Address }) => {
+      if ((flags.tlsCert === undefined) !== (flags.tlsKey === undefined)) throw new UsageError("HTTPS needs both --tls-cert and --tls-key");
+      const { serve } = await import("../s3/serve.ts");
+      await serve(await chosenServer(command, ui), { ...flags, listen }, ui);
+    },
+  );
 }

@@ -1,6 +1,7 @@
 /** `cfs gateway smb`: serves a directory of a cfs server with the Samba of this machine. */
 import { type Command, Option } from "commander";
 import { serverOption } from "../admin/admin-client.ts";
+import { withCacheFlags } from "../input/cache-flags.ts";
 import { chosenServer, tokenOption } from "../input/chosen-server.ts";
 import { httpOption } from "../input/http-option.ts";
 import { logLevelOption } from "../input/log-level-option.ts";
@@ -48,7 +49,7 @@ export function smbGatewayCommand(ui: Ui): Command {
     .addOption(logLevelOption());
   const flags = (): Actions.SmbFlags => command.opts<Actions.SmbFlags>();
   for (const child of [userCommand(flags, ui), ...clientCommands(flags, ui)]) command.addCommand(child);
-  return command.action(async (directory: string | undefined) => {
+  return withCacheFlags(command).action(async (directory: string | undefined) => {
     if (directory === undefined) throw new UsageError("the directory is missing", "name one, or / for all: cfs gateway smb /team");
     await (await actions()).serve(directory, await chosenServer(command, ui), flags(), ui);
   });

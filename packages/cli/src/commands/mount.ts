@@ -1,8 +1,18 @@
 /** `cfs mount`: makes the file system of a server appear at a directory. Returns when the first stat works; `--foreground` stays. */
 import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { listCfsMounts, type LogLevel, shownText } from "@cfs/core";
-import { type CacheMode, cacheModes, mountCfs, type Mounted, type MountFlag, type MountOptions, upgradeMount } from "@cfs/mount";
+import { checkCacheDirectory } from "@cfs/client";
+import { listCfsMounts, type LogLevel, placeOf, shownText } from "@cfs/core";
+import {
+  type CacheMode,
+  cacheModes,
+  checkCachePlace,
+  mountCfs,
+  type Mounted,
+  type MountFlag,
+  type MountOptions,
+  upgradeMount,
+} from "@cfs/mount";
 import { serverText } from "@cfs/rpc";
 import type { TraceOptions } from "@cfs/traces";
 import { type Command, Option } from "commander";
@@ -162,7 +172,7 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
     .addOption(httpOption().env("CFS_MOUNT_HTTP"))
     .option("--no-supervisor", "start no new worker after a kill or a defect; the mount then fails")
     .option("--foreground", "stay in the foreground; Ctrl-C unmounts");
-  withCacheFlags(command).option(
+  withCacheFlags(command, "CFS_MOUNT_CACHE").option(
     "--no-cache-passthrough",
     "verify each read from that cache; the kernel then reads no file there by itself",
   );
@@ -172,6 +182,12 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
   );
   return command.action(async (mountpoint: string, flags: MountFlags & { readonly upgrade?: true }) => {
     if (flags.upgrade) return runUpgrade(mountpoint, command, ui);
+    const cache = cacheOptionsOf(flags);
+    // The unit names its cache in the environment. At a boot, a lost disk may only cost speed.
+    if (cache && command.getOptionValueSource("cacheDir") === "cli") {
+      checkCachePlace(cache.directory, placeOf(mountpoint).path);
+      checkCacheDirectory(cache.directory);
+    }
     const server = await chosenServer(command, ui);
     await useTicket(server, flags, ui.signal);
     const options = await mountOptions(mountpoint, { ...flags, server, dev: flags.dev && isRoot, suid: flags.suid && isRoot });

@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import { CfsError, countBetween, parseAdvertised, parseLabel } from "@cfs/core";
 import { type JoinToken, lifetimes, parseToken } from "@cfs/trust";
 import type { Command } from "commander";
+import { type CacheFlags, cacheOptionsOf, withCacheFlags } from "../input/cache-flags.ts";
 import { withDriveKeyFlags } from "../input/drive-key-flags.ts";
 import { type HttpFlags, httpOption } from "../input/http-option.ts";
 import { flag, parseDuration, parsePath, parseServers, repeatedFlag, type ServerAddress } from "../input/parse.ts";
@@ -20,7 +21,7 @@ interface TokenFlags {
   readonly token?: string;
 }
 
-interface MountSetupFlags extends TokenFlags, HttpFlags {
+interface MountSetupFlags extends CacheFlags, TokenFlags, HttpFlags {
   readonly server?: ServerAddress;
   readonly force?: true;
 }
@@ -97,26 +98,30 @@ function joinCommand(ui: Ui): Command {
 }
 
 function mountCommand(ui: Ui): Command {
-  return newCommand({
+  const command = newCommand({
     name: "mount",
     description: "mount the file system of a cluster, now and at each boot",
     examples: [
       ["cfs setup mount --token - /mnt/cfs", "reads the token that `cfs setup token` has printed"],
       ["cfs setup mount /mnt/cfs", "on a server, or on a machine that has a certificate"],
+      ["cfs setup mount --cache-dir /nvme/cfs --cache-size 500G /mnt/cfs", "with a cache on a local disk"],
     ],
   })
     .argument("<mountpoint>", "an empty directory, or a new one", flag(parsePath))
     .option("--token <token>", "lets this machine into the cluster, once; - reads it from standard input")
     .option("--server <addresses>", "servers of the cluster, HOST:PORT[,HOST:PORT…] (default: found by the token)", flag(parseServers))
     .addOption(httpOption())
-    .option("--force", "replace the servers that /etc/cfs/mount.env names")
-    .action(async (path: string, flags: MountSetupFlags) => {
-      mustBeRoot();
-      const setup = { mountpoint: resolve(path), token: await tokenOf(flags, ui), server: flags.server ?? null };
-      await (
-        await import("../setup/mount-setup.ts")
-      ).setUpMount({ ...setup, http: flags.http ?? null, isForced: flags.force === true }, ui);
-    });
+    .option("--force", "replace the servers that /etc/cfs/mount.env names");
+  return withCacheFlags(command).action(async (path: string, flags: MountSetupFlags) => {
+    mustBeRoot();
+    const setup = {
+      mountpoint: resolve(path),
+      cache: cacheOptionsOf(flags),
+      token: await tokenOf(flags, ui),
+      server: flags.server ?? null,
+    };
+    await (await import("../setup/mount-setup.ts")).setUpMount({ ...setup, http: flags.http ?? null, isForced: flags.force === true }, ui);
+  });
 }
 
 function tokenCommand(ui: Ui): Command {

@@ -11,6 +11,7 @@ import { defaultServer, serverOption, withAdmin } from "../admin/admin-client.ts
 import { detailsOf, printServerLine } from "../admin/server-status.ts";
 import { describeFailure, exitCodes, type Failure } from "../exit.ts";
 import { formatServers, parseServers, type ServerAddress } from "../input/parse.ts";
+import { printMountCache } from "../mount/cache-text.ts";
 import { printWaits } from "../mount/mount-waits.ts";
 import { printTroubles } from "../mount/session-troubles.ts";
 import type { Ui } from "../output/output.ts";
@@ -130,6 +131,7 @@ function printMount(mount: MountReport, ui: Ui): void {
   } else if (status.reason !== "") ui.print(`  ${ui.paint("red", "!")} ${status.reason}`);
   printRestarts(status, ui);
   printTroubles(status, ui);
+  if (status.cache) printMountCache(status.cache, ui);
 }
 
 function printRestarts({ restartCount = 0, refusedCount = 0, lastRestart }: MountStatus, ui: Ui): void {

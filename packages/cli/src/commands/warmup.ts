@@ -1,16 +1,26 @@
-/** `cfs warmup`: has the servers fetch evicted files from the S3 tier before programs need them. */
+/** `cfs warmup`: fetches files before programs need them, to the servers or to this machine. */
 import { open } from "node:fs/promises";
 import type { TierProgress } from "@cfs/api";
 import { counted, formatBytes } from "@cfs/core";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { serverOption } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { clusterPath, clusterPathHelp, localPath, pathInMount } from "../input/cluster-path.ts";
+import { UsageError } from "../input/parse.ts";
+import { listPins, unpin, warmLocally } from "../mount/local-warmup.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { runTierWork } from "../tier/tier-progress.ts";
 import type { TierWork } from "../tier/tier-progress.ts";
 import { newCommand } from "./command.ts";
+
+interface WarmupFlags extends ServerFlags {
+  readonly local?: true;
+  readonly pin?: true;
+  readonly pins?: true;
+  readonly unpin?: true;
+  readonly unpinAll?: true;
+}
 
 async function runWarmup(named: string, flags: ServerFlags, ui: Ui, ended: Ended): Promise<void> {
   const { server, path } = await clusterPath(named, flags.server);
@@ -26,10 +36,26 @@ async function runWarmup(named: string, flags: ServerFlags, ui: Ui, ended: Ended
 export function warmupCommand(ui: Ui, ended: Ended): Command {
   return newCommand({
     name: "warmup",
-    description: "bring a file or a tree back from the S3 tier to the drives",
-    examples: [["cfs warmup /mnt/cfs/project", "the exit code is 3 if the bucket lacks some data"]],
+    description: "bring a file or a tree back from the S3 tier to the drives, or into the cache of a mount",
+    examples: [
+      ["cfs warmup /mnt/cfs/project", "the exit code is 3 if the bucket lacks some data"],
+      ["cfs warmup /mnt/cfs/imagenet --local", "into the cache of a mount with --cache-dir"],
+      ["cfs warmup /mnt/cfs/imagenet/.snapshots/v1 --local --pin", "and keep it there until --unpin"],
+      ["cfs warmup /mnt/cfs --pins", "what the cache of this mount keeps"],
+    ],
   })
     .argument("<path>", `a file or directory: ${clusterPathHelp}`)
+    .option("--local", "fill the cache that the mount has on a disk of this machine")
+    .option("--pin", "with --local: never evict the data that the path has now; repeat it after changes")
+    .addOption(new Option("--pins", "list the pins of that cache").conflicts(["pin", "unpin", "unpinAll"]))
+    .addOption(new Option("--unpin", "remove the pin of the path, also of a deleted one").conflicts(["pin", "unpinAll"]))
+    .addOption(new Option("--unpin-all", "remove all pins of that cache, also those of other clusters").conflicts("pin"))
     .addOption(serverOption())
-    .action((path: string, flags: ServerFlags) => runWarmup(path, flags, ui, ended));
+    .action(async (path: string, flags: WarmupFlags) => {
+      if (flags.pins) return listPins(await localPath(path, flags.server), ui);
+      if (flags.unpin ?? flags.unpinAll) return unpin(await localPath(path, flags.server), flags.unpinAll === true, ui);
+      if (flags.local) return warmLocally(await localPath(path, flags.server), flags.pin === true, ui, ended);
+      if (flags.pin) throw new UsageError("--pin is for the cache of a mount", "add --local");
+      return runWarmup(path, flags, ui, ended);
+    });
 }

@@ -1,7 +1,7 @@
 /** The flags by which mounts and gateways get a cache on a local disk. */
 import { resolve } from "node:path";
 import type { CacheOptions } from "@cfs/client";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { flag, parsePath, parseSize, UsageError } from "./parse.ts";
 
 export interface CacheFlags {
@@ -22,10 +22,15 @@ export function parseCacheSize(text: string): number {
   throw new UsageError(`a cache has 16M to 100T, not "${text}"; write the size with its unit, such as 500G`);
 }
 
-export function withCacheFlags(command: Command): Command {
-  return command
-    .option("--cache-dir <directory>", "keep file data that was read in this directory of a local disk", flag(parsePath))
-    .option("--cache-size <size>", "the most that it holds, 16M to 100T (default: 100G)", flag(parseCacheSize));
+/** With `variable`, the environment can give them too, as VARIABLE_DIR and VARIABLE_SIZE. */
+export function withCacheFlags(command: Command, variable?: string): Command {
+  const directory = new Option("--cache-dir <directory>", "keep file data that was read in this directory of a local disk");
+  const size = new Option("--cache-size <size>", "the most that it holds, 16M to 100T (default: 100G)");
+  if (variable !== undefined) {
+    directory.env(`${variable}_DIR`);
+    size.env(`${variable}_SIZE`);
+  }
+  return command.addOption(directory.argParser(flag(parsePath))).addOption(size.argParser(flag(parseCacheSize)));
 }
 
 /** `spelling` is how the user names the directory at this place. */

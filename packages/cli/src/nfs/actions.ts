@@ -10,6 +10,7 @@ import { startTraces } from "@cfs/traces";
 import { configText } from "../input/config-file.ts";
 import { formatServers, UsageError } from "../input/parse.ts";
 import type { ServerAddress } from "../input/parse.ts";
+import { printCache } from "../mount/cache-text.ts";
 import { printTroubles } from "../mount/session-troubles.ts";
 import { fromNodeError } from "../node-error.ts";
 import { right } from "../output/output.ts";
@@ -146,12 +147,13 @@ async function ask(flags: NfsFlags, disconnected?: string): Promise<GatewayRepor
 }
 
 export async function showStatus(flags: NfsFlags, ui: Ui): Promise<void> {
-  const { pid, graceSeconds, service = null, pnfs = null } = await ask(flags);
-  ui.result({ pid, graceSeconds, service, pnfs }, () => {
+  const { pid, graceSeconds, service = null, pnfs = null, cache = null } = await ask(flags);
+  ui.result({ pid, graceSeconds, service, pnfs, cache }, () => {
     ui.print(`process  ${pid}`);
     ui.print(`service  ${service ?? "none; no other gateway can take over the locks"}`);
     ui.print(`grace    ${graceSeconds === 0 ? "over" : `new locks wait up to ${graceSeconds} s for clients that had some`}`);
     ui.print(`pNFS     ${pnfs === null ? "off" : "on"}`);
+    if (cache !== null) printCache(cache, "cache    ", ui);
     if (pnfs === null) return;
     ui.print("");
     const counts = ["layouts", "errors"].map(right);

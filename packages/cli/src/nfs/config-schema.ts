@@ -2,6 +2,7 @@
 import type { StoreConfig } from "@cfs/nfs/gateway";
 import { parseTraceEndpoint, parseTraceLimit, parseTraceRatio } from "@cfs/traces";
 import { z } from "zod";
+import { parseCacheSize } from "../input/cache-flags.ts";
 import { keys, listOf, parsed, yesOrNo } from "../input/config-file.ts";
 import { parseDuration, parseOwnerId, parseServers, parseSize } from "../input/parse.ts";
 import {
@@ -43,6 +44,8 @@ export interface ConfigFile {
   readonly portmapper?: boolean | undefined;
   readonly metrics?: ReturnType<typeof parseMetrics> | undefined;
   readonly state?: string | undefined;
+  readonly "cache-dir"?: string | undefined;
+  readonly "cache-size"?: number | undefined;
   readonly pnfs?: boolean | undefined;
   readonly advertise?: ReturnType<typeof parseAdvertised> | undefined;
   readonly service?: string | undefined;
@@ -131,6 +134,8 @@ export const configSchema: z.ZodType<ConfigFile> = keys({
   portmapper: yesOrNo.optional().describe("Announce the port on port 111. Default: only for port 2049."),
   metrics: parsed(parseMetrics).optional().describe("HOST:PORT for Prometheus."),
   state: parsed(uncheckedPath).optional().describe("What the gateway keeps over a restart. Default: ~/.local/state/cfs/nfs."),
+  "cache-dir": parsed(uncheckedPath).optional().describe("A directory on a local disk, for file data that was read from clusters."),
+  "cache-size": parsed(parseCacheSize).optional().describe("The most that it holds, 16M to 100T. Default: 100G."),
   pnfs: yesOrNo.optional().describe("Clients read from all gateways of the cluster that have this."),
   advertise: parsed(parseAdvertised).optional().describe("HOST or HOST:PORT, where pNFS clients reach this gateway."),
   service: parsed(parseServiceName).optional().describe("Gateways with the same name take over from each other, with the locks."),

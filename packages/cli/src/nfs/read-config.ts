@@ -7,6 +7,7 @@ import type { GatewayConfig, ShareConfig, StoreConfig } from "@cfs/nfs/gateway";
 import type { TraceOptions } from "@cfs/traces";
 import { principalProblem } from "@cfs/trust";
 import { isScalar, visit } from "yaml";
+import { type CacheFlags, cacheOptionsOf } from "../input/cache-flags.ts";
 import { aliasUsesMax, checked, type Complain, parseYaml } from "../input/config-file.ts";
 import { configSchema } from "./config-schema.ts";
 import type { ConfigFile, ShareEntry, StoreEntry } from "./config-schema.ts";
@@ -18,7 +19,7 @@ import { defaultStateDirectory, nfsPort, ownMachine } from "./values.ts";
 export type NfsConfig = GatewayConfig & TraceOptions;
 
 /** Flags that go before the file. */
-export interface Overrides extends Pick<ConfigFile, "listen" | "portmapper" | "metrics" | "state">, PeersKeys, TraceOptions {
+export interface Overrides extends Pick<ConfigFile, "listen" | "portmapper" | "metrics" | "state">, CacheFlags, PeersKeys, TraceOptions {
   readonly maxConnections?: number;
   readonly stopTimeout?: number;
   readonly keytab?: string;
@@ -32,7 +33,7 @@ export function configOfText(text: string, file: string, overrides: Overrides): 
     Pair(_, { key, value: node }) {
       if (!isScalar(key) || !isScalar(node) || typeof node.value !== "number" || String(node.value) === node.source) return;
       // 0.1.0 read 2024.10 as 2024.1, and data may lie there. Only the user knows which is meant.
-      if (["name", "directory", "path", "state"].includes(String(key.value)))
+      if (["name", "directory", "path", "state", "cache-dir"].includes(String(key.value)))
         throw errorAt(
           node.range?.[0] ?? 0,
           `put ${node.source} in quotes; without them it is a number, which cfs 0.1.0 read as "${node.value}"`,
@@ -71,10 +72,19 @@ export function configOf(value: unknown, base: string, overrides: Overrides, com
     traceRatio: overrides.traceRatio ?? file["trace-ratio"],
     traceLimit: overrides.traceLimit ?? file["trace-limit"],
     leaseSeconds: Math.ceil(file.lease / 1000),
+    cache: cacheOf(file, base, overrides, complain),
     kerberos: kerberosOf(file, base, overrides, complain),
     stores,
     shares,
   };
+}
+
+function cacheOf(file: ConfigFile, base: string, overrides: Overrides, complain: Complain): GatewayConfig["cache"] {
+  const cacheDir = overrides.cacheDir ?? (file["cache-dir"] === undefined ? undefined : pathAt(base, file["cache-dir"]));
+  if (cacheDir === undefined && file["cache-size"] !== undefined) complain(["cache-size"], 'a cache also needs "cache-dir: DIRECTORY"');
+  if (cacheDir !== undefined && !Object.values(file.stores).some(({ type }) => type === "cluster"))
+    complain(["cache-dir"], "only data of a cfs server is cached, and this gateway serves none; leave the cache out");
+  return cacheOptionsOf({ cacheDir, cacheSize: overrides.cacheSize ?? file["cache-size"] });
 }
 
 function kerberosOf(file: ConfigFile, base: string, overrides: Overrides, complain: Complain): GatewayConfig["kerberos"] {

@@ -5,12 +5,13 @@ import { jsonLogger, shownText } from "@cfs/core";
 import type { LogLevel } from "@cfs/core";
 import { startS3Gateway } from "@cfs/s3/gateway";
 import { isLoopback } from "@cfs/trust";
+import { type CacheFlags, cacheOptionsOf } from "../input/cache-flags.ts";
 import type { HttpFlags } from "../input/http-option.ts";
 import { formatAddress } from "../input/parse.ts";
 import type { Address, ServerAddress } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 
-export interface S3Flags extends HttpFlags {
+export interface S3Flags extends CacheFlags, HttpFlags {
   readonly listen: Address;
   readonly root: string;
   readonly tlsCert?: string;
@@ -37,6 +38,7 @@ export async function serve(server: ServerAddress, flags: S3Flags, ui: Ui): Prom
     domains,
     tls,
     metrics,
+    cache: cacheOptionsOf(flags),
     webhooksPath: flags.webhooks ?? null,
     graceMs: stopMs / 2,
   };

@@ -4,8 +4,9 @@
  */
 import { readdirSync } from "node:fs";
 import { userInfo } from "node:os";
-import { enrolMachine } from "@cfs/client";
+import { type CacheOptions, checkCacheDirectory, enrolMachine } from "@cfs/client";
 import { type Address, CfsError, formatAddress, mountAt, placeOf, shellWord } from "@cfs/core";
+import { checkCachePlace } from "@cfs/mount";
 import { type ClientCredentials, CredentialStore, fingerprintOf, type JoinToken, serviceHome } from "@cfs/trust";
 import { defaultServer, withAdmin } from "../admin/admin-client.ts";
 import { ntpFindings } from "../doctor/clock.ts";
@@ -17,7 +18,7 @@ import type { Ui } from "../output/output.ts";
 import { configuredServers, differentValue, mountConfigPath, replaceFile, textOf, withServers } from "./config-files.ts";
 import { mustRun, runProgram } from "./run-program.ts";
 import { ownProgram } from "./service-user.ts";
-import { enableAndStart, hasSystemd, httpDropIn, installUnit, isEnabled, mountUnit, mountUnitOf } from "./systemd.ts";
+import { cacheDropIn, enableAndStart, hasSystemd, httpDropIn, installUnit, isEnabled, mountUnit, mountUnitOf } from "./systemd.ts";
 
 export interface MountSetup {
   readonly mountpoint: string;
@@ -26,6 +27,8 @@ export interface MountSetup {
   readonly server: ServerAddress | null;
   /** For metrics. Null leaves the unit as it is. */
   readonly http: Address | null;
+  /** Without one, the unit stays as it is. */
+  readonly cache?: CacheOptions | undefined;
   readonly isForced: boolean;
 }
 
@@ -92,9 +95,10 @@ async function chooseServers({ token, server, isForced }: MountSetup, ui: Ui): P
   return server ?? { ...first, others };
 }
 
-function reportWithoutSystemd(mountpoint: string, server: string, http: Address | null, ui: Ui): void {
+function reportWithoutSystemd(mountpoint: string, server: string, { http, cache }: MountSetup, ui: Ui): void {
   const metrics = http === null ? [] : ["--http", formatAddress(http)];
-  const command = [ownProgram(), "mount", "--server", server, ...metrics, mountpoint].map(shellWord).join(" ");
+  const caching = cache === undefined ? [] : ["--cache-dir", cache.directory, "--cache-size", String(cache.sizeBytes)];
+  const command = [ownProgram(), "mount", "--server", server, ...metrics, ...caching, mountpoint].map(shellWord).join(" ");
   ui.result({ mountpoint, server, unit: null, command }, () => {
     ui.printLines(["this machine may mount; systemd does not run here, so run this as root, now and at each boot:", `  ${command}`]);
   });
@@ -109,6 +113,10 @@ export async function setUpMount(setup: MountSetup, ui: Ui): Promise<void> {
   if (setup.token?.role === "node") throw new UsageError("this token is for a server, and a mount needs one for a client", newToken);
   const hasCertificate = [userInfo().homedir, serviceHome].some((home) => new CredentialStore(home).all().length > 0);
   if (setup.token === null && !hasCertificate) throw new UsageError("this machine needs a token to mount: --token", newToken);
+  if (setup.cache) {
+    checkCachePlace(setup.cache.directory, mountpoint);
+    checkCacheDirectory(setup.cache.directory);
+  }
 
   const servers = await chooseServers(setup, ui);
   const [server, old] = [formatServers(servers), configuredServers()];
@@ -122,7 +130,7 @@ export async function setUpMount(setup: MountSetup, ui: Ui): Promise<void> {
     const { code } = await runProgram(["chattr", "+i", mountpoint], { signal });
     if (code !== 0) ui.note(`chattr +i failed, so programs can write into ${mountpoint} while cfs is not mounted`);
   }
-  if (!hasSystemd()) return reportWithoutSystemd(mountpoint, server, setup.http, ui);
+  if (!hasSystemd()) return reportWithoutSystemd(mountpoint, server, setup, ui);
   if (!isFree && !(await isEnabled(unit, signal))) {
     throw new CfsError("BUSY", `cfs was mounted at ${mountpoint} without the unit`, {
       details: { next: `run cfs umount ${shellWord(mountpoint)}, and repeat this command` },
@@ -133,6 +141,11 @@ export async function setUpMount(setup: MountSetup, ui: Ui): Promise<void> {
   if (dropIn !== null && replaceFile(dropIn.path, dropIn.text)) {
     ui.print(`wrote ${dropIn.path}`);
     if (!isFree) ui.note(`the metrics begin with the next mount: systemctl restart ${shellWord(unit)}`);
+  }
+  const caching = setup.cache && cacheDropIn(unit, setup.cache);
+  if (caching && replaceFile(caching.path, caching.text)) {
+    ui.print(`wrote ${caching.path}`);
+    if (!isFree) ui.note(`the cache begins with the next mount: systemctl restart ${shellWord(unit)}`);
   }
   await enableAndStart(unit, signal);
   ui.result({ mountpoint, server, unit }, () => ui.print(`cfs is mounted at ${mountpoint}, now and at each boot, by ${unit}`));

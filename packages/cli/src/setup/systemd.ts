@@ -1,6 +1,7 @@
 /** The units of cfs: where they are missing, what the drives need of them, and their start. */
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { basename, dirname } from "node:path";
+import type { CacheOptions } from "@cfs/client";
 import { CfsError, shellWord } from "@cfs/core";
 import { replaceFile } from "./config-files.ts";
 import { mustRun, runProgram } from "./run-program.ts";
@@ -81,6 +82,17 @@ export function dropInPath(unit: string): string {
 /** Each mount needs a port of its own, so mount.env cannot have it. */
 export function httpDropIn(unit: string, address: string): { readonly path: string; readonly text: string } {
   return { path: `${ownFolder}/${unit}.d/http.conf`, text: `[Service]\nEnvironment=${unitWord(`CFS_MOUNT_HTTP=${address}`)}\n` };
+}
+
+/** The unit waits for the disk of the cache, but does not need it. */
+export function cacheDropIn(unit: string, { directory, sizeBytes }: CacheOptions): { readonly path: string; readonly text: string } {
+  const names = directory.split("/").filter(Boolean);
+  const disks = names.map((_, index) => `${escapedPath(`/${names.slice(0, index + 1).join("/")}`)}.mount`);
+  const variables = [`CFS_MOUNT_CACHE_DIR=${directory}`, `CFS_MOUNT_CACHE_SIZE=${sizeBytes}`].map((one) => unitWord(one));
+  return {
+    path: `${ownFolder}/${unit}.d/cache.conf`,
+    text: `[Unit]\nAfter=${disks.join(" ")}\n\n[Service]\nEnvironment=${variables.join(" ")}\n`,
+  };
 }
 
 /** As systemd-escape --path prints an absolute path. */

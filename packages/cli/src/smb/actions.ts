@@ -8,6 +8,7 @@ import { disconnectClient, listClients, parseShareName, runningGateways, SmbUser
 import type { SmbConfig, SmbGateway } from "@cfs/smb";
 import { isLoopback } from "@cfs/trust";
 import { mountOptions } from "../commands/mount.ts";
+import type { CacheFlags } from "../input/cache-flags.ts";
 import { clusterPath } from "../input/cluster-path.ts";
 import type { HttpFlags } from "../input/http-option.ts";
 import { parseSubdir } from "../mount/subdir.ts";
@@ -17,7 +18,7 @@ import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 import { askPassword } from "./password.ts";
 
-export interface SmbFlags extends HttpFlags {
+export interface SmbFlags extends CacheFlags, HttpFlags {
   readonly guest?: true;
   readonly listen?: Listen;
   readonly allow?: readonly string[];
@@ -48,10 +49,10 @@ async function configOf(directory: string, chosen: ServerAddress, flags: SmbFlag
   const { server, path } = await clusterPath(directory, chosen);
   const subdir = parseSubdir(path);
   const fixed = { dev: false, suid: false, cacheMode: "writethrough", directWrites: true } as const;
-  const { ro, http, logLevel } = flags;
+  const { ro, http, logLevel, cacheDir, cacheSize } = flags;
   return {
     name: parseShareName(flags.name ?? (basename(subdir) || "cfs")),
-    mount: await mountOptions("/", { ...fixed, server, subdir, logLevel, ...(ro && { ro }), ...(http && { http }) }),
+    mount: await mountOptions("/", { ...fixed, server, subdir, logLevel, cacheDir, cacheSize, ...(ro && { ro }), ...(http && { http }) }),
     listen: { host: flags.listen?.host ?? "127.0.0.1", port: flags.listen?.port ?? smbPort },
     allow: flags.allow ?? [],
     isReadOnly: ro ?? false,

@@ -18,7 +18,7 @@ export interface NodeOptions {
   readonly http: Address | null;
   readonly nodeId: string;
   readonly stateDirectory: string;
-  readonly mount: Pick<MountOptions, "server" | "home" | "logLevel">;
+  readonly mount: Pick<MountOptions, "server" | "home" | "logLevel" | "cache">;
   /** After `signal`, it waits so long for a keeper. */
   readonly keeperWaitMs: number;
   readonly logger: Logger;

@@ -1,6 +1,7 @@
 /**
  * What an NFS gateway serves, after the command line or the file was checked. Paths are absolute.
  */
+import type { CacheOptions } from "@cfs/client";
 import type { ServerAddress } from "@cfs/rpc";
 import type { Flavor } from "../kerberos/flavors.ts";
 import type { KerberosConfig } from "../kerberos/kerberos-config.ts";
@@ -59,6 +60,8 @@ export interface GatewayConfig {
   readonly usesPortmapper: boolean;
   readonly metrics: { readonly host: string; readonly port: number } | null;
   readonly stateDirectory: string;
+  /** All stores of the type cluster share it. */
+  readonly cache?: CacheOptions | undefined;
   readonly connectionsMax: number;
   readonly stopTimeoutMs: number;
   readonly leaseSeconds: number;

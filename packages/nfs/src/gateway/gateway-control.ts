@@ -4,7 +4,7 @@
  */
 import { chmod, open } from "node:fs/promises";
 import { createServer } from "node:http";
-import type { SessionTroubles } from "@cfs/client";
+import type { CacheStatus, SessionTroubles } from "@cfs/client";
 import { CfsError } from "@cfs/core";
 import { askJson, isNobodyThere, listenOn } from "@cfs/rpc";
 import type { Endpoint } from "@cfs/rpc";
@@ -15,9 +15,10 @@ import type { GatewayConfig } from "./gateway-config.ts";
 export interface GatewayReport extends NfsReport, SessionTroubles {
   readonly pid: number;
   readonly undurableBytes: number;
-  /** A gateway of an earlier release lacks these two. */
+  /** A gateway of an earlier release lacks these three. */
   readonly service?: string | null;
   readonly pnfs?: PnfsReport | null;
+  readonly cache?: CacheStatus | null;
 }
 
 export interface Controlled {

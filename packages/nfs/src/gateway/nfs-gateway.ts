@@ -3,7 +3,7 @@ import { createHmac } from "node:crypto";
 import { accessSync, constants, existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname, join } from "node:path";
-import { addSessionMetrics } from "@cfs/client";
+import { addSessionMetrics, cacheStatusOf } from "@cfs/client";
 import { CfsError, shellWord, SteadyClock, systemClock, systemRandom } from "@cfs/core";
 import type { CallFigures, Logger } from "@cfs/core";
 import type { FrontEndMetrics } from "@cfs/metrics";
@@ -49,7 +49,7 @@ const nobody = 65_534;
 const pollMicros = 300;
 
 /** Throws what is wrong with the directories of a configuration. It changes nothing. */
-export function checkPlaces({ stores, shares, stateDirectory }: GatewayConfig): void {
+export function checkPlaces({ stores, shares, stateDirectory, cache }: GatewayConfig): void {
   for (const store of stores.values()) if (store.type === "disk") checkStoreDirectory(store.path);
   for (const { source } of shares) {
     if (!("directory" in source)) continue;
@@ -59,6 +59,11 @@ export function checkPlaces({ stores, shares, stateDirectory }: GatewayConfig): 
       throw new CfsError("NOT_FOUND", `${path} does not exist`, { details: { next: `make it first: mkdir -p ${shellWord(path)}` } });
     if (!found.isDirectory()) throw new CfsError("NOT_DIRECTORY", `${path} is not a directory`);
     accessSync(path, constants.R_OK | constants.X_OK);
+    if (cache !== undefined && leadsThrough(cache.directory, realpathSync(path))) {
+      throw new CfsError("INVALID", `${path} contains the cache ${cache.directory}, which has the data of all users`, {
+        details: { next: "keep the cache outside of the share: --cache-dir DIRECTORY" },
+      });
+    }
     // Only for root does the kernel open a forged handle outside of the share.
     if (canActAsOthers && realpathSync(path) !== "/" && leadsThrough(stateDirectory, realpathSync(path))) {
       throw new CfsError("INVALID", `${path} contains ${stateDirectory}, whose key would let clients reach files outside of the share`, {
@@ -111,6 +116,7 @@ export async function startNfsGateway(config: GatewayConfig, logger: Logger, hom
     ...server.report(),
     ...stores.troubles,
     pid: process.pid,
+    cache: cacheStatusOf(stores.sessions),
     undurableBytes: stores.undurableBytes,
     service: config.peers?.service ?? null,
     pnfs: layouts?.report() ?? null,

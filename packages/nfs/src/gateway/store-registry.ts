@@ -140,7 +140,7 @@ export class StoreRegistry {
   }
 
   async #filesOf(name: string, server: ServerAddress, topName: string, purpose: string): Promise<ClusterFiles> {
-    const { vfs, remote, mayBeRoot } = await this.#connect(name, server);
+    const { vfs, remote, mayBeRoot, snapshotOptions } = await this.#connect(name, server);
     if (!mayBeRoot) {
       const next = "get a token with the grant: cfs admin token create --client --grant root";
       throw new CfsError("NOT_PERMITTED", `only root may use ${purpose}`, { details: { next } });
@@ -158,7 +158,7 @@ export class StoreRegistry {
     const { home, owner } = this.#parts;
     const name = `nfs gateway on port ${this.#config.port} (${this.#config.stateDirectory})`;
     return once(this.#clusters, store, async () => {
-      const options = { server, home, name, gathersSyncs: true, readCacheBytes: 32 << 20 };
+      const options = { server, home, name, gathersSyncs: true, readCacheBytes: 32 << 20, cache: this.#config.cache };
       const connected = owner.adopt(await connectVfs(this.#parts, options), (opened) => opened.close());
       this.#syncAtStop(connected.vfs);
       return connected;
@@ -216,7 +216,7 @@ export class StoreRegistry {
     const { clock, logger } = this.#parts;
     const { vfs, remote, mayBeRoot } = await this.#connect(store, server);
     const liveTree = this.#treeOf(vfs, remote, { beforeUse: () => remote.checkLeases(), mayClone: true });
-    const tree = new BrowsingTree(liveTree, new SnapshotFiles(remote, clock, vfs));
+    const tree = new BrowsingTree(liveTree, new SnapshotFiles(remote, clock, vfs, snapshotOptions));
     const ownKey = join(this.#config.stateDirectory, `key-${remote.clusterId}`);
     let handleKey = existsSync(ownKey) ? null : ((await storedKey(vfs)) ?? (mayBeRoot ? await newKey(vfs) : null));
     if (handleKey === null) {

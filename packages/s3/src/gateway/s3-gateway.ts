@@ -1,6 +1,6 @@
 /** Builds an S3 gateway from its parts, in start order. It stops in the reverse order. */
 import { addSessionMetrics, connectGateway } from "@cfs/client";
-import type { ConnectedVfs } from "@cfs/client";
+import type { CacheOptions, ConnectedVfs } from "@cfs/client";
 import {
   addressError,
   CfsError,
@@ -32,6 +32,7 @@ export interface S3GatewayConfig {
   readonly server: ServerAddress;
   /** The directory that has the certificates of this machine. */
   readonly home: string;
+  readonly cache?: CacheOptions | undefined;
   readonly listen: Address;
   /** The path of the directory that holds the buckets, from the top or from that of a tenant. */
   readonly root: string;
@@ -104,11 +105,15 @@ async function serveMetrics(owner: AsyncDisposableStack, config: S3GatewayConfig
   return owner.adopt(metrics, () => metrics.close());
 }
 
-async function connect(owner: AsyncDisposableStack, { server, home, listen }: S3GatewayConfig, logger: Logger): Promise<ConnectedVfs> {
+async function connect(
+  owner: AsyncDisposableStack,
+  { server, home, listen, cache }: S3GatewayConfig,
+  logger: Logger,
+): Promise<ConnectedVfs> {
   // An answer follows durability, and a client repeats a request that has none. So nothing that a
   // killed or silent gateway leaves may arrive later.
   const options = { server, home, name: `s3 gateway on ${formatAddress(listen)}`, isRepeatable: true, gathersSyncs: true };
-  const connected = await connectGateway(logger, { ...options, settings: { atime: "noatime" } });
+  const connected = await connectGateway(logger, { ...options, cache, settings: { atime: "noatime" } });
   connected.vfs.conflicts.isRepeated = () => true;
   owner.defer(() => connected.close());
   if (connected.mayBeRoot) return connected;
