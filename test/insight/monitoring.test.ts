@@ -50,7 +50,7 @@ async function startFrontEnds(bed: TierBed, site: Site, http: Addresses): Promis
   const [mnt, pool, server] = [site.directory("mnt"), site.directory("pool"), bed.first.address];
   const [nfsPort, nbdPort, config] = [await freePort(), await freePort(), join(site.base, "pool.conf")];
   await Promise.all([
-    site.cfs("mount-helper", server, mnt, "-o", `http=${http.mount},cache_mode=none`),
+    site.cfs("mount-helper", server, mnt, "-o", `http=${http.mount},cache_mode=none,cache_dir=${site.base}/cache`),
     site.start(["gateway", "nfs", "--server", server, "--squash", "none", "--listen", `127.0.0.1:${nfsPort}`, "--http", http.nfs], nfsPort),
     site.start(["gateway", "nbd", "--server", server, "--listen", `127.0.0.1:${nbdPort}`, "--http", http.nbd], nbdPort),
     site.cfs("volume", "create", "disk", "--size", "16M", "--server", server),

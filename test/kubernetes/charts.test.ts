@@ -182,3 +182,12 @@ test("a release owns nothing that holds data or keys", async () => {
   const persistentVolumeClaimRetentionPolicy = { whenDeleted: "Retain", whenScaled: "Retain" };
   expect(all.find(({ kind }) => kind === "StatefulSet")?.spec).toMatchObject({ persistentVolumeClaimRetentionPolicy });
 });
+
+test("the node gets a cache in a directory of its host", async () => {
+  const all = await render("cfs-csi", { ...outside, node: { cache: { hostPath: "/nvme/cfs", size: "500Gi" } } });
+  const node = containersOf(all).find(({ args }) => args?.[1] === "node");
+  expect(node?.args).toEqual(expect.arrayContaining(["--cache-dir=/cache", "--cache-size=500Gi"]));
+  expect(node?.volumeMounts).toContainEqual({ name: "cache", mountPath: "/cache" });
+  const volumes = all.flatMap(({ spec }) => spec?.template?.spec.volumes ?? []);
+  expect(volumes).toContainEqual({ name: "cache", hostPath: { path: "/nvme/cfs", type: "DirectoryOrCreate" } });
+});

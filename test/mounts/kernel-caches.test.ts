@@ -21,7 +21,7 @@ describe.skipIf(whySkipped("the caches of the kernel") !== null)("beside another
 
   beforeAll(async () => {
     cluster = await Cluster.start({ drives: 3 });
-    [here, there] = await Promise.all([cluster.mount({ name: "here" }), cluster.mount({ name: "there" })]);
+    [here, there] = await Promise.all([cluster.mount({ name: "here", hasCache: true }), cluster.mount({ name: "there" })]);
   });
   afterAll(() => cluster.destroy());
 

@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { globSync } from "node:fs";
 import { chmod, mkdir, readdir, readFile, rename, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { Cable, freePort, programArguments, workerOf } from "@cfs/testkit";
+import { cacheFlagsOf, Cable, freePort, programArguments, workerOf } from "@cfs/testkit";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFailed, test } from "vitest";
 import { Site } from "../nfs/site.ts";
 import type { Service } from "../nfs/site.ts";
@@ -45,7 +45,7 @@ function admin(...args: string[]): Promise<string> {
 
 async function mount(name: string, home: string, ...flags: string[]): Promise<Mount> {
   const [path, log] = [site.directory(name), join(site.base, `${name}.log`)];
-  const words = programArguments(["mount", "--json", "--allow-other", "--log", log, ...flags, path]);
+  const words = programArguments(["mount", "--json", "--allow-other", "--log", log, ...cacheFlagsOf(path, true), ...flags, path]);
   const { pid } = JSON.parse(await site.must(`HOME=${home}`, process.execPath, ...words)) as { pid: number };
   return { path, pid, log: () => readFile(log, "utf8") };
 }

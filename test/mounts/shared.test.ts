@@ -3,6 +3,7 @@
  * before it returned. Needs root, /dev/fuse and a C compiler; SQLite's test is skipped without
  * Python.
  */
+import { randomBytes } from "node:crypto";
 import { chmodSync, existsSync, mkdirSync } from "node:fs";
 import { open, readFile, stat, writeFile } from "node:fs/promises";
 import { release } from "node:os";
@@ -12,6 +13,7 @@ import { Cluster } from "@cfs/testkit";
 import type { ClusterMount } from "@cfs/testkit";
 import { buildC, missingPrograms, openReferenceDirectory } from "@cfs/testkit/posix";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { cacheOf, readPastPages } from "../cache/cached-mount.ts";
 import { whySkipped } from "../settings.ts";
 import { runHistory } from "./history-run.ts";
 import { judge } from "./history.ts";
@@ -34,7 +36,8 @@ describe.skipIf(reason !== null)("several mounts", () => {
     // Some steps are those of an ordinary user.
     chmodSync(cluster.base, 0o755);
     const made: ClusterMount[] = [];
-    for (let index = 0; index < mountCount; index++) made.push(await cluster.mount({ name: `m${index}` }));
+    for (let index = 0; index < mountCount; index++)
+      made.push(await cluster.mount({ name: `m${index}`, ...(index !== 1 && { hasCache: true }) }));
     mounts = made;
   });
   afterAll(() => cluster.destroy());
@@ -50,6 +53,26 @@ describe.skipIf(reason !== null)("several mounts", () => {
     const { nlink } = await stat(one);
     mkdirSync(join(other, "first"));
     expect((await stat(one)).nlink).toBe(nlink + 1);
+  });
+
+  test("see each change of a file that they have in the cache on their disk", async () => {
+    const [one = "", other = ""] = paths("cached");
+    const bytes = randomBytes(4 << 20);
+    await writeFile(other, bytes, { flush: true });
+    await using writer = await open(other, "r+");
+    for (const [offset, length] of [
+      [0, 1 << 20],
+      [5, 1],
+      [(1 << 20) - 9, 5000],
+      [3 << 20, 1 << 20],
+    ] as const) {
+      const { hitBytes } = await cacheOf(paths("")[0] ?? "");
+      do expect((await readPastPages(one)).equals(bytes)).toBe(true);
+      while ((await cacheOf(paths("")[0] ?? "")).hitBytes === hitBytes);
+      randomBytes(length).copy(bytes, offset);
+      await writer.write(bytes, offset, length, offset);
+      expect((await readPastPages(one)).equals(bytes)).toBe(true);
+    }
   });
 
   test("remember that a name is missing, until another mount makes it", async () => {

@@ -22,7 +22,7 @@ let http: string;
 
 async function start(): Promise<void> {
   cluster = await Cluster.start();
-  other = await cluster.mount({ name: "other", flags: ["--no-supervisor"] });
+  other = await cluster.mount({ name: "other", hasCache: true, flags: ["--no-supervisor"] });
   const [path, log] = [join(cluster.base, "mnt"), join(cluster.base, "mnt.log")];
   [faults, http] = [join(cluster.base, "faults"), `127.0.0.1:${await freePort()}`];
   for (const folder of [path, faults]) mkdirSync(folder);

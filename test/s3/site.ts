@@ -1,5 +1,5 @@
 /** S3 gateways and their servers as real processes, and signed requests to them. */
-import { freePort } from "@cfs/testkit";
+import { cacheFlagsOf, freePort } from "@cfs/testkit";
 import { sendWire, wireRequest } from "@cfs/s3/testing";
 import type { Credentials, RawRequest, RawResponse } from "@cfs/s3/testing";
 import { Site } from "../nfs/site.ts";
@@ -34,7 +34,7 @@ export class S3Site extends Site {
   }
 
   async mount(...flags: readonly string[]): Promise<string> {
-    await this.cfs("mount", ...flags, "--server", this.address, this.directory("mnt"));
+    await this.cfs("mount", ...cacheFlagsOf(this.directory("mnt")), ...flags, "--server", this.address, this.directory("mnt"));
     return this.directory("mnt");
   }
 }

@@ -4,6 +4,7 @@
  */
 export { Cable } from "./cluster/cable.ts";
 export { Cluster, ClusterMount, startCluster, whyNoMounts, withCluster } from "./cluster/cluster.ts";
+export { cacheFlagsOf } from "./cluster/cluster.ts";
 export type { ClusterMountOptions, ClusterOptions } from "./cluster/cluster.ts";
 export { NodeCluster, TestNode, withNodes } from "./cluster/node-cluster.ts";
 export type { NodeClusterOptions } from "./cluster/node-cluster.ts";

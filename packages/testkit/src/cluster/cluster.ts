@@ -37,6 +37,8 @@ export interface ClusterMountOptions {
   readonly name?: string;
   /** Flags for `cfs mount`, such as `--ro`. */
   readonly flags?: readonly string[];
+  /** It gets a cache on the local disk, beside its mount point. Default: CFS_TEST_CACHE. */
+  readonly hasCache?: boolean;
 }
 
 const startTimeoutMs = 60_000;
@@ -54,6 +56,11 @@ export function whyNoMounts(): string | null {
   } catch (reason) {
     return `/dev/fuse: ${(reason as NodeJS.ErrnoException).code ?? String(reason)}`;
   }
+}
+
+/** Flags that follow these replace them. */
+export function cacheFlagsOf(mountpoint: string, hasCache: boolean = process.env["CFS_TEST_CACHE"] === "1"): string[] {
+  return hasCache ? ["--cache-dir", `${mountpoint}.cache`, "--cache-size", "256M"] : [];
 }
 
 /** A mount of a testbed. */
@@ -240,7 +247,8 @@ export class Cluster implements AsyncDisposable {
     const path = join(this.base, name);
     const logPath = join(this.base, `${name}.log`);
     await mkdir(path, { recursive: true });
-    const args = ["mount", "--json", "--server", this.address, "--log", logPath, ...(options.flags ?? []), path];
+    const flags = [...cacheFlagsOf(path, options.hasCache), ...(options.flags ?? [])];
+    const args = ["mount", "--json", "--server", this.address, "--log", logPath, ...flags, path];
     const { pid } = JSON.parse((await this.#mountWhenFree(args)).stdout) as { pid: number };
     const mount = new ClusterMount(this, path, pid, logPath);
     this.mounts.push(mount);

@@ -15,7 +15,7 @@ import { adminService } from "@cfs/api";
 import type { Node } from "@cfs/api";
 import { SteadyClock, systemClock } from "@cfs/core";
 import { UnaryClient } from "@cfs/rpc";
-import { ClusterMount } from "./cluster.ts";
+import { cacheFlagsOf, ClusterMount } from "./cluster.ts";
 import { freePort } from "./free-port.ts";
 import { Janitor, testbedVariable } from "./janitor.ts";
 import { programArguments, run, startLogged, tail } from "./program.ts";
@@ -211,11 +211,12 @@ export class NodeCluster implements AsyncDisposable {
   }
 
   /** Mounts by way of one node; the mount learns of the others. */
-  async mount(name = "mnt", by: TestNode | undefined = this.nodes[0]): Promise<ClusterMount> {
+  async mount(name = "mnt", by: TestNode | undefined = this.nodes[0], hasCache?: boolean): Promise<ClusterMount> {
     const path = join(this.base, name);
     const logPath = join(this.base, `${name}.log`);
     await mkdir(path, { recursive: true });
-    const { stdout } = await this.cfsMust(["mount", "--json", "--server", by?.address ?? "", "--log", logPath, path]);
+    const flags = ["--log", logPath, ...cacheFlagsOf(path, hasCache)];
+    const { stdout } = await this.cfsMust(["mount", "--json", "--server", by?.address ?? "", ...flags, path]);
     const mount = new ClusterMount(this, path, (JSON.parse(stdout) as { pid: number }).pid, logPath);
     this.mounts.push(mount);
     return mount;
