@@ -9,7 +9,11 @@ import type { ClientSecurity, ServerAddress, TransportOptions } from "@cfs/rpc";
 import { SessionClient } from "@cfs/session/client";
 import type { ReplayParts, SessionClientOptions, SessionClientParts } from "@cfs/session/client";
 import { CachedVfs } from "@cfs/vfs";
-import type { CachedVfsSettings, Conflict } from "@cfs/vfs";
+import type { CachedVfsParts, CachedVfsSettings, Conflict, SnapshotOptions } from "@cfs/vfs";
+import { BlockCache } from "./cache/block-cache.ts";
+import { memoryOf, settingsWithCache } from "./cache/cache-memory.ts";
+import type { CacheOptions } from "./cache/cache-options.ts";
+import { openDiskStore } from "./cache/disk-store.ts";
 import { ClusterWays } from "./cluster-ways.ts";
 import { DirectReads } from "./direct/direct-reads.ts";
 import { DirectWrites } from "./direct/direct-writes.ts";
@@ -43,6 +47,8 @@ export interface ConnectOptions extends TransportOptions {
   readonly gathersSyncs?: boolean;
   /** Memory for the results of small reads. Default: none. */
   readonly readCacheBytes?: number;
+  /** A cache of file data on a local disk. Default: none. */
+  readonly cache?: CacheOptions | undefined;
   /** If the process dies, no later client sends its changes: its user repeats the command. */
   readonly isRepeatable?: boolean;
   readonly settings?: CachedVfsSettings;
@@ -58,6 +64,9 @@ export interface ConnectedVfs {
   readonly remote: SessionClient;
   readonly reader: DirectReads;
   readonly writer: DirectWrites;
+  readonly cache: BlockCache | null;
+  /** For the `SnapshotFiles` of this session. */
+  readonly snapshotOptions: SnapshotOptions;
   readonly ways: Pick<ClusterWays, "call" | "openCalls" | "detours" | "servers">;
   /** False when the certificate of this machine does not allow it to act as root. */
   readonly mayBeRoot: boolean;
@@ -149,10 +158,9 @@ export async function connectVfs(
   const writer = new DirectWrites({ remote, memory, packMemory: new PackMemory(), clock, logger, connect: ways.blocks });
   if (options.hasDirectWrites !== false) remote.sender = writer;
   const inherited = tell && { durableSeq: remote.durableSeq, lastSeq: keeping?.kept.lastSeq ?? 0 };
-  const cached = options.readCacheBytes === undefined ? reader : new ReadCache(reader, options.readCacheBytes);
-  const vfs = new CachedVfs(
-    { remote, reader: cached, clock, logger, slabs: keeping?.kept, isShared: options.isAlone !== true, ids, handOver, inherited },
-    options.settings,
+  const { vfs, cache, snapshotOptions } = openVfs(
+    { remote, reader, clock, logger, slabs: keeping?.kept, ids, handOver, inherited },
+    options,
   );
   for (const conflict of conflicts) vfs.conflicts.add(conflict);
   tell?.(vfs);
@@ -161,6 +169,8 @@ export async function connectVfs(
     remote,
     reader,
     writer,
+    cache,
+    snapshotOptions,
     ways,
     mayBeRoot: certificate === null || certificate.ids === null,
     ids,
@@ -169,7 +179,7 @@ export async function connectVfs(
       return remote.state.kind === "connecting" && (remote.undurableCount === 0 || (keeping?.hasFile === true && keeping.kept.isComplete));
     },
     async close() {
-      const [closed] = await Promise.allSettled([vfs.close()]);
+      const [closed] = await Promise.allSettled([vfs.close(), cache?.close()]);
       // After a conflict the session still ends in order. What the server lacks stays for the next
       // mount.
       if (closed.status === "fulfilled" || (remote.state.kind === "connected" && remote.undurableCount === 0)) {
@@ -179,6 +189,16 @@ export async function connectVfs(
       if (closed.status === "rejected") throw closed.reason;
     },
   };
+}
+
+function openVfs(
+  parts: CachedVfsParts & Pick<ConnectedVfs, "remote" | "reader">,
+  { cache: local, readCacheBytes, isAlone, settings }: ConnectOptions,
+): Pick<ConnectedVfs, "vfs" | "cache" | "snapshotOptions"> {
+  const reader = readCacheBytes === undefined ? parts.reader : new ReadCache(parts.reader, readCacheBytes);
+  const cache = local && new BlockCache({ ...parts, store: openDiskStore(parts, local) }, local);
+  const vfs = new CachedVfs({ ...parts, reader, cache, isShared: isAlone !== true }, local ? settingsWithCache(settings, local) : settings);
+  return { vfs, cache: cache ?? null, snapshotOptions: { cache, extraBytes: local && memoryOf(local).snapshotBytes } };
 }
 
 /**

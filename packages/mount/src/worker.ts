@@ -3,7 +3,7 @@
  * start order; stop is the reverse.
  */
 import { connectVfs, troublesOf } from "@cfs/client";
-import type { ConnectedVfs } from "@cfs/client";
+import type { CacheOptions, ConnectedVfs } from "@cfs/client";
 import { CfsError, jsonLogger, kernelPageBytes, SteadyClock, systemClock } from "@cfs/core";
 import type { Address, ErrorCode, InodeNumber, Logger, LogLevel } from "@cfs/core";
 import { FuseSession, setReadAhead } from "@cfs/fuse";
@@ -24,6 +24,7 @@ import { atimeSettings, awaitedChanges } from "./mount-flags.ts";
 import type { MountFlag } from "./mount-flags.ts";
 import type { MountMetrics } from "./mount-metrics.ts";
 import type { CacheMode } from "./mount.ts";
+import { Passthrough } from "./passthrough.ts";
 import { isHeldMount, noHistory, workerFds } from "./supervision.ts";
 import type { Supervision } from "./supervision.ts";
 import { TakeOver } from "./take-over.ts";
@@ -40,6 +41,7 @@ export interface WorkerConfig extends TransportOptions, TraceOptions {
   readonly subdir?: string | undefined;
   readonly readOnly: boolean;
   readonly cacheMode: CacheMode;
+  readonly cache?: CacheOptions | undefined;
   readonly hasDirectWrites: boolean;
   readonly flags: readonly MountFlag[];
   readonly uid: number | null;
@@ -102,24 +104,20 @@ export async function startWorker(
   );
   const { vfs, remote } = connected;
   const notice = supervision && !isHeldMount ? startDeathNotice(supervision.pid, { ...config, clientId: remote.clientId }, logger) : null;
-  const shown = await shownVfs(connected, clock, config, supervision?.handOver);
+  const { shown, browsing, passthrough } = await shownVfs(connected, clock, config, supervision?.handOver);
   const [device, kept] = [takeOver?.device ?? new FuseDevice({ fd: workerFds.fuse, ownsFd: true }), takeOver?.requests];
   const session = new FuseSession(
     { vfs: tracedVfs(shown), device: metrics?.measure(kept ?? device, connected, clock) ?? kept ?? device, kept, clock, logger },
-    {
-      ...fuseOptions(config),
-      allowedIds: connected.ids,
-      isOutOfReach: () => connected.waitingMs() > outOfReachMs,
-      beforeRequests: () => remote.checkLeases(),
-    },
+    { ...fuseOptions(config, connected), passthrough: passthrough !== null },
   );
   vfs.load.hints = session;
   const isEvicted = supervision && isHeldMount ? endWithSession(remote, session, supervision.handOver) : (): boolean => false;
   if (!traces) vfs.permits.taker = connected.reader.answerNatively(device.reads(), (bytes, tookMs) => metrics?.countRead(bytes, tookMs));
   await (takeOver ? takeOver.serve(session, vfs) : session.start());
-  await session.ready;
+  const { flags } = await session.ready;
+  passthrough?.begin(flags.includes("passthrough"));
   if (supervision?.isResumed !== true) await setReadAhead(config.mountpoint, readAheadBytes, logger);
-  const calls = control.isInTree ? await serveMountCalls({ ...config, isHeld: isHeldMount }, connected, logger) : null;
+  const calls = control.isInTree ? await serveMountCalls({ ...config, isHeld: isHeldMount, browsing }, connected, logger) : null;
   control.serves(
     () => mountStatus(config, connected, isEvicted() ? evictedReason : session.isShutDown ? shutDownReason : null),
     async (words) => takeOver?.leaveTo(words, connected),
@@ -191,18 +189,31 @@ async function writeBackPages(inos: readonly InodeNumber[], session: FuseSession
   await Promise.all(inos.map((ino) => session.invalidate({ kind: "pages", ino, offsetBytes: 0, lengthBytes: 0 })));
 }
 
+interface Shown {
+  /** What the kernel gets. */
+  readonly shown: Vfs;
+  readonly browsing: BrowsingVfs;
+  readonly passthrough: Passthrough | null;
+}
+
+/** Empty if the options allow passthrough. */
+function whyNoPassthrough({ cache, cacheMode }: WorkerConfig): string {
+  if (cache?.hasPassthrough === false) return "the mount has --no-cache-passthrough";
+  return cacheMode === "writethrough" ? "" : `the mount has --cache-mode ${cacheMode}`;
+}
+
 /** A wrong directory ends the session in order, so that no other mount waits for it. */
-async function shownVfs(connected: ConnectedVfs, clock: SteadyClock, { subdir = "/" }: WorkerConfig, handOver?: HandOver): Promise<Vfs> {
-  const { vfs, remote } = connected;
+async function shownVfs(connected: ConnectedVfs, clock: SteadyClock, config: WorkerConfig, handOver?: HandOver): Promise<Shown> {
+  const { vfs, remote, cache, snapshotOptions } = connected;
+  const { subdir = "/" } = config;
+  const browsing = new BrowsingVfs(vfs, new SnapshotFiles(remote, clock, vfs, snapshotOptions), handOver);
+  if (cache !== null) cache.whyNoPassthrough = whyNoPassthrough(config);
+  const passthrough =
+    cache?.whyNoPassthrough === "" ? new Passthrough({ vfs: browsing, cache, clock, deviceFd: workerFds.fuse, handOver }) : null;
   try {
     const below = subdir.split("/").slice(1 + tenantDepth(remote.top, subdir));
-    return await subtreeVfs(
-      new BrowsingVfs(vfs, new SnapshotFiles(remote, clock, vfs), handOver),
-      `/${below.join("/")}`,
-      vfs.root,
-      subdir,
-      handOver,
-    );
+    const shown = await subtreeVfs(passthrough?.vfs ?? browsing, `/${below.join("/")}`, vfs.root, subdir, handOver);
+    return { shown, browsing, passthrough };
   } catch (reason) {
     await connected.close();
     throw reason;
@@ -219,8 +230,11 @@ function vfsSettings({ flags, readOnly, cacheMode }: WorkerConfig): CachedVfsSet
   };
 }
 
-function fuseOptions(config: WorkerConfig): SessionOptions {
+function fuseOptions(config: WorkerConfig, connected: ConnectedVfs): SessionOptions {
   return {
+    allowedIds: connected.ids,
+    isOutOfReach: () => connected.waitingMs() > outOfReachMs,
+    beforeRequests: () => connected.remote.checkLeases(),
     readOnly: config.readOnly,
     mayShutDown: !isHeldMount,
     writebackCache: config.cacheMode === "writeback",
@@ -248,6 +262,7 @@ function mountStatus(config: WorkerConfig, connected: ConnectedVfs, whyShutDown:
     directReadBytes: reader.readBytes,
     nativeReadBytes: reader.nativeBytes,
     directWriteBytes: writer.writtenBytes,
+    cache: connected.cache?.status ?? null,
     clientId: remote.clientId,
     ...troublesOf([connected]),
   };

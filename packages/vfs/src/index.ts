@@ -1,5 +1,7 @@
 /** POSIX semantics once, for every front end. */
 export { CachedVfs } from "./cached-vfs.ts";
+export type { CachedVfsParts } from "./cached-vfs-parts.ts";
+export { cacheBudgetDefaults } from "./cache/partial-state.ts";
 export { namesIn } from "./cache/names-in.ts";
 export type { CachedVfsOptions, CachedVfsSettings } from "./vfs-options.ts";
 export type {
@@ -57,7 +59,7 @@ export { inodeIn, resolvePath } from "./applier/tree-paths.ts";
 export { viewSource } from "./applier/view-source.ts";
 export type { ApplyOptions, ApplyProgress, ApplyResult } from "./applier/walk.ts";
 export { tracedVfs } from "./traced-vfs.ts";
-export { subtreeVfs } from "./subtree-vfs.ts";
+export { overridden, subtreeVfs } from "./subtree-vfs.ts";
 export { retainUntil, retentionOf, setLegalHold } from "./retention.ts";
 export type { FoundPlace } from "./quotas/quota-remote.ts";
 export { markedTime, markOf } from "./applier/ctime-marks.ts";
@@ -66,6 +68,14 @@ export type { LiveTree } from "./applier/live-tree.ts";
 export { mayCopy, pagesOf } from "./applier/tree-source.ts";
 export type { TreeEntry, TreeSource } from "./applier/tree-source.ts";
 export { HandOver, handOverAreas, handOverBytes, handOverVersion, mustKnowHandOver } from "./hand-over/hand-over.ts";
-export { decodeOwner, dropUnfinishedHandles, encodeOwner, keptHolders, keptOpenInodes, loseKeptSession } from "./hand-over/kept-handles.ts";
+export {
+  decodeOwner,
+  dropUnfinishedHandles,
+  encodeOwner,
+  keptHolders,
+  keptOpenFiles,
+  keptOpenInodes,
+  loseKeptSession,
+} from "./hand-over/kept-handles.ts";
 export type { Shelf, ShelfRecord } from "./hand-over/shelves.ts";
 export type { ContentCache, StoredFile } from "./content-cache.ts";

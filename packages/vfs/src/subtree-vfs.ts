@@ -69,9 +69,23 @@ function forwarded(vfs: Vfs, top: InodeNumber): Vfs {
       for (const at of positions) if (args[at] === rootInode) args[at] = top;
       return method(...args);
     };
-    methods[name] = positions.length === 0 ? method : mapped;
+    methods[name] = positions.length === 0 || top === rootInode ? method : mapped;
   }
   return methods as unknown as Vfs;
+}
+
+/** The same tree, with some methods replaced. */
+export function overridden(vfs: Vfs, methods: Partial<Omit<Vfs, "onInvalidate">>): Vfs {
+  return {
+    ...forwarded(vfs, rootInode),
+    ...methods,
+    get onInvalidate() {
+      return vfs.onInvalidate;
+    },
+    set onInvalidate(listener) {
+      vfs.onInvalidate = listener;
+    },
+  };
 }
 
 /**

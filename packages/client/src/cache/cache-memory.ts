@@ -2,6 +2,8 @@
  * How a client spends a thousandth of the size of its cache in memory. A cached file is only fast
  * while its name, its inode and the names of its blocks need no request either.
  */
+import { cacheBudgetDefaults } from "@cfs/vfs";
+import type { CachedVfsSettings } from "@cfs/vfs";
 import type { CacheOptions } from "./cache-options.ts";
 
 export interface CacheMemory {
@@ -23,4 +25,11 @@ export function memoryOf({ sizeBytes }: Pick<CacheOptions, "sizeBytes">): CacheM
     snapshotBytes: Math.floor(0.3 * bytes),
     liveFileCount: Math.floor((0.4 * bytes) / liveFileBytes),
   };
+}
+
+export function settingsWithCache(settings: CachedVfsSettings | undefined, options: CacheOptions): CachedVfsSettings {
+  const budgets = { ...cacheBudgetDefaults, ...settings?.cache };
+  const { liveFileCount } = memoryOf(options);
+  for (const name of ["inodes", "names", "namesPerDirectory"] as const) budgets[name] += liveFileCount;
+  return { ...settings, cache: budgets };
 }

@@ -24,7 +24,7 @@ import type { PlannedReadParts } from "./planned-read.ts";
 import { ReadAhead } from "./read-ahead.ts";
 
 export interface DirectReadsParts extends BlockLinksParts {
-  readonly remote: Pick<SessionClient, "read" | "fetchPlan" | "clusterId" | "hasOthers" | "leaseLeftMs">;
+  readonly remote: Pick<SessionClient, "read" | "fetchPlan" | "clusterId" | "hasOthers" | "leaseLeftMs" | "welcomeCount">;
 }
 
 export class DirectReads implements DataReader {
@@ -35,6 +35,7 @@ export class DirectReads implements DataReader {
   readonly #ahead: ReadAhead;
   readonly #pace: ReadPace;
   #native: NativeReads | null = null;
+  #welcomeCount = 0;
   /** Since the start of the mount. */
   readBytes = 0;
   /** The part of them that native code has answered. */
@@ -81,6 +82,9 @@ export class DirectReads implements DataReader {
   read(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult> {
     const { remote } = this.#parts;
     if (!remote.hasOthers) return remote.read(version.ino, offsetBytes, lengthBytes, wait);
+    // Servers that come back on copies of their drives use the numbers and places of segments again.
+    if (this.#welcomeCount !== remote.welcomeCount) this.#plans.clear();
+    this.#welcomeCount = remote.welcomeCount;
     return this.#readIn(this.#plans.use(version, offsetBytes, lengthBytes), offsetBytes, lengthBytes, wait);
   }
 

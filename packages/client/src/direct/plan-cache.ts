@@ -59,6 +59,10 @@ export class PlanCache {
     return window;
   }
 
+  clear(): void {
+    this.#windows.clear();
+  }
+
   /** Replaces a plan that has failed by one that covers nothing. */
   discard(window: PlanWindow): readonly PlanPiece[] {
     window.untilMs = this.#parts.clock.monotonicMs() + restMs;

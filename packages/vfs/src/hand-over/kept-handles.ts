@@ -71,6 +71,13 @@ export function keptOpenInodes(handOver: HandOver): InodeNumber[] {
   return [...new Set(records.map((record) => decodeHandle(record).ino))];
 }
 
+/** Also those of snapshots, with the numbers that the kernel knows. */
+export function keptOpenFiles(handOver: HandOver): Pick<FileHandle, "handle" | "ino">[] {
+  const inSnapshots = handOver.shelf("snapshotFiles").all();
+  const live = handOver.shelf("files").all();
+  return [...live.map(decodeHandle), ...inSnapshots.map(({ key, values: [node] }) => ({ handle: key, ino: node as InodeNumber }))];
+}
+
 /** Drops the handles that the kernel never got, and the locks of a close that had begun. */
 export function dropUnfinishedHandles(handOver: HandOver): void {
   const files = handOver.shelf("files");
