@@ -2,7 +2,6 @@
  * What reads, writes, moves, verifies and frees the segments of a node in one epoch. It is a parts
  * list, and private to the engine: other packages get a `WorkView`.
  */
-import { CfsError } from "@cfs/core";
 import type { RebuildRequest } from "@cfs/api";
 import { CfsError } from "@cfs/core";
 import type { InodeNumber, Random, SegmentId } from "@cfs/core";

@@ -84,7 +84,7 @@ test("a mount that is silent gets no pong", async () => {
   const { clock, say, sent } = await linked();
   say({ type: "ping", sentMs: 5 });
   clock.advance(5_000);
-  expect(sent).toEqual([{ type: "pong", sentMs: 5 }]);
+  expect(sent).toEqual([{ type: "pong", sentMs: 5, rulesVersion: 1 }]);
 });
 
 test("a slow reply does not carry a lease that a claim has freed", async () => {
