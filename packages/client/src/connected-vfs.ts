@@ -197,6 +197,7 @@ function openVfs(
 ): Pick<ConnectedVfs, "vfs" | "cache" | "snapshotOptions"> {
   const reader = readCacheBytes === undefined ? parts.reader : new ReadCache(parts.reader, readCacheBytes);
   const cache = local && new BlockCache({ ...parts, store: openDiskStore(parts, local) }, local);
+  if (cache) parts.remote.cacheReport = () => ({ ...cache.status, hasTrouble: cache.status.trouble !== "" });
   const vfs = new CachedVfs({ ...parts, reader, cache, isShared: isAlone !== true }, local ? settingsWithCache(settings, local) : settings);
   return { vfs, cache: cache ?? null, snapshotOptions: { cache, extraBytes: local && memoryOf(local).snapshotBytes } };
 }

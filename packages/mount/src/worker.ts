@@ -117,7 +117,7 @@ export async function startWorker(
   const { flags } = await session.ready;
   passthrough?.begin(flags.includes("passthrough"));
   if (supervision?.isResumed !== true) await setReadAhead(config.mountpoint, readAheadBytes, logger);
-  const calls = control.isInTree ? await serveMountCalls({ ...config, isHeld: isHeldMount, browsing }, connected, logger) : null;
+  const calls = control.isInTree ? await serveMountCalls({ ...config, isHeld: isHeldMount, shown, browsing }, connected, logger) : null;
   control.serves(
     () => mountStatus(config, connected, isEvicted() ? evictedReason : session.isShutDown ? shutDownReason : null),
     async (words) => takeOver?.leaveTo(words, connected),

@@ -8,6 +8,7 @@ import { tenantDepth, tenantPrefix } from "../tenant-paths.ts";
 import { trashMethods } from "../trash/trash-methods.ts";
 import { pathOf } from "../trash/user-trash.ts";
 import { addFilesMethod } from "./add-files-method.ts";
+import { type CachedMount, cacheMethods } from "./cache-methods.ts";
 import type { CallAccess } from "./call-access.ts";
 import { serveCalls } from "./call-server.ts";
 import type { CallServer } from "./call-server.ts";
@@ -42,11 +43,7 @@ function mountMethods(connected: ConnectedVfs, isReadOnly: boolean, subdir: stri
 
 /** Null when the socket cannot be made: the mount still serves its files. */
 export async function serveMountCalls(
-  mount: Pick<CallAccess, "mountpoint" | "uid" | "gid"> & {
-    readonly readOnly: boolean;
-    readonly subdir?: string | undefined;
-    readonly isHeld?: boolean;
-  },
+  mount: CachedMount & Pick<CallAccess, "uid" | "gid"> & { readonly readOnly: boolean; readonly isHeld?: boolean },
   connected: ConnectedVfs,
   logger: Logger,
 ): Promise<CallServer | null> {
@@ -57,6 +54,7 @@ export async function serveMountCalls(
   const depth = tenantDepth(connected.remote.top, mount.subdir);
   const methods = {
     ...mountMethods(connected, mount.readOnly, mount.subdir),
+    ...cacheMethods(connected, mount),
     ...(showsStoredIds && !mount.readOnly && { addFiles: addFilesMethod(connected, depth) }),
     ...(showsStoredIds && { listTrees: listTreesMethod(connected, depth) }),
     ...(mount.isHeld === true && directoryMethods(connected)),
