@@ -32,7 +32,7 @@ const cacheRows: readonly (readonly [name: string, help: string, read: (cache: C
   ["disk_cache_miss_bytes_total", "The bytes of these misses", (cache) => cache.missBytes],
   ["disk_cache_fetched_bytes_total", "File data from the servers, also ahead of reads", (cache) => cache.fetchedBytes],
   ["disk_cache_stored_bytes_total", "File data written to its disk", (cache) => cache.storedBytes],
-  ["disk_cache_evictions_total", "Evictions that have made room", (cache) => cache.evictionCount],
+  ["disk_cache_evictions_total", "Evictions for new data", (cache) => cache.evictionCount],
   ["disk_cache_damaged_total", "Blocks that have failed their check", (cache) => cache.damagedCount],
   ["disk_cache_passthrough_opens_total", "Opens after which the kernel reads by itself", (cache) => cache.passthroughOpenCount],
 ];

@@ -149,7 +149,7 @@ export class Warmup {
     const { trouble, pinnedBytes, sizeBytes } = this.#parts.cache.status;
     const why = trouble || `${formatBytes(pinnedBytes)} of its ${formatBytes(sizeBytes)} are pinned`;
     const rest = this.#pin === undefined ? "" : "; a part of this path stays pinned until --unpin";
-    const next = `remove pins (--pins lists them), make room on its disk, or mount with a larger --cache-size${rest}`;
+    const next = `remove pins (--pins lists them), free space on its disk, or mount with a larger --cache-size${rest}`;
     this.#full.abort(new CfsError("NO_SPACE", `the cache does not take all files: ${why}`, { details: { next } }));
   }
 }

@@ -140,7 +140,7 @@ export class StoreRegistry {
   }
 
   async #filesOf(name: string, server: ServerAddress, topName: string, purpose: string): Promise<ClusterFiles> {
-    const { vfs, remote, mayBeRoot, snapshotOptions } = await this.#connect(name, server);
+    const { vfs, remote, mayBeRoot } = await this.#connect(name, server);
     if (!mayBeRoot) {
       const next = "get a token with the grant: cfs admin token create --client --grant root";
       throw new CfsError("NOT_PERMITTED", `only root may use ${purpose}`, { details: { next } });
@@ -214,7 +214,7 @@ export class StoreRegistry {
 
   async #openCluster(store: string, server: ServerAddress): Promise<OpenedTree> {
     const { clock, logger } = this.#parts;
-    const { vfs, remote, mayBeRoot } = await this.#connect(store, server);
+    const { vfs, remote, mayBeRoot, snapshotOptions } = await this.#connect(store, server);
     const liveTree = this.#treeOf(vfs, remote, { beforeUse: () => remote.checkLeases(), mayClone: true });
     const tree = new BrowsingTree(liveTree, new SnapshotFiles(remote, clock, vfs, snapshotOptions));
     const ownKey = join(this.#config.stateDirectory, `key-${remote.clusterId}`);
