@@ -224,6 +224,13 @@ describe("access times", () => {
     return sec * 1000 + nsec / 1e6;
   }
 
+  test("an open for a command, of which the kernel hears nothing, does not vouch for its pages", async () => {
+    const at = new Mounted();
+    const ino = await at.make("file");
+    await at.vfs.open(ino, 0, { ...root, pid: 0, groups: [] });
+    expect((await at.vfs.open(ino, 0, root)).keepCache).toBe(false);
+  });
+
   test("relatime: only once also in the tick of the change, so that the kernel keeps its pages", async () => {
     const at = new Mounted({ clock: new ManualClock() });
     const ino = await at.make("file");

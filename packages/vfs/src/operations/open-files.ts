@@ -172,7 +172,7 @@ export class OpenFiles {
         ahead: null,
       }));
       this.#references.addOpen(ino);
-      return { handle: opened.handle, keepCache: this.#hasPages(ino) && !this.#content.isAtimeDue(inode), direct: false };
+      return { handle: opened.handle, keepCache: this.#hasPages(ino, caller) && !this.#content.isAtimeDue(inode), direct: false };
     });
   }
 
@@ -269,7 +269,7 @@ export class OpenFiles {
     // execve(2) looks at the mode before it opens, and while others may still write. With
     // AUTO_INVAL_DATA its first read by way of the page cache asks again.
     const isExecuted = this.#options.bypassPageCache && (flags & openExecute) !== 0;
-    const keepCache = this.#hasPages(ino) && !mustSeeReads && !isExecuted;
+    const keepCache = this.#hasPages(ino, caller) && !mustSeeReads && !isExecuted;
     const mustClearSetId = canWrite(opened) && this.#entries.mayShowPrivileges(inode);
     // mmap(2) needs a descriptor that can read.
     const mayBeDirect = (flags & openAccessMask) === openWriteOnly || this.#options.mayMapDirect();
@@ -281,7 +281,9 @@ export class OpenFiles {
    * Pages that the kernel has of an inode are good when they came while this mount had the lease,
    * without a break.
    */
-  #hasPages(ino: InodeNumber): boolean {
+  #hasPages(ino: InodeNumber, caller: Caller): boolean {
+    // The kernel drops no pages at an open for a command, such as `cfs warmup`.
+    if (caller.pid === 0 && caller.groups !== null) return false;
     const cached = this.#state.peekInode(ino);
     if (cached === undefined) return false;
     const { hasPages } = cached;
