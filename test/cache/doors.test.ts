@@ -31,7 +31,7 @@ interface Door {
 }
 
 /** Another client writes `path`, which the door reads. */
-async function checkDoor(path: string, door: Door): Promise<void> {
+async function expectCached(path: string, door: Door): Promise<void> {
   for (const [round, flag] of ["w", "r+"].entries()) {
     const sum = await overwrite(path, flag);
     expect(hash("sha1", await door.read())).toBe(sum);
@@ -63,7 +63,7 @@ describe.skipIf(isSkipped)("a second read comes from the cache, and a write of a
   test("with the options of fstab", async () => {
     const [path, directory] = [site.directory("fstab"), join(site.base, "fstab-cache")];
     await site.cfs("mount-helper", site.address, path, "-o", `_netdev,cache_dir=${directory},cache_size=64M,nocache_passthrough`);
-    await checkDoor(`${other}/f`, {
+    await expectCached(`${other}/f`, {
       read: () => readPastPages(`${path}/f`),
       figure: async (name) => (await cacheOf(path))[`${name}Bytes`],
     });
@@ -77,7 +77,7 @@ describe.skipIf(isSkipped)("a second read comes from the cache, and a write of a
     const key = await site.key("--user root");
     const ask = clientOf(await site.s3(["--cache-dir", join(site.base, "s3-cache"), "--http", http]), key);
     const read = async (): Promise<string> => (await ask({ method: "GET", path: "/data/f" })).text;
-    await checkDoor(`${other}/buckets/data/f`, { read, figure: figuresAt(http) });
+    await expectCached(`${other}/buckets/data/f`, { read, figure: figuresAt(http) });
   });
 
   test("through NFS, also in a snapshot", async () => {
@@ -86,7 +86,7 @@ describe.skipIf(isSkipped)("a second read comes from the cache, and a write of a
     const gateway = await site.gateway({ metrics, "cache-dir": "nfs-cache", stores, shares: [{ name: "/cfs", metadata: "main" }] });
     using client = await RawClient.connect(gateway);
     const [root, figure] = [await client.mount("/cfs"), figuresAt(metrics)];
-    await checkDoor(`${other}/n`, { read: async () => client.read(await client.lookup(root, "n")), figure });
+    await expectCached(`${other}/n`, { read: async () => client.read(await client.lookup(root, "n")), figure });
     await site.admin("snapshot create / --name v1");
     const before = await figure("hit");
     await client.read(await client.lookup(await client.lookup(await client.lookup(root, ".snapshots"), "v1"), "n"));
@@ -122,7 +122,7 @@ test.skipIf(isSkipped)("the node of the CSI driver has a cache, and reports it t
     const cache = (JSON.parse(stdout) as ClientListReply).clients.find(({ host }) => host === "node-1")?.cache;
     return cache?.[name === "hit" ? "hitBytes" : "usedBytes"] ?? 0;
   };
-  await checkDoor(`${other.path}/k8s/a/f`, { read: () => readPastPages(`${targetPath}/f`), figure });
+  await expectCached(`${other.path}/k8s/a/f`, { read: () => readPastPages(`${targetPath}/f`), figure });
 });
 
 test.skipIf(isSkipped)("data that only the tier has is fetched from the bucket once", () =>

@@ -111,9 +111,11 @@ async function server(): Promise<void> {
     await stopServices();
     await start("server init", `${flags} --advertise 127.0.0.1:9400`);
   }
-  jsonOfProcess("mount", "mnt");
+  const hasCache = has("mount --cache-dir VALUE");
+  jsonOfProcess("mount", hasCache ? "mnt --cache-dir cache" : "mnt");
   try {
     writeFileSync("mnt/file", "data", { flush: true });
+    for (const flags of hasCache ? ["--local --pin", "--pins", "--unpin"] : []) await json("warmup", `mnt ${flags}`);
     for (const command of ["version", "status", "fsck"]) await json(command);
     // Nothing listens there, so the report has the fields of an error.
     await json("status", "--server 127.0.0.1:9499");

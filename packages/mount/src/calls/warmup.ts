@@ -33,6 +33,8 @@ export interface WarmupResult extends Pick<ApplyResult, "problems" | "problemCou
 }
 
 const tinyBytesMax = 4096;
+/** The limit of the store. */
+const pinnedShareMax = 0.9;
 const problemsMax = 100;
 /** Further files with several names count once for each name. */
 const linkedMax = 1 << 20;
@@ -65,14 +67,7 @@ export class Warmup {
     // Only what the servers have can be cached.
     await vfs.whenDurable();
     const { totalBytes, dataBytes } = await this.#count(path);
-    const { sizeBytes, pinnedBytes } = cache.status;
-    if (dataBytes > sizeBytes) {
-      const details = { next: "name a part of them, or mount with a larger --cache-size" };
-      throw new CfsError("NO_SPACE", `the files have ${formatBytes(dataBytes)}, and the cache holds ${formatBytes(sizeBytes)}`, {
-        details,
-      });
-    }
-    this.#roomBytes = sizeBytes - pinnedBytes;
+    this.#mustFit(dataBytes);
     // The pin must not keep what the path no longer has.
     if (this.#pin !== undefined) await cache.store.unpin(this.#pin);
     using _reports = setInterval(() => progress({ phase: "caching", doneBytes: this.#doneBytes, totalBytes }), progressMs);
@@ -84,6 +79,18 @@ export class Warmup {
     await new FileWalk({ vfs, caller, signal: this.#signal, visit: (file) => this.#visit(file), onProblem }).run(path);
     this.#signal.throwIfAborted();
     return { ...this.#counts, problems };
+  }
+
+  #mustFit(dataBytes: number): void {
+    const { sizeBytes, usedBytes, freeBytes, pinnedBytes, trouble } = this.#parts.cache.status;
+    // Its disk can be smaller. A store that is in trouble, or has only begun, does not know that.
+    const heldBytes = (trouble === "" && Math.min(sizeBytes, usedBytes + freeBytes)) || sizeBytes;
+    const limitBytes = this.#pin === undefined ? heldBytes : Math.min(heldBytes, pinnedShareMax * sizeBytes);
+    this.#roomBytes = heldBytes - pinnedBytes;
+    if (dataBytes <= limitBytes) return;
+    const limit = `${this.#pin === undefined ? "holds" : "can pin"} ${formatBytes(limitBytes)}`;
+    const next = `name a part of them, or ${heldBytes < sizeBytes ? "free space on its disk" : "mount with a larger --cache-size"}`;
+    throw new CfsError("NO_SPACE", `the files have ${formatBytes(dataBytes)}, and the cache ${limit}`, { details: { next } });
   }
 
   async #count(path: readonly Name[]): Promise<{ readonly totalBytes: number; readonly dataBytes: number }> {
@@ -147,7 +154,8 @@ export class Warmup {
 
   #giveUp(): void {
     const { trouble, pinnedBytes, sizeBytes } = this.#parts.cache.status;
-    const why = trouble || `${formatBytes(pinnedBytes)} of its ${formatBytes(sizeBytes)} are pinned`;
+    if (trouble !== "") return this.#full.abort(new CfsError("IO", trouble));
+    const why = `${formatBytes(pinnedBytes)} of its ${formatBytes(sizeBytes)} are pinned`;
     const rest = this.#pin === undefined ? "" : "; a part of this path stays pinned until --unpin";
     const next = `remove pins (--pins lists them), free space on its disk, or mount with a larger --cache-size${rest}`;
     this.#full.abort(new CfsError("NO_SPACE", `the cache does not take all files: ${why}`, { details: { next } }));
