@@ -7,6 +7,8 @@ mod awake;
 #[cfg(not(test))]
 mod bind;
 #[cfg(not(test))]
+mod cache;
+#[cfg(not(test))]
 mod clock;
 mod descriptor;
 mod digest;
@@ -17,6 +19,8 @@ mod fabric;
 #[cfg(not(test))]
 mod files;
 mod fuse;
+#[cfg(not(test))]
+mod gcm;
 #[cfg(not(test))]
 mod gss;
 mod local;

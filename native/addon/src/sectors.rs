@@ -15,15 +15,16 @@ use std::ffi::{c_char, c_int, c_void};
 use std::ptr::null;
 use std::sync::{Arc, Mutex, PoisonError};
 
-type Handle = *const c_void;
+pub type Handle = *const c_void;
 
 unsafe extern "C" {
-    fn EVP_CIPHER_fetch(library: Handle, name: *const c_char, properties: *const c_char) -> Handle;
-    fn EVP_CIPHER_free(cipher: Handle);
-    fn EVP_CIPHER_CTX_new() -> Handle;
-    fn EVP_CIPHER_CTX_free(context: Handle);
-    fn EVP_CipherInit_ex2(context: Handle, cipher: Handle, key: *const u8, iv: *const u8, encrypts: c_int, parameters: Handle) -> c_int;
-    fn EVP_CipherUpdate(context: Handle, target: *mut u8, target_bytes: *mut c_int, source: *const u8, source_bytes: c_int) -> c_int;
+    pub fn EVP_CIPHER_fetch(library: Handle, name: *const c_char, properties: *const c_char) -> Handle;
+    pub fn EVP_CIPHER_free(cipher: Handle);
+    pub fn EVP_CIPHER_CTX_new() -> Handle;
+    pub fn EVP_CIPHER_CTX_free(context: Handle);
+    pub fn EVP_CipherInit_ex2(context: Handle, cipher: Handle, key: *const u8, iv: *const u8, encrypts: c_int, parameters: Handle)
+    -> c_int;
+    pub fn EVP_CipherUpdate(context: Handle, target: *mut u8, target_bytes: *mut c_int, source: *const u8, source_bytes: c_int) -> c_int;
 }
 
 const PAGE_BYTES: usize = 4096;

@@ -105,6 +105,15 @@ impl Watch {
         failed == 0
     }
 
+    /// Whether the watch keeps the process alive. It does at first.
+    #[cfg(not(test))]
+    pub fn hold_loop(&self, holds: bool) {
+        if self.state.get() != State::Closed {
+            // SAFETY: as in `start`.
+            unsafe { if holds { uv::uv_ref(self.handle) } else { uv::uv_unref(self.handle) } }
+        }
+    }
+
     pub fn pause(&self) {
         if self.is_watching() {
             // SAFETY: as in `start`.

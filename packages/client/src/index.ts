@@ -20,3 +20,5 @@ export type { Keeping } from "./kept-files.ts";
 export type { Supervised } from "./resumed-session.ts";
 export type { Block, BlockStore, Miss, OpenWhole, Placing, StoreFigures, WholeFile } from "./cache/block-store.ts";
 export type { CacheOptions, CacheStatus } from "./cache/cache-options.ts";
+export { checkCacheDirectory, openDiskStore } from "./cache/disk-store.ts";
+export type { DiskStore } from "./cache/disk-store.ts";
