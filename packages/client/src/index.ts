@@ -23,3 +23,5 @@ export type { Block, BlockStore, Miss, OpenWhole, Placing, StoreFigures, WholeFi
 export type { CacheOptions, CacheStatus } from "./cache/cache-options.ts";
 export { BlockCache } from "./cache/block-cache.ts";
 export { MemoryStore } from "./cache/memory-store.ts";
+export { checkCacheDirectory, openDiskStore } from "./cache/disk-store.ts";
+export type { DiskStore } from "./cache/disk-store.ts";
