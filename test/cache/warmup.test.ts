@@ -90,7 +90,7 @@ describe.skipIf(whySkipped("cfs warmup --local") !== null)("cfs warmup --local",
     await write("huge", 33 * MiB);
     const { fetchedBytes } = await cacheOf(cached);
     for (const [text, ...words] of [
-      ["the cache holds 32", `${cached}/huge`, "--local"],
+      ["33.0 MiB, and the cache holds", `${cached}/huge`, "--local"],
       ["has no cache", plain, "--local"],
       ["add --local", cached, "--pin"],
       ["no pin of its own", cached, "--unpin"],

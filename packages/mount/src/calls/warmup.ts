@@ -89,7 +89,7 @@ export class Warmup {
     this.#roomBytes = heldBytes - pinnedBytes;
     if (dataBytes <= limitBytes) return;
     const limit = `${this.#pin === undefined ? "holds" : "can pin"} ${formatBytes(limitBytes)}`;
-    const next = `name a part of them, or ${heldBytes < sizeBytes ? "free space on its disk" : "mount with a larger --cache-size"}`;
+    const next = "name a part of them, or mount with a larger --cache-size on a disk with that much free space";
     throw new CfsError("NO_SPACE", `the files have ${formatBytes(dataBytes)}, and the cache ${limit}`, { details: { next } });
   }
 
