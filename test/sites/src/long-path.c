@@ -18,7 +18,14 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { FRAME_BYTES = 1536, FRAMES_MAX = 16384 };
+#ifndef FRAME_BYTES
+#define FRAME_BYTES 1536
+#endif
+#ifndef QUEUE_MS
+#define QUEUE_MS (2 * delay_ms)
+#endif
+
+enum { FRAMES_MAX = 16384 };
 
 struct frame {
   double due_ms;
@@ -54,7 +61,7 @@ static void take(struct way *way, double now) {
   for (;;) {
     struct frame *frame = &way->frames[way->tail % FRAMES_MAX];
     if ((frame->length = read(way->from, frame->bytes, FRAME_BYTES)) <= 0) return;
-    int is_full = way->tail - way->head == FRAMES_MAX - 1 || way->free_ms > now + 2 * delay_ms;
+    int is_full = way->tail - way->head == FRAMES_MAX - 1 || way->free_ms > now + QUEUE_MS;
     if (is_full || random() % 1000000 < lost_per_million) continue;
     way->free_ms = (way->free_ms > now ? way->free_ms : now) + frame->length / bytes_per_ms;
     frame->due_ms = way->free_ms + delay_ms;
@@ -82,7 +89,7 @@ int main(int argc, char **argv) {
   struct pollfd devices[] = {{.fd = ways[0].from, .events = POLLIN}, {.fd = ways[1].from, .events = POLLIN}};
   while (((devices[0].revents | devices[1].revents) & POLLERR) == 0) {
     if (ways[0].head == ways[0].tail && ways[1].head == ways[1].tail) poll(devices, 2, -1);
-    else usleep(1000);
+    else usleep(delay_ms < 1 ? 100 : 1000);
     for (int side = 0; side < 2; side++) {
       take(&ways[side], now_ms());
       give(&ways[side], now_ms());
