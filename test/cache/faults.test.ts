@@ -6,8 +6,8 @@ import { Cluster, TestDrive, whyNoDrives } from "@cfs/testkit";
 import type { ClusterMount } from "@cfs/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { whySkipped } from "../settings.ts";
-import { CachedMount, filesOf, mib, writeSet } from "./cached-mount.ts";
-import type { Digests } from "./cached-mount.ts";
+import { CachedMount, filesOf, mib, writeSet } from "./checked-reads.ts";
+import type { Digests } from "./checked-reads.ts";
 
 const sizes = [9 * mib + 123, 3 * mib, 100, ...Array.from({ length: 12 }, (_, index) => 20_001 + 30_000 * index)];
 const snapshot = "set/.snapshots/one";

@@ -5,8 +5,8 @@ import { Cluster } from "@cfs/testkit";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { Python } from "../mounts/python.ts";
 import { whySkipped } from "../settings.ts";
-import { CachedMount, filesOf, mib, writeSet } from "./cached-mount.ts";
-import type { Digests } from "./cached-mount.ts";
+import { CachedMount, filesOf, mib, writeSet } from "./checked-reads.ts";
+import type { Digests } from "./checked-reads.ts";
 
 describe.skipIf(whySkipped("passthrough") !== null)("passthrough", () => {
   let cluster: Cluster;
