@@ -275,9 +275,8 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
     case typeNumbers.recordHolders:
       return { type: "recordHolders", areRecorded: readFlag(reader) };
     case typeNumbers.raiseRules:
-      return { type: "raiseRules", version: reader.varint() };
     case raiseRulesWithSalt:
-      return { type: "raiseRules", version: reader.varint(), salt: readStamp(reader) };
+      return { type: "raiseRules", version: reader.varint(), ...(type === raiseRulesWithSalt && { salt: readStamp(reader) }) };
     case typeNumbers.setNode:
       return { type: "setNode", node: readNode(reader) };
     case typeNumbers.changeTrust:

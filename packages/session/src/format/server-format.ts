@@ -69,7 +69,7 @@ export type ServerMessage =
       readonly lostLocks: readonly LockedFile[] | "all";
       readonly shards?: readonly number[];
     }
-  /** Rules can rise after the welcome. Older servers do not say them, and older clients skip them. */
+  /** Rules can rise after the welcome. Older releases neither send nor read them here. */
   | { readonly type: "pong"; readonly sentMs: number; readonly rulesVersion?: number }
   /** The server is about to stop, and waits a moment for what the client has. */
   | { readonly type: "leaving" }
@@ -130,8 +130,7 @@ export function encodeServerMessage(message: ServerMessage): Uint8Array {
     case "recall":
       return writeLease(writer.u8(5), message.lease).take();
     case "pong":
-      writer.u8(6).varint(message.sentMs);
-      return (message.rulesVersion === undefined ? writer : writer.varint(message.rulesVersion)).take();
+      return writePong(writer.u8(6), message).take();
     case "leased": {
       const { leases, lostLocks } = message;
       writeLeases(writer.u8(7), leases).varint(lostLocks === "all" ? 0 : lostLocks.length + 1);
@@ -235,6 +234,11 @@ export function decodeServerMessage(head: Uint8Array): ServerMessage {
     default:
       throw new CfsError("CORRUPT", `server message of unknown type ${type}`);
   }
+}
+
+function writePong(writer: ByteWriter, { sentMs, rulesVersion }: ServerMessage & { type: "pong" }): ByteWriter {
+  writer.varint(sentMs);
+  return rulesVersion === undefined ? writer : writer.varint(rulesVersion);
 }
 
 function readQuotaNews(reader: ByteReader): ServerMessage {

@@ -14,7 +14,7 @@ import type { ShardLogs } from "./ports.ts";
 import { squashedTo, RootSquash } from "./root-squash.ts";
 
 const clientId = "a".repeat(32) as ClientId;
-const tenantId = "b".repeat(16);
+const tenantId = "b".repeat(32);
 const time = { sec: 1, nsec: 0 };
 const [secret, open] = [2, 3].map((count) => (count * 65_536) as InodeNumber) as [InodeNumber, InodeNumber];
 let squash: RootSquash;
@@ -67,7 +67,11 @@ test.each([
   ],
 ])("a machine with the grants %j gets the names only of blocks that it may read", (grants, counts) => {
   Object.assign(state.inode(secret) ?? {}, { tree: rootInode });
-  const parts = { shards: { list: [{ state }] }, sharing: { onStandby: new Set() }, tenants: () => new Map([[tenantId, { root: rootInode }]]) };
+  const parts = {
+    shards: { list: [{ state }] },
+    sharing: { onStandby: new Set() },
+    tenants: () => new Map([[tenantId, { root: rootInode }]]),
+  };
   const rules = new LinkRules(parts as unknown as LinkRulesParts, { role: "client", id: "", grants });
   rules.greet({ version: 99, isAlone: false, clientId } as Hello);
   const file = { cut: 0, ino: open, firstBlock: 0, count: 1 };

@@ -1,0 +1,17 @@
+/** A node of an older release cannot read a salt. */
+import { silentLogger, systemClock, systemRandom } from "@cfs/core";
+import { rulesWithStamps } from "@cfs/namespace";
+import { expect, test } from "vitest";
+import { keepRules } from "./rules-keeper.ts";
+import type { RulesKeeperParts } from "./rules-keeper.ts";
+
+test.each([
+  [rulesWithStamps - 1, undefined],
+  [rulesWithStamps, expect.stringMatching(/^[0-9a-f]{32}$/) as unknown],
+])("a rise to rules %i has a salt only if they know stamps", async (version, salt) => {
+  const { promise, resolve } = Promise.withResolvers();
+  const list = [{ state: { superblock: () => ({ rulesVersion: 1 }) }, commit: resolve }];
+  const shards = { list, map: { nodes: [{ number: 1, state: "ok" }] } } as unknown as RulesKeeperParts["shards"];
+  const keeper = keepRules({ shards, rulesVersionOf: () => version, clock: systemClock(), random: systemRandom(), logger: silentLogger });
+  expect(await promise.finally(() => keeper.close())).toEqual({ type: "raiseRules", version, salt });
+});
