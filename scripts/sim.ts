@@ -35,9 +35,11 @@ const ciSeeds: Readonly<Record<string, number>> = {
   full: 2,
   tier: 3,
   services: 10,
+  cache: 4,
 };
 /** These seeds found the rare planted bugs last time. `--planted` prints the present ones. */
 const firstSeeds: Readonly<Record<string, number>> = {
+  "cache namesIgnoreCut": 3,
   "cluster crossWithoutOrder": 3,
   "cluster freeNamedSegments": 3,
   "cluster othersExpectNobody": 4,

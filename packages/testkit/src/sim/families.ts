@@ -1,6 +1,7 @@
 /** Every family there is. */
 import { assert } from "@cfs/core";
 
+import { cacheFamily } from "./cache/cache-family.ts";
 import { darkFamily } from "./dark/dark-family.ts";
 import { failOverFamily } from "./dark/fail-over-family.ts";
 import type { Family } from "./family.ts";
@@ -31,6 +32,7 @@ export const families: readonly Family[] = [
   fullFamily,
   tierFamily,
   servicesFamily,
+  cacheFamily,
 ];
 
 export function familyOf(name: string): Family {

@@ -134,7 +134,8 @@ export class MountNode {
     const session = await this.#open(clock, machineClock, logger);
     session.sender = simSender({ ...this.#parts, process, session, clock, logger });
     rules.session(session);
-    const vfs = new CachedVfs({ remote: session, clock, logger, ids: this.ids });
+    const cache = rules.cache?.({ sim, process, session, clock, logger, random: this.#parts.random.fork(`cache ${process.life}`) });
+    const vfs = new CachedVfs({ remote: session, cache, clock, logger, ids: this.ids });
     const mounted: Mounted = {
       node: this,
       life: process.life,

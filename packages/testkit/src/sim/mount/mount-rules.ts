@@ -3,12 +3,26 @@
  * nothing.
  */
 import type { Holders } from "@cfs/cluster";
+import type { Clock, Logger } from "@cfs/core";
 import type { Engine, SegmentWork, Shards } from "@cfs/engine";
 import type { DriverRules, NamespaceMachine, Shard } from "@cfs/replication";
 import type { SessionClient } from "@cfs/session/client";
 import type { Sharing } from "@cfs/session/server";
+import type { ContentCache } from "@cfs/vfs";
 
+import type { SimProcess } from "../engine/sim-process.ts";
+import type { SimRandom } from "../engine/sim-random.ts";
+import type { Simulation } from "../engine/simulation.ts";
 import type { Reorder } from "./sim-connection.ts";
+
+export interface CachingMount {
+  readonly sim: Simulation;
+  readonly process: SimProcess;
+  readonly session: SessionClient;
+  readonly clock: Clock;
+  readonly random: SimRandom;
+  readonly logger: Logger;
+}
 
 export interface MountRules {
   /** Of the driver of the shards; null: its standard rules. */
@@ -29,6 +43,8 @@ export interface MountRules {
   readonly sharing: (sharing: Sharing) => void;
   /** The session of each life of a mount, before a vfs uses it. */
   readonly session: (session: SessionClient) => void;
+  /** The cache of each life of a mount. Default: none. */
+  readonly cache?: (mount: CachingMount) => ContentCache | undefined;
 }
 
 export const standardMountRules: MountRules = {
