@@ -13,5 +13,7 @@ test.each([
   const list = [{ state: { superblock: () => ({ rulesVersion: 1 }) }, commit: resolve }];
   const shards = { list, map: { nodes: [{ number: 1, state: "ok" }] } } as unknown as RulesKeeperParts["shards"];
   const keeper = keepRules({ shards, rulesVersionOf: () => version, clock: systemClock(), random: systemRandom(), logger: silentLogger });
-  expect(await promise.finally(() => keeper.close())).toEqual({ type: "raiseRules", version, salt });
+  const command = await promise;
+  await keeper.close();
+  expect(command).toEqual({ type: "raiseRules", version, salt });
 });
