@@ -110,3 +110,4 @@ export { codeText, compareDriveClasses, parseDriveClass, placementType, redundan
 export type { Code, Placement, Redundancy, StorageSetting } from "./storage-settings.ts";
 export { blockNameBytes, blockNamesMax, namedBlockBytes } from "./block-names.ts";
 export type { BlockName, BlockNames } from "./block-names.ts";
+export { rulesWithViewHolds, viewHoldMarginMs, viewHoldMs } from "./view-holds.ts";

@@ -285,6 +285,7 @@ export class Engine {
       findPath: (ino) => this.paths.ofInode(ino, { entries: pathEntriesMax }),
       findSnapshots: (directory) => snapshotFolders.of(directory),
       findStep: (cut, directory) => snapshotFolders.stepAt(cut, directory),
+      holdView: async (cut) => this.snapshots.holds.answered(cut),
 
       trash: this.trash,
       onCacheUse: (ino) => this.keep.cacheFiles.used(ino),

@@ -6,7 +6,7 @@
  * file systems that are mounted there vanish. So a kernel without that flag caches no names.
  *
  * Invariant: each name that the kernel may use without asking is in the table. Only those in
- * snapshots are not: they have negative numbers, and never change.
+ * snapshots are not: they have negative numbers, and do not change within their time.
  */
 import { setImmediate } from "node:timers/promises";
 import type { InodeNumber, Name } from "@cfs/core";
@@ -86,11 +86,19 @@ export class KernelNames {
 
   /** The same for a LOOKUP. If the kernel knew the inode before, it may be checking a dentry. */
   found(directory: InodeNumber, name: Name, entry: Entry, threadId: number): Entry {
+    if (entry.attributes.ino < 0 && directory > 0) return this.#folder(directory, name, entry, threadId);
     if (name === "." || name === ".." || entry.attributes.ino < 0) return this.attributes(entry);
     const shown = this.present(directory, name, entry, threadId);
     if (shown.validity.entryMs > 0 && (this.#parts.vfs.lookupCount?.(entry.attributes.ino) ?? 0) > 1)
       this.#noteUnlockedReply(threadId, directory, name);
     return shown;
+  }
+
+  /** `.snapshots` stands for a missing name, so it expires with the lease on its directory. */
+  #folder(directory: InodeNumber, name: Name, { attributes, validity }: Entry, threadId: number): Entry {
+    const entryMs = this.#add(directory, name, directory, validity.entryMs);
+    if (entryMs > 0) this.#noteUnlockedReply(threadId, directory, name);
+    return { attributes, validity: { ...validity, entryMs } };
   }
 
   /** Returns for how long the kernel may remember that the name is missing. */

@@ -50,7 +50,7 @@ export type { Conflict, Conflicts, Finding } from "./outages/conflicts.ts";
 export { BrowsingVfs } from "./snapshots/browsing-vfs.ts";
 export { shownNumberOf, SnapshotFiles, snapshotsName } from "./snapshots/snapshot-files.ts";
 export type { SnapshotFile, SnapshotOptions, SnapshotPlace } from "./snapshots/snapshot-files.ts";
-export type { SnapshotRemote } from "./snapshots/snapshot-records.ts";
+export type { SnapshotRemote } from "./snapshots/snapshot-remote.ts";
 export { clone, unfinishedMark } from "./applier/clone.ts";
 export { gather } from "./gather/gather.ts";
 export type { Gathered, GatherRequest } from "./gather/gather.ts";

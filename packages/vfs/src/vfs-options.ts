@@ -60,7 +60,10 @@ export function withDefaults(settings: CachedVfsSettings): CachedVfsOptions {
 
 export function namePrefetchOptions({ cache }: CachedVfsOptions): PrefetchOptions {
   const entriesMax = Math.min(cache.namesPerDirectory, Math.floor(cache.inodes / 2), Math.floor(cache.names / 2));
-  return { withInline: false, pageEntries: 1000, entriesMax, entriesPerMiss: 500 };
+  // A full cache stays a little below its budgets.
+  const fits: PrefetchOptions["fits"] = ({ inodes, names }, count) =>
+    inodes + count < 0.9 * cache.inodes && names + count < 0.9 * cache.names;
+  return { withInline: false, pageEntries: 1000, entriesMax, entriesPerMiss: 500, fits };
 }
 
 export function inlinePrefetchOptions({ cache }: CachedVfsOptions): PrefetchOptions {

@@ -8,7 +8,7 @@ import type { Team } from "../shards/team.ts";
 import type { TierAdmission } from "../tier-hooks.ts";
 
 type PortName = "planner" | "reader" | "writer" | "mountSegments" | "space" | "onApplied" | "endSession";
-type FeatureName = "findPath" | "findSnapshots" | "findStep" | "trash" | "onCacheUse" | "quotas" | "watch";
+type FeatureName = "findPath" | "findSnapshots" | "findStep" | "holdView" | "trash" | "onCacheUse" | "quotas" | "watch";
 export type SessionPorts = Required<Pick<SessionServerParts, PortName | FeatureName>>;
 
 export interface EnginePorts extends SessionPorts {
@@ -145,6 +145,7 @@ export function followingPorts(engines: Engines): Omit<SessionPorts, "reader"> {
     findPath: (ino) => engines.insist((ports) => ports.findPath(ino)),
     findSnapshots: (directory) => atCoordinator((ports) => ports.findSnapshots(directory)),
     findStep: (cut, directory) => engines.insist((ports) => ports.findStep(cut, directory)),
+    holdView: (cut) => engines.insist((ports) => ports.holdView(cut)),
     watch: (query) => atCoordinator((ports) => ports.watch(query)),
     trash: {
       answer: (query) => atCoordinator(({ trash }) => trash.answer(query)),

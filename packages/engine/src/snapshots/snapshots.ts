@@ -5,7 +5,7 @@
  * a cut only when no snapshot names it. A cut that an epoch has left without a name is void, and
  * the next coordinator has it dropped.
  */
-import { CfsError, RecentMap, Serial } from "@cfs/core";
+import { CfsError, RecentMap, Serial, waitAtMost } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
 import { listSnapshots, live, rulesWithSnapshots, snapshotsMax, treesMax } from "@cfs/namespace";
 import type { Snapshot, SnapshotChange } from "@cfs/namespace";
@@ -16,6 +16,7 @@ import type { Inspection } from "../inspection.ts";
 import type { LockStep } from "../keep/retention.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { CallsOf } from "../shards/team.ts";
+import { ViewHolds } from "./view-holds.ts";
 import { directoryAt } from "./view-paths.ts";
 import type { Directory } from "./view-paths.ts";
 import type { Views } from "./views.ts";
@@ -33,7 +34,7 @@ interface SnapshotCalls {
   holdProposals(): void;
   keepCut(cut: number): Promise<void>;
   releaseProposals(): void;
-  /** Drops all other cuts up to `last`. */
+  /** Drops all other cuts up to `last`, and waits until no client holds one of them. */
   keepOnlyCuts(cuts: readonly number[], last: number): Promise<void>;
 }
 
@@ -48,6 +49,7 @@ export function changeSnapshotsIn(shard: Shard, change: SnapshotChange): Promise
 }
 
 export class Snapshots {
+  readonly holds: ViewHolds;
   readonly #parts: SnapshotsParts;
   readonly #callsOf: CallsOf<SnapshotCalls>;
   readonly #turns = new Serial();
@@ -64,6 +66,7 @@ export class Snapshots {
   constructor(parts: SnapshotsParts) {
     const { shards } = parts;
     this.#parts = parts;
+    this.holds = new ViewHolds(parts.clock);
     shards.team.over.then(() => shards.team.mustLast()).catch((reason: unknown) => this.#over.abort(reason));
     this.#callsOf = shards.team.offer<SnapshotCalls>(
       {
@@ -204,6 +207,7 @@ export class Snapshots {
     const command = { type: "changeSnapshots", change: { kind: "keep", cut } } as const;
     // A late call of a cut that was given up must not make another moment count.
     if (!barrier.isHolding) throw new CfsError("INTERRUPTED", "the snapshot was given up");
+    this.holds.made(cut);
     const proposed = list.map((shard) => shard.proposeAhead({ clientId: null, seq: 0, seqCount: 0, command, payload: null }));
     barrier.open();
     if ((await Promise.all(proposed)).some(({ outcome }) => outcome.errno !== 0))
@@ -253,11 +257,19 @@ export class Snapshots {
   }
 
   async #keepOnly(named: readonly number[], last: number): Promise<void> {
+    const { shards, clock } = this.#parts;
     const stay = new Set(named);
+    const isDropped = (cut: number): boolean => cut <= last && !stay.has(cut);
+    const dropped = new Set(this.holds.cuts.filter(isDropped));
     const dropIn = async (shard: Shard): Promise<void> => {
-      const cuts = shard.state.versions.cuts.kept.filter((cut) => cut <= last && !stay.has(cut));
+      const cuts = shard.state.versions.cuts.kept.filter(isDropped);
+      for (const cut of cuts) dropped.add(cut);
       if (cuts.length > 0) await changeSnapshotsIn(shard, { kind: "drop", cuts });
     };
-    await Promise.all(this.#parts.shards.list.map(dropIn));
+    await Promise.all(shards.list.map(dropIn));
+    const heldMs = this.holds.end(dropped);
+    if (heldMs === 0) return;
+    await waitAtMost(clock, heldMs, shards.team.over);
+    shards.team.mustLast();
   }
 }

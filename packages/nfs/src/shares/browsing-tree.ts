@@ -11,6 +11,7 @@ import { live } from "@cfs/namespace";
 import { shownNumberOf, snapshotsName } from "@cfs/vfs";
 import type { Awaitable, Caller, FileSystemStatistics, NewNode, ReadResult, SnapshotFile, SnapshotFiles, SnapshotPlace } from "@cfs/vfs";
 import { refusal } from "../status.ts";
+import { andThen } from "./file-tree.ts";
 import type { FileId, FileRange, FileStatus, FileTree, Found, Listed, OwnerLocks, StatusChange, XattrChange } from "./file-tree.ts";
 import { setIdBits } from "./shared-file.ts";
 import { inoOf } from "./vfs-tree.ts";
@@ -49,7 +50,7 @@ export class BrowsingTree implements FileTree {
   }
 
   status(id: FileId, isExact?: boolean): Awaitable<FileStatus> {
-    return isLive(id) ? this.#live.status(id, isExact) : this.#files.status(placeOf(id)).then(statusOf);
+    return isLive(id) ? this.#live.status(id, isExact) : andThen(this.#files.status(placeOf(id)), statusOf);
   }
 
   allows(id: FileId, mask: number, caller: Caller): Awaitable<boolean> {
@@ -60,7 +61,7 @@ export class BrowsingTree implements FileTree {
     if (isLive(directory))
       return name === snapshotsName ? this.#realOrFolder(directory, caller) : this.#live.lookup(directory, name, caller);
     const place = placeOf(directory);
-    return name === ".." && place.cut === live ? this.#live.find(place.ino) : this.#files.lookup(place, name, caller).then(foundOf);
+    return name === ".." && place.cut === live ? this.#live.find(place.ino) : andThen(this.#files.lookup(place, name, caller), foundOf);
   }
 
   async #realOrFolder(directory: FileId, caller: Caller): Promise<Found> {
@@ -138,7 +139,7 @@ export class BrowsingTree implements FileTree {
   }
 
   listXattrs(id: FileId): Awaitable<readonly string[]> {
-    return isLive(id) ? this.#live.listXattrs(id) : this.#files.inode(placeOf(id)).then((inode) => inode?.xattrNames ?? []);
+    return isLive(id) ? this.#live.listXattrs(id) : andThen(this.#files.inode(placeOf(id)), (inode) => inode?.xattrNames ?? []);
   }
 
   changeXattr(id: FileId, change: XattrChange, caller: Caller): Awaitable<void> {

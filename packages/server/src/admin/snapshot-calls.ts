@@ -65,7 +65,12 @@ async function create(
 
 async function remove({ snapshots }: Engine, request: SnapshotDeleteRequest): Promise<Snapshot> {
   const begun = removals.get(request);
-  if (begun !== undefined && !(await snapshots.list()).some(({ cut }) => cut === begun.cut)) return begun;
+  if (begun !== undefined && !(await snapshots.list()).some(({ cut }) => cut === begun.cut)) {
+    // The roster has ended in the middle of the deletion, and its notes of holds are gone.
+    await snapshots.dropVoidCuts();
+    await snapshots.holds.whenEarlierEnded();
+    return begun;
+  }
   const snapshot = begun ?? (await snapshots.named(nameOf(request.name)));
   if (request.below !== undefined && !isBelow(shownName(snapshot.path), request.below))
     throw notManaged(`the snapshot ${snapshot.name}`, request.below);

@@ -1,4 +1,5 @@
 /** What a client knows of its cluster, as the server says when it welcomes the client. */
+import { rulesWithViewHolds } from "@cfs/core";
 import { assert, blockNamesMax } from "@cfs/core";
 import type { BlockNames, InodeNumber } from "@cfs/core";
 import { rulesWithFirstPages, rulesWithStamps, rulesWithTraces, shardOf } from "@cfs/namespace";
@@ -11,6 +12,7 @@ import { SessionQueries } from "./session-queries.ts";
 
 export abstract class ClusterFacts extends SessionQueries {
   clusterId = "";
+  honorsViewHolds = false;
   placement: Placement = { shardCount: 1, isScattered: false };
   top: Welcome["top"] = undefined;
   nodesTakeTraces = false;
@@ -31,6 +33,7 @@ export abstract class ClusterFacts extends SessionQueries {
     this.clusterId = clusterId;
     this.placement = placement;
     this.top = top;
+    this.honorsViewHolds = rulesVersion >= rulesWithViewHolds;
     this.follow(map);
     this.nodesTakeTraces = rulesVersion >= rulesWithTraces;
     this.serverOf = rulesVersion < rulesWithFirstPages ? null : (ino) => this.#servers[shardOf(ino, placement.shardCount)] ?? 0;

@@ -303,6 +303,10 @@ export class SessionClient extends ClusterFacts implements Remote {
     else this.#leaseClock.ping(this.#lanes);
   }
 
+  get machineClock(): SessionClientParts["machineClock"] {
+    return this.#parts.machineClock;
+  }
+
   get leaseLeftMs(): number {
     return this.#leaseClock.leftMs;
   }

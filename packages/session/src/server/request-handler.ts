@@ -73,6 +73,8 @@ export interface AnswerPorts {
   readonly onCacheUse?: (ino: InodeNumber) => void;
   readonly findSnapshots?: FindSnapshots;
   readonly findStep?: FindStep;
+  /** A client may show this snapshot from its memory for `viewHoldMs`. */
+  readonly holdView?: (cut: number) => Promise<void>;
 }
 
 export interface RequestHandlerParts extends AnswerPorts {

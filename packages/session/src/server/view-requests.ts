@@ -14,6 +14,7 @@ import { findLog, logOf } from "./shard-logs.ts";
 export interface ViewRequestsParts {
   readonly shards: ShardLogs<{ readonly state: KvState }>;
   readonly findStep?: FindStep;
+  readonly holdView?: (cut: number) => Promise<void>;
   readonly clock: Clock;
 }
 
@@ -46,6 +47,8 @@ export async function answerInView(
   const { state } = logOf(parts.shards, "parent" in request ? request.parent : request.ino);
   const step =
     "parent" in request && state.versions.cuts.kept.includes(cut) ? ((await parts.findStep?.(cut, request.parent)) ?? null) : null;
+  if ("lease" in request && request.lease === "held" && state.versions.cuts.kept.includes(cut)) await parts.holdView?.(cut);
+  // It fails if the cut was dropped before the hold was noted.
   const view: ReadableState = state.at(cut);
   const direntOf = (parent: InodeNumber, name: Name): NamedDirent | null => {
     const found = step === null || step === name ? view.dirent(parent, name) : null;

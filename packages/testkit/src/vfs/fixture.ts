@@ -2,7 +2,7 @@
 import { rootInode, silentLogger } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { CachedVfs } from "@cfs/vfs";
-import type { AttributeChange, CachedVfsSettings, Caller, DirectoryEntry, Entry, NewNode, ReadResult } from "@cfs/vfs";
+import type { AttributeChange, CachedVfsSettings, Caller, ContentCache, DirectoryEntry, Entry, NewNode, ReadResult } from "@cfs/vfs";
 import { ManualClock } from "@cfs/core/testing";
 import type { MemoryRemote } from "../memory-remote.ts";
 import { MemoryServer } from "../memory-server.ts";
@@ -28,13 +28,14 @@ export class Mounted {
       readonly server?: MemoryServer;
       readonly serverOptions?: Partial<MemoryServerOptions>;
       readonly settings?: CachedVfsSettings;
+      readonly cache?: ContentCache;
       readonly clock?: ManualClock;
     } = {},
   ) {
     this.server = options.server ?? new MemoryServer(options.serverOptions);
     this.clock = options.clock ?? new ManualClock({ tickMs: 1 });
     this.remote = this.server.connect();
-    this.vfs = new CachedVfs({ remote: this.remote, clock: this.clock, logger: silentLogger }, options.settings);
+    this.vfs = new CachedVfs({ remote: this.remote, clock: this.clock, logger: silentLogger, cache: options.cache }, options.settings);
   }
 
   /** The same server through a fresh mount. */

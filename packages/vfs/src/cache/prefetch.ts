@@ -19,6 +19,8 @@ export interface PrefetchOptions {
   readonly entriesMax: number;
   /** A run begins at 2 misses, and one more for this many entries: reading a large directory must be worth it. */
   readonly entriesPerMiss: number;
+  /** While a directory fits into the cache without pushing anything out, old misses count too. */
+  readonly fits?: (held: PartialState["held"], entryCount: number) => boolean;
 }
 
 export interface PrefetchParts {
@@ -50,6 +52,8 @@ interface Run {
 }
 
 const missWindowMs = 1000;
+/** A job that reads thousands of directories in random order comes back to each one seldom. */
+const longMissWindowMs = 300_000;
 const quietMs = 2000;
 const watchedMax = 4096;
 /** A miss waits for a page that is at most this many pages ahead. */
@@ -86,7 +90,7 @@ export class DirectoryPrefetch {
     const watched = this.#watch(parent);
     const nowMs = this.#clock.monotonicMs();
     if (watched.run === null) {
-      if (nowMs - watched.lastMissMs > missWindowMs) watched.misses = 0;
+      if (nowMs - watched.lastMissMs > this.#windowMs(parent)) watched.misses = 0;
       watched.misses++;
       watched.lastMissMs = nowMs;
       if (nowMs < watched.quietUntilMs || !this.#isWorthIt(parent, watched.misses)) return null;
@@ -114,6 +118,11 @@ export class DirectoryPrefetch {
     const watched = { misses: 0, lastMissMs: 0, run: null, quietUntilMs: 0 };
     this.#watched.set(parent, watched);
     return watched;
+  }
+
+  #windowMs(parent: InodeNumber): number {
+    const entryCount = this.#state.peekInode(parent)?.inode?.entryCount ?? 0;
+    return this.#options.fits?.(this.#state.held, entryCount) === true ? longMissWindowMs : missWindowMs;
   }
 
   #isWorthIt(parent: InodeNumber, misses: number): boolean {

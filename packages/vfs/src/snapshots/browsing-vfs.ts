@@ -7,6 +7,7 @@
 import { CfsError } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { capabilityName, live } from "@cfs/namespace";
+import { andThen } from "../and-then.ts";
 import type { CachedVfs } from "../cached-vfs.ts";
 import { quickError } from "../commands/quick-error.ts";
 import type { StoredFile } from "../content-cache.ts";
@@ -57,12 +58,20 @@ export class BrowsingVfs implements Vfs {
     return name === ".." && place.cut === live ? this.#live.lookup(place.ino, "." as Name, caller) : this.#past.lookup(place, name, caller);
   }
 
-  async #realOrFolder(parent: InodeNumber, caller: Caller): Promise<Entry> {
+  #realOrFolder(parent: InodeNumber, caller: Caller): Awaitable<Entry> {
+    return this.#live.lacksName(parent, snapshotsName, caller) ? this.#folder(parent, caller) : this.#askForReal(parent, caller);
+  }
+
+  #folder(parent: InodeNumber, caller: Caller): Awaitable<Entry> {
+    return this.#past.folderOf(parent, () => (this.#live.lacksName(parent, snapshotsName, caller) ? this.#live.missingNameMs(parent) : 0));
+  }
+
+  async #askForReal(parent: InodeNumber, caller: Caller): Promise<Entry> {
     try {
       return await this.#live.lookup(parent, snapshotsName, caller);
     } catch (reason) {
       if (!(reason instanceof CfsError) || reason.code !== "NOT_FOUND") throw reason;
-      return this.#past.folderOf(parent);
+      return this.#folder(parent, caller);
     }
   }
 
@@ -83,7 +92,7 @@ export class BrowsingVfs implements Vfs {
     if (target >= snapshotHandleMin) refuseChange();
     if (source < snapshotHandleMin) return this.#live.copyRange(source, sourceOffsetBytes, target, targetOffsetBytes, lengthBytes, caller);
     const place = this.#past.placeOfHandle(source);
-    return this.#files.inode(place).then((inode) => {
+    return andThen(this.#files.inode(place), (inode) => {
       // The kernel copies the bytes itself then.
       if (inode?.hasExtents !== true) throw quickError("CROSS_DEVICE", `inode ${place.ino} has no extents to share`);
       const range = {
@@ -250,7 +259,7 @@ export class BrowsingVfs implements Vfs {
   }
 
   lacksXattr(ino: InodeNumber, name: string): boolean {
-    return ino > 0 && this.#live.lacksXattr(ino, name);
+    return ino > 0 ? this.#live.lacksXattr(ino, name) : this.#files.lacksXattr(this.#past.nodes.placeOf(ino), name);
   }
 
   lookupCount(ino: InodeNumber): number {

@@ -3,7 +3,7 @@
  * names a previous version by its time, and Samba finds it only in such a folder.
  */
 import type { Name } from "@cfs/core";
-import type { NamedCut } from "./snapshot-records.ts";
+import type { NamedCut } from "./snapshot-remote.ts";
 
 /** The name of a snapshot never begins with a dot. */
 export const byTimeName = ".by-time" as Name;

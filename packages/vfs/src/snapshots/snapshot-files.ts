@@ -8,15 +8,18 @@ import { shownInode } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
 import { accessAclName, firstNameCookie, live, mayAccess, mayExecute, mayWrite, nameBytesMax, seekData, seekHole } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
+import { andThen } from "../and-then.ts";
 import { emptyResult, memoryResult } from "../cache/read-results.ts";
 import { quickError } from "../commands/quick-error.ts";
 import type { ContentCache, StoredFile } from "../content-cache.ts";
 import { attributesOf } from "../operations/attributes.ts";
-import type { Attributes, Caller, FileKind, ReadResult, Vfs, VfsWait } from "../vfs.ts";
+import type { Attributes, Awaitable, Caller, FileKind, ReadResult, Vfs, VfsWait } from "../vfs.ts";
+import { HeldViews } from "./held-views.ts";
 import { namedByTime } from "./names-by-time.ts";
 import type { TimedCut } from "./names-by-time.ts";
+import { SnapshotLists } from "./snapshot-lists.ts";
 import { SnapshotRecords } from "./snapshot-records.ts";
-import type { NamedCut, SnapshotRemote } from "./snapshot-records.ts";
+import type { NamedCut, SnapshotRemote } from "./snapshot-remote.ts";
 
 export const snapshotsName = ".snapshots" as Name;
 
@@ -59,31 +62,48 @@ export interface SnapshotOptions {
 }
 
 export class SnapshotFiles {
+  readonly #views: HeldViews;
+  readonly #lists: SnapshotLists;
   readonly #records: SnapshotRecords;
   readonly #cache: ContentCache | undefined;
 
   constructor(remote: SnapshotRemote, clock: Clock, liveVfs: Pick<Vfs, "whenDurable">, options: SnapshotOptions = {}) {
+    this.#views = new HeldViews(remote, clock);
+    this.#lists = new SnapshotLists({ remote, clock, views: this.#views, whenSent: () => liveVfs.whenDurable() });
+    this.#records = new SnapshotRecords(this.#views, clock, options.extraBytes ?? 0);
     this.#cache = options.cache;
-    this.#records = new SnapshotRecords(remote, clock, () => liveVfs.whenDurable());
   }
 
   /** The folder `.snapshots` of a live directory. Its times may be old. */
-  async folderOf(directory: InodeNumber, isByTime = false): Promise<SnapshotFile> {
-    const list = await this.#records.listAbout(directory, null);
-    if (list.length === 0) throw quickError("NOT_FOUND", `no snapshot shows directory ${directory}`);
-    return folderWith(directory, isByTime, list);
+  folderOf(directory: InodeNumber, isByTime = false): Awaitable<SnapshotFile> {
+    return andThen(this.#lists.listAbout(directory, null), (list) => {
+      if (list.length === 0) throw quickError("NOT_FOUND", `no snapshot shows directory ${directory}`);
+      return folderWith(directory, isByTime, list);
+    });
   }
 
-  async status({ cut, ino, top }: SnapshotPlace): Promise<SnapshotFile> {
-    if (cut !== live) return fileOf(cut, top, await this.#records.inode(cut, ino));
-    const list = await this.#records.list(ino);
-    if (list.length === 0) throw quickError("STALE_HANDLE", `the snapshots of directory ${ino} have been deleted`);
-    return folderWith(ino, top < 0, list);
+  /** For a folder or a snapshot that a lookup has just found: for how long its name stays true. */
+  certainMs({ cut, top }: SnapshotPlace): number {
+    // A name in `.by-time` depends on the other snapshots.
+    return top > 0 ? this.#lists.certainMs(top as InodeNumber, cut === live ? null : cut) : 0;
+  }
+
+  status({ cut, ino, top }: SnapshotPlace): Awaitable<SnapshotFile> {
+    if (cut !== live) return andThen(this.#records.inode(cut, ino), (inode) => fileOf(cut, top, inode));
+    return this.#lists.list(ino).then((list) => {
+      if (list.length === 0) throw quickError("STALE_HANDLE", `the snapshots of directory ${ino} have been deleted`);
+      return folderWith(ino, top < 0, list);
+    });
   }
 
   /** Null for the folder, which has no record. */
-  async inode({ cut, ino }: SnapshotPlace): Promise<Inode | null> {
+  inode({ cut, ino }: SnapshotPlace): Awaitable<Inode | null> {
     return cut === live ? null : this.#records.inode(cut, ino);
+  }
+
+  /** False if a server would have to be asked. */
+  lacksXattr({ cut, ino }: SnapshotPlace, name: string): boolean {
+    return cut === live || this.#records.peekInode(cut, ino)?.xattrNames.includes(name) === false;
   }
 
   async allows(place: SnapshotPlace, mask: number, caller: Caller): Promise<boolean> {
@@ -93,34 +113,44 @@ export class SnapshotFiles {
     return mayAccess({ xattr: () => acl }, { ...inode, mode: modeOf(inode) }, caller, mask);
   }
 
-  async mustAllow(place: SnapshotPlace, mask: number, caller: Caller): Promise<void> {
-    if (caller.groups !== null && !(await this.allows(place, mask, caller)))
-      throw quickError("ACCESS_DENIED", `inode ${place.ino} of a snapshot`);
+  mustAllow(place: SnapshotPlace, mask: number, caller: Caller): Awaitable<void> {
+    if (caller.groups === null) return undefined;
+    return this.allows(place, mask, caller).then((isAllowed) => {
+      if (!isAllowed) throw quickError("ACCESS_DENIED", `inode ${place.ino} of a snapshot`);
+    });
   }
 
   /** The parent of the folder is live: the caller looks that up itself. */
-  async lookup(place: SnapshotPlace, name: Name, caller: Caller): Promise<SnapshotFile> {
+  lookup(place: SnapshotPlace, name: Name, caller: Caller): Awaitable<SnapshotFile> {
     const { cut, ino, top } = place;
     if (name === ".") return this.status(place);
     if (top === 0) throw quickError("NOT_DIRECTORY", `inode ${ino} of a snapshot`);
     if (name.length > nameBytesMax) throw quickError("NAME_TOO_LONG", `a name of ${name.length} bytes`);
-    await this.mustAllow(place, mayExecute, caller);
-    if (cut !== live)
-      return name === ".." ? this.status(await this.#parentOf(place)) : fileOf(cut, top, await this.#records.child(cut, ino, name));
-    const snapshot = top < 0 ? await this.#atTime(ino, name) : (await this.#records.listAbout(ino, name)).find((one) => one.name === name);
-    if (snapshot === undefined) throw quickError("NOT_FOUND", `no snapshot ${name} shows directory ${ino}`);
-    return this.status({ cut: snapshot.cut, ino: snapshot.ino, top });
+    return andThen(this.mustAllow(place, mayExecute, caller), () => {
+      if (cut === live) return this.#inFolder(place, name);
+      if (name === "..") return this.#parentOf(place).then((parent) => this.status(parent));
+      return andThen(this.#records.child(cut, ino, name), (inode) => fileOf(cut, top, inode));
+    });
+  }
+
+  #inFolder({ ino, top }: SnapshotPlace, name: Name): Awaitable<SnapshotFile> {
+    const found =
+      top < 0 ? this.#atTime(ino, name) : andThen(this.#lists.listAbout(ino, name), (list) => list.find((one) => one.name === name));
+    return andThen(found, (snapshot) => {
+      if (snapshot === undefined) throw quickError("NOT_FOUND", `no snapshot ${name} shows directory ${ino}`);
+      return this.status({ cut: snapshot.cut, ino: snapshot.ino, top });
+    });
   }
 
   async #atTime(directory: InodeNumber, name: Name): Promise<NamedCut | undefined> {
     const find = (list: readonly NamedCut[]): TimedCut | undefined => namedByTime(list).find((one) => one.name === name);
-    const known = find(await this.#records.listAbout(directory, null));
-    return find(await this.#records.listAbout(directory, known?.ownName ?? name));
+    const known = find(await this.#lists.listAbout(directory, null));
+    return find(await this.#lists.listAbout(directory, known?.ownName ?? name));
   }
 
   async #parentOf({ cut, ino, top }: SnapshotPlace): Promise<SnapshotPlace> {
     const directory = Math.abs(top) as InodeNumber;
-    const isFirst = ino === directory || ino === (await this.#records.firstOf(cut, directory));
+    const isFirst = ino === directory || ino === (await this.#lists.firstOf(cut, directory));
     return isFirst ? { cut: live, ino: directory, top } : { cut, ino: (await this.#records.inode(cut, ino)).parent || ino, top };
   }
 
@@ -134,7 +164,7 @@ export class SnapshotFiles {
       if (!offer(".", 1, shownNumberOf(place)) || !offer("..", 2, above)) return;
     }
     if (cut !== live) return this.#listNames(place, cookie, take);
-    const list = await this.#records.list(ino);
+    const list = await this.#lists.list(ino);
     for (const one of place.top < 0 ? namedByTime(list) : list) if (!offer(one.name, firstNameCookie + one.cut, shownNumberOf(one))) return;
   }
 
@@ -145,7 +175,7 @@ export class SnapshotFiles {
         if (cookie <= after) continue;
         // A listing that is cut between two names with one hash shows one twice rather than none.
         const next = entries[index + 1]?.cookie === cookie ? cookie - 1 : cookie;
-        const file = inode && fileOf(cut, top, this.#records.keep(cut, inode));
+        const file = inode && fileOf(cut, top, inode);
         if (!take({ name, kind, cookie: next, shownIno: file?.attributes.shownIno ?? shownNumberOf({ cut, ino }), file })) return;
       }
       const last = entries.at(-1);
@@ -168,34 +198,49 @@ export class SnapshotFiles {
   }
 
   /** It checks no permission. */
-  async read({ cut, ino }: SnapshotPlace, offsetBytes: number, wantedBytes: number, wait?: VfsWait): Promise<ReadResult> {
-    const { sizeBytes, hasExtents, inlineBytes } = await this.#records.inode(cut, ino);
-    const lengthBytes = Math.min(wantedBytes, sizeBytes - offsetBytes);
-    if (lengthBytes <= 0) return emptyResult;
-    if (hasExtents && this.#cache !== undefined) return this.#cache.read(this.#stored(cut, ino, sizeBytes), offsetBytes, lengthBytes, wait);
-    if (hasExtents) return this.#records.ask(cut, (view) => view.read(ino, offsetBytes, lengthBytes, wait));
-    if (offsetBytes >= inlineBytes) return memoryResult(null, lengthBytes);
-    const inline = (await this.#records.ask(cut, (view) => view.fetchInode(ino, true)))?.inline ?? null;
-    if (inline === null) throw quickError("IO", `the server has not sent the content of inode ${ino} of a snapshot`);
-    return memoryResult(inline.subarray(offsetBytes, offsetBytes + lengthBytes), lengthBytes);
+  read({ cut, ino }: SnapshotPlace, offsetBytes: number, wantedBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
+    return andThen(this.#records.inode(cut, ino), (inode) => {
+      const lengthBytes = Math.min(wantedBytes, inode.sizeBytes - offsetBytes);
+      if (lengthBytes <= 0) return emptyResult;
+      if (inode.hasExtents) {
+        const file = this.#stored(cut, inode);
+        return this.#cache?.read(file, offsetBytes, lengthBytes, wait) ?? file.fetch(offsetBytes, lengthBytes, wait);
+      }
+      if (offsetBytes >= inode.inlineBytes) return memoryResult(null, lengthBytes);
+      const endBytes = offsetBytes + lengthBytes;
+      return andThen(this.#records.inline(cut, inode), (inline) => memoryResult(inline.subarray(offsetBytes, endBytes), lengthBytes));
+    });
   }
 
   /** Null for what has no extents. */
-  async storedFile(place: SnapshotPlace): Promise<StoredFile | null> {
-    const inode = await this.inode(place);
-    return inode?.hasExtents === true ? this.#stored(place.cut, place.ino, inode.sizeBytes) : null;
+  storedFile(place: SnapshotPlace): Awaitable<StoredFile | null> {
+    return andThen(this.inode(place), (inode) => (inode?.hasExtents === true ? this.#stored(place.cut, inode) : null));
   }
 
-  #stored(cut: number, ino: InodeNumber, sizeBytes: number): StoredFile {
-    const fetch: StoredFile["fetch"] = (...range) => this.#records.ask(cut, (view) => view.read(ino, ...range));
-    return { cut, ino, version: 0, sizeBytes, directory: 0, isCurrent: () => true, fetch, async *neighbours() {} };
+  #stored(cut: number, { ino, sizeBytes }: Inode, directory = this.#records.directoryOf(cut, ino)): StoredFile {
+    return {
+      cut,
+      ino,
+      version: 0,
+      sizeBytes,
+      directory,
+      isCurrent: () => true,
+      fetch: (...range) => this.#views.ask(cut, (view) => view.read(ino, ...range)),
+      neighbours: () => this.#storedIn(cut, directory),
+    };
+  }
+
+  async *#storedIn(cut: number, directory: InodeNumber | 0): AsyncIterable<readonly StoredFile[]> {
+    if (directory === 0) return;
+    for await (const inodes of this.#records.inodesIn(cut, directory))
+      yield inodes.filter(({ hasExtents }) => hasExtents).map((inode) => this.#stored(cut, inode, directory));
   }
 
   async seek({ cut, ino }: SnapshotPlace, offsetBytes: number, whence: number): Promise<number> {
     if (whence !== seekData && whence !== seekHole) throw quickError("INVALID", `seek with whence ${whence}`);
     const { sizeBytes, hasExtents, inlineBytes } = await this.#records.inode(cut, ino);
     if (offsetBytes >= sizeBytes) throw quickError("NO_DEVICE", `nothing at ${offsetBytes} of ${sizeBytes} bytes`);
-    if (hasExtents) return this.#records.ask(cut, (view) => view.seek(ino, offsetBytes, whence));
+    if (hasExtents) return this.#views.ask(cut, (view) => view.seek(ino, offsetBytes, whence));
     if (whence === seekHole) return Math.max(offsetBytes, inlineBytes);
     if (offsetBytes < inlineBytes) return offsetBytes;
     throw quickError("NO_DEVICE", `no data after ${offsetBytes}`);

@@ -1,144 +1,158 @@
 /**
  * The records of snapshots, fetched from the servers and kept within fixed bounds.
  *
- * Records of a snapshot never change, so they need no lease. But the snapshot can be deleted. So
- * kept records count only for `trustMs` after the server has last answered for their cut.
+ * Invariant: a call is answered from memory only if it finds its snapshot held (held-views.ts).
  */
-import { CfsError, RecentMap } from "@cfs/core";
+import { RecentMap } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
-import type { Inode, Snapshot } from "@cfs/namespace";
+import { firstNameCookie } from "@cfs/namespace";
+import type { Inode } from "@cfs/namespace";
 import { quickError } from "../commands/quick-error.ts";
-import type { ListedEntry, Remote } from "../remote.ts";
+import type { ListedEntry } from "../remote.ts";
+import type { Awaitable } from "../vfs.ts";
+import { DirectoryLoads, pageEntries } from "./directory-loads.ts";
+import type { HeldViews } from "./held-views.ts";
+import { KeptDirectories } from "./kept-directories.ts";
+import type { Page } from "./packed-page.ts";
 
-export interface NamedCut extends Pick<Snapshot, "name" | "cut" | "timeMs"> {
-  /** The directory that it shows: the same one, or the one that had the same path. */
-  readonly ino: InodeNumber;
+interface Known {
+  readonly cut: number;
+  readonly inode: Inode;
+  /** In which it was found, or 0. */
+  readonly directory: InodeNumber | 0;
 }
 
-export type ViewRemote = Pick<Remote, "fetchInode" | "fetchDirent" | "fetchDirectory" | "fetchXattr" | "read" | "seek">;
-
-export interface SnapshotRemote {
-  /** The snapshots that show the directory, the oldest first. */
-  fetchSnapshots(directory: InodeNumber): Promise<readonly NamedCut[]>;
-  /** Its calls fail with STALE_HANDLE once the snapshot is deleted. */
-  viewAt(cut: number): ViewRemote;
-}
-
-export interface Page {
-  /** It begins with the first entry behind this cookie. */
-  readonly after: number;
-  readonly entries: readonly ListedEntry[];
-  readonly isEnd: boolean;
-}
-
-const trustMs = 1_000;
-const pageEntries = 500;
+const budgetBytesDefault = 16 << 20;
 
 export class SnapshotRecords {
-  readonly #remote: SnapshotRemote;
-  readonly #clock: Clock;
-  readonly #answeredMs = new RecentMap<number, number>(1_024);
-  readonly #inodes = new RecentMap<string, Inode>(16_384);
+  readonly #views: HeldViews;
+  readonly #kept: KeptDirectories;
+  readonly #loads: DirectoryLoads;
+  /** The files in use: the calls from a lookup to the last read decode an inode once. */
+  readonly #inUse = new RecentMap<InodeNumber, Known>(256);
+  /** Those that came without a page that is kept. They have no inline data. */
+  readonly #singles = new RecentMap<string, Known>(16_384);
   readonly #xattrs = new RecentMap<string, Uint8Array>(256);
-  /** The last page of each directory. */
-  readonly #pages = new RecentMap<string, Page>(32);
-  readonly #lists = new RecentMap<InodeNumber, { readonly list: readonly NamedCut[]; readonly askedMs: number }>(16);
-  readonly #whenSent: () => unknown;
+  /** The page at which the listing of each directory stands. */
+  readonly #pages = new RecentMap<string, Page>(16);
 
-  /** `whenSent` resolves when the server has the changes of this client. */
-  constructor(remote: SnapshotRemote, clock: Clock, whenSent: () => unknown) {
-    this.#whenSent = whenSent;
-    this.#remote = remote;
-    this.#clock = clock;
+  constructor(views: HeldViews, clock: Clock, extraBytes: number) {
+    this.#views = views;
+    this.#kept = new KeptDirectories(clock, budgetBytesDefault + extraBytes);
+    this.#loads = new DirectoryLoads(views, this.#kept);
   }
 
-  async ask<T>(cut: number, request: (view: ViewRemote) => Promise<T>): Promise<T> {
-    const askedMs = this.#clock.monotonicMs();
-    try {
-      const answer = await request(this.#remote.viewAt(cut));
-      this.#answeredMs.set(cut, askedMs);
-      return answer;
-    } catch (reason) {
-      if (isStale(reason)) this.#answeredMs.delete(cut);
-      throw reason;
-    }
+  #isHeld(cut: number, ino: InodeNumber): boolean {
+    return this.#views.leftMs(cut, ino) > 0;
   }
 
-  #kept<T>(cache: RecentMap<string, T>, cut: number, key: number | string): T | undefined {
-    const isTrusted = this.#clock.monotonicMs() - (this.#answeredMs.get(cut) ?? -Infinity) < trustMs;
-    return isTrusted ? cache.get(`${cut}/${key}`) : undefined;
+  #known(cut: number, ino: InodeNumber): Known | undefined {
+    const used = this.#inUse.get(ino);
+    if (used?.cut === cut) return used;
+    const kept = this.#kept.numbered(cut, ino);
+    return kept?.inode ? this.#inUse.set(ino, { cut, inode: kept.inode, directory: kept.directory }) : this.#singles.get(`${cut}/${ino}`);
   }
 
-  /** The snapshots that show the directory now. */
-  async list(directory: InodeNumber): Promise<readonly NamedCut[]> {
-    // The answer depends on the live tree.
-    await this.#whenSent();
-    const askedMs = this.#clock.monotonicMs();
-    const list = await this.#remote.fetchSnapshots(directory);
-    if (list.length > 0) this.#lists.set(directory, { list, askedMs });
-    else this.#lists.delete(directory);
-    return list;
+  directoryOf(cut: number, ino: InodeNumber): InodeNumber | 0 {
+    return (this.#known(cut, ino) ?? this.#kept.numbered(cut, ino))?.directory ?? 0;
   }
 
-  /**
-   * A list that is right about this name, or with null about whether it is empty. Each path into a
-   * snapshot asks twice, and a new list costs the server a walk to the root for each snapshot.
-   */
-  async listAbout(directory: InodeNumber, name: Name | null): Promise<readonly NamedCut[]> {
-    const { list: known = [], askedMs = 0 } = this.#lists.get(directory) ?? {};
-    const one = name === null ? known.at(-1) : known.find((snapshot) => snapshot.name === name);
-    // What is found by a path changes with the live tree.
-    if (one === undefined || (one.ino !== directory && this.#clock.monotonicMs() - askedMs >= trustMs)) return this.list(directory);
-    try {
-      await this.#fetchInode(one.cut, one.ino);
-      return known;
-    } catch (reason) {
-      if (!isStale(reason)) throw reason;
-      return this.list(directory);
-    }
+  /** Undefined if a server would have to be asked. */
+  peekInode(cut: number, ino: InodeNumber): Inode | undefined {
+    return this.#isHeld(cut, ino) ? this.#known(cut, ino)?.inode : undefined;
   }
 
-  /** The directory with which the snapshot begins in the folder of `top`. */
-  async firstOf(cut: number, top: InodeNumber): Promise<InodeNumber | undefined> {
-    const find = (list: readonly NamedCut[] = []): InodeNumber | undefined => list.find((one) => one.cut === cut)?.ino;
-    return find(this.#lists.get(top)?.list) ?? find(await this.list(top));
+  inode(cut: number, ino: InodeNumber, directory?: InodeNumber): Awaitable<Inode> {
+    return this.peekInode(cut, ino) ?? this.#fetchInode(cut, ino, false, directory);
   }
 
-  async inode(cut: number, ino: InodeNumber): Promise<Inode> {
-    return this.#kept(this.#inodes, cut, ino) ?? this.#fetchInode(cut, ino);
-  }
-
-  async #fetchInode(cut: number, ino: InodeNumber): Promise<Inode> {
-    const inode = await this.ask(cut, (view) => view.fetchInode(ino, false));
+  async #fetchInode(cut: number, ino: InodeNumber, withInline: boolean, directory?: InodeNumber): Promise<Inode> {
+    const inode = await this.#views.hold(cut, (view, lease) => view.fetchInode(ino, withInline, lease));
     if (inode === null) throw quickError("STALE_HANDLE", `the snapshot has no inode ${ino}`);
-    return this.keep(cut, inode);
+    this.#kept.complete(cut, inode);
+    if (!withInline) this.#keepSingle(cut, inode, directory ?? this.directoryOf(cut, ino));
+    return inode;
   }
 
-  keep(cut: number, inode: Inode): Inode {
-    return this.#inodes.set(`${cut}/${inode.ino}`, inode);
+  #keepSingle(cut: number, inode: Inode, directory: InodeNumber | 0): void {
+    this.#singles.set(`${cut}/${inode.ino}`, { cut, inode, directory });
   }
 
-  async child(cut: number, parent: InodeNumber, name: Name): Promise<Inode> {
-    const found = await this.ask(cut, (view) => view.fetchDirent(parent, name, false));
-    if (found === null) throw quickError("NOT_FOUND", `${name} in directory ${parent} of a snapshot`);
-    return found.inode === null ? this.inode(cut, found.dirent.ino) : this.keep(cut, found.inode);
+  /** Null if there is no such name, and undefined if a server would have to be asked. */
+  #peekEntry(cut: number, parent: InodeNumber, name: Name): ListedEntry | null | undefined {
+    return this.#isHeld(cut, parent) ? this.#kept.named(cut, parent, name) : undefined;
+  }
+
+  child(cut: number, parent: InodeNumber, name: Name): Awaitable<Inode> {
+    const entry = this.#peekEntry(cut, parent, name);
+    if (entry === undefined) return this.#fetchEntry(cut, parent, name).then((found) => this.#inodeOf(cut, parent, name, found));
+    return this.#inodeOf(cut, parent, name, entry);
+  }
+
+  #inodeOf(cut: number, directory: InodeNumber, name: Name, entry: ListedEntry | null): Awaitable<Inode> {
+    if (entry === null) throw quickError("NOT_FOUND", `${name} in directory ${directory} of a snapshot`);
+    const { ino, inode } = entry;
+    return inode === null ? this.inode(cut, ino, directory) : this.#inUse.set(ino, { cut, inode, directory }).inode;
+  }
+
+  async #fetchEntry(cut: number, parent: InodeNumber, name: Name): Promise<ListedEntry | null> {
+    await this.#loads.noteMiss(cut, await this.inode(cut, parent), false);
+    const kept = this.#peekEntry(cut, parent, name);
+    if (kept !== undefined) return kept;
+    const found = await this.#views.hold(cut, (view, lease) => view.fetchDirent(parent, name, false, lease));
+    if (found?.inode) this.#keepSingle(cut, found.inode, parent);
+    return found && { ...found.dirent, inode: found.inode };
+  }
+
+  /** For an inode with inline data that the same call has got from here. */
+  inline(cut: number, { ino, inline }: Inode): Awaitable<Uint8Array> {
+    return inline ?? this.#kept.numbered(cut, ino)?.inode?.inline ?? this.#fetchInline(cut, ino);
+  }
+
+  async #fetchInline(cut: number, ino: InodeNumber): Promise<Uint8Array> {
+    const directory = this.directoryOf(cut, ino);
+    if (directory !== 0) await this.#loads.noteMiss(cut, await this.inode(cut, directory), true);
+    const inline = this.#kept.numbered(cut, ino)?.inode?.inline ?? (await this.#fetchInode(cut, ino, true)).inline;
+    if (inline === null) throw quickError("IO", `the server has not sent the content of inode ${ino} of a snapshot`);
+    return inline;
   }
 
   async xattr(cut: number, { ino, xattrNames }: Inode, name: string): Promise<Uint8Array | null> {
     if (!xattrNames.includes(name)) return null;
-    const value = this.#kept(this.#xattrs, cut, `${ino}/${name}`) ?? (await this.ask(cut, (view) => view.fetchXattr(ino, name)));
-    return value && this.#xattrs.set(`${cut}/${ino}/${name}`, value);
+    const key = `${cut}/${ino}/${name}`;
+    const kept = this.#isHeld(cut, ino) ? this.#xattrs.get(key) : undefined;
+    const value = kept ?? (await this.#views.ask(cut, (view) => view.fetchXattr(ino, name)));
+    return value && this.#xattrs.set(key, value);
   }
 
   /** A page that has the first entry behind the cookie, if there is one. */
   async page(cut: number, directory: InodeNumber, cookie: number): Promise<Page> {
-    const kept = this.#kept(this.#pages, cut, directory);
-    if (kept !== undefined && kept.after <= cookie && (kept.isEnd || cookie < (kept.entries.at(-1)?.cookie ?? 0))) return kept;
-    const page = await this.ask(cut, (view) => view.fetchDirectory(directory, cookie, pageEntries, false));
-    return this.#pages.set(`${cut}/${directory}`, { ...page, after: cookie });
+    const key = `${cut}/${directory}`;
+    const isHeld = this.#isHeld(cut, directory);
+    const last = isHeld ? this.#pages.get(key) : undefined;
+    if (last !== undefined && last.after <= cookie && (last.isEnd || cookie < (last.entries.at(-1)?.cookie ?? 0))) return last;
+    const kept = isHeld ? this.#kept.pageWith(cut, directory, cookie + 1) : undefined;
+    return this.#pages.set(key, kept?.unpack() ?? (await this.#fetchPage(cut, directory, cookie < firstNameCookie ? 0 : cookie)));
   }
-}
 
-function isStale(reason: unknown): boolean {
-  return reason instanceof CfsError && reason.code === "STALE_HANDLE";
+  async #fetchPage(cut: number, directory: InodeNumber, after: number): Promise<Page> {
+    const { entries, isEnd } = await this.#views.hold(cut, (view, lease) =>
+      view.fetchDirectory(directory, after, pageEntries, false, lease),
+    );
+    const page = { after, entries, isEnd };
+    this.#kept.add(cut, directory, page);
+    if (this.#kept.through(cut, directory) <= after)
+      for (const { inode } of entries) if (inode !== null) this.#keepSingle(cut, inode, directory);
+    return page;
+  }
+
+  /** The inodes that come with the pages of the directory. */
+  async *inodesIn(cut: number, directory: InodeNumber): AsyncIterable<readonly Inode[]> {
+    await this.#loads.load(cut, await this.inode(cut, directory), false);
+    for (let after = 0; after < Infinity;) {
+      const { entries, isEnd } = await this.page(cut, directory, after);
+      yield entries.flatMap(({ cookie, inode }) => (cookie > after && inode !== null ? inode : []));
+      after = isEnd ? Infinity : (entries.at(-1)?.cookie ?? Infinity);
+    }
+  }
 }

@@ -2,16 +2,17 @@
  * The calls of a `Vfs` that read, for files in snapshots: node numbers, open files, and how long a
  * kernel may keep what it was told.
  *
- * Invariant: a kernel never keeps `.snapshots` and the names in it, because nothing tells a mount
- * that a snapshot has come or gone.
+ * Invariant: a kernel keeps `.snapshots` and a name in it no longer than the snapshot is held
+ * (held-views.ts). It never keeps that one of them is missing.
  */
 import type { InodeNumber, Name } from "@cfs/core";
 import { isOwnXattr, live, mayExecute, mayRead, mayWrite } from "@cfs/namespace";
+import { andThen } from "../and-then.ts";
 import { quickError } from "../commands/quick-error.ts";
 import type { HandOver } from "../hand-over/hand-over.ts";
 import { hasPrivileges } from "../operations/attributes.ts";
 import { HandleTable, openAccessMask, openExecute, openTruncate } from "../operations/handles.ts";
-import type { Caller, DirectoryEntry, Entry, LockRange, OpenFile, ReadResult, VfsWait } from "../vfs.ts";
+import type { Awaitable, Caller, DirectoryEntry, Entry, LockRange, OpenFile, ReadResult, VfsWait } from "../vfs.ts";
 import { byTimeName } from "./names-by-time.ts";
 import type { SnapshotFile, SnapshotFiles, SnapshotPlace } from "./snapshot-files.ts";
 import { SnapshotLocks } from "./snapshot-locks.ts";
@@ -28,6 +29,8 @@ export const snapshotHandleMin: number = 2 ** 52;
 /** For so long a program that is inside a deleted snapshot may still see its names. */
 const validMs = 60_000;
 const folderValidMs = 1_000;
+/** A lookup renews the attributes of the folder in time. Asking for them costs a new list. */
+const nameMsMax = folderValidMs / 2;
 
 export function refuseChange(): never {
   throw quickError("READ_ONLY", "a snapshot cannot be changed");
@@ -58,18 +61,26 @@ export class SnapshotVfs {
     return entryOf(this.nodes.take(file.place), file);
   }
 
-  async folderOf(directory: InodeNumber): Promise<Entry> {
-    return this.#counted(await this.#files.folderOf(directory));
+  /** For a folder, or a snapshot in one. */
+  #countedWhileCertain(file: SnapshotFile, limitMs: number): Entry {
+    const { attributes, validity } = this.#counted(file);
+    return { attributes, validity: { ...validity, entryMs: Math.min(this.#files.certainMs(file.place), nameMsMax, limitMs) } };
   }
 
-  async lookup(parent: SnapshotPlace, name: Name, caller: Caller): Promise<Entry> {
-    if (name === byTimeName && parent.cut === live && parent.top > 0) return this.#counted(await this.#files.folderOf(parent.ino, true));
-    const entry = this.#counted(await this.#files.lookup(parent, name, caller));
-    return parent.cut === live ? { ...entry, validity: { ...entry.validity, entryMs: 0 } } : entry;
+  /** `missingMs`: for how long the directory is sure to have no real entry of this name. */
+  folderOf(directory: InodeNumber, missingMs: () => number): Awaitable<Entry> {
+    return andThen(this.#files.folderOf(directory), (file) => this.#countedWhileCertain(file, missingMs()));
   }
 
-  async getAttributes(node: InodeNumber): Promise<Entry> {
-    return entryOf(node, await this.#files.status(this.nodes.placeOf(node)));
+  lookup(parent: SnapshotPlace, name: Name, caller: Caller): Awaitable<Entry> {
+    const isInFolder = parent.cut === live;
+    const isByTime = name === byTimeName && isInFolder && parent.top > 0;
+    const found = isByTime ? this.#files.folderOf(parent.ino, true) : this.#files.lookup(parent, name, caller);
+    return andThen(found, (file) => (isInFolder ? this.#countedWhileCertain(file, Infinity) : this.#counted(file)));
+  }
+
+  getAttributes(node: InodeNumber): Awaitable<Entry> {
+    return andThen(this.#files.status(this.nodes.placeOf(node)), (file) => entryOf(node, file));
   }
 
   readSymlink(node: InodeNumber): Promise<Uint8Array> {
@@ -85,28 +96,30 @@ export class SnapshotVfs {
     return inode?.xattrNames.filter((name) => !isOwnXattr(name) && (!name.startsWith("trusted.") || caller.uid === 0)) ?? [];
   }
 
-  access(node: InodeNumber, mask: number, caller: Caller): Promise<void> {
+  access(node: InodeNumber, mask: number, caller: Caller): Awaitable<void> {
     return (mask & mayWrite) === 0 ? this.#files.mustAllow(this.nodes.placeOf(node), mask, caller) : refuseChange();
   }
 
-  async open(node: InodeNumber, flags: number, caller: Caller): Promise<OpenFile> {
+  open(node: InodeNumber, flags: number, caller: Caller): Awaitable<OpenFile> {
     if ((flags & (openAccessMask | openTruncate)) !== 0) refuseChange();
     const place = this.nodes.placeOf(node);
-    const inode = await this.#files.inode(place);
-    const isExecuted = (flags & openExecute) !== 0;
-    // A fault that an update has removed from such a program would stay usable in each snapshot.
-    if (isExecuted && inode !== null && hasPrivileges(inode))
-      throw quickError("ACCESS_DENIED", `inode ${place.ino}: a program with privileges does not run from a snapshot`);
-    await this.#files.mustAllow(place, isExecuted ? mayExecute : mayRead, caller);
-    const { handle } = this.#open.open((number) => ({ handle: number, node, place }));
-    return { handle, keepCache: inode !== null, direct: inode === null };
+    return andThen(this.#files.inode(place), (inode) => {
+      const isExecuted = (flags & openExecute) !== 0;
+      // A fault that an update has removed from such a program would stay usable in each snapshot.
+      if (isExecuted && inode !== null && hasPrivileges(inode))
+        throw quickError("ACCESS_DENIED", `inode ${place.ino}: a program with privileges does not run from a snapshot`);
+      return andThen(this.#files.mustAllow(place, isExecuted ? mayExecute : mayRead, caller), () => {
+        const { handle } = this.#open.open((number) => ({ handle: number, node, place }));
+        return { handle, keepCache: inode !== null, direct: inode === null };
+      });
+    });
   }
 
   placeOfHandle(handle: number): SnapshotPlace {
     return this.#open.get(handle).place;
   }
 
-  read(handle: number, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult> {
+  read(handle: number, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
     return this.#files.read(this.placeOfHandle(handle), offsetBytes, lengthBytes, wait);
   }
 
