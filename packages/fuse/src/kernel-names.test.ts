@@ -72,6 +72,13 @@ class Bench {
   }
 }
 
+test("the folder of snapshots expires with its directory, where a real one may take its name", async () => {
+  const bench = new Bench();
+  expect(bench.find(".snapshots", -1 as InodeNumber)).toBe(validMs);
+  await Promise.all([bench.names.expire(directory), bench.wait(2 * settleMs)]);
+  expect(bench.expired).toEqual([".snapshots"]);
+});
+
 test("a name expires with the inode that it leads to, and a missing name with its directory", async () => {
   const bench = new Bench();
   for (const [name, parent] of [["one", directory] as const, ["two", other] as const]) bench.find(name, file, parent);

@@ -98,7 +98,7 @@ export abstract class VfsAssembly {
     const space = new SpaceGate({ remote, durability });
     const quotas = (this.quotas = new QuotaGate({ ...parts, remote: quotasOf(remote), durability, reap: () => references.reapDeferred() }));
     const seals = new Seals(entries);
-    const reader = (this.stored = new StoredFiles({ ...parts, state, durability, attempts, fetcher, leases }, options.cache.inodes / 2));
+    const reader = (this.stored = new StoredFiles({ ...parts, state, durability, attempts, fetcher, leases }, options.cache.inodes * 0.9));
     const locks = (this.locks = new FileLocks(remote, handOver));
     const runs = new WriteRuns({ remote, commands, durability, pool });
     const content = new FileContent(

@@ -62,7 +62,7 @@ export function namePrefetchOptions({ cache }: CachedVfsOptions): PrefetchOption
   const entriesMax = Math.min(cache.namesPerDirectory, Math.floor(cache.inodes / 2), Math.floor(cache.names / 2));
   // A full cache stays a little below its budgets.
   const fits: PrefetchOptions["fits"] = ({ inodes, names }, count) =>
-    inodes + count < 0.9 * cache.inodes && names + count < 0.9 * cache.names;
+    count <= cache.namesPerDirectory && inodes + count < 0.9 * cache.inodes && names + count < 0.9 * cache.names;
   return { withInline: false, pageEntries: 1000, entriesMax, entriesPerMiss: 500, fits };
 }
 

@@ -9,7 +9,7 @@
  * Source: ioctl_iflags(2), ioctl_xfs_fssetxattr(2), fs/fuse/ioctl.c; the numbers are those of
  * x86-64 and arm64, also for 32-bit programs.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, errnoByCode } from "@cfs/core";
 import type { Caller, Entry } from "@cfs/vfs";
 import { isAdministrator, wordAt } from "../callers.ts";
 import { undoNothing, type Context, type Operation, type ReplyWith } from "../context.ts";
@@ -129,8 +129,8 @@ function control(context: Context, request: Request): void {
     case command.shutDown:
       return context.answer(request, shutDown(context, request.pid, request.u64(16)), replyDone, null);
     default:
-      // The kernel makes it ENOTTY.
-      throw new CfsError("NOT_IMPLEMENTED", `the ioctl 0x${number.toString(16)}`);
+      // The kernel makes it ENOTTY. Python asks at each open(), and an exception costs too much.
+      return context.replies.error(request.uniqueLow, request.uniqueHigh, errnoByCode.NOT_IMPLEMENTED);
   }
 }
 

@@ -19,7 +19,7 @@ export interface PrefetchOptions {
   readonly entriesMax: number;
   /** A run begins at 2 misses, and one more for this many entries: reading a large directory must be worth it. */
   readonly entriesPerMiss: number;
-  /** While a directory fits into the cache without pushing anything out, old misses count too. */
+  /** The directory would push nothing out. Then it may be larger, and old misses count too. */
   readonly fits?: (held: PartialState["held"], entryCount: number) => boolean;
 }
 
@@ -127,7 +127,8 @@ export class DirectoryPrefetch {
 
   #isWorthIt(parent: InodeNumber, misses: number): boolean {
     const entryCount = this.#state.peekInode(parent)?.inode?.entryCount;
-    if (entryCount === undefined || entryCount > this.#options.entriesMax) return false;
+    if (entryCount === undefined) return false;
+    if (entryCount > this.#options.entriesMax && this.#options.fits?.(this.#state.held, entryCount) !== true) return false;
     return misses >= 2 + Math.floor(entryCount / this.#options.entriesPerMiss);
   }
 
