@@ -1,6 +1,5 @@
 /** What a client knows of its cluster, as the server says when it welcomes the client. */
-import { rulesWithViewHolds } from "@cfs/core";
-import { assert, blockNamesMax } from "@cfs/core";
+import { assert, blockNamesMax, rulesWithViewHolds } from "@cfs/core";
 import type { BlockNames, InodeNumber } from "@cfs/core";
 import { rulesWithFirstPages, rulesWithStamps, rulesWithTraces, shardOf } from "@cfs/namespace";
 import type { Placement } from "@cfs/namespace";

@@ -1,6 +1,6 @@
 /** What a cache of content is told about live files. */
 import { rootInode } from "@cfs/core";
-import type { StoredFile } from "@cfs/vfs";
+import type { ContentCache, StoredFile } from "@cfs/vfs";
 import { expect, test, vi } from "vitest";
 import { Mounted, whileTimePasses, withTwo } from "./fixture.ts";
 
@@ -14,7 +14,7 @@ async function stored(mount: Mounted, name = "file"): Promise<{ handle: number; 
 }
 
 test("only durable extents go through the cache, and an access time is no change", async () => {
-  const read = vi.fn((file: StoredFile, offsetBytes: number, lengthBytes: number) => file.fetch(offsetBytes, lengthBytes));
+  const read = vi.fn<ContentCache["read"]>((file, offsetBytes, lengthBytes) => file.fetch(offsetBytes, lengthBytes));
   const mount = new Mounted({ cache: { read } });
   const offer = vi.spyOn(mount.vfs.permits, "offer");
   const { handle, file } = await stored(mount);

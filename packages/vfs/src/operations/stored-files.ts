@@ -92,7 +92,7 @@ export class StoredFiles implements DataReader {
     return attempts.gate === null && leases.isHeld(ino) && (remote.leaseLeftMs ?? Infinity) > 0;
   }
 
-  /** With a lease on the directory a page recalls nothing: it lacks the inodes that others write. */
+  /** With a lease on the directory a page recalls nothing: it lacks what others write. */
   async *#filesIn(directory: InodeNumber | 0): AsyncIterable<readonly StoredFile[]> {
     const { state, leases, fetcher } = this.#parts;
     if (directory === 0 || (state.peekInode(directory)?.inode?.entryCount ?? 0) > this.#neighboursMax) return;
