@@ -115,6 +115,7 @@ async function server(): Promise<void> {
   jsonOfProcess("mount", hasCache ? "mnt --cache-dir cache" : "mnt");
   try {
     writeFileSync("mnt/file", "data", { flush: true });
+    if (hasCache) writeFileSync("mnt/large", Buffer.alloc(1 << 20, "data"), { flush: true });
     for (const flags of hasCache ? ["--local --pin", "--pins", "--unpin"] : []) await json("warmup", `mnt ${flags}`);
     for (const command of ["version", "status", "fsck"]) await json(command);
     // Nothing listens there, so the report has the fields of an error.
