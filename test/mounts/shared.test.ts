@@ -56,7 +56,7 @@ describe.skipIf(reason !== null)("several mounts", () => {
   });
 
   test("see each change of a file that they have in the cache on their disk", async () => {
-    const [one = "", other = ""] = paths("cached");
+    const [one = "", other = ""] = paths("on-disk");
     const bytes = randomBytes(4 << 20);
     await writeFile(other, bytes, { flush: true });
     await using writer = await open(other, "r+");
