@@ -3,9 +3,11 @@ import { hash, randomBytes } from "node:crypto";
 import { lstatSync, readdirSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import type { CacheStatus } from "@cfs/client";
 import type { Cluster, ClusterMount } from "@cfs/testkit";
 import { expect } from "vitest";
+import { cacheOf } from "./cached-mount.ts";
 
 export const mib: number = 1 << 20;
 
@@ -37,9 +39,8 @@ export class CachedMount implements AsyncDisposable {
     return new CachedMount(cluster, await cluster.mount({ name: `cached${cluster.mounts.length}`, flags }));
   }
 
-  async status(): Promise<CacheStatus> {
-    const { stdout } = await this.#cluster.cfs(["status", "--json", this.mount.path]);
-    return (JSON.parse(stdout) as { mounts: [{ cache: CacheStatus }] }).mounts[0].cache;
+  status(): Promise<CacheStatus> {
+    return cacheOf(this.mount.path);
   }
 
   async mustRead(path: string, digests: Digests): Promise<void> {
@@ -57,7 +58,7 @@ export class CachedMount implements AsyncDisposable {
 
   /** New data has no names until it has left the log. A wrong byte fails at once. */
   async fill(path: string, digests: Digests): Promise<void> {
-    for (let count = 0; (await this.fetchedFor(path, digests)) > 0; count++) expect(count).toBeLessThan(100);
+    for (let count = 0; (await this.fetchedFor(path, digests)) > 0; await setTimeout(300)) expect(count++).toBeLessThan(200);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { queryMount } from "@cfs/mount";
 import type { MountStatus } from "@cfs/mount";
 import { Network } from "../../troubles/network.ts";
 import type { Host } from "../../troubles/network.ts";
@@ -93,8 +94,9 @@ export class CacheBed {
   }
 
   async status(): Promise<MountStatus> {
-    const { mounts } = JSON.parse(await this.#cfs("status", "--json", this.mountpoint)) as { mounts: [MountStatus] };
-    return mounts[0];
+    const answer = await queryMount({ mountpoint: this.mountpoint, options: "" });
+    if (answer.kind !== "answers") throw new Error(`the mount is ${answer.kind}`);
+    return answer.status;
   }
 
   /** The local data sets by WebDAV over the same link. rclone never asks whether they change. */
