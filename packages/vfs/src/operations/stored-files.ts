@@ -44,8 +44,10 @@ export class StoredFiles implements DataReader {
 
   /** Inside a step. It goes through the cache if it can. */
   read(record: CachedInode, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
-    const { cache } = this.#parts;
-    const file = cache && this.#known(record.ino);
+    const { cache, leases } = this.#parts;
+    // A recalled lease does not wait for this read. So its request must leave now, before the
+    // release: a later one could bring the bytes of the next writer, cut at the old size.
+    const file = cache && !leases.isRecalled(record.ino) && this.#known(record.ino);
     return file ? cache.read(file, offsetBytes, lengthBytes, wait) : this.#reader.read(record, offsetBytes, lengthBytes, wait);
   }
 
