@@ -144,7 +144,8 @@ impl CacheBinding {
         watched.watch.hold_loop(false);
         let mut pages = Pages::new(memory_bytes as usize, HUGE_PAGE_BYTES);
         let start = pages.bytes().as_mut_ptr();
-        // SAFETY: the range is ours, and this advice changes no byte. Direct I/O pins huge pages faster.
+        // SAFETY: the range is ours, and this advice changes no byte. Direct I/O pins huge pages
+        // faster.
         unsafe { libc::madvise(start.cast(), memory_bytes as usize, libc::MADV_HUGEPAGE) };
         let memory = Arc::new(Memory { _pages: pages, address: start as usize, size_bytes: memory_bytes as usize });
         Ok(Self { watched: RefCell::new(Some(watched)), memory, texts: RefCell::default(), files: RefCell::default() })

@@ -1,6 +1,7 @@
 //! Reads and writes of single blocks.
 //!
-//! A buffer begins at a page. It has room for the pieces that are asked for, and for two more pages.
+//! A buffer begins at a page. It has room for the pieces that are asked for, and for two more
+//! pages.
 
 use crate::directory::{Directory, ENTRY_BYTES, allocated_bytes, is_pinned};
 use crate::eviction::ANY_TIME;

@@ -1,7 +1,8 @@
-//! Keeps the cache within its size and the reserve of its disk. Victims come from samples of folders.
+//! Keeps the cache within its size and the reserve of its disk. Victims come from samples of
+//! folders.
 //!
-//! Invariant: a file goes only under an exclusive lock, and only if it has no second link. So an open
-//! whole file and a pinned file stay.
+//! Invariant: a file goes only under an exclusive lock, and only if it has no second link. So an
+//! open whole file and a pinned file stay.
 
 use crate::directory::{Directory, is_pinned};
 use crate::format::{Id, Kind, parse_name, random};

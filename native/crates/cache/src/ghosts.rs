@@ -1,7 +1,8 @@
 //! The last two misses of blocks that a full cache lacks. They decide what such a block may evict.
 //!
-//! The table is a file, so it outlives a process and takes none of its memory. An entry has 128 bits:
-//! a fingerprint (24), the page of the first miss (8), and two times in milliseconds (48 each).
+//! The table is a file, so it outlives a process and takes none of its memory. An entry has 128
+//! bits: a fingerprint (24), the page of the first miss (8), and two times in milliseconds (48
+//! each).
 
 use crate::format::{Id, random};
 use crate::system::PAGE_BYTES;
@@ -11,7 +12,8 @@ use std::os::unix::fs::FileExt;
 
 /// Any new block may replace one that has been idle for this long.
 pub const ABANDONED_MS: u64 = 24 * 3_600_000;
-/// A second miss evicts only what has been idle for this long, and for this many times its distance.
+/// A second miss evicts only what has been idle for this long, and for this many times its
+/// distance.
 const IDLE_MS_MIN: u64 = 300_000;
 const IDLE_FACTOR: u64 = 8;
 /// Reads of different parts of a block within this time are one miss.
@@ -48,7 +50,8 @@ impl Ghosts {
             let _ = self.file.write_all_at(&entry.to_le_bytes(), start + 16 * way as u64);
         };
         let Some(way) = entries.iter().position(|entry| entry >> 104 == fingerprint) else {
-            // The oldest of a few: with the oldest of all, a loop beyond the table would leave no trace.
+            // The oldest of a few: with the oldest of all, a loop beyond the table would leave no
+            // trace.
             let older = || (0..3).map(|_| random() as usize % WAYS).min_by_key(|&way| entries[way] as u64 & TIME_MASK);
             store(entries.iter().position(|&entry| entry == 0).or_else(older).unwrap_or(0), range.start / PAGE_BYTES, 0);
             return now_ms.saturating_sub(ABANDONED_MS);
@@ -61,7 +64,8 @@ impl Ghosts {
             return 0;
         }
         store(way, page, last_ms);
-        // Three misses span a whole pass of a loop in any order. What it has not used is no part of it.
+        // Three misses span a whole pass of a loop in any order. What it has not used is no part of
+        // it.
         previous_ms.min(now_ms).max(now_ms.saturating_sub((distance_ms * IDLE_FACTOR).max(IDLE_MS_MIN)))
     }
 }

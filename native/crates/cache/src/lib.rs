@@ -1,7 +1,8 @@
 //! The blocks of a client's cache in a local directory (docs/internals/cache-store.md).
 //!
 //! Invariant: only the tags of a block decide whether its bytes are returned. All other state is a
-//! hint. So a race between processes, a kill or a power loss can cost a block, but never changes one.
+//! hint. So a race between processes, a kill or a power loss can cost a block, but never changes
+//! one.
 
 mod blocks;
 mod directory;
@@ -14,6 +15,8 @@ mod pins;
 mod service;
 mod sweep;
 mod system;
+#[cfg(test)]
+mod tests;
 mod whole;
 
 pub use blocks::{Lookup, Placing, Reason};

@@ -94,7 +94,8 @@ fn transfer<T>(file: &File, mut call: impl FnMut() -> Result<T>) -> Result<T> {
     }
 }
 
-/// Reads whole pages. False if the file has fewer than `length_bytes` there, or they are unreadable.
+/// Reads whole pages. False if the file has fewer than `length_bytes` there, or they are
+/// unreadable.
 pub fn read_pages(file: &File, buffer: &mut [u8], offset: u64, length_bytes: usize) -> bool {
     transfer(file, || file.read_at(&mut buffer[..padded(length_bytes)], offset)).is_ok_and(|count| count >= length_bytes)
 }

@@ -272,6 +272,8 @@ impl Directory {
 
     /// A pinned home stays, because the whole file can be evicted.
     fn point(&self, block: &Block, whole: Id, index: u32) -> Result<()> {
+        // Two threads that replace the same file would both subtract its bytes.
+        let _growth = locked(&self.growth);
         let stays = |(id, kind)| id == whole || self.status(id, kind).is_some_and(|status| is_pinned(&status));
         if self.home_of(block).is_some_and(stays) {
             return Ok(());
