@@ -56,7 +56,9 @@ export interface StoreFigures {
 export interface BlockStore {
   readonly figures: StoreFigures;
   read(block: Block, offsetBytes: number, lengthBytes: number): Promise<ReadResult | Miss>;
-  /** `parts` has the whole block, and is borrowed until the result: whether the store has it now. */
+  /**
+   * `parts` has the whole block, and is borrowed until the result: whether the store has it now.
+   */
   put(block: Block, parts: readonly Uint8Array[], placing: Placing): Promise<boolean>;
   /** It verifies no data, and counts neither as a use nor as a miss. */
   has(blocks: readonly Block[]): Promise<readonly boolean[]>;
