@@ -69,6 +69,7 @@ test("older rules store no stamp, and a mount gets names by the salt when they r
     await bed.run({ type: "raiseRules", version: rulesWithStamps, salt });
     await bed.run({ type: "raiseRules", version: rulesWithStamps, salt: "f".repeat(32) });
     await expect.poll(() => namesOf(client, ino), { timeout: 20_000 }).toEqual([someName]);
+    expect(client.honorsViewHolds).toBe(true);
     return await namesOf(client, ino);
   };
   expect(await history("1".repeat(32))).not.toEqual(await history("2".repeat(32)));

@@ -46,6 +46,7 @@ export abstract class ClusterFacts extends SessionQueries {
   /** Shards get new rules one by one, but only when all servers know them. */
   protected followRules(rulesVersion: number = 0): void {
     this.namesBlocks ||= rulesVersion >= rulesWithStamps;
+    this.honorsViewHolds ||= rulesVersion >= rulesWithViewHolds;
   }
 
   /** It takes no lease and passes all commands, so the changes of the file must be durable. */
