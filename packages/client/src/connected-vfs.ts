@@ -195,7 +195,7 @@ function openVfs(
   parts: CachedVfsParts & Pick<ConnectedVfs, "remote" | "reader">,
   { cache: local, readCacheBytes, isAlone, settings }: ConnectOptions,
 ): Pick<ConnectedVfs, "vfs" | "cache" | "snapshotOptions"> {
-  const reader = readCacheBytes === undefined ? parts.reader : new ReadCache(parts.reader, readCacheBytes);
+  const reader = readCacheBytes === undefined ? parts.reader : new ReadCache(parts.reader, readCacheBytes, parts.remote);
   const cache = local && new BlockCache({ ...parts, store: openDiskStore(parts, local) }, local);
   if (cache) parts.remote.cacheReport = () => ({ ...cache.status, hasTrouble: cache.status.trouble !== "" });
   const vfs = new CachedVfs({ ...parts, reader, cache, isShared: isAlone !== true }, local ? settingsWithCache(settings, local) : settings);

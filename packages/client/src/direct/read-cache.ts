@@ -21,12 +21,14 @@ const release = (): void => undefined;
 export class ReadCache implements DataReader {
   readonly #reader: DataReader;
   readonly #bytesMax: number;
+  readonly #session: { readonly welcomeCount: number };
   /** When the newer half is full, the older one goes. */
   #newer: Map<string, Kept> = new Map();
   #older: Map<string, Kept> = new Map();
   #newerBytes = 0;
 
-  constructor(reader: DataReader, bytesMax: number) {
+  constructor(reader: DataReader, bytesMax: number, session: { readonly welcomeCount: number }) {
+    this.#session = session;
     this.#reader = reader;
     this.#bytesMax = bytesMax;
   }
@@ -34,7 +36,8 @@ export class ReadCache implements DataReader {
   read(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
     if (lengthBytes > readBytesMax) return this.#reader.read(version, offsetBytes, lengthBytes, wait);
     const { ino, seq } = version;
-    const key = `${ino} ${offsetBytes} ${lengthBytes}`;
+    // The servers may have been restored. A cache on a disk would store old bytes under new names.
+    const key = `${this.#session.welcomeCount} ${ino} ${offsetBytes} ${lengthBytes}`;
     const kept = this.#newer.get(key) ?? this.#older.get(key);
     if (kept?.version === version && kept.seq === seq) return kept.result;
     return Promise.resolve(this.#reader.read(version, offsetBytes, lengthBytes, wait)).then((read) => {
