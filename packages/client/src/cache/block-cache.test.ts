@@ -6,7 +6,7 @@ import type { InodeNumber } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import type { StoredFile, VfsWait } from "@cfs/vfs";
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { BlockCache } from "./block-cache.ts";
 import { MemoryStore } from "./memory-store.ts";
 
@@ -20,6 +20,7 @@ class World {
   welcomeCount = 1;
   namesBlocks = true;
   isInLog = false;
+  isSecret = false;
   questionCount = 0;
   fetchedBytes = 0;
   borrowedCount = 0;
@@ -48,7 +49,7 @@ class World {
     await this.travel();
     const names = Array.from({ length }, (_, at) => (this.isInLog ? null : nameOf(this.#cut(ino, (first + at) * mib, mib))));
     await this.travel();
-    return { names, isSecret: false };
+    return { names, isSecret: this.isSecret };
   }
 
   file(ino: number): StoredFile {
@@ -209,4 +210,57 @@ test("warming pins what a reader is fetching, and says what does not fit or has 
   expect(await warm(3)).toBe("full");
   world.isInLog = true;
   expect(await warm(4)).toBe("unsettled");
+});
+
+test("a file of more than one window is stored whole, and each block keeps its own name", async () => {
+  const world = new World();
+  const bytes = world.write(2, 66 * mib);
+  for (let index = 0; index < 66; index++) bytes.writeUInt8(index, index * mib);
+  for (let index = 0; index < 66; index++) await world.read(2, index * mib, 70_000);
+  expect([await world.read(2, 0, 1), await world.read(2, 65 * mib, 1)]).toEqual(["\0", "A"]);
+  expect([world.store.blocks.size, world.questionCount]).toEqual([66, 2]);
+});
+
+test("a name from before a restore is void, also if it comes after the new one", async () => {
+  const world = new World();
+  const gate = Promise.withResolvers<void>();
+  world.write(2, 3, 1, "old");
+  let legCount = 0;
+  world.travel = () => (++legCount === 2 ? gate.promise : Promise.resolve());
+  const late = world.read(2, 0, 3);
+  await turn();
+  world.welcomeCount++;
+  world.write(2, 3, 1, "new");
+  await world.read(2, 0, 3);
+  gate.resolve();
+  expect([await late, await world.read(2, 0, 3)]).toEqual(["new", "new"]);
+  expect([...world.store.blocks.keys()]).toEqual([nameOf(Buffer.from("new"))]);
+});
+
+test("a fill that fails leaves each reader to its own range", async () => {
+  const world = new World();
+  world.write(2, 6, 1, "abcdef");
+  let legCount = 0;
+  world.travel = () => (++legCount === 3 ? Promise.reject(new Error("the end of the block is lost")) : Promise.resolve());
+  expect([await world.read(2, 0, 3), world.store.blocks.size]).toEqual(["abc", 0]);
+});
+
+test("all blocks are secret once a server has said so", async () => {
+  const world = new World();
+  const put = vi.spyOn(world.store, "put");
+  for (const ino of [2, 3]) {
+    world.isSecret = ino === 2;
+    world.write(ino, 100);
+    await world.read(ino, 0, 100);
+  }
+  expect(put.mock.calls.map(([block]) => block.isSecret)).toEqual([true, true]);
+});
+
+test("a file that is mostly holes is not laid out in one piece", async () => {
+  const world = new World();
+  const openWhole = vi.spyOn(world.store, "openWhole");
+  world.write(2, 8 * mib).fill(0, mib);
+  world.write(3, 5 * mib).fill(0, 3 * mib);
+  for (const ino of [2, 3]) await world.cache.wholes.open(world.file(ino));
+  expect(openWhole.mock.calls).toMatchObject([[{ sizeBytes: 5 * mib }, expect.anything()]]);
 });

@@ -56,6 +56,8 @@ export class WholeFiles {
       const [first] = blocks;
       if (first === undefined || !this.takes(file) || !this.#blocks.isCurrent(first)) return null;
       const names = blocks.map(({ name }) => name);
+      // Holes share one block. In one piece they would take their full size, and evict for it.
+      if (2 * new Set(names).size < names.length) return null;
       const name = hash("sha256", Buffer.from(names.join(""), "latin1"), "buffer").toString("latin1", 0, blockNameBytes);
       const whole = { name, sizeBytes: file.sizeBytes };
       if (this.#expected.get(keyOf(first))?.whole.name !== name) this.#expected.set(keyOf(first), { whole, missingCount: names.length });
