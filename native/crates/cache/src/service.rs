@@ -238,7 +238,8 @@ impl Service {
         let room_bytes = directory.make_room(0, ANY_TIME)?;
         let is_shrinking = before_bytes < room_bytes && room_bytes < 0;
         let total = directory.ledger.total();
-        if directory.disk_room_bytes()? < BUFFER_BYTES as i64 && total.used_bytes < self.size_bytes / 10 * 9 {
+        // A disk that is only smaller than the size is no trouble.
+        if directory.disk_room_bytes()? < BUFFER_BYTES as i64 && total.used_bytes < (self.size_bytes / 10 * 9).min(1 << 30) {
             self.report("cannot reach its size, because its disk is nearly full. Free space there, or choose a smaller size".into());
         } else if total.pinned_bytes > self.size_bytes {
             self.report("has more pinned data than its size. Remove a pin, or choose a larger size".into());

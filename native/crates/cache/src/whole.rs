@@ -8,7 +8,7 @@ use crate::directory::{Directory, ENTRY_BYTES, allocated_bytes, cost_bytes, is_p
 use crate::eviction::ANY_TIME;
 use crate::format::{BLOCK_BYTES, BLOCK_TAGS_BYTES, BUFFER_BYTES, Block, Id, Kind, PIECE_BYTES, TAG_BYTES, parse_pointer};
 use crate::pins::protect;
-use crate::system::{PAGE_BYTES, Pages, allocate, found, locked, note_use, read_pages, set_direct, write_pages};
+use crate::system::{PAGE_BYTES, Pages, allocate, found, locked, note_use, read_pages, write_pages};
 use std::fs::{self, File, Metadata};
 use std::io::Result;
 use std::ops::Range;
@@ -106,13 +106,12 @@ impl Directory {
             }
             Ok(intact_count)
         };
-        set_direct(&file, true);
+        // Through the page cache: the reader that waits for this finds the verified pages there.
         let intact_count = thread::scope(|scope| {
             let others: Vec<_> =
                 (1..VERIFYING_THREADS.min(count)).flat_map(|_| thread::Builder::new().spawn_scoped(scope, verify)).collect();
             [verify()].into_iter().chain(others.into_iter().map(|other| other.join().unwrap_or(Ok(0)))).sum::<Result<u32>>()
         })?;
-        set_direct(&file, false);
         if intact_count != count {
             return Ok(None);
         }

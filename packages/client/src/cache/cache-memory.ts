@@ -2,6 +2,7 @@
  * How a client spends a thousandth of the size of its cache in memory. A cached file is only fast
  * while its name, its inode and the names of its blocks need no request either.
  */
+import { withinMemory } from "@cfs/core";
 import { cacheBudgetDefaults } from "@cfs/vfs";
 import type { CachedVfsSettings } from "@cfs/vfs";
 import type { CacheOptions } from "./cache-options.ts";
@@ -19,7 +20,7 @@ const bytesMax = 2 ** 30;
 const liveFileBytes = 800;
 
 export function memoryOf({ sizeBytes }: Pick<CacheOptions, "sizeBytes">): CacheMemory {
-  const bytes = Math.min(sizeBytes / 1000, bytesMax);
+  const bytes = withinMemory(Math.min(sizeBytes / 1000, bytesMax), 1 / 8);
   return {
     blockNamesBytes: Math.floor(0.3 * bytes),
     snapshotBytes: Math.floor(0.3 * bytes),

@@ -82,7 +82,8 @@ export class DirectReads implements DataReader {
   read(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult> {
     const { remote } = this.#parts;
     if (!remote.hasOthers) return remote.read(version.ino, offsetBytes, lengthBytes, wait);
-    // Servers that come back on copies of their drives use the numbers and places of segments again.
+    // Servers that come back on copies of their drives use the numbers and places of segments
+    // again.
     if (this.#welcomeCount !== remote.welcomeCount) this.#plans.clear();
     this.#welcomeCount = remote.welcomeCount;
     return this.#readIn(this.#plans.use(version, offsetBytes, lengthBytes), offsetBytes, lengthBytes, wait);

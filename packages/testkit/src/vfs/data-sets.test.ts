@@ -21,6 +21,7 @@ async function dataSet(directoryCount: number, fileCount: number, contentOf = (p
   const remote = {
     honorsViewHolds: true,
     state: {},
+    welcomeCount: 1,
     isDeleted: false,
     requestCount: 0,
     async fetchSnapshots() {
@@ -58,6 +59,14 @@ test.for([
   expect(await epoch()).toBeLessThanOrEqual(requestsMax);
   expect(await epoch()).toBe(0);
   await expect(open(".snapshots/v1/c0/missing")).rejects.toMatchObject({ code: "NOT_FOUND" });
+});
+
+test("nothing of a snapshot outlasts a new connection, because the cluster may have been restored", async () => {
+  const { epoch, remote } = await dataSet(2, 40);
+  const requestCount = await epoch();
+  remote.welcomeCount++;
+  remote.state = {};
+  expect(await epoch()).toBe(requestCount);
 });
 
 test("a hold is renewed in the background, and older servers are asked for each path", async () => {

@@ -61,17 +61,43 @@ export interface SnapshotOptions {
   readonly extraBytes?: number | undefined;
 }
 
+interface Memory {
+  readonly welcomeCount: number | undefined;
+  readonly lists: SnapshotLists;
+  readonly records: SnapshotRecords;
+}
+
 export class SnapshotFiles {
   readonly #views: HeldViews;
-  readonly #lists: SnapshotLists;
-  readonly #records: SnapshotRecords;
+  readonly #remote: SnapshotRemote;
+  readonly #newMemory: () => Memory;
+  #memory: Memory;
   readonly #cache: ContentCache | undefined;
 
   constructor(remote: SnapshotRemote, clock: Clock, liveVfs: Pick<Vfs, "whenDurable">, options: SnapshotOptions = {}) {
     this.#views = new HeldViews(remote, clock);
-    this.#lists = new SnapshotLists({ remote, clock, views: this.#views, whenSent: () => liveVfs.whenDurable() });
-    this.#records = new SnapshotRecords(this.#views, clock, options.extraBytes ?? 0);
+    this.#remote = remote;
+    this.#newMemory = () => ({
+      welcomeCount: remote.welcomeCount,
+      lists: new SnapshotLists({ remote, clock, views: this.#views, whenSent: () => liveVfs.whenDurable() }),
+      records: new SnapshotRecords(this.#views, clock, options.extraBytes ?? 0),
+    });
+    this.#memory = this.#newMemory();
     this.#cache = options.cache;
+  }
+
+  /** A restored cluster gives the number of a cut to another snapshot. */
+  get #current(): Memory {
+    if (this.#memory.welcomeCount !== this.#remote.welcomeCount) this.#memory = this.#newMemory();
+    return this.#memory;
+  }
+
+  get #lists(): SnapshotLists {
+    return this.#current.lists;
+  }
+
+  get #records(): SnapshotRecords {
+    return this.#current.records;
   }
 
   /** The folder `.snapshots` of a live directory. Its times may be old. */

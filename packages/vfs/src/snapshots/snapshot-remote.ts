@@ -11,6 +11,8 @@ export interface NamedCut extends Pick<Snapshot, "name" | "cut" | "timeMs"> {
 export type ViewRemote = Pick<Remote, "fetchInode" | "fetchDirent" | "fetchDirectory" | "fetchXattr" | "read" | "seek">;
 
 export interface SnapshotRemote {
+  /** It grows when the client has connected again. */
+  readonly welcomeCount?: number;
   /** A deletion waits until the holds of clients have ended. */
   readonly honorsViewHolds?: boolean;
   /** Another object whenever the connection ends or begins. */
