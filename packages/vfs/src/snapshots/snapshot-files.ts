@@ -280,7 +280,7 @@ function modeOf({ kind, mode }: Inode): number {
 
 function fileOf(cut: number, top: InodeNumber | 0, inode: Inode): SnapshotFile {
   const place = { cut, ino: inode.ino, top: inode.kind === "directory" ? top : (0 as const) };
-  return { place, attributes: { ...attributesOf(inode), mode: modeOf(inode), shownIno: shownNumberOf(place) } };
+  return { place, attributes: Object.assign(attributesOf(inode), { mode: modeOf(inode), shownIno: shownNumberOf(place) }) };
 }
 
 function folderWith(ino: InodeNumber, isByTime: boolean, list: readonly NamedCut[]): SnapshotFile {
