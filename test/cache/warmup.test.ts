@@ -99,6 +99,25 @@ describe.skipIf(whySkipped("cfs warmup --local") !== null)("cfs warmup --local",
     expect(await cacheOf(cached)).toMatchObject({ fetchedBytes });
   });
 
+  test("refuses files that fit the size of the cache, but not its full disk", async () => {
+    await write("wide", 24 * MiB);
+    const disk = site.directory("disk");
+    await site.must("mount", "-t", "tmpfs", "-o", "size=12M,mode=700", "tmpfs", disk);
+    try {
+      const cramped = await mount("cramped", ["--cache-dir", disk]);
+      const troubleAfterRead = async (): Promise<string> => {
+        await readPastPages(`${cramped}/wide`);
+        return (await cacheOf(cramped)).trouble;
+      };
+      await expect.poll(troubleAfterRead, { timeout: 60_000, interval: 500 }).toContain("nearly full");
+      const { code, stderr } = await warmup(`${cramped}/wide`, "--local");
+      expect(code).toBe(1);
+      expect(stderr).toMatch(/24.0 MiB, and the cache holds.*\n.*nearly full/);
+    } finally {
+      await site.must("umount", "--lazy", disk);
+    }
+  });
+
   test("a user gets only what the user may read, and no pin", async () => {
     for (const name of ["open", "secret", "closed/file"]) await write(`rights/${name}`, MiB);
     await chmod(`${plain}/rights/secret`, 0o600);

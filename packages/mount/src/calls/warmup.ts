@@ -83,13 +83,13 @@ export class Warmup {
 
   #mustFit(dataBytes: number): void {
     const { sizeBytes, usedBytes, freeBytes, pinnedBytes, trouble } = this.#parts.cache.status;
-    // Its disk can be smaller. A store that is in trouble, or has only begun, does not know that.
-    const heldBytes = (trouble === "" && Math.min(sizeBytes, usedBytes + freeBytes)) || sizeBytes;
+    // Its disk can be smaller. A store that has failed, or has only begun, does not know that.
+    const heldBytes = Math.min(sizeBytes, usedBytes + freeBytes) || sizeBytes;
     const limitBytes = this.#pin === undefined ? heldBytes : Math.min(heldBytes, pinnedShareMax * sizeBytes);
     this.#roomBytes = heldBytes - pinnedBytes;
     if (dataBytes <= limitBytes) return;
     const limit = `${this.#pin === undefined ? "holds" : "can pin"} ${formatBytes(limitBytes)}`;
-    const next = "name a part of them, or mount with a larger --cache-size on a disk with that much free space";
+    const next = trouble || "name a part of them, or mount with a larger --cache-size on a disk with that much free space";
     throw new CfsError("NO_SPACE", `the files have ${formatBytes(dataBytes)}, and the cache ${limit}`, { details: { next } });
   }
 
