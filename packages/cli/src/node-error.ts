@@ -15,5 +15,9 @@ export function fromNodeError(reason: unknown, what: string): unknown {
   // Node's text is "ENOENT: no such file or directory, open '/x'": the middle part is the kernel's
   // sentence.
   const sentence = reason.message.replace(/^[A-Z0-9]+: /, "").replace(/, \w+(?: '.*')?$/s, "");
-  return CfsError.fromErrno(-errno, `${what}: ${sentence} (${syscall})`, { cause: reason });
+  // Node has none for some errors that a mount gives, such as ESTALE and EKEYREVOKED.
+  const known = CfsError.fromErrno(-errno, sentence);
+  const isNameBetter = sentence.startsWith("Unknown system error") && known.errno === -errno;
+  const words = isNameBetter ? known.code.toLowerCase().replaceAll("_", " ") : sentence;
+  return CfsError.fromErrno(-errno, `${what}: ${words} (${syscall})`, { cause: reason });
 }
