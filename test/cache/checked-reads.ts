@@ -1,4 +1,5 @@
 /** A mount with a cache, and data sets whose every byte a test can check. */
+import assert from "node:assert/strict";
 import { hash, randomBytes } from "node:crypto";
 import { lstatSync, readdirSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
@@ -6,7 +7,6 @@ import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import type { CacheStatus } from "@cfs/client";
 import type { Cluster, ClusterMount } from "@cfs/testkit";
-import { expect } from "vitest";
 import { cacheOf } from "./cached-mount.ts";
 
 export const mib: number = 1 << 20;
@@ -45,8 +45,8 @@ export class CachedMount implements AsyncDisposable {
 
   async mustRead(path: string, digests: Digests): Promise<void> {
     const { stdout, stderr } = await this.#cluster.run("python3", ["-c", digestsScript, join(this.mount.path, path)]);
-    expect(stderr).toBe("");
-    expect(JSON.parse(stdout)).toEqual(digests);
+    assert.equal(stderr, "");
+    assert.deepEqual(JSON.parse(stdout), digests);
   }
 
   /** The bytes that one right read takes from the servers. */
@@ -58,7 +58,7 @@ export class CachedMount implements AsyncDisposable {
 
   /** New data has no names until it has left the log. A wrong byte fails at once. */
   async fill(path: string, digests: Digests): Promise<void> {
-    for (let count = 0; (await this.fetchedFor(path, digests)) > 0; await setTimeout(300)) expect(count++).toBeLessThan(200);
+    for (let count = 0; (await this.fetchedFor(path, digests)) > 0; await setTimeout(300)) assert(count++ < 200, "the cache does not fill");
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -86,7 +86,11 @@ describe.skipIf(whySkipped("the cache of a mount") !== null)("a cache", () => {
     const disk = await TestDrive.make(cluster.base, "disk", "loop", 64 * mib);
     await using cached = await CachedMount.open(cluster, join(disk.path, "cache"));
     await disk.freeze();
-    await cached.mustRead(snapshot, digests).finally(() => disk.thaw());
+    try {
+      await cached.mustRead(snapshot, digests);
+    } finally {
+      await disk.thaw();
+    }
     await cached.fill(snapshot, digests);
     await cached.mustRead("wide", wide);
     const freeShare = () => statfsSync(disk.path).bavail / statfsSync(disk.path).blocks;

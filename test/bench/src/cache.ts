@@ -8,7 +8,7 @@ import { CacheBed } from "./cache-bed.ts";
 import type { DataSet, Epoch } from "./cache-bed.ts";
 
 const [files = "100000", ...named] = process.argv.slice(2);
-const parts = named.length > 0 ? named : ["large", "small", "rclone"];
+const parts = named.length > 0 ? named : ["large", "small"];
 const large: DataSet = { name: "large", fileCount: 8, fileBytes: 256 << 20, readerCount: 1 };
 const small: DataSet = { name: "small", fileCount: Number(files), fileBytes: 100 << 10, readerCount: 8 };
 const roundCount = 3;
@@ -39,6 +39,7 @@ async function measureLoops(bed: CacheBed, whole: DataSet, path: string): Promis
 
 async function measure(bed: CacheBed, set: DataSet): Promise<void> {
   const snapshot = await bed.make(set);
+  const local = join(bed.local, set.name);
   const live = join(bed.mountpoint, set.name);
   const flags = ["--cache-dir", `${bed.local}-cache`, "--cache-size", "100G"];
   await bed.remount();
@@ -47,9 +48,9 @@ async function measure(bed: CacheBed, set: DataSet): Promise<void> {
   await bed.remount(...flags);
   print(set, "first epoch, against no cache", await bed.epoch(snapshot, set, 1), plain);
   process.stdout.write(`${set.name}, memory: ${(await bed.status()).residentBytes >> 20} against ${plainBytes >> 20} MiB\n`);
-  const second = await bed.epoch(snapshot, set, 9);
-  const [ext4, later, lived = later] = await inTurns(bed, set, [join(bed.local, set.name), snapshot, live]);
-  print(set, "second epoch, against ext4", second, ext4);
+  // On a virtual disk, the first read of new data can be much slower than later ones.
+  print(set, "second epoch, against the first read of ext4", await bed.epoch(snapshot, set, 9), await bed.epoch(local, set, 9));
+  const [ext4, later, lived = later] = await inTurns(bed, set, [local, snapshot, live]);
   print(set, "later epochs, against ext4", later, ext4);
   print(set, "the same by the live path", lived, ext4);
   await bed.remount(...flags);
