@@ -108,7 +108,8 @@ function describeWithMount(): void {
   });
 
   test.skipIf(!canMount())("a drive that vanishes is told, reads and writes go on, and a new one takes its place", async () => {
-    rmSync(drives[2] as string, { recursive: true });
+    // The server goes on making files there until it notices.
+    rmSync(drives[2] as string, { recursive: true, maxRetries: 10 });
     await expect.poll(() => online().drives[2]?.state, { timeout: 20_000 }).toBe("DRIVE_FAILED");
     expect(cfs(["admin", "status"], server.address)).toMatchObject({
       code: 3,

@@ -85,7 +85,8 @@ describe.skipIf(whyNoMounts() !== null)("the controller", () => {
 
   test("a volume is abnormal when writes fail, although a little space is left", async () => {
     const volumeId = await csi.create("nearly-full", { ...block, ...sized(64 * mib) });
-    await cfs("policy", "set", "/k8s/volumes/nearly-full", "quota.bytes=4M");
+    // Unlike `cfs policy set`, this returns only when the image counts for the new quota.
+    await cfs("admin", "quota", "set", "/k8s/volumes/nearly-full", "--bytes", "4M");
     expect(await conditionOf(volumeId)).toMatchObject({ abnormal: false });
     await writeAt(imageOf(volumeId), 0, randomBytes(4 * mib - mib / 8));
     await expect(writeAt(imageOf(volumeId), 8 * mib, randomBytes(mib / 4))).rejects.toThrow(/-122|EDQUOT/);
