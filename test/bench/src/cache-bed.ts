@@ -104,10 +104,11 @@ export class CacheBed {
     const { base, serving } = this.#site;
     const path = join(base, "rclone");
     const address = `${serving.host.address}:8080`;
-    const options = { env: { ...environmentOf(base), HOME: base }, stdio: "ignore" } as const;
-    const flags = `--vfs-cache-mode full --read-only --dir-cache-time 1d --attr-timeout 1d --cache-dir ${path}-cache`.split(" ");
+    const options = { env: { ...environmentOf(base), HOME: base }, stdio: "inherit" } as const;
+    const flags = `--vfs-cache-mode full --read-only --dir-cache-time 24h --attr-timeout 24h --cache-dir ${path}-cache`.split(" ");
     mkdirSync(path);
     spawn("nsenter", serving.host.enter(["rclone", "serve", "webdav", "--addr", address, this.local]), options);
+    await this.#site.until("rclone listens", async () => (await serving.host.must(["ss", "-Hltn", "sport = 8080"])) !== "");
     spawn("nsenter", this.#client.enter(["rclone", "mount", ":webdav:", path, "--webdav-url", `http://${address}`, ...flags]), options);
     await this.#site.until("rclone has mounted", () => statSync(path).dev !== statSync(base).dev);
     return path;
