@@ -9,6 +9,7 @@ import { learnOwnServer } from "./command-servers.ts";
 import { Frame } from "./frame.tsx";
 import { Gate } from "./gate.tsx";
 import type { GateKind } from "./gate.tsx";
+import { ActionHost } from "./parts/action.tsx";
 import { applyTheme } from "./theme.tsx";
 
 const show = (page: ComponentChildren): void => render(page, document.getElementById("app") ?? document.body);
@@ -67,7 +68,9 @@ async function start(): Promise<void> {
   show(
     <QueryClientProvider client={client}>
       <LocationProvider scope={base}>
-        <Frame onSignOut={() => void signOut().catch(reportError)} />
+        <ActionHost>
+          <Frame onSignOut={() => void signOut().catch(reportError)} />
+        </ActionHost>
       </LocationProvider>
     </QueryClientProvider>,
   );

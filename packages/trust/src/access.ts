@@ -2,13 +2,15 @@
 import { tenantIdOf } from "@cfs/core";
 import type { PeerIdentity } from "./identity.ts";
 import { managedPathOf } from "./managed-path.ts";
+import { hasClusterRole } from "./role-grants.ts";
+import type { ClusterRole } from "./role-grants.ts";
 
 export interface Access {
   /**
    * anyone: also without a certificate. renewal: with a certificate that may have ended a while
    * ago. enrolled: any machine of the cluster. root and admin: with that grant.
    */
-  readonly role: "anyone" | "renewal" | "enrolled" | "client" | "node" | "root" | "admin";
+  readonly role: "anyone" | "renewal" | "enrolled" | "client" | "node" | "root" | ClusterRole;
   /** The machine of a tenant may call it too, if it has the role. The method must confine it. */
   readonly isOpenToTenants?: true;
   /** How the call is confined for the grant `manage:PATH`. Without it, that grant opens nothing. */
@@ -40,9 +42,11 @@ export function mayCall(identity: PeerIdentity | null, access: Access | undefine
     case "node":
       return identity.role === role;
     case "root":
+    case "viewer":
+    case "operator":
     case "admin":
       if (access.managed !== undefined && managedPathOf(identity.grants) !== null) return true;
       // A node passes on what it has allowed a client.
-      return identity.role === "node" || identity.grants.includes(role);
+      return identity.role === "node" || (role === "root" ? identity.grants.includes(role) : hasClusterRole(identity.grants, role));
   }
 }

@@ -9,6 +9,7 @@
  */
 import { isTenantGrant, parseIdsGrant } from "@cfs/core";
 import { isManageGrant } from "./managed-path.ts";
+import { isTenantAdminGrant } from "./role-grants.ts";
 
 export const roles = ["node", "client"] as const;
 export type Role = (typeof roles)[number];
@@ -20,8 +21,13 @@ export type Role = (typeof roles)[number];
  * tenant:ID: it reaches only the directory of this tenant. A release that does not know a grant
  * rejects the whole certificate, so it never takes this machine for one without that limit.
  */
-export const grantNames = ["admin", "root"] as const;
-export type Grant = (typeof grantNames)[number] | `ids:${number}-${number}` | `tenant:${string}` | `manage:${string}`;
+export const grantNames = ["admin", "operator", "viewer", "root"] as const;
+export type Grant =
+  | (typeof grantNames)[number]
+  | `ids:${number}-${number}`
+  | `tenant:${string}`
+  | `tenant-admin:${string}`
+  | `manage:${string}`;
 /** For messages. */
 export const grantKinds = "admin, root, ids:FIRST-LAST and manage:PATH";
 
@@ -31,6 +37,8 @@ export interface PeerIdentity {
   /** 32 hex digits. */
   readonly id: string;
   readonly grants: readonly Grant[];
+  /** Who has signed in with the login provider. A machine has none. */
+  readonly person?: string;
 }
 
 export interface NamedIdentity extends PeerIdentity {
@@ -41,7 +49,13 @@ const pattern =
   /^cfs:\/\/(?<clusterId>[0-9a-f]{32})\/(?<role>node|client)\/(?<id>[0-9a-f]{32})(?:\?grants=(?<grants>[\w:./-]+(?:\+[\w:./-]+)*))?$/;
 
 export function isGrant(text: string): text is Grant {
-  return (grantNames as readonly string[]).includes(text) || parseIdsGrant(text) !== null || isTenantGrant(text) || isManageGrant(text);
+  return (
+    (grantNames as readonly string[]).includes(text) ||
+    parseIdsGrant(text) !== null ||
+    isTenantGrant(text) ||
+    isManageGrant(text) ||
+    isTenantAdminGrant(text)
+  );
 }
 
 export function identityUri({ clusterId, role, id, grants }: NamedIdentity): string {

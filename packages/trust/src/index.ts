@@ -32,3 +32,5 @@ export type { KeySet } from "./key-set.ts";
 export { isBelow, isManageGrant, managedPathOf, notManaged } from "./managed-path.ts";
 export { principalProblem } from "./principal-name.ts";
 export { kerberosService, ticketBinding } from "./ticket-binding.ts";
+export { administeredTenantOf, clusterRoleOf, clusterRoles, hasClusterRole, isTenantAdminGrant, tenantAdminGrant } from "./role-grants.ts";
+export type { ClusterRole } from "./role-grants.ts";

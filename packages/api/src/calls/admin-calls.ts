@@ -60,15 +60,17 @@ export const adminCalls: AdminCalls = {
   health: { role: "enrolled", ...reading, isPolled: true, isInDashboard: true, timeoutMs: quickMs },
   space: { role: "admin", ...reading, isPolled: true, isInDashboard: true, timeoutMs: quickMs },
   top: { role: "admin", ...reading, isPolled: true, isInDashboard: true, timeoutMs: ({ windowMs }) => quickMs + windowMs },
-  driveList: { role: "enrolled", ...reading, timeoutMs: quickMs },
+  driveList: { role: "enrolled", isInDashboard: true, ...reading, timeoutMs: quickMs },
   driveAdd: {
     role: "admin",
+    isInDashboard: true,
     worksWhileDark: true,
     audit: "add drive",
     event: ({ path, node }) => `added the drive ${path}${node === 0 ? "" : ` to server ${node}`}`,
   },
   driveRemove: {
     role: "admin",
+    isInDashboard: true,
     audit: "remove drive",
     event: ({ driveId, force }) => `begun to remove the drive ${driveId}${forced(force)}`,
   },
@@ -81,6 +83,7 @@ export const adminCalls: AdminCalls = {
   },
   driveReplace: {
     role: "admin",
+    isInDashboard: true,
     audit: "replace drive",
     event: ({ oldDriveId, newPath }) => `begun to replace the drive ${oldDriveId} by ${newPath}`,
   },
@@ -108,12 +111,14 @@ export const adminCalls: AdminCalls = {
   nodeJoin: { role: "node", isRepeatable: true, worksWhileDark: true, audit: null },
   nodeDrain: {
     role: "admin",
+    isInDashboard: true,
     isRepeatable: true,
     audit: "drain node",
     event: ({ number, others, undo }) => `${undo ? "ended" : "begun"} the drain of ${servers(number, others)}`,
   },
   maintenanceStart: {
     role: "admin",
+    isInDashboard: true,
     isRepeatable: true,
     audit: "start maintenance",
     event: ({ number, others, durationSec, force }) =>
@@ -121,6 +126,7 @@ export const adminCalls: AdminCalls = {
   },
   maintenanceStop: {
     role: "admin",
+    isInDashboard: true,
     isRepeatable: true,
     worksWhileDark: true,
     audit: "stop maintenance",
@@ -129,10 +135,11 @@ export const adminCalls: AdminCalls = {
         ? `asked to end the maintenance of server ${number}, but there was none`
         : `ended the maintenance of server ${number}`,
   },
-  maintenanceList: { role: "admin", ...reading },
+  maintenanceList: { role: "admin", isInDashboard: true, ...reading },
   rebalance: { role: "admin", isRepeatable: true, audit: "rebalance", event: () => "asked for a rebalance" },
   nodeRemove: {
     role: "admin",
+    isInDashboard: true,
     isRepeatable: true,
     audit: "remove node",
     event: ({ number, others, force }) => `removed ${servers(number, others)}${forced(force)}`,

@@ -41,11 +41,13 @@ export const clientCalls: CallsAbout<"client" | "rate" | "tenant" | "key"> = {
   rateList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
   tenantCreate: {
     role: "admin",
+    isInDashboard: true,
     audit: "create tenant",
     event: ({ name, path, limits }) => withParts(`given ${path} to the new tenant ${name}`, limitParts(limits)),
   },
   tenantSet: {
     role: "admin",
+    isInDashboard: true,
     timeoutMs: quickMs,
     audit: "set tenant",
     event: ({ name, limits }) => withParts(`set the limits of the tenant ${name}`, limitParts(limits)),
@@ -57,9 +59,10 @@ export const clientCalls: CallsAbout<"client" | "rate" | "tenant" | "key"> = {
     timeoutMs: quickMs,
     managed: { pathOf: () => null, shown: ({ tenants }, isManaged) => ({ tenants: tenants.filter(({ path }) => isManaged(path)) }) },
   },
-  tenantRemove: { role: "admin", audit: "remove tenant", event: ({ name }) => `removed the tenant ${name}` },
+  tenantRemove: { role: "admin", isInDashboard: true, audit: "remove tenant", event: ({ name }) => `removed the tenant ${name}` },
   keyCreate: {
     role: "admin",
+    isInDashboard: true,
     worksWhileDark: true,
     timeoutMs: quickMs,
     audit: "create access key",
@@ -75,6 +78,7 @@ export const clientCalls: CallsAbout<"client" | "rate" | "tenant" | "key"> = {
   keyList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
   keyRevoke: {
     role: "admin",
+    isInDashboard: true,
     worksWhileDark: true,
     timeoutMs: quickMs,
     audit: "revoke access key",

@@ -14,6 +14,8 @@ export const quickMs = 15_000;
 export const slowMs = 120_000;
 
 export interface Call<Request = never> extends Access {
+  /** A browser may make this call. */
+  readonly isInDashboard?: true;
   /** How long a command waits for the reply. Default: `slowMs`. A stream has no limit. */
   readonly timeoutMs?: number | ((request: Request) => number);
 }
@@ -50,13 +52,10 @@ export interface Audited<Request = never, Reply = never> {
   readonly event: ((request: Request, reply: Reply, self: number) => string | Findings) | null;
   /** Nothing may delay its answer, so its only line and its event come before it runs. */
   readonly endsServer?: true;
-  readonly isInDashboard?: never;
 }
 
 interface Unaudited {
   readonly audit: null;
-  /** A browser may make this call. It must not change files or settings. */
-  readonly isInDashboard?: true;
 }
 
 /**

@@ -26,13 +26,14 @@ export const directoryCalls: CallsAbout<
 > = {
   policySet: {
     role: "admin",
+    isInDashboard: true,
     isRepeatable: true,
     managed: { ...atPath, demands: () => ({ mayShorten: false }) },
     audit: "set policy",
     event: ({ path, set, unset }) => withParts(`set the policy of ${path}`, [...set, ...unset.map((name) => `no ${name}`)]),
   },
-  policyPlan: { role: "admin", isRepeatable: true, audit: null },
-  policyShow: { role: "admin", ...reading, managed: atPath },
+  policyPlan: { role: "admin", isInDashboard: true, isRepeatable: true, audit: null },
+  policyShow: { role: "admin", isInDashboard: true, ...reading, managed: atPath },
   policyList: { role: "admin", ...reading, isInDashboard: true },
   trashSet: {
     role: "admin",
@@ -94,7 +95,7 @@ export const directoryCalls: CallsAbout<
   cacheRemove: { role: "admin", audit: "remove cache", event: ({ path }) => `made the cache ${path} an ordinary directory` },
   cacheList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
   treeDiscard: { role: "admin", managed: atPath, audit: "discard directory", event: ({ path }) => `discarded ${path}` },
-  snapshotCreate: { role: "admin", isResumable: true, managed: atPath, audit: "create snapshot", event: null },
+  snapshotCreate: { role: "admin", isInDashboard: true, isResumable: true, managed: atPath, audit: "create snapshot", event: null },
   snapshotList: {
     role: "admin",
     ...reading,
@@ -110,6 +111,7 @@ export const directoryCalls: CallsAbout<
   },
   snapshotDelete: {
     role: "admin",
+    isInDashboard: true,
     isResumable: true,
     managed: { pathOf: () => null, demands: (below) => ({ below }) },
     audit: "delete snapshot",
@@ -123,6 +125,7 @@ export const directoryCalls: CallsAbout<
   snapshotDiff: { role: "admin", audit: null },
   scheduleSet: {
     role: "admin",
+    isInDashboard: true,
     isRepeatable: true,
     audit: "set schedule",
     event: ({ path, everyMs, keepCount, keepDailyCount }) =>
@@ -133,5 +136,10 @@ export const directoryCalls: CallsAbout<
       ]),
   },
   scheduleList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
-  scheduleRemove: { role: "admin", audit: "remove schedule", event: ({ path }) => `removed the snapshot schedule of ${path}` },
+  scheduleRemove: {
+    role: "admin",
+    isInDashboard: true,
+    audit: "remove schedule",
+    event: ({ path }) => `removed the snapshot schedule of ${path}`,
+  },
 };

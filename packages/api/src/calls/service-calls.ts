@@ -23,7 +23,7 @@ export const trustCalls: Calls<TrustService> = {
   keyring: { role: "renewal", isOpenToTenants: true },
   authorityList: { role: "admin", timeoutMs: quickMs },
   authorityRotate: { role: "admin", timeoutMs: quickMs },
-  tokenCreate: { role: "admin", timeoutMs: quickMs },
+  tokenCreate: { role: "admin", isInDashboard: true, timeoutMs: quickMs },
   tokenList: { role: "admin", timeoutMs: quickMs },
   tokenRevoke: { role: "admin", timeoutMs: quickMs },
   enrolmentList: { role: "admin", timeoutMs: quickMs },

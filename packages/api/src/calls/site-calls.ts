@@ -63,6 +63,7 @@ export const siteCalls: CallsAbout<"site"> = {
   siteVerify: { role: "admin", audit: null },
   siteResolve: {
     role: "admin",
+    isInDashboard: true,
     timeoutMs: siteMs,
     audit: "resolve conflict",
     event: ({ id, keep }) => `resolved the conflict ${id} with the version of ${keep === "mine" ? "this" : "the other"} site`,

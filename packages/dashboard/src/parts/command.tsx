@@ -1,4 +1,4 @@
-/** A command for a terminal. The dashboard changes nothing by itself. */
+/** A command for a terminal. */
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { withServers } from "../command-servers.ts";

@@ -15,6 +15,15 @@ export interface SignInReply {
   readonly proof: string;
 }
 
+export interface MeReply {
+  /** Empty on a server without certificates. */
+  readonly name: string;
+  readonly role: "viewer" | "operator" | "admin" | "tenant-admin";
+  readonly tenant: { readonly name: string; readonly path: string } | null;
+  /** The names of the calls that the role opens. */
+  readonly calls: readonly string[];
+}
+
 /** A link to the dashboard of another server, for the time when this one is gone. */
 export interface SpareLink {
   readonly node: number;

@@ -16,6 +16,7 @@ import { shownIssuers } from "./issuers.ts";
 import { jsonCall, readJson } from "./json-call.ts";
 import { lostAccess, spareLinks } from "./links.ts";
 import type { LinkParts } from "./links.ts";
+import { shownVisitor } from "./me.ts";
 import type { PageFile } from "./page-files.ts";
 import type { SignInSecrets, Visitor } from "./sign-ins.ts";
 
@@ -119,6 +120,7 @@ export class DashboardSite {
       this.#setCookie(visit, "; Max-Age=0");
       return {};
     }
+    if (name === "me") return shownVisitor(this.#parts.trust, visitor);
     if (name === "issuers") return shownIssuers(this.#parts.trust, visitor);
     const gone = new AbortController();
     visit.response.once("close", () => gone.abort(new CfsError("INTERRUPTED", "the browser is gone")));
