@@ -1,7 +1,7 @@
 /** The gRPC services of a cluster, with their messages. */
 export { adminCalls, nodeCalls } from "./calls/admin-calls.ts";
 export { quickMs } from "./calls/definition.ts";
-export type { Audited, Managed } from "./calls/definition.ts";
+export type { AdminCall, Audited, Managed, Scope } from "./calls/definition.ts";
 export { accessByMethod, dashboardCalls, trustCalls } from "./calls/service-calls.ts";
 export { serviceClient } from "./calls/service-client.ts";
 export type { ServiceClient } from "./calls/service-client.ts";

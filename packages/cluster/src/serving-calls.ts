@@ -99,10 +99,10 @@ async function* passOn<Request, Reply>(
   open: UnaryClient,
   method: UnaryMethod<Request, Reply> | ServerStreamMethod<Request, Reply>,
   request: Request,
-  { signal }: CallContext,
+  { signal, identity }: CallContext,
 ): AsyncGenerator<Reply, void, void> {
   await using client = open;
-  const options = { timeoutMs: callTimeoutMs, signal, isForwarded: true };
+  const options = { timeoutMs: callTimeoutMs, signal, isForwarded: true, forwardedGrants: identity?.grants ?? [] };
   if (method.kind === "unary") yield await client.call(method, request, options);
   else yield* client.stream(method, request, { ...options, timeoutMs: Number.POSITIVE_INFINITY });
 }

@@ -32,6 +32,8 @@ export interface CallContext {
   readonly peer: string;
   /** Another node passed the call on: it must not go further. */
   readonly isForwarded: boolean;
+  /** Those of the first caller, as the sender claims. Read them by `callingGrants`. */
+  readonly forwardedGrants?: readonly string[];
   /** Whose certificate the caller has shown; null without one. */
   readonly identity: PeerIdentity | null;
 }

@@ -29,6 +29,8 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
   /** The call is passed on for somebody else. Default: false. */
   readonly isForwarded?: boolean;
+  /** With `isForwarded`: the grants of the first caller. */
+  readonly forwardedGrants?: readonly string[];
 }
 
 export type UnaryClientParts = SessionParts;
@@ -142,7 +144,12 @@ class ClientCall {
   /** Aborted by `cancel` with a reason; reading then throws it. */
   readonly #cancelled: AbortController = new AbortController();
 
-  constructor(open: OpenSession, method: { readonly path: string }, body: Uint8Array, { timeoutMs, isForwarded = false }: CallOptions) {
+  constructor(
+    open: OpenSession,
+    method: { readonly path: string },
+    body: Uint8Array,
+    { timeoutMs, isForwarded = false, forwardedGrants = [] }: CallOptions,
+  ) {
     this.#open = open;
     if (open.session.destroyed || open.session.closed) {
       throw open.failure() ?? new CfsError("UNREACHABLE", `the session with ${open.peer} is closed`);
@@ -155,7 +162,7 @@ class ClientCall {
         "content-type": grpcContentType,
         te: "trailers",
         ...deadline,
-        ...(isForwarded ? { [forwardedHeader]: "1" } : {}),
+        ...(isForwarded ? { [forwardedHeader]: ["1", ...forwardedGrants].join(" ") } : {}),
       },
       { endStream: false },
     );

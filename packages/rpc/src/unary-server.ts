@@ -80,7 +80,10 @@ class ServedCall {
     }
     const request = this.#method.request.decode(await this.#readRequest());
     const isForwarded = headers[forwardedHeader] !== undefined;
-    const result = this.#handler(request, { signal: this.#abort.signal, peer, isForwarded, identity });
+    const forwardedGrants = String(headers[forwardedHeader] ?? "")
+      .split(" ")
+      .slice(1);
+    const result = this.#handler(request, { signal: this.#abort.signal, peer, isForwarded, forwardedGrants, identity });
     if (Symbol.asyncIterator in result) {
       for await (const reply of result) {
         if (this.#isAnswered) return;

@@ -1,5 +1,5 @@
 /** @cfs/trust: who belongs to a cluster, how it proves that, and what it may do. */
-export { accessByStream, mayCall } from "./access.ts";
+export { accessByStream, leastRoleFor, mayCall } from "./access.ts";
 export type { Access } from "./access.ts";
 export { accessKeyPattern, newAccessKey, openAccessKey, sealingKeyOf } from "./access-key-seal.ts";
 export { auditLine, auditStart, firstDifference, verifyAudit } from "./audit-chain.ts";
@@ -32,5 +32,16 @@ export type { KeySet } from "./key-set.ts";
 export { isBelow, isManageGrant, managedPathOf, notManaged } from "./managed-path.ts";
 export { principalProblem } from "./principal-name.ts";
 export { kerberosService, ticketBinding } from "./ticket-binding.ts";
-export { administeredTenantOf, clusterRoleOf, clusterRoles, hasClusterRole, isTenantAdminGrant, tenantAdminGrant } from "./role-grants.ts";
-export type { ClusterRole } from "./role-grants.ts";
+export {
+  administeredTenantOf,
+  callingGrants,
+  callingTenant,
+  limitedRoleOf,
+  needsRole,
+  clusterRoleOf,
+  clusterRoles,
+  hasClusterRole,
+  isTenantAdminGrant,
+  tenantAdminGrant,
+} from "./role-grants.ts";
+export type { Caller, ClusterRole, ScopedRole } from "./role-grants.ts";

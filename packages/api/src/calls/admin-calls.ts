@@ -1,13 +1,15 @@
 /** The table of all admin calls. It defines those about servers and drives itself. */
 import { counted, formatBytes, formatCount, formatDuration } from "@cfs/core";
 import type { FsckProgress, ScrubProgress } from "../generated/messages.ts";
-import { quickMs, reading } from "./definition.ts";
+import { hasNoNames, quickMs, reading } from "./definition.ts";
 import type { AdminCalls, Findings } from "./definition.ts";
 import { clientCalls } from "./client-calls.ts";
 import { directoryCalls } from "./directory-calls.ts";
 import { feedCalls } from "./feed-calls.ts";
 import { siteCalls } from "./site-calls.ts";
 import { tierCalls } from "./tier-calls.ts";
+import { hidden, withoutPath } from "./hidden-names.ts";
+import { viewedEvent, viewedStatus, viewedVerdict } from "./viewed-health.ts";
 
 const forced = (force: boolean): string => (force ? ", by force" : "");
 
@@ -37,9 +39,15 @@ function fsckFindings({ problemsFound: badCount, problemsRepaired: repairedCount
 
 /** Each node answers these for itself, also without a majority. The coordinator has the rest. */
 export const nodeCalls: Pick<AdminCalls, "events" | "figures" | "nodeList" | "shutdown"> = {
-  events: { role: "admin", isInDashboard: true, timeoutMs: ({ waitMs }) => quickMs + waitMs, audit: null },
-  figures: { role: "admin", isInDashboard: true, timeoutMs: quickMs, audit: null },
-  nodeList: { role: "enrolled", isInDashboard: true, timeoutMs: quickMs, audit: null },
+  events: {
+    role: "viewer",
+    viewed: (reply) => ({ ...reply, events: reply.events.map(viewedEvent) }),
+    isInDashboard: true,
+    timeoutMs: ({ waitMs }) => quickMs + waitMs,
+    audit: null,
+  },
+  figures: { role: "viewer", viewed: hasNoNames, isInDashboard: true, timeoutMs: quickMs, audit: null },
+  nodeList: { role: "enrolled", viewed: hasNoNames, isInDashboard: true, timeoutMs: quickMs, audit: null },
   shutdown: {
     role: "admin",
     endsServer: true,
@@ -56,38 +64,53 @@ export const adminCalls: AdminCalls = {
   ...feedCalls,
   ...siteCalls,
   ...tierCalls,
-  status: { role: "enrolled", ...reading, isPolled: true, isInDashboard: true, timeoutMs: quickMs },
-  health: { role: "enrolled", ...reading, isPolled: true, isInDashboard: true, timeoutMs: quickMs },
-  space: { role: "admin", ...reading, isPolled: true, isInDashboard: true, timeoutMs: quickMs },
-  top: { role: "admin", ...reading, isPolled: true, isInDashboard: true, timeoutMs: ({ windowMs }) => quickMs + windowMs },
-  driveList: { role: "enrolled", isInDashboard: true, ...reading, timeoutMs: quickMs },
+  status: { role: "enrolled", viewed: viewedStatus, ...reading, isPolled: true, isInDashboard: true, timeoutMs: quickMs },
+  health: {
+    role: "enrolled",
+    viewed: ({ verdict }) => ({ verdict: verdict && viewedVerdict(verdict) }),
+    ...reading,
+    isPolled: true,
+    isInDashboard: true,
+    timeoutMs: quickMs,
+  },
+  space: { role: "viewer", viewed: hasNoNames, ...reading, isPolled: true, isInDashboard: true, timeoutMs: quickMs },
+  top: {
+    role: "viewer",
+    viewed: (reply) => ({ ...reply, directories: reply.directories.map(withoutPath), files: reply.files.map(withoutPath) }),
+    ...reading,
+    isPolled: true,
+    isInDashboard: true,
+    timeoutMs: ({ windowMs }) => quickMs + windowMs,
+  },
+  driveList: { role: "enrolled", viewed: hasNoNames, isInDashboard: true, ...reading, timeoutMs: quickMs },
   driveAdd: {
-    role: "admin",
+    role: "operator",
     isInDashboard: true,
     worksWhileDark: true,
     audit: "add drive",
     event: ({ path, node }) => `added the drive ${path}${node === 0 ? "" : ` to server ${node}`}`,
   },
   driveRemove: {
-    role: "admin",
+    role: "operator",
+    needsAdmin: ({ force }) => force && "remove a drive by force",
     isInDashboard: true,
     audit: "remove drive",
     event: ({ driveId, force }) => `begun to remove the drive ${driveId}${forced(force)}`,
   },
   driveSet: {
-    role: "admin",
+    role: "operator",
     isRepeatable: true,
     audit: "set drive class",
     event: ({ drives, driveClass }) =>
       `set the class of ${drives.length === 1 ? `the drive ${drives[0]}` : `${formatCount(drives.length)} drives`} to ${driveClass}`,
   },
   driveReplace: {
-    role: "admin",
+    role: "operator",
     isInDashboard: true,
     audit: "replace drive",
     event: ({ oldDriveId, newPath }) => `begun to replace the drive ${oldDriveId} by ${newPath}`,
   },
-  encryptionStatus: { role: "admin", ...reading, isInDashboard: true },
+  encryptionStatus: { role: "viewer", viewed: hasNoNames, ...reading, isInDashboard: true },
   encryptionRotate: {
     role: "admin",
     isRepeatable: true,
@@ -100,24 +123,26 @@ export const adminCalls: AdminCalls = {
     audit: "encrypt drives",
     event: (_, reply) => `encrypted ${formatBytes(reply?.doneBytes ?? 0)} of plain data`,
   },
-  scrub: { role: "admin", audit: "scrub", event: (_, last) => (last === undefined ? "asked to scrub" : scrubFindings(last)) },
+  scrub: { role: "operator", audit: "scrub", event: (_, last) => (last === undefined ? "asked to scrub" : scrubFindings(last)) },
   fsck: {
-    role: "admin",
+    role: "operator",
+    needsAdmin: ({ repair }) => repair && "repair the file system",
     isRepeatable: true,
     audit: "fsck",
     event: (_, last) => (last === undefined ? "asked to fsck" : fsckFindings(last)),
   },
-  fileInfo: { role: "admin", ...reading },
+  fileInfo: { role: "operator", ...reading },
   nodeJoin: { role: "node", isRepeatable: true, worksWhileDark: true, audit: null },
   nodeDrain: {
-    role: "admin",
+    role: "operator",
     isInDashboard: true,
     isRepeatable: true,
     audit: "drain node",
     event: ({ number, others, undo }) => `${undo ? "ended" : "begun"} the drain of ${servers(number, others)}`,
   },
   maintenanceStart: {
-    role: "admin",
+    role: "operator",
+    needsAdmin: ({ force }) => force && "start a maintenance by force",
     isInDashboard: true,
     isRepeatable: true,
     audit: "start maintenance",
@@ -125,7 +150,7 @@ export const adminCalls: AdminCalls = {
       `put ${servers(number, others)} into maintenance for ${formatDuration(durationSec)}${forced(force)}`,
   },
   maintenanceStop: {
-    role: "admin",
+    role: "operator",
     isInDashboard: true,
     isRepeatable: true,
     worksWhileDark: true,
@@ -135,8 +160,8 @@ export const adminCalls: AdminCalls = {
         ? `asked to end the maintenance of server ${number}, but there was none`
         : `ended the maintenance of server ${number}`,
   },
-  maintenanceList: { role: "admin", isInDashboard: true, ...reading },
-  rebalance: { role: "admin", isRepeatable: true, audit: "rebalance", event: () => "asked for a rebalance" },
+  maintenanceList: { role: "viewer", viewed: hasNoNames, isInDashboard: true, ...reading },
+  rebalance: { role: "operator", isRepeatable: true, audit: "rebalance", event: () => "asked for a rebalance" },
   nodeRemove: {
     role: "admin",
     isInDashboard: true,
@@ -145,9 +170,15 @@ export const adminCalls: AdminCalls = {
     event: ({ number, others, force }) => `removed ${servers(number, others)}${forced(force)}`,
   },
   trustChange: { role: "node", worksWhileDark: true, audit: null },
-  workerList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
+  workerList: {
+    role: "viewer",
+    viewed: (reply) => ({ ...reply, workers: reply.workers.map((one) => ({ ...one, lastError: hidden(one.lastError) })) }),
+    ...reading,
+    isInDashboard: true,
+    timeoutMs: quickMs,
+  },
   workerStart: {
-    role: "admin",
+    role: "operator",
     worksWhileDark: true,
     timeoutMs: quickMs,
     audit: "start worker",

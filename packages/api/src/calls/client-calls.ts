@@ -1,10 +1,12 @@
 /** The definitions of the admin calls about mounts, tenants, their limits and access keys. */
 import { formatCount } from "@cfs/core";
 import type { TenantLimits } from "../generated/messages.ts";
-import { quickMs, reading } from "./definition.ts";
+import { hasNoNames, quickMs, reading } from "./definition.ts";
 import type { CallsAbout } from "./definition.ts";
 import { rate, setting, time, withParts } from "./sentence.ts";
 import type { Part } from "./sentence.ts";
+import { viewedWait, withoutPath } from "./hidden-names.ts";
+import { within } from "./scoped-replies.ts";
 
 function limitParts(limits: { readonly [Field in keyof TenantLimits]?: number | undefined } | null | undefined): Part[] {
   return [
@@ -17,28 +19,44 @@ function limitParts(limits: { readonly [Field in keyof TenantLimits]?: number | 
 
 export const clientCalls: CallsAbout<"client" | "rate" | "tenant" | "key"> = {
   clientList: {
-    role: "admin",
+    role: "viewer",
+    viewed: (reply) => ({ ...reply, waits: reply.waits.map(viewedWait) }),
     ...reading,
     isInDashboard: true,
     timeoutMs: quickMs,
-    managed: { pathOf: () => null, shown: (reply, isManaged) => ({ ...reply, waits: reply.waits.filter(({ path }) => isManaged(path)) }) },
+    managed: {
+      by: ["manager"],
+      pathOf: () => null,
+      shown: (reply, { has }) => ({ ...reply, waits: reply.waits.filter(({ path }) => has(path)) }),
+    },
   },
   clientEvict: {
     role: "admin",
-    managed: { pathOf: () => null, demands: () => ({ onlyIfAway: true }) },
+    managed: { by: ["manager"], pathOf: () => null, demands: () => ({ onlyIfAway: true }) },
     worksWhileDark: true,
     timeoutMs: quickMs,
     audit: "evict client",
     event: null,
   },
   rateSet: {
-    role: "admin",
+    role: "operator",
     isRepeatable: true,
     worksWhileDark: true,
     audit: "set rate",
     event: (request) => withParts(`set the limits of ${request.client || "background work"}`, limitParts(request)),
   },
-  rateList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
+  rateList: {
+    role: "viewer",
+    viewed: hasNoNames,
+    managed: {
+      by: ["tenant-admin"],
+      pathOf: () => null,
+      shown: ({ rates }, { tenant }) => ({ rates: rates.filter(({ kind, id }) => kind === "tenant" && id === tenant?.id) }),
+    },
+    ...reading,
+    isInDashboard: true,
+    timeoutMs: quickMs,
+  },
   tenantCreate: {
     role: "admin",
     isInDashboard: true,
@@ -46,22 +64,32 @@ export const clientCalls: CallsAbout<"client" | "rate" | "tenant" | "key"> = {
     event: ({ name, path, limits }) => withParts(`given ${path} to the new tenant ${name}`, limitParts(limits)),
   },
   tenantSet: {
-    role: "admin",
+    role: "operator",
     isInDashboard: true,
     timeoutMs: quickMs,
     audit: "set tenant",
     event: ({ name, limits }) => withParts(`set the limits of the tenant ${name}`, limitParts(limits)),
   },
   tenantList: {
-    role: "admin",
+    role: "viewer",
+    viewed: (reply) => ({ ...reply, tenants: reply.tenants.map(withoutPath) }),
     ...reading,
     isInDashboard: true,
     timeoutMs: quickMs,
-    managed: { pathOf: () => null, shown: ({ tenants }, isManaged) => ({ tenants: tenants.filter(({ path }) => isManaged(path)) }) },
+    managed: {
+      by: ["manager", "tenant-admin"],
+      pathOf: () => null,
+      shown: async ({ tenants }, scope) => ({ tenants: await within(scope, tenants) }),
+    },
   },
   tenantRemove: { role: "admin", isInDashboard: true, audit: "remove tenant", event: ({ name }) => `removed the tenant ${name}` },
   keyCreate: {
     role: "admin",
+    managed: {
+      by: ["tenant-admin"],
+      pathOf: () => null,
+      demands: (scope, { tenant }) => ({ tenant: tenant || (scope.tenant?.name ?? "") }),
+    },
     isInDashboard: true,
     worksWhileDark: true,
     timeoutMs: quickMs,
@@ -75,9 +103,21 @@ export const clientCalls: CallsAbout<"client" | "rate" | "tenant" | "key"> = {
         isReadOnly && "read only",
       ]),
   },
-  keyList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
+  keyList: {
+    role: "operator",
+    managed: {
+      by: ["tenant-admin"],
+      pathOf: () => null,
+      shown: ({ keys }, { tenant }) => ({ keys: keys.filter((key) => key.tenant === tenant?.name) }),
+    },
+    ...reading,
+    isInDashboard: true,
+    timeoutMs: quickMs,
+  },
   keyRevoke: {
     role: "admin",
+    // The handlers of this call and of keyCreate check whose key it is.
+    managed: { by: ["tenant-admin"], pathOf: () => null },
     isInDashboard: true,
     worksWhileDark: true,
     timeoutMs: quickMs,

@@ -5,7 +5,7 @@
  * Invariant: a method of a .proto file does not compile without a definition that names its role.
  */
 import type { Method } from "@cfs/rpc";
-import type { Access } from "@cfs/trust";
+import type { Access, ScopedRole } from "@cfs/trust";
 import type { AdminService } from "../generated/messages.ts";
 
 /** For calls that answer within two seconds. The rest is for a machine that is busy. */
@@ -58,26 +58,61 @@ interface Unaudited {
   readonly audit: null;
 }
 
-/**
- * Opens a unary call to the grant `manage:PATH`, and confines it. The node that was asked applies
- * this, because the coordinator does not know who is behind a call that is passed on.
- */
-export interface Managed<Request, Reply> {
-  /** What the request is about. It must lie strictly below PATH. Null: it names nothing. */
-  readonly pathOf: (request: Request) => string | null;
-  /** Fields that are set in the request, for what only the coordinator can check. */
-  readonly demands?: (directory: string) => Partial<Request>;
-  /** Leaves out what does not lie below PATH. */
-  readonly shown?: (reply: Reply, isManaged: (path: string) => boolean) => Reply;
+/** The part of the file system that a caller manages. */
+export interface Scope {
+  /** Of its directory, as it is now. */
+  readonly path: string;
+  /** Whether a present path lies in it. For a tenant, its own directory does too. */
+  readonly has: (path: string) => boolean;
+  /**
+   * The path to show for a directory of a record, or null if it lies outside. The `path` of a record
+   * is old after a rename, so for a tenant the inode decides, at the consistency point or now.
+   */
+  readonly find: (record: { readonly path: string; readonly inode?: number; readonly consistencyPoint?: number }) => Promise<string | null>;
+  /** Null for the grant `manage:PATH`. */
+  readonly tenant: { readonly id: string; readonly name: string } | null;
 }
 
-export type AdminCall<Request = never, Reply = never> = Call<Request> & { readonly managed?: Managed<Request, Reply> } & Conduct &
-  (Audited<Request, Reply> | Unaudited);
+/**
+ * Opens a call to those who manage one directory, and confines it. `role` and `needsAdmin` do not
+ * count for them. For `manage:PATH` the node that was asked applies this, and for the administrator
+ * of a tenant the coordinator does. There, a handler gets the tenant from `callingTenant(context)`.
+ */
+export interface Managed<Request, Reply> {
+  readonly by: readonly ScopedRole[];
+  /** What the request is about. Each must lie in the scope. Null: it names nothing. */
+  readonly pathOf: (request: Request) => string | readonly string[] | null;
+  /** The snapshots that it names. Each must be one of the tenant. Empty names do not count. */
+  readonly snapshotsOf?: (request: Request) => readonly string[];
+  /** Fields that are set in the request. */
+  readonly demands?: (scope: Scope, request: Request) => Partial<Request>;
+  /** Leaves out what lies outside. It gets each message of a stream. */
+  readonly shown?: (reply: Reply, scope: Scope) => Reply | Promise<Reply>;
+}
+
+/** A call that a viewer can reach does not compile until it says what a viewer is shown. */
+type Viewed<Reply> =
+  | { readonly role: "viewer"; readonly viewed: (reply: Reply) => Reply }
+  | { readonly role: "enrolled"; readonly viewed: ((reply: Reply) => Reply) | null }
+  | { readonly role: "operator" | "admin" | "root" | "node"; readonly viewed?: never };
+
+/** Each gives the deed, as it follows "to", if this request needs more than the role of its call. */
+interface Needs<Request> {
+  /** A request that names a path would tell a viewer whether it exists. */
+  readonly needsOperator?: (request: Request) => string | false;
+  /** Where the stored settings decide, `Policies` asks `setting-rights.ts` instead. */
+  readonly needsAdmin?: (request: Request) => string | false;
+}
+
+export type AdminCall<Request = never, Reply = never, Last = Reply> = Call<Request> &
+  Viewed<Reply> &
+  Needs<Request> & { readonly managed?: Managed<Request, Reply> } & Conduct &
+  (Audited<Request, Last> | Unaudited);
 
 /** The event of a stream gets its last message, if it has one. */
 export type AdminCalls = {
   readonly [Name in keyof AdminService]: AdminService[Name] extends Method<infer Kind, infer Request, infer Reply>
-    ? AdminCall<Request, Kind extends "unary" ? Reply : Reply | undefined>
+    ? AdminCall<Request, Reply, Kind extends "unary" ? Reply : Reply | undefined>
     : never;
 };
 
@@ -88,3 +123,12 @@ export type Calls<Service> = Readonly<Record<keyof Service, Call>>;
 
 /** A call that changes nothing. */
 export const reading = { audit: null, isRepeatable: true, worksWhileDark: true } as const;
+
+/** For `viewed`: no field of the reply can hold the name of a file or directory, not even an error. */
+export const hasNoNames = <Reply>(reply: Reply): Reply => reply;
+
+/** For `managed`: the administrator of a tenant may call it with a `path` of that tenant. */
+export const inTenant: Pick<Managed<{ readonly path: string }, never>, "by" | "pathOf"> = {
+  by: ["tenant-admin"],
+  pathOf: ({ path }) => path,
+};

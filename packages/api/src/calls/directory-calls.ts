@@ -1,9 +1,11 @@
 /** The definitions of the admin calls about the settings of directories, and about snapshots. */
 import { formatBytes, formatCount, formatDuration, shownMoment } from "@cfs/core";
 import type { QuotaTarget, RetentionHoldRequest, RetentionInfo, RetentionSetRequest } from "../generated/messages.ts";
-import { quickMs, reading } from "./definition.ts";
+import { inTenant, quickMs, reading } from "./definition.ts";
 import type { CallsAbout } from "./definition.ts";
 import { setting, time, withParts } from "./sentence.ts";
+import { hidden, withoutPath } from "./hidden-names.ts";
+import { scopedQuotas, scopedSnapshots, scopedTrash } from "./scoped-replies.ts";
 
 const locked = ({ path, snapshot }: RetentionHoldRequest): string => (snapshot === "" ? path : `the snapshot ${snapshot}`);
 
@@ -19,32 +21,56 @@ function retentionText(request: RetentionSetRequest, { kind }: RetentionInfo): s
   return `set ${request.path} to lock ${includesExisting ? "all its" : "new"} files ${period}${wait}`;
 }
 
-const atPath = { pathOf: ({ path }: { readonly path: string }): string => path };
+const by = ["manager", "tenant-admin"] as const;
+const atPath = { ...inTenant, by };
+const ofTenant = { ...inTenant, pathOf: (): null => null };
+const quotaPath = (target: QuotaTarget | null | undefined): string =>
+  target?.kind === "directory" ? target.path : "the quota of a user or group";
 
 export const directoryCalls: CallsAbout<
   "policy" | "trash" | "quota" | "retention" | "reduce" | "cache" | "snapshot" | "schedule" | "tree"
 > = {
   policySet: {
-    role: "admin",
+    role: "operator",
     isInDashboard: true,
     isRepeatable: true,
     managed: { ...atPath, demands: () => ({ mayShorten: false }) },
     audit: "set policy",
     event: ({ path, set, unset }) => withParts(`set the policy of ${path}`, [...set, ...unset.map((name) => `no ${name}`)]),
   },
-  policyPlan: { role: "admin", isInDashboard: true, isRepeatable: true, audit: null },
-  policyShow: { role: "admin", isInDashboard: true, ...reading, managed: atPath },
-  policyList: { role: "admin", ...reading, isInDashboard: true },
+  policyPlan: {
+    role: "operator",
+    managed: { ...inTenant, pathOf: ({ wishes }) => wishes.map(({ path }) => path) },
+    isInDashboard: true,
+    isRepeatable: true,
+    audit: null,
+  },
+  policyShow: { role: "operator", isInDashboard: true, ...reading, managed: atPath },
+  policyList: {
+    role: "viewer",
+    viewed: (reply) => ({ ...reply, directories: reply.directories.map(withoutPath) }),
+    managed: { ...ofTenant, shown: ({ directories }, { has }) => ({ directories: directories.filter(({ path }) => has(path)) }) },
+    ...reading,
+    isInDashboard: true,
+  },
   trashSet: {
-    role: "admin",
+    role: "operator",
+    managed: { ...inTenant, shown: scopedTrash },
     isRepeatable: true,
     audit: "set trash",
     event: ({ path, keepMs }) =>
       keepMs === 0 ? `turned the trash of ${path} off` : `set the trash of ${path} to keep files for ${time(keepMs)}`,
   },
-  trashShow: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
+  trashShow: {
+    role: "viewer",
+    viewed: (reply) => ({ ...reply, directories: reply.directories.map(withoutPath) }),
+    managed: { ...ofTenant, shown: scopedTrash },
+    ...reading,
+    isInDashboard: true,
+    timeoutMs: quickMs,
+  },
   quotaSet: {
-    role: "admin",
+    role: "operator",
     isRepeatable: true,
     audit: "set quota",
     event: ({ target, bytes, inodes, softBytes, softInodes, graceSec }) =>
@@ -57,23 +83,37 @@ export const directoryCalls: CallsAbout<
       ]),
   },
   quotaList: {
-    role: "admin",
+    role: "viewer",
+    needsOperator: ({ target }) => target?.kind === "directory" && "ask about a path",
+    viewed: (reply) => ({ ...reply, quotas: reply.quotas.map(withoutPath) }),
     ...reading,
     isInDashboard: true,
     managed: {
-      pathOf: ({ target }) => (target ? (target.kind === "directory" ? target.path : "the quota of a user or group") : null),
-      shown: (reply, isManaged) => ({ ...reply, quotas: reply.quotas.filter(({ kind, path }) => kind === "directory" && isManaged(path)) }),
+      by,
+      pathOf: ({ target }) => (target ? quotaPath(target) : null),
+      demands: ({ tenant }) => (tenant === null ? {} : { onlyFullest: false }),
+      shown: scopedQuotas,
     },
   },
-  quotaRemove: { role: "admin", audit: "remove quota", event: ({ target }) => `removed the quota of ${quotaName(target)}` },
+  quotaRemove: { role: "operator", audit: "remove quota", event: ({ target }) => `removed the quota of ${quotaName(target)}` },
   retentionSet: { role: "admin", audit: "set retention", event: retentionText },
   retentionHold: { role: "admin", audit: "set legal hold", event: (request) => `put a legal hold on ${locked(request)}` },
   retentionRelease: { role: "admin", audit: "release legal hold", event: (request) => `released the legal hold of ${locked(request)}` },
   retentionRemove: { role: "admin", audit: "remove retention default", event: ({ path }) => `removed the retention default of ${path}` },
-  retentionShow: { role: "admin", ...reading },
-  retentionList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
+  retentionShow: { role: "operator", ...reading },
+  retentionList: {
+    role: "viewer",
+    viewed: (reply) => ({
+      ...reply,
+      defaults: reply.defaults.map(withoutPath),
+      snapshots: reply.snapshots.map((one) => ({ ...withoutPath(one), rule: null })),
+    }),
+    ...reading,
+    isInDashboard: true,
+    timeoutMs: quickMs,
+  },
   reduceSet: {
-    role: "admin",
+    role: "operator",
     isRepeatable: true,
     audit: "set reduction",
     event: ({ path, dedupe, compress, afterSec }) =>
@@ -83,48 +123,65 @@ export const directoryCalls: CallsAbout<
         setting("after", afterSec, formatDuration, "0 s"),
       ]),
   },
-  reduceList: { role: "admin", ...reading, isInDashboard: true },
-  reduceStatus: { role: "admin", ...reading },
+  reduceList: {
+    role: "viewer",
+    viewed: (reply) => ({ ...reply, directories: reply.directories.map(withoutPath) }),
+    ...reading,
+    isInDashboard: true,
+  },
+  reduceStatus: { role: "operator", ...reading },
   cacheSet: {
-    role: "admin",
+    role: "operator",
     isRepeatable: true,
     audit: "set cache",
     event: ({ path, ttlMs, sizeBytes }) =>
       withParts(`set the cache ${path}`, [setting("ttl", ttlMs, time), setting("size", sizeBytes, formatBytes)]),
   },
   cacheRemove: { role: "admin", audit: "remove cache", event: ({ path }) => `made the cache ${path} an ordinary directory` },
-  cacheList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
-  treeDiscard: { role: "admin", managed: atPath, audit: "discard directory", event: ({ path }) => `discarded ${path}` },
-  snapshotCreate: { role: "admin", isInDashboard: true, isResumable: true, managed: atPath, audit: "create snapshot", event: null },
-  snapshotList: {
+  cacheList: {
+    role: "viewer",
+    viewed: (reply) => ({ ...reply, caches: reply.caches.map(withoutPath) }),
+    ...reading,
+    isInDashboard: true,
+    timeoutMs: quickMs,
+  },
+  treeDiscard: {
     role: "admin",
+    managed: { ...atPath, by: ["manager"] },
+    audit: "discard directory",
+    event: ({ path }) => `discarded ${path}`,
+  },
+  snapshotCreate: { role: "operator", isInDashboard: true, isResumable: true, managed: atPath, audit: "create snapshot", event: null },
+  snapshotList: {
+    role: "viewer",
+    viewed: (reply) => ({ ...reply, snapshots: reply.snapshots.map(withoutPath) }),
     ...reading,
     isInDashboard: true,
     timeoutMs: ({ waitMs }) => quickMs + waitMs,
-    managed: {
-      pathOf: () => null,
-      shown(reply, isManaged) {
-        const snapshots = reply.snapshots.filter(({ path }) => isManaged(path));
-        return { ...reply, snapshots, heldBytes: snapshots.reduce((sum, { ownBytes }) => sum + ownBytes, 0) };
-      },
-    },
+    managed: { by, pathOf: () => null, shown: scopedSnapshots },
   },
   snapshotDelete: {
     role: "admin",
     isInDashboard: true,
     isResumable: true,
-    managed: { pathOf: () => null, demands: (below) => ({ below }) },
+    managed: {
+      by,
+      pathOf: () => null,
+      snapshotsOf: ({ name }) => [name],
+      demands: ({ path, tenant }) => (tenant === null ? { below: path } : {}),
+    },
     audit: "delete snapshot",
     event: null,
   },
   snapshotRestoreSettings: {
-    role: "admin",
+    role: "operator",
     audit: "restore settings",
     event: ({ name }) => `given the directories of the snapshot ${name} their settings again`,
   },
-  snapshotDiff: { role: "admin", audit: null },
+  snapshotDiff: { role: "operator", managed: { ...ofTenant, snapshotsOf: ({ from, to }) => [from, to] }, audit: null },
   scheduleSet: {
-    role: "admin",
+    role: "operator",
+    managed: inTenant,
     isInDashboard: true,
     isRepeatable: true,
     audit: "set schedule",
@@ -135,9 +192,17 @@ export const directoryCalls: CallsAbout<
         keepDailyCount > 0 && `keep ${formatCount(keepDailyCount)} daily ones`,
       ]),
   },
-  scheduleList: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs },
+  scheduleList: {
+    role: "viewer",
+    viewed: ({ schedules }) => ({ schedules: schedules.map((one) => ({ ...withoutPath(one), failure: hidden(one.failure) })) }),
+    managed: { ...ofTenant, shown: ({ schedules }, { has }) => ({ schedules: schedules.filter(({ path }) => has(path)) }) },
+    ...reading,
+    isInDashboard: true,
+    timeoutMs: quickMs,
+  },
   scheduleRemove: {
-    role: "admin",
+    role: "operator",
+    managed: inTenant,
     isInDashboard: true,
     audit: "remove schedule",
     event: ({ path }) => `removed the snapshot schedule of ${path}`,

@@ -3,6 +3,7 @@ import { formatCount } from "@cfs/core";
 import { quickMs, reading, slowMs } from "./definition.ts";
 import type { CallsAbout } from "./definition.ts";
 import { publicPart, time, withParts } from "./sentence.ts";
+import { namesPath, viewedIndex } from "./hidden-names.ts";
 
 export const feedCalls: CallsAbout<"feed" | "webhook" | "index"> = {
   feedRead: { role: "admin", isRepeatable: true, audit: null },
@@ -24,14 +25,21 @@ export const feedCalls: CallsAbout<"feed" | "webhook" | "index"> = {
     event: ({ name, url, path }) => `added the webhook ${name}, which sends changes in ${path} to ${publicPart(url)}`,
   },
   webhookRemove: { role: "admin", audit: "remove webhook", event: ({ name }) => `removed the webhook ${name}` },
-  indexStatus: { role: "admin", ...reading, timeoutMs: quickMs },
+  indexStatus: { role: "viewer", viewed: viewedIndex, ...reading, timeoutMs: quickMs },
   indexReset: {
-    role: "admin",
+    role: "operator",
     audit: "reset index",
     event: ({ rebuild }) => (rebuild ? "begun to rebuild the index" : "stopped the index"),
   },
-  indexQuery: { role: "admin", worksWhileDark: true, isInDashboard: true, audit: null },
-  indexUsers: { role: "admin", ...reading, isInDashboard: true, timeoutMs: quickMs + slowMs },
-  indexUsage: { role: "enrolled", ...reading, isInDashboard: true, timeoutMs: quickMs + slowMs },
-  indexAges: { role: "admin", ...reading, isInDashboard: true },
+  indexQuery: { role: "operator", worksWhileDark: true, isInDashboard: true, audit: null },
+  indexUsers: {
+    role: "viewer",
+    viewed: viewedIndex,
+    needsOperator: namesPath,
+    ...reading,
+    isInDashboard: true,
+    timeoutMs: quickMs + slowMs,
+  },
+  indexUsage: { role: "enrolled", viewed: null, ...reading, isInDashboard: true, timeoutMs: quickMs + slowMs },
+  indexAges: { role: "viewer", viewed: viewedIndex, needsOperator: namesPath, ...reading, isInDashboard: true },
 };

@@ -31,7 +31,7 @@ export const trustCalls: Calls<TrustService> = {
   audit: { role: "admin" },
 };
 
-export const dashboardCalls: Calls<DashboardService> = { link: { role: "admin", timeoutMs: quickMs } };
+export const dashboardCalls: Calls<DashboardService> = { link: { role: "viewer", managed: { by: ["tenant-admin"] }, timeoutMs: quickMs } };
 
 const maintenanceCalls: Calls<MaintenanceService> = {
   report: { role: "node" },

@@ -4,6 +4,7 @@ import { reading } from "./definition.ts";
 import type { CallsAbout } from "./definition.ts";
 import { rate, setting, withParts } from "./sentence.ts";
 import type { Part } from "./sentence.ts";
+import { viewedSite } from "./hidden-names.ts";
 
 /** These calls can wait for the other site. */
 const siteMs = 180_000;
@@ -60,7 +61,7 @@ export const siteCalls: CallsAbout<"site"> = {
     event: ({ path }) => `asked for new keys for ${shared(path)}`,
   },
   siteRemove: { role: "admin", timeoutMs: siteMs, audit: "remove site", event: ({ path }) => `ended the replication of ${shared(path)}` },
-  siteVerify: { role: "admin", audit: null },
+  siteVerify: { role: "operator", audit: null },
   siteResolve: {
     role: "admin",
     isInDashboard: true,
@@ -68,9 +69,17 @@ export const siteCalls: CallsAbout<"site"> = {
     audit: "resolve conflict",
     event: ({ id, keep }) => `resolved the conflict ${id} with the version of ${keep === "mine" ? "this" : "the other"} site`,
   },
-  siteStatus: { role: "admin", ...reading, isPolled: true, isInDashboard: true, timeoutMs: siteMs },
+  siteStatus: {
+    role: "viewer",
+    needsOperator: ({ path }) => path !== "" && "ask about a path",
+    viewed: (reply) => ({ ...reply, sites: reply.sites.map(viewedSite) }),
+    ...reading,
+    isPolled: true,
+    isInDashboard: true,
+    timeoutMs: siteMs,
+  },
   sitePause: {
-    role: "admin",
+    role: "operator",
     isRepeatable: true,
     worksWhileDark: true,
     timeoutMs: siteMs,
@@ -78,11 +87,11 @@ export const siteCalls: CallsAbout<"site"> = {
     event: ({ path }) => `paused the replication of ${shared(path)}`,
   },
   siteResume: {
-    role: "admin",
+    role: "operator",
     isRepeatable: true,
     timeoutMs: siteMs,
     audit: "resume site",
     event: ({ path }) => `resumed the replication of ${shared(path)}`,
   },
-  siteConflictList: { role: "admin", ...reading, isPolled: true, isInDashboard: true, timeoutMs: siteMs },
+  siteConflictList: { role: "operator", ...reading, isPolled: true, isInDashboard: true, timeoutMs: siteMs },
 };

@@ -4,6 +4,7 @@ import { quickMs, reading } from "./definition.ts";
 import type { CallsAbout } from "./definition.ts";
 import { publicPart, rate, setting, time, withParts } from "./sentence.ts";
 import type { Part } from "./sentence.ts";
+import { viewedTier } from "./hidden-names.ts";
 
 function tierParts(options: TierOptions | null | undefined): Part[] {
   return [
@@ -29,9 +30,15 @@ function tierText({ url, endpoint, isNewKey, isPaused, isTakeBack, options }: Ti
 }
 
 export const tierCalls: CallsAbout<"tier" | "warmup" | "drill"> = {
-  tierStatus: { role: "enrolled", ...reading, isInDashboard: true, timeoutMs: quickMs },
+  tierStatus: {
+    role: "enrolled",
+    viewed: ({ tier }) => ({ tier: tier && viewedTier(tier) }),
+    ...reading,
+    isInDashboard: true,
+    timeoutMs: quickMs,
+  },
   tierSet: { role: "admin", audit: "set tier", event: tierText },
-  tierFlush: { role: "admin", isRepeatable: true, audit: null },
+  tierFlush: { role: "operator", isRepeatable: true, audit: null },
   tierRemove: {
     role: "admin",
     isRepeatable: true,
@@ -39,6 +46,6 @@ export const tierCalls: CallsAbout<"tier" | "warmup" | "drill"> = {
     event: (_, reply) =>
       reply?.findings.length ? "tried to remove the S3 tier, but some data could not be fetched" : "removed the S3 tier",
   },
-  warmup: { role: "admin", isRepeatable: true, audit: null },
-  drill: { role: "admin", isRepeatable: true, audit: null },
+  warmup: { role: "operator", isRepeatable: true, audit: null },
+  drill: { role: "operator", isRepeatable: true, audit: null },
 };

@@ -19,10 +19,13 @@ async function turnOff(engine: Engine, policies: Policies, path: string): Promis
 export function trashCalls(engine: Engine, policies: Policies): Pick<ServingCalls, "trashSet" | "trashShow"> {
   const show = async (): Promise<TrashReply> => ({
     // A deleted directory and its successor both have the setting for a while.
-    directories: [...new Map(engine.trash.roots.map((one) => [`${one.keepMs} ${one.path}`, one])).values()].map(({ path, keepMs }) => ({
-      path: shownName(path),
-      keepMs,
-    })),
+    directories: [...new Map(engine.trash.roots.map((one) => [`${one.keepMs} ${one.path}`, one])).values()].map(
+      ({ root, path, keepMs }) => ({
+        inode: root,
+        path: shownName(path),
+        keepMs,
+      }),
+    ),
     ...(await engine.trash.sums()),
   });
   return {

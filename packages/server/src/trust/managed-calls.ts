@@ -1,33 +1,99 @@
 /**
- * Confines the admin calls of a machine that has the grant `manage:PATH`, as their definitions say.
- * `mayCall` has refused the calls whose definitions say nothing.
+ * Applies what the definitions of the admin calls say beyond their role: the requests that need
+ * more, what a viewer is shown, and the confinement to one directory. `mayCall` has checked the role.
  */
-import { adminCallNames, adminCalls, adminService } from "@cfs/api";
-import type { AdminService, Managed } from "@cfs/api";
-import { assert } from "@cfs/core";
+import { adminCalls, adminService } from "@cfs/api";
+import type { AdminCall, AdminService, Managed, Scope } from "@cfs/api";
+import { assert, CfsError } from "@cfs/core";
 import type { CallContext, Handlers } from "@cfs/rpc";
-import { isBelow, managedPathOf, notManaged, shownClaim } from "@cfs/trust";
+import { isBelow, limitedRoleOf, managedPathOf, needsRole, notManaged, shownClaim } from "@cfs/trust";
 
-type Unary = (request: object, context: CallContext) => Promise<unknown>;
-
-function confined(call: Unary, { pathOf, demands, shown }: Managed<object, unknown>): Unary {
-  return async (request, context) => {
-    const grants = context.identity?.grants ?? [];
-    const directory = grants.includes("admin") ? null : managedPathOf(grants);
-    if (directory === null) return call(request, context);
-    const named = pathOf(request);
-    if (named !== null && !isBelow(named, directory)) throw notManaged(shownClaim(named), directory);
-    const reply = await call({ ...request, ...demands?.(directory) }, context);
-    return shown === undefined ? reply : shown(reply, (path) => isBelow(path, directory));
-  };
+/** How one call passes. */
+export interface Passage {
+  readonly request: object;
+  readonly shown?: (reply: unknown) => unknown;
+  readonly shownError?: (reason: unknown) => unknown;
 }
 
-export function managedCalls(handlers: Handlers<AdminService>): Handlers<AdminService> {
-  const entries = adminCallNames.map((name) => {
-    const managed = adminCalls[name].managed as Managed<object, unknown> | undefined;
-    if (managed === undefined) return [name, handlers[name]];
-    assert(adminService[name].kind === "unary", "only a unary call is open to managers");
-    return [name, confined(handlers[name] as Unary, managed)];
+/** It throws to refuse. Null: the call passes as it is. */
+type Gate = (call: AdminCall<object, unknown>, request: object, context: CallContext) => Promise<Passage> | null;
+type AnyHandler = (request: object, context: CallContext) => unknown;
+
+async function passUnary(passage: Promise<Passage>, handler: AnyHandler, context: CallContext): Promise<unknown> {
+  const { request, shown, shownError } = await passage;
+  try {
+    const reply = await handler(request, context);
+    return shown === undefined ? reply : await shown(reply);
+  } catch (reason) {
+    throw shownError?.(reason) ?? reason;
+  }
+}
+
+export function gatedCalls<Calls extends Partial<Handlers<AdminService>>>(handlers: Calls, gate: Gate): Calls {
+  const entries = (Object.entries(handlers) as [keyof AdminService, AnyHandler][]).map(([name, handler]) => {
+    const call = adminCalls[name] as AdminCall<object, unknown>;
+    const unary: AnyHandler = (request, context) => {
+      const passage = gate(call, request, context);
+      return passage === null ? handler(request, context) : passUnary(passage, handler, context);
+    };
+    async function* stream(asked: object, context: CallContext): AsyncGenerator<unknown, void, void> {
+      const { request, shown, shownError } = (await gate(call, asked, context)) ?? { request: asked };
+      try {
+        for await (const reply of handler(request, context) as AsyncIterable<unknown>) yield shown === undefined ? reply : shown(reply);
+      } catch (reason) {
+        throw shownError?.(reason) ?? reason;
+      }
+    }
+    return [name, adminService[name].kind === "unary" ? unary : stream];
   });
-  return Object.fromEntries(entries) as Handlers<AdminService>;
+  return Object.fromEntries(entries) as Calls;
+}
+
+export function confined(
+  { pathOf, demands, shown }: Managed<object, unknown>,
+  request: object,
+  scope: Scope,
+  refusal: (path: string) => CfsError,
+): Passage {
+  const outside = [pathOf(request) ?? []].flat().find((path) => !scope.has(path));
+  if (outside !== undefined) throw refusal(shownClaim(outside));
+  // A handler that is resumed knows its request by the object, so that stays the same.
+  return { request: Object.assign(request, demands?.(scope, request)), ...(shown && { shown: (reply) => shown(reply, scope) }) };
+}
+
+async function asManager(managed: Managed<object, unknown>, request: object, directory: string): Promise<Passage> {
+  const has = (path: string): boolean => isBelow(path, directory);
+  const scope: Scope = { path: directory, has, find: async ({ path }) => (has(path) ? path : null), tenant: null };
+  return confined(managed, request, scope, (path) => notManaged(path, directory));
+}
+
+/** A viewer names no path, so an error has one only if the server has met it on its way. */
+function viewedError(reason: unknown): unknown {
+  if (!(reason instanceof CfsError) || !/[/"]/.test(reason.text)) return reason;
+  return new CfsError(reason.code, "the call has failed, and the reason can name files", { details: { next: "ask an operator" } });
+}
+
+async function inRole(
+  { needsAdmin, needsOperator, viewed }: AdminCall<object, unknown>,
+  request: object,
+  role: "viewer" | "operator",
+): Promise<Passage> {
+  const ofAdmin = needsAdmin?.(request);
+  if (ofAdmin) throw needsRole("admin", ofAdmin, role);
+  if (role === "operator") return { request };
+  const ofOperator = needsOperator?.(request);
+  if (ofOperator) throw needsRole("operator", ofOperator, role);
+  assert(typeof viewed === "function", "a call that is open to viewers says what they see");
+  return { request, shown: viewed, shownError: viewedError };
+}
+
+/** On the node that was asked. The coordinator confines the administrators of tenants. */
+export function managedCalls(handlers: Handlers<AdminService>): Handlers<AdminService> {
+  return gatedCalls(handlers, (call, request, { identity }) => {
+    const grants = identity?.grants ?? [];
+    const role = limitedRoleOf(grants);
+    if (role !== null) return role === "tenant-admin" ? null : inRole(call, request, role);
+    const directory = grants.includes("admin") ? null : managedPathOf(grants);
+    return directory !== null && call.managed?.by.includes("manager") ? asManager(call.managed, request, directory) : null;
+  });
 }
