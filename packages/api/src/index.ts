@@ -1,6 +1,6 @@
 /** The gRPC services of a cluster, with their messages. */
 export { adminCalls, nodeCalls } from "./calls/admin-calls.ts";
-export { quickMs } from "./calls/definition.ts";
+export { quickMs, slowMs } from "./calls/definition.ts";
 export type { AdminCall, Audited, Managed, Scope } from "./calls/definition.ts";
 export { accessByMethod, dashboardCalls, trustCalls } from "./calls/service-calls.ts";
 export { serviceClient } from "./calls/service-client.ts";
@@ -10,5 +10,5 @@ export type { EnrolOptions, NewCertificate } from "./enrolment.ts";
 export type * from "./generated/messages.ts";
 // @cfs/namespace and @cfs/trust have types with the names of these two.
 export type { Enrolment as EnrolmentRecord, Role as WireRole } from "./generated/messages.ts";
-export { adminCallNames, adminService, dashboardService, maintenanceService, trustService } from "./services.ts";
+export { adminCallNames, adminService, dashboardService, maintenanceService, mustBeRequestOf, trustService } from "./services.ts";
 export { mayFailOf, verdictOf } from "./verdict.ts";

@@ -1,6 +1,7 @@
 /** The services of the .proto files as tables of methods, for servers and clients. */
 import type protobuf from "protobufjs";
 import type { AdminService, DashboardService, MaintenanceService, TrustService } from "./generated/messages.ts";
+import { mustHaveFields } from "./json-fields.ts";
 import { messageCodec, requestCodec } from "./message-codec.ts";
 import { keyOf, loadProtoFiles } from "./proto-files.ts";
 
@@ -17,6 +18,12 @@ function tableOf<Service>(name: string): Service {
     },
   ]);
   return Object.fromEntries(methods) as Service;
+}
+
+/** Throws INVALID unless JSON from outside has the fields of a request to the method at `path`. */
+export function mustBeRequestOf(path: string, json: unknown): void {
+  const { requestType } = definitions.lookup(path.replaceAll("/", ".")) as protobuf.Method;
+  mustHaveFields(definitions.lookupType(requestType), json);
 }
 
 export const adminService: AdminService = tableOf("Admin");

@@ -111,3 +111,4 @@ export type { Code, Placement, Redundancy, StorageSetting } from "./storage-sett
 export { blockNameBytes, blockNamesMax, namedBlockBytes } from "./block-names.ts";
 export type { BlockName, BlockNames } from "./block-names.ts";
 export { rulesWithViewHolds, viewHoldMarginMs, viewHoldMs } from "./view-holds.ts";
+export { limitReaders, parseGrace, parseKeep, parseKeepDaily, problemOfLimits } from "./typed-changes.ts";

@@ -1,14 +1,15 @@
 /** Calls of the server that has served this page, with the types of the .proto files. */
-import type { AdminService } from "@cfs/api";
+import type { AdminService, TrustService } from "@cfs/api";
 import type { NodeDetails, Refusal } from "@cfs/server";
 import { keepPreviousData, useQuery } from "@tanstack/preact-query";
 import type { UseQueryResult } from "@tanstack/preact-query";
 
-type Name = keyof AdminService;
+type Services = AdminService & TrustService;
+export type Name = keyof Services;
 /** What is left out has the default of protobuf. */
-export type RequestOf<N extends Name> = Partial<ReturnType<AdminService[N]["request"]["decode"]>>;
-type MessageOf<N extends Name> = ReturnType<AdminService[N]["reply"]["decode"]>;
-export type ReplyOf<N extends Name> = AdminService[N]["kind"] extends "unary" ? MessageOf<N> : readonly MessageOf<N>[];
+export type RequestOf<N extends Name> = Partial<ReturnType<Services[N]["request"]["decode"]>>;
+type MessageOf<N extends Name> = ReturnType<Services[N]["reply"]["decode"]>;
+export type ReplyOf<N extends Name> = Services[N]["kind"] extends "unary" ? MessageOf<N> : readonly MessageOf<N>[];
 export type Answer<Reply> = UseQueryResult<Reply, CallError>;
 
 export class CallError extends Error {
@@ -52,6 +53,14 @@ export async function post<Reply>(name: string, request: object, { signal, timeo
   }
   if (!response.ok) throw new CallError(response.status, body as Refusal);
   return body as Reply;
+}
+
+/** The server ends a call at the time limit of its definition. This is longer than any of those. */
+const silenceMs = 200_000;
+
+/** For a change, and for what else may take long. */
+export function call<N extends Name>(name: N, request: RequestOf<N>, signal?: AbortSignal): Promise<ReplyOf<N>> {
+  return post(name, request, { timeoutMs: silenceMs, ...(signal && { signal }) });
 }
 
 export interface PollOptions<Reply> {

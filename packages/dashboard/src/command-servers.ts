@@ -22,6 +22,8 @@ export function learnServers(nodes: ReplyOf<"nodeList">["nodes"]): void {
 }
 
 export function withServers(command: string): string {
-  const asksServer = /^cfs (?:admin|fsck|mount|status|top)\b/.test(command) && !/ --(?:help|server)\b/.test(command);
+  // A quoted name may look like a flag.
+  const bare = command.replaceAll(/\\.|\$'(?:\\.|[^'\\])*'|'[^']*'/g, "_");
+  const asksServer = /^cfs (?:admin|fsck|mount|policy|status|top)\b/.test(command) && !/ --(?:help|server)\b/.test(bare);
   return asksServer && servers !== defaultServer ? `${command} --server ${shellWord(servers)}` : command;
 }

@@ -1,5 +1,6 @@
 /** The pages with their panels. A new panel is a file in panels/, and its name in this list. */
 import type { FunctionComponent } from "preact";
+import { NewMachinesPanel } from "./actions/machines.tsx";
 import { AccessKeysPanel } from "./panels/access-keys.tsx";
 import { ClassesPanel } from "./panels/classes.tsx";
 import { ClientCachesPanel } from "./panels/client-caches.tsx";
@@ -56,7 +57,12 @@ export const pages: readonly Page[] = [
       RecentEventsPanel,
     ],
   },
-  { path: "servers", title: "Servers", icon: "servers", panels: [MovesPanel, ServersPanel, ScrubPanel, WorkersPanel, EncryptionPanel] },
+  {
+    path: "servers",
+    title: "Servers",
+    icon: "servers",
+    panels: [NewMachinesPanel, MovesPanel, ServersPanel, ScrubPanel, WorkersPanel, EncryptionPanel],
+  },
   {
     path: "space",
     title: "Space",
@@ -68,7 +74,17 @@ export const pages: readonly Page[] = [
     path: "mounts",
     title: "Mounts",
     icon: "mounts",
-    panels: [LoadPanel, MountsPanel, WaitsPanel, ClientCachesPanel, TenantsPanel, RatesPanel, AccessKeysPanel, IssuersPanel],
+    panels: [
+      NewMachinesPanel,
+      LoadPanel,
+      MountsPanel,
+      WaitsPanel,
+      ClientCachesPanel,
+      TenantsPanel,
+      RatesPanel,
+      AccessKeysPanel,
+      IssuersPanel,
+    ],
   },
   { path: "snapshots", title: "Snapshots", icon: "snapshots", panels: [SnapshotsPanel, SchedulesPanel, TrashPanel, RetentionPanel] },
   { path: "policies", title: "Policies", icon: "policies", panels: [PoliciesPanel] },

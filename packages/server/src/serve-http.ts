@@ -8,6 +8,7 @@ import { SignIns } from "./dashboard/sign-ins.ts";
 import { DashboardSite } from "./dashboard/site.ts";
 import { HttpServer } from "./http/http-server.ts";
 import type { Node, NodeParts } from "./node.ts";
+import { trustHandlers } from "./trust/trust-handlers.ts";
 
 export interface HttpService {
   /** Null without --http. */
@@ -25,8 +26,16 @@ export async function serveHttp(
   // A link also grows old while this process is stopped.
   const parts = { clock: machineClock, logger, trust, signIns: new SignIns(machineClock) };
   const listen = (address: Address): Promise<HttpServer> => {
+    const trustCalls = trust === null ? undefined : trustHandlers({ trust, mounts: () => node.clients });
     const calls = node.adminCalls(() => undefined);
-    const site = new DashboardSite({ ...parts, calls, files: readPageFiles(), nodeId: drives.nodeId, address: () => node.address });
+    const site = new DashboardSite({
+      ...parts,
+      calls,
+      trustCalls,
+      files: readPageFiles(),
+      nodeId: drives.nodeId,
+      address: () => node.address,
+    });
     const certificate = trust === null ? undefined : () => trust.cluster.secrets;
     return HttpServer.listen({ metrics: node.metrics, health: () => node.health, logger, site, certificate }, address);
   };

@@ -20,6 +20,7 @@ import { serviceHome } from "@cfs/trust";
 import { adminHandlers } from "./admin/admin-service.ts";
 import { refusedWhileDark } from "./admin/dark-status.ts";
 import { NodeStatus } from "./admin/node-status.ts";
+import { previewCall } from "./admin/preview-call.ts";
 import { Waits } from "./admin/waits.ts";
 import { Webhooks } from "./feed/webhooks.ts";
 import { Metrics } from "./http/metrics.ts";
@@ -154,7 +155,7 @@ export async function openService(
   const calls = adminHandlers({ ...parts, ...cluster, insight, layouts, engine, tier, status, waits });
   const more = { ...siteCalls({ ...parts, ...cluster }), ...maintenanceCalls({ ...parts, ...cluster, engine, turns }) };
   return built(
-    { status, calls: refusedWhileDark(engine.shards.team, { ...calls, ...more }) },
+    { status, calls: refusedWhileDark(engine.shards.team, { ...calls, ...more, ...previewCall({ ...parts, ...cluster, engine, turns }) }) },
     new Metrics(engine, { webhooks, drives, status, sites: parts.sites }),
   );
 }

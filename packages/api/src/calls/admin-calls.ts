@@ -177,6 +177,7 @@ export const adminCalls: AdminCalls = {
     isInDashboard: true,
     timeoutMs: quickMs,
   },
+  preview: { role: "operator", isInDashboard: true, isRepeatable: true, audit: null },
   workerStart: {
     role: "operator",
     worksWhileDark: true,

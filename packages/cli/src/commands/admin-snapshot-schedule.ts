@@ -1,6 +1,6 @@
 /** `cfs admin snapshot schedule`: has the servers make and delete the snapshots of a directory. */
 import type { ScheduleInfo } from "@cfs/api";
-import { formatDuration, shownMoment } from "@cfs/core";
+import { formatDuration, parseKeep, parseKeepDaily, shownMoment } from "@cfs/core";
 import { Option } from "commander";
 import type { Command } from "commander";
 import { withAdmin } from "../admin/admin-client.ts";
@@ -8,7 +8,7 @@ import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist, insistOnRepeatable } from "../admin/insist.ts";
 import { exitCodes } from "../exit.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
-import { countBetween, flag, orNone, parseDuration, UsageError } from "../input/parse.ts";
+import { flag, parseDuration, UsageError } from "../input/parse.ts";
 import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
@@ -21,8 +21,6 @@ interface ScheduleFlags extends ServerFlags {
   readonly list?: true;
   readonly remove?: true;
 }
-
-const keepMax = 1_999;
 
 function printSchedules(schedules: readonly ScheduleInfo[], ui: Ui): void {
   if (schedules.length === 0) return ui.print("there are no schedules; to set one: cfs admin snapshot schedule PATH --every 1h --keep 24");
@@ -85,8 +83,8 @@ export function snapshotScheduleCommand(ui: Ui, ended: Ended): Command {
   })
     .argument("[path]", clusterPathHelp)
     .option("--every <duration>", "from 1m to 366d, or hourly, daily, weekly or monthly", flag(parseDuration))
-    .option("--keep <count>", "so many of the newest stay", flag(countBetween(1, keepMax)))
-    .option("--keep-daily <count>", "the first one of each of so many days stays too (default: 0)", flag(orNone(countBetween(0, keepMax))))
+    .option("--keep <count>", "so many of the newest stay", flag(parseKeep))
+    .option("--keep-daily <count>", "the first one of each of so many days stays too (default: 0)", flag(parseKeepDaily))
     .addOption(new Option("--list", "show all schedules").conflicts([...rule, "remove"]))
     .addOption(new Option("--remove", "end the schedule of this directory").conflicts(rule))
     .allowExcessArguments()

@@ -24,6 +24,7 @@ import { adminFindCommand, adminQueryCommand, adminStaleCommand } from "./admin-
 import { adminPlanCommand } from "./admin-plan.ts";
 import { adminIssuerCommand } from "./admin-issuer.ts";
 import { adminPrincipalCommand } from "./admin-principal.ts";
+import { adminPreviewCommand } from "./admin-preview.ts";
 import { adminQuotaCommand } from "./admin-quota.ts";
 import { adminRateCommand } from "./admin-rate.ts";
 import { adminRebalanceCommand } from "./admin-rebalance.ts";
@@ -98,6 +99,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminMaintenanceCommand(ui, ended))
     .addCommand(adminDriveCommand(ui, ended))
     .addCommand(adminEncryptionCommand(ui, ended))
+    .addCommand(adminPreviewCommand(ui))
     .addCommand(adminRebalanceCommand(ui, ended))
     .addCommand(adminWorkersCommand(ui, ended))
     .addCommand(adminQuotaCommand(ui))

@@ -2,6 +2,8 @@
 import { logLevels, type LogLevel, oneOf } from "@cfs/core";
 import { type Address, countBetween, defaultPort, listenAt, orNoLimit, parseDuration, parseRate, within } from "./parse.ts";
 
+export { parseGrace } from "@cfs/core";
+
 export function parseLogLevel(text: string): LogLevel {
   return oneOf(logLevels, "a log level")(text.replace(/^(\s*warn)ing/i, "$1"));
 }
@@ -10,8 +12,6 @@ type Reader = (text: string) => number;
 
 export const parseShards: Reader = countBetween(1, 4096);
 export const parseDriveThreads: Reader = countBetween(0, 256);
-/** Timers end at 24 days. */
-export const parseGrace: Reader = within(parseDuration, "1s", "168h");
 export const parseEvictAfter: Reader = within(parseDuration, "1s", "8760h");
 /** A slower rebuild would never end. No server reaches the rate that stands for "no limit". */
 export const parseRebuildRate: Reader = orNoLimit(within(parseRate, "64K"), 2 ** 50);

@@ -204,28 +204,34 @@ export class ClusterDrives {
    * and rebuilds what it held. The work goes on in the background.
    */
   remove(word: string, force: boolean): Promise<Member> {
-    const { engine, turns } = this.#parts;
-    return turns.run(async () => {
-      const census = await engine.overview.current();
-      const { members } = this;
-      const member = memberNamed(members, word);
-      const name = driveName(member, members);
-      if (!members.some((one) => one !== member && one.node === member.node && takesData(one)))
-        throw new CfsError("INVALID", `the server of ${name} has no other healthy drive; add another first: cfs admin drive add DIR`);
-      const isHere = engine.segments.isHere(member.index);
-      if (force && isHere && (census.tolerance?.drives ?? 1) < 1)
-        throw new CfsError("INVALID", `${name} may hold the only copy of data; remove it without --force`);
-      if (!force && !isHere) mustBeReadable(census, name, `cfs admin drive remove --force ${word}`);
-      const facts = { table: engine.segments.table, census, spaces: engine.capacity.report.drives };
-      const why = force || !takesData(member) ? null : whyNeeded(facts, ({ index }) => index === member.index);
-      if (why !== null) {
-        const next =
-          "add a drive first (cfs admin drive add DIR), replace this one (cfs admin drive replace), or accept less redundancy with --force";
-        throw new CfsError("INVALID", `${why}; ${next}`);
-      }
+    return this.#parts.turns.run(async () => {
+      const { member, isHere } = await this.checkRemoval(word, force);
       await this.#leave(member, "remove", force || !isHere);
       return this.members.find(({ index }) => index === member.index) ?? member;
     });
+  }
+
+  /** Throws if the drive may not go. */
+  async checkRemoval(word: string, force: boolean): Promise<{ readonly member: Member; readonly isHere: boolean }> {
+    const { engine } = this.#parts;
+    const census = await engine.overview.current();
+    const { members } = this;
+    const member = memberNamed(members, word);
+    const name = driveName(member, members);
+    if (!members.some((one) => one !== member && one.node === member.node && takesData(one)))
+      throw new CfsError("INVALID", `the server of ${name} has no other healthy drive; add another first: cfs admin drive add DIR`);
+    const isHere = engine.segments.isHere(member.index);
+    if (force && isHere && (census.tolerance?.drives ?? 1) < 1)
+      throw new CfsError("INVALID", `${name} may hold the only copy of data; remove it without --force`);
+    if (!force && !isHere) mustBeReadable(census, name, `cfs admin drive remove --force ${word}`);
+    const facts = { table: engine.segments.table, census, spaces: engine.capacity.report.drives };
+    const why = force || !takesData(member) ? null : whyNeeded(facts, ({ index }) => index === member.index);
+    if (why !== null) {
+      const next =
+        "add a drive first (cfs admin drive add DIR), replace this one (cfs admin drive replace), or accept less redundancy with --force";
+      throw new CfsError("INVALID", `${why}; ${next}`);
+    }
+    return { member, isHere };
   }
 
   /**

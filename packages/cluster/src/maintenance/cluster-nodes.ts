@@ -105,22 +105,28 @@ export class ClusterNodes {
     const { engine, book, turns } = this.#parts;
     return turns.run(async () => {
       if (numbers.map((number) => book.node(number)).every(({ state }) => state === "draining")) return;
-      const issuers = this.#parts.reports.issuers.filter((node) => engine.table.nodes[node - 1]?.state === "ok");
-      if (issuers.length > 0 && issuers.every((node) => numbers.includes(node)) && this.#parts.reports.nodes.length > 1) {
-        throw new CfsError("INVALID", `${named(numbers)} cannot be drained: no other one can issue certificates`, {
-          details: { next: "copy ~/.cfs/CLUSTER/authority.secret to another server, and restart that one" },
-        });
-      }
-      const facts = { census: await engine.overview.current(), table: engine.segments.table, spaces: engine.capacity.report.drives };
-      const why = this.#whyVoteNeeded(numbers) ?? whyNeeded(facts, ({ node }) => numbers.includes(node));
-      if (why !== null) {
-        throw new CfsError("INVALID", `${named(numbers)} cannot be drained: ${why}`, {
-          details: { next: "add a server first: cfs setup join --help, or cfs server join --help; a restart needs no drain" },
-        });
-      }
+      await this.checkDrain(numbers);
       for (const number of numbers) await book.setNodeState(number, "draining");
       await engine.table.follow();
     });
+  }
+
+  /** Throws if the others cannot do without these nodes. */
+  async checkDrain(numbers: readonly number[]): Promise<void> {
+    const { engine } = this.#parts;
+    const issuers = this.#parts.reports.issuers.filter((node) => engine.table.nodes[node - 1]?.state === "ok");
+    if (issuers.length > 0 && issuers.every((node) => numbers.includes(node)) && this.#parts.reports.nodes.length > 1) {
+      throw new CfsError("INVALID", `${named(numbers)} cannot be drained: no other one can issue certificates`, {
+        details: { next: "copy ~/.cfs/CLUSTER/authority.secret to another server, and restart that one" },
+      });
+    }
+    const facts = { census: await engine.overview.current(), table: engine.segments.table, spaces: engine.capacity.report.drives };
+    const why = this.#whyVoteNeeded(numbers) ?? whyNeeded(facts, ({ node }) => numbers.includes(node));
+    if (why !== null) {
+      throw new CfsError("INVALID", `${named(numbers)} cannot be drained: ${why}`, {
+        details: { next: "add a server first: cfs setup join --help, or cfs server join --help; a restart needs no drain" },
+      });
+    }
   }
 
   #whyVoteNeeded(numbers: readonly number[]): string | null {
@@ -147,22 +153,14 @@ export class ClusterNodes {
 
   /** Forgets nodes that are drained or lost. `force`: also when data may depend on a lost one. */
   remove(first: number, force: boolean, others: readonly number[] = []): Promise<void> {
-    const { engine, book, isUp, revoke, turns } = this.#parts;
+    const { engine, book, revoke, turns } = this.#parts;
     return turns.run(async () => {
       // The command is given again, to follow the rebuild.
       const numbers = [...new Set([first, ...others])].filter((number) => engine.table.nodes[number - 1]?.state !== "removed");
       if (numbers.length === 0) return this.#removeDrives();
       const going = numbers.map((number) => book.node(number));
-      const census = await this.#settledCensus(numbers);
       // All checks come first, because each removal makes the reports of the leaders outdated.
-      for (const number of numbers) {
-        if (this.drains.some(({ node, isSafe }) => node === number && isSafe)) continue;
-        if (isUp(number))
-          throw new CfsError("BUSY", `server ${number} is up and still has data or votes`, {
-            details: { next: `drain it first: cfs admin node drain ${number}` },
-          });
-        if (!force) mustBeReadable(census, `server ${number}`, `cfs admin node remove --force ${number}`);
-      }
+      await this.checkRemoval(numbers, force);
       for (const { id, number } of going) {
         // First, because a repeated command does nothing once the node is removed.
         await revoke(id);
@@ -170,6 +168,20 @@ export class ClusterNodes {
       }
       await this.#removeDrives();
     });
+  }
+
+  /** Throws if one of these nodes may not go. */
+  async checkRemoval(numbers: readonly number[], force: boolean): Promise<void> {
+    const { isUp } = this.#parts;
+    const census = await this.#settledCensus(numbers);
+    for (const number of numbers) {
+      if (this.drains.some(({ node, isSafe }) => node === number && isSafe)) continue;
+      if (isUp(number))
+        throw new CfsError("BUSY", `server ${number} is up and still has data or votes`, {
+          details: { next: `drain it first: cfs admin node drain ${number}` },
+        });
+      if (!force) mustBeReadable(census, `server ${number}`, `cfs admin node remove --force ${number}`);
+    }
   }
 
   /** After a roster or another removal, a drained node does not count as safe for a moment. */

@@ -41,8 +41,20 @@ export function maintenanceCalls(parts: MaintenanceParts): Pick<ServingCalls, `m
 }
 
 async function start(parts: MaintenanceParts, { number, others, durationSec, force }: MaintenanceStartRequest): Promise<void> {
-  const { engine, replicas, book, isUp, clock } = parts;
+  const { book, clock } = parts;
   const numbers = [...new Set([number, ...others])];
+  await checkMaintenance(parts, numbers, { durationSec, force });
+  const untilSec = clock.wallTime().sec + durationSec;
+  for (const one of numbers) await book.changeMaintenance(one, () => untilSec);
+}
+
+/** Throws if these nodes may not go into maintenance. */
+export async function checkMaintenance(
+  parts: MaintenanceParts,
+  numbers: readonly number[],
+  { durationSec, force }: Pick<MaintenanceStartRequest, "durationSec" | "force">,
+): Promise<void> {
+  const { engine, replicas, book, isUp } = parts;
   const refusal = (code: CfsError["code"], why: string, next: string): CfsError =>
     new CfsError(code, `${named(numbers)} cannot go into maintenance: ${why}`, { details: { next } });
   const added = numbers.filter((one) => book.node(one).maintenanceUntilSec === undefined);
@@ -59,8 +71,6 @@ async function start(parts: MaintenanceParts, { number, others, durationSec, for
   const risk = !force && added.some(isUp) ? await settledRisk(parts, added) : null;
   if (risk !== null)
     throw refusal("BUSY", risk, "see cfs admin status and cfs admin maintenance list, or accept with --force that programs wait");
-  const untilSec = clock.wallTime().sec + durationSec;
-  for (const one of numbers) await book.changeMaintenance(one, () => untilSec);
 }
 
 async function stop(parts: MaintenanceParts, number: number): Promise<MaintenanceReply> {

@@ -2,7 +2,9 @@
 import type { ScheduleInfo } from "@cfs/api";
 import { counted, formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
+import { ScheduleActions, ScheduleAddAction } from "../actions/schedules.tsx";
 import { useCall } from "../api.ts";
+import { useActionColumn } from "../parts/action.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
@@ -20,14 +22,15 @@ const columns: readonly Column<ScheduleInfo>[] = [
 ];
 
 export function SchedulesPanel(): JSX.Element {
+  const actions = useActionColumn<ScheduleInfo>(["scheduleSet"], (schedule) => <ScheduleActions schedule={schedule} />);
   return (
-    <Panel title="Schedules" width="half">
+    <Panel title="Schedules" aside={<ScheduleAddAction />} width="half">
       <Loaded answer={useCall("scheduleList", {}, { everyMs: 30_000 })}>
         {({ schedules }) =>
           schedules.length === 0 ? (
             <Empty title="No snapshots are scheduled" command="cfs admin snapshot schedule --help" />
           ) : (
-            <Table label="Directories with a schedule" columns={columns} rows={schedules} rowsAtFirst={10} />
+            <Table label="Directories with a schedule" columns={[...columns, ...actions]} rows={schedules} rowsAtFirst={10} />
           )
         }
       </Loaded>

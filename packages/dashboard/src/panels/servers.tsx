@@ -3,6 +3,8 @@ import type { Drive, DriveState, Node, NodeRole } from "@cfs/api";
 import { counted, formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
+import { DriveActions } from "../actions/drives.tsx";
+import { ServerActions } from "../actions/servers.tsx";
 import { unlessSilent, useNodes, useStatus } from "../api.ts";
 import { Badge } from "../parts/badge.tsx";
 import type { Tone } from "../parts/badge.tsx";
@@ -51,6 +53,7 @@ function DriveRow({ drive }: { readonly drive: Drive }): JSX.Element {
       <Meter part={usedBytes} whole={capacityBytes} tone={tone === "critical" ? "plain" : toneOfFullness(usedBytes, capacityBytes)} />
       <small>{facts.join(" · ")}</small>
       {reason !== "" && drive.state !== "DRIVE_AWAY" && <small>{sentence(reason)}</small>}
+      <DriveActions drive={drive} />
     </li>
   );
 }
@@ -92,6 +95,7 @@ function ServerCard({
           </ul>
         </details>
       )}
+      <ServerActions node={node} />
     </article>
   );
 }

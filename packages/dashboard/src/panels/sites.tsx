@@ -2,7 +2,9 @@
 import type { SiteConflictInfo, SiteInfo } from "@cfs/api";
 import { counted, formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
+import { ResolveAction } from "../actions/conflicts.tsx";
 import { useCall } from "../api.ts";
+import { useActionColumn } from "../parts/action.tsx";
 import { Badge } from "../parts/badge.tsx";
 import type { Tone } from "../parts/badge.tsx";
 import { Command } from "../parts/command.tsx";
@@ -69,6 +71,7 @@ export function SitesPanel(): JSX.Element {
 }
 
 export function SiteConflictsPanel(): JSX.Element {
+  const actions = useActionColumn<SiteConflictInfo>(["siteResolve"], (conflict) => <ResolveAction conflict={conflict} />);
   const answer = useCall("siteConflictList", { path: "" }, { everyMs: 10_000 });
   const count = answer.data?.count ?? 0;
   return (
@@ -79,9 +82,8 @@ export function SiteConflictsPanel(): JSX.Element {
             <Empty title="There are no conflicts" />
           ) : (
             <>
-              <Table label="Conflicts between the sites" columns={conflictColumns} rows={conflicts} rowsAtFirst={20} />
-              <p>“mine” is the version of this site, and “theirs” that of the other site. To keep one and delete the other:</p>
-              <Command text="cfs admin site conflicts resolve ID --keep mine" />
+              <Table label="Conflicts between the sites" columns={[...conflictColumns, ...actions]} rows={conflicts} rowsAtFirst={20} />
+              <p>“mine” is the version of this site, and “theirs” that of the other site.</p>
             </>
           )
         }

@@ -2,7 +2,9 @@
 import type { SnapshotInfo } from "@cfs/api";
 import { counted, formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
+import { SnapshotCreateAction, SnapshotDeleteAction } from "../actions/snapshots.tsx";
 import { useCall } from "../api.ts";
+import { useActionColumn } from "../parts/action.tsx";
 import { Badge } from "../parts/badge.tsx";
 import { Command } from "../parts/command.tsx";
 import { Meter } from "../parts/meter.tsx";
@@ -31,10 +33,19 @@ function columnsOf(heldBytes: number): Column<SnapshotInfo>[] {
 }
 
 export function SnapshotsPanel(): JSX.Element {
+  const actions = useActionColumn<SnapshotInfo>(["snapshotDelete"], ({ name }) => <SnapshotDeleteAction name={name} />);
   // Each call can start a count of the bytes, which reads much of the state.
   const answer = useCall("snapshotList", { waitMs: 2_000 }, { everyMs: 30_000 });
   return (
-    <Panel title="All snapshots" aside={answer.data?.isCurrent === false && <small>Files have changed since the last count</small>}>
+    <Panel
+      title="All snapshots"
+      aside={
+        <>
+          {answer.data?.isCurrent === false && <small>Files have changed since the last count</small>}
+          <SnapshotCreateAction />
+        </>
+      }
+    >
       <Loaded answer={answer}>
         {({ snapshots, heldBytes }) =>
           snapshots.length === 0 ? (
@@ -47,7 +58,7 @@ export function SnapshotsPanel(): JSX.Element {
               <p class="figure">
                 <strong>{formatBytes(heldBytes)}</strong> only in {counted(snapshots.length, "snapshot")}, before compression and parity
               </p>
-              <Table label="Snapshots" columns={columnsOf(heldBytes)} rows={snapshots.toReversed()} />
+              <Table label="Snapshots" columns={[...columnsOf(heldBytes), ...actions]} rows={snapshots.toReversed()} />
             </>
           )
         }

@@ -2,7 +2,9 @@
 import type { Tenant } from "@cfs/api";
 import { formatBytes, formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";
+import { TenantActions, TenantCreateAction } from "../actions/tenants.tsx";
 import { useCall } from "../api.ts";
+import { useActionColumn } from "../parts/action.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
@@ -20,14 +22,15 @@ const columns: readonly Column<Tenant>[] = [
 ];
 
 export function TenantsPanel(): JSX.Element {
+  const actions = useActionColumn<Tenant>(["tenantSet", "tenantRemove"], (tenant) => <TenantActions tenant={tenant} />);
   return (
-    <Panel title="Tenants">
+    <Panel title="Tenants" aside={<TenantCreateAction />}>
       <Loaded answer={useCall("tenantList", {}, { everyMs: 30_000 })}>
         {({ tenants }) =>
           tenants.length === 0 ? (
             <Empty title="No team is confined to a directory" command="cfs admin tenant create --help" />
           ) : (
-            <Table label="Tenants" columns={columns} rows={tenants} rowsAtFirst={10} />
+            <Table label="Tenants" columns={[...columns, ...actions]} rows={tenants} rowsAtFirst={10} />
           )
         }
       </Loaded>

@@ -11,7 +11,7 @@ interface ActionFormProps {
   /** What will happen, with the figures of this cluster. */
   readonly effect: ComponentChildren;
   /** It does the same in a terminal. */
-  readonly command: string;
+  readonly command: string | readonly string[];
   /** For a change that destroys: the name that the person must type. */
   readonly destroys?: string | undefined;
   /** False while a field is missing or wrong, or the effect is not known. */
@@ -23,21 +23,35 @@ interface ActionFormProps {
 }
 
 const close = ({ currentTarget }: { readonly currentTarget: Element }): void => currentTarget.closest("dialog")?.close();
+const reveal = (element: HTMLElement | null): void => element?.scrollIntoView({ block: "nearest" });
 const focus = (element: HTMLElement | null): void => element?.focus();
+
+/** Unless the servers have refused, the change may have happened. */
+function Outcome({ error }: { readonly error: CallError }): JSX.Element {
+  const isUnknown = ["UNREACHABLE", "TIMED_OUT", "INTERRUPTED"].includes(error.code);
+  return (
+    <div role="alert" ref={reveal}>
+      <Failure error={error} />
+      {isUnknown && <strong>It is not known whether the change was made. Close this dialog and look, before you try again.</strong>}
+    </div>
+  );
+}
 
 export function ActionForm({ effect, command, destroys, isReady = true, submit, run, children }: ActionFormProps): JSX.Element {
   const client = useQueryClient();
+  const id = useId();
   const [typed, setTyped] = useState("");
   const refresh = (): void => void client.invalidateQueries().catch(reportError);
-  const change = useMutation<ComponentChildren, CallError>({ mutationFn: run, onSettled: refresh });
+  // A result can hold a secret, so no cache keeps it.
+  const change = useMutation<ComponentChildren, CallError>({ mutationFn: run, onSettled: refresh, gcTime: 0 });
   if (change.isSuccess)
     return (
       <div class="form">
-        <div class="form" role="status">
+        <div class="form" role="status" id={id}>
           {change.data}
         </div>
         <div class="buttons">
-          <button type="button" class="button" ref={focus} onClick={close}>
+          <button type="button" class="button" aria-describedby={id} ref={focus} onClick={close}>
             Close
           </button>
         </div>
@@ -49,17 +63,19 @@ export function ActionForm({ effect, command, destroys, isReady = true, submit, 
     if (mayRun) change.mutate();
   };
   return (
-    <form class="form" onSubmit={onSubmit}>
+    <form class="form" onSubmit={onSubmit} aria-busy={change.isPending}>
       {children}
-      <div class={`effect ${destroys === undefined ? "note" : "critical"}`}>{effect}</div>
+      <div class={`effect ${destroys === undefined ? "note" : "critical"}`} aria-live="polite">
+        {change.isPending ? "The servers are making the change. They go on if you leave." : effect}
+      </div>
       <Command text={command} />
       {destroys !== undefined && <Field label={`Type ${shown(destroys)} to confirm`} value={typed} onInput={setTyped} />}
-      <div role="alert">{change.error !== null && <Failure error={change.error} />}</div>
+      {change.error !== null && <Outcome error={change.error} />}
       <div class="buttons">
         <button type="button" onClick={close}>
-          Cancel
+          {change.isPending ? "Close and let it run" : "Cancel"}
         </button>
-        <button type="submit" class="button" aria-disabled={!mayRun}>
+        <button type="submit" class={`button ${destroys === undefined ? "" : "destroys"}`} aria-disabled={!mayRun}>
           {change.isPending ? "Working…" : submit}
         </button>
       </div>
@@ -67,14 +83,19 @@ export function ActionForm({ effect, command, destroys, isReady = true, submit, 
   );
 }
 
+/** The longest path, with each byte as an escape. */
+const fieldCharsMax = 16_384;
+
 interface FieldProps {
   readonly label: string;
   readonly value: string;
   readonly onInput: (value: string) => void;
   readonly hint?: string;
+  /** Why the value is wrong. It takes the place of the hint. */
+  readonly problem?: string;
 }
 
-export function Field({ label, value, onInput, hint }: FieldProps): JSX.Element {
+export function Field({ label, value, onInput, hint, problem = "" }: FieldProps): JSX.Element {
   const id = useId();
   return (
     <div class="field">
@@ -85,10 +106,12 @@ export function Field({ label, value, onInput, hint }: FieldProps): JSX.Element 
         autocomplete="off"
         autocapitalize="off"
         spellcheck={false}
+        maxLength={fieldCharsMax}
+        aria-invalid={problem !== ""}
         aria-describedby={`${id}-hint`}
         onInput={(event) => onInput(event.currentTarget.value)}
       />
-      <small id={`${id}-hint`}>{hint}</small>
+      <small id={`${id}-hint`}>{shown(problem) || hint}</small>
     </div>
   );
 }

@@ -6,8 +6,9 @@
 import { createContext } from "preact";
 import type { ComponentChildren, JSX } from "preact";
 import { useContext, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { useMay } from "../me.ts";
+import { useMay, useMe } from "../me.ts";
 import type { CallName } from "../me.ts";
+import type { Column } from "./table.tsx";
 
 interface Opened {
   /** It begins with the label, and names the object: "Replace the drive /dev/sdb". */
@@ -18,16 +19,41 @@ interface Opened {
 
 const Open = createContext<(opened: Opened) => void>(() => undefined);
 
+/** The browser gives the focus back to the button. If the change removes that, the heading gets it. */
+function keepFocus(): () => void {
+  const look = (): void => {
+    if (document.activeElement !== document.body) return;
+    document.querySelector("h1")?.focus({ preventScroll: true });
+    observer.disconnect();
+  };
+  const observer = new MutationObserver(look);
+  observer.observe(document.body, { childList: true, subtree: true });
+  document.activeElement?.addEventListener("keydown", () => observer.disconnect(), { once: true });
+  addEventListener("pointerdown", () => observer.disconnect(), { once: true });
+  look();
+  return () => observer.disconnect();
+}
+
+/** Escape would look like a way to stop a change that runs, and would lose its result. */
+function stayWhileBusy(event: Event & { readonly currentTarget: Element }): void {
+  if (event.currentTarget.querySelector('form[aria-busy="true"]') !== null) event.preventDefault();
+}
+
 export function ActionHost({ children }: { readonly children: ComponentChildren }): JSX.Element {
   const [opened, setOpened] = useState<Opened | null>(null);
   const dialog = useRef<HTMLDialogElement>(null);
   const id = useId();
-  useLayoutEffect(() => dialog.current?.showModal(), [opened]);
+  const wasOpen = useRef(false);
+  useLayoutEffect(() => {
+    dialog.current?.showModal();
+    wasOpen.current ||= opened !== null;
+    return opened === null && wasOpen.current ? keepFocus() : undefined;
+  }, [opened]);
   return (
     <Open.Provider value={setOpened}>
       {children}
       {opened !== null && (
-        <dialog ref={dialog} aria-labelledby={id} onClose={() => setOpened(null)}>
+        <dialog ref={dialog} aria-labelledby={id} onCancel={stayWhileBusy} onClose={() => setOpened(null)}>
           <h2 id={id}>{opened.title}</h2>
           {opened.children}
         </dialog>
@@ -45,4 +71,11 @@ export function Action({ call, label, ...opened }: Opened & { readonly call: Cal
       {label}
     </button>
   );
+}
+
+/** The last column of a table, with buttons. A role that may make none of `calls` gets no column. */
+export function useActionColumn<Row>(calls: readonly CallName[], buttons: (row: Row) => ComponentChildren): Column<Row>[] {
+  const allowed = useMe()?.calls ?? [];
+  if (!calls.some((call) => allowed.includes(call))) return [];
+  return [{ title: "Actions", kind: "number", cell: (row) => <div class="actions">{buttons(row)}</div> }];
 }

@@ -5,8 +5,15 @@ import { withServers } from "../command-servers.ts";
 import { shown } from "../text.ts";
 import { Icon } from "./icon.tsx";
 
-export function Command({ text }: { readonly text: string }): JSX.Element {
-  const line = shown(withServers(text));
+interface CommandProps {
+  /** Several run one after the other. */
+  readonly text: string | readonly string[];
+  /** For another text to copy, such as a key. */
+  readonly what?: string;
+}
+
+export function Command({ text, what = "command" }: CommandProps): JSX.Element {
+  const line = shown([text].flat().map(withServers).join(" && "));
   const [result, setResult] = useState("");
   useEffect(() => {
     const timer = setTimeout(() => setResult(""), 2_000);
@@ -22,7 +29,7 @@ export function Command({ text }: { readonly text: string }): JSX.Element {
     <div class="command">
       <code>{line}</code>
       <span role="status">{result}</span>
-      <button type="button" class="quiet" onClick={copy} aria-label="Copy the command">
+      <button type="button" class="quiet" onClick={copy} aria-label={`Copy the ${what}`}>
         <Icon name="copy" />
       </button>
     </div>

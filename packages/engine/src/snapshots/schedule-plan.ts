@@ -29,6 +29,13 @@ export function expiredOf<One extends Made>(schedule: Schedule, all: readonly On
   return own.filter((one) => !kept.has(one) && one.lock === undefined);
 }
 
+/** Those that a schedule deletes as soon as it is set. A snapshot that is due comes first. */
+export function expiredAtOnce(schedule: Schedule, all: readonly Made[], nowMs: number): Made[] {
+  const timesMs = madeBy(schedule, all).map(({ timeMs }) => timeMs);
+  const next = isDue(schedule, timesMs, nowMs) ? [{ root: schedule.root, timeMs: nowMs, isScheduled: true }] : [];
+  return expiredOf(schedule, [...all, ...next]);
+}
+
 /** For a file system that can have no more: one that the next snapshot would replace anyway. */
 export function replacedNext<One extends Made>(schedule: Schedule, all: readonly One[], nowMs: number): One | undefined {
   const next: Made = { root: schedule.root, timeMs: nowMs, isScheduled: true };

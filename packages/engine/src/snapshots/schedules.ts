@@ -7,7 +7,7 @@ import type { Clock, InodeNumber, Logger } from "@cfs/core";
 import { live, snapshotsMax } from "@cfs/namespace";
 import type { Schedule, Snapshot, SnapshotChange } from "@cfs/namespace";
 import { shownName } from "../check/paths.ts";
-import { expiredOf, isDue, madeBy, replacedNext } from "./schedule-plan.ts";
+import { expiredAtOnce, expiredOf, isDue, madeBy, replacedNext } from "./schedule-plan.ts";
 import type { Snapshots } from "./snapshots.ts";
 import { successorOf } from "./view-paths.ts";
 import { ViewTree } from "./view-tree.ts";
@@ -98,6 +98,12 @@ export class Schedules {
       await this.#change(schedule.root, schedule);
       for (const { root } of replaced) await this.#change(root, null);
     });
+  }
+
+  /** How many snapshots `set` would delete. */
+  async expiredCountOf(schedule: Schedule): Promise<number> {
+    const { snapshots, clock } = this.#parts;
+    return expiredAtOnce(schedule, await snapshots.list(), clock.wallTime().sec * 1000).length;
   }
 
   /** Its snapshots stay. */

@@ -55,7 +55,7 @@ export interface AdminParts
   readonly logger: Logger;
 }
 
-export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" | "maintenance"}${string}`> {
+export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" | "maintenance" | "preview"}${string}`> {
   const { engine, drives, nodes, status } = parts;
   const policies = new Policies(engine);
   const scrubs = new Exclusive("a scrub");

@@ -14,8 +14,8 @@ export function policyCalls(policies: Policies): Pick<ServingCalls, `policy${"Se
   return {
     policySet: async (request) => ({ steps: await policies.set(request) }),
     policyShow: ({ path }) => policies.show(path),
-    async *policyPlan({ wishes }) {
-      for (const steps of pagesOf(await policies.plan(wishes))) yield { steps };
+    async *policyPlan({ wishes, mayShorten }) {
+      for (const steps of pagesOf(await policies.plan(wishes, mayShorten))) yield { steps };
     },
     async *policyList({ limit }) {
       for (const directories of pagesOf(await policies.list(limit))) yield { directories };

@@ -25,8 +25,22 @@ export function nameOf(text: string): Name {
   }
 }
 
-export function snapshotInfo({ name, path, timeMs, isScheduled, cut, root }: Snapshot, ownBytes = 0, bucketOnlyBytes = 0): SnapshotInfo {
-  return { name, path: shownName(path), timeMs, isScheduled, ownBytes, bucketOnlyBytes, consistencyPoint: cut, inode: root };
+export function snapshotInfo(
+  { name, path, timeMs, isScheduled, cut, root, lock }: Snapshot,
+  ownBytes = 0,
+  bucketOnlyBytes = 0,
+): SnapshotInfo {
+  return {
+    name,
+    path: shownName(path),
+    timeMs,
+    isScheduled,
+    ownBytes,
+    bucketOnlyBytes,
+    consistencyPoint: cut,
+    inode: root,
+    ...(lock && { isLocked: true }),
+  };
 }
 
 function scheduleInfo({ root: _root, path, ...rest }: ScheduleReport): ScheduleInfo {

@@ -49,10 +49,12 @@ function mustBeApart({ tenants }: TrustBook, tenant: Tenant, isWithin: (inner: T
     throw new CfsError("INVALID", `tenant ${other.name} has ${shownName(other.path)}, and no tenant may reach the files of another`);
 }
 
+const isBelowByPath = (inner: Tenant, outer: Tenant): boolean => inner.path.startsWith(`${outer.path}/`);
+
 /** A machine of the tenant must find all files marked, so this waits for the walk. */
 async function makeTree({ trees, shards }: Engine, tenant: Tenant): Promise<void> {
   const { state } = shards.first;
-  mustBeApart(state.trust(), tenant, (inner, outer) => inner.path.startsWith(`${outer.path}/`));
+  mustBeApart(state.trust(), tenant, isBelowByPath);
   await trees.make(tenant.root, tenant.path, "tenant");
   await trees.whenCounted(tenant.root);
   // The directory of a tenant may have been renamed.
@@ -90,6 +92,24 @@ export async function leaveOldDirectory({ trees, sessions }: Engine, old: Tenant
   await trees.release(old.root, "tenant");
 }
 
+function mustBePossible(parts: TenantCallsParts, name: string): void {
+  if (!namePattern.test(name))
+    throw new CfsError("INVALID", "the name of a tenant has 1 to 63 letters, digits and ._-, and begins with a letter or a digit");
+  if (parts.trust() === null) {
+    const next = "make a cluster of it: cfs server init";
+    throw new CfsError("NOT_SUPPORTED", "a tenant needs certificates, and this server has none", { details: { next } });
+  }
+}
+
+/** The checks of a creation that need no walk. */
+export async function checkNewTenant(parts: TenantCallsParts, name: string, path: string): Promise<void> {
+  mustBePossible(parts, name);
+  const tenant = { id: "", name, createdSec: 0, ...noLimits, ...(await parts.engine.snapshots.directoryNow(path)) };
+  const book = parts.engine.shards.first.state.trust();
+  mustFit(book, tenant);
+  mustBeApart(book, tenant, isBelowByPath);
+}
+
 export function tenantCalls(parts: TenantCallsParts): Pick<ServingCalls, "tenantCreate" | "tenantSet" | "tenantList" | "tenantRemove"> {
   const { engine, clock, random } = parts;
   const creations = new Serial();
@@ -100,12 +120,7 @@ export function tenantCalls(parts: TenantCallsParts): Pick<ServingCalls, "tenant
   return {
     tenantCreate: async ({ name, path, limits: wanted }) => {
       const limits = checkedLimits(wanted ?? noLimits);
-      if (!namePattern.test(name))
-        throw new CfsError("INVALID", "the name of a tenant has 1 to 63 letters, digits and ._-, and begins with a letter or a digit");
-      if (parts.trust() === null) {
-        const next = "make a cluster of it: cfs server init";
-        throw new CfsError("NOT_SUPPORTED", "a tenant needs certificates, and this server has none", { details: { next } });
-      }
+      mustBePossible(parts, name);
       const directory = await engine.snapshots.directoryNow(path);
       const id = Buffer.from(random.bytes(new Uint8Array(16))).toString("hex");
       const tenant = { id, name, root: directory.root, path: directory.path, createdSec: clock.wallTime().sec, ...limits };

@@ -1,20 +1,36 @@
 /**
  * Runs an admin call for a browser. Request and reply pass the codecs of gRPC, so they have the
  * same limits and defaults as there.
+ *
+ * Invariant: a change that has begun goes on when its browser is gone.
  */
 import type { IncomingMessage } from "node:http";
-import { adminCallNames, adminCalls, adminService } from "@cfs/api";
-import type { AdminService } from "@cfs/api";
+import { adminCalls, adminService, mustBeRequestOf, slowMs, trustCalls, trustService } from "@cfs/api";
+import type { AdminService, TrustService } from "@cfs/api";
 import { CfsError } from "@cfs/core";
 import type { CallContext, Handlers, UnaryMethod } from "@cfs/rpc";
 import { mayCall } from "@cfs/trust";
+import { peerName } from "../trust/cluster-trust.ts";
+import type { LinkParts } from "./links.ts";
 
-/** The admin calls that a browser may make. */
-export const readMethods: readonly (keyof AdminService)[] = adminCallNames.filter((name) => adminCalls[name].isInDashboard);
+export interface JsonCallParts extends Pick<LinkParts, "clock" | "trust"> {
+  readonly calls: Handlers<AdminService>;
+  /** Missing without certificates. */
+  readonly trustCalls?: Handlers<TrustService> | undefined;
+}
+
+type CallName = keyof AdminService | keyof TrustService;
+
+const definitions = { ...trustCalls, ...adminCalls };
+const methods = { ...trustService, ...adminService };
+
+/** The calls that a browser may make. */
+export const browserCalls: readonly CallName[] = (Object.keys(definitions) as CallName[]).filter((name) => definitions[name].isInDashboard);
 export const requestBytesMax: number = 256 << 10;
 /** Of all messages of a stream together. */
 const replyBytesMax = 8 << 20;
 
+type AnyMethod = Omit<UnaryMethod<unknown, unknown>, "kind">;
 type AnyHandler = (request: unknown, context: CallContext) => Promise<unknown> | AsyncIterable<unknown>;
 
 export async function readJson(request: IncomingMessage): Promise<Readonly<Record<string, unknown>>> {
@@ -33,14 +49,48 @@ export async function readJson(request: IncomingMessage): Promise<Readonly<Recor
   return value as Record<string, unknown>;
 }
 
+function handlerOf(parts: JsonCallParts, name: CallName): AnyHandler {
+  if (name in adminService) return parts.calls[name as keyof AdminService] as AnyHandler;
+  if (parts.trustCalls !== undefined) return parts.trustCalls[name as keyof TrustService] as AnyHandler;
+  throw new CfsError("NOT_SUPPORTED", "this server has no certificates", { details: { next: "make a cluster of it: cfs server init" } });
+}
+
 /** The reply; of a stream, the list of its messages. */
-export async function jsonCall(calls: Handlers<AdminService>, asked: string, json: unknown, context: CallContext): Promise<unknown> {
-  const name = readMethods.find((known) => known === asked);
-  if (name === undefined) throw new CfsError("NOT_FOUND", "the dashboard has no such call; it only reads");
-  const { path, request, reply } = adminService[name] as Omit<UnaryMethod<unknown, unknown>, "kind">;
-  if (context.identity !== null && !mayCall(context.identity, adminCalls[name]))
-    throw new CfsError("NOT_PERMITTED", `you may not call ${path}`);
-  const result = (calls[name] as AnyHandler)(request.decode(request.encode(json)), context);
+export async function jsonCall(parts: JsonCallParts, asked: string, json: unknown, context: CallContext): Promise<unknown> {
+  const name = browserCalls.find((known) => known === asked);
+  if (name === undefined) throw new CfsError("NOT_FOUND", "the dashboard has no such call");
+  const definition = definitions[name];
+  const { path, request: codec, reply } = methods[name] as AnyMethod;
+  if (context.identity !== null && !mayCall(context.identity, definition)) {
+    const refusal = new CfsError("NOT_PERMITTED", `you may not call ${path}`);
+    parts.trust?.check.reject(refusal, {
+      who: `${peerName(context.identity)} at ${context.peer}`,
+      did: path.slice(path.lastIndexOf(".") + 1),
+      object: "dashboard",
+    });
+    throw refusal;
+  }
+  mustBeRequestOf(path, json);
+  const request = codec.decode(codec.encode(json));
+  const { timeoutMs = slowMs } = definition;
+  const limitMs = typeof timeoutMs === "number" ? timeoutMs : timeoutMs(request as never);
+  const late = new AbortController();
+  // A handler need not look at its signal.
+  const { promise: timedOut, reject } = Promise.withResolvers<never>();
+  const cancel = parts.clock.after(limitMs, () => {
+    late.abort(new CfsError("TIMED_OUT", `the servers have not answered within ${Math.round(limitMs / 1000)} s`));
+    reject(late.signal.reason);
+  });
+  const onlyReads = "audit" in definition && definition.audit === null;
+  const signal = onlyReads ? AbortSignal.any([context.signal, late.signal]) : late.signal;
+  try {
+    return await Promise.race([replyOf(handlerOf(parts, name)(request, { ...context, signal }), reply), timedOut]);
+  } finally {
+    cancel();
+  }
+}
+
+async function replyOf(result: ReturnType<AnyHandler>, reply: AnyMethod["reply"]): Promise<unknown> {
   if (!(Symbol.asyncIterator in result)) return reply.decode(reply.encode(await result));
   const messages: unknown[] = [];
   let sizeBytes = 0;

@@ -12,7 +12,7 @@ import type { PeerIdentity } from "@cfs/trust";
 import fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { HttpServer } from "../http/http-server.ts";
-import { readMethods, requestBytesMax } from "./json-call.ts";
+import { browserCalls, requestBytesMax } from "./json-call.ts";
 import { linkHandlers, originOf } from "./links.ts";
 import type { LinkParts } from "./links.ts";
 import { entriesMax, linkMs, signInMs, SignIns } from "./sign-ins.ts";
@@ -65,7 +65,7 @@ async function serve({ hasTrust = true } = {}) {
 
 test("without a sign-in, only the page, the address, health and metrics are served", async () => {
   const { ask, status, handler } = await serve();
-  for (const name of [...readMethods, "spare-links", "issuers", "sign-out"]) expect(await status({}, name), name).toBe(401);
+  for (const name of [...browserCalls, "spare-links", "issuers", "sign-out"]) expect(await status({}, name), name).toBe(401);
   expect(handler).not.toHaveBeenCalled();
   const page = await ask("/dashboard/servers");
   expect(page).toMatchObject({ status: 200, text: "page", headers: { "referrer-policy": "no-referrer" } });
@@ -144,7 +144,7 @@ test("any request gets an answer, and none is a defect", async () => {
     fields.map((value) => JSON.stringify(value)),
   );
   await fc.assert(
-    fc.asyncProperty(fc.constantFrom(...readMethods, "sign-in"), bodies, async (name, body) => {
+    fc.asyncProperty(fc.constantFrom(...browserCalls, "sign-in"), bodies, async (name, body) => {
       expect(await status(both, name, body)).toBeOneOf([200, 400, 401]);
     }),
     { numRuns: 200 },

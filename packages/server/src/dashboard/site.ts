@@ -13,7 +13,7 @@ import type { CallContext, Handlers } from "@cfs/rpc";
 import { peerName } from "../trust/cluster-trust.ts";
 import type { AddressReply, Refusal, SignInReply } from "./contract.ts";
 import { shownIssuers } from "./issuers.ts";
-import { jsonCall, readJson } from "./json-call.ts";
+import { jsonCall, type JsonCallParts, readJson } from "./json-call.ts";
 import { lostAccess, spareLinks } from "./links.ts";
 import type { LinkParts } from "./links.ts";
 import { shownVisitor } from "./me.ts";
@@ -22,6 +22,7 @@ import type { SignInSecrets, Visitor } from "./sign-ins.ts";
 
 export interface SiteParts extends LinkParts {
   readonly calls: Handlers<AdminService>;
+  readonly trustCalls?: JsonCallParts["trustCalls"];
   readonly files: ReadonlyMap<string, PageFile>;
   /** Servers on one host need different cookies, because cookies know no ports. */
   readonly nodeId: string;
@@ -128,7 +129,7 @@ export class DashboardSite {
     const context: CallContext = { signal: gone.signal, peer: visit.peer, isForwarded: false, identity: visitor.identity };
     try {
       if (name === "spare-links") return await spareLinks(this.#parts, visitor, (await calls.nodeList({}, context)).nodes);
-      return await jsonCall(calls, name, json, context);
+      return await jsonCall(this.#parts, name, json, context);
     } catch (reason) {
       // Another server has rejected this one. The page must not take that for its own sign-out.
       const error = CfsError.from(reason);

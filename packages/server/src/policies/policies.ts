@@ -18,10 +18,12 @@ import { mustHaveRoom, policyStores, readRecords } from "./policy-stores.ts";
 /** Without retention, retention.after has no effect either. */
 const groupOf = (name: string): string => name.replace(/\..*/, "");
 
+type Loss = Pick<PolicyStep, "expiredCount">;
+
 /** To remove the records of a directory and of the deleted ones before it is one step for users. */
-function shownSteps(steps: readonly Step[]): PolicyStep[] {
+function shownSteps(steps: readonly Step[], losses?: ReadonlyMap<Step, Loss>): PolicyStep[] {
   const byPlace = new Map(steps.map((step) => [`${step.policy} ${step.directory.path}`, step]));
-  return [...byPlace.values()].map((step) => ({ path: spelledPath(step.directory.path), changes: changesOf(step) }));
+  return [...byPlace.values()].map((step) => ({ path: spelledPath(step.directory.path), changes: changesOf(step), ...losses?.get(step) }));
 }
 
 /** By request: its steps under an earlier roster. The next plan lacks those that are done. */
@@ -61,9 +63,17 @@ export class Policies {
     return after === null ? store.remove(this.#engine, directory) : store.write(this.#engine, directory, after, given);
   }
 
-  async plan(wishes: readonly PolicyWish[]): Promise<PolicyStep[]> {
+  async plan(wishes: readonly PolicyWish[], mayShorten = false): Promise<PolicyStep[]> {
     await this.#engine.snapshots.flushMounts();
-    return shownSteps(await PolicyPlan.stepsFor(this.#engine, wishes));
+    const steps = await PolicyPlan.stepsFor(this.#engine, wishes, { mayShorten });
+    const losses = new Map<Step, Loss>();
+    for (const step of steps) {
+      if (step.policy !== "schedule" || step.after === null) continue;
+      const { "snapshots.every": everyMs = 1, "snapshots.keep": keepCount = 1, "snapshots.keep-daily": keepDailyCount = 0 } = step.after;
+      const schedule = { ...step.directory, everyMs, keepCount, keepDailyCount };
+      losses.set(step, { expiredCount: await this.#engine.schedules.expiredCountOf(schedule) });
+    }
+    return shownSteps(steps, losses);
   }
 
   async set(request: PolicySetRequest): Promise<PolicyStep[]> {
