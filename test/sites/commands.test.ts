@@ -14,6 +14,7 @@ import { freePort, programArguments, withNodes } from "@cfs/testkit";
 import type { NodeCluster } from "@cfs/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { buildDashboard } from "../../scripts/package/dashboard.ts";
+import { Dialog } from "../dashboard/dialog.ts";
 import { expectAccessible, expectText, openBrowser, openTab } from "../insight/browser.ts";
 import { whySkipped } from "../settings.ts";
 
@@ -87,6 +88,15 @@ async function visitDashboard(one: Place): Promise<void> {
   await expectText(page, "Conflicts", shownPath);
   await expectText(page, "Conflicts", "“mine” is the version of this site");
   await expectAccessible(page);
+  const [found] = (await one.must<SiteConflictListReply>("site conflicts")).conflicts;
+  const dialog = await Dialog.open(page, /^Resolve the conflict/);
+  await dialog.box.getByLabel("Version to keep").selectOption("mine");
+  await dialog.says(`takes the place of ${shownPath}`);
+  const line = `site conflicts resolve ${found?.id} --keep mine`;
+  expect(await dialog.command()).toContain(`cfs admin ${line} --server`);
+  await dialog.confirm(shownPath.slice("/projects/".length));
+  await dialog.finish("stays, on both sites");
+  expect(await one.says(line)).toMatch(/^1 .*no conflict/);
   expect(troubles).toEqual([]);
   await page.close();
 }
@@ -115,8 +125,6 @@ async function conflict(one: Place, other: Place, http: string): Promise<void> {
     .toContain('cfs_site_conflicts{path="/projects"} 1');
   expect(await one.says("status")).toContain("/projects has 1 conflict");
   await visitDashboard(one);
-  const [found] = (await one.must<SiteConflictListReply>("site conflicts")).conflicts;
-  await one.must(`site conflicts resolve ${found?.id} --keep mine`);
   await expectFile(other, name, "earlier");
   await expect.poll(() => other.says("site conflicts"), patience).toBe("0 there are no conflicts\n");
 }

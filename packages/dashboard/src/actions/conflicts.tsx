@@ -19,6 +19,7 @@ const sites = { mine: "this site", theirs: "the other site" } as const;
 function effectOf({ path, keptPath, sizeBytes, winner, kind }: SiteConflictInfo, keep: keyof typeof sites): string {
   const other = `${keptPath} (${formatBytes(sizeBytes)})`;
   if (keep === winner) return `${path} stays as it is.${keptPath === "" ? "" : ` The other version, ${other}, is deleted on both sites.`}`;
+  if (kind === "attributes") return `${path} gets the owner, mode and attributes that ${sites[keep]} gave it. Its content stays.`;
   if (keptPath !== "") return `${other} takes the place of ${path} on both sites. What is there now is deleted.`;
   return `${path} is ${kind === "moved" ? "moved" : "deleted"} on both sites, as ${sites[keep]} had done.`;
 }

@@ -98,7 +98,7 @@ function ClientForm(): JSX.Element {
   const hasTenant = mounts || role === "tenant-admin";
   const tenant = hasTenant ? chosen : undefined;
   const { grants, words } = grantsOf(role, tenant);
-  const enter = mounts ? commandLine("setup mount --token -", mountpoint.value ?? "") : "cfs admin client enrol --token -";
+  const enter = mounts ? commandLine("setup mount --token -", mountpoint.value ?? "") : "cfs enrol --token -";
   const isComplete = mounts ? mountpoint.value !== undefined : !hasTenant || tenant !== undefined;
   const reach = tenant === undefined ? "" : ` It reaches only ${shown(tenant.path)}.`;
   return (

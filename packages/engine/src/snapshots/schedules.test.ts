@@ -171,3 +171,19 @@ test("at the limit a schedule replaces its own snapshots, or else warns until th
   expect((await bed.run(8)).slice(-3)).toEqual(["01-01-080000", "01-01-090000", "01-01-100000"]);
   expect([bed.schedules.warnings, bed.all.length]).toEqual([[], snapshotsMax]);
 });
+
+test.each([0, hourMs])("the forecast is what a schedule deletes when it is set after %i ms", async (laterMs) => {
+  const bed = new Bed();
+  const schedule = { root: data, path: "/data", everyMs: hourMs, keepCount: 9, keepDailyCount: 0 };
+  await bed.schedules.set(schedule);
+  for (let hour = 0; hour < 5; hour++) {
+    bed.clock.advance(hourMs);
+    await bed.schedules.step();
+  }
+  bed.clock.advance(laterMs);
+  const before = [...bed.all];
+  const count = await bed.schedules.expiredCountOf({ ...schedule, keepCount: 2 });
+  await bed.schedules.set({ ...schedule, keepCount: 2 });
+  await bed.schedules.step();
+  expect(before.filter((one) => !bed.all.includes(one))).toHaveLength(count);
+});

@@ -6,13 +6,13 @@ import { once } from "node:events";
 import type { AdminService, DashboardLinkRequest } from "@cfs/api";
 import { CfsError, defects, silentLogger, systemRandom } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
-import type { Handlers } from "@cfs/rpc";
+import type { CallContext, Handlers } from "@cfs/rpc";
 import { createAuthority } from "@cfs/trust";
 import type { PeerIdentity } from "@cfs/trust";
 import fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { HttpServer } from "../http/http-server.ts";
-import { browserCalls, requestBytesMax } from "./json-call.ts";
+import { browserCalls, jsonCall, requestBytesMax } from "./json-call.ts";
 import { linkHandlers, originOf } from "./links.ts";
 import type { LinkParts } from "./links.ts";
 import { entriesMax, linkMs, signInMs, SignIns } from "./sign-ins.ts";
@@ -36,7 +36,7 @@ async function serve({ hasTrust = true } = {}) {
       metrics: { contentType: "text/plain", text: async () => "figures" },
       health: () => ({ level: "ok", warnings: [], fatal: null }) as never,
       logger: silentLogger,
-      site: new DashboardSite({ ...parts, calls, files, nodeId: "1".repeat(32), address: () => "127.0.0.1:1" }),
+      site: new DashboardSite({ ...parts, calls, trustCalls: calls as never, files, nodeId: "1".repeat(32), address: () => "127.0.0.1:1" }),
       certificate: hasTrust ? () => secrets : undefined,
     },
     { host: "127.0.0.1", port: 0 },
@@ -99,17 +99,46 @@ test("the cookie is hidden from scripts, other sites and, with TLS, from plain H
   expect((await trySignIn(await link(), true)).headers["set-cookie"]?.[0]).toMatch(/^__Secure-.*; HttpOnly; SameSite=Strict; Secure$/);
 });
 
-test("other origins, other host names and calls that change something are refused", async () => {
+test("other origins, other host names and calls that are not for browsers are refused", async () => {
   const { ask, signIn, status, handler } = await serve();
   const both = await signIn();
-  for (const origin of ["http://127.0.0.1:1", "null", ""]) expect(await status({ ...both, origin })).toBe(403);
+  for (const origin of ["http://127.0.0.1:1", "null", ""]) expect(await status({ ...both, origin }, "snapshotDelete")).toBe(403);
   expect((await ask("/dashboard/api/status", both)).status).toBe(405);
   for (const host of ["n1.test:9401", "127.0.0.1.test", "localhost.test"])
     expect((await ask("/dashboard/api/status", { ...both, host }, "{}")).headers.location).toBe(`https://${host}/dashboard/`);
   expect(await status({ ...both, host: "a/b@c" })).toBe(400);
-  for (const name of ["shutdown", "snapshotDelete", "constructor"]) expect(await status(both, name)).toBe(404);
+  for (const name of ["shutdown", "keyFetch", "enrol", "constructor"]) expect(await status(both, name)).toBe(404);
   expect(handler).not.toHaveBeenCalled();
   expect((await (await serve({ hasTrust: false })).ask("/dashboard/", { host: "n1.test" })).status).toBe(403);
+});
+
+test("a field of the wrong type or name is refused, and not converted", async () => {
+  const { signIn, status, handler } = await serve();
+  const both = await signIn();
+  const numbers = ["1", 1.5, -1, 2 ** 32 + 1, null, [1]].map((number) => ({ number }));
+  for (const body of [...numbers, { force: "false" }, { dryRun: true }, { others: 2 }, { others: [[2]] }, { constructor: 1 }])
+    expect(await status(both, "nodeRemove", JSON.stringify(body)), JSON.stringify(body)).toBe(400);
+  for (const body of [{ name: 1 }, { name: "\ud800" }, { limits: { weight: "1" } }, { limits: { rate: 1 } }])
+    expect(await status(both, "tenantSet", JSON.stringify(body)), JSON.stringify(body)).toBe(400);
+  expect(await status(both, "tokenCreate", '{"role":"node"}')).toBe(400);
+  expect(handler).not.toHaveBeenCalled();
+  expect(await status(both, "nodeRemove", '{"number":1,"force":false,"others":[2]}')).toBe(200);
+  expect(await status(both, "tokenCreate", '{"role":"ROLE_NODE"}')).toBe(200);
+});
+
+test.each([
+  ["keyList", true, 15_000],
+  ["keyRevoke", false, 15_000],
+  ["siteResolve", false, 180_000],
+])("%s ends with its browser: %s, and else after %i ms", async (name, endsWithBrowser, limitMs) => {
+  const clock = new ManualClock();
+  const handler = vi.fn<(request: object, context: CallContext) => Promise<never>>(() => new Promise(() => undefined));
+  const context = { signal: AbortSignal.abort(), peer: "", isForwarded: false, identity: admin };
+  const calling = jsonCall({ clock, trust: null, calls: { [name]: handler } as never }, name, {}, context);
+  clock.advance(limitMs - 1);
+  expect(handler.mock.lastCall?.[1].signal.aborted).toBe(endsWithBrowser);
+  clock.advance(1);
+  await expect(calling).rejects.toMatchObject({ code: "TIMED_OUT" });
 });
 
 test("a revocation or a new authority ends access at once", async () => {
