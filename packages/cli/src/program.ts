@@ -28,6 +28,7 @@ const commands: Readonly<Record<string, () => Promise<CommandFactory>>> = {
   server: async () => (await import("./commands/server.ts")).serverCommand,
   mount: async () => (await import("./commands/mount.ts")).mountCommand,
   umount: async () => (await import("./commands/umount.ts")).umountCommand,
+  enrol: async () => (await import("./commands/enrol.ts")).enrolCommand,
   gateway: async () => (await import("./commands/gateway.ts")).gatewayCommand,
   csi: async () => (await import("./commands/csi.ts")).csiCommand,
   kubernetes: async () => (await import("./commands/kubernetes.ts")).kubernetesCommand,

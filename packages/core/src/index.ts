@@ -99,7 +99,7 @@ export { traceContextBytes, traceIdBytes, traceOf, withoutTrace, withTrace } fro
 export { currentSpan, endWith, spanning, tracing, withinSpan } from "./tracing.ts";
 export type { Span, SpanCounts, SpanFields, Tracer } from "./tracing.ts";
 export { gatewayFolders } from "./gateway-folders.ts";
-export { isTenantGrant, tenantGrant, tenantIdOf } from "./tenant-grant.ts";
+export { isTenantGrant, shownGrant, tenantBehind, tenantGrant, tenantIdOf } from "./tenant-grant.ts";
 export { policyTable } from "./setting-table.ts";
 export type { PolicyName } from "./setting-table.ts";
 export { parseSettings, patchedSettings, policyNames, settingNamed, settingsOf, settingsUnder, settingText } from "./settings.ts";

@@ -1,12 +1,14 @@
 /**
  * What all pages share: the menu, the health in one word, and the way from one page to the next.
  */
+import type { MeReply } from "@cfs/server";
 import type { JSX } from "preact";
 import { useLocation } from "preact-iso/router";
 import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
 import { base, useHealth, useNodes } from "./api.ts";
 import { learnServers } from "./command-servers.ts";
-import { pages } from "./pages.ts";
+import { useMe } from "./me.ts";
+import { ownPages } from "./own-pages.ts";
 import type { Page } from "./pages.ts";
 import { Badge } from "./parts/badge.tsx";
 import type { Tone } from "./parts/badge.tsx";
@@ -28,6 +30,31 @@ function useHealthWord(): readonly [Tone, string] {
   return level === "ok" && words === null ? ["ok", "Healthy"] : ["warning", words ?? "Needs attention"];
 }
 
+function HealthLink({ title }: { readonly title: string }): JSX.Element {
+  const [tone, word] = useHealthWord();
+  useEffect(() => void (document.title = `${title} · ${word} · cfs`), [title, word]);
+  return (
+    <a href={base} class="health" aria-live="polite">
+      <Badge tone={tone}>{word}</Badge>
+    </a>
+  );
+}
+
+function Who({ me: { name, role, tenant } }: { readonly me: MeReply }): JSX.Element {
+  const titles = {
+    viewer: "Viewer",
+    operator: "Operator",
+    admin: "Administrator",
+    "tenant-admin": `Administrator of ${shown(tenant?.name ?? "a tenant")}`,
+  };
+  return (
+    <p class="who">
+      {name !== "" && <strong title={shown(name)}>{shown(name)}</strong>}
+      <span>{titles[role]}</span>
+    </p>
+  );
+}
+
 /** A defect in one panel leaves the others alone. */
 function Guarded({ Panel }: { readonly Panel: Page["panels"][number] }): JSX.Element {
   const [defect] = useErrorBoundary(reportError) as [unknown, unknown];
@@ -41,14 +68,18 @@ function Guarded({ Panel }: { readonly Panel: Page["panels"][number] }): JSX.Ele
 
 export function Frame({ onSignOut }: { readonly onSignOut: () => void }): JSX.Element {
   const { path } = useLocation();
+  const me = useMe();
+  const pages = me === undefined ? [] : ownPages(me);
   const page = pages.find((each) => `${base}${each.path}`.replace(/\/$/, "") === path);
-  const title = page?.title ?? "No such page";
-  const [tone, word] = useHealthWord();
+  const title = page?.title ?? (me === undefined ? "Loading" : "No such page");
+  const seesHealth = me?.calls.includes("health") === true;
   const { data } = useNodes();
   learnServers(data?.nodes ?? []);
   const self = data?.nodes.find(({ isSelf }) => isSelf);
   const [heading, shownPath] = [useRef<HTMLHeadingElement>(null), useRef(path)];
-  useEffect(() => void (document.title = `${title} · ${word} · cfs`), [title, word]);
+  useEffect(() => {
+    if (!seesHealth) document.title = `${title} · cfs`;
+  }, [title, seesHealth]);
   useEffect(() => {
     if (shownPath.current === path) return;
     shownPath.current = path;
@@ -73,6 +104,7 @@ export function Frame({ onSignOut }: { readonly onSignOut: () => void }): JSX.El
           ))}
         </nav>
         <div class="tools">
+          {me !== undefined && <Who me={me} />}
           <ThemeButton />
           <button type="button" class="quiet" onClick={onSignOut}>
             <Icon name="leave" /> <span class="label">Sign out</span>
@@ -85,13 +117,13 @@ export function Frame({ onSignOut }: { readonly onSignOut: () => void }): JSX.El
           <h1 ref={heading} tabIndex={-1}>
             {title}
           </h1>
-          <a href={base} class="health" aria-live="polite">
-            <Badge tone={tone}>{word}</Badge>
-          </a>
+          {seesHealth && <HealthLink title={title} />}
         </div>
         <SilenceNotice />
         <div class="panels" key={path}>
-          {page === undefined ? <p class="panel">Choose a page from the menu.</p> : page.panels.map((Panel) => <Guarded Panel={Panel} />)}
+          {page === undefined
+            ? me !== undefined && <p class="panel">Choose a page from the menu.</p>
+            : page.panels.map((Panel) => <Guarded Panel={Panel} />)}
         </div>
       </main>
     </div>

@@ -30,6 +30,7 @@ export {
   rulesWithScrub,
   rulesWithStamps,
   rulesWithSuspension,
+  rulesWithRoles,
   rulesWithTenants,
   rulesWithTier,
   rulesWithTraces,

@@ -75,6 +75,8 @@ export const rulesWithTenures: number = 8;
 export const rulesWithDiscards: number = 9;
 /** The first version with issuers of identity tokens, and with the grant `manage:PATH`. */
 export const rulesWithIssuers: number = 9;
+/** The grants viewer, operator and tenant-admin:ID. The removal of a tenant ends the last one. */
+export const rulesWithRoles: number = 10;
 
 /** The first version with stamps of segments, and in which all servers name the blocks of files. */
 export const rulesWithStamps: number = 10;

@@ -79,7 +79,8 @@ class ServedCall {
       throw new CfsError("NOT_SUPPORTED", `requests with grpc-encoding ${encoding} are not served; send identity`);
     }
     const request = this.#method.request.decode(await this.#readRequest());
-    const isForwarded = headers[forwardedHeader] !== undefined;
+    // Handlers trust a forwarded call with more, and the history leaves it out.
+    const isForwarded = headers[forwardedHeader] !== undefined && identity?.role !== "client";
     const forwardedGrants = String(headers[forwardedHeader] ?? "")
       .split(" ")
       .slice(1);

@@ -352,7 +352,10 @@ export class Node {
    */
   adminCalls(onShutdown: () => void): Handlers<AdminService> {
     const [calls, trust] = [withCheckedCallers(withVisibleWaits(this.#calls(onShutdown))), this.#parts.trust()];
-    return auditedCalls(managedCalls(calls), { audit: trust?.audit ?? null, onAction: (action) => this.#insight.onAction(action) });
+    return auditedCalls(managedCalls(calls, trust?.check), {
+      audit: trust?.audit ?? null,
+      onAction: (action) => this.#insight.onAction(action),
+    });
   }
 
   /** The services Admin and Maintenance. */

@@ -17,6 +17,7 @@ import type { ConflictReport } from "@cfs/session/server";
 import type { AbandonableIo, DriveKeys } from "@cfs/storage";
 import { TierHost } from "@cfs/tier";
 import { serviceHome } from "@cfs/trust";
+import { confinedToTenants } from "./admin/tenant-confinement.ts";
 import { adminHandlers } from "./admin/admin-service.ts";
 import { refusedWhileDark } from "./admin/dark-status.ts";
 import { NodeStatus } from "./admin/node-status.ts";
@@ -154,7 +155,7 @@ export async function openService(
   const calls = adminHandlers({ ...parts, ...cluster, insight, layouts, engine, tier, status, waits });
   const more = { ...siteCalls({ ...parts, ...cluster }), ...maintenanceCalls({ ...parts, ...cluster, engine, turns }) };
   return built(
-    { status, calls: refusedWhileDark(engine.shards.team, { ...calls, ...more }) },
+    { status, calls: refusedWhileDark(engine.shards.team, confinedToTenants(engine, { ...calls, ...more })) },
     new Metrics(engine, { webhooks, drives, status, sites: parts.sites }),
   );
 }

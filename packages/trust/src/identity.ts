@@ -16,6 +16,7 @@ export type Role = (typeof roles)[number];
 
 /**
  * root: user 0 of this machine is root in the file system. admin: may manage the cluster.
+ * viewer, operator and tenant-admin:ID: a part of what admin may do, and no access to files.
  * ids:FIRST-LAST: the machine may act as these users and groups only.
  * manage:PATH: it may make some admin calls below this directory.
  * tenant:ID: it reaches only the directory of this tenant. A release that does not know a grant
@@ -29,7 +30,7 @@ export type Grant =
   | `tenant-admin:${string}`
   | `manage:${string}`;
 /** For messages. */
-export const grantKinds = "admin, root, ids:FIRST-LAST and manage:PATH";
+export const grantKinds = "viewer, operator, admin, tenant-admin:NAME, root, ids:FIRST-LAST and manage:PATH";
 
 /** Who is at the other end of a connection. */
 export interface PeerIdentity {

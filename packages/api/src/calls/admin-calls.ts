@@ -47,7 +47,15 @@ export const nodeCalls: Pick<AdminCalls, "events" | "figures" | "nodeList" | "sh
     audit: null,
   },
   figures: { role: "viewer", viewed: hasNoNames, isInDashboard: true, timeoutMs: quickMs, audit: null },
-  nodeList: { role: "enrolled", viewed: hasNoNames, isInDashboard: true, timeoutMs: quickMs, audit: null },
+  // A tenant knows the servers anyway, and its dashboard needs them when one fails.
+  nodeList: {
+    role: "enrolled",
+    managed: { by: ["tenant-admin"], pathOf: () => null },
+    viewed: hasNoNames,
+    isInDashboard: true,
+    timeoutMs: quickMs,
+    audit: null,
+  },
   shutdown: {
     role: "admin",
     endsServer: true,

@@ -4,7 +4,7 @@ import type { QuotaTarget, RetentionHoldRequest, RetentionInfo, RetentionSetRequ
 import { inTenant, quickMs, reading } from "./definition.ts";
 import type { CallsAbout } from "./definition.ts";
 import { setting, time, withParts } from "./sentence.ts";
-import { hidden, withoutPath } from "./hidden-names.ts";
+import { hidden, viewedSnapshot, withoutPath } from "./hidden-names.ts";
 import { scopedQuotas, scopedSnapshots, scopedTrash } from "./scoped-replies.ts";
 
 const locked = ({ path, snapshot }: RetentionHoldRequest): string => (snapshot === "" ? path : `the snapshot ${snapshot}`);
@@ -91,7 +91,6 @@ export const directoryCalls: CallsAbout<
     managed: {
       by,
       pathOf: ({ target }) => (target ? quotaPath(target) : null),
-      demands: ({ tenant }) => (tenant === null ? {} : { onlyFullest: false }),
       shown: scopedQuotas,
     },
   },
@@ -106,7 +105,7 @@ export const directoryCalls: CallsAbout<
     viewed: (reply) => ({
       ...reply,
       defaults: reply.defaults.map(withoutPath),
-      snapshots: reply.snapshots.map((one) => ({ ...withoutPath(one), rule: null })),
+      snapshots: reply.snapshots.map((one) => ({ ...withoutPath(one), snapshot: hidden(one.snapshot), rule: null })),
     }),
     ...reading,
     isInDashboard: true,
@@ -154,7 +153,7 @@ export const directoryCalls: CallsAbout<
   snapshotCreate: { role: "operator", isInDashboard: true, isResumable: true, managed: atPath, audit: "create snapshot", event: null },
   snapshotList: {
     role: "viewer",
-    viewed: (reply) => ({ ...reply, snapshots: reply.snapshots.map(withoutPath) }),
+    viewed: (reply) => ({ ...reply, snapshots: reply.snapshots.map(viewedSnapshot) }),
     ...reading,
     isInDashboard: true,
     timeoutMs: ({ waitMs }) => quickMs + waitMs,
@@ -201,7 +200,7 @@ export const directoryCalls: CallsAbout<
     timeoutMs: quickMs,
   },
   scheduleRemove: {
-    role: "operator",
+    role: "admin",
     managed: inTenant,
     isInDashboard: true,
     audit: "remove schedule",

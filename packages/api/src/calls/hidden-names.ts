@@ -2,10 +2,10 @@
  * Takes the names of files and directories out of replies, for a viewer. A free text, such as the
  * last error of a worker, goes as a whole: nobody can tell which of its words are names.
  */
-import type { IndexState, SiteInfo, TierStatus, Wait } from "../generated/messages.ts";
+import type { IndexState, SiteInfo, SnapshotInfo, TierStatus, Wait } from "../generated/messages.ts";
 import { publicPart } from "./sentence.ts";
 
-export const hiddenText = "(hidden)";
+const hiddenText = "(hidden)";
 
 /** An empty text and the root of the file system name nothing. */
 export function hidden(text: string): string {
@@ -19,6 +19,11 @@ export function withoutPath<One extends { readonly path: string }>(one: One): On
 /** For `needsOperator`. */
 export function namesPath({ path }: { readonly path: string }): string | false {
   return path !== "" && path !== "/" && "ask about a path";
+}
+
+/** A schedule names its snapshots after their directory, and so do people. */
+export function viewedSnapshot(snapshot: SnapshotInfo): SnapshotInfo {
+  return { ...withoutPath(snapshot), name: `(hidden ${snapshot.consistencyPoint})` };
 }
 
 export function viewedWait(wait: Wait): Wait {

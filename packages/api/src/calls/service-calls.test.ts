@@ -1,10 +1,11 @@
-/** Every method against every kind of caller. A call whose role is not `admin` is named here. */
+/** Every method against every kind of machine. test/trust/role-table.ts has the roles. */
 import { tenantGrant } from "@cfs/core";
 import { mayCall } from "@cfs/trust";
 import type { PeerIdentity } from "@cfs/trust";
 import { expect, test } from "vitest";
 import { adminCallNames } from "../services.ts";
 import { adminCalls } from "./admin-calls.ts";
+import type { AdminCall } from "./definition.ts";
 import { accessByMethod } from "./service-calls.ts";
 
 const id = "1b".repeat(16);
@@ -57,4 +58,14 @@ test("each call that is named after a change is audited, under a name of its own
   expect(changes.filter((name) => adminCalls[name].audit === null)).toEqual([]);
   const deeds = adminCallNames.flatMap((name) => adminCalls[name].audit ?? []);
   expect([...new Set(deeds)]).toEqual(deeds);
+});
+
+test("a definition does not compile without its role, or without what a viewer is shown", () => {
+  // @ts-expect-error The role is missing.
+  const withoutRole: AdminCall = { audit: null };
+  // @ts-expect-error `viewed` is missing.
+  const withoutView: AdminCall = { role: "enrolled", audit: null };
+  // @ts-expect-error So it is here.
+  const _forViewers: AdminCall = { role: "viewer", audit: null };
+  expect([withoutRole, withoutView].filter((call) => mayCall(client("viewer"), call))).toEqual([]);
 });

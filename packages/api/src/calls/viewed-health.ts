@@ -16,7 +16,7 @@ const plainKinds = words(`
   class-full moving move-blocked auto-saves not-checked repair-waits no-place state-copies no-issuer tenant-full tenant-no-quota
   partly-encrypted server-overloaded mixed-releases in-epochs upgrade-unfinished server-maintenance healing server-draining
   server-drained drive-draining drive-slow mount-detour mount-silent one-parity reencoding reencoding-waits votes-in-one-domain slow-io
-  latency-missed scrub fsck
+  latency-missed scrub fsck server-joined epoch shards-lost stall
 `);
 
 /** What a viewer reads instead of a text that can have names. */
@@ -39,6 +39,9 @@ const summaries: ReadonlyMap<string, string> = new Map([
   ["site-paused", "the replication of a directory is paused"],
   ["quota-full", "a quota is used up"],
   ["quota-soft", "a quota is above its soft limit"],
+  ["snapshot", "a snapshot was made or deleted"],
+  ["conflict", "two changes were in conflict"],
+  ["mount-evicted", "a mount has lost its session"],
   ["action", "an administrator has made a change"],
 ]);
 

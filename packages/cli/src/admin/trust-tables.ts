@@ -1,6 +1,6 @@
 /** Tokens and certificates as tables for people. */
 import type { EnrolmentRecord, PrincipalRuleInfo, Tenant, Token, WireRole } from "@cfs/api";
-import { formatCount, shownText, tenantGrant } from "@cfs/core";
+import { formatCount, shownGrant, shownText } from "@cfs/core";
 import type { Ui } from "../output/output.ts";
 
 const wordByRole: Readonly<Record<WireRole, string>> = { ROLE_UNSPECIFIED: "unknown", ROLE_NODE: "node", ROLE_CLIENT: "client" };
@@ -14,11 +14,7 @@ function dateText(sec: number): string {
 
 /** A tenant that was removed keeps its id. */
 export function grantsText(grants: readonly string[], tenants: readonly Tenant[]): string {
-  const named = (grant: string): string => {
-    const tenant = tenants.find(({ id }) => tenantGrant(id) === grant);
-    return tenant === undefined ? grant : `tenant:${tenant.name}`;
-  };
-  return grants.map(named).join(",");
+  return grants.map((grant) => shownGrant(grant, tenants)).join(",");
 }
 
 /** Of a rule for principals or for subjects. */

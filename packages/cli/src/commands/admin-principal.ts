@@ -1,6 +1,7 @@
 /** `cfs admin principal allow|deny|remove|list`: who may mount with a ticket of Kerberos. */
 import type { PrincipalSetRequest } from "@cfs/api";
 import { shownText } from "@cfs/core";
+import { limitedRoleOf } from "@cfs/trust";
 import type { Command } from "commander";
 import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { lostText, ruleCells } from "../admin/trust-tables.ts";
@@ -29,7 +30,10 @@ async function runAllow(pattern: string, flags: GrantFlags, ui: Ui): Promise<voi
   const [{ server, grant = [] }, grants] = [flags, await grantsOf(flags, ui)];
   const rule: PrincipalSetRequest = { pattern, grants, isDenied: false };
   await withAdmin(server, ui, (admin) => admin.principalSet(rule));
-  ui.result(rule, () => ui.print(`${shownText(pattern)} may mount: cfs mount --kerberos --server HOST DIR`));
+  const role = limitedRoleOf(grants);
+  const right =
+    role === null ? "may mount: cfs mount --kerberos --server HOST DIR" : `has the role ${role}: cfs enrol --kerberos --server HOST`;
+  ui.result(rule, () => ui.print(`${shownText(pattern)} ${right}`));
   if (hasSmallRealm(pattern)) ui.note(smallRealmNote);
   if (grant.length === 0) ui.note("its machines can act as any user but root; to limit that, add --grant ids:FIRST-LAST");
 }

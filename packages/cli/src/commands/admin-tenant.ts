@@ -1,6 +1,6 @@
 /** `cfs admin tenant`: teams whose machines reach one directory only. */
 import type { Tenant, TenantLimits } from "@cfs/api";
-import { CfsError, formatBytes, formatCount, shownText, tenantIdOf } from "@cfs/core";
+import { CfsError, formatBytes, formatCount, shownText, tenantBehind } from "@cfs/core";
 import type { Command } from "commander";
 import { withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
@@ -33,7 +33,7 @@ export async function tenantsBehind(
   { server }: ServerFlags,
   ui: Ui,
 ): Promise<readonly Tenant[]> {
-  if (holders.every(({ grants }) => tenantIdOf(grants) === "")) return [];
+  if (holders.every(({ grants }) => tenantBehind(grants) === "")) return [];
   return withAdmin(server, ui, async (admin) => (await admin.tenantList()).tenants).catch(() => {
     ui.signal.throwIfAborted();
     return [];

@@ -1,6 +1,6 @@
 /** `cfs admin token create|list|revoke`: the texts that let a machine into a cluster, once. */
 import { formatDuration, tenantGrant } from "@cfs/core";
-import { type Grant, grantNames, isGrant, lifetimes } from "@cfs/trust";
+import { type Grant, grantNames, isGrant, lifetimes, limitedRoleOf, tenantAdminGrant } from "@cfs/trust";
 import { type Command, Option } from "commander";
 import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { printTokens } from "../admin/trust-tables.ts";
@@ -20,22 +20,35 @@ interface CreateFlags extends GrantFlags {
   readonly ttl?: number;
 }
 
+/** People name the tenant, and a certificate has its id. */
+const administered = (grant: string): string | undefined => /^tenant-admin:(.+)$/.exec(grant)?.[1];
+
 function parseGrant(text: string): Grant {
+  const tenant = administered(text);
+  if (tenant !== undefined) return tenantAdminGrant(tenant);
   if (isGrant(text)) return text;
   if (text.startsWith("manage:"))
     throw new UsageError(`"${text}" needs a path below /, such as manage:/k8s, with up to 200 letters, digits, ".", "_", "-" and "/"`);
-  throw new UsageError(`"${text}" is not a grant; expected ${grantNames.join(", ")}, manage:PATH or ids:FIRST-LAST (from 1 on)`);
+  throw new UsageError(
+    `"${text}" is not a grant; expected ${grantNames.join(", ")}, tenant-admin:NAME, manage:PATH or ids:FIRST-LAST (from 1 on)`,
+  );
 }
 
 export function grantOption(): Option {
   return new Option(
     "--grant <name>",
-    "root: its root user is root in the file system; admin: it may manage the cluster; ids:FIRST-LAST: it has only these users and groups; manage:PATH: it may manage settings and snapshots below PATH",
+    "root: its root user is root in the file system; admin: it may manage the cluster; operator: it may do what destroys nothing; viewer: it only looks; tenant-admin:NAME: it manages this tenant; ids:FIRST-LAST: it has only these users and groups; manage:PATH: it may manage settings and snapshots below PATH",
   ).argParser(repeatedFlag(parseGrant));
 }
 
 export async function grantsOf({ server, grant = [], tenant }: GrantFlags, ui: Ui): Promise<readonly Grant[]> {
-  return tenant === undefined ? grant : [...grant, tenantGrant((await tenantNamed(tenant, { server }, ui)).id)];
+  const idOf = async (name: string): Promise<string> => (await tenantNamed(name, { server }, ui)).id;
+  const grants: Grant[] = [];
+  for (const one of grant) {
+    const name = administered(one);
+    grants.push(name === undefined ? one : tenantAdminGrant(await idOf(name)));
+  }
+  return tenant === undefined ? grants : [...grants, tenantGrant(await idOf(tenant))];
 }
 
 export async function runTokenCreate(flags: CreateFlags, ui: Ui): Promise<void> {
@@ -46,11 +59,13 @@ export async function runTokenCreate(flags: CreateFlags, ui: Ui): Promise<void> 
   const { token, record } = await withAdmin(server, ui, (admin) =>
     admin.tokenCreate({ role: node === true ? "ROLE_NODE" : "ROLE_CLIENT", grants, ttlSeconds }),
   );
+  const ofClient = limitedRoleOf(grants) === null ? "cfs mount --token TOKEN DIR" : "cfs enrol --token TOKEN";
   ui.result({ token, ...record }, () => {
     ui.print(token);
     ui.note(
-      `good for one machine and for ${formatDuration(ttlSeconds)}; use it there: ${node === true ? "cfs server join --token TOKEN --data DIR" : "cfs mount --token TOKEN DIR"}`,
+      `good for one machine and for ${formatDuration(ttlSeconds)}; use it there: ${node === true ? "cfs server join --token TOKEN --data DIR" : ofClient}`,
     );
+    if (grants.includes("admin")) ui.note("to manage the cluster without a mount: cfs enrol --token TOKEN");
     if (tenant !== undefined && !grant.includes("root"))
       ui.note("root of that machine is nobody in the file system: give the directory to a user of the team, or add --grant root");
   });
@@ -78,6 +93,8 @@ function createCommand(ui: Ui): Command {
       ["cfs admin token create --client", "for a mount whose root user is nobody in the file system"],
       ["cfs admin token create --client --grant root --ttl 10m", "its root user is root there, too"],
       ["cfs admin token create --client --grant admin", "for a machine from which the cluster is managed"],
+      ["cfs admin token create --client --grant viewer", "it sees health and figures, but no names of files"],
+      ["cfs admin token create --client --grant tenant-admin:a", "it manages the tenant a"],
       ["cfs admin token create --client --grant ids:1000-1999", "all its other users and groups are nobody"],
       ["cfs admin token create --client --tenant a --grant root", "for a machine of a team"],
       ["cfs admin token create --node", "for a server that joins"],

@@ -23,11 +23,11 @@ async function runSet(text: string, flags: ServerFlags, keepMs: number, ui: Ui):
   ui.result(reply, () => ui.print(keepMs > 0 ? on : `the trash of ${path} is off; what it has stays until its time is over`));
 }
 
-function printTrash({ directories, entryCount, heldBytes }: TrashReply, ui: Ui): void {
+function printTrash({ directories, entryCount, heldBytes, lacksSums = false }: TrashReply, ui: Ui): void {
   const rows = directories.map(({ path, keepMs }) => [formatDuration(keepMs / 1000), path]);
   if (rows.length === 0) ui.print("no directory has a trash; to set one: cfs admin trash set PATH --keep 7d");
   else ui.table(["keeps for", "directory"], rows);
-  ui.print(`entries: ${formatCount(entryCount)}; a purge frees at most ${formatBytes(heldBytes)}`);
+  if (!lacksSums) ui.print(`entries: ${formatCount(entryCount)}; a purge frees at most ${formatBytes(heldBytes)}`);
 }
 
 export function adminTrashCommand(ui: Ui): Command {

@@ -148,7 +148,8 @@ function printWaitsOf({ status: own }: MountReport, servers: readonly ServerRepo
 }
 
 /** The server answers, but keeps its health from a tenant. */
-const isHidden = ({ error }: ServerReport): boolean => error?.code === "NOT_PERMITTED" && error.message.includes("belongs to a tenant");
+const isHidden = ({ error }: ServerReport): boolean =>
+  error?.code === "NOT_PERMITTED" && /belongs to a tenant|role tenant-admin/.test(error.message);
 
 function printServer(report: ServerReport, ui: Ui): void {
   const { server, answeredBy, status, error } = report;

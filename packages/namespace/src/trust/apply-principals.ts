@@ -4,7 +4,7 @@
  * Invariant: an enrolment by a ticket is revoked, or has no more rights than the rule of its
  * principal gives. So one entry of the log takes a right from all machines.
  */
-import { tenantIdOf } from "@cfs/core";
+import { tenantBehind } from "@cfs/core";
 import { done, fail } from "../outcome.ts";
 import type { Outcome } from "../state/state.ts";
 import { subjectRuleFor, ticketsPerSubject } from "./issuer-records.ts";
@@ -14,7 +14,7 @@ import { enrolmentsMax } from "./trust-records.ts";
 import type { EnrolByTicket, TrustBook } from "./trust-records.ts";
 
 export function lacksTenant({ tenants }: TrustBook, { grants }: PrincipalRule): boolean {
-  const tenantId = tenantIdOf(grants);
+  const tenantId = tenantBehind(grants);
   return tenantId !== "" && !tenants.has(tenantId);
 }
 
@@ -49,7 +49,7 @@ export function changeRule({ principals, tickets, enrolments }: TrustBook, chang
 export function denyTenant({ principals, issuers }: TrustBook, tenantId: string): void {
   for (const rules of [principals, ...[...issuers.values()].map((issuer) => issuer.rules)])
     for (const { pattern, grants } of rules.values())
-      if (tenantIdOf(grants) === tenantId) rules.set(pattern, { pattern, grants: [], isDenied: true });
+      if (tenantBehind(grants) === tenantId) rules.set(pattern, { pattern, grants: [], isDenied: true });
 }
 
 const isLimit = (grant: string): boolean => grant.includes(":") && !grant.startsWith("manage:");

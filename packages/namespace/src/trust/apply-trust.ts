@@ -2,7 +2,7 @@
  * Changes of who belongs to the cluster. The log orders them, so of two machines that come with the
  * same token exactly one gets in, and nobody gets in with a token after its end.
  */
-import { tenantIdOf } from "@cfs/core";
+import { tenantBehind } from "@cfs/core";
 import { done, fail } from "../outcome.ts";
 import { rulesWithIssuers, rulesWithKerberos, rulesWithMovedTenants, rulesWithSites, rulesWithTenants } from "../rules-version.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
@@ -83,7 +83,7 @@ function judge(book: TrustBook, change: TrustChange, nowSec: number): Outcome {
       return tenants.has(change.id) ? done : fail("NOT_FOUND");
     case "addToken": {
       if (tokens.has(change.token.hash)) return fail("EXISTS");
-      const tenantId = tenantIdOf(change.token.grants);
+      const tenantId = tenantBehind(change.token.grants);
       if (tenantId !== "" && !tenants.has(tenantId)) return fail("NOT_FOUND");
       return tokens.size >= tokensMax ? fail("NO_SPACE") : done;
     }
@@ -124,7 +124,7 @@ function judgeToken(tokens: TrustBook["tokens"], hash: string, { role, grants }:
   if (nowSec >= token.untilSec) return fail("KEY_EXPIRED");
   const isAllowed = token.role === role && grants.every((grant) => token.grants.includes(grant));
   // Any other grant may be left out, but this one is a limit.
-  return isAllowed && tenantIdOf(grants) === tenantIdOf(token.grants) ? null : fail("NOT_PERMITTED");
+  return isAllowed && tenantBehind(grants) === tenantBehind(token.grants) ? null : fail("NOT_PERMITTED");
 }
 
 function carryOut(content: ContentState, change: TrustChange, nowSec: number): void {
@@ -189,9 +189,9 @@ function carryOut(content: ContentState, change: TrustChange, nowSec: number): v
 function dropTenant({ tokens, enrolments, tenants, accessKeys }: TrustBook, id: string, nowSec: number): void {
   tenants.delete(id);
   for (const key of accessKeys.values()) if (key.tenantId === id) accessKeys.delete(key.id);
-  for (const { hash, grants } of tokens.values()) if (tenantIdOf(grants) === id) tokens.delete(hash);
+  for (const { hash, grants } of tokens.values()) if (tenantBehind(grants) === id) tokens.delete(hash);
   for (const one of enrolments.values())
-    if (tenantIdOf(one.grants) === id) enrolments.set(one.id, { ...one, revokedSec: one.revokedSec ?? nowSec });
+    if (tenantBehind(one.grants) === id) enrolments.set(one.id, { ...one, revokedSec: one.revokedSec ?? nowSec });
 }
 
 /** No certificate of a forgotten enrolment counts any more. */

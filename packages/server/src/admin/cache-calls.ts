@@ -13,12 +13,12 @@ export function cacheCalls({ keep, snapshots }: Engine, policies: Policies): Pic
   };
   const list = async (): Promise<CacheListReply> => ({ caches: await Promise.all(keep.caches.reports.map(infoOf)) });
   return {
-    cacheSet: async (request) => {
+    cacheSet: async (request, context) => {
       await snapshots.flushMounts();
       const directory = await snapshots.directoryNow(request.path);
       const reportNow = (): CacheReport | undefined => keep.caches.reports.find(({ root }) => root === directory.root);
       const ttlSec = request.ttlMs === undefined ? (reportNow()?.ttlSec ?? 0) : Math.ceil(request.ttlMs / 1000);
-      await policies.put("cache", directory, { "cache.ttl": ttlSec, "cache.size": request.sizeBytes });
+      await policies.as(context).put("cache", directory, { "cache.ttl": ttlSec, "cache.size": request.sizeBytes });
       const report = reportNow();
       if (report === undefined) throw new CfsError("NOT_FOUND", `somebody has removed the cache ${shownName(directory.path)} meanwhile`);
       return infoOf(report);

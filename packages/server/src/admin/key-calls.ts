@@ -5,16 +5,17 @@
 import { hash } from "node:crypto";
 import type { AccessKey, KeyCreateRequest, KeyFetchReply } from "@cfs/api";
 import type { ServingCalls } from "@cfs/cluster";
-import { CfsError, shownText } from "@cfs/core";
+import { CfsError, Serial, shownText } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { firstGroup } from "@cfs/engine";
 import type { Engine, Replicas } from "@cfs/engine";
 import { accessKeysMax, rulesWithTenants } from "@cfs/namespace";
 import type { AccessKeyChange, AccessKeyRecord, TrustBook } from "@cfs/namespace";
-import { accessKeyPattern } from "@cfs/trust";
+import { accessKeyPattern, callingTenant, needsRole } from "@cfs/trust";
 import { weakestEncryption } from "./encryption-calls.ts";
 import type { EncryptionParts } from "./encryption-calls.ts";
 import { tenantNamed } from "./tenant-calls.ts";
+import { shareUsedUp, tenantShares } from "./tenant-realm.ts";
 
 export interface KeyCallsParts extends Pick<EncryptionParts, "drives" | "reports"> {
   readonly engine: Engine;
@@ -32,6 +33,12 @@ function recordOf(book: TrustBook, request: KeyCreateRequest, createdSec: number
   if (book.accessKeys.size >= accessKeysMax)
     throw new CfsError("NO_SPACE", `a cluster has ${accessKeysMax} access keys at most`, { details: { next: "see: cfs admin key list" } });
   return { id, name, uid, gid, groups, tenantId: tenant === "" ? "" : tenantNamed(book, tenant).id, isReadOnly, createdSec, sealed };
+}
+
+function mustFitTenant({ tenants, accessKeys }: TrustBook, id: string, { tenant }: KeyCreateRequest): void {
+  if (tenants.get(id)?.name !== tenant) throw needsRole("admin", "make a key for another tenant", "tenant-admin");
+  const own = [...accessKeys.values()].filter(({ tenantId }) => tenantId === id);
+  if (own.length >= tenantShares.keys) throw shareUsedUp(tenant, tenantShares.keys, "access keys");
 }
 
 function listFor(book: TrustBook, known: string): KeyFetchReply {
@@ -53,21 +60,27 @@ export function keyCalls({
   reports,
 }: KeyCallsParts): Pick<ServingCalls, "keyCreate" | "keyList" | "keyRevoke" | "keyFetch"> {
   const { shards } = engine;
+  const creations = new Serial();
   const book = (): TrustBook => shards.first.state.trust();
   const change = (one: AccessKeyChange): Promise<unknown> =>
     shards.first.commit({ type: "changeTrust", nowSec: clock.wallTime().sec, change: one }, "the access keys were not changed");
   return {
-    keyCreate: async (request) => {
+    keyCreate: async (request, context) => {
       if ((shards.first.state.superblock()?.rulesVersion ?? 1) < rulesWithTenants)
         throw new CfsError("NOT_SUPPORTED", "access keys need this release on all servers", { details: { next: "finish the upgrade" } });
-      const key = recordOf(book(), request, clock.wallTime().sec);
-      await change({ kind: "addKey", key });
-      return { key: shownKey(book(), key), secretKey: "" };
+      return creations.run(async () => {
+        const own = callingTenant(context);
+        if (own !== null) mustFitTenant(book(), own, request);
+        const key = recordOf(book(), request, clock.wallTime().sec);
+        await change({ kind: "addKey", key });
+        return { key: shownKey(book(), key), secretKey: "" };
+      });
     },
     keyList: async () => ({ keys: [...book().accessKeys.values()].map((key) => shownKey(book(), key)) }),
-    keyRevoke: async ({ accessKey }) => {
+    keyRevoke: async ({ accessKey }, context) => {
       const key = book().accessKeys.get(accessKey);
-      if (key === undefined)
+      const own = callingTenant(context);
+      if (key === undefined || (own !== null && key.tenantId !== own))
         throw new CfsError("NOT_FOUND", `there is no access key ${shownText(accessKey)}`, { details: { next: "see: cfs admin key list" } });
       await change({ kind: "dropKey", id: key.id });
       return { key: shownKey(book(), key) };

@@ -12,13 +12,13 @@ function* pagesOf<Item>(items: readonly Item[]): Generator<Item[], void, void> {
 
 export function policyCalls(policies: Policies): Pick<ServingCalls, `policy${"Set" | "Show" | "Plan" | "List"}`> {
   return {
-    policySet: async (request) => ({ steps: await policies.set(request) }),
+    policySet: async (request, context) => ({ steps: await policies.as(context).set(request) }),
     policyShow: ({ path }) => policies.show(path),
-    async *policyPlan({ wishes }) {
-      for (const steps of pagesOf(await policies.plan(wishes))) yield { steps };
+    async *policyPlan({ wishes }, context) {
+      for (const steps of pagesOf(await policies.as(context).plan(wishes))) yield { steps };
     },
-    async *policyList({ limit }) {
-      for (const directories of pagesOf(await policies.list(limit))) yield { directories };
+    async *policyList({ limit }, context) {
+      for (const directories of pagesOf(await policies.as(context).list(limit))) yield { directories };
     },
   };
 }

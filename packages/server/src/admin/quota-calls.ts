@@ -7,9 +7,11 @@ import { shownName } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
 import { accountKinds, accountName, measures } from "@cfs/namespace";
 import type { Account, Quota, QuotaReport } from "@cfs/namespace";
+import type { Caller } from "@cfs/trust";
 import type { Policies } from "../policies/policies.ts";
 import { recordsAt } from "../policies/policy-paths.ts";
 import { quotaOf, quotaSettings } from "../policies/policy-stores.ts";
+import { TenantRealm } from "./tenant-realm.ts";
 
 type Target = QuotaTarget | null | undefined;
 
@@ -58,9 +60,14 @@ function usedShare(report: QuotaReport): number {
   return Math.max(...measures.map((measure) => report.used[measure] / (report[measure].soft || report[measure].hard || Infinity)));
 }
 
-async function listed(engine: Engine, { target, after, onlyFullest }: QuotaListRequest): Promise<QuotaListReply> {
+async function listed(engine: Engine, { target, after, onlyFullest }: QuotaListRequest, caller: Caller): Promise<QuotaListReply> {
   if (target) return { quotas: [recordOf(await existing(engine, target))], next: "" };
-  const all = await engine.quotas.list();
+  const own = (await TenantRealm.of(engine, caller))?.tenant.root;
+  const { trees } = engine.shards.first.state;
+  // The quotas of others must not fill the page of a tenant.
+  const all = (await engine.quotas.list()).filter(
+    ({ kind, id }) => own === undefined || (kind === "directory" && trees.isWithin(id as InodeNumber, own)),
+  );
   const rest = onlyFullest
     ? all.sort((one, other) => usedShare(other) - usedShare(one))
     : all
@@ -81,7 +88,7 @@ export function quotaCalls(engine: Engine, policies: Policies): Pick<ServingCall
       await engine.snapshots.flushMounts();
       return { quota: (await engine.quotas.report([account])).map(recordOf)[0] ?? null };
     },
-    quotaList: (request) => listed(engine, request),
+    quotaList: (request, context) => listed(engine, request, context),
     quotaRemove: async ({ target }) => {
       // A mount may still hold a rename of the directory.
       await engine.snapshots.flushMounts();

@@ -64,7 +64,7 @@ export function reduceCalls(
   clock: Clock,
 ): Pick<ServingCalls, "reduceSet" | "reduceList" | "reduceStatus"> {
   return {
-    reduceSet: (request) => set(engine, policies, request),
+    reduceSet: (request, context) => set(engine, policies.as(context), request),
     reduceList: () => list(engine),
     async *reduceStatus(request, { signal }) {
       await engine.snapshots.flushMounts();

@@ -7,10 +7,13 @@ import { directoryAt, shownName } from "@cfs/engine";
 import type { Engine, ScheduleReport } from "@cfs/engine";
 import type { Snapshot } from "@cfs/namespace";
 import type { NamedMount } from "@cfs/session/server";
+import { isSnapshotOfSite } from "../sites/pair-book.ts";
 import type { TierHost } from "@cfs/tier";
-import { isBelow, notManaged } from "@cfs/trust";
+import { callingGrants, callingTenant, isBelow, limitedRoleOf, needsRole, notManaged } from "@cfs/trust";
+import type { Caller } from "@cfs/trust";
 import type { Policies } from "../policies/policies.ts";
 import { recordsAt } from "../policies/policy-paths.ts";
+import { TenantRealm } from "./tenant-realm.ts";
 
 type SnapshotCalls = Pick<
   ServingCalls,
@@ -46,24 +49,40 @@ async function scheduleAt(engine: Engine, path: string): Promise<ScheduleReport>
 const cutsMade = new WeakMap<object, { readonly cut: number; readonly unflushed: readonly NamedMount[] }>();
 const removals = new WeakMap<object, Snapshot>();
 
+/** The replication of a directory finds its snapshots by their names. */
+function mustNotBeOfSite(name: Name, caller: Caller): void {
+  const held = limitedRoleOf(callingGrants(caller));
+  if (held !== null && isSnapshotOfSite(name)) throw needsRole("admin", "make or delete a snapshot of the replication between sites", held);
+}
+
 async function create(
-  { snapshots, views }: Engine,
+  engine: Engine,
   request: { readonly name: string; readonly path: string },
+  caller: Caller,
 ): Promise<{ snapshot: SnapshotInfo; unflushed: NamedMount[] }> {
+  const { snapshots, views } = engine;
   const name = nameOf(request.name);
+  mustNotBeOfSite(name, caller);
   let snapshot = (await snapshots.list()).find(({ cut }) => cut === cutsMade.get(request)?.cut);
   if (snapshot === undefined) {
     await snapshots.directoryNow(request.path);
-    ({ snapshot } = await snapshots.create({ name, isScheduled: false }, (cut, unflushed) => {
+    const realm = await TenantRealm.of(engine, caller);
+    await realm?.mustHaveRoomForSnapshots(1);
+    if (realm !== null && (await snapshots.list()).some((one) => one.name === name))
+      throw new CfsError("EXISTS", `a snapshot ${name} exists`, { details: { next: "choose another name; all tenants share the names" } });
+    ({ snapshot } = await snapshots.create({ name, isScheduled: false }, async (cut, unflushed) => {
       cutsMade.set(request, { cut, unflushed });
-      return directoryAt(views, cut, request.path);
+      const directory = await directoryAt(views, cut, request.path);
+      if (realm !== null && (await realm.pathOf(directory.root)) === null) throw realm.refusal(shownName(directory.path));
+      return directory;
     }));
   } else snapshots.onChange("made", snapshot);
   const unflushed = (cutsMade.get(request)?.unflushed ?? []).map(({ clientId, host, mountpoint }) => ({ clientId, host, mountpoint }));
   return { snapshot: snapshotInfo(snapshot), unflushed };
 }
 
-async function remove({ snapshots }: Engine, request: SnapshotDeleteRequest): Promise<Snapshot> {
+async function remove(engine: Engine, request: SnapshotDeleteRequest, caller: Caller): Promise<Snapshot> {
+  const { snapshots } = engine;
   const begun = removals.get(request);
   if (begun !== undefined && !(await snapshots.list()).some(({ cut }) => cut === begun.cut)) {
     // The roster has ended in the middle of the deletion, and its notes of holds are gone.
@@ -74,6 +93,9 @@ async function remove({ snapshots }: Engine, request: SnapshotDeleteRequest): Pr
   const snapshot = begun ?? (await snapshots.named(nameOf(request.name)));
   if (request.below !== undefined && !isBelow(shownName(snapshot.path), request.below))
     throw notManaged(`the snapshot ${snapshot.name}`, request.below);
+  mustNotBeOfSite(snapshot.name, caller);
+  const realm = await TenantRealm.of(engine, caller);
+  if (realm !== null && (await realm.pathOfSnapshot(snapshot)) === null) throw realm.refusal(`the snapshot ${snapshot.name}`);
   removals.set(request, snapshot);
   return snapshots.remove(snapshot.name, snapshot.cut);
 }
@@ -81,7 +103,11 @@ async function remove({ snapshots }: Engine, request: SnapshotDeleteRequest): Pr
 export function snapshotCalls(engine: Engine, policies: Policies, tier: Pick<TierHost, "lead">): SnapshotCalls {
   const { snapshots, heldSpace, diffs, schedules } = engine;
   return {
-    snapshotCreate: (request) => create(engine, request),
+    snapshotCreate: (request, context) => {
+      const work = (): ReturnType<typeof create> => create(engine, request, context);
+      // Nothing may get between the count of a tenant's snapshots and the new one.
+      return callingTenant(context) === null ? work() : policies.inTurn(work);
+    },
     snapshotList: async ({ waitMs }) => {
       const { totalBytes: heldBytes, ownBytes, isCurrent } = await heldSpace.everywhere(waitMs);
       const [own, inBucket] = [new Map(ownBytes), new Map(tier.lead?.snapshotShare.cutBytes)];
@@ -104,19 +130,19 @@ export function snapshotCalls(engine: Engine, policies: Policies, tier: Pick<Tie
         yield { changes: shown, readCount };
       }
     },
-    scheduleSet: async ({ path, everyMs, keepCount, keepDailyCount }) => {
+    scheduleSet: async ({ path, everyMs, keepCount, keepDailyCount }, context) => {
       const given = { "snapshots.every": everyMs, "snapshots.keep": keepCount, "snapshots.keep-daily": keepDailyCount };
-      await policies.put("schedule", await snapshots.directoryNow(path), given);
+      await policies.as(context).put("schedule", await snapshots.directoryNow(path), given);
       return { schedule: scheduleInfo(await scheduleAt(engine, path)) };
     },
     scheduleList: async () => ({ schedules: (await schedules.list()).map(scheduleInfo) }),
-    scheduleRemove: async ({ path }) => {
+    scheduleRemove: async ({ path }, context) => {
       // A mount may still hold a rename of the directory.
       await snapshots.flushMounts();
       const report = await scheduleAt(engine, path);
-      await policies.remove("schedule", report);
+      await policies.as(context).remove("schedule", report);
       return { schedule: scheduleInfo(report) };
     },
-    snapshotDelete: async (request) => ({ snapshot: snapshotInfo(await remove(engine, request)) }),
+    snapshotDelete: async (request, context) => ({ snapshot: snapshotInfo(await remove(engine, request, context)) }),
   };
 }

@@ -29,9 +29,9 @@ export function trashCalls(engine: Engine, policies: Policies): Pick<ServingCall
     ...(await engine.trash.sums()),
   });
   return {
-    trashSet: async ({ path, keepMs }) => {
-      if (keepMs === 0) await turnOff(engine, policies, path);
-      else await policies.put("trash", await engine.snapshots.directoryNow(path), { trash: keepMs });
+    trashSet: async ({ path, keepMs }, context) => {
+      if (keepMs === 0) await turnOff(engine, policies.as(context), path);
+      else await policies.as(context).put("trash", await engine.snapshots.directoryNow(path), { trash: keepMs });
       return show();
     },
     trashShow: show,

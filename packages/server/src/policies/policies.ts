@@ -10,10 +10,13 @@ import type { InodeNumber, Name, PolicyName, SettingsPatch } from "@cfs/core";
 import { directoryAt, ViewTree } from "@cfs/engine";
 import type { Directory, Engine } from "@cfs/engine";
 import { live } from "@cfs/namespace";
+import type { Caller } from "@cfs/trust";
+import { TenantRealm } from "../admin/tenant-realm.ts";
 import { lineOf, parentPath, pathOfSpelling, spelledPath } from "./policy-paths.ts";
 import { changesOf, PolicyPlan } from "./policy-plan.ts";
 import type { Step } from "./policy-plan.ts";
 import { mustHaveRoom, policyStores, readRecords } from "./policy-stores.ts";
+import { mustHaveRight } from "./setting-rights.ts";
 
 /** Without retention, retention.after has no effect either. */
 const groupOf = (name: string): string => name.replace(/\..*/, "");
@@ -29,10 +32,18 @@ const earlierSteps = new WeakMap<PolicySetRequest, readonly Step[]>();
 
 export class Policies {
   readonly #engine: Engine;
-  readonly #turns = new Serial();
+  readonly #turns: Serial;
+  readonly #caller: Caller;
 
-  constructor(engine: Engine) {
+  constructor(engine: Engine, turns: Serial = new Serial(), caller: Caller = { identity: null }) {
     this.#engine = engine;
+    this.#turns = turns;
+    this.#caller = caller;
+  }
+
+  /** With the rights of this caller. Each call that is open to a role below admin must use it. */
+  as(caller: Caller): Policies {
+    return new Policies(this.#engine, this.#turns, caller);
   }
 
   /** For a change that goes to the engine by itself. */
@@ -44,7 +55,9 @@ export class Policies {
   put(policy: PolicyName, directory: Directory, given: SettingsPatch): Promise<unknown> {
     return this.inTurn(async () => {
       const records = await readRecords(this.#engine, policy);
-      const after = patchedSettings(policy, records.get(directory.root)?.settings ?? {}, given);
+      const before = records.get(directory.root)?.settings ?? null;
+      const after = patchedSettings(policy, before ?? {}, given);
+      await mustHaveRight(this.#engine, this.#caller, { policy, directory, before, after, given });
       // A schedule replaces that of a deleted directory with its path.
       for (const { root, path } of policy === "schedule" ? records.values() : []) if (path === directory.path) records.delete(root);
       if (after !== null) mustHaveRoom(policy, records.set(directory.root, { ...directory, settings: after }));
@@ -53,7 +66,11 @@ export class Policies {
   }
 
   remove(policy: PolicyName, directory: Directory): Promise<unknown> {
-    return this.inTurn(() => policyStores[policy].remove(this.#engine, directory));
+    return this.inTurn(async () => {
+      const before = (await readRecords(this.#engine, policy)).get(directory.root)?.settings ?? {};
+      await mustHaveRight(this.#engine, this.#caller, { policy, directory, before, after: null, given: {} });
+      return policyStores[policy].remove(this.#engine, directory);
+    });
   }
 
   #store({ policy, directory, after, given }: Omit<Step, "before">): Promise<unknown> {
@@ -63,7 +80,9 @@ export class Policies {
 
   async plan(wishes: readonly PolicyWish[]): Promise<PolicyStep[]> {
     await this.#engine.snapshots.flushMounts();
-    return shownSteps(await PolicyPlan.stepsFor(this.#engine, wishes));
+    const steps = await PolicyPlan.stepsFor(this.#engine, wishes);
+    for (const step of steps) await mustHaveRight(this.#engine, this.#caller, step);
+    return shownSteps(steps);
   }
 
   async set(request: PolicySetRequest): Promise<PolicyStep[]> {
@@ -71,6 +90,7 @@ export class Policies {
     await this.#engine.snapshots.flushMounts();
     const done = await this.inTurn(async () => {
       const steps = await PolicyPlan.stepsFor(this.#engine, [request], request);
+      for (const step of steps) await mustHaveRight(this.#engine, this.#caller, step);
       const all = [...(earlierSteps.get(request) ?? []), ...steps];
       earlierSteps.set(request, all);
       for (const step of steps) await this.#store(step);
@@ -86,12 +106,15 @@ export class Policies {
     // A page that polls must not make the mounts wait.
     if (limit === 0) await this.#engine.snapshots.flushMounts();
     const tree = new ViewTree(this.#engine.views, live, rootInode);
+    const realm = await TenantRealm.of(this.#engine, this.#caller);
     const found = new Map<InodeNumber, PolicyDirectory>();
     for (const policy of policyNames) {
       const records = await readRecords(this.#engine, policy);
       const paths = new Set<string>();
       for (const [root, { path: oldPath, settings }] of [...records].reverse()) {
         if (limit > 0 && found.size >= limit && !found.has(root)) continue;
+        // The directories of others must not use up the limit.
+        if (realm !== null && !(await realm.holds({ root, path: oldPath }))) continue;
         const now = await tree.pathOfDirectory(root);
         // A deleted directory and its successor, which is newer, both have the record for a while.
         if (now === null && (!policyTable[policy].isPassedOn || paths.has(oldPath))) continue;

@@ -7,7 +7,7 @@
  */
 import { CfsError, errnoByCode, isTenantGrant } from "@cfs/core";
 import type { Clock, ErrorCode, Random } from "@cfs/core";
-import { rulesWithIssuers, rulesWithKerberos } from "@cfs/namespace";
+import { rulesWithIssuers, rulesWithKerberos, rulesWithRoles } from "@cfs/namespace";
 import type { ChangeTrust, Enrolment, Outcome, TicketRecord, TokenRecord, TrustBook, TrustChange } from "@cfs/namespace";
 import {
   formatToken,
@@ -17,6 +17,7 @@ import {
   issueCertificate,
   keyringLabel,
   lifetimes,
+  limitedRoleOf,
   newSecret,
   secretHash,
 } from "@cfs/trust";
@@ -90,6 +91,8 @@ export class ClusterTrust {
 
   mustBeGrantable(grants: readonly Grant[]): void {
     mustFitTogether(grants);
+    if (limitedRoleOf(grants) !== null && (this.#parts.log.rulesVersion ?? rulesWithRoles) < rulesWithRoles)
+      throw new CfsError("NOT_SUPPORTED", "some servers run a release without roles; upgrade all servers first");
     if (grants.some(isManageGrant)) this.mustKnowIssuers("the grant manage:PATH");
   }
 
@@ -261,6 +264,11 @@ export class ClusterTrust {
 }
 
 function mustFitTogether(grants: readonly Grant[]): void {
+  const [role] = grants.flatMap((grant) => limitedRoleOf([grant]) ?? []);
+  if (role !== undefined && new Set(grants).size > 1) {
+    const next = "give one role alone; a machine that also mounts needs a second certificate, under another user";
+    throw new CfsError("INVALID", `the role ${role} must be the only grant, because it gives no access to files`, { details: { next } });
+  }
   const others = grants.filter((grant) => !isTenantGrant(grant));
   if (grants.length > others.length + 1) throw new CfsError("INVALID", "a token belongs to one tenant at most");
   if (grants.length > others.length && others.includes("admin"))

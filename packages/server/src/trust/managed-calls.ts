@@ -7,6 +7,8 @@ import type { AdminCall, AdminService, Managed, Scope } from "@cfs/api";
 import { assert, CfsError } from "@cfs/core";
 import type { CallContext, Handlers } from "@cfs/rpc";
 import { isBelow, limitedRoleOf, managedPathOf, needsRole, notManaged, shownClaim } from "@cfs/trust";
+import { peerName } from "./cluster-trust.ts";
+import type { PeerCheck } from "./peer-check.ts";
 
 /** How one call passes. */
 export interface Passage {
@@ -16,7 +18,7 @@ export interface Passage {
 }
 
 /** It throws to refuse. Null: the call passes as it is. */
-type Gate = (call: AdminCall<object, unknown>, request: object, context: CallContext) => Promise<Passage> | null;
+type Gate = (call: AdminCall<object, unknown>, request: object, context: CallContext, name: keyof AdminService) => Promise<Passage> | null;
 type AnyHandler = (request: object, context: CallContext) => unknown;
 
 async function passUnary(passage: Promise<Passage>, handler: AnyHandler, context: CallContext): Promise<unknown> {
@@ -25,7 +27,7 @@ async function passUnary(passage: Promise<Passage>, handler: AnyHandler, context
     const reply = await handler(request, context);
     return shown === undefined ? reply : await shown(reply);
   } catch (reason) {
-    throw shownError?.(reason) ?? reason;
+    throw (await shownError?.(reason)) ?? reason;
   }
 }
 
@@ -33,15 +35,15 @@ export function gatedCalls<Calls extends Partial<Handlers<AdminService>>>(handle
   const entries = (Object.entries(handlers) as [keyof AdminService, AnyHandler][]).map(([name, handler]) => {
     const call = adminCalls[name] as AdminCall<object, unknown>;
     const unary: AnyHandler = (request, context) => {
-      const passage = gate(call, request, context);
+      const passage = gate(call, request, context, name);
       return passage === null ? handler(request, context) : passUnary(passage, handler, context);
     };
     async function* stream(asked: object, context: CallContext): AsyncGenerator<unknown, void, void> {
-      const { request, shown, shownError } = (await gate(call, asked, context)) ?? { request: asked };
+      const { request, shown, shownError } = (await gate(call, asked, context, name)) ?? { request: asked };
       try {
         for await (const reply of handler(request, context) as AsyncIterable<unknown>) yield shown === undefined ? reply : shown(reply);
       } catch (reason) {
-        throw shownError?.(reason) ?? reason;
+        throw (await shownError?.(reason)) ?? reason;
       }
     }
     return [name, adminService[name].kind === "unary" ? unary : stream];
@@ -87,13 +89,25 @@ async function inRole(
   return { request, shown: viewed, shownError: viewedError };
 }
 
-/** On the node that was asked. The coordinator confines the administrators of tenants. */
-export function managedCalls(handlers: Handlers<AdminService>): Handlers<AdminService> {
+function limitedCalls(handlers: Handlers<AdminService>): Handlers<AdminService> {
   return gatedCalls(handlers, (call, request, { identity }) => {
     const grants = identity?.grants ?? [];
     const role = limitedRoleOf(grants);
     if (role !== null) return role === "tenant-admin" ? null : inRole(call, request, role);
     const directory = grants.includes("admin") ? null : managedPathOf(grants);
     return directory !== null && call.managed?.by.includes("manager") ? asManager(call.managed, request, directory) : null;
+  });
+}
+
+/** On the node that was asked. The coordinator confines the administrators of tenants. */
+export function managedCalls(handlers: Handlers<AdminService>, check?: Pick<PeerCheck, "reject">): Handlers<AdminService> {
+  return gatedCalls(limitedCalls(handlers), (call, request, { identity, peer }, name) => {
+    // The audit log has the result of such a call already.
+    if (identity?.role !== "client" || (call.audit !== null && adminService[name].kind === "unary")) return null;
+    const shownError = (reason: unknown): void => {
+      if (reason instanceof CfsError && reason.code === "NOT_PERMITTED")
+        check?.reject(reason, { who: `${peerName(identity)} at ${peer}`, did: call.audit ?? name, object: "server" });
+    };
+    return Promise.resolve({ request, shownError });
   });
 }

@@ -6,12 +6,13 @@
  */
 import { X509Certificate } from "node:crypto";
 import { accessByMethod } from "@cfs/api";
-import { CfsError, tenantIdOf } from "@cfs/core";
+import { CfsError } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { Credentials, KnownPeer, ServerSecurity } from "@cfs/rpc";
 import { expired, judgeCertificate, mayCall } from "@cfs/trust";
 import type { AuditFact, JudgedPeer } from "@cfs/trust";
 import type { AuditLog } from "./audit-log.ts";
+import { callRefusal } from "./call-refusal.ts";
 import { peerName } from "./cluster-trust.ts";
 import type { ClusterTrust } from "./cluster-trust.ts";
 
@@ -95,13 +96,7 @@ export class PeerCheck implements ServerSecurity {
     const standing = this.#parts.trust.standing(identity);
     if (standing !== null) return standing;
     if (this.#parts.clock.wallTime().sec >= untilSec && access?.role !== "renewal") return expired(untilSec);
-    if (mayCall(identity, access)) return null;
-    if (tenantIdOf(identity.grants) !== "") {
-      const next = "ask an administrator of the cluster; docs/operating/tenants.md says what a tenant can use";
-      return new CfsError("NOT_PERMITTED", `${peerName(identity)} belongs to a tenant, and may not call ${path}`, { details: { next } });
-    }
-    const details = access?.role === "admin" ? { next: "run it as the user of a server, or get a token with --grant admin" } : {};
-    return new CfsError("NOT_PERMITTED", `${peerName(identity)} may not call ${path}`, { details });
+    return mayCall(identity, access) ? null : callRefusal(identity, path, access);
   }
 
   /** A connection outlives the certificate that it began with, as long as its owner renews. */

@@ -1,0 +1,88 @@
+/**
+ * Which changes of settings an operator and the administrator of a tenant may make. The stored
+ * settings decide that, so it is checked in the turn of the change, whichever call has asked.
+ */
+import { policyTable, settingsOf } from "@cfs/core";
+import type { Settings } from "@cfs/core";
+import type { Engine } from "@cfs/engine";
+import { callingGrants, limitedRoleOf, needsRole } from "@cfs/trust";
+import type { Caller } from "@cfs/trust";
+import { shareUsedUp, TenantRealm, tenantShares } from "../admin/tenant-realm.ts";
+import { lineOf } from "./policy-paths.ts";
+import { changesOf } from "./policy-plan.ts";
+import type { Step } from "./policy-plan.ts";
+import { readRecords } from "./policy-stores.ts";
+
+/**
+ * The least role that changes a setting. A lock cannot be undone, and a code can lower the safety.
+ * No quota counts parity or the class of drives, and a cluster has few different ages for zstd.
+ */
+const roleBySetting: Readonly<Record<keyof Settings, "tenant-admin" | "operator" | "admin">> = {
+  "quota.bytes": "tenant-admin",
+  "quota.inodes": "tenant-admin",
+  "quota.soft-bytes": "tenant-admin",
+  "quota.soft-inodes": "tenant-admin",
+  "quota.grace": "tenant-admin",
+  dedupe: "tenant-admin",
+  compress: "tenant-admin",
+  "compress.after": "operator",
+  redundancy: "admin",
+  "redundancy.after": "operator",
+  placement: "operator",
+  trash: "tenant-admin",
+  retention: "admin",
+  "retention.after": "admin",
+  "cache.ttl": "tenant-admin",
+  "cache.size": "tenant-admin",
+  "snapshots.every": "tenant-admin",
+  "snapshots.keep": "tenant-admin",
+  "snapshots.keep-daily": "tenant-admin",
+};
+
+const keptBy = (settings: Step["after"]): number => (settings?.["snapshots.keep"] ?? 0) + (settings?.["snapshots.keep-daily"] ?? 0);
+
+/** The deed, if the step makes data go sooner. */
+async function lossOf(engine: Engine, { policy, directory, before, after }: Step): Promise<string | false> {
+  const isLowered = (absent: number): boolean =>
+    settingsOf(policy).some(({ name }) => Number(after?.[name] ?? absent) < Number(before?.[name] ?? absent));
+  if (policy === "cache") return isLowered(Infinity) && "let a cache delete more files";
+  if (policy === "trash") {
+    const records = await readRecords(engine, policy);
+    const [inherited = 0] = (await lineOf(engine, directory)).slice(1).flatMap(({ root }) => records.get(root)?.settings.trash ?? []);
+    return (after === null || isLowered(inherited)) && "shorten a trash or turn it off";
+  }
+  if (policy !== "schedule") return false;
+  // With a shorter period, new snapshots push the old ones out sooner.
+  if (before !== null) return isLowered(0) && "let a schedule keep less";
+  const left = (await engine.snapshots.list()).filter(
+    ({ isScheduled, root, path }) => isScheduled && (root === directory.root || path === directory.path),
+  );
+  return left.length > 0 && "set a schedule that will delete the snapshots of an earlier one";
+}
+
+async function mustFitTenant(engine: Engine, realm: TenantRealm, { policy, directory, before, after }: Step): Promise<void> {
+  if (!(await realm.holds(directory))) throw realm.refusal("the directory with this setting");
+  if (policy === "quota" && directory.root === realm.tenant.root)
+    throw needsRole("operator", "change the quota of a tenant", "tenant-admin");
+  if (keptBy(after) > keptBy(before)) await realm.mustHaveRoomForSnapshots(keptBy(after), directory.root);
+  if (before !== null || after === null) return;
+  const max = tenantShares[policy === "trash" || policy === "cache" ? policy : "settings"];
+  const { trees } = engine.shards.first.state;
+  let count = 0;
+  for (const record of (await readRecords(engine, policy)).values())
+    if (trees.isWithin(record.root, realm.tenant.root) || (await realm.holds(record))) count++;
+  if (count >= max) throw shareUsedUp(realm.tenant.name, max, `directories with a ${policyTable[policy].title}`);
+}
+
+export async function mustHaveRight(engine: Engine, caller: Caller, step: Step): Promise<void> {
+  const held = limitedRoleOf(callingGrants(caller));
+  if (held === null) return;
+  for (const { name } of changesOf(step)) {
+    const needed = roleBySetting[name as keyof Settings];
+    if (needed !== "tenant-admin" && needed !== held) throw needsRole(needed, `change the setting ${name}`, held);
+  }
+  const realm = await TenantRealm.of(engine, caller);
+  if (realm !== null) return mustFitTenant(engine, realm, step);
+  const loss = await lossOf(engine, step);
+  if (loss !== false) throw needsRole("admin", loss, held);
+}
