@@ -21,6 +21,7 @@ import { confinedToTenants } from "./admin/tenant-confinement.ts";
 import { adminHandlers } from "./admin/admin-service.ts";
 import { refusedWhileDark } from "./admin/dark-status.ts";
 import { NodeStatus } from "./admin/node-status.ts";
+import { previewCall } from "./admin/preview-call.ts";
 import { Waits } from "./admin/waits.ts";
 import { Webhooks } from "./feed/webhooks.ts";
 import { Metrics } from "./http/metrics.ts";
@@ -155,7 +156,13 @@ export async function openService(
   const calls = adminHandlers({ ...parts, ...cluster, insight, layouts, engine, tier, status, waits });
   const more = { ...siteCalls({ ...parts, ...cluster }), ...maintenanceCalls({ ...parts, ...cluster, engine, turns }) };
   return built(
-    { status, calls: refusedWhileDark(engine.shards.team, confinedToTenants(engine, { ...calls, ...more })) },
+    {
+      status,
+      calls: refusedWhileDark(
+        engine.shards.team,
+        confinedToTenants(engine, { ...calls, ...more, ...previewCall({ ...parts, ...cluster, engine, turns }) }),
+      ),
+    },
     new Metrics(engine, { webhooks, drives, status, sites: parts.sites }),
   );
 }

@@ -185,6 +185,7 @@ export const adminCalls: AdminCalls = {
     isInDashboard: true,
     timeoutMs: quickMs,
   },
+  preview: { role: "operator", isInDashboard: true, isRepeatable: true, audit: null },
   workerStart: {
     role: "operator",
     worksWhileDark: true,

@@ -28,10 +28,10 @@ export async function runClientList({ server }: ServerFlags, ui: Ui): Promise<vo
   });
 }
 
-/** A server that belongs to no cluster has issued no certificates. */
+/** A server that belongs to no cluster has issued no certificates. Only admin may list them. */
 async function unlessAlone(list: Promise<readonly EnrolmentRecord[]>): Promise<readonly EnrolmentRecord[]> {
   return list.catch((reason: unknown) => {
-    if (CfsError.from(reason).code === "NOT_IMPLEMENTED") return [];
+    if (["NOT_IMPLEMENTED", "NOT_PERMITTED"].includes(CfsError.from(reason).code)) return [];
     throw reason;
   });
 }

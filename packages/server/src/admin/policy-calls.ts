@@ -14,8 +14,8 @@ export function policyCalls(policies: Policies): Pick<ServingCalls, `policy${"Se
   return {
     policySet: async (request, context) => ({ steps: await policies.as(context).set(request) }),
     policyShow: ({ path }) => policies.show(path),
-    async *policyPlan({ wishes }, context) {
-      for (const steps of pagesOf(await policies.as(context).plan(wishes))) yield { steps };
+    async *policyPlan({ wishes, mayShorten }, context) {
+      for (const steps of pagesOf(await policies.as(context).plan(wishes, mayShorten))) yield { steps };
     },
     async *policyList({ limit }, context) {
       for (const directories of pagesOf(await policies.as(context).list(limit))) yield { directories };
