@@ -118,6 +118,8 @@ export { accessKeysMax } from "./trust/access-key-records.ts";
 export { ruleOfTicket } from "./trust/apply-principals.ts";
 export type * from "./trust/issuer-records.ts";
 export { issuersMax, subjectRuleFor, subjectRulesMax } from "./trust/issuer-records.ts";
+export type * from "./trust/login-records.ts";
+export { emptyLoginBook, endOfLogin, keyRulesMax, loginsMax, mappingOf, revocationsMax } from "./trust/login-records.ts";
 export type * from "./trust/principal-records.ts";
 export { principalRulesMax, ruleFor } from "./trust/principal-records.ts";
 export type * from "./trust/rate-records.ts";
@@ -156,6 +158,7 @@ export { tieredVersion as tieredSegmentFormat } from "./format/content-format.ts
 export {
   rulesWithIssuers,
   rulesWithKerberos,
+  rulesWithLogins,
   rulesWithMaintenance,
   rulesWithBatches,
   rulesWithBundles,

@@ -76,6 +76,8 @@ export const rulesWithDiscards: number = 9;
 /** The first version with issuers of identity tokens, and with the grant `manage:PATH`. */
 export const rulesWithIssuers: number = 9;
 
+/** The first version with a login provider, and with rules for short S3 keys. */
+export const rulesWithLogins: number = 10;
 /** The first version with stamps of segments, and in which all servers name the blocks of files. */
 export const rulesWithStamps: number = 10;
 

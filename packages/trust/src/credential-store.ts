@@ -1,6 +1,7 @@
 /**
  * The certificates of one user on this machine: `~/.cfs/CLUSTER/credentials.json`, one for each
- * cluster, which nobody else may read.
+ * cluster, which nobody else may read. That of `cfs login` lies beside it in `login.json`, which no
+ * mount or gateway reads.
  */
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -14,7 +15,6 @@ import type { Lineage } from "./lineage.ts";
 /** The home of the user `cfs`, who runs the server of the systemd unit. */
 export const serviceHome = "/var/lib/cfs";
 
-const fileName = "credentials.json";
 const loopback: ReadonlySet<string> = new Set(["127.0.0.1", "localhost", "::1"]);
 
 /** Addresses on this machine, where a server may run that is no cluster and has no certificates. */
@@ -32,15 +32,17 @@ export class CredentialStore {
   readonly directory: string;
   /** Root only reads the files of the user `cfs`, who could plant links. Its server renews them. */
   readonly #isBorrowed: boolean;
+  readonly #fileName: string;
 
   /** `home`: of the user. */
-  constructor(home: string) {
+  constructor(home: string, kind: "credentials" | "login" = "credentials") {
+    this.#fileName = `${kind}.json`;
     this.directory = join(home, ".cfs");
     this.#isBorrowed = home === serviceHome && process.geteuid?.() === 0 && (statSync(home, { throwIfNoEntry: false })?.uid ?? 0) !== 0;
   }
 
   pathOf(clusterId: string): string {
-    return join(this.directory, clusterId, fileName);
+    return join(this.directory, clusterId, this.#fileName);
   }
 
   save(credentials: ClientCredentials): void {

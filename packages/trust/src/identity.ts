@@ -39,6 +39,8 @@ export interface PeerIdentity {
   readonly grants: readonly Grant[];
   /** Who has signed in with the login provider. A machine has none. */
   readonly person?: string;
+  /** What identifies that person at the provider. */
+  readonly subject?: string;
 }
 
 export interface NamedIdentity extends PeerIdentity {

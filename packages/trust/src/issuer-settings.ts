@@ -12,8 +12,8 @@ const audienceCharsMax = 255;
 
 type Settings = Readonly<Record<"name" | "url" | "audience" | "keys" | "keysUrl" | "ca", string>>;
 
-const invalid = (text: string, next: string): CfsError => new CfsError("INVALID", text, { details: { next } });
-const isPlain = (text: string, charsMax: number): boolean => text.length <= charsMax && /^\P{C}+$/u.test(text);
+export const invalid = (text: string, next: string): CfsError => new CfsError("INVALID", text, { details: { next } });
+export const isPlain = (text: string, charsMax: number): boolean => text.length <= charsMax && /^\P{C}+$/u.test(text);
 
 /** A URL from which a node may take keys. Throws INVALID. */
 export function keysUrlOf(text: string): URL {
@@ -29,7 +29,7 @@ export function keysUrlOf(text: string): URL {
   );
 }
 
-function certificatesIn(text: string): string {
+export function certificatesIn(text: string): string {
   const refusal = invalid("the authorities for the keys are not certificates in PEM", "give a file such as ca.crt");
   const blocks = text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g);
   if (blocks === null) throw refusal;

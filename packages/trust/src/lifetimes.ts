@@ -13,6 +13,8 @@ export const lifetimes = {
   client: 86_400,
   /** An hour, for a client that has come with a ticket of Kerberos or an identity token. */
   ticket: 3_600,
+  /** 12 hours, for a person who has come by the login provider. */
+  login: 43_200,
   /** 30 days. */
   node: 2_592_000,
   /** For 30 days after its end a certificate is good for a renewal only. */

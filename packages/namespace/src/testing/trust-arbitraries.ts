@@ -2,6 +2,7 @@
 import type { InodeNumber } from "@cfs/core";
 import fc from "fast-check";
 import type { Arbitrary } from "fast-check";
+import { emptyLoginBook } from "../trust/login-records.ts";
 import type { Tenant } from "../trust/tenant-records.ts";
 import type { Enrolment, TokenRecord, TrustBook, TrustChange } from "../trust/trust-records.ts";
 
@@ -61,7 +62,40 @@ const identities = fc.record({ principal: fc.string(), untilSec: safe, issuer: f
 const settings = { name: fc.string(), url: fc.string(), audience: fc.string(), keys: fc.string(), keysUrl: fc.string(), ca: fc.string() };
 const ruleMaps = fc.array(rules, { maxLength: 1 }).map((list) => new Map(list.map((one) => [one.pattern, one])));
 
+const text = fc.string();
+const mappings = fc.array(fc.record({ id: text, group: text, grant: text }), { maxLength: 2 });
+const providers = fc.record({ issuer: text, clientId: text, sealedSecret: text, groupsClaim: text, scopes: text, ca: text, mappings });
+const logins = fc.record({
+  id: text,
+  subject: text,
+  name: text,
+  mappingId: text,
+  isBrowser: fc.boolean(),
+  host: text,
+  serial: safe,
+  sinceSec: safe,
+  untilSec: safe,
+  isSignedOut: fc.boolean(),
+});
+const keyRules = fc.record({ key: accessKeys, issuer: text, members: grants, audience: text });
+const loginBooks = fc.record({
+  provider: fc.option(providers),
+  serial: safe,
+  logins: logins.map((one) => new Map([[one.id, one]])),
+  revocations: fc.record({ subject: text, serial: safe, atSec: safe, isDenied: fc.boolean() }).map((one) => new Map([[one.subject, one]])),
+  keyRules: keyRules.map((one) => new Map([[one.key.name, one]])),
+});
+const loginSteps = fc.oneof(
+  fc.record({ kind: fc.constant("setProvider" as const), provider: providers }),
+  fc.record({ kind: fc.constant("dropProvider" as const) }),
+  fc.record({ kind: fc.constant("setLogin" as const), login: logins }),
+  fc.record({ kind: fc.constantFrom("revokePerson" as const, "denyPerson" as const, "allowPerson" as const), subject: text }),
+  fc.record({ kind: fc.constant("setKeyRule" as const), rule: keyRules }),
+  fc.record({ kind: fc.constant("dropKeyRule" as const), name: text }),
+);
+
 export const trustBooks: Arbitrary<TrustBook> = fc.record({
+  people: fc.oneof(fc.constant(null).map(emptyLoginBook), loginBooks),
   issuers: fc
     .array(fc.record({ ...settings, rules: ruleMaps }), { maxLength: 1 })
     .map((list) => new Map(list.map((one) => [one.name, one]))),
@@ -78,6 +112,7 @@ export const trustBooks: Arbitrary<TrustBook> = fc.record({
 });
 
 export const trustChanges: Arbitrary<TrustChange> = fc.oneof(
+  fc.record({ kind: fc.constant("login" as const), step: loginSteps }),
   fc.record({ kind: fc.constant("addToken" as const), token: tokens }),
   fc.record({ kind: fc.constant("dropToken" as const), hash: hex(32) }),
   fc.record({ kind: fc.constant("enrol" as const), tokenHash: fc.option(hex(32), { nil: null }), enrolment: enrolments }),

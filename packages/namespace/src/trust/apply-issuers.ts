@@ -5,6 +5,7 @@
  */
 import { done, fail } from "../outcome.ts";
 import type { Outcome } from "../state/state.ts";
+import { dropKeyRulesOf } from "./apply-logins.ts";
 import { covers, lacksTenant } from "./apply-principals.ts";
 import { issuersMax, subjectRuleFor, subjectRulesMax } from "./issuer-records.ts";
 import type { IssuerChange } from "./issuer-records.ts";
@@ -23,7 +24,7 @@ export function judgeIssuer(book: TrustBook, change: IssuerChange): Outcome {
   return ruleCount < subjectRulesMax || rules.has(change.rule.pattern) ? done : fail("NO_SPACE");
 }
 
-export function changeIssuer({ issuers, tickets, enrolments }: TrustBook, change: IssuerChange, nowSec: number): void {
+export function changeIssuer({ issuers, tickets, enrolments, people }: TrustBook, change: IssuerChange, nowSec: number): void {
   const name = change.kind === "setIssuer" ? change.settings.name : change.issuer;
   const before = issuers.get(name);
   if (change.kind === "setIssuer") issuers.set(name, { ...change.settings, rules: before?.rules ?? new Map<string, PrincipalRule>() });
@@ -32,6 +33,7 @@ export function changeIssuer({ issuers, tickets, enrolments }: TrustBook, change
   else issuers.delete(name);
   // With another URL it is another issuer, which has vouched for nobody yet.
   const after = issuers.get(name)?.url === before?.url ? issuers.get(name) : undefined;
+  if (after === undefined) dropKeyRulesOf(people, name);
   const ruleBySubject = new Map<string, PrincipalRule | null>();
   for (const [id, { issuer, principal }] of tickets) {
     const known = enrolments.get(id);

@@ -4,11 +4,19 @@
  */
 import { tenantIdOf } from "@cfs/core";
 import { done, fail } from "../outcome.ts";
-import { rulesWithIssuers, rulesWithKerberos, rulesWithMovedTenants, rulesWithSites, rulesWithTenants } from "../rules-version.ts";
+import {
+  rulesWithIssuers,
+  rulesWithKerberos,
+  rulesWithLogins,
+  rulesWithMovedTenants,
+  rulesWithSites,
+  rulesWithTenants,
+} from "../rules-version.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
 import { accessKeysMax } from "./access-key-records.ts";
 import type { AccessKeyRecord } from "./access-key-records.ts";
 import { changeIssuer, judgeIssuer } from "./apply-issuers.ts";
+import { changeLogins, judgeLogin, unmapTenant } from "./apply-logins.ts";
 import { changeRule, denyTenant, enrolByTicket, judgeRule, judgeTicket } from "./apply-principals.ts";
 import { rateEntriesMax, setsNothing } from "./rate-records.ts";
 import { sitesMax } from "./site-records.ts";
@@ -29,6 +37,7 @@ export function changeTrust(state: State, { change, nowSec }: ChangeTrust): Outc
   if (change.kind === "setPrincipal" && (content.superblock()?.rulesVersion ?? 1) < rulesWithKerberos) return fail("NOT_SUPPORTED");
   if (change.kind === "moveTenant" && (content.superblock()?.rulesVersion ?? 1) < rulesWithMovedTenants) return fail("NOT_SUPPORTED");
   if (change.kind === "setIssuer" && (content.superblock()?.rulesVersion ?? 1) < rulesWithIssuers) return fail("NOT_SUPPORTED");
+  if (change.kind === "login" && (content.superblock()?.rulesVersion ?? 1) < rulesWithLogins) return fail("NOT_SUPPORTED");
   const book = content.trust();
   const outcome = judge(book, change, nowSec);
   if (outcome.errno !== 0) return outcome;
@@ -69,6 +78,8 @@ function judge(book: TrustBook, change: TrustChange, nowSec: number): Outcome {
     case "enrolByTicket":
     case "enrolByIdentity":
       return judgeTicket(book, change, nowSec);
+    case "login":
+      return judgeLogin(book, change.step, nowSec);
     case "addKey":
       return judgeKey(book, change.key);
     case "dropKey":
@@ -146,6 +157,8 @@ function carryOut(content: ContentState, change: TrustChange, nowSec: number): v
     case "enrolByTicket":
     case "enrolByIdentity":
       return enrolByTicket(book, change, nowSec);
+    case "login":
+      return changeLogins(book.people, change.step, nowSec);
     case "addKey":
       return void book.accessKeys.set(change.key.id, change.key);
     case "dropKey":
@@ -158,6 +171,7 @@ function carryOut(content: ContentState, change: TrustChange, nowSec: number): v
       return void tenants.set(change.id, { ...(tenants.get(change.id) as Tenant), ...change.limits });
     case "dropTenant":
       denyTenant(book, change.id);
+      unmapTenant(book.people, change.id);
       return dropTenant(book, change.id, nowSec);
     case "keyring":
       return void (book.keyring = change.keyring);

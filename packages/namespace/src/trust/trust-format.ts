@@ -9,6 +9,7 @@
  *                 version 6, only with Kerberos: | count v | rule | … | count v | id 16, ticket | … |
  *                 version 7, only with issuers: | count v | issuer, count v, rule … | … |
  *                 | count v | id 16, ticket, name of its issuer | … |
+ *                 version 8, only with logins, goes on as login-format.ts says
  *     issuer      | name | url | audience | keys | url of the keys | authorities |
  *     rule        | pattern | grants | denied 1 |
  *     ticket      | principal | until v |
@@ -27,8 +28,10 @@ import { ByteReader, ByteWriter } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { readList } from "../format/content-format.ts";
 import { corrupt } from "../format/record-format.ts";
-import type { AccessKeyRecord } from "./access-key-records.ts";
+import { idBytes, readHex, readKey, readOptional, readTexts, writeHex, writeKey, writeTexts } from "./field-format.ts";
 import type { Issuer, IssuerSettings } from "./issuer-records.ts";
+import { isUnused, readLoginBook, readLoginStep, writeLoginBook, writeLoginStep } from "./login-format.ts";
+import { emptyLoginBook } from "./login-records.ts";
 import type { PrincipalRule, TicketRecord } from "./principal-records.ts";
 import type { RateEntry } from "./rate-records.ts";
 import type { Tenant, TenantLimits } from "./tenant-records.ts";
@@ -40,8 +43,8 @@ const keyVersion = 4;
 const siteVersion = 5;
 const kerberosVersion = 6;
 const issuerVersion = 7;
+const loginVersion = 8;
 const hashBytes = 32;
-const idBytes = 16;
 const shared = new ByteWriter(1024);
 /** The numbers are on disk: never changed. */
 const roles: readonly EnrolledRole[] = ["node", "client"];
@@ -69,34 +72,11 @@ const kinds: readonly TrustChange["kind"][] = [
   "setSubject",
   "dropSubject",
   "enrolByIdentity",
+  "login",
 ];
-
-function writeHex(writer: ByteWriter, text: string): ByteWriter {
-  return writer.raw(Buffer.from(text, "hex"));
-}
-
-function readHex(reader: ByteReader, count: number): string {
-  return Buffer.from(reader.raw(count)).toString("hex");
-}
 
 function readRole(reader: ByteReader): EnrolledRole {
   return roles[reader.u8()] ?? corrupt("a role is out of range");
-}
-
-function writeTexts(writer: ByteWriter, texts: readonly string[]): void {
-  writer.varint(texts.length);
-  for (const text of texts) writer.utf8(text);
-}
-
-function readTexts(reader: ByteReader): string[] {
-  return readList(reader, reader.varint(), () => reader.utf8());
-}
-
-/** Null as 0. */
-function readOptional<T>(reader: ByteReader, read: () => T): T | null {
-  const flag = reader.u8();
-  if (flag > 1) corrupt("a flag is neither 0 nor 1");
-  return flag === 0 ? null : read();
 }
 
 function writeToken(writer: ByteWriter, token: TokenRecord): void {
@@ -173,27 +153,6 @@ function readRate(reader: ByteReader): RateEntry {
   return { key: reader.utf8(), name: reader.utf8(), ...readLimits(reader) };
 }
 
-function writeKey(writer: ByteWriter, key: AccessKeyRecord): void {
-  writer.utf8(key.id).utf8(key.name).varint(key.uid).varint(key.gid).varint(key.groups.length);
-  for (const group of key.groups) writer.varint(group);
-  writeHex(writer.u8(key.tenantId === "" ? 0 : 1), key.tenantId);
-  writer.u8(Number(key.isReadOnly)).varint(key.createdSec).utf8(key.sealed);
-}
-
-function readKey(reader: ByteReader): AccessKeyRecord {
-  return {
-    id: reader.utf8(),
-    name: reader.utf8(),
-    uid: reader.varint(),
-    gid: reader.varint(),
-    groups: readList(reader, reader.varint(), () => reader.varint()),
-    tenantId: readOptional(reader, () => readHex(reader, idBytes)) ?? "",
-    isReadOnly: readOptional(reader, () => true) ?? false,
-    createdSec: reader.varint(),
-    sealed: reader.utf8(),
-  };
-}
-
 function writeRule(writer: ByteWriter, { pattern, grants, isDenied }: PrincipalRule): void {
   writeTexts(writer.utf8(pattern), grants);
   writer.u8(Number(isDenied));
@@ -257,11 +216,13 @@ export function emptyTrustBook(): TrustBook {
     principals: new Map(),
     tickets: new Map(),
     issuers: new Map(),
+    people: emptyLoginBook(),
   };
 }
 
 /** The oldest one that has room for all, so that earlier releases can read it. */
-function versionOf({ tenants, rates, accessKeys, sites, principals, tickets, issuers }: TrustBook): number {
+function versionOf({ tenants, rates, accessKeys, sites, principals, tickets, issuers, people }: TrustBook): number {
+  if (!isUnused(people)) return loginVersion;
   if (issuers.size > 0 || [...tickets.values()].some(({ issuer }) => issuer !== undefined)) return issuerVersion;
   if (principals.size + tickets.size > 0) return kerberosVersion;
   return sites.size > 0 ? siteVersion : accessKeys.size > 0 ? keyVersion : tenants.size + rates.size > 0 ? tenantVersion : plainVersion;
@@ -303,13 +264,14 @@ export function encodeTrustBook(book: TrustBook): Uint8Array {
     for (const rule of issuer.rules.values()) writeRule(shared, rule);
   }
   writeTickets(shared, ofIssuers);
+  if (version === loginVersion) writeLoginBook(shared, book.people);
   return shared.take();
 }
 
 export function decodeTrustBook(bytes: Uint8Array): TrustBook {
   const reader = new ByteReader(bytes, "the trust book");
   const version = reader.u8();
-  if (version < plainVersion || version > issuerVersion) corrupt("the trust book has an unknown version");
+  if (version < plainVersion || version > loginVersion) corrupt("the trust book has an unknown version");
   const tokens = readList(reader, reader.varint(), readToken);
   const enrolments = readList(reader, reader.varint(), readEnrolment);
   const audited = new Map(readList(reader, reader.varint(), () => [readHex(reader, idBytes), reader.varint()] as const));
@@ -322,8 +284,10 @@ export function decodeTrustBook(bytes: Uint8Array): TrustBook {
   const tickets = version >= kerberosVersion ? readTickets(reader, readTicket) : [];
   const issuers = version >= issuerVersion ? readList(reader, reader.varint(), readIssuer) : [];
   const ofIssuers = version >= issuerVersion ? readTickets(reader, readIdentityTicket) : [];
+  const people = version >= loginVersion ? readLoginBook(reader) : emptyLoginBook();
   reader.end();
   return {
+    people,
     tokens: new Map(tokens.map((token) => [token.hash, token])),
     enrolments: new Map(enrolments.map((one) => [one.id, one])),
     audited,
@@ -340,19 +304,23 @@ export function decodeTrustBook(bytes: Uint8Array): TrustBook {
 
 /**
  * What a new cluster takes over from this book: the tenants, the rules for principals, the issuers,
- * and the rates that belong to no certificate. Null if that is nothing.
+ * the login provider, and the rates that belong to no certificate. Null if that is nothing.
  */
 export function bequeathedTrust(bytes: Uint8Array): Uint8Array | null {
   const book = decodeTrustBook(bytes);
   const rates = new Map([...book.rates].filter(([key]) => !/^client:[0-9a-f]{32}$/.test(key)));
   const { tenants, principals, issuers } = book;
-  if (tenants.size + principals.size + issuers.size + rates.size === 0) return null;
-  return encodeTrustBook({ ...emptyTrustBook(), tenants, principals, issuers, rates });
+  const { provider, serial, revocations } = book.people;
+  const people = { ...emptyLoginBook(), provider, serial, revocations };
+  if (tenants.size + principals.size + issuers.size + rates.size === 0 && isUnused(people)) return null;
+  return encodeTrustBook({ ...emptyTrustBook(), tenants, principals, issuers, rates, people });
 }
 
 export function writeChangeTrust(writer: ByteWriter, { nowSec, change }: ChangeTrust): void {
   writer.varint(nowSec).u8(kinds.indexOf(change.kind));
   switch (change.kind) {
+    case "login":
+      return writeLoginStep(writer, change.step);
     case "addToken":
       return writeToken(writer, change.token);
     case "dropToken":
@@ -409,6 +377,8 @@ export function readChangeTrust(reader: ByteReader): ChangeTrust {
 function readChange(reader: ByteReader): TrustChange {
   const kind = kinds[reader.u8()] ?? corrupt("a change of the trust book has an unknown kind");
   switch (kind) {
+    case "login":
+      return { kind, step: readLoginStep(reader) };
     case "addToken":
       return { kind, token: readToken(reader) };
     case "dropToken":

@@ -7,6 +7,7 @@
  */
 import type { AccessKeyChange, AccessKeyRecord } from "./access-key-records.ts";
 import type { Issuer, IssuerChange } from "./issuer-records.ts";
+import type { LoginBook, LoginStep } from "./login-records.ts";
 import type { PrincipalChange, PrincipalRule, TicketRecord } from "./principal-records.ts";
 import type { RateChange, RateEntry } from "./rate-records.ts";
 import type { SiteChange } from "./site-records.ts";
@@ -68,6 +69,7 @@ export interface TrustBook {
   readonly tickets: Map<string, TicketRecord>;
   /** By name. */
   readonly issuers: Map<string, Issuer>;
+  readonly people: LoginBook;
 }
 
 /** The whole book is one record. */
@@ -95,6 +97,7 @@ export type TrustChange =
   /** The lines of a node's audit log that follow the line with the number `after`. */
   | { readonly kind: "audit"; readonly node: string; readonly after: number; readonly lines: readonly string[] }
   | { readonly kind: "revoke"; readonly id: string }
+  | { readonly kind: "login"; readonly step: LoginStep }
   | AccessKeyChange
   | EnrolByTicket
   | IssuerChange

@@ -3,7 +3,7 @@
  * that was asked seals and opens them (trust/key-secrets.ts).
  */
 import { hash } from "node:crypto";
-import type { AccessKey, KeyCreateRequest, KeyFetchReply } from "@cfs/api";
+import type { AccessKey, KeyCreateRequest, KeyFetchReply, KeyFetchRequest } from "@cfs/api";
 import type { ServingCalls } from "@cfs/cluster";
 import { CfsError, shownText } from "@cfs/core";
 import type { Clock } from "@cfs/core";
@@ -12,6 +12,7 @@ import type { Engine, Replicas } from "@cfs/engine";
 import { accessKeysMax, rulesWithTenants } from "@cfs/namespace";
 import type { AccessKeyChange, AccessKeyRecord, TrustBook } from "@cfs/namespace";
 import { accessKeyPattern } from "@cfs/trust";
+import { personHash } from "../login/key-rules.ts";
 import { weakestEncryption } from "./encryption-calls.ts";
 import type { EncryptionParts } from "./encryption-calls.ts";
 import { tenantNamed } from "./tenant-calls.ts";
@@ -34,15 +35,23 @@ function recordOf(book: TrustBook, request: KeyCreateRequest, createdSec: number
   return { id, name, uid, gid, groups, tenantId: tenant === "" ? "" : tenantNamed(book, tenant).id, isReadOnly, createdSec, sealed };
 }
 
-function listFor(book: TrustBook, known: string): KeyFetchReply {
+function listFor(book: TrustBook, { version: known, knowsRules }: KeyFetchRequest): KeyFetchReply {
+  const ofRules = knowsRules === true ? [...book.people.keyRules.values()].map(({ key }) => key) : [];
   const tenants = [...book.tenants.values()].map(({ id, root, bytesPerSec, opsPerSec }) => ({ id, root, bytesPerSec, opsPerSec }));
   // A key never changes, so its id stands for it.
-  const version = hash("sha256", JSON.stringify([[...book.accessKeys.keys()], tenants]));
+  const version = hash("sha256", JSON.stringify([[...book.accessKeys.keys()], tenants, ofRules.map(({ id }) => id), book.people.serial]));
   if (version === known) return { version, keys: [], tenants: [] };
-  const keys = [...book.accessKeys.values()].map((one) => {
-    return { key: shownKey(book, one), tenantId: one.tenantId, secretKey: "", sealed: one.sealed };
+  const keys = [...book.accessKeys.values(), ...ofRules].map((one) => {
+    return {
+      key: shownKey(book, one),
+      tenantId: one.tenantId,
+      secretKey: "",
+      sealed: one.sealed,
+      ...(ofRules.includes(one) && { isOfRule: true }),
+    };
   });
-  return { version, keys, tenants };
+  const people = [...book.people.revocations.values()].map(({ subject, serial }) => ({ person: personHash(subject), serial }));
+  return { version, keys, tenants, revoked: { people } };
 }
 
 export function keyCalls({
@@ -72,10 +81,10 @@ export function keyCalls({
       await change({ kind: "dropKey", id: key.id });
       return { key: shownKey(book(), key) };
     },
-    keyFetch: async ({ version }) => {
+    keyFetch: async (request) => {
       // A coordinator that is cut off must not confirm a key that its successor has revoked.
       if (!driver.holdsLease(firstGroup)) await driver.readIndex(firstGroup);
-      return { ...listFor(book(), version), encryption: weakestEncryption({ drives, reports }) };
+      return { ...listFor(book(), request), encryption: weakestEncryption({ drives, reports }) };
     },
   };
 }

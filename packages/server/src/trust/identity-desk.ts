@@ -9,17 +9,8 @@ import type { EnrolByIdentityRequest, IssuerInfo } from "@cfs/api";
 import { CfsError, pause } from "@cfs/core";
 import type { Clock, ErrorCode, Logger } from "@cfs/core";
 import { issuersMax, subjectRuleFor, subjectRulesMax } from "@cfs/namespace";
-import type { Issuer, IssuerChange, IssuerSettings, PrincipalRule } from "@cfs/namespace";
-import {
-  checkedIssuer,
-  claimedIssuer,
-  lifetimes,
-  shownClaim,
-  subjectProblem,
-  tokenFaults,
-  TokenRefusal,
-  verifyIdentityToken,
-} from "@cfs/trust";
+import type { IssuerChange, IssuerSettings, PrincipalRule } from "@cfs/namespace";
+import { checkedIssuer, claimedIssuer, lifetimes, shownClaim, subjectProblem, tokenFaults, TokenRefusal } from "@cfs/trust";
 import type { PeerIdentity } from "@cfs/trust";
 import type { ClusterTrust, IssuedCertificate } from "./cluster-trust.ts";
 import { IssuerKeys } from "./issuer-keys.ts";
@@ -78,7 +69,7 @@ export class IdentityDesk {
     let refusal = new TokenRefusal("issuer", `the cluster does not know its issuer ${shownClaim(url)}`, "see: cfs admin issuer list");
     for (const issuer of [...issuers.values()].filter((one) => one.url === url).sort((a, b) => (a.name < b.name ? -1 : 1))) {
       try {
-        const subject = await this.#verify(token, issuer);
+        const subject = await this.#keys.verify(token, issuer, this.#parts.clock.wallTime().sec);
         const rule = subjectRuleFor(issuer, subject);
         if (rule !== null && !rule.isDenied) return { issuer: issuer.name, subject, rule };
         const next = `an administrator can let it in: cfs admin issuer allow ${issuer.name} SUBJECT`;
@@ -90,17 +81,6 @@ export class IdentityDesk {
       }
     }
     throw refusal;
-  }
-
-  async #verify(token: string, issuer: Issuer): Promise<string> {
-    const attempt = async (isKeyMissing: boolean): Promise<string> => {
-      const keys = await this.#keys.of(issuer, isKeyMissing);
-      return verifyIdentityToken(token, { ...issuer, keys, nowSec: this.#parts.clock.wallTime().sec });
-    };
-    return attempt(false).catch((reason: unknown) => {
-      if (reason instanceof TokenRefusal && reason.fault === "key" && issuer.keys === "") return attempt(true);
-      throw reason;
-    });
   }
 
   async set(settings: IssuerSettings): Promise<void> {

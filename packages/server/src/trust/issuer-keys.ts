@@ -4,14 +4,12 @@
  * Invariant: only settings of an administrator and the issuer's own discovery document name a URL.
  * Whatever tokens come, the keys of an issuer are fetched once in `againMs` at most.
  */
-import { get as httpGet } from "node:http";
-import { get as httpsGet } from "node:https";
 import { CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import type { IssuerSettings } from "@cfs/namespace";
-import { allowedLookup, linkLocalRefusal } from "@cfs/rpc";
-import { keysUrlOf, parseKeySet, shownClaim, TokenRefusal } from "@cfs/trust";
+import { keysUrlOf, parseKeySet, shownClaim, TokenRefusal, verifyIdentityToken } from "@cfs/trust";
 import type { KeySet } from "@cfs/trust";
+import { fetchFromIssuer } from "./issuer-fetch.ts";
 
 export interface IssuerKeysParts {
   readonly clock: Pick<Clock, "monotonicMs" | "after">;
@@ -28,8 +26,6 @@ interface Kept {
   fetching: Promise<void>;
 }
 
-const timeoutMs = 4_000;
-const documentBytesMax = 262_144;
 const againMs = 10_000;
 /** A key that the issuer has withdrawn counts for so long. */
 const freshMs = 600_000;
@@ -56,6 +52,16 @@ export class IssuerKeys {
     if (kept.keys !== null && nowMs < kept.fetchedMs + staleMs) return kept.keys;
     const next = "check --url, --keys-url and --ca of cfs admin issuer set, or store the keys with --keys";
     throw new TokenRefusal("keys", `the keys of the issuer ${issuer.name} cannot be fetched: ${kept.failure}`, next);
+  }
+
+  /** Returns the subject. Throws a `TokenRefusal`. */
+  async verify(token: string, issuer: IssuerSettings, nowSec: number): Promise<string> {
+    const attempt = async (isKeyMissing: boolean): Promise<string> =>
+      verifyIdentityToken(token, { ...issuer, keys: await this.of(issuer, isKeyMissing), nowSec });
+    return attempt(false).catch((reason: unknown) => {
+      if (reason instanceof TokenRefusal && reason.fault === "key" && issuer.keys === "") return attempt(true);
+      throw reason;
+    });
   }
 
   keepOnly(issuers: ReadonlyMap<string, unknown>): void {
@@ -99,28 +105,9 @@ export class IssuerKeys {
   }
 
   /** A redirection is a failure. */
-  #get(url: URL, ca: string): Promise<string> {
-    return new Promise((resolve, reject) => {
-      const refusal = linkLocalRefusal("an issuer", url.hostname);
-      if (refusal !== null) throw refusal;
-      const options = { agent: false, lookup: allowedLookup("an issuer"), ...(ca !== "" && { ca }) };
-      const fail = (why: string): void => {
-        reject(new CfsError("UNREACHABLE", `${url.origin} ${why}`));
-        request.destroy();
-      };
-      const request = (url.protocol === "https:" ? httpsGet : httpGet)(url, options, (response) => {
-        const chunks: Buffer[] = [];
-        let sizeBytes = 0;
-        response.on("error", reject).on("end", () => resolve(Buffer.concat(chunks).toString()));
-        response.on("data", (chunk: Buffer) => {
-          sizeBytes += chunk.length;
-          if (sizeBytes > documentBytesMax) fail(`sends more than ${documentBytesMax} bytes`);
-          else chunks.push(chunk);
-        });
-        if (response.statusCode !== 200) fail(`answers with status ${response.statusCode}`);
-      });
-      const cancel = this.#parts.clock.after(timeoutMs, () => fail(`does not answer within ${timeoutMs / 1000} s`));
-      request.on("close", cancel).on("error", reject);
-    });
+  async #get(url: URL, ca: string): Promise<string> {
+    const { status, text } = await fetchFromIssuer(this.#parts.clock, url, { ca });
+    if (status !== 200) throw new CfsError("UNREACHABLE", `${url.origin} answers with status ${status}`);
+    return text;
   }
 }

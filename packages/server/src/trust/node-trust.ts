@@ -18,6 +18,7 @@ import type { Address, ClientSecurity, RpcServer } from "@cfs/rpc";
 import type { TextCipher } from "@cfs/storage";
 import { createAuthority, createRequest, CredentialStore, kerberosService, keyringLabel, lifetimes } from "@cfs/trust";
 import type { NodeSecrets, PeerIdentity } from "@cfs/trust";
+import { LoginDesk } from "../login/login-desk.ts";
 import { AuditLog } from "./audit-log.ts";
 import { shipAudit } from "./audit-shipper.ts";
 import { AuthorityRotation } from "./authority-rotation.ts";
@@ -80,6 +81,7 @@ export class NodeTrust {
   readonly rotation: AuthorityRotation;
   readonly tickets: TicketDesk;
   readonly identities: IdentityDesk;
+  readonly logins: LoginDesk;
   readonly #keys: AuthorityKeys;
   readonly #shipments: Periodic;
   readonly #parts: NodeTrustParts;
@@ -114,13 +116,15 @@ export class NodeTrust {
     this.#shipments = new Periodic(
       parts,
       { intervalMs: recheckMs, failure: "the cluster has not taken the newest lines of the audit log" },
-      () => shipAudit(audit, cluster),
+      () => shipAudit(audit, cluster).then(() => this.logins.store.ship()),
     );
     this.cluster = cluster;
     this.audit = audit;
     this.tickets = new TicketDesk({ ...parts, cluster, keytab: known.keytab, logger: sparingLogger(parts.logger, parts.clock) });
     this.identities = new IdentityDesk({ ...parts, cluster, logger: sparingLogger(parts.logger, parts.clock) });
     this.check = new PeerCheck({ trust: cluster, clock: parts.clock, audit });
+    const place = { ...options, file: options.authoritySecret };
+    this.logins = new LoginDesk({ ...parts, cluster, audit, check: this.check, place });
     this.#rechecks = new Periodic(parts, { intervalMs: recheckMs, failure: "checking connections failed" }, () => this.recheck());
     const admissions = { intervalMs: admitEveryMs, failure: "the user who runs this server got no certificate for cfs admin" };
     this.#admissions = new Periodic(parts, admissions, () => this.#admitOperator(this.#rpc === null ? [] : localNames(this.#rpc.address)));

@@ -1,0 +1,154 @@
+/**
+ * Speaks OIDC with the login provider: the code flow with PKCE, and the device flow.
+ *
+ * Invariants: each request obeys the limits of `fetchFromIssuer`. No error has a token, a code or
+ * the client secret in it. The library is loaded when it is first needed.
+ */
+import { CfsError } from "@cfs/core";
+import type { Clock } from "@cfs/core";
+import type { LoginProvider } from "@cfs/namespace";
+import { groupsOf, loadOpenId, providerUrlOf, shownClaim } from "@cfs/trust";
+import type { Claims, OpenId } from "@cfs/trust";
+import { fetchFromIssuer } from "../trust/issuer-fetch.ts";
+
+export interface CodeChecks {
+  readonly redirectUri: string;
+  readonly pkceCodeVerifier: string;
+  readonly expectedState: string;
+  readonly expectedNonce: string;
+}
+
+type Tokens = OpenId.TokenEndpointResponse & OpenId.TokenEndpointResponseHelpers;
+
+const checkSettings = "an administrator can compare the client at the provider with: cfs admin login-provider show";
+
+function limitedFetch(clock: Pick<Clock, "after">, { issuer, ca }: LoginProvider): OpenId.CustomFetch {
+  return async (url, { method, headers, body }) => {
+    const sent = { ca, method, headers, body: body instanceof URLSearchParams ? body.toString() : "" };
+    const target = providerUrlOf(url, issuer);
+    try {
+      const { status, type, text } = await fetchFromIssuer(clock, target, sent);
+      if (status >= 500) throw new CfsError("UNREACHABLE", `${target.origin} answers with status ${status}`);
+      return new Response(text || null, { status, headers: { "content-type": type } });
+    } catch (reason) {
+      const why = reason instanceof CfsError ? reason.text : (reason as Error).message || "no connection";
+      const next = "try again later, or check --issuer and --ca; the link of cfs admin dashboard needs no provider";
+      throw new CfsError("UNREACHABLE", `the login provider does not answer: ${why}`, { details: { next } });
+    }
+  };
+}
+
+/** The library throws a TypeError for some bad answers, which must not count as a defect. */
+function refuse(reason: unknown): never {
+  const { cause, error, message } = reason as Error & { readonly error?: unknown };
+  if (reason instanceof CfsError) throw reason;
+  if (cause instanceof CfsError) throw cause;
+  if (error === "access_denied")
+    throw new CfsError("ACCESS_DENIED", "the login was denied at the provider", {
+      details: { next: "begin again, or ask who runs the provider" },
+    });
+  if (error === "expired_token" || error === "invalid_grant")
+    throw new CfsError("KEY_EXPIRED", "the code of this login has expired, or was used before", { details: { next: "begin again" } });
+  const why = shownClaim(error ?? (cause instanceof Error ? cause.message : message));
+  throw new CfsError("KEY_REJECTED", `the answer of the login provider is of no use: ${why}`, { details: { next: checkSettings } });
+}
+
+export class ProviderClient {
+  readonly #library: typeof OpenId;
+  readonly #config: OpenId.Configuration;
+  readonly #provider: LoginProvider;
+
+  private constructor(library: typeof OpenId, config: OpenId.Configuration, provider: LoginProvider) {
+    this.#library = library;
+    this.#config = config;
+    this.#provider = provider;
+  }
+
+  static async discover(clock: Pick<Clock, "after">, provider: LoginProvider, secret: string): Promise<ProviderClient> {
+    const library = await loadOpenId();
+    const authenticate: OpenId.ClientAuth = (server, ...rest) => {
+      // Providers disagree on how the header of the other method is escaped.
+      const methods = server.token_endpoint_auth_methods_supported;
+      const withSecret = methods?.includes("client_secret_post") === true ? library.ClientSecretPost : library.ClientSecretBasic;
+      return (secret === "" ? library.None() : withSecret(secret))(server, ...rest);
+    };
+    // `providerUrlOf` allows http only on loopback.
+    // oxlint-disable-next-line typescript/no-deprecated -- The library marks it so to make it stand out.
+    const execute = [library.allowInsecureRequests, library.enableNonRepudiationChecks];
+    const options = { execute, [library.customFetch]: limitedFetch(clock, provider) };
+    const metadata = { [library.clockTolerance]: 60 };
+    const config = await library.discovery(new URL(provider.issuer), provider.clientId, metadata, authenticate, options).catch(refuse);
+    const found = config.serverMetadata();
+    if (found.issuer !== provider.issuer)
+      throw new CfsError("INVALID", `the provider calls itself ${shownClaim(found.issuer)}`, {
+        details: { next: "give exactly that as --issuer" },
+      });
+    for (const url of [found.authorization_endpoint, found.token_endpoint, found.jwks_uri]) providerUrlOf(url, provider.issuer);
+    return new ProviderClient(library, config, provider);
+  }
+
+  get hasDeviceFlow(): boolean {
+    return this.#config.serverMetadata().device_authorization_endpoint !== undefined;
+  }
+
+  /** Some providers refuse a scope that they do not know. */
+  get usualScopes(): string[] {
+    const offered = this.#config.serverMetadata().scopes_supported;
+    return Array.isArray(offered) ? ["profile", "email", "groups"].filter((scope) => offered.includes(scope)) : ["profile", "email"];
+  }
+
+  async beginCode(redirectUri: string): Promise<{ readonly url: string; readonly checks: CodeChecks }> {
+    const library = this.#library;
+    const checks = {
+      redirectUri,
+      pkceCodeVerifier: library.randomPKCECodeVerifier(),
+      expectedState: library.randomState(),
+      expectedNonce: library.randomNonce(),
+    };
+    const url = library.buildAuthorizationUrl(this.#config, {
+      redirect_uri: redirectUri,
+      scope: this.#provider.scopes,
+      state: checks.expectedState,
+      nonce: checks.expectedNonce,
+      code_challenge: await library.calculatePKCECodeChallenge(checks.pkceCodeVerifier),
+      code_challenge_method: "S256",
+    });
+    return { url: url.href, checks };
+  }
+
+  /** `query`: with which the provider has sent the browser back. */
+  async finishCode({ redirectUri, ...checks }: CodeChecks, query: string): Promise<Claims> {
+    const url = new URL(redirectUri);
+    url.search = query;
+    return this.#claimsOf(await this.#library.authorizationCodeGrant(this.#config, url, checks).catch(refuse));
+  }
+
+  async beginDevice(): Promise<OpenId.DeviceAuthorizationResponse> {
+    if (!this.hasDeviceFlow)
+      throw new CfsError("NOT_SUPPORTED", "the login provider has no device flow", {
+        details: { next: "turn it on there, or use the dashboard" },
+      });
+    return this.#library.initiateDeviceAuthorization(this.#config, { scope: this.#provider.scopes }).catch(refuse);
+  }
+
+  /** Asks once, because the command does the waiting. */
+  async finishDevice(deviceCode: string): Promise<Claims | "authorization_pending" | "slow_down"> {
+    try {
+      const grant = "urn:ietf:params:oauth:grant-type:device_code";
+      return await this.#claimsOf(await this.#library.genericGrantRequest(this.#config, grant, { device_code: deviceCode }));
+    } catch (reason) {
+      const { error } = reason as { readonly error?: unknown };
+      return error === "authorization_pending" || error === "slow_down" ? error : refuse(reason);
+    }
+  }
+
+  /** Many providers keep the ID token small, and tell the groups only when they are asked. */
+  async #claimsOf(tokens: Tokens): Promise<Claims> {
+    const claims = tokens.claims();
+    if (claims === undefined)
+      throw new CfsError("KEY_REJECTED", "the login provider gave no ID token", { details: { next: checkSettings } });
+    if (groupsOf(claims, this.#provider.groupsClaim).length > 0 || this.#config.serverMetadata().userinfo_endpoint === undefined)
+      return claims;
+    return { ...claims, ...(await this.#library.fetchUserInfo(this.#config, tokens.access_token, claims.sub).catch(refuse)) };
+  }
+}
