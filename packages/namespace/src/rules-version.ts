@@ -78,6 +78,8 @@ export const rulesWithIssuers: number = 9;
 /** The grants viewer, operator and tenant-admin:ID. The removal of a tenant ends the last one. */
 export const rulesWithRoles: number = 10;
 
+/** The first version with a login provider, and with rules for short S3 keys. */
+export const rulesWithLogins: number = 10;
 /** The first version with stamps of segments, and in which all servers name the blocks of files. */
 export const rulesWithStamps: number = 10;
 
