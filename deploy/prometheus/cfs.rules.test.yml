@@ -20,6 +20,8 @@ tests:
       - { series: 'up{cluster="CfsTargetDown",job="cfs-frontends"}', values: 0x70 }
       - { series: 'up{cluster="fine-CfsTargetDown",job="cfs-frontends"}', values: 1x69 0 }
       - { series: 'up{cluster="fine-CfsTargetDown",job="other"}', values: 0x70 }
+      - { series: 'up{cluster="CfsServerDown",job="cfs-servers",instance="a"}', values: 1x70 }
+      - { series: 'up{cluster="CfsServerDown",job="cfs-servers",instance="b"}', values: 0x70 }
       - { series: 'cfs_node_up{cluster="CfsServerDown",node="2",address="n2:9400"}', values: 0x70 }
       - { series: 'cfs_node_drained{cluster="CfsServerDown",node="2"}', values: 0x70 }
       - { series: 'cfs_node_up{cluster="fine-CfsServerDown",node="1"}', values: 1x69 0 }
@@ -88,6 +90,7 @@ tests:
       - { series: 'cfs_scrub_differing_replicas{cluster="fine-CfsReplicaDiffers"}', values: 0x70 }
       - { series: 'cfs_state_contradictions{cluster="CfsStateDamaged"}', values: 1x70 }
       - { series: 'cfs_state_contradictions{cluster="fine-CfsStateDamaged"}', values: 0x70 }
+      - { series: 'cfs_capacity_bytes{cluster="CfsSpaceFull"}', values: 100x70 }
       - { series: 'cfs_available_bytes{cluster="CfsSpaceFull"}', values: 0x70 }
       - { series: 'cfs_available_bytes{cluster="fine-CfsSpaceFull"}', values: 5x69 0 }
       - { series: 'cfs_available_bytes{cluster="CfsSpaceLow"}', values: 9x70 }
@@ -107,6 +110,7 @@ tests:
       - { series: 'cfs_snapshot_schedules_failing{cluster="fine-CfsScheduleFails"}', values: 0x69 1 }
       - { series: 'cfs_tenant_quota_used_ratio{cluster="CfsTenantNearlyFull",name="a"}', values: 0.95x70 }
       - { series: 'cfs_tenant_quota_used_ratio{cluster="fine-CfsTenantNearlyFull",name="a"}', values: 0.85x69 1 }
+      - { series: 'cfs_site_lag_seconds{cluster="CfsSiteStopped",path="/a"}', values: 1000x70 }
       - { series: 'cfs_site_stopped{cluster="CfsSiteStopped",path="/a"}', values: 1x70 }
       - { series: 'cfs_site_stopped{cluster="fine-CfsSiteStopped",path="/a"}', values: 0x69 1 }
       - { series: 'cfs_site_lag_seconds{cluster="CfsSiteLag",path="/a"}', values: 1000x70 }
@@ -207,6 +211,7 @@ tests:
   - name: cfs-tier
     interval: 1m
     input_series:
+      - { series: 'cfs_tier_lag_seconds{cluster="CfsTierDown"}', values: 0+60x70 }
       - { series: 'cfs_tier_up{cluster="CfsTierDown"}', values: 0x70 }
       - { series: 'cfs_tier_state{cluster="CfsTierDown",state="active"}', values: 1x70 }
       - { series: 'cfs_tier_up{cluster="fine-CfsTierDown"}', values: 0x70 }

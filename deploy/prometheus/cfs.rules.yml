@@ -15,8 +15,14 @@ groups:
         annotations:
           summary: "No server of {{ $labels.cluster }} serves, so programs wait."
           runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#no-server-serves
+      # Servers that the cluster misses too have CfsServerDown, or are off on purpose.
       - alert: CfsTargetDown
-        expr: up{job=~"cfs-servers|cfs-frontends"} == 0
+        expr: |
+          up{job=~"cfs-servers|cfs-frontends"} == 0
+          unless on (cluster, job) (
+            count by (cluster, job) (up{job="cfs-servers"} == 0)
+            <= on (cluster) group_left () count by (cluster) (max by (cluster, node) (cfs_node_up) == 0)
+          )
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -127,7 +133,9 @@ groups:
           summary: "The drives of {{ $labels.cluster }} are full, and writes wait or fail."
           runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#space-runs-out
       - alert: CfsSpaceLow
-        expr: max by (cluster) (cfs_available_bytes / cfs_capacity_bytes) < 0.1
+        expr: |
+          max by (cluster) (cfs_available_bytes / cfs_capacity_bytes) < 0.1
+          unless on (cluster) ALERTS{alertname="CfsSpaceFull",alertstate="firing"}
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -138,6 +146,7 @@ groups:
           predict_linear(max by (cluster) (cfs_available_bytes)[6h:5m], 86400) < 0
           and max by (cluster) (cfs_available_bytes / cfs_capacity_bytes) < 0.3
           unless on (cluster) cfs_tier_up == 1
+          unless on (cluster) ALERTS{alertname=~"CfsSpaceFull|CfsSpaceLow",alertstate="firing"}
         for: 30m
         labels: { severity: warning }
         annotations:
@@ -172,7 +181,9 @@ groups:
           summary: "{{ $labels.path }} of {{ $labels.cluster }} is not replicated to its other site."
           runbook_url: file:///usr/share/doc/cfs/operating/sites.md#when-something-fails
       - alert: CfsSiteLag
-        expr: max by (cluster, path) (cfs_site_lag_seconds) > 900
+        expr: |
+          max by (cluster, path) (cfs_site_lag_seconds) > 900
+          unless on (cluster, path) ALERTS{alertname="CfsSiteStopped",alertstate="firing"}
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -309,6 +320,7 @@ groups:
         expr: |
           max by (cluster) (cfs_tier_lag_seconds) > 900
           unless on (cluster) cfs_tier_state{state="reading"}
+          unless on (cluster) ALERTS{alertname="CfsTierDown",alertstate="firing"}
         for: 15m
         labels: { severity: warning }
         annotations:
