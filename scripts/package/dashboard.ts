@@ -1,15 +1,29 @@
 /**
  * Builds packages/dashboard into its dist/page/: one script, one style sheet, the page and its
- * icon.
+ * icon. The manual goes into dist/manual/.
  *
  * Each file appears by a rename, so a server that starts during a build reads no half of one.
  */
-import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { rolldown } from "rolldown";
+import { manualFiles } from "./served-manual.ts";
 import { PackageProblem, root } from "./tools.ts";
 
 const folder = join(root, "packages/dashboard");
+
+/** Files of an earlier build go, so that no package has a page that was removed. */
+function writeFolder(path: string, files: ReadonlyMap<string, string | Buffer>): void {
+  const draft = join(folder, "dist", `draft.${crypto.randomUUID()}`);
+  for (const [name, content] of files) {
+    mkdirSync(dirname(join(folder, path, name)), { recursive: true });
+    writeFileSync(draft, content);
+    renameSync(draft, join(folder, path, name));
+  }
+  for (const name of readdirSync(join(folder, path), { recursive: true, encoding: "utf8" })) {
+    if (name.includes(".") && !files.has(name)) rmSync(join(folder, path, name), { force: true });
+  }
+}
 
 /** Returns the paths of the modules in the script, for the list of licences. */
 export async function buildDashboard(): Promise<readonly string[]> {
@@ -37,11 +51,7 @@ export async function buildDashboard(): Promise<readonly string[]> {
     "icon.svg": read("src/icon.svg"),
     "index.html": read("src/index.html"),
   };
-  mkdirSync(join(folder, "dist/page"), { recursive: true });
-  for (const [name, text] of Object.entries(files)) {
-    const draft = join(folder, "dist", `${name}.${process.pid}`);
-    writeFileSync(draft, text);
-    renameSync(draft, join(folder, "dist/page", name));
-  }
+  writeFolder("dist/page", new Map(Object.entries(files)));
+  writeFolder("dist/manual", manualFiles());
   return script.moduleIds;
 }

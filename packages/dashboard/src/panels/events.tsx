@@ -6,8 +6,9 @@ import { useState } from "preact/hooks";
 import { base, useCall } from "../api.ts";
 import { Choice } from "../parts/choice.tsx";
 import { Icon } from "../parts/icon.tsx";
+import { Sentence } from "../parts/manual.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
-import { clockTime, sentence } from "../text.ts";
+import { clockTime } from "../text.ts";
 
 const filters = [
   [false, "All"],
@@ -31,7 +32,9 @@ function EventList({ events }: { readonly events: readonly ClusterEvent[] }): JS
                   <span role="img" aria-label={phase === "end" ? "ended" : level}>
                     <Icon name={tone} />
                   </span>
-                  <span>{sentence(text)}</span>
+                  <span>
+                    <Sentence text={text} />
+                  </span>
                 </li>
               );
             })}

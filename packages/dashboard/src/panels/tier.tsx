@@ -5,8 +5,9 @@ import type { JSX } from "preact";
 import { useCall } from "../api.ts";
 import { Badge } from "../parts/badge.tsx";
 import { Command } from "../parts/command.tsx";
+import { Sentence } from "../parts/manual.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
-import { duration, moment, sentence, shown } from "../text.ts";
+import { duration, moment, shown } from "../text.ts";
 
 function factsOf(tier: TierStatus): Readonly<Record<string, string>> {
   return {
@@ -47,7 +48,9 @@ export function TierPanel(): JSX.Element {
                 {tier.safeMs > 0 && ` has everything from before ${moment(tier.safeMs)}.`}
               </small>
               {tier.warnings.map((warning) => (
-                <p class="stale">{sentence(warning)}</p>
+                <p class="stale">
+                  <Sentence text={warning} />
+                </p>
               ))}
             </>
           )

@@ -14,6 +14,7 @@ export type IconName =
   | "events"
   | "theme"
   | "leave"
+  | "manual"
   | "copy"
   | "ok"
   | "warning"
@@ -32,6 +33,7 @@ const paths: Readonly<Record<IconName, string>> = {
   events: "M7 5h10M7 10h10M7 15h10M3 5h.01M3 10h.01M3 15h.01",
   theme: "M16.5 12a7 7 0 1 1-8.5-8.5a6.5 6.5 0 0 0 8.5 8.5z",
   leave: "M8 3h-4v14h4M8 10h9M14 7l3 3l-3 3",
+  manual: "M10 5.5c-2-1.7-5-1.7-7.5-1.2v11c2.5-.5 5.5-.5 7.5 1.2c2-1.7 5-1.7 7.5-1.2v-11c-2.5-.5-5.5-.5-7.5 1.2v11",
   copy: "M7 7h10v10h-10zM13 7v-4h-10v10h4",
   ok: `${ring}M6.8 10.2l2.2 2.3l4.2-4.8`,
   warning: "M10 3l8 14h-16zM10 8.5v3.5M10 14.5h.01",

@@ -5,6 +5,7 @@ import type { Answer, CallError } from "../api.ts";
 import { clockTime, sentence } from "../text.ts";
 import { Command } from "./command.tsx";
 import { Icon } from "./icon.tsx";
+import { Sentence } from "./manual.tsx";
 
 interface PanelProps {
   readonly title: string;
@@ -33,7 +34,7 @@ export function Failure({ error }: { readonly error: CallError }): JSX.Element {
     <div class="failure">
       <Icon name="warning" />
       <p>
-        {sentence(error.message)} {sentence(error.next)}
+        <Sentence text={error.message} /> <Sentence text={error.next} />
       </p>
     </div>
   );

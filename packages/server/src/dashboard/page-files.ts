@@ -18,16 +18,19 @@ const typeByEnding: Readonly<Record<string, string>> = {
   ".js": "text/javascript; charset=utf-8",
   ".css": "text/css; charset=utf-8",
   ".svg": "image/svg+xml",
+  ".png": "image/png",
 };
+
+export function pageFileOf(name: string, bytes: Buffer): PageFile {
+  const type = typeByEnding[extname(name)] ?? "application/octet-stream";
+  return { type, bytes, tag: `"${createHash("sha256").update(bytes).digest("base64url")}"` };
+}
 
 /** By name. Empty in a checkout that has not built them. */
 export function readPageFiles(): ReadonlyMap<string, PageFile> {
   const files = new Map<string, PageFile>();
   for (const name of existsSync(folder) ? readdirSync(folder) : []) {
-    const type = typeByEnding[extname(name)];
-    if (type === undefined) continue;
-    const bytes = readFileSync(new URL(name, folder));
-    files.set(name, { type, bytes, tag: `"${createHash("sha256").update(bytes).digest("base64url")}"` });
+    if (extname(name) in typeByEnding) files.set(name, pageFileOf(name, readFileSync(new URL(name, folder))));
   }
   return files;
 }

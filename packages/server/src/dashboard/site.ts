@@ -16,6 +16,7 @@ import { shownIssuers } from "./issuers.ts";
 import { jsonCall, readJson } from "./json-call.ts";
 import { lostAccess, spareLinks } from "./links.ts";
 import type { LinkParts } from "./links.ts";
+import { readManualFile } from "./manual-files.ts";
 import { shownVisitor } from "./me.ts";
 import type { PageFile } from "./page-files.ts";
 import type { SignInSecrets, Visitor } from "./sign-ins.ts";
@@ -96,12 +97,13 @@ export class DashboardSite {
     }
   }
 
-  #sendFile({ request, response }: Visit, name: string): void {
+  async #sendFile({ request, response }: Visit, name: string): Promise<void> {
     if (request.method !== "GET" && request.method !== "HEAD") return void response.writeHead(405, { allow: "GET, HEAD" }).end();
     const { files } = this.#parts;
     if (files.size === 0) return sendText(response, 503, "the dashboard is not built; run `pnpm dashboard`, and start the server again");
+    const inManual = /^manual(?:\/|$)(.*)/.exec(name);
     // The page itself knows which pages there are.
-    const file = files.get(name.includes(".") ? name : "index.html");
+    const file = inManual ? await readManualFile(inManual[1] || "README.html") : files.get(name.includes(".") ? name : "index.html");
     if (file === undefined) return sendText(response, 404, "the dashboard has no such file");
     const headers = { "content-type": file.type, etag: file.tag, "cache-control": "no-cache" };
     if (request.headers["if-none-match"] === file.tag) response.writeHead(304, headers).end();
