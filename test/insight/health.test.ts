@@ -81,7 +81,7 @@ test.skipIf(reason !== null)("each loss has its verdict and one event, also with
     await operator.node(second).end("SIGKILL");
     await expect.poll(() => phasesOf(followed(), "no-majority", last), patiently).toEqual(["begin"]);
     const [text, alone] = await Promise.all([operator.cfs("admin status"), json<{ verdict: Verdict }>(operator, "admin status")]);
-    expect(text.stdout).toMatch(/critical\n.*no server serves.*\n +next: cfs admin node list/);
+    expect(text.stdout).toMatch(/critical\n.*no server serves.*\n( +- server .*\n)* +next: cfs admin node list/);
     expect(text.code).toBe(1);
     expect(alone).toMatchObject({ error: { code: "UNREACHABLE" }, verdict: { level: "critical", isServing: false } });
 

@@ -42,7 +42,7 @@ test.skipIf(whySkipped("data reduction") !== null)("seven backups take little mo
     expect(await bed.must("admin", "reduce", "status")).toMatch(/backup: dedupe on, compress zstd at once[^]*file data +28.0 MiB/);
     await expect
       .poll(async () => (await bed.cfs("admin", "status")).stdout, patiently)
-      .toMatch(/reduction +28.0 MiB of file data take 2\.\d+ MiB/);
+      .toMatch(/reduction +saves about 2[56]\.\d MiB of 28.0 MiB/);
     // A mount of several servers reads by plans, which must leave the deltas out.
     await bed.remount();
     expect(await bed.unreadable()).toEqual([]);

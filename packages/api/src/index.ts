@@ -11,4 +11,17 @@ export type * from "./generated/messages.ts";
 // @cfs/namespace and @cfs/trust have types with the names of these two.
 export type { Enrolment as EnrolmentRecord, Role as WireRole } from "./generated/messages.ts";
 export { adminCallNames, adminService, dashboardService, maintenanceService, trustService } from "./services.ts";
+export { problemsOf, shownLevel } from "./problems.ts";
+export type { Problem } from "./problems.ts";
+export {
+  driveRows,
+  estimateText,
+  fullnessOf,
+  fullText,
+  heldTexts,
+  snapshotsText,
+  storedMeaning,
+  usedRows,
+  usedText,
+} from "./space-figures.ts";
 export { mayFailOf, verdictOf } from "./verdict.ts";

@@ -30,7 +30,7 @@ export function mayFailOf({ drives, nodes: servers, domains, domainLabel: label,
 export function verdictOf({ verdict, warnings, details }: StatusReply): Verdict {
   if (verdict !== null) return verdict;
   const { health, protection, nodes = [] } = details as unknown as Details;
-  const unnamed = { code: "unknown", subject: "", advice: "", command: "", manual: "" };
+  const unnamed = { code: "unknown", subject: "", advice: "", command: "", manual: "", cause: "", isConsequence: false };
   // Critical warnings come first, and nothing says how many there are.
   const reasons = [
     ...warnings.map((text, at): Reason => ({ ...unnamed, level: at === 0 && health.level === "critical" ? "critical" : "warning", text })),

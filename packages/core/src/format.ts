@@ -17,6 +17,11 @@ export function formatBytes(bytes: number): string {
   return `${unit === 0 ? String(Math.round(value)) : threeDigits(value)} ${binaryUnits[unit] ?? "B"}`;
 }
 
+export function percent(part: number, whole: number): string {
+  const share = whole > 0 ? (100 * part) / whole : 0;
+  return share > 0 && share < 1 ? "< 1 %" : `${Math.round(share)} %`;
+}
+
 function threeDigits(value: number): string {
   const size = Math.abs(value);
   if (size < 9.995) return value.toFixed(2);

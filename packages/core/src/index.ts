@@ -24,7 +24,17 @@ export type { MountEntry, Place } from "./mount-table.ts";
 export { jsonText, mountName, replicatorMountpoint, shellWord, shownLines, shownText } from "./shown-text.ts";
 export { silentLogger } from "./ports.ts";
 export type { Clock, LogFields, Logger, Random } from "./ports.ts";
-export { counted, formatBytes, formatCount, formatDuration, formatLatency, formatThroughput, paceText, shownMoment } from "./format.ts";
+export {
+  counted,
+  formatBytes,
+  formatCount,
+  formatDuration,
+  formatLatency,
+  formatThroughput,
+  paceText,
+  percent,
+  shownMoment,
+} from "./format.ts";
 export { allButRoot, idsOfGrants, mayActAs, nobodyId, parseIdsGrant } from "./id-range.ts";
 export type { IdRange } from "./id-range.ts";
 export { loadRowsMax, noLoad, weightOfLoad } from "./load-report.ts";

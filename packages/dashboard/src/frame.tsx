@@ -11,6 +11,7 @@ import type { Page } from "./pages.ts";
 import { Badge } from "./parts/badge.tsx";
 import type { Tone } from "./parts/badge.tsx";
 import { Icon } from "./parts/icon.tsx";
+import { manualUrl } from "./parts/manual.tsx";
 import { Empty } from "./parts/panel.tsx";
 import { SilenceNotice } from "./silence-notice.tsx";
 import { shown } from "./text.ts";
@@ -21,7 +22,8 @@ function useHealthWord(): readonly [Tone, string] {
   const [health, nodes] = [useHealth(), useNodes()];
   if (nodes.isError || health.isError) return ["plain", "Health unknown"];
   if (health.data === undefined) return ["plain", "Loading"];
-  const { level } = health.data.verdict;
+  const { level, isServing } = health.data.verdict;
+  if (!isServing) return ["critical", "No server serves"];
   const down = nodes.data?.nodes.filter(({ state }) => state === "NODE_DOWN") ?? [];
   const words = down.length === 1 ? `Server ${down[0]?.number} is down` : down.length > 1 ? `${down.length} servers are down` : null;
   if (level === "critical") return [level, words ?? "Critical"];
@@ -71,6 +73,10 @@ export function Frame({ onSignOut }: { readonly onSignOut: () => void }): JSX.El
               <Icon name={each.icon} /> {each.title}
             </a>
           ))}
+          {/* With a target, the router leaves the link to the browser. */}
+          <a href={manualUrl("docs/README.md")} target="_top">
+            <Icon name="manual" /> Manual
+          </a>
         </nav>
         <div class="tools">
           <ThemeButton />

@@ -14,10 +14,7 @@ export function sentence(text: string): string {
   return text === "" ? "" : shown(capital).replace(/(?<![.?!:])$/, ".");
 }
 
-export function percent(part: number, whole: number): string {
-  const share = whole > 0 ? (100 * part) / whole : 0;
-  return share > 0 && share < 1 ? "< 1 %" : `${Math.round(share)} %`;
-}
+export { percent } from "@cfs/core/format";
 
 export function duration(ms: number): string {
   return formatDuration(ms / 1000);

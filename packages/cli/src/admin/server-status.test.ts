@@ -41,20 +41,20 @@ test("a drive that cannot be measured is not shown as empty, and names cannot mo
 test("the status of a server from before clusters is shown", () => {
   const memory = memoryUi({});
   const details = {
-    health: { level: "ok" },
+    health: { level: "ok", notes: [] },
     recode: { waiting: 7, recoded: 0, bytes: 0 },
     repair: { homeless: 0 },
     journal: { durableIndex: 1 },
   };
-  const status = { details, drives: [drive], warnings: [], capacityBytes: 2, availableBytes: 1, connections: 0, uptimeMs: 1000 };
+  const status = { details, drives: [drive], warnings: [], verdict: null, usedBytes: 1, availableBytes: 1, connections: 0, uptimeMs: 1000 };
   printServerLine("127.0.0.1:9400", status as unknown as StatusReply, memory.ui);
   expect(memory.outText()).toContain("7 segments to re-encode");
 });
 
 test("one segment is singular", () => {
   const memory = memoryUi({});
-  const details = { health: { level: "ok" }, recode: { waiting: 1, recoded: 0, bytes: 0 }, repair: {}, journal: {} };
-  const status = { details, drives: [drive], warnings: [], capacityBytes: 2, availableBytes: 1, connections: 0, uptimeMs: 1000 };
+  const details = { health: { level: "ok", notes: [] }, recode: { waiting: 1, recoded: 0, bytes: 0 }, repair: {}, journal: {} };
+  const status = { details, drives: [drive], warnings: [], verdict: null, usedBytes: 1, availableBytes: 1, connections: 0, uptimeMs: 1000 };
   printServerLine("127.0.0.1:9400", status as unknown as StatusReply, memory.ui);
   expect(memory.outText()).toContain("1 segment to re-encode");
 });

@@ -2,7 +2,7 @@
  * How the state of a server is shown to people: one line for `cfs status`, every figure for
  * `cfs admin status --long`.
  */
-import { mayFailOf } from "@cfs/api";
+import { estimateText, mayFailOf, problemsOf, snapshotsText, storedMeaning, usedText, verdictOf } from "@cfs/api";
 import type { Client, Drive, DriveState, Node, NodeRole, StatusReply } from "@cfs/api";
 import {
   codeText,
@@ -16,6 +16,7 @@ import {
   shownText,
 } from "@cfs/core";
 import type { HealthLevel, NodeDetails } from "@cfs/server";
+import { notesOf, printProblems, sentenceOf } from "../insight/problem-lines.ts";
 import { clientName, clientState, printWaits } from "../mount/mount-waits.ts";
 import { right } from "../output/output.ts";
 import type { Style, Ui } from "../output/output.ts";
@@ -154,32 +155,28 @@ export function spareText({ protection, nodes }: NodeDetails): string {
   return mayFailOf(protection, nodes.length).text;
 }
 
-export function printWarnings(status: StatusReply, ui: Ui): void {
-  for (const warning of status.warnings) ui.print(`  ${ui.paint("yellow", "!")} ${shownText(warning)}`);
-}
-
 /** Health, room and who is connected, in a line or two. */
 export function printServerLine(address: string, status: StatusReply, ui: Ui): void {
   const { health, reencode } = detailsOf(status);
-  const { capacityBytes, availableBytes, drives, connections } = status;
+  const { drives, connections } = status;
   const online = drives.filter(({ state }) => state === "DRIVE_ONLINE").length;
   const parts = [
     ui.paint(styleByLevel[health.level], health.level),
     `${online} of ${drives.length} drives`,
-    `${formatBytes(availableBytes)} free of ${formatBytes(capacityBytes)}`,
+    usedText(status),
     `${connections} mount${connections === 1 ? "" : "s"}`,
     uptimeText(status),
     ...(reencode.waiting > 0 ? [`${counted(reencode.waiting, "segment")} to re-encode`] : []),
   ];
   ui.print(`server ${address}  ${parts.join("  ")}`);
-  printWarnings(status, ui);
+  printProblems(problemsOf(verdictOf(status).reasons), ui);
   printDarkPaths(detailsOf(status), ui, 10);
 }
 
 /** Where every byte of the drives is; the lines add up to the total. */
 function trashRows({ trash }: NodeDetails): string[][] {
   if (trash === undefined || trash.directoryCount + trash.entryCount === 0) return [];
-  return [["trash", `${formatCount(trash.entryCount)} deleted names; a purge frees at most ${formatBytes(trash.heldBytes)}`]];
+  return [["trash", `${counted(trash.entryCount, "deleted name")}; a purge frees at most ${formatBytes(trash.heldBytes)}`]];
 }
 
 function printSpace(details: NodeDetails, ui: Ui): void {
@@ -188,16 +185,19 @@ function printSpace(details: NodeDetails, ui: Ui): void {
   ui.table(
     ["space", right(""), right("bytes"), ""],
     [
-      row("live", space.liveBytes, "stored data that files use"),
-      row("pending delete", space.deadBytes, "stored data that no file uses any more"),
+      row("stored", space.liveBytes, storedMeaning),
+      row("garbage", space.deadBytes, "deleted data that waits for compaction"),
       row("parity", space.parityBytes, "parity, checksums, tables and padding of fragments"),
       row("journal", space.journalBytes, `all its copies; ${formatBytes(space.journalLiveBytes)} of file data in it are not packed yet`),
-      row("state", space.stateBytes, "copies of the namespace"),
+      row("metadata", space.stateBytes, "copies of the namespace"),
       row("other", space.otherBytes, "data that was just deleted, and files of other programs"),
       ...(space.absentBytes === 0 ? [] : [row("absent", -space.absentBytes, "counted above, but on missing drives")]),
-      row("prepared", space.preparedBytes, "allocated for the next fragments and journal files, and ballast; counts as free"),
       row("reserve", space.reserveBytes, "kept free for deletes, compaction and rebuild"),
-      row("free", space.freeBytes, "for new data and its parity"),
+      row(
+        "free",
+        space.freeBytes + space.preparedBytes,
+        `for new data and its parity; ${formatBytes(space.preparedBytes)} of it are prepared`,
+      ),
       row("total", space.rawTotalBytes, "the file systems below the drives"),
     ],
   );
@@ -207,7 +207,7 @@ export function reductionRows({ reduction }: NodeDetails): [string, string][] {
   if (reduction === undefined || reduction.storedBytes === 0) return [];
   const { logicalBytes, storedBytes } = reduction;
   const ratio = (logicalBytes / storedBytes).toFixed(1);
-  return [["reduction", `${formatBytes(logicalBytes)} of file data take ${formatBytes(storedBytes)} before parity, ${ratio} to 1`]];
+  return [["reduction", `saves ${estimateText(Math.max(0, logicalBytes - storedBytes))} of ${formatBytes(logicalBytes)}, ${ratio} to 1`]];
 }
 
 /** Null without a healthy drive. */
@@ -225,7 +225,7 @@ function snapshotRows({ snapshots }: NodeDetails): string[][] {
   if (snapshots === undefined || snapshots.count + snapshots.scheduleCount === 0) return [];
   const { count, heldBytes, scheduleCount } = snapshots;
   const schedules = counted(scheduleCount, "schedule");
-  return [["snapshots", `${formatCount(count)}; only they hold ${formatBytes(heldBytes)} of file data; ${schedules}`]];
+  return [["snapshots", `${formatCount(count)}; ${snapshotsText(heldBytes)}; ${schedules}`]];
 }
 
 function rows(status: StatusReply, details: NodeDetails): string[][] {
@@ -233,7 +233,7 @@ function rows(status: StatusReply, details: NodeDetails): string[][] {
   return [
     ["cluster", `${status.clusterId}, ${counted(details.shards, "shard")}`],
     ["node", `${status.nodeId}, cfs ${status.version}, ${uptimeText(status)}`],
-    ["files", `${formatCount(details.inodes)} inodes; free space for ${formatBytes(status.availableBytes)} of user data`],
+    ["files", `${formatCount(details.inodes)} inodes; ${usedText(status)}`],
     ...snapshotRows(details),
     ["redundancy", layoutText(details) ?? "none: no healthy drive"],
     ...trashRows(details),
@@ -254,8 +254,9 @@ function rows(status: StatusReply, details: NodeDetails): string[][] {
 export function printStatus(address: string, status: StatusReply, ui: Ui): void {
   const details = detailsOf(status);
   ui.print(`server ${address}  ${ui.paint(styleByLevel[details.health.level], details.health.level)}`);
-  printWarnings(status, ui);
-  for (const note of details.health.notes) ui.print(`  ${note}`);
+  const problems = problemsOf(verdictOf(status).reasons);
+  printProblems(problems, ui);
+  for (const note of notesOf(problems)) ui.print(`  ${sentenceOf(note)}`);
   ui.print();
   ui.table(["", ""], [...rows(status, details), ...(details.tier ? [["S3 tier", `${details.tier.url}: ${lagText(details.tier)}`]] : [])]);
   ui.print();

@@ -1,6 +1,7 @@
 /** `cfs admin space` and `cfs admin figures`: the numbers behind the plots of the dashboard. */
+import { driveRows, fullnessOf, fullText, heldTexts, usedRows, usedText } from "@cfs/api";
 import type { FiguresReply, SpaceReply } from "@cfs/api";
-import { formatBytes, formatCount, formatLatency, shownMoment } from "@cfs/core";
+import { formatBytes, formatCount, formatLatency, percent, shownMoment } from "@cfs/core";
 import type { Command } from "commander";
 import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { printStorage } from "../admin/storage-tables.ts";
@@ -11,21 +12,23 @@ import { newCommand } from "./command.ts";
 
 const sinceMsDefault = 30_000;
 
-function printSpace({ totalBytes, parts, bucketBytes, bucketOnlyBytes, samples, trend, storage }: SpaceReply, ui: Ui): void {
-  const share = (bytes: number): string => `${((100 * bytes) / Math.max(1, totalBytes)).toFixed(1)} %`;
+function printSpace(space: SpaceReply, ui: Ui): void {
+  const { totalBytes, bucketBytes, bucketOnlyBytes, samples, trend, storage, fileData } = space;
   const inBucket = `in the S3 tier; ${formatBytes(bucketOnlyBytes)} of file data are only there`;
   ui.table(
     ["part", right("size"), right("share"), ""],
     [
-      ...parts.map(({ name, bytes, meaning }) => [name, formatBytes(bytes), share(bytes), meaning]),
-      ["total", formatBytes(totalBytes), "", "the file systems below the drives"],
+      ...driveRows(space).map(({ name, bytes, meaning }) => [name, formatBytes(bytes), percent(bytes, totalBytes), meaning]),
+      ["total", formatBytes(totalBytes), "", `the file systems below the drives, ${fullText(fullnessOf(space))}`],
       ...(bucketBytes + bucketOnlyBytes === 0 ? [] : [["bucket", formatBytes(bucketBytes), "", inBucket]]),
     ],
   );
   const { usedBytes = 0, availableBytes = 0 } = samples.at(-1) ?? {};
   ui.print();
   if (storage !== null) printStorage(storage, ui);
-  ui.print(`file data: ${formatBytes(usedBytes)} used, ${formatBytes(availableBytes)} free; ${trend.text}`);
+  ui.print(`file data: ${usedText({ usedBytes, availableBytes })}; ${trend.text}`);
+  for (const { name, bytes } of usedRows(space)) ui.print(`  ${formatBytes(bytes)} ${name}`);
+  if (fileData !== null) ui.printLines(heldTexts(fileData));
   if (storage !== null && storage.writableBytes < availableBytes)
     ui.print(`at least ${formatBytes(storage.writableBytes)} fit at once, because new data can cost more than resting data`);
 }

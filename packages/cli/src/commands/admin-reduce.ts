@@ -67,7 +67,7 @@ function printSavings({ logicalBytes, storedBytes, ...saved }: ReduceSavings, ui
       row("saved by dedupe", saved.dedupeSavedBytes),
       row("saved by compression", saved.compressionSavedBytes),
       row("saved by deltas", saved.deltaSavedBytes),
-      row("stored, before parity", storedBytes),
+      row("after reduction", storedBytes),
     ],
   );
 }

@@ -3,7 +3,7 @@
  *
  * Invariant: for a healthy cluster of any size it fits into 24 lines of 80 columns.
  */
-import { verdictOf } from "@cfs/api";
+import { estimateText, fullnessOf, fullText, problemsOf, shownLevel, usedText, verdictOf } from "@cfs/api";
 import type { Reason, StatusReply, Verdict } from "@cfs/api";
 import { counted, formatBytes, formatCount, hostCountOf, releasesOf } from "@cfs/core";
 import { printDarkPaths } from "../admin/dark-paths.ts";
@@ -11,26 +11,11 @@ import { hostsText } from "../admin/hosts.ts";
 import { detailsOf, driveWord, layoutText, reductionRows, scrubRows, styleByLevel, uptimeText } from "../admin/server-status.ts";
 import type { Ui } from "../output/output.ts";
 import { lagText } from "../tier/tier-status.ts";
+import { notesOf, printProblems, sentenceOf } from "./problem-lines.ts";
 
 const perKindMax = 3;
 const notesMax = 3;
 const noteCharsMax = 158;
-
-function sentenceOf({ text, advice }: Reason): string {
-  return advice === "" ? text : `${text}; ${advice}`;
-}
-
-function printProblems(reasons: readonly Reason[], ui: Ui): void {
-  for (const [code, kind] of Map.groupBy(reasons, (one) => one.code)) {
-    // An older server does not name the kinds.
-    const shown = code === "unknown" ? kind : kind.slice(0, perKindMax);
-    for (const one of shown) ui.print(`  ${ui.paint(one.level === "critical" ? "red" : "yellow", "!")} ${sentenceOf(one)}`);
-    if (kind.length > shown.length) ui.print(`    and ${formatCount(kind.length - shown.length)} more of this kind`);
-    const { command = "", manual = "" } = kind[0] ?? {};
-    if (command !== "") ui.print(`    next: ${ui.paint("bold", command)}`);
-    if (manual !== "") ui.print(ui.paint("dim", `    manual: ${manual}`));
-  }
-}
 
 function printNotes(notes: readonly Reason[], ui: Ui): void {
   // Each kind gets its line before one gets a second.
@@ -43,11 +28,12 @@ function printNotes(notes: readonly Reason[], ui: Ui): void {
   if (notes.length > shown.length) ui.print(`  and ${counted(notes.length - shown.length, "more note")}`);
 }
 
-export function printVerdict(address: string, { level, reasons }: Verdict, ui: Ui): void {
-  const { note = [], warning = [], critical = [] } = Object.groupBy(reasons, (one) => one.level);
+export function printVerdict(address: string, verdict: Verdict, ui: Ui): void {
+  const level = shownLevel(verdict);
+  const problems = problemsOf(verdict.reasons);
   ui.print(`server ${address}  ${ui.paint(styleByLevel[level], level)}`);
-  printProblems([...critical, ...warning], ui);
-  printNotes(note, ui);
+  printProblems(problems, ui, perKindMax);
+  printNotes(notesOf(problems), ui);
 }
 
 /** Such as "5 ok, 1 failed". */
@@ -56,15 +42,15 @@ function tally(words: readonly string[]): string {
 }
 
 function rowsOf(status: StatusReply, { mayFail }: Verdict): (readonly [string, string] | false)[] {
-  const { nodes, inodes, sessions, tier, snapshots, trash } = detailsOf(status);
-  const { usedBytes, availableBytes, waits, trend } = status;
-  const share = Math.floor((100 * usedBytes) / Math.max(1, usedBytes + availableBytes));
+  const { nodes, inodes, sessions, tier, snapshots, trash, space } = detailsOf(status);
+  const { waits, trend } = status;
+  const drives = tally(status.drives.map(({ state }) => driveWord(state)));
   const layout = layoutText(detailsOf(status));
   const away = sessions.length - status.connections;
   const waiting = waits.length === 0 ? "" : `; ${counted(waits.length, "request")} held up by others, see: cfs admin client list`;
   const held = [
-    ...(snapshots?.count ? [`${formatBytes(snapshots.heldBytes)} by ${counted(snapshots.count, "snapshot")}`] : []),
-    ...(trash?.entryCount ? [`${formatBytes(trash.heldBytes)} by the trash`] : []),
+    ...(snapshots?.count ? [`${estimateText(snapshots.heldBytes)} by ${counted(snapshots.count, "snapshot")}`] : []),
+    ...(trash?.entryCount ? [`at most ${formatBytes(trash.heldBytes)} by the trash`] : []),
   ];
   const servers = nodes.length === 0 ? "1 up" : tally(nodes.map(({ state }) => (state === "NODE_UP" ? "up" : "down")));
   const releases = releasesOf([status, ...nodes]).join(" and ");
@@ -74,8 +60,8 @@ function rowsOf(status: StatusReply, { mayFail }: Verdict): (readonly [string, s
     mayFail !== null && ["may fail now", mayFail.text],
     hostCountOf(nodes) < nodes.length && ["hosts", hostsText(nodes)],
     ["servers", `${servers}; cfs ${releases}, ${uptimeText(status)}`],
-    ["drives", tally(status.drives.map(({ state }) => driveWord(state))) + (layout === null ? "" : `; ${layout}`)],
-    ["space", `${formatBytes(usedBytes)} used (${share} %), ${formatBytes(availableBytes)} free; ${counted(inodes, "inode")}`],
+    ["drives", `${drives}${layout === null ? "" : `; ${layout}`}; ${fullText(fullnessOf(space))}`],
+    ["space", `${usedText(status)}; ${counted(inodes, "inode")}`],
     trend !== null && trend.state !== "unknown" && ["trend", trend.text],
     ...reductionRows(detailsOf(status)),
     ...scrubRows(detailsOf(status)),

@@ -15,6 +15,8 @@ const reasonOf = (level: Reason["level"], code: string, text: string): Reason =>
   advice: "do this",
   command: "cfs x",
   manual: "x.md",
+  cause: "",
+  isConsequence: false,
 });
 
 function screenOf(more: Partial<StatusReply>, health: object = { level: "ok", notes: [] }): string[] {
@@ -24,6 +26,7 @@ function screenOf(more: Partial<StatusReply>, health: object = { level: "ok", no
     nodes: many(512, () => ({ state: "NODE_UP", labels: [] })),
     protection: { drives: 2, nodes: 2, domains: 1, domainLabel: "rack" },
     layout: { k: 8, m: 2 },
+    space: { rawTotalBytes: 100, reserveBytes: 2, preparedBytes: 1, freeBytes: 47 },
     inodes: 4e9,
     sessions: many(1_024, () => ({})),
     snapshots: { count: 1_000, heldBytes: 2 ** 50 },

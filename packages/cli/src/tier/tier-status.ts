@@ -40,7 +40,7 @@ export function printTier(tier: TierStatus | null, ui: Ui): void {
         `${formatBytes(tier.drivesOnlyBytes)} only on the drives, ${formatBytes(tier.bothBytes)} in both places, ${formatBytes(tier.bucketOnlyBytes)} only in the bucket`,
       ],
       ["snapshots", snapshotsText(tier)],
-      ["drives", `${Math.round(tier.fullness * 100)} % full; eviction begins at 80 %`],
+      ["drives", `${Math.round(tier.fullness * 100)} % of their space for file data is taken; eviction begins at 80 %`],
       [
         "bucket",
         tier.bucketBytes === 0

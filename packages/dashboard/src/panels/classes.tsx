@@ -24,7 +24,7 @@ const classColumns: readonly Column<ClassSpace>[] = [
   { title: "Fragments", kind: "number", isMinor: true, cell: ({ fragmentBytes }) => formatBytes(fragmentBytes) },
   { title: "Free", kind: "number", cell: ({ freeBytes }) => formatBytes(freeBytes) },
   {
-    title: "Used",
+    title: "Not free",
     kind: "name",
     isMinor: true,
     cell: ({ totalBytes: all, freeBytes }) => <Meter part={all - freeBytes} whole={all} tone={toneOfFullness(all - freeBytes, all)} />,

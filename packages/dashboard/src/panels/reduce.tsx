@@ -1,6 +1,6 @@
 /** What dedupe and compression save. */
 import type { ReduceSavings } from "@cfs/api";
-import { formatBytes } from "@cfs/core/format";
+import { estimateText } from "@cfs/api/space-figures";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
 import { Meter } from "../parts/meter.tsx";
@@ -15,13 +15,12 @@ const steps: readonly Step[] = [
   ["Saved by dedupe", "dedupeSavedBytes"],
   ["Saved by compression", "compressionSavedBytes"],
   ["Saved by deltas", "deltaSavedBytes"],
-  ["Stored, before parity", "storedBytes"],
 ];
 
 function stepColumns(savings: ReduceSavings): Column<Step>[] {
   return [
-    { title: "Whole file system", cell: ([title]) => title },
-    { title: "Size", kind: "number", cell: ([, field]) => formatBytes(savings[field]) },
+    { title: "At the last count", cell: ([title]) => title },
+    { title: "Size", kind: "number", cell: ([, field]) => estimateText(savings[field]) },
     { title: "Share", cell: ([, field]) => <Meter part={savings[field]} whole={savings.logicalBytes} /> },
   ];
 }

@@ -1,11 +1,14 @@
 /** Where each byte of the drives is, and when they will be full. */
-import type { SpacePart, SpaceReply } from "@cfs/api";
+import type { SpaceReply } from "@cfs/api";
+import { driveRows, fullnessOf, fullText, heldTexts, usedRows } from "@cfs/api/space-figures";
+import type { SpaceRow } from "@cfs/api/space-figures";
 import { formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { base, useCall } from "../api.ts";
 import type { Answer } from "../api.ts";
 import { Choice } from "../parts/choice.tsx";
+import { ManualLink } from "../parts/manual.tsx";
 import { Loaded, Panel } from "../parts/panel.tsx";
 import { Plot } from "../parts/plot.tsx";
 import { Table } from "../parts/table.tsx";
@@ -21,13 +24,13 @@ const spans = [
 
 export const useSpace = (): Answer<SpaceReply> => useCall("space", {}, { everyMs: 5_000 });
 
-function partColumns(totalBytes: number): Column<SpacePart>[] {
+function partColumns(totalBytes: number): Column<SpaceRow>[] {
   return [
     {
       title: "Part",
       cell: ({ name }) => (
         <>
-          <span class={`dot part-${name}`} /> {name === "files" ? <a href={`${base}usage`}>files</a> : name}
+          <span class={`dot part-${name}`} /> {name === "stored" ? <a href={`${base}usage`}>stored</a> : name}
         </>
       ),
     },
@@ -40,18 +43,31 @@ function partColumns(totalBytes: number): Column<SpacePart>[] {
 export function SpacePartsPanel(): JSX.Element {
   const answer = useSpace();
   return (
-    <Panel title="Where each byte is" aside={answer.data && <small>{formatBytes(answer.data.totalBytes)} on all drives</small>}>
+    <Panel
+      title="Where each byte is"
+      aside={
+        answer.data && (
+          <small>
+            {formatBytes(answer.data.totalBytes)} on all drives, {fullText(fullnessOf(answer.data))}
+          </small>
+        )
+      }
+    >
       <Loaded answer={answer}>
-        {({ parts, totalBytes }) => (
+        {({ parts, totalBytes, fileData }) => (
           <>
             <div class="stack" aria-hidden="true">
-              {parts
+              {driveRows({ parts })
                 .filter(({ bytes }) => bytes > 0)
                 .map(({ name, bytes }) => (
                   <span key={name} class={`part-${name}`} style={{ flexGrow: String(bytes) }} title={`${name}: ${formatBytes(bytes)}`} />
                 ))}
             </div>
-            <Table label="Parts of the space" columns={partColumns(totalBytes)} rows={parts} />
+            <Table label="Parts of the space" columns={partColumns(totalBytes)} rows={driveRows({ parts })} />
+            <p class="soft">
+              {fileData !== null && heldTexts(fileData).map((text) => `${sentence(text)} `)}
+              <ManualLink page="docs/operating/space.md#the-figures">What the figures mean</ManualLink>
+            </p>
           </>
         )}
       </Loaded>
@@ -64,16 +80,19 @@ export function TrendPanel(): JSX.Element {
   return (
     <Panel title="Trend" aside={<Choice label="Time span" options={spans} value={spanMs} onChoose={setSpanMs} />}>
       <Loaded answer={useSpace()}>
-        {({ samples, trend }) => {
+        {({ samples, trend, parts, fileData }) => {
+          const rows = usedRows({ parts, fileData });
           const { timeMs: nowMs = 0, usedBytes = 0, availableBytes = 0 } = samples.at(-1) ?? {};
           const recent = samples.filter(({ timeMs }) => timeMs >= nowMs - spanMs);
-          const lines = [{ name: "File data", values: recent.map((sample) => sample.usedBytes) }];
+          const lines = [{ name: "Used", values: recent.map((sample) => sample.usedBytes) }];
           return (
             <>
               <p class="figure">
-                <strong>{percent(usedBytes, usedBytes + availableBytes)} full</strong> with room for {formatBytes(availableBytes)} more.{" "}
-                {sentence(trend.text)}
+                <strong>{formatBytes(usedBytes)}</strong> used, space for {formatBytes(availableBytes)} more. {sentence(trend.text)}
               </p>
+              {rows.length > 1 && (
+                <p class="soft">The used space is {rows.map(({ name, bytes }) => `${formatBytes(bytes)} ${name}`).join(", ")}.</p>
+              )}
               <Plot
                 timesMs={recent.map(({ timeMs }) => timeMs)}
                 lines={lines}

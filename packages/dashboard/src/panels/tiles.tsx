@@ -1,4 +1,6 @@
 /** The four figures of the overview. Each leads to the page that explains it. */
+import { fullnessOf, fullText } from "@cfs/api/space-figures";
+import type { Fullness } from "@cfs/api/space-figures";
 import { counted, formatBytes, formatCount } from "@cfs/core/format";
 import type { ComponentChildren, JSX } from "preact";
 import { base, detailsOf, unlessSilent, useNodes, useStatus } from "../api.ts";
@@ -66,19 +68,32 @@ export function DrivesTile(): JSX.Element {
   );
 }
 
+function DriveFullness(fullness: Fullness): JSX.Element {
+  const { takenBytes, totalBytes } = fullness;
+  return (
+    <>
+      <small>The drives are {fullText(fullness)}</small>
+      <Meter part={takenBytes} whole={totalBytes} tone={toneOfFullness(takenBytes, totalBytes)} />
+    </>
+  );
+}
+
 export function SpaceTile(): JSX.Element {
   return (
     <Panel title="Space" width="quarter">
       <Loaded answer={useStatus()}>
-        {({ usedBytes, availableBytes }) => (
-          <>
-            <Figure value={formatBytes(usedBytes)}>
-              <span class="whole">of {formatBytes(usedBytes + availableBytes)}</span>
-            </Figure>
-            <Meter part={usedBytes} whole={usedBytes + availableBytes} tone={toneOfFullness(usedBytes, usedBytes + availableBytes)} />
-            <a href={`${base}usage`}>Who has filled it?</a>
-          </>
-        )}
+        {(status) => {
+          const { space } = detailsOf(status);
+          return (
+            <>
+              <Figure value={formatBytes(status.usedBytes)}>
+                used, space for <span class="whole">{formatBytes(status.availableBytes)}</span> more
+              </Figure>
+              {space !== undefined && <DriveFullness {...fullnessOf(space)} />}
+              <a href={`${base}usage`}>Who has filled it?</a>
+            </>
+          );
+        }}
       </Loaded>
     </Panel>
   );

@@ -13,6 +13,8 @@ export interface ServerFacts {
   readonly number: number;
   readonly address: string;
   readonly host?: string | undefined;
+  /** Its host, rack and zone, such as "rack=a". The smallest comes first. */
+  readonly domains?: readonly string[];
   /** Its release; empty while that is not known. */
   readonly version?: string;
   readonly isUp: boolean;

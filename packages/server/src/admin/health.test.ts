@@ -69,7 +69,7 @@ test("one fragment and one segment are singular", () => {
 });
 
 test("full drives point to the snapshots that hold space, and a failing schedule warns", () => {
-  expect(judgeHealth({ ...well, availableBytes: 0, heldBytes: 3 << 20 }).warnings[0]).toMatch(/are full.*only snapshots hold 3.*MiB/);
+  expect(judgeHealth({ ...well, availableBytes: 0, heldBytes: 3 << 20 }).warnings[0]).toMatch(/are full.*only snapshots hold about 3.*MiB/);
   expect(judgeHealth({ ...well, rawFreeBytes: 1, heldBytes: 3 << 20 }).warnings[0]).toMatch(/% full; only snapshots hold/);
   expect(judgeHealth({ ...well, availableBytes: 0 }).warnings[0]).not.toContain("snapshot");
   expect(judgeHealth({ ...well, scheduleWarnings: ["it fails"] })).toMatchObject({ level: "warning", warnings: ["it fails"] });

@@ -6,11 +6,14 @@
  * should be, or something waits for an operator. Notes say what is by design and still worth
  * knowing; they do not make a node unhealthy.
  */
+import { fullText, snapshotsText } from "@cfs/api";
 import type { Client, DifferingReplica, Drive, DriveEncryption, Reason } from "@cfs/api";
 import { counted, formatBytes, formatDuration, mountName, replicatorMountpoint } from "@cfs/core";
 import { driveName } from "@cfs/drives";
 import { differenceTexts } from "@cfs/engine";
 import type { ScrubFigures } from "@cfs/engine";
+import { domainReasons, withCauses } from "./causes.ts";
+import type { CauseFacts } from "./causes.ts";
 import { clusterNotes, clusterWarnings, releaseReasons } from "./cluster-health.ts";
 import type { ClusterFacts } from "./cluster-health.ts";
 import { lineOf, reason, reasonOfLine } from "./reasons.ts";
@@ -18,7 +21,7 @@ import type { ReasonCode } from "./reasons.ts";
 import { nearlyFullLines, noQuotaLines } from "./tenant-health.ts";
 import type { TenantFigures } from "./tenant-health.ts";
 
-export interface HealthFacts extends ClusterFacts {
+export interface HealthFacts extends ClusterFacts, Pick<CauseFacts, "self" | "darkServers"> {
   readonly encryption?: readonly Pick<DriveEncryption, "state" | "keyIds">[];
   /** Drives of the cluster's table that hold data or should. */
   readonly drives: readonly (Pick<Drive, "driveId" | "node" | "path" | "state" | "reason"> & {
@@ -106,7 +109,7 @@ const addDrive = "add a drive: cfs admin drive add DIR";
 
 /** Deleting files frees nothing that a snapshot has, so people must hear of them. */
 function snapshotHints({ heldBytes = 0 }: HealthFacts): string[] {
-  return heldBytes === 0 ? [] : [`only snapshots hold ${formatBytes(heldBytes)}, see: cfs admin snapshot list`];
+  return heldBytes === 0 ? [] : [`${snapshotsText(heldBytes)}; see: cfs admin snapshot list`];
 }
 
 function criticalOf(facts: HealthFacts): Reason[] {
@@ -222,9 +225,9 @@ function warningsOf(facts: HealthFacts): Reason[] {
   if (facts.unplacedFragments > 0) found.push(noPlaceReason(facts));
   if (facts.stateCopies < facts.stateCopiesWanted)
     found.push(reason("state-copies", `the state has ${facts.stateCopies} of ${facts.stateCopiesWanted} copies`));
-  const usedShare = facts.rawTotalBytes > 0 ? 1 - facts.rawFreeBytes / facts.rawTotalBytes : 0;
-  if (facts.availableBytes > 0 && usedShare > nearFullShare)
-    found.push(reason("space-low", `the drives are ${Math.floor(usedShare * 100)} % full`, { advice: snapshotHints(facts).join() }));
+  const fullness = { takenBytes: facts.rawTotalBytes - facts.rawFreeBytes, totalBytes: facts.rawTotalBytes };
+  if (facts.availableBytes > 0 && fullness.takenBytes > nearFullShare * fullness.totalBytes)
+    found.push(reason("space-low", `the drives are ${fullText(fullness)}`, { advice: snapshotHints(facts).join() }));
   found.push(...ofLines("latency-missed", facts.latencyWarnings ?? [], "more latency targets are missed"));
   found.push(...ofLines("schedule", facts.scheduleWarnings ?? [], "more schedules fail"));
   found.push(...ofLines("cache-too-large", facts.cacheWarnings ?? [], "more caches are too large"));
@@ -289,7 +292,7 @@ export function healthOf(all: readonly Reason[]): Health {
 
 export function judgeHealth(facts: HealthFacts): Health {
   const { siteReasons = [], storageReasons = [], epochReasons = [] } = facts;
-  return healthOf([
+  const found = [
     ...criticalOf(facts),
     ...warningsOf(facts),
     ...releaseReasons(facts),
@@ -297,5 +300,6 @@ export function judgeHealth(facts: HealthFacts): Health {
     ...siteReasons,
     ...epochReasons,
     ...storageReasons,
-  ]);
+  ];
+  return healthOf(withCauses([...found, ...domainReasons(found, facts)], facts));
 }

@@ -3,7 +3,7 @@
  * figures of drives and nodes, and otherwise answers with the last ones.
  */
 import { mayFailOf } from "@cfs/api";
-import type { Client, SpaceSample, StatusReply, StorageReport, TierStatus, Verdict } from "@cfs/api";
+import type { Client, FileData, SpaceSample, StatusReply, StorageReport, TierStatus, Verdict } from "@cfs/api";
 import type { Beat, ClusterDrives, ClusterNodes, NodeReports, ReplicaOverview } from "@cfs/cluster";
 import type { Clock, Logger } from "@cfs/core";
 import { CfsError, hostCountOf, hostNameOf, waitAtMost } from "@cfs/core";
@@ -107,6 +107,12 @@ export class NodeStatus {
     };
   }
 
+  get fileData(): FileData {
+    const { segmentLiveBytes, journalLiveBytes, reservedBytes } = this.#parts.engine.overview.usage;
+    const held = { snapshotBytes: this.snapshots.heldBytes, trashBytes: this.trash.heldBytes };
+    return { segmentBytes: segmentLiveBytes, unpackedBytes: journalLiveBytes, promisedBytes: reservedBytes, ...held };
+  }
+
   async currentSpace(): Promise<SpaceReport> {
     await this.refresh();
     const { overview, capacity } = this.#parts.engine;
@@ -170,6 +176,8 @@ export class NodeStatus {
       latencyWarnings: latencyWarnings(engine),
       quotaCounts: engine.quotas.counts,
       tenants: tenantFigures(engine),
+      self: replicas.self,
+      darkServers: this.#dark.details?.servers ?? [],
       darkReasons: this.#dark.reasons,
       epochReasons: epochReasons(this.epochs),
       siteReasons: this.#parts.sites.reasons,
@@ -211,7 +219,8 @@ export class NodeStatus {
     return present.map(({ number, address, labels, maintenanceUntilSec: untilSec }) => {
       const maintenanceLeftSec = untilSec === undefined ? undefined : untilSec - this.#parts.clock.wallTime().sec;
       const { graceLeftMs = null, isGivenUp = false } = engine.table.others.list.find(({ node }) => node === number) ?? {};
-      const named = { number, address, host: hostNameOf({ labels }), version: releaseOf(number) };
+      const domains = ["host=", "rack=", "zone="].flatMap((start) => labels.findLast((label) => label.startsWith(start)) ?? []);
+      const named = { number, address, domains, host: hostNameOf({ labels }), version: releaseOf(number) };
       return { ...named, isUp: isUp(number) && graceLeftMs === null && !isGivenUp, graceLeftMs, isGivenUp, maintenanceLeftSec };
     });
   }

@@ -9,6 +9,7 @@ import type { AdminService, Node, Reason, Verdict } from "@cfs/api";
 import { isDefect } from "@cfs/core";
 import { rulesWithSnapshots } from "@cfs/namespace";
 import type { CallContext, Handlers } from "@cfs/rpc";
+import { withCauses } from "./causes.ts";
 import { driveReasons, healthOf, workerReasons } from "./health.ts";
 import type { Health, HealthFacts } from "./health.ts";
 import { reason } from "./reasons.ts";
@@ -54,7 +55,7 @@ export function ownHealth({ self, lostMajority, hasCoordinator, nodes, drives, s
   const advice = "see: cfs admin node list";
   const first =
     lostMajority === null ? reason("no-coordinator", "this server knows of no server that serves", { advice }) : noMajority(lostMajority);
-  return healthOf([first, ...down, ...own]);
+  return healthOf(withCauses([first, ...down, ...own], { self, drives, servers: [], voters: [] }));
 }
 
 type Calls = Pick<Handlers<AdminService>, "health" | "status">;
@@ -65,8 +66,10 @@ async function ofCoordinator(calls: Calls, isOld: boolean, context: CallContext)
 
 export function withOwnVerdict<All extends Calls>(calls: All, facts: () => OwnFacts): All {
   const own = (): Verdict => {
-    const { level, reasons } = ownHealth({ ...facts(), hasCoordinator: false });
-    return { level, reasons, isServing: false, mayFail: null };
+    const { reasons } = ownHealth({ ...facts(), hasCoordinator: false });
+    // The metrics see each short election, and only warn. Here a call has already failed.
+    const raised = reasons.map((one): Reason => (one.code === "no-coordinator" ? { ...one, level: "critical" } : one));
+    return { level: "critical", reasons: raised, isServing: false, mayFail: null };
   };
   const health: Calls["health"] = async (_, context) => {
     const { lostMajority, isCoordinatorOld } = facts();

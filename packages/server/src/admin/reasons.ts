@@ -29,7 +29,7 @@ export type ReasonCode =
   | "no-majority" | "shards-dark" | "server-stopped" | "drives-silent" | "data-unreadable" | "no-drive" | "space-full" | "reserve-used"
   | "repair-failed" | "state-damaged" | "no-coordinator" | "server-down" | "server-behind" | "server-silent" | "drive-lost"
   | "drive-suspect" | "drive-full" | "space-low" | "data-degraded" | "data-at-risk" | "no-spare-server" | "no-redundancy"
-  | "scrub-overdue"
+  | "scrub-overdue" | "domain-down"
   | "replica-differs"
   | "setting-unmet" | "class-full" | "moving" | "move-blocked" | "auto-saves"
   | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "tier" | "schedule"
@@ -121,6 +121,7 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "replica-differs": { level: "critical", page: "servers.md#the-metadata-of-a-server-differs", command: scrub, story: sudden("no metadata of server % is known to differ any more") },
   "no-coordinator": { level: "warning", page: down, command: nodes },
   "server-down": { level: "warning", page: down, command: nodes, story: sudden(serverEnd) },
+  "domain-down": { level: "warning", page: down, command: nodes },
   "server-behind": { level: "warning", page: down, command: nodes },
   "server-overloaded": { level: "warning", page: "servers.md#an-overloaded-server", command: "cfs top", story: unlessDown(sudden("server % is not overloaded any more")) },
   "upgrade-unfinished": { level: "warning", page: "upgrade.md#who-runs-which-release", command: nodes },
@@ -195,7 +196,17 @@ export interface Particulars {
 export function reason(code: ReasonCode, text: string, { subject = "", advice = "", command }: Particulars = {}): Reason {
   const kind = kinds[code];
   const manual = `docs/operating/${kind.page}`;
-  return { code, level: kind.level, subject: String(subject), text, advice, command: command ?? kind.command, manual };
+  return {
+    code,
+    level: kind.level,
+    subject: String(subject),
+    text,
+    advice,
+    command: command ?? kind.command,
+    manual,
+    cause: "",
+    isConsequence: false,
+  };
 }
 
 /** For parts that report whole sentences of the form "what; what to do". */

@@ -52,6 +52,7 @@ async function space(status: NodeStatus, chronicle: Chronicle): Promise<SpaceRep
     samples: [...older, now],
     trend: spaceTrend(older, now),
     storage: status.storage,
+    fileData: status.fileData,
   };
 }
 

@@ -23,8 +23,12 @@ export function siteReasons(site: Facts): Reason[] {
   const { path: subject, conflictCount, skewMs, lagSeconds } = site;
   const [problem, ...cure] = site.problem.split("; ");
   const found: Reason[] = [];
-  if (isBroken(site)) found.push(reason("site-stopped", `${subject} is not replicated: ${problem}`, { subject, advice: cure.join("; ") }));
-  else if (site.state === "paused") found.push(reason("site-paused", `the replication of ${subject} is paused`, { subject }));
+  if (isBroken(site)) {
+    const stopped = reason("site-stopped", `${subject} is not replicated: ${problem}`, { subject, advice: cure.join("; ") });
+    // A site that is away stops each directory that it shares.
+    const isAway = site.state === "disconnected" && site.peerClusterId !== "";
+    found.push({ ...stopped, cause: isAway ? `site-stopped ${site.peerClusterId}` : "" });
+  } else if (site.state === "paused") found.push(reason("site-paused", `the replication of ${subject} is paused`, { subject }));
   else if (lagSeconds > lagSecondsMax)
     found.push(reason("site-lag", `the sites of ${subject} are ${formatDuration(lagSeconds)} apart`, { subject }));
   if (conflictCount > 0) {

@@ -1,0 +1,81 @@
+/**
+ * The figures of space with their names, for the commands, the dashboard and the warnings.
+ * docs/operating/space.md defines them.
+ *
+ * Invariant: the rows of a table add up to its total. So an estimate is never a row.
+ */
+import { formatBytes, percent } from "@cfs/core/format";
+import type { FileData, SpacePart, SpaceReply, SpaceSample } from "./generated/messages.ts";
+
+export interface SpaceRow {
+  readonly name: string;
+  readonly bytes: number;
+  readonly meaning: string;
+}
+
+type RawSpace = Readonly<Record<"rawTotalBytes" | "reserveBytes" | "preparedBytes" | "freeBytes", number>>;
+
+/** Of the file systems below the drives, whoever has filled them. */
+export interface Fullness {
+  readonly takenBytes: number;
+  readonly totalBytes: number;
+}
+
+/** For each size that is not measured at this moment. */
+export function estimateText(bytes: number): string {
+  return `about ${formatBytes(bytes)}`;
+}
+
+export function usedText({ usedBytes, availableBytes }: Omit<SpaceSample, "timeMs">): string {
+  return `${formatBytes(usedBytes)} used, space for ${formatBytes(availableBytes)} more`;
+}
+
+function sumOf(parts: readonly SpacePart[], names: readonly SpacePart["name"][]): number {
+  return parts.reduce((sum, { name, bytes }) => sum + (names.includes(name) ? bytes : 0), 0);
+}
+
+/** From `details.space` of the status, or from the reply of `Space`. */
+export function fullnessOf(space: RawSpace | SpaceReply): Fullness {
+  const [totalBytes, emptyBytes] =
+    "parts" in space
+      ? [space.totalBytes, sumOf(space.parts, ["reserve", "free"])]
+      : [space.rawTotalBytes, space.reserveBytes + space.preparedBytes + space.freeBytes];
+  return { takenBytes: totalBytes - emptyBytes, totalBytes };
+}
+
+export function fullText({ takenBytes, totalBytes }: Fullness): string {
+  return `${percent(takenBytes, totalBytes)} full`;
+}
+
+/** Their sum is measured. How it divides among them is only a guess. */
+const storedParts: readonly SpacePart["name"][] = ["files", "snapshots", "trash"];
+export const storedMeaning = "data of files, snapshots and the trash, after compression";
+
+/** They add up to `totalBytes`. */
+export function driveRows({ parts }: Pick<SpaceReply, "parts">): SpaceRow[] {
+  const stored = { name: "stored", bytes: sumOf(parts, storedParts), meaning: storedMeaning };
+  return [stored, ...parts.filter(({ name }) => !storedParts.includes(name))];
+}
+
+/** They add up to the used bytes. Empty for an older server. */
+export function usedRows({ parts, fileData }: Pick<SpaceReply, "parts" | "fileData">): Omit<SpaceRow, "meaning">[] {
+  if (fileData === null) return [];
+  const storedBytes = sumOf(parts, storedParts);
+  const rest = [
+    { name: "elsewhere", bytes: fileData.segmentBytes - storedBytes },
+    { name: "not packed yet", bytes: fileData.unpackedBytes },
+    { name: "promised", bytes: fileData.promisedBytes },
+  ];
+  return [{ name: "stored", bytes: storedBytes }, ...rest.filter(({ bytes }) => bytes > 0)];
+}
+
+export function snapshotsText(heldBytes: number): string {
+  return `only snapshots hold ${estimateText(heldBytes)}, before compression`;
+}
+
+export function heldTexts({ snapshotBytes, trashBytes }: Pick<FileData, "snapshotBytes" | "trashBytes">): string[] {
+  return [
+    ...(snapshotBytes > 0 ? [snapshotsText(snapshotBytes)] : []),
+    ...(trashBytes > 0 ? [`a purge of the trash frees at most ${formatBytes(trashBytes)}`] : []),
+  ];
+}
