@@ -83,5 +83,11 @@ test.skipIf(reason !== null)("a drain of the serving server keeps the redundancy
     expect(await operator.must("admin rebalance")).toContain("the data is spread evenly");
     expect(bytesOn(await operator.settled(), 1)).toBeGreaterThan(0);
     expect(await operator.must("admin scrub")).toContain("all are correct");
+
+    await Promise.all([1, 4].map((number) => operator.node(number).end("SIGKILL")));
+    await operator.until(/lack fragments[^]*rack a is down/);
+    expect((await operator.cfs("admin status")).stdout).toMatch(
+      /! rack a is down.*\n +- server 1 .*\n +- server 4 .*\n +- .*lack fragments/,
+    );
   });
 });

@@ -11,6 +11,7 @@ const words = (text: string): ReadonlySet<string> => new Set(text.trim().split(/
 
 /** These speak of servers, drives, mounts and amounts. */
 const plainKinds = words(`
+  domain-down
   no-majority drives-silent data-unreadable no-drive space-full reserve-used no-coordinator server-down server-behind server-silent
   drive-lost drive-suspect drive-full space-low data-degraded data-at-risk no-spare-server no-redundancy scrub-overdue replica-differs
   class-full moving move-blocked auto-saves not-checked repair-waits no-place state-copies no-issuer tenant-full tenant-no-quota
@@ -50,9 +51,19 @@ const plainDetails = words(`
 const summaryOf = (kind: string): string => summaries.get(kind) ?? `there is a report of the kind ${kind}`;
 
 function viewedReason(reason: Reason): Reason {
-  const { code, level, manual } = reason;
+  const { code, level, manual, cause, isConsequence } = reason;
   if (plainKinds.has(code)) return reason;
-  return { code, level, manual, subject: "", text: summaryOf(code), advice: "an operator sees the details", command: "" };
+  return {
+    code,
+    level,
+    manual,
+    cause,
+    isConsequence,
+    subject: "",
+    text: summaryOf(code),
+    advice: "an operator sees the details",
+    command: "",
+  };
 }
 
 export function viewedVerdict(verdict: Verdict): Verdict {
