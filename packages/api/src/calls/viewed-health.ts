@@ -11,12 +11,13 @@ const words = (text: string): ReadonlySet<string> => new Set(text.trim().split(/
 
 /** These speak of servers, drives, mounts and amounts. */
 const plainKinds = words(`
+  domain-down
   no-majority drives-silent data-unreadable no-drive space-full reserve-used no-coordinator server-down server-behind server-silent
   drive-lost drive-suspect drive-full space-low data-degraded data-at-risk no-spare-server no-redundancy scrub-overdue replica-differs
   class-full moving move-blocked auto-saves not-checked repair-waits no-place state-copies no-issuer tenant-full tenant-no-quota
   partly-encrypted server-overloaded mixed-releases in-epochs upgrade-unfinished server-maintenance healing server-draining
   server-drained drive-draining drive-slow mount-detour mount-silent one-parity reencoding reencoding-waits votes-in-one-domain slow-io
-  latency-missed scrub fsck
+  latency-missed scrub fsck server-joined epoch shards-lost stall
 `);
 
 /** What a viewer reads instead of a text that can have names. */
@@ -39,6 +40,9 @@ const summaries: ReadonlyMap<string, string> = new Map([
   ["site-paused", "the replication of a directory is paused"],
   ["quota-full", "a quota is used up"],
   ["quota-soft", "a quota is above its soft limit"],
+  ["snapshot", "a snapshot was made or deleted"],
+  ["conflict", "two changes were in conflict"],
+  ["mount-evicted", "a mount has lost its session"],
   ["action", "an administrator has made a change"],
 ]);
 
@@ -50,9 +54,19 @@ const plainDetails = words(`
 const summaryOf = (kind: string): string => summaries.get(kind) ?? `there is a report of the kind ${kind}`;
 
 function viewedReason(reason: Reason): Reason {
-  const { code, level, manual } = reason;
+  const { code, level, manual, cause, isConsequence } = reason;
   if (plainKinds.has(code)) return reason;
-  return { code, level, manual, subject: "", text: summaryOf(code), advice: "an operator sees the details", command: "" };
+  return {
+    code,
+    level,
+    manual,
+    cause,
+    isConsequence,
+    subject: "",
+    text: summaryOf(code),
+    advice: "an operator sees the details",
+    command: "",
+  };
 }
 
 export function viewedVerdict(verdict: Verdict): Verdict {

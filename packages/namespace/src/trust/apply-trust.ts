@@ -2,13 +2,21 @@
  * Changes of who belongs to the cluster. The log orders them, so of two machines that come with the
  * same token exactly one gets in, and nobody gets in with a token after its end.
  */
-import { tenantIdOf } from "@cfs/core";
+import { tenantBehind } from "@cfs/core";
 import { done, fail } from "../outcome.ts";
-import { rulesWithIssuers, rulesWithKerberos, rulesWithMovedTenants, rulesWithSites, rulesWithTenants } from "../rules-version.ts";
+import {
+  rulesWithIssuers,
+  rulesWithKerberos,
+  rulesWithLogins,
+  rulesWithMovedTenants,
+  rulesWithSites,
+  rulesWithTenants,
+} from "../rules-version.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
 import { accessKeysMax } from "./access-key-records.ts";
 import type { AccessKeyRecord } from "./access-key-records.ts";
 import { changeIssuer, judgeIssuer } from "./apply-issuers.ts";
+import { changeLogins, judgeLogin, unmapTenant } from "./apply-logins.ts";
 import { changeRule, denyTenant, enrolByTicket, judgeRule, judgeTicket } from "./apply-principals.ts";
 import { rateEntriesMax, setsNothing } from "./rate-records.ts";
 import { sitesMax } from "./site-records.ts";
@@ -29,6 +37,7 @@ export function changeTrust(state: State, { change, nowSec }: ChangeTrust): Outc
   if (change.kind === "setPrincipal" && (content.superblock()?.rulesVersion ?? 1) < rulesWithKerberos) return fail("NOT_SUPPORTED");
   if (change.kind === "moveTenant" && (content.superblock()?.rulesVersion ?? 1) < rulesWithMovedTenants) return fail("NOT_SUPPORTED");
   if (change.kind === "setIssuer" && (content.superblock()?.rulesVersion ?? 1) < rulesWithIssuers) return fail("NOT_SUPPORTED");
+  if (change.kind === "login" && (content.superblock()?.rulesVersion ?? 1) < rulesWithLogins) return fail("NOT_SUPPORTED");
   const book = content.trust();
   const outcome = judge(book, change, nowSec);
   if (outcome.errno !== 0) return outcome;
@@ -69,6 +78,8 @@ function judge(book: TrustBook, change: TrustChange, nowSec: number): Outcome {
     case "enrolByTicket":
     case "enrolByIdentity":
       return judgeTicket(book, change, nowSec);
+    case "login":
+      return judgeLogin(book, change.step, nowSec);
     case "addKey":
       return judgeKey(book, change.key);
     case "dropKey":
@@ -83,7 +94,7 @@ function judge(book: TrustBook, change: TrustChange, nowSec: number): Outcome {
       return tenants.has(change.id) ? done : fail("NOT_FOUND");
     case "addToken": {
       if (tokens.has(change.token.hash)) return fail("EXISTS");
-      const tenantId = tenantIdOf(change.token.grants);
+      const tenantId = tenantBehind(change.token.grants);
       if (tenantId !== "" && !tenants.has(tenantId)) return fail("NOT_FOUND");
       return tokens.size >= tokensMax ? fail("NO_SPACE") : done;
     }
@@ -124,7 +135,7 @@ function judgeToken(tokens: TrustBook["tokens"], hash: string, { role, grants }:
   if (nowSec >= token.untilSec) return fail("KEY_EXPIRED");
   const isAllowed = token.role === role && grants.every((grant) => token.grants.includes(grant));
   // Any other grant may be left out, but this one is a limit.
-  return isAllowed && tenantIdOf(grants) === tenantIdOf(token.grants) ? null : fail("NOT_PERMITTED");
+  return isAllowed && tenantBehind(grants) === tenantBehind(token.grants) ? null : fail("NOT_PERMITTED");
 }
 
 function carryOut(content: ContentState, change: TrustChange, nowSec: number): void {
@@ -146,6 +157,8 @@ function carryOut(content: ContentState, change: TrustChange, nowSec: number): v
     case "enrolByTicket":
     case "enrolByIdentity":
       return enrolByTicket(book, change, nowSec);
+    case "login":
+      return changeLogins(book.people, change.step, nowSec);
     case "addKey":
       return void book.accessKeys.set(change.key.id, change.key);
     case "dropKey":
@@ -158,6 +171,7 @@ function carryOut(content: ContentState, change: TrustChange, nowSec: number): v
       return void tenants.set(change.id, { ...(tenants.get(change.id) as Tenant), ...change.limits });
     case "dropTenant":
       denyTenant(book, change.id);
+      unmapTenant(book.people, change.id);
       return dropTenant(book, change.id, nowSec);
     case "keyring":
       return void (book.keyring = change.keyring);
@@ -189,9 +203,9 @@ function carryOut(content: ContentState, change: TrustChange, nowSec: number): v
 function dropTenant({ tokens, enrolments, tenants, accessKeys }: TrustBook, id: string, nowSec: number): void {
   tenants.delete(id);
   for (const key of accessKeys.values()) if (key.tenantId === id) accessKeys.delete(key.id);
-  for (const { hash, grants } of tokens.values()) if (tenantIdOf(grants) === id) tokens.delete(hash);
+  for (const { hash, grants } of tokens.values()) if (tenantBehind(grants) === id) tokens.delete(hash);
   for (const one of enrolments.values())
-    if (tenantIdOf(one.grants) === id) enrolments.set(one.id, { ...one, revokedSec: one.revokedSec ?? nowSec });
+    if (tenantBehind(one.grants) === id) enrolments.set(one.id, { ...one, revokedSec: one.revokedSec ?? nowSec });
 }
 
 /** No certificate of a forgotten enrolment counts any more. */

@@ -3,18 +3,20 @@
  * that was asked seals and opens them (trust/key-secrets.ts).
  */
 import { hash } from "node:crypto";
-import type { AccessKey, KeyCreateRequest, KeyFetchReply } from "@cfs/api";
+import type { AccessKey, KeyCreateRequest, KeyFetchReply, KeyFetchRequest } from "@cfs/api";
 import type { ServingCalls } from "@cfs/cluster";
-import { CfsError, shownText } from "@cfs/core";
+import { CfsError, Serial, shownText } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { firstGroup } from "@cfs/engine";
 import type { Engine, Replicas } from "@cfs/engine";
 import { accessKeysMax, rulesWithTenants } from "@cfs/namespace";
 import type { AccessKeyChange, AccessKeyRecord, TrustBook } from "@cfs/namespace";
-import { accessKeyPattern } from "@cfs/trust";
+import { accessKeyPattern, callingTenant, needsRole } from "@cfs/trust";
+import { personHash } from "../login/key-rules.ts";
 import { weakestEncryption } from "./encryption-calls.ts";
 import type { EncryptionParts } from "./encryption-calls.ts";
 import { tenantNamed } from "./tenant-calls.ts";
+import { shareUsedUp, tenantShares } from "./tenant-realm.ts";
 
 export interface KeyCallsParts extends Pick<EncryptionParts, "drives" | "reports"> {
   readonly engine: Engine;
@@ -34,15 +36,29 @@ function recordOf(book: TrustBook, request: KeyCreateRequest, createdSec: number
   return { id, name, uid, gid, groups, tenantId: tenant === "" ? "" : tenantNamed(book, tenant).id, isReadOnly, createdSec, sealed };
 }
 
-function listFor(book: TrustBook, known: string): KeyFetchReply {
+function mustFitTenant({ tenants, accessKeys }: TrustBook, id: string, { tenant }: KeyCreateRequest): void {
+  if (tenants.get(id)?.name !== tenant) throw needsRole("admin", "make a key for another tenant", "tenant-admin");
+  const own = [...accessKeys.values()].filter(({ tenantId }) => tenantId === id);
+  if (own.length >= tenantShares.keys) throw shareUsedUp(tenant, tenantShares.keys, "access keys");
+}
+
+function listFor(book: TrustBook, { version: known, knowsRules }: KeyFetchRequest): KeyFetchReply {
+  const ofRules = knowsRules === true ? [...book.people.keyRules.values()].map(({ key }) => key) : [];
   const tenants = [...book.tenants.values()].map(({ id, root, bytesPerSec, opsPerSec }) => ({ id, root, bytesPerSec, opsPerSec }));
   // A key never changes, so its id stands for it.
-  const version = hash("sha256", JSON.stringify([[...book.accessKeys.keys()], tenants]));
+  const version = hash("sha256", JSON.stringify([[...book.accessKeys.keys()], tenants, ofRules.map(({ id }) => id), book.people.serial]));
   if (version === known) return { version, keys: [], tenants: [] };
-  const keys = [...book.accessKeys.values()].map((one) => {
-    return { key: shownKey(book, one), tenantId: one.tenantId, secretKey: "", sealed: one.sealed };
+  const keys = [...book.accessKeys.values(), ...ofRules].map((one) => {
+    return {
+      key: shownKey(book, one),
+      tenantId: one.tenantId,
+      secretKey: "",
+      sealed: one.sealed,
+      ...(ofRules.includes(one) && { isOfRule: true }),
+    };
   });
-  return { version, keys, tenants };
+  const people = [...book.people.revocations.values()].map(({ subject, serial }) => ({ person: personHash(subject), serial }));
+  return { version, keys, tenants, revoked: { people } };
 }
 
 export function keyCalls({
@@ -53,29 +69,35 @@ export function keyCalls({
   reports,
 }: KeyCallsParts): Pick<ServingCalls, "keyCreate" | "keyList" | "keyRevoke" | "keyFetch"> {
   const { shards } = engine;
+  const creations = new Serial();
   const book = (): TrustBook => shards.first.state.trust();
   const change = (one: AccessKeyChange): Promise<unknown> =>
     shards.first.commit({ type: "changeTrust", nowSec: clock.wallTime().sec, change: one }, "the access keys were not changed");
   return {
-    keyCreate: async (request) => {
+    keyCreate: async (request, context) => {
       if ((shards.first.state.superblock()?.rulesVersion ?? 1) < rulesWithTenants)
         throw new CfsError("NOT_SUPPORTED", "access keys need this release on all servers", { details: { next: "finish the upgrade" } });
-      const key = recordOf(book(), request, clock.wallTime().sec);
-      await change({ kind: "addKey", key });
-      return { key: shownKey(book(), key), secretKey: "" };
+      return creations.run(async () => {
+        const own = callingTenant(context);
+        if (own !== null) mustFitTenant(book(), own, request);
+        const key = recordOf(book(), request, clock.wallTime().sec);
+        await change({ kind: "addKey", key });
+        return { key: shownKey(book(), key), secretKey: "" };
+      });
     },
     keyList: async () => ({ keys: [...book().accessKeys.values()].map((key) => shownKey(book(), key)) }),
-    keyRevoke: async ({ accessKey }) => {
+    keyRevoke: async ({ accessKey }, context) => {
       const key = book().accessKeys.get(accessKey);
-      if (key === undefined)
+      const own = callingTenant(context);
+      if (key === undefined || (own !== null && key.tenantId !== own))
         throw new CfsError("NOT_FOUND", `there is no access key ${shownText(accessKey)}`, { details: { next: "see: cfs admin key list" } });
       await change({ kind: "dropKey", id: key.id });
       return { key: shownKey(book(), key) };
     },
-    keyFetch: async ({ version }) => {
+    keyFetch: async (request) => {
       // A coordinator that is cut off must not confirm a key that its successor has revoked.
       if (!driver.holdsLease(firstGroup)) await driver.readIndex(firstGroup);
-      return { ...listFor(book(), version), encryption: weakestEncryption({ drives, reports }) };
+      return { ...listFor(book(), request), encryption: weakestEncryption({ drives, reports }) };
     },
   };
 }

@@ -10,6 +10,7 @@ import type { AdminService, TrustService } from "@cfs/api";
 import { CfsError } from "@cfs/core";
 import type { CallContext, Handlers, UnaryMethod } from "@cfs/rpc";
 import { mayCall } from "@cfs/trust";
+import { callRefusal } from "../trust/call-refusal.ts";
 import { peerName } from "../trust/cluster-trust.ts";
 import type { LinkParts } from "./links.ts";
 
@@ -62,7 +63,7 @@ export async function jsonCall(parts: JsonCallParts, asked: string, json: unknow
   const definition = definitions[name];
   const { path, request: codec, reply } = methods[name] as AnyMethod;
   if (context.identity !== null && !mayCall(context.identity, definition)) {
-    const refusal = new CfsError("NOT_PERMITTED", `you may not call ${path}`);
+    const refusal = callRefusal(context.identity, path, definition);
     parts.trust?.check.reject(refusal, {
       who: `${peerName(context.identity)} at ${context.peer}`,
       did: path.slice(path.lastIndexOf(".") + 1),
