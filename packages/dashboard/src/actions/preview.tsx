@@ -28,7 +28,10 @@ export function usePreview<N extends Name>(name: N, request: RequestOf<N> | unde
 }
 
 /** An older coordinator lacks the call. It still checks the change itself. */
-const isUnknown = ({ error }: Answer<unknown>): boolean => error?.code === "NOT_IMPLEMENTED";
+function isUnknown({ error }: Answer<unknown>): boolean {
+  // With certificates, it says that the server which passes the call on lacks the right.
+  return error?.code === "NOT_IMPLEMENTED" || (error?.code === "NOT_PERMITTED" && /^server .* may not call \S+$/.test(error.message));
+}
 
 export function isAccepted(answer: Answer<unknown>): boolean {
   return answer.isSuccess || isUnknown(answer);

@@ -72,7 +72,7 @@ function DeleteForm({ name }: Pick<SnapshotInfo, "name">): JSX.Element {
   const snapshot = answer.data?.snapshots.find((one) => one.name === name);
   const effect = ({ isCurrent }: SnapshotListReply): JSX.Element => {
     if (snapshot === undefined) return <Refused why="the snapshot is gone already" />;
-    if (snapshot.isLocked === true) return <Refused why="retention or a legal hold locks this snapshot" />;
+    if (snapshot.isLocked) return <Refused why="retention or a legal hold locks this snapshot" />;
     return (
       <p>
         The state of {shown(snapshot.path)} from {moment(snapshot.timeMs)} is lost for good. This frees {isCurrent ? "" : "about "}
@@ -89,7 +89,7 @@ function DeleteForm({ name }: Pick<SnapshotInfo, "name">): JSX.Element {
       effect={<Preview answer={answer}>{effect}</Preview>}
       command={commandLine("admin snapshot delete", name)}
       destroys={name}
-      isReady={snapshot !== undefined && snapshot.isLocked !== true}
+      isReady={snapshot !== undefined && !snapshot.isLocked}
       submit="Delete"
       run={run}
     />

@@ -3,6 +3,7 @@ import type { Problem, Reason, Verdict } from "@cfs/api";
 import { problemsOf, shownLevel } from "@cfs/api/problems";
 import { counted } from "@cfs/core/format";
 import type { JSX } from "preact";
+import { ReasonAction } from "../actions/drives.tsx";
 import { useHealth, useNodes } from "../api.ts";
 import { Command } from "../parts/command.tsx";
 import { Icon } from "../parts/icon.tsx";
@@ -52,6 +53,7 @@ function Problems({ problems }: { readonly problems: readonly Problem[] }): JSX.
             )}
             {consequences.length > 0 && <Consequences reasons={consequences} />}
             {manual !== "" && <ManualLink page={manual}>Read more in the manual</ManualLink>}
+            <ReasonAction code={code} subject={subject} />
           </div>
           {command !== "" && <Command text={command} />}
         </li>

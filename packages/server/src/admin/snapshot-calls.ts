@@ -42,7 +42,7 @@ export function snapshotInfo(
     bucketOnlyBytes,
     consistencyPoint: cut,
     inode: root,
-    ...(lock && { isLocked: true }),
+    isLocked: lock !== undefined,
   };
 }
 
