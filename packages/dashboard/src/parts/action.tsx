@@ -20,14 +20,17 @@ interface Opened {
 const Open = createContext<(opened: Opened) => void>(() => undefined);
 
 /** The browser gives the focus back to the button. If the change removes that, the heading gets it. */
-function keepFocus(): () => void {
+function keepFocus(title: string): () => void {
   const look = (): void => {
-    if (document.activeElement !== document.body) return;
+    const active = document.activeElement;
+    // A table uses the button of a row that has gone for the next row.
+    const isOfOther = active?.matches("td .action") === true && active.ariaLabel !== title;
+    if (active !== document.body && !isOfOther) return;
     document.querySelector("h1")?.focus({ preventScroll: true });
     observer.disconnect();
   };
   const observer = new MutationObserver(look);
-  observer.observe(document.body, { childList: true, subtree: true });
+  observer.observe(document.body, { childList: true, subtree: true, attributeFilter: ["aria-label"] });
   document.activeElement?.addEventListener("keydown", () => observer.disconnect(), { once: true });
   addEventListener("pointerdown", () => observer.disconnect(), { once: true });
   look();
@@ -43,11 +46,11 @@ export function ActionHost({ children }: { readonly children: ComponentChildren 
   const [opened, setOpened] = useState<Opened | null>(null);
   const dialog = useRef<HTMLDialogElement>(null);
   const id = useId();
-  const wasOpen = useRef(false);
+  const lastTitle = useRef("");
   useLayoutEffect(() => {
     dialog.current?.showModal();
-    wasOpen.current ||= opened !== null;
-    return opened === null && wasOpen.current ? keepFocus() : undefined;
+    if (opened !== null) lastTitle.current = opened.title;
+    return opened === null && lastTitle.current !== "" ? keepFocus(lastTitle.current) : undefined;
   }, [opened]);
   return (
     <Open.Provider value={setOpened}>
