@@ -37,6 +37,8 @@ const commands: Readonly<Record<string, () => Promise<CommandFactory>>> = {
   info: async () => (await import("./commands/info.ts")).infoCommand,
   top: async () => (await import("./commands/top.ts")).topCommand,
   du: async () => (await import("./commands/du.ts")).duCommand,
+  login: async () => (await import("./commands/login.ts")).loginCommand,
+  logout: async () => (await import("./commands/login.ts")).logoutCommand,
   admin: async () => (await import("./commands/admin.ts")).adminCommand,
   policy: async () => (await import("./commands/policy.ts")).policyCommand,
   clone: async () => (await import("./commands/clone.ts")).cloneCommand,

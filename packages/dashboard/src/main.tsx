@@ -1,4 +1,4 @@
-/** Signs in with the secret of the link, and then shows the pages or says why it cannot. */
+/** Signs in with a link or by the provider, and then shows the pages or says why it cannot. */
 import type { AddressReply, SignInReply } from "@cfs/server";
 import { QueryCache, QueryClient, QueryClientProvider } from "@tanstack/preact-query";
 import { render } from "preact";
@@ -10,12 +10,16 @@ import { Frame } from "./frame.tsx";
 import { Gate } from "./gate.tsx";
 import type { GateKind } from "./gate.tsx";
 import { ActionHost } from "./parts/action.tsx";
+import { finishLogin, isBackFromProvider } from "./provider-login.ts";
 import { applyTheme } from "./theme.tsx";
 
 const show = (page: ComponentChildren): void => render(page, document.getElementById("app") ?? document.body);
 
+/** The host of the login provider; empty without one. */
+let provider = "";
+
 function lock(kind: GateKind): void {
-  show(<Gate kind={kind} />);
+  show(<Gate kind={kind} provider={provider} />);
   client.clear();
 }
 
@@ -39,8 +43,25 @@ async function signOut(): Promise<void> {
   lock("left");
 }
 
+async function enterByProvider(): Promise<GateKind | null> {
+  try {
+    await finishLogin();
+    return null;
+  } catch (error) {
+    if (!(error instanceof CallError)) throw error;
+    // The button "back" leads here once more.
+    return error.code === "KEY_EXPIRED"
+      ? post("me", {}).then(
+          () => null,
+          () => error,
+        )
+      : error;
+  }
+}
+
 /** Null if the pages may be shown. */
 async function enter(secret: string): Promise<GateKind | null> {
+  if (isBackFromProvider()) return enterByProvider();
   if (secret === "") return localStorage.getItem(proofKey) === null ? "new" : null;
   try {
     localStorage.setItem(proofKey, (await post<SignInReply>("sign-in", { secret })).proof);
@@ -48,7 +69,7 @@ async function enter(secret: string): Promise<GateKind | null> {
   } catch (error) {
     if (!isLockedOut(error)) return "silent";
     // A browser that opens its link a second time is still signed in.
-    return post("nodeList", {}).then(
+    return post("me", {}).then(
       () => null,
       () => (error.code === "KEY_REVOKED" ? "revoked" : "expired"),
     );
@@ -60,7 +81,10 @@ async function start(): Promise<void> {
   history.replaceState(null, "", location.pathname + location.search);
   // The sign-in says so if the server does not answer.
   const asking = post<AddressReply>("address", {}).then(
-    ({ address }) => learnOwnServer(address),
+    (reply) => {
+      provider = reply.provider ?? "";
+      learnOwnServer(reply.address);
+    },
     () => undefined,
   );
   const [kind] = await Promise.all([enter(secret), asking]);

@@ -10,6 +10,7 @@ import { EventsPanel, RecentEventsPanel } from "./panels/events.tsx";
 import { IssuersPanel } from "./panels/issuers.tsx";
 import { CachesPanel, RetentionPanel } from "./panels/keep.tsx";
 import { LoadPanel } from "./panels/load.tsx";
+import { LoginsPanel } from "./panels/logins.tsx";
 import { MountsPanel, WaitsPanel } from "./panels/mounts.tsx";
 import { AgesPanel, UsersPanel } from "./panels/owners.tsx";
 import { PoliciesPanel } from "./panels/policies.tsx";

@@ -12,5 +12,5 @@ export { checkDrive, diskAccess, greetBucket } from "./checks.ts";
 export { connectionsOfThisProcess } from "./process-limits.ts";
 export { readSecrets } from "./trust/authority-secret.ts";
 export { mustNotBeOfCluster } from "./cluster-note.ts";
-export type { AddressReply, IssuersReply, MeReply, Refusal, SignInReply, SpareLink } from "./dashboard/contract.ts";
+export type { AddressReply, IssuersReply, LoginStart, MeReply, Refusal, SignInReply, SpareLink } from "./dashboard/contract.ts";
 export { driveTextReader } from "@cfs/storage";

@@ -138,6 +138,7 @@ export class Node {
       secrets: () => parts.trust()?.cluster.secrets ?? null,
       isServing: () => this.isServing,
       kerberosRefusals: () => parts.trust()?.tickets.refusals ?? {},
+      logins: () => parts.trust()?.logins.results ?? {},
       rejections: () => parts.trust()?.check.rejections ?? {},
       relay: this.#relay,
       upkeep,

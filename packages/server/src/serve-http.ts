@@ -2,7 +2,7 @@
 import { dashboardService } from "@cfs/api";
 import { serveUnary } from "@cfs/rpc";
 import type { Address, Route } from "@cfs/rpc";
-import { linkHandlers } from "./dashboard/links.ts";
+import { linkHandlers, originOf } from "./dashboard/links.ts";
 import { readPageFiles } from "./dashboard/page-files.ts";
 import { SignIns } from "./dashboard/sign-ins.ts";
 import { DashboardSite } from "./dashboard/site.ts";
@@ -41,6 +41,7 @@ export async function serveHttp(
   };
   const server = http === null ? null : await listen(http);
   const address = server?.address ?? null;
+  if (trust !== null && address !== null) trust.logins.settings.origin = originOf(address, advertise, true);
   const routes = serveUnary({ clock }, dashboardService, linkHandlers(parts, { http: address, advertise }));
   return { address, routes, close: async () => server?.close() };
 }

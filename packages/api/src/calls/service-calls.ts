@@ -6,9 +6,11 @@ import { adminService, dashboardService, maintenanceService, trustService } from
 import { adminCalls } from "./admin-calls.ts";
 import { quickMs } from "./definition.ts";
 import type { Calls } from "./definition.ts";
+import { loginCalls } from "./login-calls.ts";
 
 /** Their handlers write the audit log, because its lines name what they have issued or revoked. */
 export const trustCalls: Calls<TrustService> = {
+  ...loginCalls,
   enrol: { role: "anyone" },
   enrolByTicket: { role: "anyone" },
   principalSet: { role: "admin" },

@@ -14,6 +14,7 @@ import { defaultPort, flag, formatServers, parseServers, type ServerAddress } fr
 import type { Ui } from "../output/output.ts";
 import { certificateHome, certificateHomes } from "./certificate-home.ts";
 import { withOldServers } from "./old-servers.ts";
+import { loginFor, openLogin, withLoginHint } from "./own-login.ts";
 import { reachServer } from "./reach-server.ts";
 
 const connectTimeoutMs = 5_000;
@@ -53,7 +54,11 @@ export async function withAdmin<T>(
 ): Promise<T> {
   using clock = new SteadyClock(systemClock());
   const options = { timeoutMs: connectTimeoutMs, signal: ui.signal };
-  const certificate = await OwnCertificate.open({ clock, logger: silentLogger }, await certificateHome(server, "admin"), server, options);
+  const login = await loginFor(clock, server);
+  const certificate =
+    login !== null
+      ? openLogin(clock, login, server)
+      : await OwnCertificate.open({ clock, logger: silentLogger }, await certificateHome(server, "admin"), server, options);
   const parts = { clock, security: certificate?.security ?? null };
   try {
     await using client = await reachServer(parts, { server, cluster: certificate?.cluster ?? server, mayAskAny, ...options });
@@ -66,6 +71,7 @@ export async function withAdmin<T>(
     };
     return await work(admin).catch(async (reason: unknown) => Promise.reject(await withOldServers(reason, () => admin.nodeList())));
   } catch (reason) {
+    if (login !== null) throw withLoginHint(reason, server);
     if (isOfOtherCluster(reason)) throw noCertificateFits(certificateHomes("admin"), server);
     throw certificate === null ? withUserHint(reason) : reason;
   }
@@ -83,6 +89,8 @@ function withUserHint(reason: unknown): unknown {
 export async function followAuthorities(server: ServerAddress, ui: Pick<Ui, "signal">): Promise<void> {
   using clock = new SteadyClock(systemClock());
   const options = { timeoutMs: quickMs, signal: ui.signal };
+  // A login is never renewed.
+  if ((await loginFor(clock, server)) !== null) return;
   await (
     await OwnCertificate.open({ clock, logger: silentLogger }, await certificateHome(server, "admin"), server, options)
   )?.follow(options);

@@ -6,7 +6,7 @@ import type { Ui } from "../output/output.ts";
 const wordByRole: Readonly<Record<WireRole, string>> = { ROLE_UNSPECIFIED: "unknown", ROLE_NODE: "node", ROLE_CLIENT: "client" };
 
 /** Seconds since 1970 as local date and time. */
-function dateText(sec: number): string {
+export function dateText(sec: number): string {
   const date = new Date(sec * 1000);
   const two = (value: number): string => String(value).padStart(2, "0");
   return `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())} ${two(date.getHours())}:${two(date.getMinutes())}`;

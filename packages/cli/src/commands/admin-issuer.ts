@@ -26,7 +26,7 @@ function parseSubject(text: string): string {
   return text;
 }
 
-function readFile(path: string | undefined, what: string): string {
+export function readFile(path: string | undefined, what: string): string {
   const text = path === undefined ? "" : readConfigText(path, what);
   if (path !== undefined && text === "") throw new UsageError(`${shownText(path)} is empty`, `give ${what}`);
   return text;

@@ -5,30 +5,18 @@ import type { Command } from "commander";
 import { withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
-import { repeatedFlag, UsageError } from "../input/parse.ts";
-import { ownerId, primaryGroup } from "../input/quota-values.ts";
+import { type KeyUserFlags, keyUserOf, withKeyUser } from "../input/key-user.ts";
 import type { Ui } from "../output/output.ts";
+import { adminKeyRuleCommand } from "./admin-key-rule.ts";
 import { newCommand } from "./command.ts";
 
-interface CreateFlags extends ServerFlags {
-  readonly user: string;
-  readonly group?: readonly string[];
-  readonly tenant?: string;
+interface CreateFlags extends ServerFlags, KeyUserFlags {
   readonly name?: string;
-  readonly readOnly?: true;
   readonly env?: true;
 }
 
-const groupsMax = 64;
-
 async function runCreate(flags: CreateFlags, ui: Ui): Promise<void> {
-  const { user, group = [], tenant, name = "" } = flags;
-  if (group.length > groupsMax) throw new UsageError(`a key has ${groupsMax} groups at most`);
-  // An unset variable of a script must not make a key for the whole file system.
-  if (tenant === "") throw new UsageError("--tenant needs a name", "see: cfs admin tenant list");
-  const uid = await ownerId("user", user, ui.signal);
-  const [gid = await primaryGroup(user, ui.signal), ...groups] = await Promise.all(group.map((one) => ownerId("group", one, ui.signal)));
-  const request = { name, uid, gid, groups, tenant: tenant ?? "", isReadOnly: flags.readOnly === true, accessKey: "", key: "" };
+  const request = { name: flags.name ?? "", ...(await keyUserOf(flags, ui.signal)), accessKey: "", key: "" };
   const { key, secretKey } = await insist(() => withAdmin(flags.server, ui, (admin) => admin.keyCreate(request)));
   ui.result({ ...key, secretKey }, () => {
     if (flags.env === true) return ui.print(`export AWS_ACCESS_KEY_ID=${key.accessKey} AWS_SECRET_ACCESS_KEY=${secretKey}`);
@@ -56,15 +44,9 @@ function printKeys(keys: readonly AccessKey[], ui: Ui): void {
 export function adminKeyCommand(ui: Ui): Command {
   const example = ["cfs admin key create --user 1000 --name backup", "prints the access key and its secret"] as const;
   const forShell = ['eval "$(cfs admin key create --user $USER --env)"', "for the S3 clients of this shell"] as const;
-  const create = newCommand({ name: "create", description: "make an access key that acts as a user", examples: [example, forShell] })
-    .requiredOption("--user <user>", "a number, or a name that this machine knows")
-    .option(
-      "--group <group>",
-      "can be repeated; new files get the first (default: that of a named user, or the same number)",
-      repeatedFlag(String),
-    )
-    .option("--tenant <name>", "the key reaches only the buckets of this tenant")
-    .option("--read-only", "the key changes nothing")
+  const create = withKeyUser(
+    newCommand({ name: "create", description: "make an access key that acts as a user", examples: [example, forShell] }),
+  )
     .option("--name <text>", "what the key is for")
     .option("--env", "print a line for a shell, which sets the variables that S3 clients read")
     .action((flags: CreateFlags) => runCreate(flags, ui));
@@ -89,5 +71,6 @@ export function adminKeyCommand(ui: Ui): Command {
   return newCommand({ name: "key", description: "manage the access keys of S3 gateways", examples: [example] })
     .addCommand(create)
     .addCommand(list)
-    .addCommand(revoke);
+    .addCommand(revoke)
+    .addCommand(adminKeyRuleCommand(ui));
 }

@@ -23,6 +23,8 @@ import { adminNodeCommand } from "./admin-node.ts";
 import { adminFindCommand, adminQueryCommand, adminStaleCommand } from "./admin-query.ts";
 import { adminPlanCommand } from "./admin-plan.ts";
 import { adminIssuerCommand } from "./admin-issuer.ts";
+import { adminLoginProviderCommand } from "./admin-login-provider.ts";
+import { adminPersonCommand } from "./admin-person.ts";
 import { adminPrincipalCommand } from "./admin-principal.ts";
 import { adminPreviewCommand } from "./admin-preview.ts";
 import { adminQuotaCommand } from "./admin-quota.ts";
@@ -128,6 +130,8 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminTokenCommand(ui))
     .addCommand(adminPrincipalCommand(ui))
     .addCommand(adminIssuerCommand(ui))
+    .addCommand(adminLoginProviderCommand(ui))
+    .addCommand(adminPersonCommand(ui))
     .addCommand(adminAuthorityCommand(ui))
     .addCommand(adminAuditCommand(ui, ended))
     .addCommand(adminShutdownCommand(ui));

@@ -25,5 +25,7 @@ export interface AccessKey {
 export interface KeyRing {
   /** Null for a key that is unknown or revoked. The server asks for every request. */
   find(accessKey: string): Awaitable<AccessKey | null>;
+  /** Throws why this session token does not count. Without it, none does. */
+  findShort?(accessKey: string, token: string): Promise<AccessKey>;
   anonymous(): Awaitable<S3Caller>;
 }

@@ -3,6 +3,7 @@ import type { ChunkSigning } from "../http/chunk-decoder.ts";
 import type { RequestHead } from "../http/request-head.ts";
 import { S3Error } from "../http/s3-error.ts";
 import type { AccessKey } from "./caller.ts";
+import { invalidToken } from "./short-key.ts";
 import { claimOfV2Header, claimOfV2Query } from "./signature-v2.ts";
 import { claimOfV4Header, claimOfV4Query } from "./signature-v4.ts";
 import { signatureAlgorithm, unsupportedSignature } from "./signer.ts";
@@ -17,16 +18,13 @@ export interface SignatureClaim {
 }
 
 /** Clients whose token is an empty variable send an empty one. */
-export function refuseToken(token: string | undefined): void {
-  if (token === undefined || token === "") return;
-  throw new S3Error("InvalidToken", "The gateway has no temporary credentials. Remove the session token from the client's settings.");
+export function sessionTokenOf({ headers, query }: RequestHead): string {
+  return headers.get("x-amz-security-token") || query.get("X-Amz-Security-Token") || query.get("x-amz-security-token") || "";
 }
 
 /** Null for a request without a signature. */
 export function claimOf(head: RequestHead): SignatureClaim | null {
   const { query, headers } = head;
-  refuseToken(headers.get("x-amz-security-token"));
-  refuseToken(query.get("X-Amz-Security-Token") ?? query.get("x-amz-security-token"));
   const authorization = headers.get("authorization");
   const isV4Url = query.has("X-Amz-Algorithm") || query.has("X-Amz-Credential") || query.has("X-Amz-Signature");
   const isV2Url = query.has("AWSAccessKeyId");
@@ -34,6 +32,7 @@ export function claimOf(head: RequestHead): SignatureClaim | null {
     throw new S3Error("InvalidArgument", "A request has one signature, in the URL or in a header. This one has several.");
   if (isV4Url) return claimOfV4Query(head);
   if (isV2Url) return claimOfV2Query(head);
+  if (authorization === undefined && sessionTokenOf(head) !== "") throw invalidToken();
   if (authorization === undefined) return null;
   if (authorization.startsWith(`${signatureAlgorithm} `)) return claimOfV4Header(head, authorization);
   if (authorization.startsWith("AWS ")) return claimOfV2Header(head, authorization);

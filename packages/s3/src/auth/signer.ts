@@ -4,6 +4,7 @@
 import { createHmac, hash, timingSafeEqual } from "node:crypto";
 import { S3Error, type S3ErrorCode } from "../http/s3-error.ts";
 import type { AccessKey, KeyRing } from "./caller.ts";
+import { invalidToken } from "./short-key.ts";
 
 export const signatureAlgorithm = "AWS4-HMAC-SHA256";
 export const emptySha256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
@@ -32,7 +33,8 @@ export function parseCredential(text: string, timestamp: string, code: S3ErrorCo
   return { accessKey: parts[1] ?? "", scope: parts[2] ?? "", timestamp, signedAtMs };
 }
 
-export async function findKey(keys: KeyRing, accessKey: string): Promise<AccessKey> {
+export async function findKey(keys: KeyRing, accessKey: string, sessionToken: string = ""): Promise<AccessKey> {
+  if (sessionToken !== "") return keys.findShort?.(accessKey, sessionToken) ?? Promise.reject(invalidToken());
   const key = await keys.find(accessKey);
   if (key !== null) return key;
   throw new S3Error("InvalidAccessKeyId", "The access key is unknown or revoked. `cfs admin key list` shows the keys.");

@@ -3,9 +3,11 @@
  * with its key, and obeys the rates of its tenant.
  */
 import type { GatewayKey, GatewayTenant } from "@cfs/api";
-import type { InodeNumber } from "@cfs/core";
+import type { Clock, InodeNumber } from "@cfs/core";
 import type { CachedVfs, Caller } from "@cfs/vfs";
 import type { AccessKey, KeyRing, S3Caller } from "../auth/caller.ts";
+import { claimedKey, provenSecret } from "../auth/short-key.ts";
+import type { ShortKey } from "../auth/short-key.ts";
 import type { Interceptor, S3Request, S3Response, StreamedBody } from "../http/operation.ts";
 import type { RequestBody } from "../http/request-body.ts";
 import { S3Error } from "../http/s3-error.ts";
@@ -14,7 +16,8 @@ import type { KeyList } from "./key-list.ts";
 import type { TenantRates } from "./tenant-rates.ts";
 
 export interface KeyAccessParts {
-  readonly keys: Pick<KeyList, "find" | "tenants">;
+  readonly keys: Pick<KeyList, "find" | "tenants" | "isRevoked">;
+  readonly clock: Pick<Clock, "wallTime">;
   readonly roots: Pick<BucketRoots, "below">;
   /** Null on the gateway of a tenant, whose limits the servers enforce. */
   readonly rates: TenantRates | null;
@@ -68,6 +71,7 @@ export class KeyAccess implements KeyRing, Interceptor {
   readonly #parts: KeyAccessParts;
   /** The server keeps signing keys by these objects. */
   readonly #known: WeakMap<GatewayKey, AccessKey> = new WeakMap();
+  readonly #shortKeys: WeakMap<S3Caller, ShortKey> = new WeakMap();
 
   constructor(parts: KeyAccessParts) {
     this.#parts = parts;
@@ -75,10 +79,30 @@ export class KeyAccess implements KeyRing, Interceptor {
 
   async find(accessKey: string): Promise<AccessKey | null> {
     const key = await this.#parts.keys.find(accessKey);
-    if (key === null) return null;
+    if (key === null || key.isOfRule === true) return null;
     const known = this.#known.get(key) ?? { secretKey: key.secretKey, caller: () => this.#callerOf(key) };
     this.#known.set(key, known);
     return known;
+  }
+
+  /** Its time counts only here: a request that has begun may end later. */
+  async findShort(accessKey: string, token: string): Promise<AccessKey> {
+    const short = claimedKey(accessKey, token);
+    const rule = await this.#ruleOf(short);
+    return {
+      secretKey: provenSecret(short, token, rule.secretKey, this.#parts.clock.wallTime().sec),
+      caller: async () => {
+        const caller = { ...(await this.#callerOf(rule)), accessKey };
+        this.#shortKeys.set(caller, short);
+        return caller;
+      },
+    };
+  }
+
+  async #ruleOf(short: ShortKey): Promise<GatewayKey> {
+    const rule = await this.#parts.keys.find(short.ruleKey);
+    if (rule?.isOfRule === true && !this.#parts.keys.isRevoked(short)) return rule;
+    throw new S3Error("InvalidAccessKeyId", "The short key was revoked, or this gateway does not have its rule. Get a new key.");
   }
 
   async anonymous(): Promise<S3Caller> {
@@ -103,22 +127,23 @@ export class KeyAccess implements KeyRing, Interceptor {
   }
 
   /** The tenant whose rates this gateway enforces for a key that still counts. */
-  async #payerOf(accessKey: string | null): Promise<GatewayTenant | null> {
-    if (accessKey === null) return null;
-    const key = await this.#parts.keys.find(accessKey);
+  async #payerOf(caller: S3Caller): Promise<GatewayTenant | null> {
+    if (caller.accessKey === null) return null;
+    const short = this.#shortKeys.get(caller);
+    const key = await (short === undefined ? this.#parts.keys.find(caller.accessKey) : this.#ruleOf(short));
     if (key === null) throw revoked();
     return this.#tenantOf(key);
   }
 
   async intercept(request: S3Request, next: (request: S3Request) => Promise<S3Response>): Promise<S3Response> {
     const { rates, checkLeases } = this.#parts;
-    const { accessKey, tenant } = request.caller;
+    const { caller } = request;
     const meter: Meter = async (countBytes) => {
-      const payer = await this.#payerOf(accessKey);
+      const payer = await this.#payerOf(caller);
       if (payer !== null && countBytes > 0) await rates?.bytes(payer, countBytes);
       checkLeases();
     };
-    const payer = tenant === null ? null : await this.#payerOf(accessKey);
+    const payer = caller.tenant === null ? null : await this.#payerOf(caller);
     if (payer !== null) {
       await rates?.request(payer);
       await meter(0);

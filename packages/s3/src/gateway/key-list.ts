@@ -5,7 +5,7 @@
  * Invariant: each answer comes from a list that the cluster has confirmed in a call that began at
  * most `validMs` ago. So a revoked key stops in that time, also on a gateway that is cut off.
  */
-import type { GatewayKey, GatewayTenant, KeyFetchReply } from "@cfs/api";
+import type { GatewayKey, GatewayTenant, KeyFetchReply, PersonSerial } from "@cfs/api";
 import { CfsError, isDefect, pause, Periodic } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import type { Awaitable } from "@cfs/vfs";
@@ -40,6 +40,7 @@ export class KeyList implements Drives {
   readonly #rounds: Periodic;
   #keys: ReadonlyMap<string, GatewayKey> = new Map();
   #tenants: ReadonlyMap<string, GatewayTenant> = new Map();
+  #serialByPerson: ReadonlyMap<string, number> = new Map();
   #version = "";
   #encryption: DriveState = "unknown";
   /** When the last call began, and the last one that was answered. */
@@ -62,7 +63,7 @@ export class KeyList implements Drives {
   }
 
   get count(): number {
-    return this.#keys.size;
+    return [...this.#keys.values()].filter(({ isOfRule }) => isOfRule !== true).length;
   }
 
   /** Keys whose secret no server has opened. */
@@ -80,6 +81,11 @@ export class KeyList implements Drives {
 
   get encryption(): DriveState {
     return this.#encryption;
+  }
+
+  /** As new as the last `find`. */
+  isRevoked({ person, serial }: PersonSerial): boolean {
+    return (this.#serialByPerson.get(person) ?? 0) > serial;
   }
 
   refresh(): Promise<void> {
@@ -153,7 +159,7 @@ export class KeyList implements Drives {
     else if (this.#encryption !== "encrypted") this.#encryption = "unknown";
   }
 
-  #take({ version, keys, tenants }: KeyFetchReply): void {
+  #take({ version, keys, tenants, revoked }: KeyFetchReply): void {
     const { source, clock, logger } = this.#parts;
     // A key never changes, and this server may lack a secret that another one has opened.
     const kept = keys.map((next) => {
@@ -169,6 +175,7 @@ export class KeyList implements Drives {
     this.#locked = { count: locked.length, turnsLeft, againMs: clock.monotonicMs() + lockedAgainMs };
     this.#keys = new Map(kept.map((one) => [one.key.accessKey, one]));
     this.#tenants = new Map(tenants.map((one) => [one.id, one]));
+    this.#serialByPerson = new Map(revoked?.people.map(({ person, serial }) => [person, serial]));
     this.#version = version;
   }
 

@@ -23,6 +23,7 @@ import { ClusterKeys } from "./cluster-keys.ts";
 import { addGatewayMetrics, countAnswer } from "./gateway-metrics.ts";
 import { KeyAccess } from "./key-access.ts";
 import { KeyList } from "./key-list.ts";
+import { KeyTrade } from "./key-trade.ts";
 import { TenantRates } from "./tenant-rates.ts";
 import { readTlsFiles } from "./tls-files.ts";
 import type { TlsPair, TlsPaths } from "./tls-files.ts";
@@ -71,12 +72,13 @@ export async function startS3Gateway(config: S3GatewayConfig, logger: Logger): P
   await roots.below(vfs.root);
   await vfs.whenDurable();
   const rates = vfs.root === rootInode ? new TenantRates(machineClock) : null;
-  const access = new KeyAccess({ keys, roots, rates, vfs, checkLeases: () => remote.checkLeases() });
+  const access = new KeyAccess({ keys, roots, rates, vfs, clock: machineClock, checkLeases: () => remote.checkLeases() });
+  const tokens = new KeyTrade({ ...parts, keys, ways: connected.ways });
   const background = { roots: () => allRoots(connected, roots, keys), webhooks: targets && { targets, feed: remote } };
   const service = owner.adopt(s3Service({ ...parts, region, background, drives: keys }), (opened) => opened.close());
   const counting = metrics === null ? {} : { onAnswer: (answer: Answer) => countAnswer(metrics.calls, answer) };
   const server = await S3Server.listen(
-    { ...parts, ...counting, keys: access, service: { ...service, interceptors: [access, ...service.interceptors] } },
+    { ...parts, ...counting, keys: access, tokens, service: { ...service, interceptors: [access, ...service.interceptors] } },
     { ...listen, region, domains, tls },
   ).catch((reason: unknown) => {
     throw reason instanceof CfsError ? reason : addressError(listen, reason as NodeJS.ErrnoException);

@@ -6,9 +6,10 @@
  */
 import { assert, type Clock } from "@cfs/core";
 import type { AccessKey, KeyRing } from "../auth/caller.ts";
-import { claimOf } from "../auth/request-signature.ts";
+import { claimOf, sessionTokenOf } from "../auth/request-signature.ts";
 import { findKey } from "../auth/signer.ts";
 import { msOf } from "../store/times.ts";
+import { isForSts, parseKeyWish, stsAction, stsBodyBytesMax, stsResponse, type TokenService } from "../sts/sts-request.ts";
 import { bodyClaimsOf } from "./body-claims.ts";
 import type { Exchange } from "./exchange.ts";
 import { readFormUpload } from "./form-upload.ts";
@@ -22,13 +23,14 @@ import { VerifiedBody } from "./verified-body.ts";
 export interface DispatcherParts {
   readonly service: { readonly operations: readonly Operation[]; readonly interceptors: readonly Interceptor[] };
   readonly keys: KeyRing;
+  readonly tokens?: TokenService;
   readonly clock: Clock;
 }
 
 /** What is known of a request so far, also if it fails. */
 export interface RequestFacts {
   readonly id: string;
-  operation: OperationName | null;
+  operation: OperationName | typeof stsAction | null;
   /** Only a verified one. */
   accessKey: string | null;
   resource: string;
@@ -59,6 +61,19 @@ function served(operation: Operation, interceptors: readonly Interceptor[]): Ser
   return { headers: [...(operation.headers ?? []), ...interceptors.flatMap(({ headers }) => headers?.[operation.name] ?? [])], run };
 }
 
+/** The token is the only proof, so no signature is looked at. */
+async function tradeToken(
+  tokens: TokenService,
+  { query, headers }: RequestHead,
+  exchange: Exchange,
+  facts: RequestFacts,
+): Promise<S3Response> {
+  facts.operation = stsAction;
+  // Like that operation, it has no rules for checksums.
+  const form = await new VerifiedBody(exchange, bodyClaimsOf("ListBuckets", headers, null)).bytes(stsBodyBytesMax);
+  return stsResponse(await tokens.assume(parseKeyWish(query, form.toString("latin1")), exchange.connection.address), facts.id);
+}
+
 export class Dispatcher {
   readonly #parts: DispatcherParts;
   readonly #domains: readonly string[];
@@ -79,9 +94,10 @@ export class Dispatcher {
 
   async dispatch(exchange: Exchange, facts: RequestFacts): Promise<S3Response> {
     const { method = "", url = "", rawHeaders } = exchange.incoming;
-    const { keys } = this.#parts;
+    const { keys, tokens } = this.#parts;
     const sent = parseHead(method, url, rawHeaders, this.#domains);
     facts.resource = sent.path;
+    if (tokens !== undefined && isForSts(sent)) return tradeToken(tokens, sent, exchange, facts);
     // A browser asks with the URL, and so with the signature, of another method.
     const claim = method === "OPTIONS" ? null : claimOf(sent);
     const head = claim?.head ?? sent;
@@ -93,7 +109,7 @@ export class Dispatcher {
       const upload = await readFormUpload(head, exchange, { keys, isSecure: this.#isSecure, nowMs: this.#nowMs });
       return upload.responseFor(await this.#run(exchange, facts, head, { ...upload, operation: "PutObject" }));
     }
-    const signed = claim && { accessKey: claim.accessKey, key: await findKey(keys, claim.accessKey) };
+    const signed = claim && { accessKey: claim.accessKey, key: await findKey(keys, claim.accessKey, sessionTokenOf(sent)) };
     const signing = claim && signed && claim.verify(signed.key, this.#nowMs());
     if ((operation === "PutObject" || operation === "UploadPart") && !headers.has("content-length") && !headers.has("transfer-encoding"))
       throw new S3Error("MissingContentLength", "You must provide the Content-Length HTTP header.");

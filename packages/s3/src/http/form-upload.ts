@@ -1,7 +1,6 @@
 /** Turns the upload of a browser's form into a PutObject, and its response into that of a form. */
 import type { AccessKey, KeyRing } from "../auth/caller.ts";
 import { checkFormPolicy, type SizeRange } from "../auth/form-policy.ts";
-import { refuseToken } from "../auth/request-signature.ts";
 import { hasSignedV2 } from "../auth/signature-v2.ts";
 import { findKey, parseCredential, signatureAlgorithm, signatureMismatch, Signer, unsupportedSignature } from "../auth/signer.ts";
 import { parseXmlBytes } from "../xml/xml-reader.ts";
@@ -38,19 +37,18 @@ function required(fields: Fields, name: string): string {
 async function signerOfV2(fields: Fields, keys: KeyRing): Promise<FormUpload["signed"]> {
   if (fields.has("x-amz-signature")) throw new S3Error("InvalidArgument", "A form has one signature, of version 2 or of version 4.");
   const accessKey = required(fields, "awsaccesskeyid");
-  const key = await findKey(keys, accessKey);
+  const key = await findKey(keys, accessKey, fields.get("x-amz-security-token"));
   const policy = Buffer.from(required(fields, "policy")).toString("latin1");
   if (!hasSignedV2(key, policy, required(fields, "signature"))) throw signatureMismatch();
   return { accessKey, key };
 }
 
 async function signerOf(fields: Fields, keys: KeyRing): Promise<FormUpload["signed"]> {
-  refuseToken(fields.get("x-amz-security-token"));
   if (fields.has("awsaccesskeyid") || fields.has("signature")) return signerOfV2(fields, keys);
   if (!signatureFields.some((name) => fields.has(name))) return null;
   if (required(fields, "x-amz-algorithm") !== signatureAlgorithm) throw unsupportedSignature();
   const credential = parseCredential(required(fields, "x-amz-credential"), required(fields, "x-amz-date"), "InvalidArgument");
-  const key = await findKey(keys, credential.accessKey);
+  const key = await findKey(keys, credential.accessKey, fields.get("x-amz-security-token"));
   if (!new Signer(key, credential).hasSigned(required(fields, "policy"), required(fields, "x-amz-signature"))) throw signatureMismatch();
   return { accessKey: credential.accessKey, key };
 }

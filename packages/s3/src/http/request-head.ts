@@ -43,7 +43,7 @@ export function uriEncodedPath(path: string): string {
   return /^[\w.~/-]*$/.test(path) ? path : path.split("/").map(uriEncoded).join("/");
 }
 
-function parseQuery(text: string): Map<string, string> {
+export function parseQuery(text: string): Map<string, string> {
   const query = new Map<string, string>();
   for (const pair of text.replaceAll("+", " ").split("&")) {
     if (pair === "") continue;

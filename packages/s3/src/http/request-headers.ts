@@ -19,6 +19,7 @@ const commonHeaders: ReadonlySet<string> = new Set([
   "x-amz-decoded-content-length",
   "x-amz-request-payer",
   "x-amz-sdk-checksum-algorithm",
+  "x-amz-security-token",
   "x-amz-te",
   "x-amz-trailer",
   "x-amz-user-agent",

@@ -41,6 +41,7 @@ const statusByCode = {
   InvalidStorageClass: 400,
   InvalidTag: 400,
   InvalidToken: 400,
+  ExpiredToken: 400,
   InvalidURI: 400,
   KeyTooLongError: 400,
   MalformedACLError: 400,
@@ -84,6 +85,13 @@ const statusByCode = {
   QuotaExceeded: 403,
   // A key cannot be both a file and a directory.
   KeyConflict: 409,
+  // Of STS.
+  ExpiredTokenException: 400,
+  IDPCommunicationError: 400,
+  InvalidAction: 400,
+  InvalidIdentityToken: 400,
+  Throttling: 400,
+  ValidationError: 400,
 } as const;
 
 export type S3ErrorCode = keyof typeof statusByCode;

@@ -5,6 +5,7 @@ import { Server as TlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { CfsError, type Logger, type Random, waitAtMost } from "@cfs/core";
+import { stsAction, stsErrorResponse } from "../sts/sts-request.ts";
 import { xmlDocument, xmlResponse } from "../xml/xml-writer.ts";
 import { type Connection, Connections } from "./connections.ts";
 import { Dispatcher, type DispatcherParts, type RequestFacts } from "./dispatcher.ts";
@@ -12,12 +13,11 @@ import { Exchange } from "./exchange.ts";
 import { HeldMemory } from "./held-memory.ts";
 import { bufferedBytesMax, connectionsMax, headerBytesMax, headerCountMax, headersWaitMs, idleConnectionMs } from "./limits.ts";
 import type { S3Response } from "./operation.ts";
-import type { OperationName } from "./routes.ts";
 import { S3Error, type S3ErrorCode } from "./s3-error.ts";
 
 export interface Answer {
   /** Null for a request that names no operation. */
-  readonly operation: OperationName | null;
+  readonly operation: RequestFacts["operation"];
   /** Of the error, if one broke a response that had begun. */
   readonly status: number;
   readonly code: S3ErrorCode | null;
@@ -72,7 +72,9 @@ function withCertificate<T>(use: () => T): T {
   }
 }
 
-function errorResponse({ code, message, status, fields, headers }: S3Error, { id, resource }: RequestFacts): S3Response {
+function errorResponse(error: S3Error, { id, resource, operation }: RequestFacts): S3Response {
+  if (operation === stsAction) return stsErrorResponse(error, id);
+  const { code, message, status, fields, headers } = error;
   return { ...xmlResponse("Error", { Code: code, Message: message, ...fields, Resource: resource, RequestId: id }, headers), status };
 }
 

@@ -8,6 +8,15 @@ import type { IssuerInfo } from "@cfs/api";
 export interface AddressReply {
   /** HOST:PORT for `--server`. */
   readonly address: string;
+  /** The host of the login provider. Absent without one. */
+  readonly provider?: string | undefined;
+}
+
+export interface LoginStart {
+  /** At the provider. */
+  readonly url: string;
+  /** The page brings it back with the answer of the provider. */
+  readonly handle: string;
 }
 
 export interface SignInReply {

@@ -14,6 +14,7 @@ import { addressOf, addressText, UnaryClient } from "@cfs/rpc";
 import type { Address, Handlers } from "@cfs/rpc";
 import { fingerprintOf, isGrant, isLoopback } from "@cfs/trust";
 import type { PeerIdentity } from "@cfs/trust";
+import { loginStanding, withPerson } from "../login/login-standing.ts";
 import type { NodeTrust } from "../trust/node-trust.ts";
 import { ownAddress } from "../trust/reachable.ts";
 import type { SpareLink } from "./contract.ts";
@@ -25,7 +26,7 @@ export interface LinkParts {
   readonly logger: Logger;
   readonly signIns: SignIns;
   /** Null on a server without certificates. */
-  readonly trust: Pick<NodeTrust, "cluster" | "identities" | "security" | "audit" | "check"> | null;
+  readonly trust: Pick<NodeTrust, "cluster" | "identities" | "logins" | "security" | "audit" | "check"> | null;
 }
 
 export interface LinkPlaces {
@@ -51,9 +52,12 @@ export function originOf({ host, port }: Address, advertise: readonly Address[],
 function visitorOf({ clock, trust }: LinkParts, { visitor = null }: DashboardLinkRequest, caller: PeerIdentity | null): Visitor {
   const keyring = trust?.cluster.label ?? "";
   const untilMs = clock.monotonicMs() + Math.min(signInMs, visitor?.remainingMs ?? signInMs);
-  if (visitor === null || caller === null) return { identity: caller, keyring, untilMs };
+  const own = caller?.person === undefined ? undefined : trust?.cluster.book.people.logins.get(caller.id);
+  if (visitor === null || caller === null) return { identity: caller, login: own, keyring, untilMs };
   if (caller.role !== "node") throw new CfsError("NOT_PERMITTED", "only a server may ask for the link of somebody else");
-  return { identity: { role: "client", id: visitor.id, grants: visitor.grants.filter(isGrant) }, keyring, untilMs };
+  const { id, grants, login: sent = null } = visitor;
+  const login = sent === null ? undefined : { ...sent, isSignedOut: false };
+  return { identity: withPerson({ role: "client", id, grants: grants.filter(isGrant) }, login), login, keyring, untilMs };
 }
 
 export function linkHandlers(parts: LinkParts, { http, advertise }: LinkPlaces): Handlers<DashboardService> {
@@ -68,7 +72,7 @@ export function linkHandlers(parts: LinkParts, { http, advertise }: LinkPlaces):
       }
       const isLocal = origin.startsWith("http:");
       return {
-        url: `${origin}/dashboard/#${signIns.newLink(visitorOf(parts, request, identity))}`,
+        url: request.isOriginOnly === true ? origin : `${origin}/dashboard/#${signIns.newLink(visitorOf(parts, request, identity))}`,
         validMs: linkMs,
         fingerprint: isLocal || trust === null ? "" : fingerprintOf(trust.cluster.secrets.certificate),
         isLocal,
@@ -79,16 +83,16 @@ export function linkHandlers(parts: LinkParts, { http, advertise }: LinkPlaces):
 }
 
 /** Why this visitor has no access any more; null while there is access. */
-export function lostAccess({ trust }: LinkParts, { identity, keyring }: Visitor): CfsError | null {
+export function lostAccess({ trust, clock }: LinkParts, { identity, keyring, login }: Visitor): CfsError | null {
   if (trust === null) return null;
   if (identity === null || keyring !== trust.cluster.label) return new CfsError("KEY_EXPIRED", "the authority of the cluster has changed");
-  return trust.cluster.standing(identity);
+  return login === undefined ? trust.cluster.standing(identity) : loginStanding(trust.cluster.book.people, login, clock.wallTime().sec);
 }
 
-export async function spareLinks(parts: LinkParts, { identity, untilMs }: Visitor, nodes: readonly Node[]): Promise<SpareLink[]> {
+export async function spareLinks(parts: LinkParts, { identity, untilMs, login }: Visitor, nodes: readonly Node[]): Promise<SpareLink[]> {
   const { clock, logger, trust } = parts;
   const remainingMs = Math.max(0, Math.floor(untilMs - clock.monotonicMs()));
-  const visitor = { id: identity?.id ?? "", grants: identity?.grants ?? [], remainingMs };
+  const visitor = { id: identity?.id ?? "", grants: identity?.grants ?? [], remainingMs, login: login ?? null };
   const ask = async ({ number: node, address }: Node): Promise<SpareLink[]> => {
     try {
       const [target, options] = [addressOf(address), { timeoutMs: spareTimeoutMs }];

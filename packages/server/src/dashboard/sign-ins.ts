@@ -8,11 +8,14 @@
  */
 import { createHash, randomBytes } from "node:crypto";
 import type { Clock } from "@cfs/core";
+import type { Login } from "@cfs/namespace";
 import type { PeerIdentity } from "@cfs/trust";
 
 export interface Visitor {
   /** Null on a server without certificates. */
   readonly identity: PeerIdentity | null;
+  /** Of a person. It then decides about access, in place of an enrolment. */
+  readonly login?: Login | undefined;
   /** The authorities at the time of the link. A rotation may follow a leak, so it ends sign-ins. */
   readonly keyring: string;
   /** On the monotonic clock. */
@@ -26,13 +29,19 @@ export interface SignInSecrets {
 
 export const linkMs: number = 15 * 60_000;
 export const signInMs: number = 12 * 3_600_000;
-/** Of links, and of sign-ins. One more ends the oldest. */
+/** Of links, and of sign-ins. One more ends the oldest of whoever has most. */
 export const entriesMax = 1_024;
 
 type Entries = Map<string, { readonly visitor: Visitor; readonly untilMs: number }>;
 
 const newSecret = (): string => randomBytes(24).toString("base64url");
 const keyOf = (...secrets: readonly string[]): string => createHash("sha256").update(JSON.stringify(secrets)).digest("hex");
+
+/** So a viewer who signs in again and again does not push the administrators out. */
+function oldestOfLargestOwner(entries: Entries): string {
+  const byOwner = Map.groupBy(entries, ([, { visitor }]) => visitor.login?.subject ?? visitor.identity?.id);
+  return [...byOwner.values()].reduce((most, own) => (own.length > most.length ? own : most))[0]?.[0] ?? "";
+}
 
 export class SignIns {
   readonly #clock: Pick<Clock, "monotonicMs">;
@@ -79,7 +88,7 @@ export class SignIns {
   #add(entries: Entries, key: string, visitor: Visitor, untilMs: number): void {
     const nowMs = this.#clock.monotonicMs();
     for (const [old, entry] of entries) if (entry.untilMs <= nowMs) entries.delete(old);
-    if (entries.size >= entriesMax) entries.delete(entries.keys().next().value ?? "");
+    if (entries.size >= entriesMax) entries.delete(oldestOfLargestOwner(entries));
     entries.set(key, { visitor, untilMs });
   }
 }

@@ -26,7 +26,9 @@ async function serve({ hasTrust = true } = {}) {
   const secrets = await createAuthority(systemRandom(), "c".repeat(32), 1e9);
   const cluster = { label: "first", secrets, standing: vi.fn<() => CfsError | null>(() => null) };
   const audit = { write: vi.fn<() => Promise<void>>() };
-  const trust = hasTrust ? ({ cluster, audit, check: { reject: () => undefined } } as unknown as LinkParts["trust"]) : null;
+  const trust = hasTrust
+    ? ({ cluster, audit, logins: { settings: {} }, check: { reject: () => undefined } } as unknown as LinkParts["trust"])
+    : null;
   const parts = { clock, logger: silentLogger, signIns: new SignIns(clock), trust };
   const handler = vi.fn<() => Promise<object>>(async () => ({ details: {} }));
   const calls = new Proxy({}, { get: () => handler }) as Handlers<AdminService>;

@@ -1,7 +1,7 @@
 /**
  * Everything below /dashboard/: the files of the page, sign-in, and the calls of the page.
  *
- * Invariants: only the files and the address of this server need no sign-in. Without TLS,
+ * Invariants: only the files, the address of this server and the ways in are open. Without TLS,
  * the peer and the Host header must be loopback, so a name that somebody has pointed at 127.0.0.1
  * gets nothing. Calls are POST requests from the page's own origin.
  */
@@ -10,8 +10,9 @@ import type { AdminService } from "@cfs/api";
 import { CfsError, withoutCallNames } from "@cfs/core";
 import { addressText } from "@cfs/rpc";
 import type { CallContext, Handlers } from "@cfs/rpc";
+import { identityOfLogin } from "../login/login-standing.ts";
 import { peerName } from "../trust/cluster-trust.ts";
-import type { AddressReply, Refusal, SignInReply } from "./contract.ts";
+import type { AddressReply, LoginStart, Refusal, SignInReply } from "./contract.ts";
 import { shownIssuers } from "./issuers.ts";
 import { jsonCall, type JsonCallParts, readJson } from "./json-call.ts";
 import { lostAccess, spareLinks } from "./links.ts";
@@ -19,6 +20,7 @@ import type { LinkParts } from "./links.ts";
 import { readManualFile } from "./manual-files.ts";
 import { shownVisitor } from "./me.ts";
 import type { PageFile } from "./page-files.ts";
+import { signInMs } from "./sign-ins.ts";
 import type { SignInSecrets, Visitor } from "./sign-ins.ts";
 
 export interface SiteParts extends LinkParts {
@@ -113,13 +115,16 @@ export class DashboardSite {
 
   async #call(visit: Visit, name: string): Promise<unknown> {
     const { signIns, calls } = this.#parts;
-    if (name === "address") return { address: this.#parts.address() } satisfies AddressReply;
+    if (name === "address") return this.#address;
+    if (name === "login-begin" || name === "login-finish") return this.#logIn(visit, name);
     if (name === "sign-in") return this.#signIn(visit, (await readJson(visit.request))["secret"]);
     const secrets = this.#secretsOf(visit);
     const visitor = this.#admitted(signIns.visitorOf(secrets), "this browser is not signed in");
     const json = await readJson(visit.request);
     if (name === "sign-out") {
       signIns.end(secrets);
+      // The other servers learn of it, so that the spare links of this browser end too.
+      if (visitor.login?.isBrowser === true) this.#parts.trust?.logins.store.saveLater({ ...visitor.login, isSignedOut: true });
       this.#setCookie(visit, "; Max-Age=0");
       return {};
     }
@@ -141,6 +146,23 @@ export class DashboardSite {
     }
   }
 
+  get #address(): AddressReply {
+    const issuer = this.#parts.trust?.logins.settings.info?.issuer;
+    return { address: this.#parts.address(), provider: issuer && new URL(issuer).host };
+  }
+
+  async #logIn(visit: Visit, name: "login-begin" | "login-finish"): Promise<LoginStart | SignInReply> {
+    const { trust, clock } = this.#parts;
+    const { handle, query } = await readJson(visit.request);
+    if (trust === null) throw new CfsError("NOT_FOUND", "a server without certificates has no login provider");
+    if (name === "login-begin") return trust.logins.beginInBrowser(visit.request.headers.origin ?? "", visit.peer);
+    if (typeof handle !== "string" || typeof query !== "string")
+      throw new CfsError("INVALID", "the end of a login needs its handle and a query");
+    const login = await trust.logins.finishInBrowser(handle, query, visit.peer);
+    const identity = identityOfLogin(trust.cluster.book.people, login);
+    return this.#begin(visit, { identity, login, keyring: trust.cluster.label, untilMs: clock.monotonicMs() + signInMs });
+  }
+
   #admitted(visitor: Visitor | null, whyNone: string): Visitor {
     if (visitor === null) throw new CfsError("KEY_REJECTED", whyNone);
     const loss = lostAccess(this.#parts, visitor);
@@ -149,7 +171,7 @@ export class DashboardSite {
   }
 
   async #signIn(visit: Visit, secret: unknown): Promise<SignInReply> {
-    const { signIns, trust, clock } = this.#parts;
+    const { signIns, trust } = this.#parts;
     const fact = { did: "sign in", object: "dashboard" };
     let visitor: Visitor;
     try {
@@ -160,6 +182,11 @@ export class DashboardSite {
     }
     if (visitor.identity !== null)
       await trust?.audit.write({ ...fact, who: `${peerName(visitor.identity)} at ${visit.peer}`, result: "ok" });
+    return this.#begin(visit, visitor);
+  }
+
+  #begin(visit: Visit, visitor: Visitor): SignInReply {
+    const { signIns, clock } = this.#parts;
     const { cookie, proof } = signIns.begin(visitor);
     this.#setCookie(visit, `${cookie}; Max-Age=${Math.ceil((visitor.untilMs - clock.monotonicMs()) / 1000)}`);
     return { proof };

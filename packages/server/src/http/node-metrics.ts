@@ -19,6 +19,7 @@ export interface NodeMetricsParts {
   readonly isServing: () => boolean;
   /** Connections and calls from other machines, by reason; empty without certificates. */
   readonly kerberosRefusals: () => Readonly<Record<string, number>>;
+  readonly logins: () => Readonly<Record<string, number>>;
   readonly rejections: () => Readonly<Record<string, number>>;
   readonly relay: Pick<Relay, "reports" | "relayedBytes">;
   readonly upkeep: {
@@ -53,6 +54,9 @@ export class NodeMetrics {
     );
     set.counter("cfs_kerberos_refusals_total", "Tickets that were refused, by reason", () =>
       Object.entries(parts.kerberosRefusals()).map(([reason, count]) => [{ reason }, count]),
+    );
+    set.counter("cfs_logins_total", "Sign-ins by the login provider, by result", () =>
+      Object.entries(parts.logins()).map(([result, count]) => [{ result }, count]),
     );
     set.counter("cfs_rejections_total", "Connections and calls from other machines that were rejected, by reason", () =>
       Object.entries(parts.rejections()).map(([reason, count]) => [{ reason }, count]),

@@ -12,9 +12,9 @@ export function scrubDamageEvent(badCount: number, repairedCount: number): Happe
   return { kind: "scrub", level: levelOf(badCount, repairedCount), text };
 }
 
-export function actionEvent({ who, call: { audit, event }, request, reply }: Action, self: number): Happening | null {
+export function actionEvent({ who, isPerson = false, call: { audit, event }, request, reply }: Action, self: number): Happening | null {
   if (event === null) return null;
-  const by = `an administrator (${who})`;
+  const by = isPerson ? who : `an administrator (${who})`;
   const told = event(request as never, reply as never, self);
   if (typeof told === "string") return { kind: "action", level: "note", text: `${by} has ${told}` };
   return {

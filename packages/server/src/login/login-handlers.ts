@@ -9,7 +9,7 @@ import { loginInfo } from "./login-standing.ts";
 import type { LoginStore } from "./login-store.ts";
 
 type Run = () => Promise<Partial<LoginChangeReply>>;
-/** Writes the audit log, and ends the connections of who has lost a right. */
+/** Writes the audit log. Connections end with the next recheck, so the caller gets the reply. */
 type Audited = (context: CallContext, act: { readonly did: string; readonly object: string; readonly run: Run }) => ReturnType<Run>;
 
 async function revoke(store: LoginStore, { subject, isDenied }: PersonRevokeRequest): ReturnType<Run> {
@@ -45,7 +45,10 @@ export function loginHandlers(
     loginProviderSet: (request, context) => {
       const mappings = request.mappings.map(({ group, role }) => `${group}=${role}`);
       const object = [request.issuer.replace(/\/\/[^/]*@/, "//"), "client", request.clientId, ...mappings].join(" ");
-      return changeProvider(context, "set login provider", object, async () => ({ warnings: await settings.set(request) }));
+      return changeProvider(context, "set login provider", object, async () => ({
+        warnings: await settings.set(request),
+        provider: settings.info,
+      }));
     },
     loginProviderShow: ({ withRedirects }) => settings.show(withRedirects),
     loginProviderRemove: (_request, context) => {

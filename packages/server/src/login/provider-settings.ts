@@ -122,6 +122,12 @@ export class ProviderSettings {
     };
     const origins = withRedirects ? [this.origin, ...(await Promise.all((log.others ?? []).map(originAt)))] : [];
     const redirectUris = [...new Set(origins)].flatMap((origin) => (origin === null ? [] : [new URL(redirectPath, origin).href]));
-    return { provider: this.info, redirectUris, silentServers, authority: fingerprintOf(cluster.secrets.authorities[0] as string) };
+    return {
+      provider: this.info,
+      redirectUris,
+      silentServers,
+      address: cluster.addresses[0] ?? "",
+      authority: fingerprintOf(cluster.secrets.authorities[0] as string),
+    };
   }
 }

@@ -17,6 +17,8 @@ const withoutKey = (name: string, value: unknown): unknown => (name === "key" ? 
 
 export interface Action {
   readonly who: string;
+  /** Then `who` begins with a name. */
+  readonly isPerson?: boolean;
   readonly call: Audited;
   readonly request: unknown;
   /** The last one of a stream. */
@@ -34,7 +36,8 @@ type Write = (result: string, reply?: unknown) => Promise<void>;
 function writerOf({ audit, onAction }: Witnesses, call: Audited, request: unknown, { identity, peer, isForwarded }: CallContext): Write {
   const who = identity === null ? peer : `${peerName(identity)} at ${peer}`;
   return async (result, reply) => {
-    if (!isForwarded && result === (call.endsServer ? "begun" : "ok")) onAction({ who, call, request, reply });
+    if (!isForwarded && result === (call.endsServer ? "begun" : "ok"))
+      onAction({ who, isPerson: identity?.person !== undefined, call, request, reply });
     await audit?.write({ who, did: call.audit, object: JSON.stringify(request, withoutKey).slice(0, objectCharsMax), result });
   };
 }

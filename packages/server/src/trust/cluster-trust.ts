@@ -19,9 +19,11 @@ import {
   lifetimes,
   limitedRoleOf,
   newSecret,
+  personName,
   secretHash,
 } from "@cfs/trust";
 import type { Grant, Keyring, KeyringEntry, NodeSecrets, PeerIdentity, Role } from "@cfs/trust";
+import { loginStanding } from "../login/login-standing.ts";
 import type { AuthorityKeys } from "./authority-secret.ts";
 
 /** The first shard, as this node reaches it. */
@@ -251,7 +253,9 @@ export class ClusterTrust {
 
   /** Why the owner of a good certificate has no access any more; null when it has. */
   standing(identity: PeerIdentity): CfsError | null {
-    const { enrolments, tickets } = this.book;
+    const { enrolments, tickets, people } = this.book;
+    const login = identity.role === "client" ? people.logins.get(identity.id) : undefined;
+    if (login !== undefined) return loginStanding(people, login, this.#nowSec);
     const known = enrolments.get(identity.id);
     // A node that has just joined knows nobody. It learns the rest from other nodes, so these come
     // in by their certificates.
@@ -289,7 +293,8 @@ export function labelOf(keyring: Keyring): string {
   return keyringLabel(certificatesOf(keyring));
 }
 
-export function peerName({ role, id }: PeerIdentity): string {
+export function peerName({ role, id, person, subject = "" }: PeerIdentity): string {
+  if (person !== undefined) return personName({ name: person, subject });
   return `${role} ${id.slice(0, 8)}`;
 }
 

@@ -11,6 +11,7 @@ import type { Clock } from "@cfs/core";
 import type { Credentials, KnownPeer, ServerSecurity } from "@cfs/rpc";
 import { expired, judgeCertificate, mayCall } from "@cfs/trust";
 import type { AuditFact, JudgedPeer } from "@cfs/trust";
+import { withPerson } from "../login/login-standing.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { callRefusal } from "./call-refusal.ts";
 import { peerName } from "./cluster-trust.ts";
@@ -72,12 +73,13 @@ export class PeerCheck implements ServerSecurity {
     if (certificate === null) return null;
     const { clusterId, authorities } = this.#parts.trust.secrets;
     try {
-      return judgeCertificate(certificate, {
+      const { identity, untilSec } = judgeCertificate(certificate, {
         clusterId,
         authorities: authorities.map((text) => new X509Certificate(text)),
         nowSec: this.#parts.clock.wallTime().sec,
         actsAs: "client",
       });
+      return { identity: withPerson(identity, this.#parts.trust.book.people.logins.get(identity.id)), untilSec };
     } catch (reason) {
       return CfsError.from(reason);
     }

@@ -20,6 +20,7 @@ import type { CallContext, Handlers } from "@cfs/rpc";
 import { fingerprintOf, grantKinds, isGrant, lifetimes } from "@cfs/trust";
 import type { Role } from "@cfs/trust";
 import { clientNamed } from "../admin/client-named.ts";
+import { loginHandlers } from "../login/login-handlers.ts";
 import { replyOf } from "./certificate-reply.ts";
 import { peerName } from "./cluster-trust.ts";
 import type { ClusterTrust, IssuedCertificate } from "./cluster-trust.ts";
@@ -28,7 +29,10 @@ import type { NodeTrust } from "./node-trust.ts";
 import type { TradedTicket } from "./ticket-desk.ts";
 
 export interface TrustHandlerParts {
-  readonly trust: Pick<NodeTrust, "cluster" | "audit" | "check" | "recheck" | "rotation" | "secretsFor" | "tickets" | "identities">;
+  readonly trust: Pick<
+    NodeTrust,
+    "cluster" | "audit" | "check" | "recheck" | "rotation" | "secretsFor" | "tickets" | "identities" | "logins"
+  >;
   /** The mounts that have a session. */
   readonly mounts: () => readonly Client[];
 }
@@ -215,6 +219,10 @@ export function trustHandlers({ trust, mounts }: TrustHandlerParts): Handlers<Tr
   return {
     ...kerberosHandlers(trust),
     ...issuerHandlers(trust),
+    ...loginHandlers(trust, (context, act) => {
+      const object = act.object.slice(0, 2_000);
+      return audited(trust, context, { ...act, object, nameOf: () => object });
+    }),
     enrol: async ({ secret, role, name, certificateRequest: request, id, voucher }, context) => {
       const wish = { secret, role: roleOf(role), name, request, id: id === "" ? null : id };
       const object = JSON.stringify(name.slice(0, 64));

@@ -1,0 +1,81 @@
+/** The login provider, the roles of its groups, and the people who are signed in. */
+import type { LoginInfo, LoginProviderShowReply, PersonListReply, RoleMapping } from "@cfs/api";
+import { shellWord } from "@cfs/core/format";
+import type { JSX } from "preact";
+import { post, usePoll } from "../api.ts";
+import { useMay } from "../me.ts";
+import { ActionForm } from "../parts/action-form.tsx";
+import { Action } from "../parts/action.tsx";
+import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Table } from "../parts/table.tsx";
+import type { Column } from "../parts/table.tsx";
+import { moment, shown } from "../text.ts";
+
+function Revoke({ name, subject }: LoginInfo): JSX.Element {
+  const run = async (): Promise<string> => {
+    await post("personRevoke", { subject });
+    return `The logins of ${shown(name)} have ended.`;
+  };
+  return (
+    <ActionForm
+      effect="All sign-ins, terminal logins and short S3 keys of this person end. The person can sign in again while the provider allows it."
+      command={`cfs admin person revoke --subject ${shellWord(subject)}`}
+      submit="Revoke"
+      run={run}
+    />
+  );
+}
+
+const mappingColumns: readonly Column<RoleMapping>[] = [
+  { title: "Group", kind: "name", cell: ({ group }) => shown(group) },
+  { title: "Role", kind: "name", cell: ({ role }) => shown(role) },
+];
+
+const loginColumns: readonly Column<LoginInfo>[] = [
+  { title: "Person", kind: "name", cell: ({ name }) => shown(name) },
+  { title: "Subject", kind: "name", isMinor: true, cell: ({ subject }) => shown(subject) },
+  { title: "Role", kind: "name", cell: ({ role }) => shown(role) },
+  { title: "From", kind: "name", isMinor: true, cell: ({ isBrowser, host }) => `${isBrowser ? "browser" : "terminal"} at ${host}` },
+  { title: "Since", kind: "name", isMinor: true, cell: ({ since }) => moment(since * 1000) },
+  {
+    title: "Access",
+    kind: "name",
+    cell: (login) => (
+      <Action call="personRevoke" label="Revoke" title={`Revoke the logins of ${shown(login.name)}`}>
+        <Revoke {...login} />
+      </Action>
+    ),
+  },
+];
+
+function Provider({ provider = null, logins }: LoginProviderShowReply & PersonListReply): JSX.Element {
+  if (provider === null)
+    return <Empty title="People cannot sign in with the logins of your company" command="cfs admin login-provider set --help" />;
+  return (
+    <>
+      <p>
+        People sign in at <strong>{shown(provider.issuer)}</strong>, where this cluster is the client {shown(provider.clientId)}.
+      </p>
+      <Table label="Roles of groups" columns={mappingColumns} rows={provider.mappings} rowsAtFirst={10} />
+      {logins.length > 0 && <Table label="People who are signed in" columns={loginColumns} rows={logins} rowsAtFirst={10} />}
+    </>
+  );
+}
+
+async function ask(signal: AbortSignal): Promise<LoginProviderShowReply & PersonListReply> {
+  const settings = await post<LoginProviderShowReply>("loginProviderShow", {}, { signal });
+  return { ...settings, ...(await post<PersonListReply>("personList", {}, { signal })) };
+}
+
+function Logins(): JSX.Element {
+  const answer = usePoll(["logins"], ask, { everyMs: 10_000 });
+  return (
+    <Panel title="Login provider">
+      <Loaded answer={answer}>{(reply) => <Provider {...reply} />}</Loaded>
+    </Panel>
+  );
+}
+
+export function LoginsPanel(): JSX.Element | null {
+  return useMay("personList") ? <Logins /> : null;
+}
