@@ -25,3 +25,7 @@ export { BlockCache } from "./cache/block-cache.ts";
 export { MemoryStore } from "./cache/memory-store.ts";
 export { checkCacheDirectory, openDiskStore } from "./cache/disk-store.ts";
 export type { DiskStore } from "./cache/disk-store.ts";
+export { Restore } from "./trash/restore.ts";
+export type { Restored, TrashProgress } from "./trash/restore.ts";
+export { idOf, pathOf, UserTrash } from "./trash/user-trash.ts";
+export type { UserTrashParts } from "./trash/user-trash.ts";

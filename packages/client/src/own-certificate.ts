@@ -172,6 +172,10 @@ export class OwnCertificate {
     return idsOfGrants(this.#credentials.grants);
   }
 
+  get grants(): readonly string[] {
+    return this.#credentials.grants;
+  }
+
   get clusterId(): string {
     return this.#credentials.clusterId;
   }

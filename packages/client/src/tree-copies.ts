@@ -38,13 +38,13 @@ export async function clonePath(
 export async function restoreSnapshot(
   connected: ConnectedVfs,
   snapshot: SnapshotTop,
-  place: { readonly to: readonly Name[] } | { readonly keepPresent: Parameters<typeof restore>[2] },
+  place: { readonly to: readonly Name[] } | { readonly keepPresent: Parameters<typeof restore>[2]; readonly fileName?: Name | undefined },
   listener: CopyListener,
 ): Promise<ApplyResult> {
   const source = viewSource(connected.vfs.liveTree, connected.remote, snapshot.consistencyPoint);
   const options = { ...optionsOf(connected, listener), source, caller: superuser };
   const from = await inodeIn(source, snapshot.inode as InodeNumber);
-  return "to" in place ? clone(options, from, place.to) : restore(options, from, place.keepPresent);
+  return "to" in place ? clone(options, from, place.to) : restore(options, from, place.keepPresent, place.fileName);
 }
 
 export function gatherPath(connected: ConnectedVfs, request: GatherRequest, signal: AbortSignal): Promise<Gathered> {

@@ -10,7 +10,7 @@ export { upgradeMount } from "./upgrade.ts";
 export type { MountAnswer, MountStatus } from "./control-socket.ts";
 export type { MountFlag } from "./mount-flags.ts";
 export type { CacheMode, Mounted, MountOptions } from "./mount.ts";
-export type { Restored, TrashProgress } from "./trash/restore.ts";
+export type { Restored, TrashProgress } from "@cfs/client";
 export type { TrashItem, TrashListed, TrashTotals } from "./trash/trash-methods.ts";
 export type { CachePin } from "./calls/cache-methods.ts";
 export type { WarmupProgress, WarmupResult } from "./calls/warmup.ts";

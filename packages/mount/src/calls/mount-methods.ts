@@ -1,12 +1,11 @@
 /** The commands that users can have a mount carry out, and the start of their socket. */
-import { clonePath } from "@cfs/client";
+import { clonePath, pathOf } from "@cfs/client";
 import type { ConnectedVfs } from "@cfs/client";
 import { CfsError, mountAt } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { ownCallSocket } from "../socket-paths.ts";
 import { tenantDepth, tenantPrefix } from "../tenant-paths.ts";
 import { trashMethods } from "../trash/trash-methods.ts";
-import { pathOf } from "../trash/user-trash.ts";
 import { addFilesMethod } from "./add-files-method.ts";
 import { type CachedMount, cacheMethods } from "./cache-methods.ts";
 import type { CallAccess } from "./call-access.ts";

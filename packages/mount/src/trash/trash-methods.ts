@@ -1,10 +1,9 @@
 /** `cfs trash list`, `restore` and `empty`, as the mount carries them out for a user. */
+import { idOf, pathOf, Restore, UserTrash } from "@cfs/client";
+import type { UserTrashParts } from "@cfs/client";
 import { CfsError } from "@cfs/core";
 import type { ListedTrash } from "@cfs/session/client";
 import type { CallMethods, MountCall } from "../calls/mount-call.ts";
-import { Restore } from "./restore.ts";
-import { idOf, pathOf, UserTrash } from "./user-trash.ts";
-import type { UserTrashParts } from "./user-trash.ts";
 
 export interface TrashItem extends Pick<ListedTrash, "kind" | "uid" | "removerUid" | "sizeBytes" | "heldBytes" | "expiresMs"> {
   readonly id: string;

@@ -67,9 +67,10 @@ async function cloneTree(walk: Walk, from: Inode, at: EntryName, path: string): 
 }
 
 /** The file gets its name when it is complete. The next run removes what a killed one has left. */
-async function cloneFile(walk: Walk, from: Inode, at: EntryName, path: string): Promise<void> {
+export async function cloneFile(walk: Walk, from: Inode, at: EntryName, path: string, mayReplace = false): Promise<void> {
   const { tree, caller } = walk.options;
-  if ((await tree.child(at.parent, at.name)) !== null) throw new CfsError("EXISTS", `${path} exists`);
+  const isTaken = (await tree.child(at.parent, at.name)) !== null;
+  if (isTaken && !mayReplace) throw new CfsError("EXISTS", `${path} exists`);
   const copies = new InodeCopies(walk);
   const id = `${caller.uid}-${nameHash(at.name)}`;
   const draft = { parent: at.parent, name: draftName("clone", id) };
@@ -84,11 +85,11 @@ async function cloneFile(walk: Walk, from: Inode, at: EntryName, path: string): 
     await copies.fill(from, to);
     await walk.settle();
     if (!(await isOurs())) throw new CfsError("BUSY", `another command makes ${path}`);
-    await tree.rename(to.ino, draft, at, caller);
+    await tree[isTaken ? "replace" : "rename"](to.ino, draft, at, caller);
   } catch (reason) {
     if (await isOurs()) await tree.unlink(to, draft, caller);
     throw reason;
   }
   await copies.copyFlags(from, to.ino);
-  walk.result.madeCount++;
+  walk.result[isTaken ? "changedCount" : "madeCount"]++;
 }

@@ -3,6 +3,7 @@ import { CfsError, gatewayFolders, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { Inode } from "@cfs/namespace";
 import { Applier } from "./applier.ts";
+import { cloneFile } from "./clone.ts";
 import { InodeCopies } from "./inode-copies.ts";
 import { shownPath, wayTo } from "./tree-paths.ts";
 import { walking } from "./walk.ts";
@@ -14,12 +15,13 @@ const serviceFolders = [...Object.values(gatewayFolders), ".cfs-sites", ".cfs-co
 /**
  * The caller is root. Directories that are missing on the way are made as they were, but empty.
  * `keepPresent` is called with the target before anything in it changes. Resolves when all is
- * durable.
+ * durable. With `fileName`, only that entry of `from` comes back, which is no directory.
  */
 export function restore(
   options: ApplyOptions,
   from: Inode,
   keepPresent: (target: InodeNumber, path: readonly Name[]) => Promise<void>,
+  fileName?: Name,
 ): Promise<ApplyResult> {
   const { tree, source } = options;
   return walking(options, from, async (walk) => {
@@ -39,6 +41,14 @@ export function restore(
       to = present.ino;
     }
     await walk.settle();
+    if (fileName !== undefined) {
+      const file = await source.child(from.ino, fileName);
+      const shown = shownPath([...path, fileName]);
+      if (file === null || file.kind === "directory") throw new CfsError("NOT_FOUND", `the snapshot has no file ${shown}`);
+      const isTaken = (await tree.child(to, fileName)) !== null;
+      if (isTaken) await keepPresent(to, path);
+      return cloneFile(walk, file, { parent: to, name: fileName }, shown, isTaken);
+    }
     await keepPresent(to, path);
     const spared: Name[] = [];
     for (const name of to === rootInode ? serviceFolders : []) if ((await tree.child(to, name)) !== null) spared.push(name);

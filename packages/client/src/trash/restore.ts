@@ -18,6 +18,8 @@ export interface RestoreRequest {
   readonly id: string | null;
   /** In a directory, all that was deleted since this second. Null: what was deleted together. */
   readonly sinceSec: number | null;
+  /** Hears from which second on deletes come back, before any does. It may return a later one. */
+  readonly confirmSince?: (sinceSec: number) => Promise<number>;
 }
 
 export interface TrashProgress {
@@ -93,7 +95,7 @@ export class Restore {
     const present = await this.#trash.find(path);
     const isFillable = present?.kind === "directory" && to === null && id === null;
     const version = id === null && !isFillable ? await this.#newestInParent() : null;
-    if (version !== null) return this.#bringBack(version);
+    if (version !== null) return this.bringBack(version);
     const deletes = new Deletes();
     const newest: { version: ListedTrash | null; inside: ListedTrash | null } = { version: null, inside: null };
     const wanted = pathOf(path);
@@ -105,7 +107,7 @@ export class Restore {
       }
     }
     if (newest.inside !== null) return this.#fill(deletes, newest.inside);
-    if (newest.version !== null) return this.#bringBack(newest.version);
+    if (newest.version !== null) return this.bringBack(newest.version);
     throw new CfsError("NOT_FOUND", `your trash has no ${id === null ? shownPath(path) : `entry ${shownText(id)}`}`, {
       details: { next: "see what it has: cfs trash list; and which directories have a trash: cfs admin trash show" },
     });
@@ -123,8 +125,9 @@ export class Restore {
     return null;
   }
 
-  #plan(deletes: Deletes, last: ListedTrash): void {
-    this.#sinceSec = this.#request.sinceSec ?? deletes.beginOf(last);
+  async #plan(deletes: Deletes, last: ListedTrash): Promise<void> {
+    const sinceSec = this.#request.sinceSec ?? deletes.beginOf(last);
+    this.#sinceSec = (await this.#request.confirmSince?.(sinceSec)) ?? sinceSec;
     this.#totalCount = deletes.countSince(this.#sinceSec);
   }
 
@@ -133,7 +136,8 @@ export class Restore {
     if (entry.kind === "directory") for await (const child of this.#trash.entries({ parent: entry.ino })) await this.#count(child, deletes);
   }
 
-  async #bringBack(version: ListedTrash): Promise<Restored> {
+  /** Instead of `run`, for a caller that has chosen the entry. */
+  async bringBack(version: ListedTrash): Promise<Restored> {
     const { path, to } = this.#request;
     const target = to ?? path;
     const name = target.at(-1);
@@ -141,7 +145,7 @@ export class Restore {
       throw new CfsError("EXISTS", `${shownPath(target)} exists`, { details: { next: "restore it under another name, with --to PATH" } });
     const deletes = new Deletes();
     await this.#count(version, deletes);
-    this.#plan(deletes, version);
+    await this.#plan(deletes, version);
     try {
       const parent = await this.#trash.find(target.slice(0, -1), to === null ? (...place) => this.#makeAgain(...place) : undefined);
       if (parent === null) throw new CfsError("NOT_FOUND", `the directory ${shownPath(target.slice(0, -1))} does not exist`);
@@ -174,7 +178,7 @@ export class Restore {
   /** The directory exists: after `rm -r dir/*`, or after a delete or restore that was stopped. */
   async #fill(deletes: Deletes, last: ListedTrash): Promise<Restored> {
     const path = pathOf(this.#request.path);
-    this.#plan(deletes, last);
+    await this.#plan(deletes, last);
     // One directory after the other, so that the newest version of a name wins in all shards.
     let previous: InodeNumber | 0 = 0;
     const result = this.#result;

@@ -1,13 +1,17 @@
-/** The trash and the tree as one user has them, through the session and the vfs of a mount. */
+/** The trash and the tree as one user has them, through the session and the vfs of a client. */
 import { CfsError, rootInode, shownText } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { ListedTrash, SessionQueries, TrashPage, TrashQuery } from "@cfs/session/client";
-import type { Attributes, CachedVfs, Entry, Invalidation } from "@cfs/vfs";
-import type { MountCall } from "../calls/mount-call.ts";
+import type { Attributes, CachedVfs, Caller, Entry, Invalidation } from "@cfs/vfs";
 
 export interface UserTrashParts {
   readonly vfs: Pick<CachedVfs, "lookup" | "forget" | "makeNode" | "restore" | "whenDurable" | "onInvalidate">;
   readonly remote: Pick<SessionQueries, "askTrash">;
+}
+
+interface TrashUser {
+  readonly caller: Caller;
+  readonly signal: AbortSignal;
 }
 
 export type Found = Pick<Attributes, "ino" | "kind">;
@@ -28,9 +32,9 @@ export function idOf({ ino, timeUs }: ListedTrash): string {
 
 export class UserTrash {
   readonly #parts: UserTrashParts;
-  readonly #call: Pick<MountCall, "caller" | "signal">;
+  readonly #call: TrashUser;
 
-  constructor(parts: UserTrashParts, call: Pick<MountCall, "caller" | "signal">) {
+  constructor(parts: UserTrashParts, call: TrashUser) {
     this.#parts = parts;
     this.#call = call;
   }
