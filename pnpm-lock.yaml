@@ -682,6 +682,9 @@ importers:
       '@cfs/catalog':
         specifier: workspace:*
         version: link:../catalog
+      '@cfs/client':
+        specifier: workspace:*
+        version: link:../client
       '@cfs/cluster':
         specifier: workspace:*
         version: link:../cluster

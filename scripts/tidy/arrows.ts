@@ -47,6 +47,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
     "traces",
     "tier",
     "catalog",
+    "client",
     "sites",
     "cluster",
   ],

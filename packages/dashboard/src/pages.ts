@@ -7,6 +7,9 @@ import { ClientCachesPanel } from "./panels/client-caches.tsx";
 import { DiscardsPanel } from "./panels/discards.tsx";
 import { EncryptionPanel } from "./panels/encryption.tsx";
 import { EventsPanel, RecentEventsPanel } from "./panels/events.tsx";
+import { FileSettingsPanel } from "./panels/file-settings.tsx";
+import { FileVersionsPanel } from "./panels/file-versions.tsx";
+import { FilePathPanel, FilesPanel } from "./panels/files.tsx";
 import { IssuersPanel } from "./panels/issuers.tsx";
 import { CachesPanel, RetentionPanel } from "./panels/keep.tsx";
 import { LoadPanel } from "./panels/load.tsx";
@@ -16,6 +19,7 @@ import { PoliciesPanel } from "./panels/policies.tsx";
 import { QuotasPanel } from "./panels/quotas.tsx";
 import { ReducePanel } from "./panels/reduce.tsx";
 import { RatesPanel } from "./panels/rates.tsx";
+import { RestoresPanel } from "./panels/restores.tsx";
 import { SchedulesPanel, TrashPanel } from "./panels/schedules.tsx";
 import { ScrubPanel } from "./panels/scrub.tsx";
 import { ServersPanel } from "./panels/servers.tsx";
@@ -27,6 +31,7 @@ import { TenantsPanel } from "./panels/tenants.tsx";
 import { TierPanel } from "./panels/tier.tsx";
 import { DrivesTile, MountsTile, ServersTile, SpaceTile } from "./panels/tiles.tsx";
 import { LatencyPanel, OperationsPanel, ThroughputPanel } from "./panels/traffic.tsx";
+import { AllDeletedPanel, DeletedHerePanel } from "./panels/trash.tsx";
 import { PathPanel, TreeMapPanel } from "./panels/tree-map.tsx";
 import { VerdictPanel } from "./panels/verdict.tsx";
 import { MovesPanel, WorkersPanel } from "./panels/work.tsx";
@@ -69,6 +74,12 @@ export const pages: readonly Page[] = [
     icon: "space",
     panels: [TrendPanel, SpacePartsPanel, ClassesPanel, ReducePanel, QuotasPanel, TierPanel, CachesPanel, DiscardsPanel],
   },
+  {
+    path: "files",
+    title: "Files",
+    icon: "files",
+    panels: [FilePathPanel, RestoresPanel, DeletedHerePanel, FilesPanel, FileVersionsPanel, FileSettingsPanel],
+  },
   { path: "usage", title: "Usage", icon: "usage", panels: [PathPanel, TreeMapPanel, UsersPanel, AgesPanel, SqlPanel] },
   {
     path: "mounts",
@@ -86,7 +97,12 @@ export const pages: readonly Page[] = [
       IssuersPanel,
     ],
   },
-  { path: "snapshots", title: "Snapshots", icon: "snapshots", panels: [SnapshotsPanel, SchedulesPanel, TrashPanel, RetentionPanel] },
+  {
+    path: "snapshots",
+    title: "Snapshots",
+    icon: "snapshots",
+    panels: [RestoresPanel, SnapshotsPanel, SchedulesPanel, TrashPanel, AllDeletedPanel, RetentionPanel],
+  },
   { path: "policies", title: "Policies", icon: "policies", panels: [PoliciesPanel] },
   { path: "sites", title: "Sites", icon: "sites", panels: [SitesPanel, SiteConflictsPanel] },
   { path: "events", title: "Events", icon: "events", panels: [EventsPanel] },

@@ -34,6 +34,7 @@ export {
   rulesWithTenants,
   rulesWithTier,
   rulesWithTraces,
+  rulesWithRestoreJobs,
   rulesWithTrashShrink,
 } from "./rules-version.ts";
 export {

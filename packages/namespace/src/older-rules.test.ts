@@ -12,6 +12,7 @@ test.each<Command>([
   { type: "changeSnapshots", change: { kind: "keep", cut: 1 } },
   { type: "changeQuotas", change: { kind: "count", inos: [], isLast: true } },
   { type: "changeKeep", change: { kind: "wait", steps: [] } },
+  { type: "changeTrash", change: { kind: "jobs", text: "[]" } },
   { type: "changeTrash", change: { kind: "purge", ids: [] } },
   { type: "changeDedupe", change: { kind: "share", swaps: [] } },
 ])("$type begins with version 6 of the rules", (command) => {

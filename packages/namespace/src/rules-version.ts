@@ -83,6 +83,9 @@ export const rulesWithLogins: number = 10;
 /** The first version with stamps of segments, and in which all servers name the blocks of files. */
 export const rulesWithStamps: number = 10;
 
+/** The first version with the list of the restores that servers run. */
+export const rulesWithRestoreJobs: number = 10;
+
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {
   if (version <= rulesVersionMax) return;

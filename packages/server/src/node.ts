@@ -26,6 +26,7 @@ import { nodesOf, ownCalls } from "./admin/own-calls.ts";
 import { isOlderRelease, ownHealth, withOwnVerdict } from "./admin/own-health.ts";
 import type { OwnFacts } from "./admin/own-health.ts";
 import { withVisibleWaits } from "./admin/waits.ts";
+import { RestoreHost } from "./files/restore-host.ts";
 import { NodeMetrics } from "./http/node-metrics.ts";
 import { NodeInsight } from "./insight/node-insight.ts";
 import type { LoopWatch } from "./insight/loop-watch.ts";
@@ -33,6 +34,7 @@ import type { MemberView } from "./member-check.ts";
 import { openService } from "./service.ts";
 import type { Service, ServiceOptions, ServiceParts } from "./service.ts";
 import { SiteHost } from "./sites/site-host.ts";
+import type { SiteHostParts } from "./sites/site-host.ts";
 import { auditedCalls } from "./trust/audited-calls.ts";
 import { managedCalls } from "./trust/managed-calls.ts";
 import type { TrustLog } from "./trust/cluster-trust.ts";
@@ -106,6 +108,7 @@ export class Node {
   readonly #upkeep: Upkeep;
   readonly #insight: NodeInsight;
   readonly #sites: SiteHost;
+  readonly #restores: RestoreHost;
   readonly metrics: NodeMetrics;
   /** HOST:PORT, where others reach this node; empty before it listens. */
   #address = "";
@@ -148,7 +151,8 @@ export class Node {
     this.#links = links;
     this.#replicas = replicas;
     this.#insight = this.#openInsight();
-    this.#sites = new SiteHost({ ...parts, replicas, record: (event) => this.#insight.chronicle.record(event) });
+    this.#sites = new SiteHost(this.#hostParts);
+    this.#restores = new RestoreHost(this.#hostParts, () => this.#listen);
     own.containers.classOf = (driveId) => replicas.map?.drives.find(({ id }) => id === driveId)?.driveClass;
     const blockParts = { containers: own.containers, inbox: own.inbox, tickets: parts.tickets, meter: this.#insight.blockMeter };
     this.#blocks = new BlockService({ ...blockParts, threads: parts.blockThreads, pool: parts.io.pool, logger });
@@ -259,6 +263,10 @@ export class Node {
     };
   }
 
+  get #hostParts(): SiteHostParts {
+    return { ...this.#parts, replicas: this.#replicas, record: (event) => this.#insight.chronicle.record(event) };
+  }
+
   #openInsight(): NodeInsight {
     return new NodeInsight({
       ...this.#parts,
@@ -282,6 +290,7 @@ export class Node {
       upkeep: this.#upkeep,
       insight: this.#insight,
       sites: this.#sites,
+      restores: this.#restores,
       ...this.#view,
       shards,
       keeper,
@@ -467,6 +476,7 @@ export class Node {
   /** Clients send what they have. Then another node takes over, where one can. */
   async farewell(): Promise<void> {
     await this.#sites.close();
+    await this.#restores.close();
     await this.#serving.current?.engine.sessions.farewell();
     if (this.#replicas.isOnlyVoter) return;
     await this.#serving.retire();
@@ -477,6 +487,7 @@ export class Node {
   async close(): Promise<void> {
     const steps: readonly (readonly [what: string, step: () => Promise<void>])[] = [
       ["the replicator", () => this.#sites.close()],
+      ["the restores", () => this.#restores.close()],
       ["the service", () => this.#serving.close()],
       ["the history", () => this.#insight.close()],
       ["the table of nodes", () => this.#neighbours.close()],

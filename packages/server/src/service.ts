@@ -24,10 +24,12 @@ import { NodeStatus } from "./admin/node-status.ts";
 import { previewCall } from "./admin/preview-call.ts";
 import { Waits } from "./admin/waits.ts";
 import { Webhooks } from "./feed/webhooks.ts";
+import type { RestoreHost } from "./files/restore-host.ts";
 import { Metrics } from "./http/metrics.ts";
 import { scrubDamageEvent } from "./insight/action-events.ts";
 import { openEpochInsight } from "./insight/epoch-insight.ts";
 import type { NodeInsight } from "./insight/node-insight.ts";
+import { Policies } from "./policies/policies.ts";
 import { PairBook } from "./sites/pair-book.ts";
 import { siteCalls } from "./sites/site-calls.ts";
 import type { SiteHost } from "./sites/site-host.ts";
@@ -42,6 +44,7 @@ export interface ServiceParts {
   readonly insight: NodeInsight;
   readonly catalog: Catalog;
   readonly sites: SiteHost;
+  readonly restores: RestoreHost;
   readonly drives: OpenDrives;
   readonly log: NodeLog;
   readonly replicas: Replicas;
@@ -151,8 +154,19 @@ export async function openService(
   atStop("the watch over the load", () => insight.close());
   const webhooks = new Webhooks({ engine, notices: parts.sites.notices, clock, logger });
   atStop("webhooks", () => webhooks.close());
-  const cluster = { webhooks, drives, nodes, book, reports, keeper, nodeCalls, pairs: new PairBook(engine, clock) };
+  const cluster = {
+    webhooks,
+    drives,
+    nodes,
+    book,
+    reports,
+    keeper,
+    nodeCalls,
+    pairs: new PairBook(engine, clock),
+    policies: new Policies(engine),
+  };
   stack.defer(parts.sites.attach(cluster.pairs));
+  const restores = stack.use(parts.restores.attach(engine, cluster.policies));
   const calls = adminHandlers({ ...parts, ...cluster, insight, layouts, engine, tier, status, waits });
   const more = { ...siteCalls({ ...parts, ...cluster }), ...maintenanceCalls({ ...parts, ...cluster, engine, turns }) };
   return built(
@@ -160,7 +174,7 @@ export async function openService(
       status,
       calls: refusedWhileDark(
         engine.shards.team,
-        confinedToTenants(engine, { ...calls, ...more, ...previewCall({ ...parts, ...cluster, engine, turns }) }),
+        confinedToTenants(engine, { ...calls, ...more, ...restores.calls, ...previewCall({ ...parts, ...cluster, engine, turns }) }),
       ),
     },
     new Metrics(engine, { webhooks, drives, status, sites: parts.sites }),

@@ -38,6 +38,8 @@ export interface WaitFlags extends ServerFlags {
 export interface AdminClient extends ServiceClient<AdminService>, ServiceClient<TrustService> {
   /** HOST:PORT of the server that answers. */
   readonly address: string;
+  /** Of the certificate in use. Null without one. */
+  readonly grants: readonly string[] | null;
   readonly dashboard: ServiceClient<DashboardService>;
 }
 
@@ -63,6 +65,7 @@ export async function withAdmin<T>(
       ...serviceClient(connection, trustService, trustCalls),
       dashboard: serviceClient(connection, dashboardService, dashboardCalls),
       address: client.peer,
+      grants: certificate?.grants ?? null,
     };
     return await work(admin).catch(async (reason: unknown) => Promise.reject(await withOldServers(reason, () => admin.nodeList())));
   } catch (reason) {

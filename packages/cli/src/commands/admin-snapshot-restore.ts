@@ -1,32 +1,37 @@
 /**
- * `cfs admin snapshot restore`: runs the applier in this process, with a session of its own.
+ * `cfs admin snapshot restore`: runs the applier in this process, with a session of its own. For a
+ * caller who is not root, and for a part of a snapshot, a server runs it.
  *
  * Invariant: nothing in the directory changes before a snapshot of its present state exists.
  */
 import { addAbortListener } from "node:events";
-import type { RestoredSetting, SnapshotCreateReply, SnapshotInfo } from "@cfs/api";
+import type { RestoredSetting, RestoreRequest, RestoreResult, SnapshotCreateReply, SnapshotInfo } from "@cfs/api";
 import { connectGateway, restoreSnapshot } from "@cfs/client";
 import type { ApplyProgress, ApplyResult } from "@cfs/client";
-import { CfsError, formatBytes, formatCount, mountName, nameByTime, shellWord, shownText, silentLogger, snapshotName } from "@cfs/core";
+import { CfsError, formatBytes, formatCount, mountName, nameByTime, shownText, silentLogger, snapshotName } from "@cfs/core";
 import type { Logger, Name } from "@cfs/core";
 import type { Command } from "commander";
-import { defaultServer, withAdmin } from "../admin/admin-client.ts";
+import { withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { certificateHome } from "../admin/certificate-home.ts";
 import { insist, insistOnRepeatable } from "../admin/insist.ts";
+import { printPlan, runRestoreJob, serverFlag } from "../admin/restore-job.ts";
 import { exitCodes } from "../exit.ts";
-import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
+import { clusterPathHelp } from "../input/cluster-path.ts";
 import { confirm } from "../input/confirm.ts";
-import { flag, formatServers, UsageError } from "../input/parse.ts";
+import { flag, UsageError } from "../input/parse.ts";
 import type { ServerAddress } from "../input/parse.ts";
 import { entriesText, reportProblems } from "../output/copy-report.ts";
 import type { Ui } from "../output/output.ts";
 import { PhaseBars } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
+import { browsedPath, browsedPathHelp } from "./admin-browse.ts";
 import { newCommand } from "./command.ts";
 
 interface RestoreFlags extends ServerFlags {
   readonly to?: string;
+  readonly path?: string;
+  readonly dryRun?: true;
   readonly yes?: true;
   readonly fromS3?: true;
 }
@@ -37,7 +42,9 @@ interface Restored extends ApplyResult {
   readonly undoSnapshot: string | null;
 }
 
-async function ask({ name, path, timeMs }: SnapshotInfo, ui: Ui): Promise<void> {
+type Outcome = Pick<Restored, "path" | "undoSnapshot"> & Omit<RestoreResult, "olderCount" | "takenCount">;
+
+async function ask({ name, path, timeMs }: Pick<SnapshotInfo, "name" | "path" | "timeMs">, ui: Ui): Promise<void> {
   if (!process.stdin.isTTY)
     throw new UsageError(`a restore replaces what is in ${path} now`, "add --yes, or name a new directory with --to");
   ui.note(`${path} becomes what it was in the snapshot ${name} of ${new Date(timeMs).toUTCString()}.`);
@@ -74,7 +81,7 @@ async function keepPresent(server: ServerAddress, path: string, inode: number, u
   if (snapshot.inode !== inode) throw new CfsError("AGAIN", `another program has just replaced ${path}; nothing was restored`);
   for (const mount of unflushed)
     ui.note(`the mount ${mountName(mount)} did not answer; the snapshot ${name} lacks the changes that it had not sent`);
-  const where = formatServers(server) === formatServers(defaultServer) ? "" : ` --server ${shellWord(formatServers(server))}`;
+  const where = serverFlag(server);
   ui.note(`the snapshot ${name} keeps ${path} as it is now; to undo the restore: cfs admin snapshot restore ${name}${where}`);
   return name;
 }
@@ -114,7 +121,6 @@ async function apply(server: ServerAddress, snapshot: SnapshotInfo, to: string |
   using listener = addAbortListener(ui.signal, sayHowToFinish);
   let result: ApplyResult;
   try {
-    if (!connected.mayBeRoot) throw new CfsError("ACCESS_DENIED", "your certificate lacks the grant root, which a restore needs");
     using bars = new PhaseBars(ui);
     const place = to === null ? { keepPresent: keep } : { to: namesOf(to) };
     const onProgress = (step: ApplyProgress): void => {
@@ -150,17 +156,35 @@ async function fetchData(server: ServerAddress, path: string, ui: Ui): Promise<{
   return fetched;
 }
 
-async function runRestore(name: string, flags: RestoreFlags, ui: Ui, ended: Ended): Promise<void> {
-  const { server, path: to } = flags.to === undefined ? { server: flags.server, path: null } : await clusterPath(flags.to, flags.server);
-  const snapshots = await snapshotsOf(server, ui);
-  const snapshot = snapshots.find((one) => one.name === name);
+async function restoreHere(server: ServerAddress, { snapshot: name, to }: RestoreRequest, flags: RestoreFlags, ui: Ui): Promise<Outcome> {
+  const snapshot = (await snapshotsOf(server, ui)).find((one) => one.name === name);
   if (snapshot === undefined)
     throw new CfsError("NOT_FOUND", `there is no snapshot ${name}`, { details: { next: "see: cfs admin snapshot list" } });
+  if (to === "" && !flags.yes) await ask(snapshot, ui);
+  const restored = await apply(server, snapshot, to || null, ui);
+  return { ...restored, settings: to === "" ? await restoreSettings(server, name, ui) : [] };
+}
+
+async function restoreOnServer(server: ServerAddress, request: RestoreRequest, flags: RestoreFlags, ui: Ui): Promise<Outcome> {
+  if (request.to === "" && !flags.yes) {
+    const plan = await withAdmin(server, ui, (admin) => admin.restorePlan(request));
+    if (plan.effect === "replace") await ask({ ...plan, name: request.snapshot }, ui);
+  }
+  const { target, undoSnapshot, result } = await runRestoreJob(server, request, ui);
+  const { olderCount: _olderCount, takenCount: _takenCount, ...rest } = result;
+  return { path: target, undoSnapshot: undoSnapshot || null, ...rest };
+}
+
+async function runRestore(name: string, flags: RestoreFlags, ui: Ui, ended: Ended): Promise<void> {
+  const part = await browsedPath(flags.path, flags);
+  const { server, path: to } = await browsedPath(flags.to, part);
+  const request = { snapshot: name, path: part.path, to, entryId: "", sinceMs: 0 };
+  if (flags.dryRun) return printPlan(server, request, ui);
   if (flags.fromS3 && (await insistOnRepeatable(() => withAdmin(server, ui, (admin) => admin.tierStatus()))).tier === null)
     throw new UsageError("this file system has no S3 tier", "all its data is on the drives, so leave --from-s3 out");
-  if (to === null && !flags.yes) await ask(snapshot, ui);
-  const restored = await apply(server, snapshot, to, ui);
-  const settings = to === null ? await restoreSettings(server, name, ui) : [];
+  const grants = await insistOnRepeatable(() => withAdmin(server, ui, async (admin) => admin.grants));
+  const isHere = part.path === "" && (grants === null || (grants.includes("admin") && grants.includes("root")));
+  const { settings, ...restored } = await (isHere ? restoreHere : restoreOnServer)(server, request, flags, ui);
   const { fetchedBytes, findings } = flags.fromS3 ? await fetchData(server, restored.path, ui) : { fetchedBytes: 0, findings: [] };
   for (const finding of findings) ui.print(`${ui.paint("yellow", "!")} ${shownText(finding)}`);
   if (findings.length > 0) ended.exitCode = exitCodes.unhealthy;
@@ -187,11 +211,14 @@ export function snapshotRestoreCommand(ui: Ui, ended: Ended): Command {
     examples: [
       ["cfs admin snapshot restore weekly", "in place; a new snapshot keeps the present state"],
       ["cfs admin snapshot restore weekly --to /data-old", "leaves the directory of the snapshot alone"],
+      ["cfs admin snapshot restore weekly --path /data/report.txt", "only this file or directory"],
       ["cfs admin snapshot restore weekly --from-s3", "also brings the data back from the bucket to the drives"],
     ],
   })
     .argument("<name>", "the snapshot", flag(snapshotName))
     .option("--to <path>", `a new or empty directory: ${clusterPathHelp}`)
+    .option("--path <path>", `only this file or directory: ${browsedPathHelp}`)
+    .option("--dry-run", "only say what a server would do")
     .option("--yes", "do not ask before a restore in place")
     .option("--from-s3", "fetch the data of the restored files from the S3 tier; otherwise the first read does")
     .action((name: string, flags: RestoreFlags) => runRestore(name, flags, ui, ended));

@@ -8,6 +8,8 @@ import { insist } from "../admin/insist.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
 import { flag, orNone, parseDuration, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
+import type { Ended } from "../program.ts";
+import { trashListCommand, trashRestoreCommand } from "./admin-trash-entries.ts";
 import { newCommand } from "./command.ts";
 
 function parseKeep(text: string): number {
@@ -30,7 +32,7 @@ function printTrash({ directories, entryCount, heldBytes, lacksSums = false }: T
   if (!lacksSums) ui.print(`entries: ${formatCount(entryCount)}; a purge frees at most ${formatBytes(heldBytes)}`);
 }
 
-export function adminTrashCommand(ui: Ui): Command {
+export function adminTrashCommand(ui: Ui, ended: Ended): Command {
   const set = newCommand({
     name: "set",
     description: "keep the files that are deleted below a directory",
@@ -49,7 +51,7 @@ export function adminTrashCommand(ui: Ui): Command {
   const show = newCommand({
     name: "show",
     description: "show the directories that have a trash, and the space that it holds",
-    examples: [["cfs admin trash show", "for the files, see cfs trash list"]],
+    examples: [["cfs admin trash show", "for the files, see cfs admin trash list"]],
   }).action(async ({ server }: ServerFlags) => {
     const reply = await insist(() => withAdmin(server, ui, (admin) => admin.trashShow()));
     ui.result(reply, () => printTrash(reply, ui));
@@ -61,5 +63,7 @@ export function adminTrashCommand(ui: Ui): Command {
   })
     .addCommand(set)
     .addCommand(show)
+    .addCommand(trashListCommand(ui))
+    .addCommand(trashRestoreCommand(ui, ended))
     .addCommand(off);
 }

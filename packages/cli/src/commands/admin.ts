@@ -7,6 +7,7 @@ import type { Ended } from "../program.ts";
 import { untilServerEnded } from "../server/server-end.ts";
 import { adminAuditCommand } from "./admin-audit.ts";
 import { adminAuthorityCommand } from "./admin-authority.ts";
+import { adminLsCommand, adminVersionsCommand } from "./admin-browse.ts";
 import { adminCacheCommand } from "./admin-cache.ts";
 import { adminClientCommand } from "./admin-client.ts";
 import { adminDashboardCommand } from "./admin-dashboard.ts";
@@ -29,6 +30,7 @@ import { adminQuotaCommand } from "./admin-quota.ts";
 import { adminRateCommand } from "./admin-rate.ts";
 import { adminRebalanceCommand } from "./admin-rebalance.ts";
 import { adminReduceCommand } from "./admin-reduce.ts";
+import { adminRestoreCommand } from "./admin-restore.ts";
 import { adminRetentionCommand } from "./admin-retention.ts";
 import { adminScrubCommand } from "./admin-scrub.ts";
 import { adminSiteCommand } from "./admin-site.ts";
@@ -109,7 +111,10 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminSnapshotCommand(ui, ended))
     .addCommand(adminTenantCommand(ui))
     .addCommand(adminKeyCommand(ui))
-    .addCommand(adminTrashCommand(ui))
+    .addCommand(adminTrashCommand(ui, ended))
+    .addCommand(adminLsCommand(ui))
+    .addCommand(adminVersionsCommand(ui))
+    .addCommand(adminRestoreCommand(ui))
     .addCommand(adminRetentionCommand(ui))
     .addCommand(adminCacheCommand(ui))
     .addCommand(adminDiscardCommand(ui))

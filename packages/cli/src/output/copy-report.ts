@@ -1,5 +1,5 @@
 /** Shows the result of a clone or a restore. */
-import type { ApplyResult } from "@cfs/client";
+import type { RestoreResult } from "@cfs/api";
 import { formatCount } from "@cfs/core";
 import { exitCodes } from "../exit.ts";
 import type { Ended } from "../program.ts";
@@ -10,7 +10,7 @@ export function entriesText(count: number): string {
 }
 
 /** Entries that were left out make the exit code 1, as with cp(1). */
-export function reportProblems({ problems, problemCount }: Pick<ApplyResult, "problems" | "problemCount">, ui: Ui, ended: Ended): void {
+export function reportProblems({ problems, problemCount }: Pick<RestoreResult, "problems" | "problemCount">, ui: Ui, ended: Ended): void {
   if (problemCount === 0) return;
   ended.exitCode = exitCodes.failed;
   if (ui.isJson) return;

@@ -17,7 +17,7 @@ export interface TrashRow<Item> {
 const pauseMsMax = 5_000;
 
 /** Of one moment, a directory comes before its entries. */
-export function newestFirst(one: Deleted, other: Deleted): number {
+export function newestFirst(one: Omit<Deleted, "kind">, other: Omit<Deleted, "kind">): number {
   const [path, otherPath] = [one.path ?? "", other.path ?? ""];
   return other.deletedMs - one.deletedMs || Number(path > otherPath) - Number(path < otherPath);
 }

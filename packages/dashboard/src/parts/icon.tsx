@@ -7,6 +7,8 @@ export type IconName =
   | "servers"
   | "space"
   | "usage"
+  | "files"
+  | "file"
   | "mounts"
   | "snapshots"
   | "policies"
@@ -25,6 +27,8 @@ const paths: Readonly<Record<IconName, string>> = {
   overview: "M2 10h3.5l2.5-6l4 12l2.5-6h3.5",
   servers: "M3 3.5h14v5h-14zM3 11.5h14v5h-14zM6 6h.01M6 14h.01",
   space: `${ring}M10 2.5v7.5l6.2 4.2`,
+  files: "M2.5 4.5h5l2 2h8v9.5h-15z",
+  file: "M5 2.5h6.5l3.5 3.5v11.5h-10zM11.5 2.5v3.5h3.5",
   usage: "M3 3h14v14h-14zM11 3v14M11 11h6M3 13h8",
   mounts: "M3 4h14v9h-14zM7 17h6M10 13v4",
   snapshots: "M10 3l7.5 4l-7.5 4l-7.5-4zM2.5 10.5l7.5 4l7.5-4M2.5 14l7.5 4l7.5-4",

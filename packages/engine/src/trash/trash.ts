@@ -68,6 +68,13 @@ export class Trash implements TrashPort {
     return (await this.#all.directory(directory, { uid: 0, gid: 0, groups: [] }))?.lastName ?? null;
   }
 
+  /** With its path, as root sees it. Null unless the trash has it. */
+  async entry(id: TrashId): Promise<ListedTrash | null> {
+    const entry = this.#wasEverSet ? await this.#all.entry(id) : null;
+    const paths = new TrashPaths({ all: this.#all, views: this.#views }, { uid: 0, gid: 0, groups: [] });
+    return entry && ((await placed([entry], paths, ""))[0] ?? null);
+  }
+
   hasTier(): Promise<boolean> {
     return this.#all.hasTier();
   }

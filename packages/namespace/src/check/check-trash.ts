@@ -5,7 +5,7 @@ import { shardKeyCount } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import * as keys from "../format/keys.ts";
 import { decodeInode } from "../format/record-format.ts";
-import { trashEntryCodec, trashHoldCodec, trashSettingsCodec, trashSumsCodec } from "../trash/trash-format.ts";
+import { restoreJobsCodec, trashEntryCodec, trashHoldCodec, trashSettingsCodec, trashSumsCodec } from "../trash/trash-format.ts";
 import type { TrashHold, TrashSums } from "../trash/trash-records.ts";
 import type { CheckRun } from "./check.ts";
 import { decodeOr, pagesIn, pagesOf, recordAt } from "./stream.ts";
@@ -57,6 +57,7 @@ async function checkHolds(run: CheckRun, isMine: (ino: number) => boolean): Prom
 }
 
 export async function checkTrash(run: CheckRun): Promise<void> {
+  recordAt(run, keys.restoreJobsKey, restoreJobsCodec.decode);
   recordAt(run, keys.trashSettingsKey, trashSettingsCodec.decode);
   const counted = { entryCount: await checkExpiries(run), heldBytes: 0 };
   const passes = Math.max(1, Math.ceil(counted.entryCount / run.limits.inodesPerPass));

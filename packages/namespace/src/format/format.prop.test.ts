@@ -38,6 +38,7 @@ const trashSettings = fc.record({
   roots: fc.array(fc.record({ root: arbitrary.inodeNumbers, path: fc.constantFrom("/", "/\xe4"), keepMs: fc.integer({ min: 1 }) })),
 });
 const trashChanges = fc.oneof(
+  fc.record({ kind: fc.constant("jobs"), text: fc.string() }),
   fc.record({ kind: fc.constant("settings"), settings: trashSettings }),
   fc.record({ kind: fc.constant("expire"), expiresMs: counts, ids: fc.array(trashIds) }),
   fc.record({ kind: fc.constant("purge"), ids: fc.array(trashIds) }),

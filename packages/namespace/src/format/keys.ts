@@ -214,6 +214,7 @@ export function scheduleKey(root: InodeNumber): KvKey {
 
 export const trashSettingsKey: KvKey = "w\x00";
 export const trashSumsKey: KvKey = "w\x01";
+export const restoreJobsKey: KvKey = "w\x03";
 export const expiryRange: { begin: KvKey; end: KvKey } = { begin: "w\x02", end: "w\x03" };
 
 export function trashHoldKey(ino: InodeNumber): KvKey {

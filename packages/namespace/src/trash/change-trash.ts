@@ -6,7 +6,7 @@
  */
 import { destroyInode } from "../operations/remove-node.ts";
 import { done, fail } from "../outcome.ts";
-import { rulesWithSnapshots } from "../rules-version.ts";
+import { rulesWithRestoreJobs, rulesWithSnapshots } from "../rules-version.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
 import { isLocked } from "../transaction/transactions.ts";
 import type { ChangeTrash, TrashId } from "./trash-records.ts";
@@ -26,6 +26,11 @@ export function changeTrash(state: State, { change }: ChangeTrash): Outcome {
   const { trash } = content;
   if (change.kind === "settings") {
     if (change.settings.number > trash.settings.number) trash.setSettings(change.settings);
+    return done;
+  }
+  if (change.kind === "jobs") {
+    if ((content.superblock()?.rulesVersion ?? 1) < rulesWithRestoreJobs) return fail("NOT_SUPPORTED");
+    trash.setJobs(change.text);
     return done;
   }
   for (const id of change.ids) {

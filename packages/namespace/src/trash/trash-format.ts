@@ -5,8 +5,10 @@
  *     sums      | version 1 | entryCount v | heldBytes v |
  *     entry     | version 1 | removerUid v | keepMs v | expiresMs v |
  *     hold      | version 1 | entryCount v | heldBytes v | name |
+ *     jobs      | version 1 | text |
  *     id        | parent v | timeUs v | ino v | name |
  *     command   | 0 | settings |   | 1 | expiresMs v | count v | ids |   | 2 | count v | ids |
+ *               | 3 | text |
  *
  * Invariant: a decoder gives a record whose every field is in range, or throws CORRUPT.
  */
@@ -19,7 +21,7 @@ import { trashItemsMax, trashRootsMax } from "./trash-records.ts";
 import type { ChangeTrash, TrashEntry, TrashHold, TrashId, TrashSettings, TrashSums } from "./trash-records.ts";
 
 /** The numbers are on disk: never changed. */
-const changeKinds = ["settings", "expire", "purge"] as const;
+const changeKinds = ["settings", "expire", "purge", "jobs"] as const;
 
 function writeSettings(writer: ByteWriter, { number, roots }: TrashSettings): void {
   writer.varint(number).varint(roots.length);
@@ -52,6 +54,12 @@ export const trashHoldCodec: RecordCodec<TrashHold> = recordCodec<TrashHold>(
   (reader) => ({ entryCount: reader.varint(), heldBytes: reader.varint(), name: readName(reader) }),
 );
 
+export const restoreJobsCodec: RecordCodec<string> = recordCodec<string>(
+  "the list of restores",
+  (writer, text) => writer.utf8(text),
+  (reader) => reader.utf8(),
+);
+
 export function writeTrashId(writer: ByteWriter, { parent, timeUs, ino, name }: TrashId): ByteWriter {
   return writer.varint(parent).varint(timeUs).varint(ino).latin1(name);
 }
@@ -63,6 +71,7 @@ export function readTrashId(reader: ByteReader): TrashId {
 export function writeChangeTrash(writer: ByteWriter, { change }: ChangeTrash): void {
   writer.u8(changeKinds.indexOf(change.kind));
   if (change.kind === "settings") return writeSettings(writer, change.settings);
+  if (change.kind === "jobs") return void writer.utf8(change.text);
   if (change.kind === "expire") writer.varint(change.expiresMs);
   writer.varint(change.ids.length);
   for (const id of change.ids) writeTrashId(writer, id);
@@ -72,6 +81,7 @@ export function readChangeTrash(reader: ByteReader): ChangeTrash {
   const type = "changeTrash";
   const kind = changeKinds[reader.u8()] ?? corrupt("a change of the trash has an unknown kind");
   if (kind === "settings") return { type, change: { kind, settings: readSettings(reader) } };
+  if (kind === "jobs") return { type, change: { kind, text: reader.utf8() } };
   const readIds = (): TrashId[] => readUpTo(reader, trashItemsMax, readTrashId);
   return { type, change: kind === "expire" ? { kind, expiresMs: reader.varint(), ids: readIds() } : { kind, ids: readIds() } };
 }

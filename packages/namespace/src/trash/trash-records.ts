@@ -62,6 +62,8 @@ export interface TrashHold {
 export type TrashChange =
   | { readonly kind: "settings"; readonly settings: TrashSettings }
   | { readonly kind: "expire"; readonly ids: readonly TrashId[]; readonly expiresMs: number }
+  /** Only with `rulesWithRestoreJobs`. Only the package `server` interprets the text. */
+  | { readonly kind: "jobs"; readonly text: string }
   | { readonly kind: "purge"; readonly ids: readonly TrashId[] };
 
 /** Only with `rulesWithSnapshots`. */

@@ -11,7 +11,7 @@ import type { CacheCapacity } from "../state/generations.ts";
 import { scanCache } from "../state/kv-scan.ts";
 import type { StoreParts } from "../state/kv-scan.ts";
 import { RecordCache } from "../state/record-cache.ts";
-import { trashEntryCodec, trashHoldCodec, trashSettingsCodec, trashSumsCodec } from "./trash-format.ts";
+import { restoreJobsCodec, trashEntryCodec, trashHoldCodec, trashSettingsCodec, trashSumsCodec } from "./trash-format.ts";
 import type { TrashEntry, TrashHold, TrashId, TrashSettings, TrashSums } from "./trash-records.ts";
 
 type Cache = Pick<RecordCache<unknown, unknown>, "dirtyCount" | "cleanCount" | "drain" | "dirtyBetween">;
@@ -24,6 +24,7 @@ export class TrashState {
   readonly #parts: StoreParts;
   readonly #settingsRecord: RecordCache<KvKey, TrashSettings>;
   readonly #sumsRecord: RecordCache<KvKey, TrashSums>;
+  readonly #jobsRecord: RecordCache<KvKey, string>;
   readonly #holds: RecordCache<InodeNumber, TrashHold>;
   readonly #entries: RecordCache<KvKey, TrashEntry>;
   readonly #expiries: RecordCache<KvKey, true>;
@@ -38,10 +39,11 @@ export class TrashState {
     this.#parts = parts;
     this.#settingsRecord = new RecordCache(kv, { keyOf, ...trashSettingsCodec }, fewRecords);
     this.#sumsRecord = new RecordCache(kv, { keyOf, ...trashSumsCodec }, fewRecords);
+    this.#jobsRecord = new RecordCache(kv, { keyOf, ...restoreJobsCodec }, fewRecords);
     this.#holds = new RecordCache(kv, { keyOf: keys.trashHoldKey, ...trashHoldCodec }, capacity);
     this.#entries = new RecordCache(kv, { keyOf, ...trashEntryCodec }, capacity);
     this.#expiries = new RecordCache<KvKey, true>(kv, { keyOf, encode: () => noBytes, decode: () => true }, fewRecords);
-    this.caches = [this.#settingsRecord, this.#sumsRecord, this.#holds, this.#entries, this.#expiries];
+    this.caches = [this.#settingsRecord, this.#sumsRecord, this.#holds, this.#entries, this.#expiries, this.#jobsRecord];
     this.#sums = this.#sumsRecord.get(keys.trashSumsKey) ?? { entryCount: 0, heldBytes: 0 };
     this.#use(this.#settingsRecord.get(keys.trashSettingsKey) ?? this.#settings);
   }
@@ -62,6 +64,15 @@ export class TrashState {
   setSettings(settings: TrashSettings): void {
     this.#use(settings);
     this.#settingsRecord.set(keys.trashSettingsKey, settings);
+  }
+
+  /** The restores that servers have run. Only the first shard has them. */
+  get jobs(): string | null {
+    return this.#jobsRecord.get(keys.restoreJobsKey);
+  }
+
+  setJobs(text: string): void {
+    this.#jobsRecord.set(keys.restoreJobsKey, text);
   }
 
   hold(ino: InodeNumber): TrashHold | null {

@@ -18,7 +18,8 @@ import { tierHandlers } from "@cfs/tier";
 import type { TierHost } from "@cfs/tier";
 import { feedCalls } from "../feed/feed-calls.ts";
 import type { Webhooks } from "../feed/webhooks.ts";
-import { Policies } from "../policies/policies.ts";
+import { browseCalls } from "../files/browse-calls.ts";
+import type { Policies } from "../policies/policies.ts";
 import { cacheCalls } from "./cache-calls.ts";
 import { clientNamed, mustBeAway } from "./client-named.ts";
 import { discardCalls } from "./discard-calls.ts";
@@ -44,6 +45,7 @@ import type { Waits } from "./waits.ts";
 export interface AdminParts
   extends FileInfoParts, Pick<TenantCallsParts, "random" | "trust">, Pick<EncryptionParts, "nodeCalls" | "upkeep"> {
   readonly replicas: FileInfoParts["replicas"] & KeyCallsParts["replicas"] & EncryptionParts["replicas"];
+  readonly policies: Policies;
   readonly waits: Waits;
   readonly insight: { readonly calls: Pick<ServingCalls, "health" | "space" | "top">; trend(): SpaceTrend };
   readonly tier: TierHost;
@@ -55,9 +57,8 @@ export interface AdminParts
   readonly logger: Logger;
 }
 
-export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" | "maintenance" | "preview"}${string}`> {
-  const { engine, drives, nodes, status } = parts;
-  const policies = new Policies(engine);
+export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" | "maintenance" | "preview" | "restore"}${string}`> {
+  const { engine, drives, nodes, status, policies } = parts;
   const scrubs = new Exclusive("a scrub");
   const checks = new Exclusive("a check of the file system");
   return {
@@ -66,6 +67,7 @@ export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" |
     ...indexCalls(parts.catalog),
     ...encryptionCalls(parts),
     ...trashCalls(engine, policies),
+    ...browseCalls(engine),
     ...quotaCalls(engine, policies),
     ...reduceCalls(engine, policies, parts.clock),
     ...tenantCalls(parts),

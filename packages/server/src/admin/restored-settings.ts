@@ -71,11 +71,16 @@ async function unfinishedMovesOf(engine: Engine): Promise<Setting[]> {
   return settings;
 }
 
-export async function restoreSettings(parts: RestoredSettingsParts, name: string): Promise<SnapshotRestoreSettingsReply> {
+/** `part`: only this directory of the snapshot was restored. */
+export async function restoreSettings(
+  parts: RestoredSettingsParts,
+  name: string,
+  part?: InodeNumber,
+): Promise<SnapshotRestoreSettingsReply> {
   const { engine } = parts;
   const { snapshots, views } = engine;
   const { cut, root: top } = await snapshots.named(nameOf(name));
-  const [inside, whole] = [new ViewTree(views, cut, top), new ViewTree(views, cut, rootInode)];
+  const [inside, whole] = [new ViewTree(views, cut, part ?? top), new ViewTree(views, cut, rootInode)];
   const all = [...(await tenantsOf(parts)), ...(await unfinishedMovesOf(engine)), ...(await policiesOf(engine))];
   const present = new Set(all.map(({ kind, root }) => `${kind} ${root}`));
   const results: RestoredSetting[] = [];

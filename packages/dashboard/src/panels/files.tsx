@@ -1,0 +1,160 @@
+/** One directory or file, now or in a snapshot. No call gives the content of a file. */
+import type { BrowseDirectoryReply, BrowsedEntry, IndexUsageReply } from "@cfs/api";
+import { formatBytes, formatCount } from "@cfs/core/format";
+import type { JSX } from "preact";
+import { useLocation } from "preact-iso/router";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { RestoreAction } from "../actions/restore.tsx";
+import { SnapshotCreateAction } from "../actions/snapshots.tsx";
+import { post, usePoll } from "../api.ts";
+import { useMay } from "../me.ts";
+import { Badge } from "../parts/badge.tsx";
+import { FileLink, pathIn, placeLink, sizeText, useListing, usePlace } from "../parts/file-place.tsx";
+import { indexPoll } from "../parts/indexed.tsx";
+import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Table } from "../parts/table.tsx";
+import type { Column } from "../parts/table.tsx";
+import { moment, shown, userName } from "../text.ts";
+
+const byName = new Intl.Collator("en", { numeric: true });
+const isDirectory = ({ facts }: BrowsedEntry): number => Number(facts.kind === "directory");
+
+export function FilePathPanel(): JSX.Element {
+  const { snapshot } = usePlace();
+  const { route } = useLocation();
+  const { data } = useListing();
+  const { path = "", top = "/" } = data ?? {};
+  const [typed, setTyped] = useState("");
+  const last = useRef<HTMLElement>(null);
+  const shownPath = useRef(path);
+  useLayoutEffect(() => {
+    // The link that had the focus is gone.
+    if (shownPath.current !== path && shownPath.current !== "") last.current?.focus();
+    shownPath.current = path;
+  }, [path]);
+  const names = (path.startsWith(top) ? path.slice(top.length) : "").split("/").filter(Boolean);
+  const go = (event: Event): void => {
+    event.preventDefault();
+    route(placeLink({ path: typed.startsWith("/") ? typed : pathIn(path, typed), snapshot }));
+    setTyped("");
+  };
+  return (
+    <div class="file-bar whole">
+      <div class="crumbs" role="navigation" aria-label="Directory">
+        {[top === "/" ? "All files" : top, ...names].map((name, depth) =>
+          depth < names.length || data === undefined ? (
+            <a href={placeLink(data === undefined ? {} : { path: names.slice(0, depth).reduce(pathIn, top), snapshot })}>{shown(name)}</a>
+          ) : (
+            <strong ref={last} tabIndex={-1}>
+              {shown(name)}
+            </strong>
+          ),
+        )}
+      </div>
+      <form class="field" onSubmit={go}>
+        <input
+          aria-label="Go to a name or path"
+          placeholder="Go to a name or path"
+          autocapitalize="off"
+          spellcheck={false}
+          value={typed}
+          onInput={(event) => setTyped(event.currentTarget.value)}
+        />
+        <button type="submit">Go</button>
+      </form>
+    </div>
+  );
+}
+
+/** By path. The list does not wait for the index, and works without it. */
+function useTreeSizes(path: string, isWanted: boolean): ReadonlyMap<string, number> {
+  const mayAsk = useMay("indexUsage") && isWanted;
+  const ask = async (signal: AbortSignal): Promise<IndexUsageReply | null> =>
+    mayAsk ? post("indexUsage", { path, limit: 1_000 }, { signal, timeoutMs: indexPoll.timeoutMs }) : null;
+  const { data } = usePoll(["tree sizes", path, mayAsk], ask, {
+    everyMs: (reply) => (reply && !["ready", "off"].includes(reply.index.state) ? 2_000 : 30_000),
+  });
+  return new Map(mayAsk ? data?.directories.map((one) => [one.path, one.sums.sizeBytes]) : []);
+}
+
+function columnsOf(directory: string, snapshot: string, sizes: ReadonlyMap<string, number>): Column<BrowsedEntry>[] {
+  const pathOf = ({ name }: BrowsedEntry): string => pathIn(directory, name);
+  const bytesOf = (row: BrowsedEntry): number => (row.facts.kind === "file" ? row.facts.sizeBytes : (sizes.get(pathOf(row)) ?? 0));
+  const restore: Column<BrowsedEntry> = {
+    title: "Action",
+    kind: "number",
+    cell: (row) => <RestoreAction request={{ snapshot, path: pathOf(row) }} path={pathOf(row)} />,
+  };
+  return [
+    {
+      title: "Name",
+      kind: "name",
+      cell: (row) => (
+        <>
+          <FileLink kind={row.facts.kind} name={row.name} path={pathOf(row)} snapshot={snapshot} />{" "}
+          {row.isGone && <Badge tone="warning">gone now</Badge>}
+        </>
+      ),
+      by: ({ name }) => name,
+    },
+    {
+      title: "Size",
+      kind: "number",
+      cell: (row) => (sizes.has(pathOf(row)) ? `about ${formatBytes(bytesOf(row))}` : sizeText(row.facts)),
+      by: bytesOf,
+    },
+    { title: "Owner", isMinor: true, cell: ({ facts }) => userName(facts.uid), by: ({ facts }) => facts.uid },
+    { title: "Modified", isMinor: true, cell: ({ facts }) => moment(facts.modifiedMs), by: ({ facts }) => facts.modifiedMs },
+    ...(snapshot === "" ? [] : [restore]),
+  ];
+}
+
+function Listing({ path, facts, entries, next }: BrowseDirectoryReply): JSX.Element {
+  const { snapshot, after } = usePlace();
+  const sizes = useTreeSizes(path, snapshot === "" && entries.some(isDirectory));
+  if (facts === null)
+    return (
+      <Empty title={snapshot === "" ? "Nothing has this path now" : "The snapshot does not have this path"}>
+        Under Versions you find what can come back.
+      </Empty>
+    );
+  const rows = entries.toSorted(
+    (one, other) =>
+      Number(other.isGone) - Number(one.isGone) || isDirectory(other) - isDirectory(one) || byName.compare(one.name, other.name),
+  );
+  return (
+    <>
+      <p class="figure">
+        <strong>{sizeText(facts)}</strong> owner {userName(facts.uid)}, group {facts.gid}, mode {facts.mode.toString(8)}, modified{" "}
+        {moment(facts.modifiedMs)}
+      </p>
+      {rows.length > 0 && <Table key={`${path} ${after}`} label="Entries" columns={columnsOf(path, snapshot, sizes)} rows={rows} />}
+      {sizes.size > 0 && <small>The sizes of directories are estimates from the index, which follows changes with a delay.</small>}
+      {(after !== 0 || next !== 0) && (
+        <div class="file-bar">
+          <small>This page has {formatCount(rows.length)} of them, and sorts only those. To find a name, type it above.</small>
+          {after !== 0 && <a href={placeLink({ path, snapshot })}>First page</a>}
+          {next !== 0 && <a href={placeLink({ path, snapshot, after: next })}>Next page</a>}
+        </div>
+      )}
+    </>
+  );
+}
+
+export function FilesPanel(): JSX.Element {
+  const { snapshot } = usePlace();
+  const answer = useListing();
+  const { path = "", facts = null } = answer.data ?? {};
+  const aside = (
+    <div class="file-bar">
+      {snapshot !== "" && <a href={placeLink({ path })}>Back to the present</a>}
+      {snapshot !== "" && facts !== null && <RestoreAction request={{ snapshot, path }} path={path} />}
+      {snapshot === "" && facts?.kind === "directory" && <SnapshotCreateAction path={path} />}
+    </div>
+  );
+  return (
+    <Panel title={snapshot === "" ? "Present files" : `In the snapshot ${shown(snapshot)}`} aside={aside}>
+      <Loaded answer={answer}>{(reply) => <Listing {...reply} />}</Loaded>
+    </Panel>
+  );
+}

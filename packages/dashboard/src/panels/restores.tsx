@@ -1,0 +1,63 @@
+/** The restores that the servers run or have run. Without any, there is no panel. */
+import type { RestoreJob } from "@cfs/api";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import { RestoreAction, RestoreStopAction } from "../actions/restore.tsx";
+import { Badge } from "../parts/badge.tsx";
+import { placeLink } from "../parts/file-place.tsx";
+import { Loaded, Panel } from "../parts/panel.tsx";
+import { RestoreStatus, useRestores } from "../parts/restore-status.tsx";
+import { moment, shown } from "../text.ts";
+
+const tones = { running: "note", done: "ok", incomplete: "warning", repeated: "plain" } as const;
+
+function Job({ job }: { readonly job: RestoreJob }): JSX.Element {
+  const { state, target, request, undoSnapshot, startedMs } = job;
+  const action = (label: string, what: Partial<RestoreJob["request"]>): JSX.Element => (
+    <RestoreAction label={label} title={`${label} the restore of ${shown(target)}`} request={what} path={target} isFixed />
+  );
+  return (
+    <li>
+      <div class="restore-status">
+        <p>
+          <Badge tone={tones[state]}>{state}</Badge> <a href={placeLink({ path: target })}>{shown(target)}</a>{" "}
+          <small>
+            from {request.snapshot || "the trash"}, {moment(startedMs)}
+          </small>
+        </p>
+        <RestoreStatus job={job} />
+      </div>
+      <div class="buttons">
+        {state === "running" && <RestoreStopAction job={job} />}
+        {state === "incomplete" && action("Finish", request)}
+        {state !== "running" && undoSnapshot !== "" && action("Undo", { snapshot: undoSnapshot, path: target })}
+      </div>
+    </li>
+  );
+}
+
+export function RestoresPanel(): JSX.Element | null {
+  const answer = useRestores();
+  const [showsAll, setShowsAll] = useState(false);
+  const jobs = answer.data?.jobs ?? [];
+  if (jobs.length === 0) return null;
+  const first = jobs.filter(({ state }, at) => at === 0 || state === "running" || state === "incomplete");
+  const toggle = (
+    <button type="button" class="action" onClick={() => setShowsAll(!showsAll)}>
+      {showsAll ? "Show fewer" : `Show all ${jobs.length}`}
+    </button>
+  );
+  return (
+    <Panel title="Restores" aside={first.length < jobs.length && toggle}>
+      <Loaded answer={answer}>
+        {() => (
+          <ul class="restores">
+            {(showsAll ? jobs : first).map((job) => (
+              <Job key={job.id} job={job} />
+            ))}
+          </ul>
+        )}
+      </Loaded>
+    </Panel>
+  );
+}

@@ -1,0 +1,85 @@
+/**
+ * The admin calls that show directories, versions and the trash. They take no lease, so they hold
+ * up no mount, and can lack what a mount has not sent yet.
+ */
+import { setImmediate } from "node:timers/promises";
+import type { BrowseDirectoryReply, BrowseDirectoryRequest, BrowsedEntry, FileFacts, FileVersion } from "@cfs/api";
+import type { ServingCalls } from "@cfs/cluster";
+import { discardsInode, isDraftName } from "@cfs/core";
+import type { Engine } from "@cfs/engine";
+import { live } from "@cfs/namespace";
+import type { Inode, NamedDirent } from "@cfs/namespace";
+import { deletedAt, deletedEntry, listDeleted } from "./deleted-entries.ts";
+import { Reach, spelled, wayTo } from "./reach.ts";
+
+const pageEntries = 200;
+const snapshotsPerTurn = 32;
+
+function factsOf({ kind, sizeBytes, entryCount, uid, gid, mode, mtimeSec, mtimeNsec }: Inode): FileFacts {
+  return { kind, sizeBytes, entryCount, uid, gid, mode, modifiedMs: mtimeSec * 1000 + Math.floor(mtimeNsec / 1e6) };
+}
+
+async function listDirectory(reach: Reach, request: BrowseDirectoryRequest): Promise<BrowseDirectoryReply> {
+  const { views } = reach.engine;
+  const snapshot = request.snapshot === "" ? null : await reach.snapshot(request.snapshot);
+  const path = reach.path(request.path, snapshot);
+  const { end: present } = await wayTo(reach.engine, live, path);
+  const end = snapshot === null ? present : (await reach.wayIn(snapshot, path)).end;
+  const head = { path: spelled(path), top: spelled(reach.path("", snapshot)), facts: end && factsOf(end) };
+  if (end?.kind !== "directory") return { ...head, entries: [], next: 0 };
+  const cut = snapshot?.cut ?? live;
+  const page = await views.list(cut, end.ino, request.after, request.limit || pageEntries);
+  const describe = async ({ ino, name }: NamedDirent): Promise<BrowsedEntry[]> => {
+    const inode = ino === discardsInode || isDraftName(name) ? null : await views.inode(cut, ino);
+    const isGone = snapshot !== null && (present?.kind !== "directory" || (await views.dirent(live, present.ino, name)) === null);
+    return inode === null ? [] : [{ name: spelled(name), facts: factsOf(inode), isGone }];
+  };
+  const entries = (await Promise.all(page.entries.map(describe))).flat();
+  return { ...head, entries, next: page.isEnd ? 0 : (page.entries.at(-1)?.cookie ?? 0) };
+}
+
+/** Each change of a file sets its ctime. */
+function isSameFile(one: Inode, other: Inode | null): boolean {
+  const fields = ["ino", "ctimeSec", "ctimeNsec", "mtimeSec", "mtimeNsec", "sizeBytes"] as const;
+  return one.kind !== "directory" && fields.every((field) => one[field] === other?.[field]);
+}
+
+async function versionsOf(reach: Reach, path: string, signal: AbortSignal): Promise<FileVersion[]> {
+  const { end: present } = await wayTo(reach.engine, live, path);
+  const left = (await reach.engine.snapshots.list()).toReversed();
+  const versions: FileVersion[] = [];
+  let newer: Inode | null = null;
+  while (left.length > 0 && !signal.aborted) {
+    const batch = left.splice(0, snapshotsPerTurn);
+    const ways = await Promise.allSettled(batch.map((snapshot) => reach.wayIn(snapshot, path)));
+    const kept = new Set((await reach.engine.snapshots.list()).map(({ cut }) => cut));
+    for (const [at, { name, timeMs, cut }] of batch.entries()) {
+      const way = ways[at];
+      // A schedule may have deleted it meanwhile.
+      if (way === undefined || !kept.has(cut)) continue;
+      if (way.status === "rejected") throw way.reason;
+      const { end } = way.value;
+      if (end === null || isSameFile(end, newer)) continue;
+      versions.push({ snapshot: name, timeMs, facts: factsOf(end), isCurrent: isSameFile(end, present) });
+      newer = end;
+    }
+    await setImmediate();
+  }
+  return versions;
+}
+
+export function browseCalls(engine: Engine): Pick<ServingCalls, "browseDirectory" | "browseVersions" | "browseTrash"> {
+  return {
+    browseDirectory: async (request, context) => listDirectory(await Reach.of(engine, context), request),
+    browseVersions: async (request, context) => {
+      const reach = await Reach.of(engine, context);
+      const path = reach.path(request.path);
+      const versions = await versionsOf(reach, path, context.signal);
+      return { path: spelled(path), versions, deleted: (await deletedAt(reach, path)).map(deletedEntry) };
+    },
+    browseTrash: async (request, context) => {
+      const reach = await Reach.of(engine, context);
+      return listDeleted(reach, reach.path(request.path), request.after);
+    },
+  };
+}

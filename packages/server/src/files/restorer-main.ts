@@ -1,0 +1,79 @@
+/**
+ * The process of one restore: an ordinary client with the certificate of its server. So leases,
+ * quotas and retention hold as they do for a mount.
+ *
+ * Invariant: it ends with its server, and at its first defect.
+ */
+import type { RestoreResult } from "@cfs/api";
+import { connectGateway, Restore, restoreSnapshot, UserTrash } from "@cfs/client";
+import type { ConnectedVfs } from "@cfs/client";
+import { callOn, CfsError, defects, silentLogger, systemClock } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
+import { beginChild, callsOfParent, endWith } from "@cfs/core/child";
+import { clusterSecurity } from "@cfs/rpc";
+import { protocolVersion } from "./restorer-protocol.ts";
+import type { HostCalls, Order, RestorerCalls, Step } from "./restorer-protocol.ts";
+
+const reportEveryMs = 500;
+const nothing = { changedCount: 0, removedCount: 0, unchangedCount: 0, clonedBytes: 0, olderCount: 0, takenCount: 0, settings: [] };
+
+function fail(reason: unknown): void {
+  endWith(reason instanceof CfsError ? reason.text : String(reason instanceof Error ? reason.stack : reason));
+}
+
+class Restorer implements RestorerCalls {
+  readonly #stopped = new AbortController();
+  #step: Step = { phase: "counting", doneCount: 0, totalCount: null };
+
+  async run(id: string): Promise<RestoreResult> {
+    let entrance = await host.report(this.#step);
+    setInterval(() => void host.report(this.#step).then((newer) => (entrance = newer), fail), reportEveryMs);
+    const { listen, clusterId } = entrance;
+    const connected = await connectGateway(silentLogger, {
+      server: { host: ["0.0.0.0", "::"].includes(listen.host) ? "127.0.0.1" : listen.host, port: listen.port },
+      home: "",
+      nodeSecurity: () => entrance.credentials && clusterSecurity(systemClock(), clusterId, entrance.credentials),
+      name: `restore ${id}`,
+      isRepeatable: true,
+      settings: { atime: "noatime" },
+    });
+    try {
+      const order = await host.begin(connected.remote.clientId);
+      this.#stopped.signal.throwIfAborted();
+      return await this.#carryOut(connected, order);
+    } finally {
+      // A result is durable already, and the first error explains the later ones.
+      await Promise.allSettled([connected.vfs.syncAll()]);
+      await Promise.allSettled([connected.close()]);
+    }
+  }
+
+  async #carryOut(connected: ConnectedVfs, order: Order): Promise<RestoreResult> {
+    const { signal } = this.#stopped;
+    const onProgress = (step: Step): void => void (this.#step = step);
+    if (order.kind !== "trash") {
+      const keepPresent = (directory: InodeNumber): Promise<void> => host.keepPresent(directory);
+      const place = order.kind === "copy" ? { to: order.to } : { keepPresent, fileName: order.fileName };
+      return { ...nothing, ...(await restoreSnapshot(connected, order, place, { signal, onProgress })) };
+    }
+    const trash = new UserTrash(connected, { caller: { uid: 0, gid: 0, pid: 0, groups: [] }, signal });
+    const request = { ...order, id: null, confirmSince: (sinceSec: number) => host.confirmSince(sinceSec) };
+    const restore = new Restore(trash, request, (counts) => onProgress({ phase: "restoring", ...counts }));
+    const { restoredCount, refusedCount, firstRefusal, ...left } = await (order.entry === null
+      ? restore.run()
+      : restore.bringBack(order.entry));
+    const problems =
+      refusedCount === 0 ? [] : [{ path: ".", code: "IO", message: firstRefusal ?? "entries have expired, or a quota is full" }];
+    return { ...nothing, ...left, madeCount: restoredCount, problemCount: refusedCount, problems };
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped.abort(new CfsError("INTERRUPTED", "it was stopped"));
+  }
+}
+
+beginChild("cfs-restorer", process.argv[2] === String(protocolVersion));
+process.on("uncaughtException", fail);
+defects.onDefect = fail;
+const restorer = new Restorer();
+const host: HostCalls = callsOfParent<HostCalls>((name, args) => callOn(restorer, name, args));
