@@ -2,16 +2,23 @@
 import type { SnapshotInfo } from "@cfs/api";
 import { counted, formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
+import { RestoreAction } from "../actions/restore.tsx";
 import { SnapshotCreateAction, SnapshotDeleteAction } from "../actions/snapshots.tsx";
 import { useCall } from "../api.ts";
+import { useMay } from "../me.ts";
 import { useActionColumn } from "../parts/action.tsx";
 import { Badge } from "../parts/badge.tsx";
 import { Command } from "../parts/command.tsx";
+import { placeLink } from "../parts/file-place.tsx";
 import { Meter } from "../parts/meter.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { moment, shown } from "../text.ts";
+
+function SnapshotName({ name }: { readonly name: string }): JSX.Element {
+  return useMay("browseDirectory") ? <a href={placeLink({ snapshot: name })}>{shown(name)}</a> : <>{shown(name)}</>;
+}
 
 function columnsOf(heldBytes: number): Column<SnapshotInfo>[] {
   return [
@@ -20,7 +27,7 @@ function columnsOf(heldBytes: number): Column<SnapshotInfo>[] {
       kind: "name",
       cell: ({ name, isScheduled }) => (
         <>
-          {shown(name)} {isScheduled && <Badge tone="plain">scheduled</Badge>}
+          <SnapshotName name={name} /> {isScheduled && <Badge tone="plain">scheduled</Badge>}
         </>
       ),
       by: ({ name }) => name,
@@ -33,7 +40,7 @@ function columnsOf(heldBytes: number): Column<SnapshotInfo>[] {
 }
 
 export function SnapshotsPanel(): JSX.Element {
-  const actions = useActionColumn<SnapshotInfo>(["snapshotDelete"], ({ name }) => <SnapshotDeleteAction name={name} />);
+  const actions = useActionColumn<SnapshotInfo>(["restoreStart", "snapshotDelete"], ({ name, path }) => <><RestoreAction request={{ snapshot: name }} path={path} /><SnapshotDeleteAction name={name} /></>);
   // Each call can start a count of the bytes, which reads much of the state.
   const answer = useCall("snapshotList", { waitMs: 2_000 }, { everyMs: 30_000 });
   return (
