@@ -48,45 +48,49 @@ async function restoreOldVersion(page: Page): Promise<void> {
   await submit(page);
 }
 
-test.skipIf(whySkipped("the page Files") !== null)("files come back in a browser, also when the server of a restore dies", { timeout: 360_000 }, async () => {
-  await buildDashboard();
-  await Operator.with({ drives: 1 }, async (operator) => {
-    const at = (...names: string[]): string => join(operator.mount.path, "data", ...names);
-    await operator.write("data", 1);
-    await mkdir(at(odd));
-    await writeFile(at(odd, "file"), "old");
-    await operator.must("policy set /data trash=1d");
-    await operator.must("admin snapshot create /data --name monday");
-    await writeFile(at(odd, "file"), "next");
-    for (const name of [odd, "small"]) await rm(at(name), { recursive: true });
-    const coordinator = await operator.cluster.serving();
-    const other = operator.cluster.nodes.find((node) => node !== coordinator);
-    const { url } = JSON.parse(await operator.must("admin dashboard --json", other)) as { url: string };
-    const { page, troubles } = await openTab(await openBrowser(), url);
-    await restoreDeletedDirectory(page);
-    await restoreOldVersion(page);
-    expect(await Promise.all(["file", "file-restored"].map((name) => readFile(at(odd, name), "utf8")))).toEqual(["next", "old"]);
+test.skipIf(whySkipped("the page Files") !== null)(
+  "files come back in a browser, also when the server of a restore dies",
+  { timeout: 360_000 },
+  async () => {
+    await buildDashboard();
+    await Operator.with({ drives: 1 }, async (operator) => {
+      const at = (...names: string[]): string => join(operator.mount.path, "data", ...names);
+      await operator.write("data", 1);
+      await mkdir(at(odd));
+      await writeFile(at(odd, "file"), "old");
+      await operator.must("policy set /data trash=1d");
+      await operator.must("admin snapshot create /data --name monday");
+      await writeFile(at(odd, "file"), "next");
+      for (const name of [odd, "small"]) await rm(at(name), { recursive: true });
+      const coordinator = await operator.cluster.serving();
+      const other = operator.cluster.nodes.find((node) => node !== coordinator);
+      const { url } = JSON.parse(await operator.must("admin dashboard --json", other)) as { url: string };
+      const { page, troubles } = await openTab(await openBrowser(), url);
+      await restoreDeletedDirectory(page);
+      await restoreOldVersion(page);
+      expect(await Promise.all(["file", "file-restored"].map((name) => readFile(at(odd, name), "utf8")))).toEqual(["next", "old"]);
 
-    await follow(page, "Snapshots");
-    await press(page, "Restore /data from monday");
-    await page.getByLabel("Type data to confirm").fill("data");
-    const frozen = page.waitForResponse(/restoreStart/).then(() => {
-      const pid = Number(execFileSync("pgrep", ["-P", String(coordinator.pid), "-f", "restorer"]));
-      process.kill(pid, "SIGSTOP");
-      return pid;
+      await follow(page, "Snapshots");
+      await press(page, "Restore /data from monday");
+      await page.getByLabel("Type data to confirm").fill("data");
+      const frozen = page.waitForResponse(/restoreStart/).then(() => {
+        const pid = Number(execFileSync("pgrep", ["-P", String(coordinator.pid), "-f", "restorer"]));
+        process.kill(pid, "SIGSTOP");
+        return pid;
+      });
+      const [pid] = await Promise.all([frozen, press(page, "Restore")]);
+      await page.reload();
+      await expectText(page, "Restores", /running/);
+      process.kill(coordinator.pid ?? NaN, "SIGSTOP");
+      process.kill(pid, "SIGKILL");
+      await coordinator.end("SIGKILL");
+      await expectText(page, "Restores", /not complete: its server has stopped/);
+      await expectAccessible(page);
+      await press(page, "Finish the restore of /data");
+      await page.getByLabel("Type data to confirm").fill("data");
+      await submit(page);
+      expect(await readdir(at(odd))).toEqual(["file"]);
+      expect(troubles).toEqual([]);
     });
-    const [pid] = await Promise.all([frozen, press(page, "Restore")]);
-    await page.reload();
-    await expectText(page, "Restores", /running/);
-    process.kill(coordinator.pid ?? NaN, "SIGSTOP");
-    process.kill(pid, "SIGKILL");
-    await coordinator.end("SIGKILL");
-    await expectText(page, "Restores", /not complete: its server has stopped/);
-    await expectAccessible(page);
-    await press(page, "Finish the restore of /data");
-    await page.getByLabel("Type data to confirm").fill("data");
-    await submit(page);
-    expect(await readdir(at(odd))).toEqual(["file"]);
-    expect(troubles).toEqual([]);
-  });
-});
+  },
+);

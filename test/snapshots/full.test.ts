@@ -23,6 +23,10 @@ test.skipIf(whySkipped("snapshots on full drives") !== null)(
       const { files, error } = await fill(data, 0);
       expect(error).toBe("ENOSPC");
       await admin("snapshot", "create", "/data", "--name", "s");
+      const restoring = admin("snapshot", "restore", "s", "--path", "/data", "--to", "/copy");
+      // The last write may have left room for some names.
+      expect(await restoring.catch(String)).toMatch(/^restored \/copy|not complete: .*(full|space)[^]*to complete it/);
+      await rm(join(mount.path, "copy"), { recursive: true, force: true });
       // The trash gives its files up at once, and the snapshot must keep them.
       await admin("trash", "set", "/", "--keep", "7d");
       await rename(finished, join(mount.path, "finished"));

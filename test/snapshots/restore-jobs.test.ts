@@ -18,10 +18,20 @@ let operator: RoleHolder;
 let tenant: RoleHolder;
 
 const sh = (script: string): Promise<string> => site.must("-C", join(site.base, "mount"), "bash", "-ec", `${script}; sync .`);
-const tree = (path: string): Promise<string> => sh(`cd ${path}; find . -printf '%p %y %m %U %l\\n' | cat -v | sort; find . -type f -exec cat {} + | sort`);
+const tree = (path: string): Promise<string> =>
+  sh(`cd ${path}; find . -printf '%p %y %m %U %l\\n' | cat -v | sort; find . -type f -exec cat {} + | sort`);
 /** Through a shell, as a pasted command. */
 const typed = ({ home }: RoleHolder, line: string): Promise<string> =>
-  site.must(`HOME=${home}`, `CFS_SERVER=${address}`, "bash", "-c", line.replace(/^cfs/, '"$@"'), "-", process.execPath, ...programArguments([]));
+  site.must(
+    `HOME=${home}`,
+    `CFS_SERVER=${address}`,
+    "bash",
+    "-c",
+    line.replace(/^cfs/, '"$@"'),
+    "-",
+    process.execPath,
+    ...programArguments([]),
+  );
 const snapshot = (name: string, path: string): Promise<unknown> => admin.call("snapshotCreate", { name, path });
 const set = (path: string, setting: string): Promise<unknown> => admin.call("policySet", { path, set: [setting] });
 const jobsOf = async (holder: RoleHolder): Promise<readonly RestoreJob[]> => (await holder.call<RestoreListReply>("restoreList")).jobs;
@@ -43,7 +53,10 @@ describe.skipIf(whyNot !== null)("files without a mount", () => {
     site = new Site();
     const port = await freePort();
     address = `127.0.0.1:${port}`;
-    server = await site.start(["server", "init", "--data", site.directory("drive"), "--listen", address, "--shards", "3", "--no-index", "--json"], port);
+    server = await site.start(
+      ["server", "init", "--data", site.directory("drive"), "--listen", address, "--shards", "3", "--no-index", "--json"],
+      port,
+    );
     await site.cfs("mount", "--server", address, site.directory("mount"));
     [admin, operator] = await Promise.all([enrolled("admin"), enrolled("operator")]);
     await sh("mkdir -p teams/a teams/ab public; echo old >teams/a/canary; ln -s ../ab teams/a/link");
@@ -86,7 +99,10 @@ describe.skipIf(whyNot !== null)("files without a mount", () => {
     await sh("echo two >work/file; echo >work/new; rm -r work/sub");
     await snapshot("second", "/work");
     const { versions } = await operator.call<BrowseVersionsReply>("browseVersions", { path: "/work/file" });
-    expect(versions).toMatchObject([{ snapshot: "second", isCurrent: true }, { snapshot: "same", isCurrent: false }]);
+    expect(versions).toMatchObject([
+      { snapshot: "second", isCurrent: true },
+      { snapshot: "same", isCurrent: false },
+    ]);
     expect(await typed(operator, "cfs admin ls --snapshot first")).toMatch(/4 B.* file\n.*1 entry.* sub\//);
     expect(await typed(operator, "cfs admin versions /work/sub")).toMatch(/same[^]*first[^]*directory/);
     const { undoSnapshot } = await restored(operator, { snapshot: "first", path: "/work/file" });
@@ -146,8 +162,10 @@ describe.skipIf(whyNot !== null)("files without a mount", () => {
     await snapshot("later", "/");
     await sh("rm -r teams/a/own");
     for (const name of ["browseDirectory", "browseTrash", "browseVersions", "restorePlan"]) {
-      for (const path of ["/", "/teams/ab", String.raw`/teams/a/\x2e\x2e/ab`]) expect.soft(await tenant.hear(name, { path })).toMatch(/^(NOT_PERMITTED|INVALID)/);
-      for (const request of [{}, { snapshot: "early" }, { snapshot: "all", path: "/teams/a/link" }]) expect.soft(await tenant.hear(name, request)).not.toContain("canary");
+      for (const path of ["/", "/teams/ab", String.raw`/teams/a/\x2e\x2e/ab`])
+        expect.soft(await tenant.hear(name, { path })).toMatch(/^(NOT_PERMITTED|INVALID)/);
+      for (const request of [{}, { snapshot: "early" }, { snapshot: "all", path: "/teams/a/link" }])
+        expect.soft(await tenant.hear(name, request)).not.toContain("canary");
     }
     const [foreign] = (await operator.call<BrowseTrashReply>("browseTrash", { path: "/teams/ab" })).entries;
     expect(await tenant.hear("restoreStart", { path: "/teams/a/canary", entryId: foreign?.id })).toMatch(/^NOT_FOUND/);

@@ -5,22 +5,34 @@ import type { CallName } from "./me.ts";
 import { pages } from "./pages.ts";
 import type { Page } from "./pages.ts";
 import { AccessKeysPanel } from "./panels/access-keys.tsx";
+import { FileSettingsPanel } from "./panels/file-settings.tsx";
+import { FileVersionsPanel } from "./panels/file-versions.tsx";
+import { FilePathPanel, FilesPanel } from "./panels/files.tsx";
 import { IssuersPanel } from "./panels/issuers.tsx";
 import { OwnTenantPanel } from "./panels/own-tenant.tsx";
 import { PoliciesPanel } from "./panels/policies.tsx";
 import { QuotasPanel } from "./panels/quotas.tsx";
+import { RestoresPanel } from "./panels/restores.tsx";
 import { SchedulesPanel, TrashPanel } from "./panels/schedules.tsx";
 import { SiteConflictsPanel } from "./panels/sites.tsx";
 import { SnapshotsPanel } from "./panels/snapshots.tsx";
 import { SqlPanel } from "./panels/sql.tsx";
+import { AllDeletedPanel, DeletedHerePanel } from "./panels/trash.tsx";
 import { PathPanel, TreeMapPanel } from "./panels/tree-map.tsx";
 
 /** A panel that is not listed is for all who see the status of the cluster. */
 const callByPanel = new Map<FunctionComponent, CallName>([
   [AccessKeysPanel, "keyList"],
+  [AllDeletedPanel, "browseTrash"],
+  [DeletedHerePanel, "browseTrash"],
+  [FilePathPanel, "browseDirectory"],
+  [FileSettingsPanel, "browseDirectory"],
+  [FilesPanel, "browseDirectory"],
+  [FileVersionsPanel, "browseVersions"],
   [IssuersPanel, "issuerList"],
   [PathPanel, "indexUsage"],
   [PoliciesPanel, "policyList"],
+  [RestoresPanel, "restoreList"],
   [SchedulesPanel, "scheduleList"],
   [SiteConflictsPanel, "siteConflictList"],
   [SnapshotsPanel, "snapshotList"],

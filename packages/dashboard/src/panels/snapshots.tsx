@@ -40,7 +40,12 @@ function columnsOf(heldBytes: number): Column<SnapshotInfo>[] {
 }
 
 export function SnapshotsPanel(): JSX.Element {
-  const actions = useActionColumn<SnapshotInfo>(["restoreStart", "snapshotDelete"], ({ name, path }) => <><RestoreAction request={{ snapshot: name }} path={path} /><SnapshotDeleteAction name={name} /></>);
+  const actions = useActionColumn<SnapshotInfo>(["restoreStart", "snapshotDelete"], ({ name, path }) => (
+    <>
+      <RestoreAction request={{ snapshot: name }} path={path} />
+      <SnapshotDeleteAction name={name} />
+    </>
+  ));
   // Each call can start a count of the bytes, which reads much of the state.
   const answer = useCall("snapshotList", { waitMs: 2_000 }, { everyMs: 30_000 });
   return (

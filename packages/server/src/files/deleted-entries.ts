@@ -44,7 +44,7 @@ export function trashPage({ trash }: Engine, query: Partial<Pick<TrashQuery, "pa
 }
 
 /** The entries that had this path, the newest first. */
-export async function deletedAt(reach: Reach, path: string, budget = { pages: searchPagesMax }): Promise<ListedTrash[]> {
+export async function deletedAt(reach: Reach, path: string, budget: { pages: number } = { pages: searchPagesMax }): Promise<ListedTrash[]> {
   const parent = path === reach.top ? null : await directoryOf(reach, above(path), budget);
   const name = namesOf(path).at(-1);
   const found: ListedTrash[] = [];
