@@ -2,10 +2,11 @@
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
-import { CfsError, ownVersion, SteadyClock, systemClock, systemRandom } from "@cfs/core";
+import { CfsError, HostMeter, ownVersion, SteadyClock, systemClock, systemRandom } from "@cfs/core";
 import type { ClientId, Clock, IdRange, Logger } from "@cfs/core";
 import { serverText, TransportChoice } from "@cfs/rpc";
 import type { ClientSecurity, ServerAddress, TransportOptions } from "@cfs/rpc";
+import type { GatewayCard } from "@cfs/session";
 import { SessionClient } from "@cfs/session/client";
 import type { ReplayParts, SessionClientOptions, SessionClientParts } from "@cfs/session/client";
 import { CachedVfs } from "@cfs/vfs";
@@ -39,6 +40,8 @@ export interface ConnectOptions extends TransportOptions {
   readonly name: string;
   /** What it shows as the machine. Default: the host name. */
   readonly host?: string | undefined;
+  /** What `cfs admin gateway list` shows. It is read for each report. */
+  readonly gateway?: GatewayCard | undefined;
   /** No other client may use the file system meanwhile. Default false. */
   readonly isAlone?: boolean;
   /** This client packs and encodes large writes to a cluster itself. Default true. */
@@ -193,10 +196,12 @@ export async function connectVfs(
 
 function openVfs(
   parts: CachedVfsParts & Pick<ConnectedVfs, "remote" | "reader">,
-  { cache: local, readCacheBytes, isAlone, settings }: ConnectOptions,
+  { cache: local, readCacheBytes, isAlone, settings, gateway }: ConnectOptions,
 ): Pick<ConnectedVfs, "vfs" | "cache" | "snapshotOptions"> {
   const reader = readCacheBytes === undefined ? parts.reader : new ReadCache(parts.reader, readCacheBytes, parts.remote);
   const cache = local && new BlockCache({ ...parts, store: openDiskStore(parts, local) }, local);
+  const meter = new HostMeter(parts.clock);
+  parts.remote.frontReport = () => ({ host: meter.now, gateway: gateway ?? null });
   if (cache) parts.remote.cacheReport = () => ({ ...cache.status, hasTrouble: cache.status.trouble !== "" });
   const vfs = new CachedVfs({ ...parts, reader, cache, isShared: isAlone !== true }, local ? settingsWithCache(settings, local) : settings);
   return { vfs, cache: cache ?? null, snapshotOptions: { cache, extraBytes: local && memoryOf(local).snapshotBytes } };

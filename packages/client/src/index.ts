@@ -25,3 +25,4 @@ export { BlockCache } from "./cache/block-cache.ts";
 export { MemoryStore } from "./cache/memory-store.ts";
 export { checkCacheDirectory, openDiskStore } from "./cache/disk-store.ts";
 export type { DiskStore } from "./cache/disk-store.ts";
+export type { GatewayCard } from "@cfs/session";

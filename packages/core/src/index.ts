@@ -111,3 +111,5 @@ export type { Code, Placement, Redundancy, StorageSetting } from "./storage-sett
 export { blockNameBytes, blockNamesMax, namedBlockBytes } from "./block-names.ts";
 export type { BlockName, BlockNames } from "./block-names.ts";
 export { rulesWithViewHolds, viewHoldMarginMs, viewHoldMs } from "./view-holds.ts";
+export { HostMeter } from "./host-meter.ts";
+export type { HostFigures } from "./host-meter.ts";

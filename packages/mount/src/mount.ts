@@ -12,7 +12,7 @@ import { resolve as resolvePath } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { openChangesFile } from "@cfs/client";
-import type { CacheOptions } from "@cfs/client";
+import type { CacheOptions, GatewayCard } from "@cfs/client";
 import { CfsError, isInside, listMounts, mountAt, placeOf, shellWord, SteadyClock, systemClock } from "@cfs/core";
 import type { Address, LogLevel, MountEntry } from "@cfs/core";
 import { fuseMount, fuseUnmount, supervisorPath } from "@cfs/native";
@@ -42,6 +42,8 @@ export interface MountOptions extends TransportOptions, TraceOptions {
   readonly home: string;
   /** The name of this machine in the session. Default: its host name. */
   readonly host?: string | undefined;
+  /** Of the gateway that stands on this mount. */
+  readonly gateway?: GatewayCard | undefined;
   readonly mountpoint: string;
   /** The directory that the mount shows, as a normal path from the root. Default: the root. */
   readonly subdir?: string | undefined;
@@ -307,6 +309,7 @@ export async function whenServing(
     isNetworkPrivate,
     cache: options.cache,
     host: options.host,
+    gateway: options.gateway,
     subdir: options.subdir,
     http: options.http,
     traceEndpoint: options.traceEndpoint,

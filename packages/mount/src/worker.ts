@@ -3,7 +3,7 @@
  * start order; stop is the reverse.
  */
 import { connectVfs, troublesOf } from "@cfs/client";
-import type { CacheOptions, ConnectedVfs } from "@cfs/client";
+import type { CacheOptions, ConnectedVfs, GatewayCard } from "@cfs/client";
 import { CfsError, jsonLogger, kernelPageBytes, SteadyClock, systemClock } from "@cfs/core";
 import type { Address, ErrorCode, InodeNumber, Logger, LogLevel } from "@cfs/core";
 import { FuseSession, setReadAhead } from "@cfs/fuse";
@@ -37,6 +37,7 @@ export interface WorkerConfig extends TransportOptions, TraceOptions {
   /** Has the certificates of this machine. */
   readonly home: string;
   readonly host?: string | undefined;
+  readonly gateway?: GatewayCard | undefined;
   readonly mountpoint: string;
   readonly subdir?: string | undefined;
   readonly readOnly: boolean;

@@ -20,6 +20,7 @@ import { serviceHome } from "@cfs/trust";
 import { adminHandlers } from "./admin/admin-service.ts";
 import { refusedWhileDark } from "./admin/dark-status.ts";
 import { NodeStatus } from "./admin/node-status.ts";
+import { withSharedPolls } from "./admin/polled-calls.ts";
 import { Waits } from "./admin/waits.ts";
 import { Webhooks } from "./feed/webhooks.ts";
 import { Metrics } from "./http/metrics.ts";
@@ -145,7 +146,7 @@ export async function openService(
     { ...parts, engine, tier, drives, nodes, reports, keeper, open },
     { clusterId, nodeId, version: ownVersion(), startedMs },
   );
-  const insight = openEpochInsight({ ...parts, engine, status });
+  const insight = openEpochInsight({ ...parts, engine, status, reports });
   atStop("the watch over the load", () => insight.close());
   const webhooks = new Webhooks({ engine, notices: parts.sites.notices, clock, logger });
   atStop("webhooks", () => webhooks.close());
@@ -154,7 +155,13 @@ export async function openService(
   const calls = adminHandlers({ ...parts, ...cluster, insight, layouts, engine, tier, status, waits });
   const more = { ...siteCalls({ ...parts, ...cluster }), ...maintenanceCalls({ ...parts, ...cluster, engine, turns }) };
   return built(
-    { status, calls: refusedWhileDark(engine.shards.team, { ...calls, ...more }) },
+    {
+      status,
+      calls: refusedWhileDark(
+        engine.shards.team,
+        withSharedPolls({ ...calls, ...more }, { ...cluster, engine, status, waits, insight, clock }),
+      ),
+    },
     new Metrics(engine, { webhooks, drives, status, sites: parts.sites }),
   );
 }

@@ -28,3 +28,4 @@ export {
   version as reservationFormat,
 } from "./format/reservation-format.ts";
 export type { Reservation } from "./format/reservation-format.ts";
+export type { GatewayCard } from "./format/front-report-format.ts";

@@ -10,7 +10,7 @@ import { stat } from "node:fs/promises";
 import { createServer } from "node:net";
 import type { AddressInfo } from "node:net";
 import { dirname } from "node:path";
-import { addressError, CfsError, mountAt, readSmallFile } from "@cfs/core";
+import { addressError, CfsError, formatAddress, mountAt, readSmallFile } from "@cfs/core";
 import type { Address, Logger } from "@cfs/core";
 import { serveMetrics } from "@cfs/metrics";
 import { mountCfs, unmountCfs } from "@cfs/mount";
@@ -64,8 +64,9 @@ export async function startSmbGateway(config: SmbConfig, logger: Logger, signal:
   // A gateway that was killed leaves its mount.
   await removeMount(mountpoint, config, logger);
   makeFolder(mountpoint, 0o700);
+  const gateway = { kind: "smb", address: formatAddress(listen), serves: [config.name] } as const;
   // shadow_copy2 would follow a link in a made-up `.snapshots` out of the share.
-  const mounted = await mountCfs({ ...mount, mountpoint, flags: ["nosymfollow"], http: mountMetrics }, true, signal);
+  const mounted = await mountCfs({ ...mount, mountpoint, gateway, flags: ["nosymfollow"], http: mountMetrics }, true, signal);
   owner.defer(async () => {
     await removeMount(mountpoint, config, logger);
     await mounted.ended;

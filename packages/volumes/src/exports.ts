@@ -102,6 +102,11 @@ export class Exports {
     this.#watch.start();
   }
 
+  /** The volumes that clients have open, or a snapshot of which. */
+  get openNames(): string[] {
+    return [...new Set(Array.from(this.#disks.values(), ({ wanted }) => wanted.name))];
+  }
+
   async names(): Promise<string[]> {
     const ready = (await this.#catalog.all()).filter(({ phase }) => phase === "ready");
     return ready.flatMap(({ name, snapshots }) => [name, ...snapshots.map((snapshot) => `${name}@${snapshot.name}`)]);

@@ -6,6 +6,7 @@ import type { AdminCalls, Findings } from "./definition.ts";
 import { clientCalls } from "./client-calls.ts";
 import { directoryCalls } from "./directory-calls.ts";
 import { feedCalls } from "./feed-calls.ts";
+import { fleetCalls } from "./fleet-calls.ts";
 import { siteCalls } from "./site-calls.ts";
 import { tierCalls } from "./tier-calls.ts";
 import { hidden, withoutPath } from "./hidden-names.ts";
@@ -62,6 +63,7 @@ export const adminCalls: AdminCalls = {
   ...clientCalls,
   ...directoryCalls,
   ...feedCalls,
+  ...fleetCalls,
   ...siteCalls,
   ...tierCalls,
   status: { role: "enrolled", viewed: viewedStatus, ...reading, isPolled: true, isInDashboard: true, timeoutMs: quickMs },

@@ -3,10 +3,12 @@ import type { Method, ServerStreamMethod, UnaryClient, UnaryMethod } from "@cfs/
 import { slowMs } from "./definition.ts";
 import type { Calls } from "./definition.ts";
 
-/** A request without fields is left out. */
+/** A request without fields for commands is left out. */
 export type ServiceClient<Service> = {
   readonly [Name in keyof Service]: Service[Name] extends Method<infer Kind, infer Request, infer Reply>
-    ? (request: keyof Request extends never ? void : Request) => Kind extends "unary" ? Promise<Reply> : AsyncGenerator<Reply, void, void>
+    ? (
+        request: keyof Request extends "isPoll" ? Request | void : Request,
+      ) => Kind extends "unary" ? Promise<Reply> : AsyncGenerator<Reply, void, void>
     : never;
 };
 

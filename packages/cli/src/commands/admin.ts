@@ -9,6 +9,7 @@ import { adminAuditCommand } from "./admin-audit.ts";
 import { adminAuthorityCommand } from "./admin-authority.ts";
 import { adminCacheCommand } from "./admin-cache.ts";
 import { adminClientCommand } from "./admin-client.ts";
+import { adminGatewayCommand, adminHostCommand, adminVolumeCommand } from "./admin-fleet.ts";
 import { adminDashboardCommand } from "./admin-dashboard.ts";
 import { adminDiscardCommand } from "./admin-discard.ts";
 import { adminDriveCommand } from "./admin-drive.ts";
@@ -123,6 +124,9 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminTierCommand(ui, ended))
     .addCommand(adminDrillCommand(ui, ended))
     .addCommand(adminClientCommand(ui))
+    .addCommand(adminHostCommand(ui))
+    .addCommand(adminGatewayCommand(ui))
+    .addCommand(adminVolumeCommand(ui))
     .addCommand(adminTokenCommand(ui))
     .addCommand(adminPrincipalCommand(ui))
     .addCommand(adminIssuerCommand(ui))

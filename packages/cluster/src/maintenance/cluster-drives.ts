@@ -58,6 +58,13 @@ function classNamed(text: string): string {
   }
 }
 
+/** What is gathered once for a list of thousands of drives. */
+interface Survey {
+  readonly census: Census;
+  readonly spaces: ReadonlyMap<number, Engine["capacity"]["report"]["drives"][number]>;
+  readonly answering: ReadonlySet<number>;
+}
+
 export class ClusterDrives {
   readonly #parts: ClusterDrivesParts;
   /** By index: the drives whose fragments go elsewhere. */
@@ -91,18 +98,24 @@ export class ClusterDrives {
 
   get members(): readonly Member[] {
     const present = this.#parts.engine.table.records.filter(({ state }) => state !== "removed");
-    const { census } = this.#parts.engine.overview;
-    return present.map((record) => this.#member(record, census)).toSorted((one, other) => one.node - other.node);
+    const survey = this.#survey();
+    return present.map((record) => this.#member(record, survey)).toSorted((one, other) => one.node - other.node);
   }
 
-  #member(record: DriveRecord, census: Census = this.#parts.engine.overview.census): Member {
+  #survey(): Survey {
     const { engine, reports } = this.#parts;
+    const spaces = new Map(engine.capacity.report.drives.map((space) => [space.drive, space]));
+    return { census: engine.overview.census, spaces, answering: new Set(reports.nodes) };
+  }
+
+  #member(record: DriveRecord, { census, spaces, answering }: Survey = this.#survey()): Member {
+    const { reports } = this.#parts;
     const { index, id, node } = record;
     const reported = reports.of(node)?.drives.find(({ driveId }) => driveId === id) ?? blankDrive(id, node);
-    const { totalBytes = 0, freeBytes = 0, reserveBytes = 0 } = engine.capacity.report.drives.find(({ drive }) => drive === index) ?? {};
+    const { totalBytes = 0, freeBytes = 0, reserveBytes = 0 } = spaces.get(index) ?? {};
     return {
       ...reported,
-      ...this.#stateOf(record, reported),
+      ...this.#stateOf(record, reported, answering.has(node)),
       index,
       driveClass: record.driveClass ?? reported.driveClass,
       capacityBytes: totalBytes,
@@ -112,11 +125,11 @@ export class ClusterDrives {
     };
   }
 
-  #stateOf({ index, node, state }: DriveRecord, reported: Drive): Pick<Drive, "state" | "reason"> {
-    const { engine, reports, isUp } = this.#parts;
+  #stateOf({ index, node, state }: DriveRecord, reported: Drive, isAnswering: boolean): Pick<Drive, "state" | "reason"> {
+    const { engine, isUp } = this.#parts;
     // A new server at the address of a lost one answers for it, without its drives.
     const isDisplaced = !isUp(node) && reported.state === "DRIVE_UNKNOWN" && !engine.segments.isHere(index);
-    if (isDisplaced || !reports.nodes.includes(node)) return { state: "DRIVE_AWAY", reason: "its server does not answer" };
+    if (isDisplaced || !isAnswering) return { state: "DRIVE_AWAY", reason: "its server does not answer" };
     if (reported.state === "DRIVE_FAILED" || reported.state === "DRIVE_MISSING") return reported;
     if (state === "draining") return { state: "DRIVE_DRAINING", reason: "its data is moved to the other drives" };
     if (engine.table.nodes[node - 1]?.state === "draining") return { state: "DRIVE_DRAINING", reason: "its server takes no data" };

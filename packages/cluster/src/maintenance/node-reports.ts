@@ -38,6 +38,7 @@ const listedConnectionsMax = 4_000;
 export class NodeReports {
   readonly #parts: NodeReportsParts;
   readonly #replies = new Map<number, ReportReply>();
+  readonly #repliedMs = new Map<number, number>();
   /** By node: its last reply that lists connections. */
   readonly #listings = new Map<number, ReportReply>();
   /** By drive: errors that its node does not know yet. */
@@ -55,6 +56,12 @@ export class NodeReports {
   /** Null when the node has not answered since this one began to serve. */
   of(node: number): ReportReply | null {
     return node === this.#parts.self ? this.#parts.ownReport.now : (this.#replies.get(node) ?? null);
+  }
+
+  /** Of the report that `of` returns. */
+  ageMsOf(node: number): number {
+    const nowMs = this.#parts.clock.monotonicMs();
+    return node === this.#parts.self ? 0 : nowMs - (this.#repliedMs.get(node) ?? nowMs);
   }
 
   /** This node, and the others that answer. */
@@ -112,6 +119,7 @@ export class NodeReports {
     try {
       const reply = await (node === self ? ownReport.answer(request) : calls.call(node, maintenanceService.report, request, timeoutMs));
       this.#replies.set(node, reply);
+      this.#repliedMs.set(node, this.#parts.clock.monotonicMs());
       if (mustMeasure) this.#listings.set(node, reply);
     } catch (reason) {
       logger.debug("a node did not report its drives", { node, reason: CfsError.from(reason).message });

@@ -4,9 +4,10 @@
  * The figures come from memory. The sizes of journal and state are measured at most every few
  * seconds, and nobody waits long for them, because a drive may hang.
  */
+import { hostname } from "node:os";
 import type { ReportReply, ReportRequest } from "@cfs/api";
 import type { Clock } from "@cfs/core";
-import { waitAtMost } from "@cfs/core";
+import { HostMeter, waitAtMost } from "@cfs/core";
 import type { FileGroupLog } from "@cfs/replication";
 import type { RelayReport, TransportChoice } from "@cfs/rpc";
 import type { Drive, MirroredKv } from "@cfs/storage";
@@ -35,12 +36,15 @@ const measureWaitMs = 800;
 
 export class OwnReport {
   readonly #parts: OwnReportParts;
+  readonly #hostName: string = hostname();
+  readonly #host: HostMeter;
   #measured: MeasuredSpace = { journalBytes: 0, stateBytes: 0 };
   #measuredMs = Number.NEGATIVE_INFINITY;
   #measuring: Promise<void> | null = null;
 
   constructor(parts: OwnReportParts) {
     this.#parts = parts;
+    this.#host = new HostMeter(parts.clock);
   }
 
   get now(): ReportReply {
@@ -60,6 +64,8 @@ export class OwnReport {
       slowIo: this.#parts.blockThreads.slowIo,
       overloadMs: this.#parts.loopWatch.overloadMs,
       encryption: this.#parts.encryption.drives,
+      hostName: this.#hostName,
+      host: this.#host.now,
       ...this.#measured,
     };
   }

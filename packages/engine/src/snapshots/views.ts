@@ -14,6 +14,7 @@ import type { Called } from "../shards/team.ts";
 
 interface ViewCalls {
   viewInode(cut: number, ino: InodeNumber): Inode | null;
+  viewText(cut: number, ino: InodeNumber, name: string): string | null;
   viewDirent(cut: number, parent: InodeNumber, name: Name): Dirent | null;
   viewList(cut: number, parent: InodeNumber, cookie: number, limit: number): Promise<DirectoryPage>;
   /** For each cut the parent of the directory; 0 where it does not exist, or the cut is gone. */
@@ -49,6 +50,10 @@ export class Views {
     this.#shards = shards;
     this.#callsOf = shards.team.offer<ViewCalls>({
       viewInode: (cut, ino) => structuredClone(stateOf(ino).at(cut).inode(ino)),
+      viewText: (cut, ino, name) => {
+        const bytes = stateOf(ino).at(cut).xattr(ino, name);
+        return bytes === null ? null : Buffer.from(bytes).toString();
+      },
       viewDirent: (cut, parent, name) => stateOf(parent).at(cut).dirent(parent, name),
       viewList: (cut, parent, cookie, limit) => listDirectoryAt(stateOf(parent), cut, parent, cookie, limit),
       viewParents: (cuts, directory) => {
@@ -70,6 +75,11 @@ export class Views {
 
   inode(cut: number, ino: InodeNumber): Promise<Inode | null> {
     return this.#of(ino).viewInode(cut, ino);
+  }
+
+  /** An extended attribute, as UTF-8. It needs rules version 10. */
+  xattrText(cut: number, ino: InodeNumber, name: string): Promise<string | null> {
+    return this.#of(ino).viewText(cut, ino, name);
   }
 
   dirent(cut: number, parent: InodeNumber, name: Name): Promise<Dirent | null> {

@@ -10,7 +10,7 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { connectVfs, troublesOf } from "@cfs/client";
 import type { ConnectedVfs, SessionTroubles } from "@cfs/client";
-import { CfsError, gatewayFolders, rootInode } from "@cfs/core";
+import { CfsError, formatAddress, gatewayFolders, rootInode } from "@cfs/core";
 import type { Clock, Logger, Name } from "@cfs/core";
 import { serverText } from "@cfs/rpc";
 import type { ServerAddress } from "@cfs/rpc";
@@ -158,7 +158,14 @@ export class StoreRegistry {
     const { home, owner } = this.#parts;
     const name = `nfs gateway on port ${this.#config.port} (${this.#config.stateDirectory})`;
     return once(this.#clusters, store, async () => {
-      const options = { server, home, name, gathersSyncs: true, readCacheBytes: 32 << 20, cache: this.#config.cache };
+      const { host, port, shares } = this.#config;
+      const own = shares.filter(({ source }) => "metadata" in source && [source.metadata, source.content].includes(store));
+      const gateway = {
+        kind: "nfs",
+        address: formatAddress({ host: host ?? "::", port }),
+        serves: own.map((share) => share.name),
+      } as const;
+      const options = { server, home, name, gateway, gathersSyncs: true, readCacheBytes: 32 << 20, cache: this.#config.cache };
       const connected = owner.adopt(await connectVfs(this.#parts, options), (opened) => opened.close());
       this.#syncAtStop(connected.vfs);
       return connected;

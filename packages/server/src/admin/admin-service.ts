@@ -5,7 +5,7 @@
  * Control calls answer from memory and never wait for the data path. At most one scrub and one fsck
  * run at a time.
  */
-import type { FsckProgress, NodeJoinReply, NodeJoinRequest, ScrubProgress, SpaceTrend } from "@cfs/api";
+import type { FsckProgress, NodeJoinReply, NodeJoinRequest, ScrubProgress } from "@cfs/api";
 import { indexCalls } from "@cfs/catalog";
 import type { Catalog } from "@cfs/catalog";
 import type { NodeBook, ServingCalls } from "@cfs/cluster";
@@ -18,6 +18,7 @@ import { tierHandlers } from "@cfs/tier";
 import type { TierHost } from "@cfs/tier";
 import { feedCalls } from "../feed/feed-calls.ts";
 import type { Webhooks } from "../feed/webhooks.ts";
+import type { EpochInsight } from "../insight/epoch-insight.ts";
 import { Policies } from "../policies/policies.ts";
 import { cacheCalls } from "./cache-calls.ts";
 import { clientNamed, mustBeAway } from "./client-named.ts";
@@ -45,7 +46,7 @@ export interface AdminParts
   extends FileInfoParts, Pick<TenantCallsParts, "random" | "trust">, Pick<EncryptionParts, "nodeCalls" | "upkeep"> {
   readonly replicas: FileInfoParts["replicas"] & KeyCallsParts["replicas"] & EncryptionParts["replicas"];
   readonly waits: Waits;
-  readonly insight: { readonly calls: Pick<ServingCalls, "health" | "space" | "top">; trend(): SpaceTrend };
+  readonly insight: Pick<EpochInsight, "calls" | "trend">;
   readonly tier: TierHost;
   readonly catalog: Catalog;
   readonly book: NodeBook;

@@ -26,6 +26,7 @@ import { withOldFields } from "./old-fields.ts";
 import { nodesOf } from "./own-calls.ts";
 import { latencyWarnings } from "./rate-calls.ts";
 import type { Sight } from "./reasons.ts";
+import { isSharedPoll, SharedRound } from "./shared-round.ts";
 import { domainLabelOf, rootCodes, storageReasons, storageReport } from "./storage-report.ts";
 import { tenantFigures } from "./tenant-health.ts";
 
@@ -65,11 +66,13 @@ const measureWaitMs = 1_000;
 export class NodeStatus {
   readonly #parts: NodeStatusParts;
   readonly #dark: DarkStatus;
+  readonly #refreshes: SharedRound<void>;
   readonly #options: NodeStatusOptions;
 
   constructor(parts: NodeStatusParts, options: NodeStatusOptions) {
     this.#parts = parts;
     this.#dark = new DarkStatus(parts);
+    this.#refreshes = new SharedRound(parts.clock, () => this.refresh());
     this.#options = options;
   }
 
@@ -77,8 +80,8 @@ export class NodeStatus {
     return Math.floor(this.#parts.clock.monotonicMs() - this.#options.startedMs);
   }
 
-  async report(): Promise<Omit<StatusReply, "waits" | "trend">> {
-    await this.refresh();
+  async report(isPoll?: boolean): Promise<Omit<StatusReply, "waits" | "trend">> {
+    await this.refresh(isPoll);
     const { engine, drives } = this.#parts;
     const usage = engine.overview.usage;
     const health = this.health();
@@ -107,8 +110,8 @@ export class NodeStatus {
     };
   }
 
-  async currentSpace(): Promise<SpaceReport> {
-    await this.refresh();
+  async currentSpace(isPoll?: boolean): Promise<SpaceReport> {
+    await this.refresh(isPoll);
     const { overview, capacity } = this.#parts.engine;
     return explainSpace(overview.usage, capacity.report, this.#measured);
   }
@@ -118,9 +121,10 @@ export class NodeStatus {
   }
 
   /** It measures nothing, so a dashboard may ask every second. */
-  async currentVerdict(): Promise<Verdict> {
+  async currentVerdict(isPoll?: boolean): Promise<Verdict> {
     const { engine, clock } = this.#parts;
-    if (!engine.overview.isCurrent) await waitAtMost(clock, measureWaitMs, Promise.allSettled([engine.overview.current()]));
+    if (!engine.overview.isCurrent && !isSharedPoll(engine, isPoll))
+      await waitAtMost(clock, measureWaitMs, Promise.allSettled([engine.overview.current()]));
     if (!engine.shards.team.isWhole) await waitAtMost(clock, measureWaitMs, this.#dark.search());
     return this.#verdict(this.health());
   }
@@ -432,8 +436,9 @@ export class NodeStatus {
   }
 
   /** Asks for new figures, and waits a moment for them. */
-  async refresh(): Promise<void> {
+  async refresh(isPoll?: boolean): Promise<void> {
     const { engine, reports, clock } = this.#parts;
+    if (isSharedPoll(engine, isPoll)) return void (await this.#refreshes.recent());
     const asked = reports.nodes.map((node) => reports.ask(node, true));
     await waitAtMost(
       clock,

@@ -32,6 +32,7 @@ export function nodesOf({ replicas, isUp, shares, releaseOf }: Pick<OwnCallsPart
     if (node === leader && isUp(node)) return "ROLE_COORDINATES";
     return first.voters.includes(node) || shareOf(node).leads > 0 ? "ROLE_VOTES" : "ROLE_LEARNS";
   };
+  const drivesByNode = Map.groupBy(map?.drives ?? [], ({ node }) => node);
   return (map?.nodes ?? [])
     .filter(({ state }) => state !== "removed")
     .map(({ number, id, address, labels, state: wanted, maintenanceUntilSec = 0 }) => ({
@@ -47,7 +48,7 @@ export function nodesOf({ replicas, isUp, shares, releaseOf }: Pick<OwnCallsPart
       role: roleOf(number),
       ...shareOf(number),
       shards: groups.length,
-      drives: (map?.drives ?? []).filter(({ node, state }) => node === number && state !== "removed").length,
+      drives: (drivesByNode.get(number) ?? []).filter(({ state }) => state !== "removed").length,
     }));
 }
 

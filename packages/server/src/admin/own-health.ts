@@ -5,7 +5,7 @@
  * Invariant: `Health` answers within a few seconds, also without a majority.
  */
 import { verdictOf } from "@cfs/api";
-import type { AdminService, Node, Reason, Verdict } from "@cfs/api";
+import type { AdminService, HealthRequest, Node, Reason, Verdict } from "@cfs/api";
 import { isDefect } from "@cfs/core";
 import { rulesWithSnapshots } from "@cfs/namespace";
 import type { CallContext, Handlers } from "@cfs/rpc";
@@ -59,8 +59,8 @@ export function ownHealth({ self, lostMajority, hasCoordinator, nodes, drives, s
 
 type Calls = Pick<Handlers<AdminService>, "health" | "status">;
 
-async function ofCoordinator(calls: Calls, isOld: boolean, context: CallContext): Promise<Verdict> {
-  return isOld ? verdictOf(await calls.status({}, context)) : (await calls.health({}, context)).verdict;
+async function ofCoordinator(calls: Calls, isOld: boolean, request: HealthRequest, context: CallContext): Promise<Verdict> {
+  return isOld ? verdictOf(await calls.status({}, context)) : (await calls.health(request, context)).verdict;
 }
 
 export function withOwnVerdict<All extends Calls>(calls: All, facts: () => OwnFacts): All {
@@ -68,11 +68,11 @@ export function withOwnVerdict<All extends Calls>(calls: All, facts: () => OwnFa
     const { level, reasons } = ownHealth({ ...facts(), hasCoordinator: false });
     return { level, reasons, isServing: false, mayFail: null };
   };
-  const health: Calls["health"] = async (_, context) => {
+  const health: Calls["health"] = async (request, context) => {
     const { lostMajority, isCoordinatorOld } = facts();
     if (lostMajority !== null) return { verdict: own() };
     const signal = AbortSignal.any([context.signal, AbortSignal.timeout(forwardMs)]);
-    const verdict = await ofCoordinator(calls, isCoordinatorOld, { ...context, signal }).catch((failure: unknown) => {
+    const verdict = await ofCoordinator(calls, isCoordinatorOld, request, { ...context, signal }).catch((failure: unknown) => {
       if (isDefect(failure)) throw failure;
       return own();
     });

@@ -1,12 +1,14 @@
 /** What the coordinator adds in one epoch: the calls Health, Space and Top, and its own events. */
 import type { SpaceReply, SpaceTrend } from "@cfs/api";
-import type { ServingCalls } from "@cfs/cluster";
+import type { NodeReports, ServingCalls } from "@cfs/cluster";
 import { mountName, ownVersion } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { shownName } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
 import { KeptPaths } from "../admin/kept-paths.ts";
 import type { NodeStatus } from "../admin/node-status.ts";
+import { fleetCalls } from "../fleet/fleet-calls.ts";
+import type { FleetCalls } from "../fleet/fleet-calls.ts";
 import type { Chronicle } from "./chronicle.ts";
 import { isSnapshotOfSite } from "../sites/pair-book.ts";
 import { LoadWatch } from "./load-watch.ts";
@@ -17,13 +19,14 @@ import { spaceTrend } from "./space-trend.ts";
 export interface EpochInsightParts {
   readonly engine: Engine;
   readonly status: NodeStatus;
+  readonly reports: NodeReports;
   readonly insight: NodeInsight;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 export interface EpochInsight {
-  readonly calls: Pick<ServingCalls, "health" | "space" | "top">;
+  readonly calls: Pick<ServingCalls, "health" | "space" | "top"> & FleetCalls;
   trend(): SpaceTrend;
   close(): Promise<void>;
 }
@@ -39,8 +42,8 @@ function epochText({ shards: { team }, table }: Engine): string {
   return `${what}: server ${team.self} (${version}) coordinates, and ${nodes.length > 1 ? serving : "serves"} the shards`;
 }
 
-async function space(status: NodeStatus, chronicle: Chronicle): Promise<SpaceReply> {
-  const report = await status.currentSpace();
+async function space(status: NodeStatus, chronicle: Chronicle, isPoll?: boolean): Promise<SpaceReply> {
+  const report = await status.currentSpace(isPoll);
   const now = { timeMs: Date.now(), ...status.fileSpace };
   const older = chronicle.samples.filter(({ timeMs }) => timeMs < now.timeMs);
   const { bucketBytes = 0, bucketOnlyBytes = 0 } = status.tier ?? {};
@@ -55,7 +58,7 @@ async function space(status: NodeStatus, chronicle: Chronicle): Promise<SpaceRep
   };
 }
 
-export function openEpochInsight({ engine, status, insight, clock, logger }: EpochInsightParts): EpochInsight {
+export function openEpochInsight({ engine, status, reports, insight, clock, logger }: EpochInsightParts): EpochInsight {
   const { chronicle } = insight;
   const { team } = engine.shards;
   chronicle.record({ kind: "epoch", level: "note", subject: String(team.epoch), text: epochText(engine) });
@@ -81,11 +84,15 @@ export function openEpochInsight({ engine, status, insight, clock, logger }: Epo
   });
   return {
     calls: {
-      health: async () => ({ verdict: await status.currentVerdict() }),
-      space: () => space(status, chronicle),
+      health: async ({ isPoll }) => ({ verdict: await status.currentVerdict(isPoll) }),
+      space: ({ isPoll }) => space(status, chronicle, isPoll),
       top: (request) => loads.top(request),
+      ...fleetCalls({ engine, status, reports, hosts: insight.hosts, loads, clock }),
     },
     trend: () => spaceTrend(chronicle.samples, { timeMs: Date.now(), ...status.fileSpace }),
-    close: () => loads.close(),
+    close: () => {
+      insight.hosts.learn(engine.table.nodes, reports);
+      return loads.close();
+    },
   };
 }

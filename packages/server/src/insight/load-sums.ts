@@ -39,6 +39,10 @@ function scaleOf({ reports }: MountReports): number {
   return 1000 / Math.max(1, reports.reduce((sum, { elapsedMs }) => sum + elapsedMs, 0)); // prettier-ignore
 }
 
+export function loadOf(mount: MountReports): Load {
+  return mount.reports.reduce((sum, { total }) => plus(sum, total, scaleOf(mount)), none);
+}
+
 export class LoadSums {
   readonly #mounts: readonly MountReports[];
   readonly #weigh: Weigh;
@@ -83,8 +87,8 @@ export class LoadSums {
   /** `pathOf` is empty for an inode whose path is not known. */
   lists(pathOf: (ino: number) => string): Omit<TopReply, "windowMs"> {
     const mounts = this.#mounts.map((mount): MountLoad => {
-      const { reports, ...names } = mount;
-      return { ...names, load: reports.reduce((sum, { total }) => plus(sum, total, scaleOf(mount)), none) };
+      const { reports: _reports, ...names } = mount;
+      return { ...names, load: loadOf(mount) };
     });
     const directoryOf = (path: string): string => path.slice(0, Math.max(1, path.lastIndexOf("/")));
     const places = [

@@ -12,14 +12,15 @@ import type { BlockMeter, NodeCallsParts } from "@cfs/drives";
 import type { Engine, Replicas } from "@cfs/engine";
 import type { Handlers, UnaryMethod } from "@cfs/rpc";
 import { noMajority } from "../admin/own-health.ts";
+import { LastHosts } from "../fleet/last-hosts.ts";
 import type { LoopWatch } from "./loop-watch.ts";
 import type { Action } from "../trust/audited-calls.ts";
 import { actionEvent } from "./action-events.ts";
 import { Chronicle } from "./chronicle.ts";
 import type { ChronicleParts, Happening } from "./chronicle.ts";
 import { blockEvent, epochEvents, SlowCommits } from "./stall-events.ts";
-import { Traffic } from "./traffic.ts";
-import type { TrafficSums } from "./traffic.ts";
+import { shortRangeMs, Traffic } from "./traffic.ts";
+import type { TrafficSums } from "./traffic-sums.ts";
 
 export interface NodeInsightParts extends NodeCallsParts, Pick<ChronicleParts, "drives" | "keys" | "coordinator"> {
   readonly replicas: Pick<Replicas, "self" | "voters" | "map">;
@@ -48,6 +49,7 @@ export class NodeInsight {
   readonly #traffic: Traffic;
   readonly #commitLooks: Periodic;
   readonly chronicle: Chronicle;
+  readonly hosts: LastHosts;
   /** Mounts that read fragments of this node by themselves. */
   readonly #direct = { read: new LatencyFigures(), bytes: 0 };
 
@@ -56,6 +58,7 @@ export class NodeInsight {
     const { self } = replicas;
     this.#calls = new NodeCalls(parts);
     this.#parts = parts;
+    this.hosts = new LastHosts(parts.clock);
     this.chronicle = new Chronicle({
       ...parts,
       self,
@@ -71,7 +74,11 @@ export class NodeInsight {
       nowMs: Date.now,
       sums: () => this.#sums(),
       others: () => this.#nodes.filter((node) => node !== self).map((number) => ({ number, isUp: isUp(number) })),
-      fetch: async (node, afterMs) => (await this.#call(node, maintenanceService.traffic, { afterMs })).steps,
+      fetch: async (node, afterMs, rangeMs) => {
+        const reply = await this.#call(node, maintenanceService.traffic, { afterMs, rangeMs });
+        if ((reply.rangeMs || shortRangeMs) === rangeMs) return reply.steps;
+        throw new CfsError("NOT_SUPPORTED", `server ${node} keeps only the traffic of 15 minutes`);
+      },
     });
     parts.loopWatch.onBlocked = (block) => this.#record(blockEvent(self, block));
     const commits = new SlowCommits(self, parts.figures.commit);
@@ -142,7 +149,7 @@ export class NodeInsight {
   get ownCalls(): Pick<Handlers<AdminService>, "events" | "figures"> {
     return {
       events: (request, { signal }) => this.chronicle.events(request, signal),
-      figures: ({ sinceMs }) => this.#traffic.figures(sinceMs),
+      figures: ({ sinceMs, rangeMs }) => this.#traffic.figures(sinceMs, rangeMs),
     };
   }
 
@@ -158,7 +165,7 @@ export class NodeInsight {
   get maintenance(): InsightMaintenance {
     return {
       history: (request) => this.chronicle.exchange(request),
-      traffic: async ({ afterMs }) => ({ steps: this.#traffic.stepsAfter(afterMs) }),
+      traffic: async ({ afterMs, rangeMs }) => ({ steps: this.#traffic.stepsAfter(afterMs, rangeMs), rangeMs }),
       mountTraffic: () => this.mountTraffic(),
     };
   }

@@ -12,6 +12,7 @@
 import { CfsError, noLoad, Periodic, waitAtMost } from "@cfs/core";
 import type { ClientId, FileLock, GrantedLease, InodeNumber, ReleaseDetails } from "@cfs/core";
 import type { CacheReport } from "../format/cache-report-format.ts";
+import type { FrontReport } from "../format/front-report-format.ts";
 import { Claims } from "./claims.ts";
 import { CommandStream } from "./command-stream.ts";
 import { decodeOrphans, orphansReplyId } from "../format/orphans-format.ts";
@@ -41,7 +42,7 @@ import { forLateCommands, WaitingRequests } from "./waiting-requests.ts";
 
 /** How often the server is asked for a sign of life, milliseconds. */
 const pingMs = 1_000;
-const pingsPerCacheReport = 5;
+const pingsPerReport = 5;
 
 /**
  * A new mount tries for so long to reach the other servers, once the coordinator has admitted it.
@@ -54,6 +55,8 @@ export class SessionClient extends ClusterFacts implements Remote {
   sender: SegmentSender | null = null;
   /** A client with a cache on its local disk sets it. */
   cacheReport: (() => CacheReport) | null = null;
+  /** A simulated client has none. */
+  frontReport: (() => FrontReport) | null = null;
   #pingCount = 0;
   readonly #parts: SessionClientParts;
   readonly #options: SessionClientOptions;
@@ -294,8 +297,9 @@ export class SessionClient extends ClusterFacts implements Remote {
     if (this.#lanes?.dark.isEmpty === false) this.#stream.progress(this.#lanes);
     this.#locks.tick();
     // An older server would end the connection.
-    if (this.cacheReport !== null && this.namesBlocks && this.#pingCount++ % pingsPerCacheReport === 0)
-      this.#lanes?.send(this.#lanes.first, { type: "cache", report: this.cacheReport() }, "none");
+    if (!this.namesBlocks || this.#pingCount++ % pingsPerReport !== 0) return;
+    if (this.frontReport !== null) this.#lanes?.send(this.#lanes.first, { type: "front", report: this.frontReport() }, "none");
+    if (this.cacheReport !== null) this.#lanes?.send(this.#lanes.first, { type: "cache", report: this.cacheReport() }, "none");
   }
 
   /**

@@ -18,6 +18,7 @@ import type { Command } from "@cfs/namespace";
 import { readPacked, writePacked } from "./allotment-format.ts";
 import type { PackedMessage } from "./allotment-format.ts";
 import { type CacheReport, readCacheReport, writeCacheReport } from "./cache-report-format.ts";
+import { type FrontReport, readFrontReport, writeFrontReport } from "./front-report-format.ts";
 import {
   readInodes,
   readLease,
@@ -141,8 +142,9 @@ export type ClientMessage =
   /** The answer to `flush`, behind all that the mount had. */
   | { readonly type: "flushed"; readonly id: number }
   | { readonly type: "load"; readonly report: LoadReport }
-  /** Only to servers that name blocks. */
+  /** These two only to servers that name blocks. */
   | { readonly type: "cache"; readonly report: CacheReport }
+  | { readonly type: "front"; readonly report: FrontReport }
   /** The answer to `askVersion`: its release of cfs. */
   | { readonly type: "version"; readonly version: string }
   /** Instead of a hello: the supervisor of this session has ended, so no worker will follow. */
@@ -224,6 +226,8 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
       return writer.u8(21).varint(message.id).take();
     case "load":
       return writeLoad(writer.u8(30), message.report).take();
+    case "front":
+      return writeFrontReport(writer.u8(32), message.report).take();
     case "cache":
       return writeCacheReport(writer.u8(31), message.report).take();
     case "version":
@@ -321,6 +325,8 @@ function readSharingMessage(reader: ByteReader, type: number): ClientMessage {
       return { type: "load", report: readLoad(reader) };
     case 31:
       return { type: "cache", report: readCacheReport(reader) };
+    case 32:
+      return { type: "front", report: readFrontReport(reader) };
     case 80:
       return { type: "version", version: readRelease(reader) };
     case 81:

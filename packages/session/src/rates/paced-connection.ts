@@ -139,7 +139,7 @@ export class PacedConnection implements Connection {
     if (message?.type === "hello" && this.#mount === null) this.#greet(message);
     if (this.#mount === null || message === null || message.type === "hello" || message.type === "ping" || message.type === "load")
       return false;
-    if (message.type === "version" || message.type === "died" || message.type === "cache") return false;
+    if (message.type === "version" || message.type === "died" || message.type === "cache" || message.type === "front") return false;
     const { scheduler, sharing } = this.#parts;
     const { flow, clientId } = this.#mount;
     this.#held.push(frame);

@@ -1,6 +1,7 @@
 /** The load of one connection: what the server sees of it, and what its mount reports. */
 import type { LoadCounts, LoadReport } from "@cfs/core";
 import type { CacheReport } from "../format/cache-report-format.ts";
+import type { FrontReport } from "../format/front-report-format.ts";
 import { sessionVersionWithLoad } from "../format/load-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
 import type { NamedMount } from "./flushes.ts";
@@ -20,6 +21,8 @@ export class LinkLoad implements LoadCounts {
   version = 0;
   /** The last report of a mount that has a cache on its local disk. */
   cache: CacheReport | null = null;
+  /** What it last said of itself. `atMs` is on the monotonic clock. */
+  front: (FrontReport & { readonly atMs: number }) | null = null;
   readonly #send: (message: ServerMessage) => void;
   #onReport: ((report: LoadReport) => void) | null = null;
 

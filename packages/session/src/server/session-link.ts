@@ -140,6 +140,7 @@ export class SessionLink {
       if (this.owesRoutes) this.tellRoutes();
     } else if (message.type === "version" || message.type === "died" || message.type === "stuck") this.#notice(message);
     else if (message.type === "cache") this.load.cache = message.report;
+    else if (message.type === "front") this.load.front = { ...message.report, atMs: this.#parts.clock.monotonicMs() };
     else this.#inOrder(message);
   }
 
@@ -155,7 +156,7 @@ export class SessionLink {
     if (notice.type === "died") this.#end(false);
   }
 
-  #inOrder(message: Exclude<ClientMessage, Notice | { readonly type: "hello" | "command" | "ping" | "cache" }>): void {
+  #inOrder(message: Exclude<ClientMessage, Notice | { readonly type: "hello" | "command" | "ping" | "cache" | "front" }>): void {
     const { clientId, commands, requests } = this.#greeted();
     const { queue } = commands;
     const { sharing } = this.#parts;

@@ -1,6 +1,6 @@
 /** Opens the volumes of a cluster, of a directory, of a bucket or in memory. */
 import { connectGateway } from "@cfs/client";
-import type { ConnectedVfs } from "@cfs/client";
+import type { ConnectedVfs, GatewayCard } from "@cfs/client";
 import { CfsError, systemClock, systemRandom } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { S3Store } from "@cfs/object-store";
@@ -25,6 +25,7 @@ export interface ClusterChoice {
   readonly name: string;
   /** Has the session while it is open, for metrics. */
   readonly sessions?: Set<ConnectedVfs>;
+  readonly gateway?: GatewayCard;
 }
 
 export type StoreChoice = ClusterChoice | DirectoryChoice | { readonly memoryBytes: number };

@@ -1,7 +1,7 @@
 /** The parts of `cfs gateway nbd`, in the order in which they start. They stop in reverse. */
 import { chmodSync } from "node:fs";
 import { addSessionMetrics } from "@cfs/client";
-import type { ConnectedVfs } from "@cfs/client";
+import type { ConnectedVfs, GatewayCard } from "@cfs/client";
 import type { Address, CallFigures, Logger } from "@cfs/core";
 import type { FrontEndMetrics } from "@cfs/metrics";
 import { pollBeforeSleep } from "@cfs/native";
@@ -47,9 +47,25 @@ export interface RunningGateway {
 /** Longer than a fast disk needs for a request. */
 const pollMicros = 300;
 
-export function serveNbd(stack: AsyncDisposableStack, volumes: Volumes, calls?: CallFigures): NbdServer {
+/** The session begins before the exports exist. */
+class NbdCard implements GatewayCard {
+  readonly kind = "nbd";
+  readonly address: string;
+  exports: Exports | null = null;
+
+  constructor(endpoints: readonly Endpoint[]) {
+    this.address = endpoints.map(endpointText).join(", ");
+  }
+
+  get serves(): readonly string[] {
+    return this.exports?.openNames ?? [];
+  }
+}
+
+export function serveNbd(stack: AsyncDisposableStack, volumes: Volumes, calls?: CallFigures, card?: NbdCard): NbdServer {
   const meter = calls && new RequestMeter(calls, volumes.catalog.parts.clock);
   const exports = stack.adopt(new Exports(volumes), (opened) => opened.close());
+  if (card !== undefined) card.exports = exports;
   return stack.adopt(new NbdServer({ ...volumes.catalog.parts, exports, meter }), (server) => server.close());
 }
 
@@ -65,8 +81,9 @@ export async function startNbdGateway(stack: AsyncDisposableStack, logger: Logge
   const { store, endpoints, security, api, natsUrl, hive, signal } = options;
   const metrics = await serveMetrics(stack, logger, options);
   const sessions = new Set<ConnectedVfs>();
-  const volumes = await openPatiently(stack, logger, "server" in store ? { ...store, sessions } : store, signal);
-  const nbd = serveNbd(stack, volumes, metrics?.calls);
+  const gateway = new NbdCard(endpoints);
+  const volumes = await openPatiently(stack, logger, "server" in store ? { ...store, sessions, gateway } : store, signal);
+  const nbd = serveNbd(stack, volumes, metrics?.calls, gateway);
   if (metrics !== null) {
     metrics.set.gauge("cfs_nbd_connections", "Open connections", () => nbd.connectionCount);
     addSessionMetrics(metrics.set, () => [...sessions]);

@@ -1,0 +1,66 @@
+/** The admin calls about hosts, gateways and volumes, on the coordinator. */
+import type { Gateway, GatewayListReply } from "@cfs/api";
+import type { NodeReports, ServingCalls } from "@cfs/cluster";
+import { CfsError, rootInode } from "@cfs/core";
+import type { Clock } from "@cfs/core";
+import type { Engine } from "@cfs/engine";
+import { rulesWithStamps } from "@cfs/namespace";
+import type { NodeStatus } from "../admin/node-status.ts";
+import type { LoadWatch } from "../insight/load-watch.ts";
+import { frontEndsOf } from "./front-ends.ts";
+import type { FrontEnd } from "./front-ends.ts";
+import { byName, hostList } from "./host-list.ts";
+import type { LastHosts } from "./last-hosts.ts";
+import { volumeList } from "./volume-list.ts";
+
+export interface FleetParts {
+  readonly engine: Engine;
+  readonly status: Pick<NodeStatus, "nodes">;
+  readonly reports: NodeReports;
+  readonly hosts: LastHosts;
+  readonly loads: LoadWatch;
+  readonly clock: Clock;
+}
+
+export type FleetCalls = Pick<ServingCalls, "hostList" | "gatewayList" | "volumeList">;
+
+const gatewaysMax = 500;
+const servedMax = 8;
+
+async function gatewayList(fronts: readonly FrontEnd[], watch: LoadWatch, isPoll: boolean): Promise<GatewayListReply> {
+  const keyOf = ({ state, kind, host, address }: Gateway): string => `${Number(state === "connected")} ${kind} ${host} ${address}`;
+  const all = fronts
+    .flatMap(({ clientId, host, version, state, gateway }): Gateway[] =>
+      gateway === null ? [] : [{ clientId, host, version, state, ...gateway, serves: gateway.serves.slice(0, servedMax), load: null }],
+    )
+    .toSorted((one, other) => byName(keyOf(one), keyOf(other)));
+  const listed = all.slice(0, gatewaysMax);
+  const loads = await watch.loadsOf(new Set(listed.map(({ clientId }) => clientId)), isPoll);
+  return { gateways: listed.map((one) => ({ ...one, load: loads.get(one.clientId) ?? null })), omittedCount: all.length - listed.length };
+}
+
+export function fleetCalls({ engine, status, reports, hosts, loads, clock }: FleetParts): FleetCalls {
+  const fronts = (): FrontEnd[] => frontEndsOf(engine.sessions.sessions, engine.sessions.watched, clock.monotonicMs());
+  return {
+    hostList: async (request) => {
+      const { nodes } = status;
+      hosts.learn(nodes, reports);
+      const servers = nodes.map(({ number, address, version, state }) => {
+        const report = hosts.of(number) ?? { host: address, figures: null, ageMs: 0 };
+        return { number, version, isUp: state === "NODE_UP", ...report };
+      });
+      return hostList(servers, fronts(), request);
+    },
+    gatewayList: ({ isPoll = false }) => gatewayList(fronts(), loads, isPoll),
+    volumeList: async (request) => {
+      const { state } = engine.shards.first;
+      // An older server would never answer for its shards.
+      if ((state.superblock()?.rulesVersion ?? 0) < rulesWithStamps)
+        throw new CfsError("NOT_SUPPORTED", "the list of volumes needs this release on all servers", {
+          details: { next: "finish the upgrade, or run: cfs volume list" },
+        });
+      const owners = [{ id: "", name: "", root: rootInode }, ...state.trust().tenants.values()];
+      return await volumeList(engine.views, owners, fronts(), request);
+    },
+  };
+}

@@ -1,0 +1,57 @@
+/**
+ * Joins servers, mounts and gateways by the names of their hosts. Pure.
+ *
+ * Invariant: a client names its host itself, so its figures never replace those of a server.
+ */
+import type { Host, HostListReply, HostListRequest } from "@cfs/api";
+import { staleMs } from "./front-ends.ts";
+import type { FrontEnd } from "./front-ends.ts";
+
+export interface HostedServer extends Pick<FrontEnd, "host" | "version" | "figures" | "ageMs"> {
+  readonly number: number;
+  readonly isUp: boolean;
+}
+
+const hostsMax = 10_000;
+const versionsMax = 4;
+const nameCharsMax = 253;
+export const byName: (one: string, other: string) => number = new Intl.Collator("en", { numeric: true }).compare;
+
+function hostOf(name: string, servers: readonly HostedServer[], fronts: readonly FrontEnd[]): Host {
+  const sources = servers.length > 0 ? servers : fronts.map((front) => ({ ...front, isUp: front.state === "connected" }));
+  const [newest] = sources.filter(({ figures }) => figures !== null).toSorted((one, other) => one.ageMs - other.ageMs);
+  const gatewayCount = fronts.filter(({ gateway }) => gateway !== null).length;
+  const versions = new Set([...servers, ...fronts].flatMap(({ version }) => version || []));
+  return {
+    name: name.slice(0, nameCharsMax),
+    state: servers.some(({ isUp }) => !isUp) ? "down" : sources.some(({ isUp }) => isUp) ? "up" : "silent",
+    servers: servers.map(({ number }) => number),
+    mountCount: fronts.length - gatewayCount,
+    gatewayCount,
+    versions: [...versions].slice(0, versionsMax),
+    figures: newest?.figures ?? null,
+    ageMs: Math.floor(newest?.ageMs ?? 0),
+    isStale: newest !== undefined && (!newest.isUp || newest.ageMs > staleMs),
+  };
+}
+
+function rankOf({ state, isStale, servers, gatewayCount }: Host): number {
+  return [state === "down", state === "silent" || isStale, servers.length > 0, gatewayCount > 0, true].indexOf(true);
+}
+
+export function hostList(
+  servers: readonly HostedServer[],
+  fronts: readonly FrontEnd[],
+  { search, countMax }: HostListRequest,
+): HostListReply {
+  const serversByHost = Map.groupBy(servers, ({ host }) => host);
+  const frontsByHost = Map.groupBy(fronts, ({ host }) => host);
+  // These have not been seen since the coordinator began.
+  frontsByHost.delete("");
+  const found = [...new Set([...serversByHost.keys(), ...frontsByHost.keys()])]
+    .map((name) => hostOf(name, serversByHost.get(name) ?? [], frontsByHost.get(name) ?? []))
+    .filter(({ name, versions }) => [name, ...versions].some((text) => text.toLowerCase().includes(search.toLowerCase())))
+    .toSorted((one, other) => rankOf(one) - rankOf(other) || byName(one.name, other.name));
+  const hosts = found.slice(0, countMax || hostsMax);
+  return { hosts, omittedCount: found.length - hosts.length };
+}
