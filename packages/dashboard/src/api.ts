@@ -62,7 +62,9 @@ export interface PollOptions<Reply> {
 
 /** Panels that make the same call share it. After a failure, `data` keeps the last reply. */
 export function useCall<N extends Name>(name: N, request: RequestOf<N>, options: PollOptions<ReplyOf<N>> = {}): Answer<ReplyOf<N>> {
-  return usePoll([name, request], (signal) => post<ReplyOf<N>>(name, request, { signal, timeoutMs: options.timeoutMs }), options);
+  // Calls without this field ignore it.
+  const poll = { ...request, isPoll: true };
+  return usePoll([name, request], (signal) => post<ReplyOf<N>>(name, poll, { signal, timeoutMs: options.timeoutMs }), options);
 }
 
 /** As `useCall`, for an answer that takes several calls. */

@@ -6,6 +6,8 @@ import { ClientCachesPanel } from "./panels/client-caches.tsx";
 import { DiscardsPanel } from "./panels/discards.tsx";
 import { EncryptionPanel } from "./panels/encryption.tsx";
 import { EventsPanel, RecentEventsPanel } from "./panels/events.tsx";
+import { GatewaysPanel } from "./panels/gateways.tsx";
+import { HostsPanel } from "./panels/hosts.tsx";
 import { IssuersPanel } from "./panels/issuers.tsx";
 import { CachesPanel, RetentionPanel } from "./panels/keep.tsx";
 import { LoadPanel } from "./panels/load.tsx";
@@ -25,9 +27,10 @@ import { SqlPanel } from "./panels/sql.tsx";
 import { TenantsPanel } from "./panels/tenants.tsx";
 import { TierPanel } from "./panels/tier.tsx";
 import { DrivesTile, MountsTile, ServersTile, SpaceTile } from "./panels/tiles.tsx";
-import { LatencyPanel, OperationsPanel, ThroughputPanel } from "./panels/traffic.tsx";
+import { LatencyPanel, OperationsPanel, ThroughputPanel, TrafficRange } from "./panels/traffic.tsx";
 import { PathPanel, TreeMapPanel } from "./panels/tree-map.tsx";
 import { VerdictPanel } from "./panels/verdict.tsx";
+import { VolumesPanel } from "./panels/volumes.tsx";
 import { MovesPanel, WorkersPanel } from "./panels/work.tsx";
 import type { IconName } from "./parts/icon.tsx";
 
@@ -50,6 +53,7 @@ export const pages: readonly Page[] = [
       DrivesTile,
       SpaceTile,
       MountsTile,
+      TrafficRange,
       ThroughputPanel,
       OperationsPanel,
       LatencyPanel,
@@ -57,6 +61,7 @@ export const pages: readonly Page[] = [
     ],
   },
   { path: "servers", title: "Servers", icon: "servers", panels: [MovesPanel, ServersPanel, ScrubPanel, WorkersPanel, EncryptionPanel] },
+  { path: "hosts", title: "Hosts", icon: "hosts", panels: [HostsPanel] },
   {
     path: "space",
     title: "Space",
@@ -70,6 +75,7 @@ export const pages: readonly Page[] = [
     icon: "mounts",
     panels: [LoadPanel, MountsPanel, WaitsPanel, ClientCachesPanel, TenantsPanel, RatesPanel, AccessKeysPanel, IssuersPanel],
   },
+  { path: "gateways", title: "Gateways", icon: "gateways", panels: [GatewaysPanel, VolumesPanel] },
   { path: "snapshots", title: "Snapshots", icon: "snapshots", panels: [SnapshotsPanel, SchedulesPanel, TrashPanel, RetentionPanel] },
   { path: "policies", title: "Policies", icon: "policies", panels: [PoliciesPanel] },
   { path: "sites", title: "Sites", icon: "sites", panels: [SitesPanel, SiteConflictsPanel] },

@@ -13,6 +13,8 @@ type Row = ClientCache & { readonly name: string };
 
 const hitPercent = ({ hitBytes, missBytes }: Row): number => Math.floor((100 * hitBytes) / Math.max(1, hitBytes + missBytes));
 
+const troubleOf = ({ hasTrouble, damagedCount }: Row): number => (hasTrouble ? 2 : Math.min(1, damagedCount));
+
 function stateOf({ hasTrouble, damagedCount }: Row): JSX.Element {
   if (hasTrouble) return <Badge tone="warning">in trouble</Badge>;
   return damagedCount === 0 ? <Badge tone="ok">works</Badge> : <Badge tone="warning">{`${formatCount(damagedCount)} damaged`}</Badge>;
@@ -20,7 +22,7 @@ function stateOf({ hasTrouble, damagedCount }: Row): JSX.Element {
 
 const columns: readonly Column<Row>[] = [
   { title: "Mount", kind: "name", cell: ({ name }) => name, by: ({ name }) => name },
-  { title: "State", cell: stateOf, by: ({ hasTrouble }) => Number(hasTrouble) },
+  { title: "State", cell: stateOf, by: troubleOf },
   { title: "Hits", kind: "number", cell: (row) => `${hitPercent(row)} %`, by: hitPercent },
   { title: "Served", kind: "number", isMinor: true, cell: (row) => formatBytes(row.hitBytes), by: (row) => row.hitBytes },
   { title: "Used", kind: "number", cell: (row) => formatBytes(row.usedBytes), by: (row) => row.usedBytes },
@@ -36,7 +38,14 @@ export function ClientCachesPanel(): JSX.Element {
         {({ clients }) => {
           const rows = clients.flatMap((client) => (client.cache ? [{ ...client.cache, name: mountName(client) }] : []));
           if (rows.length === 0) return <Empty title="No mount has a cache" command="cfs mount --cache-dir /nvme/cfs DIRECTORY" />;
-          return <Table label="Local caches" columns={columns} rows={rows} rowsAtFirst={10} />;
+          return (
+            <Table
+              label="Local caches"
+              columns={columns}
+              rows={rows.toSorted((one, other) => troubleOf(other) - troubleOf(one))}
+              rowsAtFirst={10}
+            />
+          );
         }}
       </Loaded>
     </Panel>

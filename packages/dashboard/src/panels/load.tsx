@@ -32,11 +32,12 @@ const figureColumns: readonly Column<Row>[] = [
 
 export function LoadPanel(): JSX.Element {
   const [view, setView] = useState<View>("Mount");
-  const answer = useCall("top", {}, { everyMs: 2_000 });
+  const answer = useCall("top", {}, { everyMs: (reply) => (reply?.windowMs === 0 ? 800 : 2_000) });
   return (
     <Panel title="Who causes load" aside={<Choice label="Load by" options={views} value={view} onChoose={setView} />}>
       <Loaded answer={answer}>
         {(reply) => {
+          if (reply.windowMs === 0) return <Empty title="Measuring">The mounts count their load for two seconds.</Empty>;
           const rows = rowsByView[view](reply).filter((row) => row.operations + row.readBytes + row.writtenBytes > 0);
           if (rows.length === 0) return <Empty title="It is quiet">Load shows here within seconds.</Empty>;
           return <Table label="Load" columns={[{ title: view, kind: "name", cell: ({ name }) => name }, ...figureColumns]} rows={rows} />;

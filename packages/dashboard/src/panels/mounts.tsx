@@ -15,9 +15,12 @@ function stateOf({ isConnected, isSuspended, detours }: Client): JSX.Element {
   return detours.length === 0 ? <Badge tone="ok">connected</Badge> : <Badge tone="warning">by a detour</Badge>;
 }
 
+const troubleOf = ({ isConnected, isSuspended, detours }: Client): number =>
+  isSuspended || !isConnected ? 2 : Math.min(1, detours.length);
+
 const mountColumns: readonly Column<Client>[] = [
   { title: "Mount", kind: "name", cell: mountName, by: mountName },
-  { title: "State", cell: stateOf, by: ({ isConnected }) => Number(!isConnected) },
+  { title: "State", cell: stateOf, by: troubleOf },
   { title: "Since", kind: "number", cell: ({ connectedMs }) => duration(connectedMs), by: ({ connectedMs }) => connectedMs },
   { title: "Leases", kind: "number", isMinor: true, cell: ({ leases }) => formatCount(leases), by: ({ leases }) => leases },
   { title: "Release", isMinor: true, cell: ({ version }) => shown(version) || "?", by: ({ version }) => version },
@@ -33,7 +36,12 @@ export function MountsPanel(): JSX.Element {
           clients.length === 0 ? (
             <Empty title="Nobody has mounted the file system" command="cfs mount DIRECTORY" />
           ) : (
-            <Table label="Mounts" columns={mountColumns} rows={clients} rowsAtFirst={10} />
+            <Table
+              label="Mounts"
+              columns={mountColumns}
+              rows={clients.toSorted((one, other) => troubleOf(other) - troubleOf(one))}
+              rowsAtFirst={10}
+            />
           )
         }
       </Loaded>

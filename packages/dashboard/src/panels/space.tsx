@@ -2,22 +2,14 @@
 import type { SpacePart, SpaceReply } from "@cfs/api";
 import { formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
-import { useState } from "preact/hooks";
 import { base, useCall } from "../api.ts";
 import type { Answer } from "../api.ts";
-import { Choice } from "../parts/choice.tsx";
 import { Loaded, Panel } from "../parts/panel.tsx";
 import { Plot } from "../parts/plot.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
+import { useTimeRange } from "../parts/time-range.tsx";
 import { percent, sentence } from "../text.ts";
-
-const dayMs = 86_400_000;
-const spans = [
-  [dayMs, "Day"],
-  [30 * dayMs, "Month"],
-  [Infinity, "All"],
-] as const;
 
 export const useSpace = (): Answer<SpaceReply> => useCall("space", {}, { everyMs: 5_000 });
 
@@ -60,9 +52,9 @@ export function SpacePartsPanel(): JSX.Element {
 }
 
 export function TrendPanel(): JSX.Element {
-  const [spanMs, setSpanMs] = useState<number>(30 * dayMs);
+  const { rangeMs: spanMs, choice } = useTimeRange(["day", "week", "month", "all"], "month");
   return (
-    <Panel title="Trend" aside={<Choice label="Time span" options={spans} value={spanMs} onChoose={setSpanMs} />}>
+    <Panel title="Trend" aside={choice}>
       <Loaded answer={useSpace()}>
         {({ samples, trend }) => {
           const { timeMs: nowMs = 0, usedBytes = 0, availableBytes = 0 } = samples.at(-1) ?? {};

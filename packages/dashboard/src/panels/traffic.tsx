@@ -1,13 +1,15 @@
 /** Throughput, operations and latency of the whole cluster, as they happen. */
-import type { FigureStep } from "@cfs/api";
+import type { FiguresReply, FigureStep } from "@cfs/api";
 import { formatBytes, formatLatency } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { useCall } from "../api.ts";
+import type { Answer } from "../api.ts";
 import { Choice } from "../parts/choice.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { Plot } from "../parts/plot.tsx";
-import { rate } from "../text.ts";
+import { useTimeRange } from "../parts/time-range.tsx";
+import { duration, rate } from "../text.ts";
 
 interface TrafficProps {
   readonly title: string;
@@ -18,16 +20,36 @@ interface TrafficProps {
   readonly controls?: JSX.Element;
 }
 
-function Traffic({ title, lines, controls, ...scale }: TrafficProps): JSX.Element {
-  const answer = useCall("figures", {}, { everyMs: 2_000 });
-  const silent = answer.data?.silentNodes ?? [];
-  const without = silent.length === 1 ? `without server ${silent[0]}` : `without ${silent.length} servers`;
+function useFigures(): { readonly answer: Answer<FiguresReply>; readonly choice: JSX.Element } {
+  const { rangeMs, choice } = useTimeRange(["15m", "hour", "day", "week", "month"], "15m");
+  const everyMs = (reply?: FiguresReply): number => (reply?.silentNodes.length === 0 ? Math.min(reply.stepMs, 15_000) : 2_000);
+  return { answer: useCall("figures", { rangeMs }, { everyMs }), choice };
+}
+
+/** It stands above the three plots. */
+export function TrafficRange(): JSX.Element {
+  const { answer, choice } = useFigures();
+  const { stepMs = 0, silentNodes: silent = [] } = answer.data ?? {};
+  const without = silent.length === 1 ? `server ${silent[0]}` : `${silent.length} servers`;
   return (
-    <Panel title={title} width="third" aside={controls ?? (silent.length > 0 && <small>{without}</small>)}>
+    <div class="head range">
+      <small>
+        {stepMs > 0 && `Means over ${duration(stepMs)}, since the start of each server`}
+        {silent.length > 0 && <span class="stale">, without {without}</span>}
+      </small>
+      {choice}
+    </div>
+  );
+}
+
+function Traffic({ title, lines, controls, ...scale }: TrafficProps): JSX.Element {
+  const { answer } = useFigures();
+  return (
+    <Panel title={title} width="third" aside={controls}>
       <Loaded answer={answer}>
-        {({ steps }) =>
+        {({ steps, stepMs }) =>
           steps.length === 0 ? (
-            <Empty title="No figures yet">The first ones come in a few seconds.</Empty>
+            <Empty title="No figures yet">The first ones come within {duration(stepMs)}.</Empty>
           ) : (
             <Plot
               timesMs={steps.map(({ timeMs }) => timeMs)}

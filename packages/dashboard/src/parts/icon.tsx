@@ -5,6 +5,8 @@ const ring = "M10 2.5a7.5 7.5 0 1 0 0 15a7.5 7.5 0 0 0 0-15";
 export type IconName =
   | "overview"
   | "servers"
+  | "hosts"
+  | "gateways"
   | "space"
   | "usage"
   | "mounts"
@@ -23,6 +25,8 @@ export type IconName =
 const paths: Readonly<Record<IconName, string>> = {
   overview: "M2 10h3.5l2.5-6l4 12l2.5-6h3.5",
   servers: "M3 3.5h14v5h-14zM3 11.5h14v5h-14zM6 6h.01M6 14h.01",
+  hosts: "M5 5h10v10h-10zM8 2v3M12 2v3M8 15v3M12 15v3M2 8h3M2 12h3M15 8h3M15 12h3",
+  gateways: "M2.5 10h5M7.5 10l4-5.5h6M7.5 10h10M7.5 10l4 5.5h6",
   space: `${ring}M10 2.5v7.5l6.2 4.2`,
   usage: "M3 3h14v14h-14zM11 3v14M11 11h6M3 13h8",
   mounts: "M3 4h14v9h-14zM7 17h6M10 13v4",

@@ -109,7 +109,8 @@ export function Plot(props: PlotProps): JSX.Element {
   }, []);
   useEffect(
     () => plot.current?.setData([timesMs.map((ms) => ms / 1000), ...lines.map(({ values }) => [...values])]),
-    [timesMs.length, timesMs.at(-1), timesMs[0], lines[0]?.name],
+    // The share of a server can arrive later, and change old values.
+    [timesMs.length, timesMs.at(-1), timesMs[0], lines.map(({ values }) => values.join()).join()],
   );
   const at = cursor ?? timesMs.length - 1;
   return (

@@ -1,7 +1,8 @@
-/** Rows that a visitor can sort. A long table shows its first rows, and more on request. */
-import { formatCount } from "@cfs/core/format";
+/** Rows that a visitor can sort. A long table has pages, and a filter. */
+import { isValidElement, toChildArray } from "preact";
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
+import { firstOfPage, Pager, Search } from "./pager.tsx";
 
 export interface Column<Row> {
   readonly title: string;
@@ -18,22 +19,54 @@ interface TableProps<Row> {
   readonly label: string;
   readonly columns: readonly Column<Row>[];
   readonly rows: readonly Row[];
+  /** The rows of one page. */
   readonly rowsAtFirst?: number;
 }
 
-function compare(one: number | string, other: number | string): number {
-  return typeof one === "number" ? Number(other) - one : one.localeCompare(String(other), "en", { numeric: true });
+const collator = new Intl.Collator("en", { numeric: true });
+
+function textOf(cell: ComponentChildren): string {
+  return toChildArray(cell)
+    .map((part) => (isValidElement(part) ? textOf(part.props.children) : String(part)))
+    .join("");
 }
 
-export function Table<Row>({ label, columns, rows, rowsAtFirst = 25 }: TableProps<Row>): JSX.Element {
+/** Those that have each word somewhere. */
+function filtered<Row>(rows: readonly Row[], columns: readonly Column<Row>[], filter: string): readonly Row[] {
+  if (filter === "") return rows;
+  const words = filter.toLowerCase().split(/\s+/);
+  return rows.filter((row) => {
+    // A cell can be a component, whose text only its key for sorting tells.
+    const text = columns
+      .map(({ cell, by }) => textOf(cell(row)) || (by?.(row) ?? ""))
+      .join(" ")
+      .toLowerCase();
+    return words.every((word) => text.includes(word));
+  });
+}
+
+function compare(one: number | string, other: number | string): number {
+  return typeof one === "number" ? Number(other) - one : collator.compare(one, String(other));
+}
+
+export function Table<Row>({ label, columns, rows: all, rowsAtFirst: pageRows = 25 }: TableProps<Row>): JSX.Element {
   const [order, setOrder] = useState({ at: -1, sign: 1 });
-  const [rowsMax, setRowsMax] = useState(rowsAtFirst);
+  const [view, setView] = useState({ filter: "", first: 0 });
+  const rows = filtered(all, columns, view.filter);
+  const first = firstOfPage(view.first, pageRows, rows.length);
+  const sortBy = (at: number): void => {
+    setOrder({ at, sign: at === order.at ? -order.sign : 1 });
+    setView({ ...view, first: 0 });
+  };
   const by = columns[order.at]?.by;
   const sorted = by === undefined ? rows : rows.toSorted((one, other) => order.sign * compare(by(one), by(other)));
   const classOf = ({ kind, isMinor = false }: Column<Row>): string => `${kind ?? ""} ${isMinor ? "minor" : ""}`;
   const isDown = (sorted[0] !== undefined && typeof by?.(sorted[0]) === "number") === (order.sign === 1);
   return (
     <>
+      {(all.length > pageRows || view.filter !== "") && (
+        <Search label={`Filter: ${label}`} onSearch={(filter) => setView({ filter, first: 0 })} />
+      )}
       <div class="scroll" role="group" aria-label={label} tabIndex={0}>
         <table>
           <thead>
@@ -43,7 +76,7 @@ export function Table<Row>({ label, columns, rows, rowsAtFirst = 25 }: TableProp
                   {column.by === undefined ? (
                     <span class={column.kind === "bar" ? "unseen" : ""}>{column.title}</span>
                   ) : (
-                    <button type="button" onClick={() => setOrder({ at, sign: at === order.at ? -order.sign : 1 })}>
+                    <button type="button" onClick={() => sortBy(at)}>
                       {column.title}
                     </button>
                   )}
@@ -52,7 +85,7 @@ export function Table<Row>({ label, columns, rows, rowsAtFirst = 25 }: TableProp
             </tr>
           </thead>
           <tbody>
-            {sorted.slice(0, rowsMax).map((row) => (
+            {sorted.slice(first, first + pageRows).map((row) => (
               <tr>
                 {columns.map((column) => (
                   <td class={classOf(column)}>{column.cell(row)}</td>
@@ -62,11 +95,8 @@ export function Table<Row>({ label, columns, rows, rowsAtFirst = 25 }: TableProp
           </tbody>
         </table>
       </div>
-      {rows.length > rowsMax && (
-        <button type="button" class="more" onClick={() => setRowsMax(4 * rowsMax)}>
-          Show more ({formatCount(rows.length - rowsMax)} left)
-        </button>
-      )}
+      {rows.length === 0 && view.filter !== "" && <p class="unknown">No row fits this filter.</p>}
+      <Pager label={label} first={first} pageRows={pageRows} count={rows.length} onTurn={(to) => setView({ ...view, first: to })} />
     </>
   );
 }

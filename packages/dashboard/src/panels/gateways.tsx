@@ -1,0 +1,66 @@
+/** The S3, NFS, SMB and NBD gateways that have a session with the cluster. */
+import type { Gateway, Load } from "@cfs/api";
+import { counted, formatBytes, formatCount } from "@cfs/core/format";
+import type { JSX } from "preact";
+import { useCall } from "../api.ts";
+import { Badge } from "../parts/badge.tsx";
+import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Table } from "../parts/table.tsx";
+import type { Column } from "../parts/table.tsx";
+import { rate, shown } from "../text.ts";
+
+function servedBy({ kind, serves, servedCount }: Gateway): string {
+  if (servedCount === undefined) return "unknown";
+  if (kind === "s3") return serves.length === 0 ? "buckets" : `buckets in ${shown(serves.join())}`;
+  // A viewer gets only the count.
+  if (serves.length === 0) return counted(servedCount, kind === "nbd" ? "open volume" : "share");
+  return shown(serves.join(", ")) + (servedCount > serves.length ? ` and ${formatCount(servedCount - serves.length)} more` : "");
+}
+
+function loadColumn(title: string, name: keyof Load, format: (value: number) => string): Column<Gateway> {
+  return {
+    title,
+    kind: "number",
+    isMinor: true,
+    cell: ({ load }) => (load === null ? "–" : format(load[name])),
+    by: ({ load }) => load?.[name] ?? -1,
+  };
+}
+
+const columns: readonly Column<Gateway>[] = [
+  {
+    title: "Gateway",
+    kind: "name",
+    cell: ({ kind, host, address }) => (
+      <>
+        <strong>{kind.toUpperCase()}</strong> on {shown(host)} <small class="below">{shown(address)}</small>
+      </>
+    ),
+    by: ({ kind, host }) => `${kind} ${host}`,
+  },
+  { title: "Serves", kind: "name", cell: servedBy },
+  { title: "State", cell: ({ state }) => <Badge tone={state === "connected" ? "ok" : "warning"}>{state}</Badge>, by: ({ state }) => state },
+  { title: "Release", isMinor: true, cell: ({ version }) => shown(version) || "unknown", by: ({ version }) => version },
+  loadColumn("Ops/s", "operations", rate),
+  loadColumn("Read/s", "readBytes", formatBytes),
+  loadColumn("Written/s", "writtenBytes", formatBytes),
+];
+
+export function GatewaysPanel(): JSX.Element {
+  return (
+    <Panel title="All gateways">
+      <Loaded answer={useCall("gatewayList", {}, { everyMs: 2_000 })}>
+        {({ gateways, omittedCount }) =>
+          gateways.length === 0 ? (
+            <Empty title="No gateway is connected" command="cfs gateway --help" />
+          ) : (
+            <>
+              <Table label="Gateways" columns={columns} rows={gateways} />
+              {omittedCount > 0 && <small>The page Mounts has {counted(omittedCount, "more gateway")}.</small>}
+            </>
+          )
+        }
+      </Loaded>
+    </Panel>
+  );
+}
