@@ -42,6 +42,8 @@ export interface SnapshotPlan {
 }
 
 export interface MountPlan {
+  /** Of each server. Only the first one has the log. Default: 1. */
+  readonly driveCount?: number;
   /** With it, two more mounts tell stories (story.ts), and an operator makes snapshots. */
   readonly snapshots?: SnapshotPlan;
   /** With it, somebody reads the feed from before the first mount. */

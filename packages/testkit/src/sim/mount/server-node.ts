@@ -31,7 +31,7 @@ import type { Simulation } from "../engine/simulation.ts";
 import type { MountPlan } from "./mount-plan.ts";
 import type { MountRules } from "./mount-rules.ts";
 import type { SimWires } from "./sim-connection.ts";
-import { endlessDriveBytes, openSimDrive } from "./sim-drive.ts";
+import { endlessDriveBytes, openSimDrive, withMoreDrives } from "./sim-drive.ts";
 import { SimStore } from "./sim-store.ts";
 
 export const clusterId: string = "c0".repeat(16);
@@ -91,10 +91,11 @@ export class ServerNode {
 
   constructor(parts: ServerNodeParts, number: number) {
     const { sim, random } = parts;
-    const { rackCount } = parts.plan;
+    const { rackCount, driveCount = 1 } = parts.plan;
     const id = String(number).padStart(32, "0");
+    const driveIds = Array.from({ length: driveCount }, (_, at) => String(at).padStart(4, "0") + id.slice(4));
     this.#parts = parts;
-    this.#card = { id, address: addressOf(number), labels: rackCount === undefined ? [] : [`rack=${number % rackCount}`], driveIds: [id] };
+    this.#card = { id, address: addressOf(number), labels: rackCount === undefined ? [] : [`rack=${number % rackCount}`], driveIds };
     this.process = new SimProcess(number, sim.queue, random.fork("pauses"));
     this.disk = new SimDisk({ queue: sim.queue, random: random.fork("disk") }, { poolBytes: 48 << 20 });
     this.#store = new SimStore(random.fork("store"));
@@ -135,17 +136,21 @@ export class ServerNode {
   async #boot(): Promise<void> {
     const { sim, plan, rules, wires } = this.#parts;
     const { process } = this;
-    const { id, address } = this.#card;
+    const { id, address, driveIds } = this.#card;
     const [self, random, logger] = [process.id, this.#parts.random.fork(`life ${process.life}`), this.#parts.logger(process.id)];
     const machineClock = new SimClock(process, sim.queue);
     const clock = new SteadyClock(machineClock, { isPatient: true });
     wires.clocks.set(self, clock);
     const diskIo = this.disk.mount(process);
     const io = this.#parts.filterIo?.(diskIo, id) ?? diskIo;
-    const { drives, measure } = await openSimDrive(io, id, plan.driveBytes, () => this.freeBytes);
+    const first = await openSimDrive(io, id, plan.driveBytes, () => this.freeBytes);
+    const { drives, measure } = driveIds.length === 1 ? first : await withMoreDrives(io, first, driveIds.slice(1));
     const fileBytes = plan.logFileBytes;
     const sizes = { fileBytes, chunkBytes: plan.logChunkBytes ?? 64 << 10, cacheBytes: 1 << 20, reclaimBytes: 4 * fileBytes };
-    const groupLog = await FileGroupLog.open({ io, crc32c, clock, random, logger }, { drives, clusterId, nodeId: id, ...sizes });
+    const groupLog = await FileGroupLog.open(
+      { io, crc32c, clock, random, logger },
+      { drives: first.drives, clusterId, nodeId: id, ...sizes },
+    );
     const log = { log: groupLog, fileBytes, figures: new OperationFigures() };
     const transport = { connect: ({ port }: Address) => wires.connect(process, port, "Raft") };
     const store = this.#store.open(process);

@@ -1,4 +1,4 @@
-/** The one drive of a simulated server. */
+/** The drives of a simulated server. */
 import type { EngineDrive, OwnDrives } from "@cfs/drives";
 import { Ballast, openPlain } from "@cfs/storage";
 import type { Io } from "@cfs/storage";
@@ -19,6 +19,17 @@ export async function openSimDrive(io: Io, driveId: string, sizeBytes: number | 
     drives: [{ driveId, path, ballast: sizeBytes === undefined ? noBallast : await openBallast(io) }],
     measure: async () => [{ ...drive, freeBytes: sizeBytes === undefined ? claimedBytes() : await io.freeBytes(path) }],
   };
+}
+
+/** Adds endless drives that take only fragments. */
+export async function withMoreDrives(io: Io, first: SimDrive, driveIds: readonly string[]): Promise<SimDrive> {
+  const drives = driveIds.map((driveId, at) => ({ driveId, path: `${path}${at + 2}`, ballast: noBallast }));
+  for (const drive of drives) {
+    for (const directory of [drive.path, `${drive.path}/segments`]) await io.makeDirectory(directory);
+    for (const directory of ["/", drive.path]) await io.syncDirectory(directory);
+  }
+  const spaces = driveIds.map((driveId, at) => ({ driveId, device: at + 1, totalBytes: endlessDriveBytes, freeBytes: endlessDriveBytes }));
+  return { drives: [...first.drives, ...drives], measure: async () => [...(await first.measure()), ...spaces] };
 }
 
 /** As `Drive.open` does it. */

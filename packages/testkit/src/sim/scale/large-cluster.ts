@@ -13,6 +13,8 @@ export interface ClusterSize {
   readonly serverCount: number;
   readonly mountCount: number;
   readonly shardCount: number;
+  /** Of each server. Default: 1. */
+  readonly driveCount?: number;
 }
 
 export interface User {
@@ -23,8 +25,8 @@ export interface User {
 
 export const rackCount = 10;
 
-export function largeCluster(sim: Simulation, { serverCount, shardCount }: ClusterSize): SimCluster {
-  const sizes = { serverCount, rackCount, placement: { shardCount, isScattered: false }, compactBytes: 1 << 20, runsMax: 256 };
+export function largeCluster(sim: Simulation, { serverCount, shardCount, driveCount = 1 }: ClusterSize): SimCluster {
+  const sizes = { serverCount, driveCount, rackCount, placement: { shardCount, isScattered: false }, compactBytes: 1 << 20, runsMax: 256 };
   // Servers pack small files, as outside of the simulator.
   const plan = { ...drawMountPlan(sim.random), ...sizes, keepsSessions: true, defragments: false, packedRecordsMin: 0, graceMs: 600_000 };
   return new SimCluster({ sim, plan, rules: standardMountRules });
