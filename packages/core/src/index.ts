@@ -24,7 +24,17 @@ export type { MountEntry, Place } from "./mount-table.ts";
 export { jsonText, mountName, replicatorMountpoint, shellWord, shownLines, shownText } from "./shown-text.ts";
 export { silentLogger } from "./ports.ts";
 export type { Clock, LogFields, Logger, Random } from "./ports.ts";
-export { counted, formatBytes, formatCount, formatDuration, formatLatency, formatThroughput, paceText, shownMoment } from "./format.ts";
+export {
+  counted,
+  formatBytes,
+  formatCount,
+  formatDuration,
+  formatLatency,
+  formatThroughput,
+  paceText,
+  percent,
+  shownMoment,
+} from "./format.ts";
 export { allButRoot, idsOfGrants, mayActAs, nobodyId, parseIdsGrant } from "./id-range.ts";
 export type { IdRange } from "./id-range.ts";
 export { loadRowsMax, noLoad, weightOfLoad } from "./load-report.ts";
@@ -99,7 +109,7 @@ export { traceContextBytes, traceIdBytes, traceOf, withoutTrace, withTrace } fro
 export { currentSpan, endWith, spanning, tracing, withinSpan } from "./tracing.ts";
 export type { Span, SpanCounts, SpanFields, Tracer } from "./tracing.ts";
 export { gatewayFolders } from "./gateway-folders.ts";
-export { isTenantGrant, tenantGrant, tenantIdOf } from "./tenant-grant.ts";
+export { isTenantGrant, shownGrant, tenantBehind, tenantGrant, tenantIdOf } from "./tenant-grant.ts";
 export { policyTable } from "./setting-table.ts";
 export type { PolicyName } from "./setting-table.ts";
 export { parseSettings, patchedSettings, policyNames, settingNamed, settingsOf, settingsUnder, settingText } from "./settings.ts";
@@ -113,3 +123,4 @@ export type { BlockName, BlockNames } from "./block-names.ts";
 export { rulesWithViewHolds, viewHoldMarginMs, viewHoldMs } from "./view-holds.ts";
 export { HostMeter } from "./host-meter.ts";
 export type { HostFigures } from "./host-meter.ts";
+export { limitReaders, parseGrace, parseKeep, parseKeepDaily, problemOfLimits } from "./typed-changes.ts";

@@ -17,10 +17,11 @@ import type { ConflictReport } from "@cfs/session/server";
 import type { AbandonableIo, DriveKeys } from "@cfs/storage";
 import { TierHost } from "@cfs/tier";
 import { serviceHome } from "@cfs/trust";
+import { confinedToTenants } from "./admin/tenant-confinement.ts";
 import { adminHandlers } from "./admin/admin-service.ts";
 import { refusedWhileDark } from "./admin/dark-status.ts";
 import { NodeStatus } from "./admin/node-status.ts";
-import { withSharedPolls } from "./admin/polled-calls.ts";
+import { previewCall } from "./admin/preview-call.ts";
 import { Waits } from "./admin/waits.ts";
 import { Webhooks } from "./feed/webhooks.ts";
 import { Metrics } from "./http/metrics.ts";
@@ -159,7 +160,7 @@ export async function openService(
       status,
       calls: refusedWhileDark(
         engine.shards.team,
-        withSharedPolls({ ...calls, ...more }, { ...cluster, engine, status, waits, insight, clock }),
+        confinedToTenants(engine, { ...calls, ...more, ...previewCall({ ...parts, ...cluster, engine, turns }) }),
       ),
     },
     new Metrics(engine, { webhooks, drives, status, sites: parts.sites }),

@@ -48,7 +48,15 @@ export const nodeCalls: Pick<AdminCalls, "events" | "figures" | "nodeList" | "sh
     audit: null,
   },
   figures: { role: "viewer", viewed: hasNoNames, isInDashboard: true, timeoutMs: quickMs, audit: null },
-  nodeList: { role: "enrolled", viewed: hasNoNames, isInDashboard: true, timeoutMs: quickMs, audit: null },
+  // A tenant knows the servers anyway, and its dashboard needs them when one fails.
+  nodeList: {
+    role: "enrolled",
+    managed: { by: ["tenant-admin"], pathOf: () => null },
+    viewed: hasNoNames,
+    isInDashboard: true,
+    timeoutMs: quickMs,
+    audit: null,
+  },
   shutdown: {
     role: "admin",
     endsServer: true,
@@ -179,6 +187,7 @@ export const adminCalls: AdminCalls = {
     isInDashboard: true,
     timeoutMs: quickMs,
   },
+  preview: { role: "operator", isInDashboard: true, isRepeatable: true, audit: null },
   workerStart: {
     role: "operator",
     worksWhileDark: true,

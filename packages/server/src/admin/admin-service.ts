@@ -31,6 +31,7 @@ import type { FileInfoParts } from "./file-info.ts";
 import { keyCalls } from "./key-calls.ts";
 import type { KeyCallsParts } from "./key-calls.ts";
 import { policyCalls } from "./policy-calls.ts";
+import { withSharedPolls } from "./polled-calls.ts";
 import { quotaCalls } from "./quota-calls.ts";
 import { rateCalls } from "./rate-calls.ts";
 import { reduceCalls } from "./reduce-calls.ts";
@@ -56,7 +57,11 @@ export interface AdminParts
   readonly logger: Logger;
 }
 
-export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" | "maintenance"}${string}`> {
+export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" | "maintenance" | "preview"}${string}`> {
+  return withSharedPolls(exactHandlers(parts), parts);
+}
+
+function exactHandlers(parts: AdminParts): ReturnType<typeof adminHandlers> {
   const { engine, drives, nodes, status } = parts;
   const policies = new Policies(engine);
   const scrubs = new Exclusive("a scrub");

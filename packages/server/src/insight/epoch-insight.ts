@@ -55,6 +55,7 @@ async function space(status: NodeStatus, chronicle: Chronicle, isPoll?: boolean)
     samples: [...older, now],
     trend: spaceTrend(older, now),
     storage: status.storage,
+    fileData: status.fileData,
   };
 }
 
