@@ -34,8 +34,8 @@ export class ClusterWays {
   constructor({ certificate, ...parts }: ClusterWaysParts, server: ServerAddress) {
     this.#clock = parts.clock;
     this.#certificate = certificate;
-    // The local stream shows no certificate, so the server would not know the tenant.
-    const options = certificate?.isOfTenant === true ? { isLocalPreferred: false } : {};
+    // The local stream shows no certificate, so the server would not know the tenant or the role.
+    const options = certificate?.isConfined === true ? { isLocalPreferred: false } : {};
     const judgeLineage = lineageJudge({ ...parts, home: parts.nodeSecurity ? undefined : parts.home }, certificate?.clusterId);
     const transport = new NetworkTransport(
       { ...parts, judgeLineage, security: () => certificate?.security ?? parts.nodeSecurity?.() ?? null },

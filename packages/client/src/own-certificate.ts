@@ -11,7 +11,7 @@ import { CfsError, idsOfGrants, Periodic, tenantIdOf } from "@cfs/core";
 import type { Clock, IdRange, Logger } from "@cfs/core";
 import { addressOf, addressText, clusterSecurity, UnaryClient } from "@cfs/rpc";
 import type { Address, ClientSecurity, ServerAddress } from "@cfs/rpc";
-import { CredentialStore, isGrant, isLoopback, keyringLabel } from "@cfs/trust";
+import { CredentialStore, isGrant, isLoopback, keyringLabel, limitedRoleOf } from "@cfs/trust";
 import type { ClientCredentials } from "@cfs/trust";
 import { chooseCertificate } from "./choose-certificate.ts";
 import { hasIdentityToken, tradeIdentity } from "./trade-identity.ts";
@@ -178,6 +178,11 @@ export class OwnCertificate {
 
   get clusterId(): string {
     return this.#credentials.clusterId;
+  }
+
+  /** It is of a tenant, or has a role below admin. */
+  get isConfined(): boolean {
+    return this.isOfTenant || limitedRoleOf(this.#credentials.grants) !== null;
   }
 
   get isOfTenant(): boolean {

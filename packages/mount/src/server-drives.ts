@@ -22,8 +22,8 @@ const headStartMs = 1_000;
 export async function localDrivesOf(server: ServerAddress, home: string): Promise<string[]> {
   using clock = new SteadyClock(systemClock());
   const certificate = await OwnCertificate.open({ clock, logger: silentLogger }, home, server, { timeoutMs: connectTimeoutMs });
-  // A tenant may not ask for the drives.
-  if (certificate?.isOfTenant === true) return [];
+  // A tenant may not ask for the drives, and a role mounts nothing.
+  if (certificate?.isConfined === true) return [];
   const parts = { clock, security: certificate?.security ?? null };
   for (const endMs = clock.monotonicMs() + patienceMs; ; await delay(retryMs)) {
     await using client = await UnaryClient.openAny(parts, certificate?.cluster ?? server, { timeoutMs: connectTimeoutMs, headStartMs });

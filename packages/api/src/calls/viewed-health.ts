@@ -17,7 +17,7 @@ const plainKinds = words(`
   class-full moving move-blocked auto-saves not-checked repair-waits no-place state-copies no-issuer tenant-full tenant-no-quota
   partly-encrypted server-overloaded mixed-releases in-epochs upgrade-unfinished server-maintenance healing server-draining
   server-drained drive-draining drive-slow mount-detour mount-silent one-parity reencoding reencoding-waits votes-in-one-domain slow-io
-  latency-missed scrub fsck server-joined epoch shards-lost stall restore
+  latency-missed quota-full quota-soft lock-overdue scrub fsck server-joined epoch shards-lost stall restore
 `);
 
 /** What a viewer reads instead of a text that can have names. */
@@ -29,7 +29,6 @@ const summaries: ReadonlyMap<string, string> = new Map([
   ["worker-stopped", "a defect has stopped a background worker"],
   ["tier", "the S3 tier has trouble"],
   ["schedule", "a schedule of snapshots fails"],
-  ["lock-overdue", "files are overdue for their lock"],
   ["cache-too-large", "a cache is too large"],
   ["discard-waits", "a discarded directory waits"],
   ["setting-unmet", "the drives cannot meet the setting of a directory"],
@@ -38,8 +37,6 @@ const summaries: ReadonlyMap<string, string> = new Map([
   ["site-conflicts", "a shared directory has conflicts"],
   ["site-skew", "the clocks of two sites differ"],
   ["site-paused", "the replication of a directory is paused"],
-  ["quota-full", "a quota is used up"],
-  ["quota-soft", "a quota is above its soft limit"],
   ["snapshot", "a snapshot was made or deleted"],
   ["conflict", "two changes were in conflict"],
   ["mount-evicted", "a mount has lost its session"],

@@ -115,9 +115,10 @@ async function runList(text: string | undefined, flags: PlaceFlags, ui: Ui, prin
   const { server, path } = await placeOf(text, flags, ui);
   const directories = await insist(() =>
     withAdmin(server, ui, async (admin) => {
-      const { path: top } = await admin.policyShow({ path });
+      // A viewer and the administrator of a tenant may not ask about the root.
+      const top = path === "/" ? null : (await admin.policyShow({ path })).path;
       const all = await allOf(admin.policyList({ limit: 0 }), (page) => page.directories);
-      return all.filter((one) => isWithin(one.path, top));
+      return all.filter((one) => top === null || isWithin(one.path, top));
     }),
   );
   ui.result({ directories }, () => print(directories));

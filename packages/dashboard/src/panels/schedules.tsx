@@ -42,14 +42,16 @@ export function TrashPanel(): JSX.Element {
   return (
     <Panel title="Trash" width="half">
       <Loaded answer={useCall("trashShow", {}, { everyMs: 30_000 })}>
-        {({ directories, entryCount, heldBytes }) =>
+        {({ directories, entryCount, heldBytes, lacksSums = false }) =>
           directories.length === 0 && entryCount === 0 ? (
             <Empty title="No directory keeps its deleted files" command="cfs admin trash set --help" />
           ) : (
             <>
-              <p class="figure">
-                at most <strong>{formatBytes(heldBytes)}</strong> in {counted(entryCount, "deleted name")}
-              </p>
+              {!lacksSums && (
+                <p class="figure">
+                  at most <strong>{formatBytes(heldBytes)}</strong> in {counted(entryCount, "deleted name")}
+                </p>
+              )}
               <small>{counted(directories.length, "directory has", "directories have")} a trash.</small>
             </>
           )

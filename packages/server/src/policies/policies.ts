@@ -10,6 +10,7 @@ import type { InodeNumber, Name, PolicyName, SettingsPatch } from "@cfs/core";
 import { directoryAt, ViewTree } from "@cfs/engine";
 import type { Directory, Engine } from "@cfs/engine";
 import { live } from "@cfs/namespace";
+import { callingGrants, limitedRoleOf } from "@cfs/trust";
 import type { Caller } from "@cfs/trust";
 import { TenantRealm } from "../admin/tenant-realm.ts";
 import { lineOf, parentPath, pathOfSpelling, spelledPath } from "./policy-paths.ts";
@@ -112,8 +113,8 @@ export class Policies {
 
   /** With the paths that the directories have now, and sorted by them. */
   async list(limit: number): Promise<PolicyDirectory[]> {
-    // A page that polls must not make the mounts wait.
-    if (limit === 0) await this.#engine.snapshots.flushMounts();
+    // A page that polls must not make the mounts wait, and neither must a viewer.
+    if (limit === 0 && limitedRoleOf(callingGrants(this.#caller)) !== "viewer") await this.#engine.snapshots.flushMounts();
     const tree = new ViewTree(this.#engine.views, live, rootInode);
     const realm = await TenantRealm.of(this.#engine, this.#caller);
     const found = new Map<InodeNumber, PolicyDirectory>();
