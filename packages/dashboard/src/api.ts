@@ -69,10 +69,21 @@ export interface PollOptions<Reply> {
   readonly timeoutMs?: number;
 }
 
+/** The calls whose request has `isPoll`. With it, a large cluster answers from its last reports. */
+const knowsPolls: { readonly [N in Name as "isPoll" extends keyof RequestOf<N> ? N : never]: true } = {
+  status: true,
+  health: true,
+  space: true,
+  top: true,
+  clientList: true,
+  workerList: true,
+  gatewayList: true,
+  encryptionStatus: true,
+};
+
 /** Panels that make the same call share it. After a failure, `data` keeps the last reply. */
 export function useCall<N extends Name>(name: N, request: RequestOf<N>, options: PollOptions<ReplyOf<N>> = {}): Answer<ReplyOf<N>> {
-  // Calls without this field ignore it.
-  const poll = { ...request, isPoll: true };
+  const poll = name in knowsPolls ? { ...request, isPoll: true } : request;
   return usePoll([name, request], (signal) => post<ReplyOf<N>>(name, poll, { signal, timeoutMs: options.timeoutMs }), options);
 }
 

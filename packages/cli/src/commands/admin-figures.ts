@@ -2,6 +2,7 @@
 import { driveRows, fullnessOf, fullText, heldTexts, usedRows, usedText } from "@cfs/api";
 import type { FiguresReply, SpaceReply } from "@cfs/api";
 import { formatBytes, formatCount, formatLatency, percent, shownMoment } from "@cfs/core";
+import { Option } from "commander";
 import type { Command } from "commander";
 import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { printStorage } from "../admin/storage-tables.ts";
@@ -48,12 +49,19 @@ export function adminSpaceCommand(ui: Ui): Command {
   });
 }
 
-function printFigures({ steps, silentNodes }: FiguresReply, ui: Ui): void {
+const hoursByRange = { hour: 1, day: 24, week: 7 * 24, month: 30 * 24 };
+
+interface FiguresFlags extends ServerFlags {
+  readonly since?: number;
+  readonly range?: keyof typeof hoursByRange;
+}
+
+function printFigures({ steps, stepMs, silentNodes }: FiguresReply, ui: Ui): void {
   const latencies = (...all: readonly number[]): string[] => all.map((ms) => (ms === 0 ? "-" : formatLatency(ms * 1000)));
   ui.table(
     ["time", ...["ops/s", "read/s", "written/s", "read", "p99", "commit", "p99"].map(right)],
     steps.map(({ timeMs, operations, readBytes, writtenBytes, readMeanMs, readP99Ms, commitMeanMs, commitP99Ms }) => [
-      shownMoment(timeMs).slice(11),
+      shownMoment(timeMs).slice(stepMs < 60_000 ? 11 : 0),
       formatCount(operations),
       formatBytes(readBytes),
       formatBytes(writtenBytes),
@@ -66,15 +74,19 @@ function printFigures({ steps, silentNodes }: FiguresReply, ui: Ui): void {
 export function adminFiguresCommand(ui: Ui): Command {
   return newCommand({
     name: "figures",
-    description: "show operations, throughput and latency of the last minutes",
+    description: "show operations, throughput and latency of the last minutes, or up to a month",
     examples: [
       ["cfs admin figures", "the last 30 seconds, in steps of two"],
-      ["cfs admin figures --since 15m --json", "all that the servers keep"],
+      ["cfs admin figures --since 15m --json", "all steps of two seconds that the servers keep"],
+      ["cfs admin figures --range day", "the last 24 hours, in steps of five minutes"],
     ],
   })
     .option("--since <when>", "a duration such as 5m, or a moment in UTC", flag(parseSince))
-    .action(async ({ server, since = Date.now() - sinceMsDefault }: ServerFlags & { readonly since?: number }) => {
-      const figures = await withAdmin(server, ui, (admin) => admin.figures({ sinceMs: since }));
+    .addOption(new Option("--range <range>", "a longer time, in longer steps").choices(Object.keys(hoursByRange)))
+    .action(async ({ server, since, range }: FiguresFlags) => {
+      const rangeMs = range === undefined ? 0 : 3_600_000 * hoursByRange[range];
+      const sinceMs = since ?? Date.now() - (rangeMs || sinceMsDefault);
+      const figures = await withAdmin(server, ui, (admin) => admin.figures({ sinceMs, rangeMs }));
       ui.result(figures, () => printFigures(figures, ui));
     });
 }

@@ -9,6 +9,7 @@ import { unlessSilent, useNodes, useStatus } from "../api.ts";
 import { Badge } from "../parts/badge.tsx";
 import type { Tone } from "../parts/badge.tsx";
 import { Meter, toneOfFullness } from "../parts/meter.tsx";
+import { firstOfPage, Pager, Search } from "../parts/pager.tsx";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { percent, sentence, shown } from "../text.ts";
 import { placesOf } from "./places.ts";
@@ -29,8 +30,10 @@ const roles: Readonly<Record<NodeRole, string>> = {
   ROLE_VOTES: "votes",
   ROLE_LEARNS: "stores data",
 };
-/** Above this, healthy servers fold their drives away, and there is a search field. */
+/** Above this, servers fold their drives away unless one is in trouble, and there is a search. */
 const fewServers = 12;
+const pageServers = 24;
+const collator = new Intl.Collator("en", { numeric: true });
 
 function DriveRow({ drive }: { readonly drive: Drive }): JSX.Element {
   const { path, usedBytes, capacityBytes, fragmentBytes, reason } = drive;
@@ -59,7 +62,7 @@ function DriveRow({ drive }: { readonly drive: Drive }): JSX.Element {
 }
 
 const isWell = (node: Node, drives: readonly Drive[]): boolean =>
-  node.state === "NODE_UP" && drives.every(({ state }) => state === "DRIVE_ONLINE");
+  node.state === "NODE_UP" && node.maintenanceUntilSec === 0 && drives.every(({ state }) => state === "DRIVE_ONLINE");
 
 function ServerCard({
   node,
@@ -70,6 +73,7 @@ function ServerCard({
   readonly drives: readonly Drive[];
   readonly isOpen: boolean;
 }): JSX.Element {
+  const [isUnfolded, setIsUnfolded] = useState(false);
   const isUp = node.state === "NODE_UP";
   const isPlanned = node.maintenanceUntilSec > 0;
   // Without a coordinator the drives are not known, and nobody serves.
@@ -86,13 +90,9 @@ function ServerCard({
       {drives.length === 0 ? (
         <p class="unknown">{counted(node.drives, "drive")}; their state is not known now.</p>
       ) : (
-        <details open={isOpen}>
+        <details open={isOpen} onToggle={(event) => setIsUnfolded(event.currentTarget.open)}>
           <summary>{counted(drives.length, "drive")}</summary>
-          <ul class="drives">
-            {drives.map((drive) => (
-              <DriveRow key={drive.driveId} drive={drive} />
-            ))}
-          </ul>
+          <ul class="drives">{(isOpen || isUnfolded) && drives.map((drive) => <DriveRow key={drive.driveId} drive={drive} />)}</ul>
         </details>
       )}
       <ServerActions node={node} />
@@ -100,9 +100,13 @@ function ServerCard({
   );
 }
 
+function upText(nodes: readonly Node[]): string {
+  return `${nodes.filter(({ state }) => state === "NODE_UP").length} of ${nodes.length} up`;
+}
+
 export function ServersPanel(): JSX.Element {
   const [answer, status] = [unlessSilent(useNodes()), useStatus()];
-  const [search, setSearch] = useState("");
+  const [{ search, wanted }, setView] = useState({ search: "", wanted: 0 });
   if (answer.data === undefined) return <Panel title="All servers">{<Loaded answer={answer}>{() => null}</Loaded>}</Panel>;
   const { nodes } = answer.data;
   const drivesByNode = Map.groupBy(status.isError ? [] : (status.data?.drives ?? []), ({ node }) => node);
@@ -114,33 +118,30 @@ export function ServersPanel(): JSX.Element {
     .filter((node) =>
       `server ${node.number} ${node.address} ${node.version} ${node.labels.join(" ")}`.toLowerCase().includes(search.toLowerCase()),
     )
-    .toSorted((one, other) => rackOf(one).localeCompare(rackOf(other), "en", { numeric: true }))
+    .toSorted((one, other) => collator.compare(rackOf(one), rackOf(other)))
     .toSorted((one, other) => Number(rackOf(one) === "") - Number(rackOf(other) === ""))
     // Among many, those in trouble come first, with their racks.
     .toSorted((one, other) => (isMany ? Number(isWell(one, drivesOf(one))) - Number(isWell(other, drivesOf(other))) : 0));
-  const racks = [...Map.groupBy(found, rackOf)];
+  const first = firstOfPage(wanted, pageServers, found.length);
+  const racks = [...Map.groupBy(found.slice(first, first + pageServers), rackOf)];
+  const wholeRacks = Map.groupBy(nodes, rackOf);
+  const opensDrives = (node: Node): boolean => !isMany || (node.state === "NODE_UP" && !isWell(node, drivesOf(node)));
   return (
     <>
-      {isMany && (
-        <input
-          type="search"
-          aria-label="Find a server"
-          placeholder="Find a server"
-          onInput={(event) => setSearch(event.currentTarget.value)}
-        />
-      )}
+      {isMany && <Search label="Find a server" onSearch={(text) => setView({ search: text, wanted: 0 })} />}
+      <Pager label="Servers" first={first} pageRows={pageServers} count={found.length} onTurn={(to) => setView({ search, wanted: to })} />
       {racks.length === 0 && <Empty title="No server fits this search" />}
       {racks.map(([rack, members]) => (
         <Panel
           key={rack}
-          title={rack === "" ? (racks.length === 1 ? "All servers" : restTitle) : shown(rack.charAt(0).toUpperCase() + rack.slice(1))}
-          aside={<small>{`${members.filter(({ state }) => state === "NODE_UP").length} of ${members.length} up`}</small>}
+          title={rack === "" ? (wholeRacks.size === 1 ? "All servers" : restTitle) : shown(rack.charAt(0).toUpperCase() + rack.slice(1))}
+          aside={<small>{upText(wholeRacks.get(rack) ?? [])}</small>}
         >
           <Loaded answer={answer}>
             {() => (
               <div class="servers">
                 {members.map((node) => (
-                  <ServerCard key={node.number} node={node} drives={drivesOf(node)} isOpen={!isMany || !isWell(node, drivesOf(node))} />
+                  <ServerCard key={node.number} node={node} drives={drivesOf(node)} isOpen={opensDrives(node)} />
                 ))}
               </div>
             )}

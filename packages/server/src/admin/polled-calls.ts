@@ -29,8 +29,9 @@ export function withSharedPolls<Calls extends Polled>(calls: Calls, parts: Polle
       if (!isSharedPoll(engine, request.isPoll)) return calls.status(request, context);
       const [report, waits] = await Promise.all([status.report(true), recentWaits()]);
       // NodeList and ClientList have these lists. As a Struct they would take most of the time.
-      const { nodes: _nodes, sessions: _sessions, connections: _connections, ...details } = report.details;
-      return { ...report, details, waits, trend: parts.insight.trend() };
+      const { nodes: _nodes, connections: _connections, ...details } = report.details;
+      const sessions = engine.sessions.sessions.map(({ isConnected }) => ({ isConnected }));
+      return { ...report, details: { ...details, sessions }, waits, trend: parts.insight.trend() };
     },
     clientList: async (request, context) => {
       if (!isSharedPoll(engine, request.isPoll)) return calls.clientList(request, context);

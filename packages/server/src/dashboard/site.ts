@@ -19,6 +19,7 @@ import type { LinkParts } from "./links.ts";
 import { readManualFile } from "./manual-files.ts";
 import { shownVisitor } from "./me.ts";
 import type { PageFile } from "./page-files.ts";
+import { sendJson } from "./send-json.ts";
 import type { SignInSecrets, Visitor } from "./sign-ins.ts";
 
 export interface SiteParts extends LinkParts {
@@ -184,8 +185,4 @@ export class DashboardSite {
 
 function sendText(response: ServerResponse, status: number, text: string): void {
   response.writeHead(status, { "content-type": "text/plain; charset=utf-8" }).end(`${text}\n`);
-}
-
-function sendJson(response: ServerResponse, status: number, value: unknown): void {
-  response.writeHead(status, { "content-type": "application/json" }).end(JSON.stringify(value));
 }

@@ -38,6 +38,37 @@ test("the traffic of two nodes adds up once, stays when one is lost, and is fetc
   expect((await one.figures(Number.MAX_SAFE_INTEGER)).steps).toEqual([]);
 });
 
+test("all ranges have the same rate, and the readers of 200 nodes share their questions", async () => {
+  const clock = new ManualClock({ startMs: 0 });
+  const rest = { readBytes: 0, writtenBytes: 0, readSeconds: 0, commitSeconds: 0, readCounts: [], commitCounts: [] };
+  let fetchCount = 0;
+  const traffic: Traffic = new Traffic({
+    clock,
+    nowMs: () => clock.monotonicMs(),
+    sums: () => ({ ...rest, operations: Math.floor(clock.monotonicMs() / 1000) }),
+    others: () => Array.from({ length: 199 }, (_, at) => ({ number: at + 2, isUp: true })),
+    fetch: async (_, afterMs, rangeMs) => (fetchCount++, traffic.stepsAfter(afterMs, rangeMs)),
+  });
+  clock.advance(4 * hourMs + 500);
+  for (const [rangeMs, length] of [
+    [hourMs, 360],
+    [dayMs, 48],
+    [2 * dayMs, 8],
+    [30 * dayMs, 2],
+    [0, 450],
+  ] as const) {
+    const { steps } = await traffic.figures(0, rangeMs);
+    expect(steps.map(({ operations }) => operations)).toEqual(Array.from({ length }, () => 200));
+  }
+  fetchCount = 0;
+  for (let second = 0; second < 20; second++) {
+    clock.advance(1_000);
+    const [{ steps, silentNodes }] = await Promise.all([traffic.figures(0), traffic.figures(0)]);
+    expect([steps.at(-1)?.operations, silentNodes]).toEqual([200, []]);
+  }
+  expect(fetchCount).toBe(2 * 199);
+});
+
 function trendOf(spanMs: number, usedAt: (days: number) => number): ReturnType<typeof spaceTrend> {
   const sampleAt = (timeMs: number): SpaceSample => ({
     timeMs,

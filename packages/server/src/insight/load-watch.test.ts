@@ -38,4 +38,9 @@ test("rates are joined by path, old mounts have totals, and the questions end wi
   const before = askedCount;
   await clock.run(60_000);
   expect(askedCount).toBe(before);
+
+  // The list of gateways asks no other mount, and a poll does not wait for the clock.
+  const [loads] = await Promise.all([watch.loadsOf(new Set(["old"]), false), clock.run(2_500)]);
+  expect([loads.get("old")?.operations, askedCount]).toEqual([200, before]);
+  expect(await watch.top({ windowMs: 0, countMax: 0, order: "", isPoll: true })).toMatchObject({ windowMs: 0, mounts: [] });
 });
