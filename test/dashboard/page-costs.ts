@@ -13,7 +13,7 @@ export interface PageCosts {
 
 /** The addresses by title. */
 export async function menuOf(page: Page): Promise<[string, string][]> {
-  const links = page.getByRole("navigation", { name: "Pages" }).getByRole("link");
+  const links = page.getByRole("navigation", { name: "Pages" }).locator("a:not([target])");
   await links.first().waitFor();
   return links.evaluateAll((all) => all.map((link): [string, string] => [link.textContent.trim(), (link as HTMLAnchorElement).href]));
 }

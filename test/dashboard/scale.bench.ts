@@ -8,7 +8,6 @@
 import { execFileSync } from "node:child_process";
 import { parseArgs } from "node:util";
 import { assert } from "@cfs/core";
-import { chromium } from "playwright-core";
 import { buildDashboard } from "../../scripts/package/dashboard.ts";
 import { loadPage, menuOf } from "./page-costs.ts";
 import type { PageCosts } from "./page-costs.ts";
@@ -43,6 +42,8 @@ const scenario = {
 };
 console.log(JSON.stringify(scenario));
 const cluster = await simulateCluster(scenario);
+// Playwright makes node:fs read the clock, which a simulation forbids.
+const { chromium } = await import("playwright-core");
 await buildDashboard();
 await using site = await serveSimulatedSite(cluster);
 await using browser = await chromium.launch({
