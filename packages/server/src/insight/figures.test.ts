@@ -49,7 +49,8 @@ test("all ranges have the same rate, and the readers of 200 nodes share their qu
     others: () => Array.from({ length: 199 }, (_, at) => ({ number: at + 2, isUp: true })),
     fetch: async (_, afterMs, rangeMs) => (fetchCount++, traffic.stepsAfter(afterMs, rangeMs)),
   });
-  clock.advance(4 * hourMs + 500);
+  clock.advance(500);
+  for (let ms = 0; ms < 4 * hourMs; ms += 2_000) clock.advance(2_000);
   for (const [rangeMs, length] of [
     [hourMs, 360],
     [dayMs, 48],
