@@ -139,6 +139,23 @@ async function viewer({ browser, page, cfs, paste }: Desk): Promise<void> {
   await other.close();
 }
 
+async function tenantAdmin({ browser, page, cfs, paste }: Desk): Promise<void> {
+  let dialog = await Dialog.open(page, "Add a client");
+  await dialog.box.getByLabel("Role").selectOption("Administrator of a tenant");
+  await dialog.box.getByLabel("Tenant", { exact: true }).selectOption("a");
+  await paste(await dialog.command());
+  await dialog.submit("Run this");
+  await paste(await dialog.command(), "team");
+  await dialog.close();
+  const { page: other } = await openTab(browser, (await cfs<{ url: string }>("admin dashboard", "team")).url);
+  await visit(other, "Snapshots");
+  dialog = await Dialog.open(other, "Create a snapshot", { Directory: "/", Name: "own" });
+  await dialog.refuses("not possible");
+  await dialog.fill({ Directory: path });
+  await dialog.finish(".snapshots/own");
+  await other.close();
+}
+
 async function tenantEnd({ page, cfs, paste }: Desk): Promise<void> {
   let dialog = await Dialog.open(page, "Add a client");
   await dialog.box.getByLabel("Role").selectOption("Mounts, with root");
@@ -162,7 +179,7 @@ test.skipIf(whySkipped("the actions of the dashboard") !== null)(
   async () => {
     await withDesk(async (desk) => {
       await mkdir(join((await desk.cluster.mount()).path, hostile));
-      for (const step of [snapshots, schedules, settings, tenants, keys, viewer, tenantEnd]) await step(desk);
+      for (const step of [snapshots, schedules, settings, tenants, keys, viewer, tenantAdmin, tenantEnd]) await step(desk);
     });
   },
   400_000,

@@ -6,7 +6,7 @@
 import { createContext } from "preact";
 import type { ComponentChildren, JSX } from "preact";
 import { useContext, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { useMay, useMe } from "../me.ts";
+import { useMe } from "../me.ts";
 import type { CallName } from "../me.ts";
 import type { Column } from "./table.tsx";
 
@@ -17,6 +17,8 @@ interface Opened {
   readonly children: ComponentChildren;
 }
 
+/** A large cluster has thousands of buttons, and a query for each would have its own timers. */
+const Allowed = createContext<readonly string[] | undefined>(undefined);
 const Open = createContext<(opened: Opened) => void>(() => undefined);
 
 /** The browser gives the focus back to the button. If the change removes that, the heading gets it. */
@@ -45,6 +47,7 @@ function stayWhileBusy(event: Event & { readonly currentTarget: Element }): void
 export function ActionHost({ children }: { readonly children: ComponentChildren }): JSX.Element {
   const [opened, setOpened] = useState<Opened | null>(null);
   const dialog = useRef<HTMLDialogElement>(null);
+  const allowed = useMe()?.calls;
   const id = useId();
   const lastTitle = useRef("");
   useLayoutEffect(() => {
@@ -54,13 +57,15 @@ export function ActionHost({ children }: { readonly children: ComponentChildren 
   }, [opened]);
   return (
     <Open.Provider value={setOpened}>
-      {children}
-      {opened !== null && (
-        <dialog ref={dialog} aria-labelledby={id} onCancel={stayWhileBusy} onClose={() => setOpened(null)}>
-          <h2 id={id}>{opened.title}</h2>
-          {opened.children}
-        </dialog>
-      )}
+      <Allowed.Provider value={allowed}>
+        {children}
+        {opened !== null && (
+          <dialog ref={dialog} aria-labelledby={id} onCancel={stayWhileBusy} onClose={() => setOpened(null)}>
+            <h2 id={id}>{opened.title}</h2>
+            {opened.children}
+          </dialog>
+        )}
+      </Allowed.Provider>
     </Open.Provider>
   );
 }
@@ -68,7 +73,7 @@ export function ActionHost({ children }: { readonly children: ComponentChildren 
 /** Shows nothing to a role that may not make `call`. */
 export function Action({ call, label, ...opened }: Opened & { readonly call: CallName; readonly label: string }): JSX.Element | null {
   const open = useContext(Open);
-  if (!useMay(call)) return null;
+  if (useContext(Allowed)?.includes(call) !== true) return null;
   return (
     <button type="button" class="action" aria-label={opened.title} aria-haspopup="dialog" onClick={() => open(opened)}>
       {label}
@@ -78,7 +83,7 @@ export function Action({ call, label, ...opened }: Opened & { readonly call: Cal
 
 /** The last column of a table, with buttons. A role that may make none of `calls` gets no column. */
 export function useActionColumn<Row>(calls: readonly CallName[], buttons: (row: Row) => ComponentChildren): Column<Row>[] {
-  const allowed = useMe()?.calls ?? [];
+  const allowed = useContext(Allowed) ?? [];
   if (!calls.some((call) => allowed.includes(call))) return [];
   return [{ title: "Actions", kind: "number", cell: (row) => <div class="actions">{buttons(row)}</div> }];
 }
