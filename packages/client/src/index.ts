@@ -29,3 +29,4 @@ export { Restore } from "./trash/restore.ts";
 export type { Restored, TrashProgress } from "./trash/restore.ts";
 export { idOf, pathOf, UserTrash } from "./trash/user-trash.ts";
 export type { UserTrashParts } from "./trash/user-trash.ts";
+export type { GatewayCard } from "@cfs/session";

@@ -7,6 +7,8 @@ import { ClientCachesPanel } from "./panels/client-caches.tsx";
 import { DiscardsPanel } from "./panels/discards.tsx";
 import { EncryptionPanel } from "./panels/encryption.tsx";
 import { EventsPanel, RecentEventsPanel } from "./panels/events.tsx";
+import { GatewaysPanel } from "./panels/gateways.tsx";
+import { HostsPanel } from "./panels/hosts.tsx";
 import { FileSettingsPanel } from "./panels/file-settings.tsx";
 import { FileVersionsPanel } from "./panels/file-versions.tsx";
 import { FilePathPanel, FilesPanel } from "./panels/files.tsx";
@@ -31,10 +33,11 @@ import { SqlPanel } from "./panels/sql.tsx";
 import { TenantsPanel } from "./panels/tenants.tsx";
 import { TierPanel } from "./panels/tier.tsx";
 import { DrivesTile, MountsTile, ServersTile, SpaceTile } from "./panels/tiles.tsx";
-import { LatencyPanel, OperationsPanel, ThroughputPanel } from "./panels/traffic.tsx";
+import { LatencyPanel, OperationsPanel, ThroughputPanel, TrafficRange } from "./panels/traffic.tsx";
 import { AllDeletedPanel, DeletedHerePanel } from "./panels/trash.tsx";
 import { PathPanel, TreeMapPanel } from "./panels/tree-map.tsx";
 import { VerdictPanel } from "./panels/verdict.tsx";
+import { VolumesPanel } from "./panels/volumes.tsx";
 import { MovesPanel, WorkersPanel } from "./panels/work.tsx";
 import type { IconName } from "./parts/icon.tsx";
 
@@ -57,6 +60,7 @@ export const pages: readonly Page[] = [
       DrivesTile,
       SpaceTile,
       MountsTile,
+      TrafficRange,
       ThroughputPanel,
       OperationsPanel,
       LatencyPanel,
@@ -69,6 +73,7 @@ export const pages: readonly Page[] = [
     icon: "servers",
     panels: [NewMachinesPanel, MovesPanel, ServersPanel, ScrubPanel, WorkersPanel, EncryptionPanel],
   },
+  { path: "hosts", title: "Hosts", icon: "hosts", panels: [HostsPanel] },
   {
     path: "space",
     title: "Space",
@@ -98,6 +103,7 @@ export const pages: readonly Page[] = [
       IssuersPanel,
     ],
   },
+  { path: "gateways", title: "Gateways", icon: "gateways", panels: [GatewaysPanel, VolumesPanel] },
   {
     path: "snapshots",
     title: "Snapshots",

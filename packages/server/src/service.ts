@@ -150,7 +150,7 @@ export async function openService(
     { ...parts, engine, tier, drives, nodes, reports, keeper, open },
     { clusterId, nodeId, version: ownVersion(), startedMs },
   );
-  const insight = openEpochInsight({ ...parts, engine, status });
+  const insight = openEpochInsight({ ...parts, engine, status, reports });
   atStop("the watch over the load", () => insight.close());
   const webhooks = new Webhooks({ engine, notices: parts.sites.notices, clock, logger });
   atStop("webhooks", () => webhooks.close());

@@ -5,6 +5,8 @@ const ring = "M10 2.5a7.5 7.5 0 1 0 0 15a7.5 7.5 0 0 0 0-15";
 export type IconName =
   | "overview"
   | "servers"
+  | "hosts"
+  | "gateways"
   | "space"
   | "usage"
   | "files"
@@ -26,6 +28,8 @@ export type IconName =
 const paths: Readonly<Record<IconName, string>> = {
   overview: "M2 10h3.5l2.5-6l4 12l2.5-6h3.5",
   servers: "M3 3.5h14v5h-14zM3 11.5h14v5h-14zM6 6h.01M6 14h.01",
+  hosts: "M5 5h10v10h-10zM8 2v3M12 2v3M8 15v3M12 15v3M2 8h3M2 12h3M15 8h3M15 12h3",
+  gateways: "M2.5 10h5M7.5 10l4-5.5h6M7.5 10h10M7.5 10l4 5.5h6",
   space: `${ring}M10 2.5v7.5l6.2 4.2`,
   files: "M2.5 4.5h5l2 2h8v9.5h-15z",
   file: "M5 2.5h6.5l3.5 3.5v11.5h-10zM11.5 2.5v3.5h3.5",

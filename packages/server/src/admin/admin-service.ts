@@ -5,7 +5,7 @@
  * Control calls answer from memory and never wait for the data path. At most one scrub and one fsck
  * run at a time.
  */
-import type { FsckProgress, NodeJoinReply, NodeJoinRequest, ScrubProgress, SpaceTrend } from "@cfs/api";
+import type { FsckProgress, NodeJoinReply, NodeJoinRequest, ScrubProgress } from "@cfs/api";
 import { indexCalls } from "@cfs/catalog";
 import type { Catalog } from "@cfs/catalog";
 import type { NodeBook, ServingCalls } from "@cfs/cluster";
@@ -20,6 +20,7 @@ import { feedCalls } from "../feed/feed-calls.ts";
 import type { Webhooks } from "../feed/webhooks.ts";
 import { browseCalls } from "../files/browse-calls.ts";
 import type { Policies } from "../policies/policies.ts";
+import type { EpochInsight } from "../insight/epoch-insight.ts";
 import { cacheCalls } from "./cache-calls.ts";
 import { clientNamed, mustBeAway } from "./client-named.ts";
 import { discardCalls } from "./discard-calls.ts";
@@ -31,6 +32,7 @@ import type { FileInfoParts } from "./file-info.ts";
 import { keyCalls } from "./key-calls.ts";
 import type { KeyCallsParts } from "./key-calls.ts";
 import { policyCalls } from "./policy-calls.ts";
+import { withSharedPolls } from "./polled-calls.ts";
 import { quotaCalls } from "./quota-calls.ts";
 import { rateCalls } from "./rate-calls.ts";
 import { reduceCalls } from "./reduce-calls.ts";
@@ -47,7 +49,7 @@ export interface AdminParts
   readonly replicas: FileInfoParts["replicas"] & KeyCallsParts["replicas"] & EncryptionParts["replicas"];
   readonly policies: Policies;
   readonly waits: Waits;
-  readonly insight: { readonly calls: Pick<ServingCalls, "health" | "space" | "top">; trend(): SpaceTrend };
+  readonly insight: Pick<EpochInsight, "calls" | "trend">;
   readonly tier: TierHost;
   readonly catalog: Catalog;
   readonly book: NodeBook;
@@ -58,6 +60,10 @@ export interface AdminParts
 }
 
 export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" | "maintenance" | "preview" | "restore"}${string}`> {
+  return withSharedPolls(exactHandlers(parts), parts);
+}
+
+function exactHandlers(parts: AdminParts): ReturnType<typeof adminHandlers> {
   const { engine, drives, nodes, status, policies } = parts;
   const scrubs = new Exclusive("a scrub");
   const checks = new Exclusive("a check of the file system");
