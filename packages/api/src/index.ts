@@ -2,6 +2,7 @@
 export { adminCalls, nodeCalls } from "./calls/admin-calls.ts";
 export { quickMs, slowMs } from "./calls/definition.ts";
 export type { AdminCall, Audited, Managed, Scope } from "./calls/definition.ts";
+export { loginCalls } from "./calls/login-calls.ts";
 export { accessByMethod, dashboardCalls, trustCalls } from "./calls/service-calls.ts";
 export { serviceClient } from "./calls/service-client.ts";
 export type { ServiceClient } from "./calls/service-client.ts";

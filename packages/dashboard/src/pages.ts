@@ -84,6 +84,7 @@ export const pages: readonly Page[] = [
       TenantsPanel,
       RatesPanel,
       AccessKeysPanel,
+      LoginsPanel,
       IssuersPanel,
     ],
   },

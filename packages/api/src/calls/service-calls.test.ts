@@ -14,10 +14,11 @@ const allBut = (names: readonly string[]): string[] => all.filter((name) => !nam
 const client = (...grants: PeerIdentity["grants"]): PeerIdentity => ({ role: "client", id, grants });
 const tenant = tenantGrant("a".repeat(32));
 
-const ofAnyone = ["Trust/Enrol", "Trust/EnrolByTicket", "Trust/EnrolByIdentity"];
+const ofAnyone = ["Trust/Enrol", "Trust/EnrolByTicket", "Trust/EnrolByIdentity", "Trust/LoginBegin", "Trust/LoginFinish"];
 const ofTenants = [...ofAnyone, "Session/Stream", "Blocks/Stream", "Relay/Stream", "Trust/Renew", "Trust/Keyring"];
 const ofClients = [
   ...ofTenants,
+  "Trust/Logout",
   "Admin/Status",
   "Admin/Health",
   "Admin/DriveList",
@@ -42,11 +43,11 @@ const ofNodes = all.filter((name) => /^(Raft|Drives|Shards|Maintenance)\/|^Admin
 test.each<[string, PeerIdentity | null, string[]]>([
   ["a machine without a certificate", null, ofAnyone],
   ["a client", client(), ofClients],
-  ["a client with root", client("root"), [...ofClients, "Admin/KeyFetch"]],
+  ["a client with root", client("root"), [...ofClients, "Admin/KeyFetch", "Trust/KeyAssume"]],
   ["a manager", client("manage:/k8s"), [...ofClients, ...managed.map((name) => `Admin/${name}`)]],
-  ["an administrator", client("admin"), allBut([...ofNodes, "Admin/KeyFetch"])],
+  ["an administrator", client("admin"), allBut([...ofNodes, "Admin/KeyFetch", "Trust/KeyAssume"])],
   ["a tenant", client(tenant), ofTenants],
-  ["a tenant with all grants", client("admin", "root", "manage:/k8s", tenant), [...ofTenants, "Admin/KeyFetch"]],
+  ["a tenant with all grants", client("admin", "root", "manage:/k8s", tenant), [...ofTenants, "Admin/KeyFetch", "Trust/KeyAssume"]],
   ["a node", { role: "node", id, grants: [] }, allBut(["Relay/Stream"])],
 ])("%s may call these methods only", (_who, identity, expected) => {
   const open = [...all, "Admin/Unknown"].filter((name) => mayCall(identity, accessByMethod.get(`/cfs.v1.${name}`)));

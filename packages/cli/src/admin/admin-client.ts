@@ -44,17 +44,18 @@ export interface AdminClient extends ServiceClient<AdminService>, ServiceClient<
 
 /**
  * Connects, does `work`, and disconnects. An unreachable server fails within a few seconds, naming
- * the address. `mayAskAny`: then another server of its cluster answers.
+ * the address. `mayAskAny`: then another server of its cluster answers. `isAsMachine`: the login of
+ * a person does not count.
  */
 export async function withAdmin<T>(
   server: ServerAddress,
   ui: Pick<Ui, "signal">,
   work: (admin: AdminClient) => Promise<T>,
-  { mayAskAny = false }: { readonly mayAskAny?: boolean } = {},
+  { mayAskAny = false, isAsMachine = false }: { readonly mayAskAny?: boolean; readonly isAsMachine?: boolean } = {},
 ): Promise<T> {
   using clock = new SteadyClock(systemClock());
   const options = { timeoutMs: connectTimeoutMs, signal: ui.signal };
-  const login = await loginFor(clock, server);
+  const login = isAsMachine ? null : await loginFor(clock, server);
   const certificate =
     login !== null
       ? openLogin(clock, login, server)

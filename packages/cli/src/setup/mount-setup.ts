@@ -89,7 +89,7 @@ async function chooseServers({ token, server, isForced }: MountSetup, ui: Ui): P
       throw differentValue(mountConfigPath, has, token.addresses.join(","));
   }
   const seed = token === null ? (server ?? old ?? defaultServer) : await enrol(token, server, ui);
-  const { nodes } = await withAdmin(seed, ui, (admin) => admin.nodeList());
+  const { nodes } = await withAdmin(seed, ui, (admin) => admin.nodeList(), { isAsMachine: true });
   if (old !== null && !isForced) return old;
   const [first = seed, ...others] = nodes.slice(0, serversMax).map(({ address }) => parseAddress(address));
   return server ?? { ...first, others };

@@ -154,7 +154,9 @@ async function untilServing({ options: { listen }, unit }: Server, ui: Ui): Prom
   let isRejected = false;
   while (ui.nowMs() < untilMs) {
     try {
-      const [status, { nodes }] = await withAdmin(localAddress(listen), ui, (admin) => Promise.all([admin.status(), admin.nodeList()]));
+      const [status, { nodes }] = await withAdmin(localAddress(listen), ui, (admin) => Promise.all([admin.status(), admin.nodeList()]), {
+        isAsMachine: true,
+      });
       isRejected = false;
       const number = nodes.find(({ isSelf }) => isSelf)?.number;
       if (status.drives.some(({ node, state }) => node === number && state === "DRIVE_ONLINE")) return status;

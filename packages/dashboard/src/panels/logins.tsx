@@ -1,8 +1,8 @@
 /** The login provider, the roles of its groups, and the people who are signed in. */
 import type { LoginInfo, LoginProviderShowReply, PersonListReply, RoleMapping } from "@cfs/api";
-import { shellWord } from "@cfs/core/format";
+import { shellWord } from "@cfs/core/shown-text";
 import type { JSX } from "preact";
-import { post, usePoll } from "../api.ts";
+import { call, usePoll } from "../api.ts";
 import { useMay } from "../me.ts";
 import { ActionForm } from "../parts/action-form.tsx";
 import { Action } from "../parts/action.tsx";
@@ -13,7 +13,7 @@ import { moment, shown } from "../text.ts";
 
 function Revoke({ name, subject }: LoginInfo): JSX.Element {
   const run = async (): Promise<string> => {
-    await post("personRevoke", { subject });
+    await call("personRevoke", { subject });
     return `The logins of ${shown(name)} have ended.`;
   };
   return (
@@ -63,8 +63,8 @@ function Provider({ provider = null, logins }: LoginProviderShowReply & PersonLi
 }
 
 async function ask(signal: AbortSignal): Promise<LoginProviderShowReply & PersonListReply> {
-  const settings = await post<LoginProviderShowReply>("loginProviderShow", {}, { signal });
-  return { ...settings, ...(await post<PersonListReply>("personList", {}, { signal })) };
+  const settings = await call("loginProviderShow", {}, signal);
+  return { ...settings, ...(await call("personList", {}, signal)) };
 }
 
 function Logins(): JSX.Element {

@@ -3,6 +3,7 @@ import { rootInode } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import type { CachedVfs } from "@cfs/vfs";
 import { expect, test } from "vitest";
+import { secretsOf } from "../auth/short-key.ts";
 import type { S3Request, S3Response, StreamedBody } from "../http/operation.ts";
 import type { RequestBody } from "../http/request-body.ts";
 import { S3Error } from "../http/s3-error.ts";
@@ -17,7 +18,8 @@ async function tenantKey(limits: Partial<GatewayTenant> = {}) {
   const known = new Map<string, GatewayKey>([["A", { key: shown, secretKey: "secret", tenantId: "t", sealed: "" }]]);
   const tenants = new Map([["t", { id: "t", root: 77, bytesPerSec: 0, opsPerSec: 0, ...limits }]]);
   const access = new KeyAccess({
-    keys: { find: (id) => known.get(id) ?? null, tenants },
+    keys: { find: (id) => known.get(id) ?? null, tenants, isRevoked: () => false },
+    clock,
     roots: { below: async (top) => top },
     rates: new TenantRates(clock),
     vfs: { root: rootInode } as CachedVfs,
@@ -33,7 +35,7 @@ async function tenantKey(limits: Partial<GatewayTenant> = {}) {
       await new Promise(setImmediate);
     }
   };
-  return { known, tenants, key, caller, request, pass };
+  return { access, clock, known, tenants, key, caller, request, pass };
 }
 
 const endless: StreamedBody = {
@@ -86,4 +88,18 @@ test("requests wait for the limit of their tenant, and get SlowDown when too man
     );
   await pass(1_000);
   expect(Object.groupBy(answers, String)).toEqual({ ok: Array(13).fill("ok"), SlowDown: Array(7).fill("SlowDown") });
+});
+
+test("only the key of a rule has short keys, which expire, and it signs nothing itself", async () => {
+  const { access, clock, known } = await tenantKey();
+  const short = { accessKey: "S".repeat(20), ruleKey: "R".repeat(20), untilSec: clock.wallTime().sec + 900, person: "", serial: 0 };
+  const { token, secretKey } = secretsOf(short, "secret");
+  const permanent = known.get("A") as GatewayKey;
+  known.set(short.ruleKey, permanent);
+  await expect(access.findShort(short.accessKey, token)).rejects.toMatchObject({ code: "InvalidAccessKeyId" });
+  known.set(short.ruleKey, { ...permanent, isOfRule: true });
+  expect(await access.find(short.ruleKey)).toBeNull();
+  expect(await access.findShort(short.accessKey, token)).toMatchObject({ secretKey });
+  clock.advance(900_000);
+  await expect(access.findShort(short.accessKey, token)).rejects.toMatchObject({ code: "ExpiredToken" });
 });
