@@ -100,6 +100,7 @@ export const pages: readonly Page[] = [
       TenantsPanel,
       RatesPanel,
       AccessKeysPanel,
+      LoginsPanel,
       IssuersPanel,
     ],
   },
