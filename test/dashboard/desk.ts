@@ -14,6 +14,7 @@ export interface Desk {
   readonly first: TestNode;
   readonly browser: Browser;
   readonly page: Page;
+  readonly troubles: readonly string[];
   /** Runs a line in bash, which must succeed. Another `home` is another machine. */
   readonly paste: (line: string, home?: string) => Promise<string>;
   /** What `cfs LINE --json` prints. */
@@ -57,7 +58,6 @@ export async function withDesk(body: (desk: Desk) => Promise<void>): Promise<voi
     const cfs = async <Result>(line: string, home?: string): Promise<Result> =>
       JSON.parse(await paste(`cfs ${line} --json --server ${first.address}`, home)) as Result;
     const { page, troubles } = await openTab(browser, (await cfs<{ url: string }>("admin dashboard")).url);
-    await body({ cluster, first, browser, page, paste, cfs });
-    expect(troubles).toEqual([]);
+    await body({ cluster, first, browser, page, troubles, paste, cfs });
   });
 }

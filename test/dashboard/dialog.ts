@@ -4,6 +4,14 @@ import { expect } from "vitest";
 
 const patience = { timeout: 90_000, interval: 100 };
 
+async function expectSoon(read: () => Promise<string>, text: string | RegExp): Promise<void> {
+  await expect.poll(read, patience).toMatch(text);
+}
+
+async function expectDisabled(button: Locator): Promise<void> {
+  expect(await button.isDisabled()).toBe(true);
+}
+
 export class Dialog {
   readonly box: Locator;
 
@@ -25,13 +33,13 @@ export class Dialog {
   }
 
   async says(text: string | RegExp): Promise<void> {
-    await expect.poll(() => this.box.innerText(), patience).toMatch(text);
+    await expectSoon(() => this.box.innerText(), text);
   }
 
   /** It says so, and its button does nothing. */
   async refuses(text: string | RegExp): Promise<void> {
     await this.says(text);
-    expect(await this.box.locator("[type=submit]").isDisabled()).toBe(true);
+    await expectDisabled(this.box.locator("[type=submit]"));
   }
 
   /** The last text that it offers to copy. */
@@ -46,7 +54,7 @@ export class Dialog {
 
   async submit(result: string | RegExp): Promise<void> {
     const button = this.box.locator("[type=submit]");
-    await expect.poll(async () => (await button.isEnabled()) || this.box.innerText(), patience).toBe(true);
+    await expectSoon(async () => ((await button.isEnabled()) ? "ready" : this.box.innerText()), /^ready$/);
     await button.press("Enter");
     await this.says(result);
   }

@@ -113,7 +113,7 @@ async function keys({ page, cfs, paste }: Desk): Promise<void> {
 
 async function viewer({ browser, page, cfs, paste }: Desk): Promise<void> {
   const dialog = await Dialog.open(page, "Add a client");
-  await dialog.box.getByLabel("Role").selectOption("Viewer");
+  await dialog.box.getByLabel("Role").selectOption("viewer");
   await dialog.submit("Run this");
   await paste(await dialog.command(), "viewer");
   await dialog.close();
@@ -180,6 +180,7 @@ test.skipIf(whySkipped("the actions of the dashboard") !== null)(
     await withDesk(async (desk) => {
       await mkdir(join((await desk.cluster.mount()).path, hostile));
       for (const step of [snapshots, schedules, settings, tenants, keys, viewer, tenantAdmin, tenantEnd]) await step(desk);
+      expect(desk.troubles).toEqual([]);
     });
   },
   400_000,

@@ -59,7 +59,7 @@ async function maintenance({ page, cfs }: Desk): Promise<void> {
   expect(await cfs("admin maintenance list")).toMatchObject({ servers: [] });
   const dialog = await Dialog.open(page, "Maintenance of server 4", { Duration: "90 min" });
   await dialog.finish("you can stop it");
-  expect(await cfs("admin maintenance list")).toMatchObject({ servers: [{ number: 4, leftSec: expect.closeTo(5_400, -3) }] });
+  expect(await cfs("admin maintenance list")).toMatchObject({ servers: [{ number: 4, leftSec: expect.closeTo(5_400, -3) as unknown }] });
   await (await Dialog.open(page, "End maintenance of server 4")).finish("out of maintenance");
   expect(await cfs("admin maintenance list")).toMatchObject({ servers: [] });
 }
@@ -89,6 +89,7 @@ test.skipIf(whySkipped("the actions of the dashboard") !== null)(
     await withDesk(async (desk) => {
       await writeFile(join((await desk.cluster.mount()).path, "file"), randomBytes(8 << 20), { flush: true });
       for (const step of [drives, grow, maintenance, shrink]) await step(desk);
+      expect(desk.troubles).toEqual([]);
     });
   },
   400_000,

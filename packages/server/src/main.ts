@@ -170,7 +170,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const hasNewTier = options.tier !== undefined && (await node.startTier(options.tier));
   trust = await openTrust(node, parts, options);
   atStop("the audit log", () => trust?.close() ?? Promise.resolve());
-  const http = stack.adopt(await serveHttp(node, parts, options), (service) => service.close());
+  const http = stack.adopt(await serveHttp(node, parts, options, adminCallsOf(node, parts, options)), (service) => service.close());
   let onShutdown = (): void => undefined;
   const rpc = await listen(node, parts, { ...options, connectionsMax, routes: http.routes, onShutdown: () => onShutdown() });
   atStop("connections", () => rpc.close());
@@ -247,6 +247,17 @@ interface ListenOptions extends Pick<ServerOptions, "home" | "authoritySecret" |
   readonly onShutdown: () => void;
 }
 
+/** A command and a browser get the same handlers. */
+function adminCallsOf(
+  node: Node,
+  parts: NodeParts,
+  options: Pick<ListenOptions, "home" | "authoritySecret">,
+  onShutdown: () => void = () => undefined,
+): ReturnType<Node["adminCalls"]> {
+  const place = { home: options.home, clusterId: parts.drives.clusterId, file: options.authoritySecret };
+  return withKeySecrets({ random: parts.random, audit: parts.trust()?.audit ?? null }, place, node.adminCalls(onShutdown));
+}
+
 /** The port for mounts, commands and other nodes. */
 async function listen(node: Node, parts: NodeParts, options: ListenOptions): Promise<RpcServer> {
   const { listen: address, connectionsMax, routes, onShutdown } = options;
@@ -254,8 +265,7 @@ async function listen(node: Node, parts: NodeParts, options: ListenOptions): Pro
   const { clock, io, choice } = parts;
   const trust = parts.trust();
   const trusting = trust === null ? [] : serveUnary({ clock }, trustService, trustHandlers({ trust, mounts: () => node.clients }));
-  const place = { home: options.home, clusterId: parts.drives.clusterId, file: options.authoritySecret };
-  const admin = withKeySecrets({ random: parts.random, audit: trust?.audit ?? null }, place, node.adminCalls(onShutdown));
+  const admin = adminCallsOf(node, parts, options, onShutdown);
   return RpcServer.listen({ clock, choice, pool: payloadPool(io.pool), security: trust?.check ?? null }, address, {
     onConnection: (connection, service) => node.accept(connection, service),
     routes: [...node.routes(admin), ...trusting, ...routes],

@@ -21,13 +21,13 @@ export async function serveHttp(
   node: Node,
   { clock, machineClock, logger, drives, trust: trustNow }: NodeParts,
   { http, advertise }: { readonly http: Address | null; readonly advertise: readonly Address[] },
+  calls: ReturnType<Node["adminCalls"]>,
 ): Promise<HttpService> {
   const trust = trustNow();
   // A link also grows old while this process is stopped.
   const parts = { clock: machineClock, logger, trust, signIns: new SignIns(machineClock) };
   const listen = (address: Address): Promise<HttpServer> => {
     const trustCalls = trust === null ? undefined : trustHandlers({ trust, mounts: () => node.clients });
-    const calls = node.adminCalls(() => undefined);
     const site = new DashboardSite({
       ...parts,
       calls,

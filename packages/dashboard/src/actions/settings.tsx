@@ -1,4 +1,7 @@
-/** The settings of one directory. The table of core gives the fields, and the servers plan the change. */
+/**
+ * The settings of one directory. The table of core gives the fields, and the servers plan the
+ * change.
+ */
 import type { PolicyShowReply, PolicyStep } from "@cfs/api";
 import { parseSettings, policyNames, policyTable, settingsOf } from "@cfs/core/typed-changes";
 import type { NamedSetting, PolicyName } from "@cfs/core/typed-changes";

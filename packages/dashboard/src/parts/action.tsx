@@ -21,7 +21,9 @@ interface Opened {
 const Allowed = createContext<readonly string[] | undefined>(undefined);
 const Open = createContext<(opened: Opened) => void>(() => undefined);
 
-/** The browser gives the focus back to the button. If the change removes that, the heading gets it. */
+/**
+ * The browser gives the focus back to the button. If the change removes that, the heading gets it.
+ */
 function keepFocus(title: string): () => void {
   const look = (): void => {
     const active = document.activeElement;
@@ -81,7 +83,9 @@ export function Action({ call, label, ...opened }: Opened & { readonly call: Cal
   );
 }
 
-/** The last column of a table, with buttons. A role that may make none of `calls` gets no column. */
+/**
+ * The last column of a table, with buttons. A role that may make none of `calls` gets no column.
+ */
 export function useActionColumn<Row>(calls: readonly CallName[], buttons: (row: Row) => ComponentChildren): Column<Row>[] {
   const allowed = useContext(Allowed) ?? [];
   if (!calls.some((call) => allowed.includes(call))) return [];

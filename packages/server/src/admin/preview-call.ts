@@ -1,4 +1,6 @@
-/** Runs the checks of a change without making it, on the coordinator. It fails as the change would. */
+/**
+ * Runs the checks of a change without making it, on the coordinator. It fails as the change would.
+ */
 import type { Drive, PreviewReply, PreviewRequest } from "@cfs/api";
 import { checkMaintenance } from "@cfs/cluster";
 import type { ClusterDrives, ClusterNodes, MaintenanceParts, ServingCalls } from "@cfs/cluster";
