@@ -7,6 +7,11 @@ import { ClientCachesPanel } from "./panels/client-caches.tsx";
 import { DiscardsPanel } from "./panels/discards.tsx";
 import { EncryptionPanel } from "./panels/encryption.tsx";
 import { EventsPanel, RecentEventsPanel } from "./panels/events.tsx";
+import { GatewaysPanel } from "./panels/gateways.tsx";
+import { HostsPanel } from "./panels/hosts.tsx";
+import { FileSettingsPanel } from "./panels/file-settings.tsx";
+import { FileVersionsPanel } from "./panels/file-versions.tsx";
+import { FilePathPanel, FilesPanel } from "./panels/files.tsx";
 import { IssuersPanel } from "./panels/issuers.tsx";
 import { CachesPanel, RetentionPanel } from "./panels/keep.tsx";
 import { LoadPanel } from "./panels/load.tsx";
@@ -17,6 +22,7 @@ import { PoliciesPanel } from "./panels/policies.tsx";
 import { QuotasPanel } from "./panels/quotas.tsx";
 import { ReducePanel } from "./panels/reduce.tsx";
 import { RatesPanel } from "./panels/rates.tsx";
+import { RestoresPanel } from "./panels/restores.tsx";
 import { SchedulesPanel, TrashPanel } from "./panels/schedules.tsx";
 import { ScrubPanel } from "./panels/scrub.tsx";
 import { ServersPanel } from "./panels/servers.tsx";
@@ -27,9 +33,11 @@ import { SqlPanel } from "./panels/sql.tsx";
 import { TenantsPanel } from "./panels/tenants.tsx";
 import { TierPanel } from "./panels/tier.tsx";
 import { DrivesTile, MountsTile, ServersTile, SpaceTile } from "./panels/tiles.tsx";
-import { LatencyPanel, OperationsPanel, ThroughputPanel } from "./panels/traffic.tsx";
+import { LatencyPanel, OperationsPanel, ThroughputPanel, TrafficRange } from "./panels/traffic.tsx";
+import { AllDeletedPanel, DeletedHerePanel } from "./panels/trash.tsx";
 import { PathPanel, TreeMapPanel } from "./panels/tree-map.tsx";
 import { VerdictPanel } from "./panels/verdict.tsx";
+import { VolumesPanel } from "./panels/volumes.tsx";
 import { MovesPanel, WorkersPanel } from "./panels/work.tsx";
 import type { IconName } from "./parts/icon.tsx";
 
@@ -52,6 +60,7 @@ export const pages: readonly Page[] = [
       DrivesTile,
       SpaceTile,
       MountsTile,
+      TrafficRange,
       ThroughputPanel,
       OperationsPanel,
       LatencyPanel,
@@ -64,11 +73,18 @@ export const pages: readonly Page[] = [
     icon: "servers",
     panels: [NewMachinesPanel, MovesPanel, ServersPanel, ScrubPanel, WorkersPanel, EncryptionPanel],
   },
+  { path: "hosts", title: "Hosts", icon: "hosts", panels: [HostsPanel] },
   {
     path: "space",
     title: "Space",
     icon: "space",
     panels: [TrendPanel, SpacePartsPanel, ClassesPanel, ReducePanel, QuotasPanel, TierPanel, CachesPanel, DiscardsPanel],
+  },
+  {
+    path: "files",
+    title: "Files",
+    icon: "files",
+    panels: [FilePathPanel, RestoresPanel, DeletedHerePanel, FilesPanel, FileVersionsPanel, FileSettingsPanel],
   },
   { path: "usage", title: "Usage", icon: "usage", panels: [PathPanel, TreeMapPanel, UsersPanel, AgesPanel, SqlPanel] },
   {
@@ -88,7 +104,13 @@ export const pages: readonly Page[] = [
       IssuersPanel,
     ],
   },
-  { path: "snapshots", title: "Snapshots", icon: "snapshots", panels: [SnapshotsPanel, SchedulesPanel, TrashPanel, RetentionPanel] },
+  { path: "gateways", title: "Gateways", icon: "gateways", panels: [GatewaysPanel, VolumesPanel] },
+  {
+    path: "snapshots",
+    title: "Snapshots",
+    icon: "snapshots",
+    panels: [RestoresPanel, SnapshotsPanel, SchedulesPanel, TrashPanel, AllDeletedPanel, RetentionPanel],
+  },
   { path: "policies", title: "Policies", icon: "policies", panels: [PoliciesPanel] },
   { path: "sites", title: "Sites", icon: "sites", panels: [SitesPanel, SiteConflictsPanel] },
   { path: "events", title: "Events", icon: "events", panels: [EventsPanel] },

@@ -7,8 +7,10 @@ import type { Ended } from "../program.ts";
 import { untilServerEnded } from "../server/server-end.ts";
 import { adminAuditCommand } from "./admin-audit.ts";
 import { adminAuthorityCommand } from "./admin-authority.ts";
+import { adminLsCommand, adminVersionsCommand } from "./admin-browse.ts";
 import { adminCacheCommand } from "./admin-cache.ts";
 import { adminClientCommand } from "./admin-client.ts";
+import { adminGatewayCommand, adminHostCommand, adminVolumeCommand } from "./admin-fleet.ts";
 import { adminDashboardCommand } from "./admin-dashboard.ts";
 import { adminDiscardCommand } from "./admin-discard.ts";
 import { adminDriveCommand } from "./admin-drive.ts";
@@ -31,6 +33,7 @@ import { adminQuotaCommand } from "./admin-quota.ts";
 import { adminRateCommand } from "./admin-rate.ts";
 import { adminRebalanceCommand } from "./admin-rebalance.ts";
 import { adminReduceCommand } from "./admin-reduce.ts";
+import { adminRestoreCommand } from "./admin-restore.ts";
 import { adminRetentionCommand } from "./admin-retention.ts";
 import { adminScrubCommand } from "./admin-scrub.ts";
 import { adminSiteCommand } from "./admin-site.ts";
@@ -111,7 +114,10 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminSnapshotCommand(ui, ended))
     .addCommand(adminTenantCommand(ui))
     .addCommand(adminKeyCommand(ui))
-    .addCommand(adminTrashCommand(ui))
+    .addCommand(adminTrashCommand(ui, ended))
+    .addCommand(adminLsCommand(ui))
+    .addCommand(adminVersionsCommand(ui))
+    .addCommand(adminRestoreCommand(ui))
     .addCommand(adminRetentionCommand(ui))
     .addCommand(adminCacheCommand(ui))
     .addCommand(adminDiscardCommand(ui))
@@ -127,6 +133,9 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminTierCommand(ui, ended))
     .addCommand(adminDrillCommand(ui, ended))
     .addCommand(adminClientCommand(ui))
+    .addCommand(adminHostCommand(ui))
+    .addCommand(adminGatewayCommand(ui))
+    .addCommand(adminVolumeCommand(ui))
     .addCommand(adminTokenCommand(ui))
     .addCommand(adminPrincipalCommand(ui))
     .addCommand(adminIssuerCommand(ui))

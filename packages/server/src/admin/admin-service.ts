@@ -5,7 +5,7 @@
  * Control calls answer from memory and never wait for the data path. At most one scrub and one fsck
  * run at a time.
  */
-import type { FsckProgress, NodeJoinReply, NodeJoinRequest, ScrubProgress, SpaceTrend } from "@cfs/api";
+import type { FsckProgress, NodeJoinReply, NodeJoinRequest, ScrubProgress } from "@cfs/api";
 import { indexCalls } from "@cfs/catalog";
 import type { Catalog } from "@cfs/catalog";
 import type { NodeBook, ServingCalls } from "@cfs/cluster";
@@ -18,7 +18,9 @@ import { tierHandlers } from "@cfs/tier";
 import type { TierHost } from "@cfs/tier";
 import { feedCalls } from "../feed/feed-calls.ts";
 import type { Webhooks } from "../feed/webhooks.ts";
-import { Policies } from "../policies/policies.ts";
+import { browseCalls } from "../files/browse-calls.ts";
+import type { Policies } from "../policies/policies.ts";
+import type { EpochInsight } from "../insight/epoch-insight.ts";
 import { cacheCalls } from "./cache-calls.ts";
 import { clientNamed, mustBeAway } from "./client-named.ts";
 import { discardCalls } from "./discard-calls.ts";
@@ -30,6 +32,7 @@ import type { FileInfoParts } from "./file-info.ts";
 import { keyCalls } from "./key-calls.ts";
 import type { KeyCallsParts } from "./key-calls.ts";
 import { policyCalls } from "./policy-calls.ts";
+import { withSharedPolls } from "./polled-calls.ts";
 import { quotaCalls } from "./quota-calls.ts";
 import { rateCalls } from "./rate-calls.ts";
 import { reduceCalls } from "./reduce-calls.ts";
@@ -44,8 +47,9 @@ import type { Waits } from "./waits.ts";
 export interface AdminParts
   extends FileInfoParts, Pick<TenantCallsParts, "random" | "trust">, Pick<EncryptionParts, "nodeCalls" | "upkeep"> {
   readonly replicas: FileInfoParts["replicas"] & KeyCallsParts["replicas"] & EncryptionParts["replicas"];
+  readonly policies: Policies;
   readonly waits: Waits;
-  readonly insight: { readonly calls: Pick<ServingCalls, "health" | "space" | "top">; trend(): SpaceTrend };
+  readonly insight: Pick<EpochInsight, "calls" | "trend">;
   readonly tier: TierHost;
   readonly catalog: Catalog;
   readonly book: NodeBook;
@@ -55,9 +59,12 @@ export interface AdminParts
   readonly logger: Logger;
 }
 
-export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" | "maintenance" | "preview"}${string}`> {
-  const { engine, drives, nodes, status } = parts;
-  const policies = new Policies(engine);
+export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" | "maintenance" | "preview" | "restore"}${string}`> {
+  return withSharedPolls(exactHandlers(parts), parts);
+}
+
+function exactHandlers(parts: AdminParts): ReturnType<typeof adminHandlers> {
+  const { engine, drives, nodes, status, policies } = parts;
   const scrubs = new Exclusive("a scrub");
   const checks = new Exclusive("a check of the file system");
   return {
@@ -66,6 +73,7 @@ export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" |
     ...indexCalls(parts.catalog),
     ...encryptionCalls(parts),
     ...trashCalls(engine, policies),
+    ...browseCalls(engine),
     ...quotaCalls(engine, policies),
     ...reduceCalls(engine, policies, parts.clock),
     ...tenantCalls(parts),
