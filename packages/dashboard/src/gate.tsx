@@ -43,7 +43,7 @@ export function Gate({ kind, provider }: { readonly kind: GateKind; readonly pro
   const leave = (): void => {
     if (isAsking) return;
     setAsking(true);
-    leaveForProvider()
+    leaveForProvider(kind === "left" || kind instanceof CallError)
       .finally(() => setAsking(false))
       .catch((error: unknown) => (error instanceof CallError ? setFailure(error) : reportError(error)));
   };

@@ -14,8 +14,9 @@ export function isBackFromProvider(): boolean {
   return location.pathname === `${base}signed-in`;
 }
 
-export async function leaveForProvider(): Promise<void> {
-  const { url, handle } = await post<LoginStart>("login-begin", {});
+/** `asksAnew`: the person may want another account than the last one. */
+export async function leaveForProvider(asksAnew: boolean): Promise<void> {
+  const { url, handle } = await post<LoginStart>("login-begin", { asksAnew });
   sessionStorage.setItem(handleKey, handle);
   sessionStorage.setItem(placeKey, location.pathname + location.search);
   location.assign(url);

@@ -44,6 +44,8 @@ export function openLogin(clock: Clock, login: ClientCredentials, server: Server
 
 export function withLoginHint(reason: unknown, server: ServerAddress): unknown {
   if (!(reason instanceof CfsError) || !reason.code.startsWith("KEY_")) return reason;
+  // Such a code can also be about another site, or about a token.
+  if (!/login .*has ended|does not know client|authority of another cluster/.test(reason.text)) return reason;
   const text =
     reason.code === "KEY_REJECTED" ? "your login has ended: the cluster no longer knows it, or has another authority" : reason.text;
   const next = `log in again: cfs login --server ${formatAddress(server)}; or go back to the certificate of this machine: cfs logout`;

@@ -153,9 +153,9 @@ export class DashboardSite {
 
   async #logIn(visit: Visit, name: "login-begin" | "login-finish"): Promise<LoginStart | SignInReply> {
     const { trust, clock } = this.#parts;
-    const { handle, query } = await readJson(visit.request);
+    const { handle, query, asksAnew } = await readJson(visit.request);
     if (trust === null) throw new CfsError("NOT_FOUND", "a server without certificates has no login provider");
-    if (name === "login-begin") return trust.logins.beginInBrowser(visit.request.headers.origin ?? "", visit.peer);
+    if (name === "login-begin") return trust.logins.beginInBrowser(visit.request.headers.origin ?? "", asksAnew === true, visit.peer);
     if (typeof handle !== "string" || typeof query !== "string")
       throw new CfsError("INVALID", "the end of a login needs its handle and a query");
     const login = await trust.logins.finishInBrowser(handle, query, visit.peer);

@@ -5,7 +5,7 @@
  * leaves this node only after the log has its login. Tokens of the provider are never kept.
  */
 import type { LoginBeginReply, LoginChangeReply, LoginFinishReply, LoginFinishRequest } from "@cfs/api";
-import { CfsError } from "@cfs/core";
+import { CfsError, shownText } from "@cfs/core";
 import { loginsMax } from "@cfs/namespace";
 import type { Login, LoginProvider } from "@cfs/namespace";
 import type { CallContext } from "@cfs/rpc";
@@ -32,6 +32,7 @@ interface Attempt {
 
 /** Strangers make this node call the provider. A terminal that waits asks 12 times in a minute. */
 const stepsPerMinute = 240;
+const shownGroupCharsMax = 200;
 const runningMax = 512;
 const resultByCode: Readonly<Record<string, Result>> = {
   NOT_PERMITTED: "no_role",
@@ -65,11 +66,11 @@ export class LoginDesk {
   }
 
   /** `origin` comes from the browser. The provider accepts only those that were registered. */
-  beginInBrowser(origin: string, peer: string): Promise<{ readonly url: string; readonly handle: string }> {
+  beginInBrowser(origin: string, asksAnew: boolean, peer: string): Promise<{ readonly url: string; readonly handle: string }> {
     return this.#step("dashboard", peer, async ({ provider }) => {
       if (!URL.canParse(origin)) throw new CfsError("INVALID", "the Host header names no host");
       const client = await this.settings.client(provider, { isFresh: true });
-      const { url, checks } = await client.beginCode(new URL(redirectPath, origin).href);
+      const { url, checks } = await client.beginCode(new URL(redirectPath, origin).href, asksAnew);
       return { url, handle: this.#codes.seal(provider.issuer, checks) };
     });
   }
@@ -157,7 +158,7 @@ export class LoginDesk {
     if (mapping === undefined) {
       const why =
         groups.length > 0
-          ? `is in the groups ${shownClaim(groups)}, and none has a role`
+          ? `has only groups without a role: ${shownText(groups.join(", ").slice(0, shownGroupCharsMax))}`
           : `has no groups in the claim ${shownClaim(provider.groupsClaim)}`;
       const next = "ask an administrator to give one of your groups a role";
       throw new CfsError("NOT_PERMITTED", `the account ${person.name} ${why}`, { details: { next } });

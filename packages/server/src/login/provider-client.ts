@@ -97,7 +97,8 @@ export class ProviderClient {
     return Array.isArray(offered) ? ["profile", "email", "groups"].filter((scope) => offered.includes(scope)) : ["profile", "email"];
   }
 
-  async beginCode(redirectUri: string): Promise<{ readonly url: string; readonly checks: CodeChecks }> {
+  /** `asksAnew`: the provider shall not just take the account that the browser has used last. */
+  async beginCode(redirectUri: string, asksAnew: boolean): Promise<{ readonly url: string; readonly checks: CodeChecks }> {
     const library = this.#library;
     const checks = {
       redirectUri,
@@ -112,6 +113,7 @@ export class ProviderClient {
       nonce: checks.expectedNonce,
       code_challenge: await library.calculatePKCECodeChallenge(checks.pkceCodeVerifier),
       code_challenge_method: "S256",
+      ...(asksAnew && { prompt: "login" }),
     });
     return { url: url.href, checks };
   }

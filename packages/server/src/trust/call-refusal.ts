@@ -15,6 +15,10 @@ export function callRefusal(identity: PeerIdentity, path: string, access: Access
   if (access === undefined || access.role === "node") return refusal(`may not call ${path}`);
   const [needed, held] = [leastRoleFor(access), limitedRoleOf(identity.grants)];
   if (held !== null) {
+    if (needed !== null && identity.person !== undefined) {
+      const details = { next: "ask an administrator to do it, or to give that role to one of your groups" };
+      return new CfsError("NOT_PERMITTED", needsRole(needed, `call ${path}`, held).text, { details });
+    }
     if (needed !== null) return needsRole(needed, `call ${path}`, held);
     const next = "mounts and gateways need a token without a role: cfs admin token create --client";
     return refusal(`has the role ${held}, which gives no access to files, and may not call ${path}`, next);

@@ -97,6 +97,9 @@ export class PeerCheck implements ServerSecurity {
     const { identity, untilSec } = judged;
     const standing = this.#parts.trust.standing(identity);
     if (standing !== null) return standing;
+    // The audit log would lack the name.
+    if (identity.role === "client" && identity.person === undefined && this.#parts.trust.book.people.logins.has(identity.id))
+      return new CfsError("AGAIN", "this server has only just learned of the login; connect again");
     if (this.#parts.clock.wallTime().sec >= untilSec && access?.role !== "renewal") return expired(untilSec);
     return mayCall(identity, access) ? null : callRefusal(identity, path, access);
   }
