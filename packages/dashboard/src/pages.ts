@@ -9,15 +9,20 @@ import { EncryptionPanel } from "./panels/encryption.tsx";
 import { EventsPanel, RecentEventsPanel } from "./panels/events.tsx";
 import { GatewaysPanel } from "./panels/gateways.tsx";
 import { HostsPanel } from "./panels/hosts.tsx";
+import { FileSettingsPanel } from "./panels/file-settings.tsx";
+import { FileVersionsPanel } from "./panels/file-versions.tsx";
+import { FilePathPanel, FilesPanel } from "./panels/files.tsx";
 import { IssuersPanel } from "./panels/issuers.tsx";
 import { CachesPanel, RetentionPanel } from "./panels/keep.tsx";
 import { LoadPanel } from "./panels/load.tsx";
+import { LoginsPanel } from "./panels/logins.tsx";
 import { MountsPanel, WaitsPanel } from "./panels/mounts.tsx";
 import { AgesPanel, UsersPanel } from "./panels/owners.tsx";
 import { PoliciesPanel } from "./panels/policies.tsx";
 import { QuotasPanel } from "./panels/quotas.tsx";
 import { ReducePanel } from "./panels/reduce.tsx";
 import { RatesPanel } from "./panels/rates.tsx";
+import { RestoresPanel } from "./panels/restores.tsx";
 import { SchedulesPanel, TrashPanel } from "./panels/schedules.tsx";
 import { ScrubPanel } from "./panels/scrub.tsx";
 import { ServersPanel } from "./panels/servers.tsx";
@@ -29,6 +34,7 @@ import { TenantsPanel } from "./panels/tenants.tsx";
 import { TierPanel } from "./panels/tier.tsx";
 import { DrivesTile, MountsTile, ServersTile, SpaceTile } from "./panels/tiles.tsx";
 import { LatencyPanel, OperationsPanel, ThroughputPanel, TrafficRange } from "./panels/traffic.tsx";
+import { AllDeletedPanel, DeletedHerePanel } from "./panels/trash.tsx";
 import { PathPanel, TreeMapPanel } from "./panels/tree-map.tsx";
 import { VerdictPanel } from "./panels/verdict.tsx";
 import { VolumesPanel } from "./panels/volumes.tsx";
@@ -74,6 +80,12 @@ export const pages: readonly Page[] = [
     icon: "space",
     panels: [TrendPanel, SpacePartsPanel, ClassesPanel, ReducePanel, QuotasPanel, TierPanel, CachesPanel, DiscardsPanel],
   },
+  {
+    path: "files",
+    title: "Files",
+    icon: "files",
+    panels: [FilePathPanel, RestoresPanel, DeletedHerePanel, FilesPanel, FileVersionsPanel, FileSettingsPanel],
+  },
   { path: "usage", title: "Usage", icon: "usage", panels: [PathPanel, TreeMapPanel, UsersPanel, AgesPanel, SqlPanel] },
   {
     path: "mounts",
@@ -92,7 +104,12 @@ export const pages: readonly Page[] = [
     ],
   },
   { path: "gateways", title: "Gateways", icon: "gateways", panels: [GatewaysPanel, VolumesPanel] },
-  { path: "snapshots", title: "Snapshots", icon: "snapshots", panels: [SnapshotsPanel, SchedulesPanel, TrashPanel, RetentionPanel] },
+  {
+    path: "snapshots",
+    title: "Snapshots",
+    icon: "snapshots",
+    panels: [RestoresPanel, SnapshotsPanel, SchedulesPanel, TrashPanel, AllDeletedPanel, RetentionPanel],
+  },
   { path: "policies", title: "Policies", icon: "policies", panels: [PoliciesPanel] },
   { path: "sites", title: "Sites", icon: "sites", panels: [SitesPanel, SiteConflictsPanel] },
   { path: "events", title: "Events", icon: "events", panels: [EventsPanel] },

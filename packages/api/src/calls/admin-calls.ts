@@ -6,6 +6,7 @@ import type { AdminCalls, Findings } from "./definition.ts";
 import { clientCalls } from "./client-calls.ts";
 import { directoryCalls } from "./directory-calls.ts";
 import { feedCalls } from "./feed-calls.ts";
+import { fileCalls } from "./file-calls.ts";
 import { fleetCalls } from "./fleet-calls.ts";
 import { siteCalls } from "./site-calls.ts";
 import { tierCalls } from "./tier-calls.ts";
@@ -71,6 +72,7 @@ export const adminCalls: AdminCalls = {
   ...clientCalls,
   ...directoryCalls,
   ...feedCalls,
+  ...fileCalls,
   ...fleetCalls,
   ...siteCalls,
   ...tierCalls,

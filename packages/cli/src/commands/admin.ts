@@ -7,6 +7,7 @@ import type { Ended } from "../program.ts";
 import { untilServerEnded } from "../server/server-end.ts";
 import { adminAuditCommand } from "./admin-audit.ts";
 import { adminAuthorityCommand } from "./admin-authority.ts";
+import { adminLsCommand, adminVersionsCommand } from "./admin-browse.ts";
 import { adminCacheCommand } from "./admin-cache.ts";
 import { adminClientCommand } from "./admin-client.ts";
 import { adminGatewayCommand, adminHostCommand, adminVolumeCommand } from "./admin-fleet.ts";
@@ -24,12 +25,15 @@ import { adminNodeCommand } from "./admin-node.ts";
 import { adminFindCommand, adminQueryCommand, adminStaleCommand } from "./admin-query.ts";
 import { adminPlanCommand } from "./admin-plan.ts";
 import { adminIssuerCommand } from "./admin-issuer.ts";
+import { adminLoginProviderCommand } from "./admin-login-provider.ts";
+import { adminPersonCommand } from "./admin-person.ts";
 import { adminPrincipalCommand } from "./admin-principal.ts";
 import { adminPreviewCommand } from "./admin-preview.ts";
 import { adminQuotaCommand } from "./admin-quota.ts";
 import { adminRateCommand } from "./admin-rate.ts";
 import { adminRebalanceCommand } from "./admin-rebalance.ts";
 import { adminReduceCommand } from "./admin-reduce.ts";
+import { adminRestoreCommand } from "./admin-restore.ts";
 import { adminRetentionCommand } from "./admin-retention.ts";
 import { adminScrubCommand } from "./admin-scrub.ts";
 import { adminSiteCommand } from "./admin-site.ts";
@@ -110,7 +114,10 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminSnapshotCommand(ui, ended))
     .addCommand(adminTenantCommand(ui))
     .addCommand(adminKeyCommand(ui))
-    .addCommand(adminTrashCommand(ui))
+    .addCommand(adminTrashCommand(ui, ended))
+    .addCommand(adminLsCommand(ui))
+    .addCommand(adminVersionsCommand(ui))
+    .addCommand(adminRestoreCommand(ui))
     .addCommand(adminRetentionCommand(ui))
     .addCommand(adminCacheCommand(ui))
     .addCommand(adminDiscardCommand(ui))
@@ -132,6 +139,8 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminTokenCommand(ui))
     .addCommand(adminPrincipalCommand(ui))
     .addCommand(adminIssuerCommand(ui))
+    .addCommand(adminLoginProviderCommand(ui))
+    .addCommand(adminPersonCommand(ui))
     .addCommand(adminAuthorityCommand(ui))
     .addCommand(adminAuditCommand(ui, ended))
     .addCommand(adminShutdownCommand(ui));

@@ -18,8 +18,9 @@ import { tierHandlers } from "@cfs/tier";
 import type { TierHost } from "@cfs/tier";
 import { feedCalls } from "../feed/feed-calls.ts";
 import type { Webhooks } from "../feed/webhooks.ts";
+import { browseCalls } from "../files/browse-calls.ts";
+import type { Policies } from "../policies/policies.ts";
 import type { EpochInsight } from "../insight/epoch-insight.ts";
-import { Policies } from "../policies/policies.ts";
 import { cacheCalls } from "./cache-calls.ts";
 import { clientNamed, mustBeAway } from "./client-named.ts";
 import { discardCalls } from "./discard-calls.ts";
@@ -46,6 +47,7 @@ import type { Waits } from "./waits.ts";
 export interface AdminParts
   extends FileInfoParts, Pick<TenantCallsParts, "random" | "trust">, Pick<EncryptionParts, "nodeCalls" | "upkeep"> {
   readonly replicas: FileInfoParts["replicas"] & KeyCallsParts["replicas"] & EncryptionParts["replicas"];
+  readonly policies: Policies;
   readonly waits: Waits;
   readonly insight: Pick<EpochInsight, "calls" | "trend">;
   readonly tier: TierHost;
@@ -57,13 +59,12 @@ export interface AdminParts
   readonly logger: Logger;
 }
 
-export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" | "maintenance" | "preview"}${string}`> {
+export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" | "maintenance" | "preview" | "restore"}${string}`> {
   return withSharedPolls(exactHandlers(parts), parts);
 }
 
 function exactHandlers(parts: AdminParts): ReturnType<typeof adminHandlers> {
-  const { engine, drives, nodes, status } = parts;
-  const policies = new Policies(engine);
+  const { engine, drives, nodes, status, policies } = parts;
   const scrubs = new Exclusive("a scrub");
   const checks = new Exclusive("a check of the file system");
   return {
@@ -72,6 +73,7 @@ function exactHandlers(parts: AdminParts): ReturnType<typeof adminHandlers> {
     ...indexCalls(parts.catalog),
     ...encryptionCalls(parts),
     ...trashCalls(engine, policies),
+    ...browseCalls(engine),
     ...quotaCalls(engine, policies),
     ...reduceCalls(engine, policies, parts.clock),
     ...tenantCalls(parts),
