@@ -32,7 +32,7 @@ export interface SimulatedSite extends AsyncDisposable {
 const logger = silentLogger;
 const nothing = (): void => undefined;
 
-/** It goes on from `startMs`. Closing the parts would wait for the simulation, so it stops instead. */
+/** It goes on from `startMs`. Closing the parts would wait for the simulation, so it stops. */
 function clockFrom(startMs: number, signal: AbortSignal): Clock {
   const machine = systemClock();
   const offsetMs = startMs - machine.monotonicMs();

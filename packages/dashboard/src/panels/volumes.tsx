@@ -1,4 +1,4 @@
-/** The block volumes. The server searches and pages them, because each row costs it several reads. */
+/** The block volumes. The server searches and pages them, because a row costs several reads. */
 import type { Volume } from "@cfs/api";
 import { formatBytes, formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";

@@ -5,7 +5,7 @@
  * Control calls answer from memory and never wait for the data path. At most one scrub and one fsck
  * run at a time.
  */
-import type { FsckProgress, NodeJoinReply, NodeJoinRequest, ScrubProgress } from "@cfs/api";
+import type { FsckProgress, NodeJoinReply, NodeJoinRequest, ScrubProgress, SpaceTrend } from "@cfs/api";
 import { indexCalls } from "@cfs/catalog";
 import type { Catalog } from "@cfs/catalog";
 import type { NodeBook, ServingCalls } from "@cfs/cluster";
@@ -20,7 +20,7 @@ import { feedCalls } from "../feed/feed-calls.ts";
 import type { Webhooks } from "../feed/webhooks.ts";
 import { browseCalls } from "../files/browse-calls.ts";
 import type { Policies } from "../policies/policies.ts";
-import type { EpochInsight } from "../insight/epoch-insight.ts";
+import type { FleetCalls } from "../fleet/fleet-calls.ts";
 import { cacheCalls } from "./cache-calls.ts";
 import { clientNamed, mustBeAway } from "./client-named.ts";
 import { discardCalls } from "./discard-calls.ts";
@@ -49,7 +49,7 @@ export interface AdminParts
   readonly replicas: FileInfoParts["replicas"] & KeyCallsParts["replicas"] & EncryptionParts["replicas"];
   readonly policies: Policies;
   readonly waits: Waits;
-  readonly insight: Pick<EpochInsight, "calls" | "trend">;
+  readonly insight: { readonly calls: Pick<ServingCalls, "health" | "space" | "top"> & FleetCalls; trend(): SpaceTrend };
   readonly tier: TierHost;
   readonly catalog: Catalog;
   readonly book: NodeBook;

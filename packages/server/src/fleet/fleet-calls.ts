@@ -1,12 +1,10 @@
 /** The admin calls about hosts, gateways and volumes, on the coordinator. */
-import type { Gateway, GatewayListReply } from "@cfs/api";
+import type { Gateway, GatewayListReply, Load, Node } from "@cfs/api";
 import type { NodeReports, ServingCalls } from "@cfs/cluster";
 import { CfsError, rootInode } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { Engine } from "@cfs/engine";
 import { rulesWithStamps } from "@cfs/namespace";
-import type { NodeStatus } from "../admin/node-status.ts";
-import type { LoadWatch } from "../insight/load-watch.ts";
 import { frontEndsOf } from "./front-ends.ts";
 import type { FrontEnd } from "./front-ends.ts";
 import { byName, hostList } from "./host-list.ts";
@@ -15,10 +13,10 @@ import { volumeList } from "./volume-list.ts";
 
 export interface FleetParts {
   readonly engine: Engine;
-  readonly status: Pick<NodeStatus, "nodes">;
+  readonly status: { readonly nodes: readonly Node[] };
   readonly reports: NodeReports;
   readonly hosts: LastHosts;
-  readonly loads: LoadWatch;
+  readonly loads: { loadsOf(clientIds: ReadonlySet<string>, isPoll: boolean): Promise<ReadonlyMap<string, Load>> };
   readonly clock: Clock;
 }
 
@@ -27,7 +25,7 @@ export type FleetCalls = Pick<ServingCalls, "hostList" | "gatewayList" | "volume
 const gatewaysMax = 500;
 const servedMax = 8;
 
-async function gatewayList(fronts: readonly FrontEnd[], watch: LoadWatch, isPoll: boolean): Promise<GatewayListReply> {
+async function gatewayList(fronts: readonly FrontEnd[], watch: FleetParts["loads"], isPoll: boolean): Promise<GatewayListReply> {
   const keyOf = ({ state, kind, host, address }: Gateway): string => `${Number(state === "connected")} ${kind} ${host} ${address}`;
   const all = fronts
     .flatMap(({ clientId, host, version, state, gateway }): Gateway[] =>

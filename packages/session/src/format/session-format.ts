@@ -175,17 +175,7 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
   const writer = shared.begin();
   switch (message.type) {
     case "hello":
-      return writer
-        .u8(1)
-        .u16(message.version)
-        .latin1(message.clientId)
-        .varint(message.durableSeq)
-        .u8(message.isReturning ? 1 : 0)
-        .utf8(message.host)
-        .utf8(message.mountpoint)
-        .u8(flagsOf(message))
-        .varint(message.epoch)
-        .take();
+      return writeHello(writer.u8(1), message).take();
     case "command":
       writeCommand(writer.u8(2).varint(message.seq), message.command);
       return writer.take();
@@ -241,6 +231,18 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
     default:
       return unreachable(message, "client message");
   }
+}
+
+function writeHello(writer: ByteWriter, message: Extract<ClientMessage, { readonly type: "hello" }>): ByteWriter {
+  return writer
+    .u16(message.version)
+    .latin1(message.clientId)
+    .varint(message.durableSeq)
+    .u8(message.isReturning ? 1 : 0)
+    .utf8(message.host)
+    .utf8(message.mountpoint)
+    .u8(flagsOf(message))
+    .varint(message.epoch);
 }
 
 export function decodeClientMessage(head: Uint8Array): ClientMessage {
