@@ -16,6 +16,7 @@ import {
   openService,
   ownCalls,
   readPageFiles,
+  RestoreHost,
   SignIns,
   Waits,
 } from "@cfs/server/testing";
@@ -95,8 +96,11 @@ async function adminCallsOn({ servers }: SimCluster, engine: Engine, clock: Cloc
   const parts = { ...absentParts(engine), ...view, shards: engine.shards, keeper: serving.coordinator.overview };
   const insight = new NodeInsight({ ...parts, figures: engine.figures, drives: () => [{ path: "/dev/null", driveId: "" }] } as never);
   for (let at = 0; at < 1_000; at++) insight.chronicle.record({ kind: `kind-${at % 50}`, level: "note", text: `event number ${at}` });
+  const restores = new RestoreHost(parts as never, () => ({ host: "127.0.0.1", port: 0 }));
   const opening = mock.method(Engine, "open", async () => engine);
-  const { admin } = await openService({ ...parts, insight } as never, { startedMs: 0 } as never).finally(() => opening.mock.restore());
+  const { admin } = await openService({ ...parts, insight, restores } as never, { startedMs: 0 } as never).finally(() =>
+    opening.mock.restore(),
+  );
   await admin?.status.askNodes();
   return { ...admin?.calls, ...insight.ownCalls, ...ownCalls({ ...view, onShutdown: nothing }) };
 }

@@ -5,6 +5,7 @@ export { linkHandlers } from "../dashboard/links.ts";
 export { readPageFiles } from "../dashboard/page-files.ts";
 export { SignIns } from "../dashboard/sign-ins.ts";
 export { DashboardSite } from "../dashboard/site.ts";
+export { RestoreHost } from "../files/restore-host.ts";
 export { HttpServer } from "../http/http-server.ts";
 export { NodeInsight } from "../insight/node-insight.ts";
 export { openService } from "../service.ts";
