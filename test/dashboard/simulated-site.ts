@@ -16,6 +16,7 @@ import {
   openService,
   ownCalls,
   readPageFiles,
+  RestoreHost,
   SignIns,
   Waits,
 } from "@cfs/server/testing";
@@ -32,7 +33,7 @@ export interface SimulatedSite extends AsyncDisposable {
 const logger = silentLogger;
 const nothing = (): void => undefined;
 
-/** It goes on from `startMs`. Closing the parts would wait for the simulation, so it stops instead. */
+/** It goes on from `startMs`. Closing the parts would wait for the simulation, so it stops. */
 function clockFrom(startMs: number, signal: AbortSignal): Clock {
   const machine = systemClock();
   const offsetMs = startMs - machine.monotonicMs();
@@ -95,8 +96,11 @@ async function adminCallsOn({ servers }: SimCluster, engine: Engine, clock: Cloc
   const parts = { ...absentParts(engine), ...view, shards: engine.shards, keeper: serving.coordinator.overview };
   const insight = new NodeInsight({ ...parts, figures: engine.figures, drives: () => [{ path: "/dev/null", driveId: "" }] } as never);
   for (let at = 0; at < 1_000; at++) insight.chronicle.record({ kind: `kind-${at % 50}`, level: "note", text: `event number ${at}` });
+  const restores = new RestoreHost(parts as never, () => ({ host: "127.0.0.1", port: 0 }));
   const opening = mock.method(Engine, "open", async () => engine);
-  const { admin } = await openService({ ...parts, insight } as never, { startedMs: 0 } as never).finally(() => opening.mock.restore());
+  const { admin } = await openService({ ...parts, insight, restores } as never, { startedMs: 0 } as never).finally(() =>
+    opening.mock.restore(),
+  );
   await admin?.status.askNodes();
   return { ...admin?.calls, ...insight.ownCalls, ...ownCalls({ ...view, onShutdown: nothing }) };
 }
