@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import type { BrowseDirectoryReply, BrowseTrashReply, BrowseVersionsReply, RestoreJob, RestoreJobReply, RestoreListReply } from "@cfs/api";
 import { freePort, programArguments, whyNoMounts } from "@cfs/testkit";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { patiently, Site } from "../nfs/site.ts";
 import type { Service } from "../nfs/site.ts";
 import { RoleHolder } from "../trust/role-holder.ts";
@@ -64,7 +64,8 @@ describe.skipIf(whyNot !== null)("files without a mount", () => {
     await snapshot("early", "/teams");
     await sh("rm teams/a/canary");
     // A tenant knows only the second in which it was made.
-    await expect.poll(Date.now).toBeGreaterThan(Date.now() + 1_000);
+    const laterMs = Date.now() + 1_000;
+    await vi.waitUntil(() => Date.now() > laterMs, patiently);
     for (const name of ["a", "ab"]) await admin.call("tenantCreate", { name, path: `/teams/${name}` });
     tenant = await enrolled("tenant-admin:a");
   }, 300_000);
