@@ -7,6 +7,7 @@ import { clientCalls } from "./client-calls.ts";
 import { directoryCalls } from "./directory-calls.ts";
 import { feedCalls } from "./feed-calls.ts";
 import { fileCalls } from "./file-calls.ts";
+import { fleetCalls } from "./fleet-calls.ts";
 import { siteCalls } from "./site-calls.ts";
 import { tierCalls } from "./tier-calls.ts";
 import { hidden, withoutPath } from "./hidden-names.ts";
@@ -72,6 +73,7 @@ export const adminCalls: AdminCalls = {
   ...directoryCalls,
   ...feedCalls,
   ...fileCalls,
+  ...fleetCalls,
   ...siteCalls,
   ...tierCalls,
   status: { role: "enrolled", viewed: viewedStatus, ...reading, isPolled: true, isInDashboard: true, timeoutMs: quickMs },

@@ -10,6 +10,7 @@ import { adminAuthorityCommand } from "./admin-authority.ts";
 import { adminLsCommand, adminVersionsCommand } from "./admin-browse.ts";
 import { adminCacheCommand } from "./admin-cache.ts";
 import { adminClientCommand } from "./admin-client.ts";
+import { adminGatewayCommand, adminHostCommand, adminVolumeCommand } from "./admin-fleet.ts";
 import { adminDashboardCommand } from "./admin-dashboard.ts";
 import { adminDiscardCommand } from "./admin-discard.ts";
 import { adminDriveCommand } from "./admin-drive.ts";
@@ -24,6 +25,8 @@ import { adminNodeCommand } from "./admin-node.ts";
 import { adminFindCommand, adminQueryCommand, adminStaleCommand } from "./admin-query.ts";
 import { adminPlanCommand } from "./admin-plan.ts";
 import { adminIssuerCommand } from "./admin-issuer.ts";
+import { adminLoginProviderCommand } from "./admin-login-provider.ts";
+import { adminPersonCommand } from "./admin-person.ts";
 import { adminPrincipalCommand } from "./admin-principal.ts";
 import { adminPreviewCommand } from "./admin-preview.ts";
 import { adminQuotaCommand } from "./admin-quota.ts";
@@ -130,9 +133,14 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminTierCommand(ui, ended))
     .addCommand(adminDrillCommand(ui, ended))
     .addCommand(adminClientCommand(ui))
+    .addCommand(adminHostCommand(ui))
+    .addCommand(adminGatewayCommand(ui))
+    .addCommand(adminVolumeCommand(ui))
     .addCommand(adminTokenCommand(ui))
     .addCommand(adminPrincipalCommand(ui))
     .addCommand(adminIssuerCommand(ui))
+    .addCommand(adminLoginProviderCommand(ui))
+    .addCommand(adminPersonCommand(ui))
     .addCommand(adminAuthorityCommand(ui))
     .addCommand(adminAuditCommand(ui, ended))
     .addCommand(adminShutdownCommand(ui));
