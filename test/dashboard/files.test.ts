@@ -32,7 +32,7 @@ async function restoreDeletedDirectory(page: Page): Promise<void> {
   await expectText(page, "Restores", /done[^]*Brought 2 entries back/);
   await expectText(page, "Present files", /data\s+about 1.0\d MiB/);
   await follow(page, "data");
-  await expectText(page, "Settings", /trash\s+1d\s+\/data/);
+  await expectText(page, "What holds here", /trash\s+1d\s+\/data/);
   await expectAccessible(page);
 }
 

@@ -179,10 +179,13 @@ describe.skipIf(whyNot !== null)("files without a mount", () => {
   });
 
   test("an operator brings the directory of a tenant back", async () => {
+    await restored(operator, { path: "/teams", sinceMs: 1 });
+    expect(await sh("ls teams/*/canary")).toBe("teams/ab/canary\n");
     await sh("rm -r teams/a");
     expect(await tenant.hear("browseDirectory")).toContain("ask an operator");
     expect(await restored(operator, { snapshot: "later", path: "/teams/a" })).toMatchObject({ state: "done" });
     expect(await tenant.hear("browseDirectory", { snapshot: "later" })).toContain('"own"');
+    expect(await operator.hear("restorePlan", { snapshot: "later", path: "/teams/a", to: "/teams/c" })).toMatch(/^NOT_PERMITTED/);
   });
 
   test("a restore that hangs keeps others out, and can be stopped", async () => {

@@ -90,10 +90,12 @@ export class Restore {
     this.#progress = progress;
   }
 
-  async run(): Promise<Restored> {
+  /** `onlyFills`: the directory exists, and it is no error if the trash has nothing for it. */
+  async run({ onlyFills = false }: { readonly onlyFills?: boolean } = {}): Promise<Restored> {
     const { path, to, id } = this.#request;
     const present = await this.#trash.find(path);
     const isFillable = present?.kind === "directory" && to === null && id === null;
+    if (onlyFills && !isFillable) throw new CfsError("NOT_FOUND", `the directory ${shownPath(path)} is gone`);
     const version = id === null && !isFillable ? await this.#newestInParent() : null;
     if (version !== null) return this.bringBack(version);
     const deletes = new Deletes();
@@ -107,6 +109,7 @@ export class Restore {
       }
     }
     if (newest.inside !== null) return this.#fill(deletes, newest.inside);
+    if (onlyFills) return this.#result;
     if (newest.version !== null) return this.bringBack(newest.version);
     throw new CfsError("NOT_FOUND", `your trash has no ${id === null ? shownPath(path) : `entry ${shownText(id)}`}`, {
       details: { next: "see what it has: cfs trash list; and which directories have a trash: cfs admin trash show" },

@@ -17,7 +17,7 @@ const columns: readonly Column<PolicySource>[] = [
 
 function Settings({ path }: { readonly path: string }): JSX.Element {
   return (
-    <Panel title="Settings" width="half" aside={<DirectorySettingsAction path={path} />}>
+    <Panel title="What holds here" width="half" aside={<DirectorySettingsAction path={path} />}>
       <Loaded answer={useCall("policyShow", { path }, { everyMs: 60_000 })}>
         {({ settings }) =>
           settings.length === 0 ? (

@@ -9,6 +9,8 @@ import { Loaded, Panel } from "../parts/panel.tsx";
 import { RestoreStatus, useRestores } from "../parts/restore-status.tsx";
 import { moment, shown } from "../text.ts";
 
+/** For so long an incomplete restore stays in view. */
+const remindMs = 7 * 86_400_000;
 const tones = { running: "note", done: "ok", incomplete: "warning", repeated: "plain" } as const;
 
 function Job({ job }: { readonly job: RestoreJob }): JSX.Element {
@@ -41,7 +43,9 @@ export function RestoresPanel(): JSX.Element | null {
   const [showsAll, setShowsAll] = useState(false);
   const jobs = answer.data?.jobs ?? [];
   if (jobs.length === 0) return null;
-  const first = jobs.filter(({ state }, at) => at === 0 || state === "running" || state === "incomplete");
+  const first = jobs.filter(
+    ({ state, endedMs }, at) => at === 0 || state === "running" || (state === "incomplete" && Date.now() - endedMs < remindMs),
+  );
   const toggle = (
     <button type="button" class="action" onClick={() => setShowsAll(!showsAll)}>
       {showsAll ? "Show fewer" : `Show all ${jobs.length}`}

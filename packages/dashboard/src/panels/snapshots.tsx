@@ -34,7 +34,13 @@ function columnsOf(heldBytes: number): Column<SnapshotInfo>[] {
     },
     { title: "Directory", kind: "name", cell: ({ path }) => shown(path), by: ({ path }) => path },
     { title: "Made", isMinor: true, cell: ({ timeMs }) => moment(timeMs), by: ({ timeMs }) => timeMs },
-    { title: "Deleting frees", kind: "number", cell: ({ ownBytes }) => formatBytes(ownBytes), by: ({ ownBytes }) => ownBytes },
+    {
+      title: "Deleting frees",
+      kind: "number",
+      isMinor: true,
+      cell: ({ ownBytes }) => formatBytes(ownBytes),
+      by: ({ ownBytes }) => ownBytes,
+    },
     { title: "Share", kind: "bar", isMinor: true, cell: ({ ownBytes }) => <Meter part={ownBytes} whole={heldBytes} /> },
   ];
 }

@@ -5,7 +5,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { RestoreAction } from "../actions/restore.tsx";
 import { post, usePoll } from "../api.ts";
-import { FileLink, useListing, usePlace } from "../parts/file-place.tsx";
+import { FileLink, lastName, pathIn, useListing, usePlace } from "../parts/file-place.tsx";
 import { Loaded, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
@@ -36,6 +36,8 @@ async function search(path: string, pageCount: number, signal: AbortSignal): Pro
 function Deleted({ path, isLive }: { readonly path: string; readonly isLive: boolean }): JSX.Element {
   const [pageCount, setPageCount] = useState(1);
   const answer = usePoll(["deleted", path, pageCount], (signal) => search(path, pageCount, signal), { everyMs: 10_000 * pageCount });
+  // As after `rm -r PATH/*`. Further up, the last deletes would be those of many users.
+  const own = answer.data?.entries.filter((entry) => entry.path === pathIn(path, lastName(entry.path))) ?? [];
   const all = (
     <RestoreAction
       label="Restore the last deletes"
@@ -46,15 +48,15 @@ function Deleted({ path, isLive }: { readonly path: string; readonly isLive: boo
     />
   );
   return (
-    <Panel title="Deleted files" aside={isLive && path !== "" && (answer.data?.entries.length ?? 0) > 1 && all}>
+    <Panel title="Deleted files" aside={isLive && path !== "" && own.length > 1 && all}>
       <Loaded answer={answer}>
         {({ entries, next, isUnset }) => (
           <>
             {entries.length > 0 && <Table label="Entries of the trash" columns={columns} rows={entries} rowsAtFirst={5} />}
             {entries.length === 0 && next === "" && (
               <p class="soft">
-                {isUnset ? "No trash is set here." : "The trash has nothing from here."} To find a deleted file in a snapshot, open the
-                snapshot.
+                {isUnset ? "No trash is set here." : "The trash has nothing from here."} A snapshot may have your file: open one under
+                Versions, or on the page Snapshots.
               </p>
             )}
             {(next !== "" || entries.length === rowsMax) && (

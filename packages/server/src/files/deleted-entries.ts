@@ -17,7 +17,9 @@ import type { Reach } from "./reach.ts";
 /** A search by name reads the newest 20,000 entries. An id finds any. */
 const searchPagesMax = 100;
 const versionsMax = 50;
-const listPagesMax = 8;
+/** Each shard ends a page, so a small trash can have many. */
+const listPagesMin = 4;
+const listMs = 250;
 const replyCharsMax = 200_000;
 const lastName = "\xff".repeat(nameBytesMax) as Name;
 
@@ -83,7 +85,8 @@ export async function listDeleted(reach: Reach, path: string, cursor: string): P
     next: `${isBelow ? "+" : ""}${at === null ? "" : entryIdOf(at)}`,
     isUnset: false,
   });
-  for (let pageCount = 0; pageCount < listPagesMax; pageCount++) {
+  const untilMs = performance.now() + listMs;
+  for (let pageCount = 0; pageCount < listPagesMin || performance.now() < untilMs; pageCount++) {
     const page = await trashPage(reach.engine, isBelow ? { path, after } : { parent: directory.ino, after });
     const wanted = isBelow
       ? page.entries.filter((entry) => entry.isParentLive && entry.parent !== directory.ino && entry.path !== path)

@@ -8,7 +8,7 @@ import { isDeleted, ViewTree } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
 import { accessAclName, live } from "@cfs/namespace";
 import type { Inode, Tenant } from "@cfs/namespace";
-import { above, namesOf, spelled, tenantsOf, wasOfTenant } from "./reach.ts";
+import { above, isWithin, namesOf, spelled, tenantsOf, wasOfTenant } from "./reach.ts";
 import type { Way } from "./reach.ts";
 
 interface Move {
@@ -28,6 +28,15 @@ function refusal(problem: string, advice: string): CfsError {
 export function tenantOn(engine: Engine, line: readonly Inode[]): Tenant | undefined {
   const inos = new Set(line.map(({ ino }) => ino));
   return tenantsOf(engine).find(({ root }) => inos.has(root));
+}
+
+/** Earlier deletes stay in the trash, because they could come back into a tenant that is newer. */
+export async function newestTenantSec(engine: Engine, { path, from, line }: Move): Promise<number> {
+  const tree = new ViewTree(engine.views, live, from.ino);
+  let newestSec = tenantOn(engine, line)?.createdSec ?? 0;
+  for (const { root, createdSec, path: home } of tenantsOf(engine))
+    if (createdSec > newestSec && (isWithin(home, path) || (await tree.pathOfDirectory(root)) !== null)) newestSec = createdSec;
+  return newestSec;
 }
 
 /** Anybody can make a directory with the name of a deleted one. */
@@ -59,9 +68,10 @@ async function mustStayInTenant(engine: Engine, { path, target, present, from, l
 async function mustSpareTenantsBelow(engine: Engine, { path, target, present, from, timeMs }: Move, cut: number): Promise<void> {
   const then = new ViewTree(engine.views, cut, from.ino);
   const now = new ViewTree(engine.views, live, present.end?.ino ?? null);
-  for (const { root, name, createdSec } of tenantsOf(engine)) {
+  for (const { root, name, createdSec, path: home } of tenantsOf(engine)) {
     const wasBelow = Boolean(await then.pathOfDirectory(root));
-    if (wasBelow && target !== path)
+    // After a restore of its directory, a tenant has another inode than in the snapshot.
+    if (target !== path && (wasBelow || (isWithin(home, path) && !isWithin(target, home))))
       throw refusal(`the copy would have the files of the tenant ${name}`, "restore in place, or only a part of the snapshot");
     if (timeMs < createdSec * 1000 && (wasBelow || Boolean(await now.pathOfDirectory(root))))
       throw refusal(`the snapshot is older than the tenant ${name} in ${spelled(path)}`, "restore only a part of the snapshot");

@@ -9,7 +9,7 @@ import type { ListedTrash } from "@cfs/session/server";
 import type { Caller } from "@cfs/trust";
 import { TenantRealm } from "../admin/tenant-realm.ts";
 import { deletedAt, entryIdOf, parseEntryId } from "./deleted-entries.ts";
-import { namesOf, Reach, spelled, wayTo } from "./reach.ts";
+import { above, namesOf, Reach, spelled, wayTo } from "./reach.ts";
 import type { Way } from "./reach.ts";
 import { mustExposeNothing } from "./restore-borders.ts";
 
@@ -74,6 +74,12 @@ async function inTrash(reach: Reach, entryId: string, { path, target, present }:
   const entry = id === null ? (await deletedAt(reach, path))[0] : await trash.entry(id);
   if (entry?.path !== path || entry.timeUs < reach.sinceMs * 1000) throw missing;
   if (end !== null) throw exists(target);
+  // A missing directory comes back in its newest version, which can be that of another user.
+  const homes = present.line.length < namesOf(path).length ? await deletedAt(reach, above(path)) : [];
+  if ((homes.find(({ kind }) => kind === "directory")?.ino ?? entry.parent) !== entry.parent)
+    throw new CfsError("NOT_FOUND", `${spelled(above(path))} was deleted more than once`, {
+      details: { next: "restore that directory first" },
+    });
   const from = await views.inode(live, entry.ino);
   if (from === null) throw missing;
   const line = [from];

@@ -15,7 +15,7 @@ import { restoreSettings } from "../admin/restored-settings.ts";
 import type { Policies } from "../policies/policies.ts";
 import type { JobBook, StoredJob } from "./job-book.ts";
 import { above, namesOf, spelled } from "./reach.ts";
-import { tenantOn } from "./restore-borders.ts";
+import { newestTenantSec } from "./restore-borders.ts";
 import { planRestore } from "./restore-plan.ts";
 import type { Plan } from "./restore-plan.ts";
 import { protocolVersion } from "./restorer-protocol.ts";
@@ -140,7 +140,7 @@ export class RestoreRun {
       },
       keepPresent: (directory) => this.#keepPresent(book, directory),
       confirmSince: async (wantedSec) => {
-        const sinceSec = Math.max(wantedSec, tenantOn(book.engine, this.#plan.line)?.createdSec ?? 0);
+        const sinceSec = Math.max(wantedSec, await newestTenantSec(book.engine, this.#plan));
         // A second run could not tell any more which deletes belong together.
         await book.change(this.#id, { request: { ...this.#plan.request, sinceMs: sinceSec * 1000 } });
         return sinceSec;

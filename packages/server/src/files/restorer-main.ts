@@ -60,7 +60,7 @@ class Restorer implements RestorerCalls {
     const request = { ...order, id: null, confirmSince: (sinceSec: number) => host.confirmSince(sinceSec) };
     const restore = new Restore(trash, request, (counts) => onProgress({ phase: "restoring", ...counts }));
     const { restoredCount, refusedCount, firstRefusal, ...left } = await (order.entry === null
-      ? restore.run()
+      ? restore.run({ onlyFills: true })
       : restore.bringBack(order.entry));
     const problems =
       refusedCount === 0 ? [] : [{ path: ".", code: "IO", message: firstRefusal ?? "entries have expired, or a quota is full" }];
