@@ -113,7 +113,7 @@ async function keys({ page, cfs, paste }: Desk): Promise<void> {
 
 async function viewer({ browser, page, cfs, paste }: Desk): Promise<void> {
   const dialog = await Dialog.open(page, "Add a client");
-  await dialog.box.getByLabel("Role").selectOption("Viewer");
+  await dialog.box.getByLabel("Role").selectOption("viewer");
   await dialog.submit("Run this");
   await paste(await dialog.command(), "viewer");
   await dialog.close();
@@ -136,6 +136,23 @@ async function viewer({ browser, page, cfs, paste }: Desk): Promise<void> {
     ["nodeList", "driveReplace", "snapshotCreate", "tokenCreate"],
   );
   expect(statuses).toEqual([200, 403, 403, 403]);
+  await other.close();
+}
+
+async function tenantAdmin({ browser, page, cfs, paste }: Desk): Promise<void> {
+  let dialog = await Dialog.open(page, "Add a client");
+  await dialog.box.getByLabel("Role").selectOption("Administrator of a tenant");
+  await dialog.box.getByLabel("Tenant", { exact: true }).selectOption("a");
+  await paste(await dialog.command());
+  await dialog.submit("Run this");
+  await paste(await dialog.command(), "team");
+  await dialog.close();
+  const { page: other } = await openTab(browser, (await cfs<{ url: string }>("admin dashboard", "team")).url);
+  await visit(other, "Snapshots");
+  dialog = await Dialog.open(other, "Create a snapshot", { Directory: "/", Name: "own" });
+  await dialog.refuses("not possible");
+  await dialog.fill({ Directory: path });
+  await dialog.finish(".snapshots/own");
   await other.close();
 }
 
@@ -162,7 +179,8 @@ test.skipIf(whySkipped("the actions of the dashboard") !== null)(
   async () => {
     await withDesk(async (desk) => {
       await mkdir(join((await desk.cluster.mount()).path, hostile));
-      for (const step of [snapshots, schedules, settings, tenants, keys, viewer, tenantEnd]) await step(desk);
+      for (const step of [snapshots, schedules, settings, tenants, keys, viewer, tenantAdmin, tenantEnd]) await step(desk);
+      expect(desk.troubles).toEqual([]);
     });
   },
   400_000,

@@ -36,8 +36,8 @@ function columnsOf(heldBytes: number): Column<SnapshotInfo>[] {
     { title: "Made", isMinor: true, cell: ({ timeMs }) => moment(timeMs), by: ({ timeMs }) => timeMs },
     {
       title: "Deleting frees",
-      kind: "number",
       isMinor: true,
+      kind: "number",
       cell: ({ ownBytes }) => formatBytes(ownBytes),
       by: ({ ownBytes }) => ownBytes,
     },

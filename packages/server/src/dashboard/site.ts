@@ -20,6 +20,7 @@ import type { LinkParts } from "./links.ts";
 import { readManualFile } from "./manual-files.ts";
 import { shownVisitor } from "./me.ts";
 import type { PageFile } from "./page-files.ts";
+import { sendJson } from "./send-json.ts";
 import { signInMs } from "./sign-ins.ts";
 import type { SignInSecrets, Visitor } from "./sign-ins.ts";
 
@@ -153,9 +154,9 @@ export class DashboardSite {
 
   async #logIn(visit: Visit, name: "login-begin" | "login-finish"): Promise<LoginStart | SignInReply> {
     const { trust, clock } = this.#parts;
-    const { handle, query } = await readJson(visit.request);
+    const { handle, query, asksAnew } = await readJson(visit.request);
     if (trust === null) throw new CfsError("NOT_FOUND", "a server without certificates has no login provider");
-    if (name === "login-begin") return trust.logins.beginInBrowser(visit.request.headers.origin ?? "", visit.peer);
+    if (name === "login-begin") return trust.logins.beginInBrowser(visit.request.headers.origin ?? "", asksAnew === true, visit.peer);
     if (typeof handle !== "string" || typeof query !== "string")
       throw new CfsError("INVALID", "the end of a login needs its handle and a query");
     const login = await trust.logins.finishInBrowser(handle, query, visit.peer);
@@ -211,8 +212,4 @@ export class DashboardSite {
 
 function sendText(response: ServerResponse, status: number, text: string): void {
   response.writeHead(status, { "content-type": "text/plain; charset=utf-8" }).end(`${text}\n`);
-}
-
-function sendJson(response: ServerResponse, status: number, value: unknown): void {
-  response.writeHead(status, { "content-type": "application/json" }).end(JSON.stringify(value));
 }
