@@ -85,7 +85,9 @@ export function indexCalls(catalog: Catalog): IndexCalls {
 export function withCheckedCallers<Calls extends Pick<IndexCalls, "indexUsage">>(calls: Calls): Calls {
   const indexUsage: IndexCalls["indexUsage"] = async (request, context: CallContext) => {
     const [{ identity }, { caller }] = [context, request];
-    const ids = identity === null || identity.role === "node" || identity.grants.includes("admin") ? null : idsOfGrants(identity.grants);
+    const seesAllNames =
+      identity === null || identity.role === "node" || identity.grants.some((one) => one === "admin" || one === "operator");
+    const ids = seesAllNames ? null : idsOfGrants(identity.grants);
     if (ids !== null && !(caller && [caller.uid, caller.gid, ...caller.groups].every((id) => mayActAs(ids, id)))) {
       throw new CfsError("ACCESS_DENIED", "the certificate of this machine does not allow it to ask as this user", {
         details: { next: "name a path inside a mount: cfs du PATH" },

@@ -17,7 +17,7 @@ import type { ConflictReport } from "@cfs/session/server";
 import type { AbandonableIo, DriveKeys } from "@cfs/storage";
 import { TierHost } from "@cfs/tier";
 import { serviceHome } from "@cfs/trust";
-import { confinedToTenants } from "./admin/tenant-confinement.ts";
+import { confinedToTenants } from "./trust/tenant-confinement.ts";
 import { adminHandlers } from "./admin/admin-service.ts";
 import { refusedWhileDark } from "./admin/dark-status.ts";
 import { NodeStatus } from "./admin/node-status.ts";

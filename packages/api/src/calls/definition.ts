@@ -65,8 +65,9 @@ export interface Scope {
   /** Whether a present path lies in it. For a tenant, its own directory does too. */
   readonly has: (path: string) => boolean;
   /**
-   * The path to show for a directory of a record, or null if it lies outside. The `path` of a record
-   * is old after a rename, so for a tenant the inode decides, at the consistency point or now.
+   * The path to show for a directory of a record, or null if it lies outside. The `path` of a
+   * record is old after a rename, so for a tenant the inode decides, at the consistency point or
+   * now.
    */
   readonly find: (record: { readonly path: string; readonly inode?: number; readonly consistencyPoint?: number }) => Promise<string | null>;
   /** Null for the grant `manage:PATH`. */
@@ -96,7 +97,9 @@ type Viewed<Reply> =
   | { readonly role: "enrolled"; readonly viewed: ((reply: Reply) => Reply) | null }
   | { readonly role: "operator" | "admin" | "root" | "node"; readonly viewed?: never };
 
-/** Each gives the deed, as it follows "to", if this request needs more than the role of its call. */
+/**
+ * Each gives the deed, as it follows "to", if this request needs more than the role of its call.
+ */
 interface Needs<Request> {
   /** A request that names a path would tell a viewer whether it exists. */
   readonly needsOperator?: (request: Request) => string | false;
@@ -124,7 +127,9 @@ export type Calls<Service> = Readonly<Record<keyof Service, Call>>;
 /** A call that changes nothing. */
 export const reading = { audit: null, isRepeatable: true, worksWhileDark: true } as const;
 
-/** For `viewed`: no field of the reply can hold the name of a file or directory, not even an error. */
+/**
+ * For `viewed`: no field of the reply can hold the name of a file or directory, not even an error.
+ */
 export const hasNoNames = <Reply>(reply: Reply): Reply => reply;
 
 /** For `managed`: the administrator of a tenant may call it with a `path` of that tenant. */

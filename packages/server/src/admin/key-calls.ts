@@ -16,7 +16,7 @@ import { personHash } from "../login/key-rules.ts";
 import { weakestEncryption } from "./encryption-calls.ts";
 import type { EncryptionParts } from "./encryption-calls.ts";
 import { tenantNamed } from "./tenant-calls.ts";
-import { shareUsedUp, tenantShares } from "./tenant-realm.ts";
+import { shareUsedUp, tenantShares } from "../policies/tenant-realm.ts";
 
 export interface KeyCallsParts extends Pick<EncryptionParts, "drives" | "reports"> {
   readonly engine: Engine;

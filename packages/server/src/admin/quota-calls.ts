@@ -11,7 +11,7 @@ import type { Caller } from "@cfs/trust";
 import type { Policies } from "../policies/policies.ts";
 import { recordsAt } from "../policies/policy-paths.ts";
 import { quotaOf, quotaSettings } from "../policies/policy-stores.ts";
-import { TenantRealm } from "./tenant-realm.ts";
+import { TenantRealm } from "../policies/tenant-realm.ts";
 
 type Target = QuotaTarget | null | undefined;
 

@@ -6,7 +6,7 @@ import { snapshotCalls } from "./snapshot-calls.ts";
 test("the same request finds its own work, and another one does not", async () => {
   await using bed = await EngineBed.start({ driveCount: 1, shardCount: 1 });
   const calls = () => snapshotCalls(bed.engine, null as never, { lead: null });
-  const [creation, removal, context] = [{ name: "s", path: "/" }, { name: "s" }, null as never];
+  const [creation, removal, context] = [{ name: "s", path: "/" }, { name: "s" }, { identity: null } as never];
   const made = await calls().snapshotCreate(creation, context);
   expect(await calls().snapshotCreate(creation, context)).toEqual(made);
   await expect(calls().snapshotCreate({ ...creation }, context)).rejects.toMatchObject({ code: "EXISTS" });

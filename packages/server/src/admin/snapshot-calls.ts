@@ -7,13 +7,12 @@ import { directoryAt, shownName } from "@cfs/engine";
 import type { Engine, ScheduleReport } from "@cfs/engine";
 import type { Snapshot } from "@cfs/namespace";
 import type { NamedMount } from "@cfs/session/server";
-import { isSnapshotOfSite } from "../sites/pair-book.ts";
 import type { TierHost } from "@cfs/tier";
 import { callingGrants, callingTenant, isBelow, limitedRoleOf, needsRole, notManaged } from "@cfs/trust";
 import type { Caller } from "@cfs/trust";
 import type { Policies } from "../policies/policies.ts";
 import { recordsAt } from "../policies/policy-paths.ts";
-import { TenantRealm } from "./tenant-realm.ts";
+import { TenantRealm } from "../policies/tenant-realm.ts";
 
 type SnapshotCalls = Pick<
   ServingCalls,
@@ -62,6 +61,11 @@ async function scheduleAt(engine: Engine, path: string): Promise<ScheduleReport>
 /** By request: how far it came under the last roster, whose last command may have been applied. */
 const cutsMade = new WeakMap<object, { readonly cut: number; readonly unflushed: readonly NamedMount[] }>();
 const removals = new WeakMap<object, Snapshot>();
+
+/** Each round of a replication makes and deletes some of them. */
+export function isSnapshotOfSite(name: string): boolean {
+  return /^site-[0-9a-f]{8}-/.test(name);
+}
 
 /** The replication of a directory finds its snapshots by their names. */
 function mustNotBeOfSite(name: Name, caller: Caller): void {

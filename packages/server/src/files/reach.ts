@@ -12,7 +12,7 @@ import type { Engine } from "@cfs/engine";
 import { live, nameBytesMax } from "@cfs/namespace";
 import type { Inode, Snapshot, Tenant } from "@cfs/namespace";
 import type { Caller } from "@cfs/trust";
-import { TenantRealm } from "../admin/tenant-realm.ts";
+import { TenantRealm } from "../policies/tenant-realm.ts";
 import { pathOfSpelling, spelledPath } from "../policies/policy-paths.ts";
 
 const pathBytesMax = 4_095;

@@ -7,7 +7,7 @@ import { isCached, isRetained, live, rulesWithRestoreJobs } from "@cfs/namespace
 import type { Inode, Snapshot } from "@cfs/namespace";
 import type { ListedTrash } from "@cfs/session/server";
 import type { Caller } from "@cfs/trust";
-import { TenantRealm } from "../admin/tenant-realm.ts";
+import { TenantRealm } from "../policies/tenant-realm.ts";
 import { deletedAt, entryIdOf, parseEntryId } from "./deleted-entries.ts";
 import { above, namesOf, Reach, spelled, wayTo } from "./reach.ts";
 import type { Way } from "./reach.ts";

@@ -10,7 +10,7 @@ import type { NodeStatus } from "../admin/node-status.ts";
 import { fleetCalls } from "../fleet/fleet-calls.ts";
 import type { FleetCalls } from "../fleet/fleet-calls.ts";
 import type { Chronicle } from "./chronicle.ts";
-import { isSnapshotOfSite } from "../sites/pair-book.ts";
+import { isSnapshotOfSite } from "../admin/snapshot-calls.ts";
 import { LoadWatch } from "./load-watch.ts";
 import type { NodeInsight } from "./node-insight.ts";
 import { spaceParts } from "./space-parts.ts";

@@ -12,7 +12,7 @@ import type { Directory, Engine } from "@cfs/engine";
 import { live } from "@cfs/namespace";
 import { callingGrants, limitedRoleOf } from "@cfs/trust";
 import type { Caller } from "@cfs/trust";
-import { TenantRealm } from "../admin/tenant-realm.ts";
+import { TenantRealm } from "./tenant-realm.ts";
 import { lineOf, parentPath, pathOfSpelling, spelledPath } from "./policy-paths.ts";
 import { changesOf, PolicyPlan } from "./policy-plan.ts";
 import type { Step } from "./policy-plan.ts";

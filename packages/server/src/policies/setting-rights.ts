@@ -7,7 +7,7 @@ import type { Settings } from "@cfs/core";
 import type { Engine } from "@cfs/engine";
 import { callingGrants, limitedRoleOf, needsRole } from "@cfs/trust";
 import type { Caller } from "@cfs/trust";
-import { shareUsedUp, TenantRealm, tenantShares } from "../admin/tenant-realm.ts";
+import { shareUsedUp, TenantRealm, tenantShares } from "./tenant-realm.ts";
 import { lineOf } from "./policy-paths.ts";
 import { changesOf } from "./policy-plan.ts";
 import type { Step } from "./policy-plan.ts";

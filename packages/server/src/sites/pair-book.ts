@@ -10,11 +10,6 @@ import { nameOf } from "../admin/snapshot-calls.ts";
 
 const isWithin = (inner: string, outer: string): boolean => `${inner}/`.startsWith(`${outer}/`);
 
-/** Each round makes and deletes some of them. */
-export function isSnapshotOfSite(name: string): boolean {
-  return /^site-[0-9a-f]{8}-/.test(name);
-}
-
 export class PairBook {
   readonly engine: Engine;
   readonly #clock: Clock;

@@ -1,6 +1,7 @@
 /**
  * Applies what the definitions of the admin calls say beyond their role: the requests that need
- * more, what a viewer is shown, and the confinement to one directory. `mayCall` has checked the role.
+ * more, what a viewer is shown, and the confinement to one directory. `mayCall` has checked the
+ * role.
  */
 import { adminCalls, adminService } from "@cfs/api";
 import type { AdminCall, AdminService, Managed, Scope } from "@cfs/api";

@@ -14,9 +14,9 @@ import type { Engine } from "@cfs/engine";
 import { callingTenant, needsRole, shownClaim } from "@cfs/trust";
 import type { Caller } from "@cfs/trust";
 import { pathOfSpelling, spelledPath } from "../policies/policy-paths.ts";
-import { confined, gatedCalls } from "../trust/managed-calls.ts";
-import type { Passage } from "../trust/managed-calls.ts";
-import { TenantRealm } from "./tenant-realm.ts";
+import { confined, gatedCalls } from "./managed-calls.ts";
+import type { Passage } from "./managed-calls.ts";
+import { TenantRealm } from "../policies/tenant-realm.ts";
 
 /** Some calls read `\x2e` as a dot and others do not, so both readings must stay inside. */
 function isInside(text: string, { path }: TenantRealm): boolean {

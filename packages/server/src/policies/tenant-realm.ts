@@ -12,7 +12,7 @@ import { live } from "@cfs/namespace";
 import type { Snapshot, Tenant } from "@cfs/namespace";
 import { callingTenant } from "@cfs/trust";
 import type { Caller } from "@cfs/trust";
-import { spelledPath } from "../policies/policy-paths.ts";
+import { spelledPath } from "./policy-paths.ts";
 
 /** The tables of the cluster have limits. The administrator of a tenant fills a tenth at most. */
 export const tenantShares = { snapshots: 200, keys: 100, trash: 16, cache: 16, settings: 100 } as const;
@@ -68,7 +68,9 @@ export class TenantRealm {
     return below === null ? null : (this.path ?? this.tenant.path) + below;
   }
 
-  /** The setting of a deleted directory waits for a new one at its path, so there the path counts. */
+  /**
+   * The setting of a deleted directory waits for a new one at its path, so there the path counts.
+   */
   async holds({ root, path }: Directory): Promise<boolean> {
     if ((await this.pathOf(root)) !== null) return true;
     return this.path !== null && path.startsWith(`${this.path}/`) && isDeleted(this.#engine.views, root);

@@ -1,0 +1,42 @@
+/**
+ * Who may make which call, written by hand. It must not be derived from the definitions, because it
+ * is the second opinion on them. A new call needs its place here.
+ */
+const words = (text: string): readonly string[] => text.trim().split(/\s+/);
+
+/** Each call once, under the least role that may make it. */
+export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin" | "none", readonly string[]>> = {
+  all: words("enrol enrolByTicket enrolByIdentity renew keyring link nodeList loginBegin loginFinish logout"),
+  viewer: words(`
+    status health events figures space top driveList encryptionStatus maintenanceList workerList
+    hostList gatewayList volumeList clientList rateList tenantList tierStatus siteStatus indexStatus indexUsers indexAges
+    policyList trashShow quotaList retentionList reduceList cacheList snapshotList scheduleList
+  `),
+  operator: words(`
+    driveAdd driveRemove driveSet driveReplace scrub fsck nodeDrain maintenanceStart maintenanceStop rebalance workerStart
+    preview rateSet tenantSet keyList fileInfo indexReset indexQuery indexUsage
+    policySet policyPlan policyShow trashSet quotaSet quotaRemove retentionShow reduceSet reduceStatus cacheSet
+    snapshotCreate snapshotDiff snapshotRestoreSettings scheduleSet
+    siteVerify sitePause siteResume siteConflictList tierFlush warmup drill
+    browseDirectory browseVersions browseTrash restorePlan restoreStart restoreList restoreStop
+  `),
+  admin: words(`
+    shutdown nodeRemove encryptionRotate encryptionConvert clientEvict tenantCreate tenantRemove keyCreate keyRevoke
+    retentionSet retentionHold retentionRelease retentionRemove cacheRemove treeDiscard snapshotDelete scheduleRemove
+    feedRead feedShow feedSet webhookAdd webhookRemove tierSet tierRemove
+    siteToken siteAdd siteSet sitePromote siteRotate siteRemove siteResolve
+    principalSet principalRemove principalList issuerSet issuerRuleSet issuerRemove issuerList authorityList authorityRotate
+    tokenCreate tokenList tokenRevoke enrolmentList enrolmentRevoke audit
+    loginProviderSet loginProviderShow loginProviderRemove personList personRevoke personAllow keyRuleSet keyRuleList keyRuleRemove
+  `),
+  none: words(`
+    nodeJoin trustChange keyFetch keyAssume report openDrive rotateKey convertContainer rebuild sum verify history traffic mountTraffic
+  `),
+};
+
+/** Beside those of `all`. */
+export const callsOfTenantAdmins: readonly string[] = words(`
+  tenantList rateList quotaList keyCreate keyList keyRevoke policySet policyPlan policyShow policyList trashSet trashShow
+  snapshotCreate snapshotList snapshotDelete snapshotDiff scheduleSet scheduleList scheduleRemove
+  browseDirectory browseVersions browseTrash restorePlan restoreStart restoreList restoreStop
+`);
