@@ -93,26 +93,26 @@ describe.skipIf(whyNot !== null)("files without a mount", () => {
   });
 
   test("a snapshot comes back whole with its settings, as one file, and beside itself", async () => {
-    await sh("mkdir -p work/sub; echo one >work/file; seq 9999 >work/sub/large");
-    await set("/work/sub", "quota.bytes=1G");
-    const before = await tree("work");
-    for (const name of ["first", "same"]) await snapshot(name, "/work");
-    await sh("echo two >work/file; echo >work/new; rm -r work/sub");
-    await snapshot("second", "/work");
-    const { versions } = await operator.call<BrowseVersionsReply>("browseVersions", { path: "/work/file" });
+    await sh("mkdir -p data/sub; echo one >data/file; seq 9999 >data/sub/large");
+    await set("/data/sub", "quota.bytes=1G");
+    const before = await tree("data");
+    for (const name of ["first", "same"]) await snapshot(name, "/data");
+    await sh("echo two >data/file; echo >data/new; rm -r data/sub");
+    await snapshot("second", "/data");
+    const { versions } = await operator.call<BrowseVersionsReply>("browseVersions", { path: "/data/file" });
     expect(versions).toMatchObject([
       { snapshot: "second", isCurrent: true },
       { snapshot: "same", isCurrent: false },
     ]);
     expect(await typed(operator, "cfs admin ls --snapshot first")).toMatch(/4 B.* file\n.*1 entry.* sub\//);
-    expect(await typed(operator, "cfs admin versions /work/sub")).toMatch(/same[^]*first[^]*directory/);
-    const { undoSnapshot } = await restored(operator, { snapshot: "first", path: "/work/file" });
-    expect(await sh(`cat work/file work/.snapshots/${undoSnapshot}/file; ls work`)).toBe("one\ntwo\nfile\nnew\n");
+    expect(await typed(operator, "cfs admin versions /data/sub")).toMatch(/same[^]*first[^]*directory/);
+    const { undoSnapshot } = await restored(operator, { snapshot: "first", path: "/data/file" });
+    expect(await sh(`cat data/file data/.snapshots/${undoSnapshot}/file; ls data`)).toBe("one\ntwo\nfile\nnew\n");
     await expect(typed(operator, "cfs admin snapshot restore first")).rejects.toThrow("add --yes");
     const result: unknown = JSON.parse(await typed(operator, "cfs admin snapshot restore first --yes --json"));
-    expect(result).toMatchObject({ snapshot: "first", path: "/work", settings: [{ path: "/work/sub", kind: "quota", problem: "" }] });
-    await restored(operator, { snapshot: "first", to: "/work-old" });
-    expect([await tree("work"), await tree("work-old")]).toEqual([before, before]);
+    expect(result).toMatchObject({ snapshot: "first", path: "/data", settings: [{ path: "/data/sub", kind: "quota", problem: "" }] });
+    await restored(operator, { snapshot: "first", to: "/data-old" });
+    expect([await tree("data"), await tree("data-old")]).toEqual([before, before]);
   });
 
   test("a restore that a quota has cut short is finished by its command", async () => {
@@ -192,8 +192,8 @@ describe.skipIf(whyNot !== null)("files without a mount", () => {
     const request = { snapshot: "second" };
     const { job } = await operator.call<RestoreJobReply>("restoreStart", request);
     process.kill(Number(await site.must("pgrep", "-P", String(server.pid), "-f", "restorer")), "SIGSTOP");
-    expect(await operator.hear("restoreStart", { ...request, path: "/work/file" })).toContain("another restore works");
-    expect(await typed(operator, `cfs admin restore stop ${job.id}`)).toMatch(/it was stopped\n.*snapshot restore second --path \/work/);
+    expect(await operator.hear("restoreStart", { ...request, path: "/data/file" })).toContain("another restore works");
+    expect(await typed(operator, `cfs admin restore stop ${job.id}`)).toMatch(/it was stopped\n.*snapshot restore second --path \/data/);
     await site.cfs("fsck", "--server", address);
   });
 });

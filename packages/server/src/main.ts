@@ -47,7 +47,7 @@ import { LoopWatch } from "./insight/loop-watch.ts";
 import { mustBeMember, shownLineage, watchRemoval } from "./member-check.ts";
 import { MemoryTrim } from "./memory-trim.ts";
 import { Node } from "./node.ts";
-import type { NodeOptions, NodeParts } from "./node.ts";
+import type { NodeOptions, NodeParts } from "./node-parts.ts";
 import { openOrJoin } from "./open-or-join.ts";
 import { connectionsOfThisProcess, spareFilesOfThisProcess } from "./process-limits.ts";
 import { mustHaveMemory, resourceWarnings } from "./resource-limits.ts";

@@ -5,20 +5,17 @@
 import { adminService, maintenanceService } from "@cfs/api";
 import type { AdminService, Client } from "@cfs/api";
 import { withCheckedCallers } from "@cfs/catalog";
-import type { Catalog } from "@cfs/catalog";
 import { callsOfNode, directProbe, enterBy, JournalMarks, lostMajority, Members, Neighbours, PeerLinks, Serving } from "@cfs/cluster";
 import type { Holders, MembersParts, NodeCard, ReplicaOverview, Seeds, ServingCallsParts } from "@cfs/cluster";
 import { CfsError, ownVersion, stopStep } from "@cfs/core";
-import type { Clock, Logger, Random, SteadyClock } from "@cfs/core";
-import type { BlockThreads, DrivePresence, OpenDrives, Tickets } from "@cfs/drives";
+import type { DrivePresence } from "@cfs/drives";
 import { BlockService, logFileBytes, measureDrives, OwnDrives, payloadPool } from "@cfs/drives";
 import { firstGroup, openNodeLog, openReplicas } from "@cfs/engine";
-import type { NodeLog, Replicas, Shards, WorkerGuard } from "@cfs/engine";
+import type { NodeLog, Replicas, Shards } from "@cfs/engine";
 import { rulesVersionMax } from "@cfs/namespace";
 import { NativeAppends } from "@cfs/native";
 import { addressOf, limits, NetworkTransport, Relay, serveUnary } from "@cfs/rpc";
-import type { Address, Connection, Handlers, Route, StreamService, Transport, TransportChoice } from "@cfs/rpc";
-import type { AbandonableIo, DriveKeys, MirroredKv } from "@cfs/storage";
+import type { Address, Connection, Handlers, Route, StreamService, Transport } from "@cfs/rpc";
 import { decodeSettings, loadTierEarly, mustBeRestored } from "@cfs/tier";
 import type { StartTier } from "@cfs/tier";
 import type { Health } from "./admin/health.ts";
@@ -29,55 +26,18 @@ import { withVisibleWaits } from "./admin/waits.ts";
 import { RestoreHost } from "./files/restore-host.ts";
 import { NodeMetrics } from "./http/node-metrics.ts";
 import { NodeInsight } from "./insight/node-insight.ts";
-import type { LoopWatch } from "./insight/loop-watch.ts";
 import type { MemberView } from "./member-check.ts";
+import type { NodeOptions, NodeParts } from "./node-parts.ts";
 import { openService } from "./service.ts";
-import type { Service, ServiceOptions, ServiceParts } from "./service.ts";
+import type { Service, ServiceParts } from "./service.ts";
 import { SiteHost } from "./sites/site-host.ts";
 import type { SiteHostParts } from "./sites/site-host.ts";
 import { auditedCalls } from "./trust/audited-calls.ts";
 import { managedCalls } from "./trust/managed-calls.ts";
 import type { TrustLog } from "./trust/cluster-trust.ts";
-import type { NodeTrust } from "./trust/node-trust.ts";
 import { trustLogOf } from "./trust/trust-log.ts";
 import { openUpkeep } from "./upkeep.ts";
 import type { Upkeep } from "./upkeep.ts";
-
-export interface NodeParts {
-  readonly io: AbandonableIo;
-  readonly keys: DriveKeys;
-  readonly store: MirroredKv;
-  readonly drives: OpenDrives;
-  readonly clock: Clock;
-  /** The machine's own, which goes on while this process stands still: for leases of leaders. */
-  readonly machineClock: Clock;
-  /** By which log and state judge their copies. */
-  readonly driveClock: SteadyClock;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly choice: TransportChoice;
-  readonly guard: WorkerGuard;
-  readonly catalog: Catalog;
-  readonly loopWatch: LoopWatch;
-  readonly tickets: Tickets;
-  readonly blockThreads: BlockThreads;
-  /** Null without certificates, and before they are opened. */
-  readonly trust: () => NodeTrust | null;
-}
-
-export interface NodeOptions extends ServiceOptions {
-  /** Start although most drives of the newest log file are missing. */
-  readonly degraded: boolean;
-  /** Take part although other nodes have seen the journal further on. Default: false. */
-  readonly acceptsOldDrives?: boolean;
-  /** Of a new file system; null: one. An old one must have as many, where it is not null. */
-  readonly shardCount: number | null;
-  readonly labels: readonly string[];
-  /** Sockets that its listener accepts. Default: `limits`. */
-  readonly connectionsMax?: number;
-  /** Descriptors for more open containers. Default: none. */
-  readonly spareFiles?: number;
-}
 
 const logCacheBytes = 8 << 20;
 const linkCloseTimeoutMs = 500;

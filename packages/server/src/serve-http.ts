@@ -7,7 +7,8 @@ import { readPageFiles } from "./dashboard/page-files.ts";
 import { SignIns } from "./dashboard/sign-ins.ts";
 import { DashboardSite } from "./dashboard/site.ts";
 import { HttpServer } from "./http/http-server.ts";
-import type { Node, NodeParts } from "./node.ts";
+import type { Node } from "./node.ts";
+import type { NodeParts } from "./node-parts.ts";
 import { trustHandlers } from "./trust/trust-handlers.ts";
 
 export interface HttpService {

@@ -19,6 +19,7 @@ import { TierHost } from "@cfs/tier";
 import { serviceHome } from "@cfs/trust";
 import { confinedToTenants } from "./trust/tenant-confinement.ts";
 import { adminHandlers } from "./admin/admin-service.ts";
+import type { AdminParts } from "./admin/admin-service.ts";
 import { refusedWhileDark } from "./admin/dark-status.ts";
 import { NodeStatus } from "./admin/node-status.ts";
 import { previewCall } from "./admin/preview-call.ts";
@@ -154,31 +155,21 @@ export async function openService(
   atStop("the watch over the load", () => insight.close());
   const webhooks = new Webhooks({ engine, notices: parts.sites.notices, clock, logger });
   atStop("webhooks", () => webhooks.close());
-  const cluster = {
-    webhooks,
-    drives,
-    nodes,
-    book,
-    reports,
-    keeper,
-    nodeCalls,
-    pairs: new PairBook(engine, clock),
-    policies: new Policies(engine),
-  };
-  stack.defer(parts.sites.attach(cluster.pairs));
-  const restores = stack.use(parts.restores.attach(engine, cluster.policies));
-  const calls = adminHandlers({ ...parts, ...cluster, insight, layouts, engine, tier, status, waits });
-  const more = { ...siteCalls({ ...parts, ...cluster }), ...maintenanceCalls({ ...parts, ...cluster, engine, turns }) };
-  return built(
-    {
-      status,
-      calls: refusedWhileDark(
-        engine.shards.team,
-        confinedToTenants(engine, { ...calls, ...more, ...restores.calls, ...previewCall({ ...parts, ...cluster, engine, turns }) }),
-      ),
-    },
-    new Metrics(engine, { webhooks, drives, status, sites: parts.sites }),
-  );
+  const cluster = { webhooks, drives, nodes, book, reports, keeper, nodeCalls, turns };
+  const calls = openCalls(stack, { ...parts, ...cluster, insight, layouts, engine, tier, status, waits });
+  return built({ status, calls }, new Metrics(engine, { webhooks, drives, status, sites: parts.sites }));
+}
+
+type CallsParts = Omit<ServiceParts, "insight"> & Omit<AdminParts, "pairs" | "policies"> & { readonly turns: Serial };
+
+/** The admin calls of the coordinator. Sites and restores use this epoch until `stack` ends. */
+function openCalls(stack: AsyncDisposableStack, given: CallsParts): ServingCalls {
+  const { engine, clock } = given;
+  const parts = { ...given, pairs: new PairBook(engine, clock), policies: new Policies(engine) };
+  stack.defer(parts.sites.attach(parts.pairs));
+  const restores = stack.use(parts.restores.attach(engine, parts.policies));
+  const calls = { ...adminHandlers(parts), ...siteCalls(parts), ...maintenanceCalls(parts), ...previewCall(parts), ...restores.calls };
+  return refusedWhileDark(engine.shards.team, confinedToTenants(engine, calls));
 }
 
 /** Each node answers for its shards, and the coordinator has the indexer. The result ends that. */

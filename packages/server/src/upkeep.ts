@@ -10,7 +10,7 @@ import type { EngineParts } from "@cfs/engine";
 import { DriveVerifier, Rebuilder } from "@cfs/engine";
 import type { FileGroupLog } from "@cfs/replication";
 import type { Handlers, RelayReport } from "@cfs/rpc";
-import type { NodeParts } from "./node.ts";
+import type { NodeParts } from "./node-parts.ts";
 
 export interface UpkeepParts extends NodeParts, Pick<EngineParts, "own" | "connectDrives"> {
   readonly log: FileGroupLog;

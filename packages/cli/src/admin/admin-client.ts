@@ -71,7 +71,7 @@ export async function withAdmin<T>(
       ...serviceClient(connection, trustService, trustCalls),
       dashboard: serviceClient(connection, dashboardService, dashboardCalls),
       address: client.peer,
-      grants: certificate?.grants ?? null,
+      grants: certificate instanceof OwnCertificate ? certificate.grants : (login?.grants ?? null),
     };
     return await work(admin).catch(async (reason: unknown) => Promise.reject(await withOldServers(reason, () => admin.nodeList())));
   } catch (reason) {

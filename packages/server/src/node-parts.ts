@@ -1,0 +1,46 @@
+/** What the start of a server has opened and decided before its node begins. */
+import type { Catalog } from "@cfs/catalog";
+import type { Clock, Logger, Random, SteadyClock } from "@cfs/core";
+import type { BlockThreads, OpenDrives, Tickets } from "@cfs/drives";
+import type { WorkerGuard } from "@cfs/engine";
+import type { TransportChoice } from "@cfs/rpc";
+import type { AbandonableIo, DriveKeys, MirroredKv } from "@cfs/storage";
+import type { LoopWatch } from "./insight/loop-watch.ts";
+import type { ServiceOptions } from "./service.ts";
+import type { NodeTrust } from "./trust/node-trust.ts";
+
+export interface NodeParts {
+  readonly io: AbandonableIo;
+  readonly keys: DriveKeys;
+  readonly store: MirroredKv;
+  readonly drives: OpenDrives;
+  readonly clock: Clock;
+  /** The machine's own, which goes on while this process stands still: for leases of leaders. */
+  readonly machineClock: Clock;
+  /** By which log and state judge their copies. */
+  readonly driveClock: SteadyClock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly choice: TransportChoice;
+  readonly guard: WorkerGuard;
+  readonly catalog: Catalog;
+  readonly loopWatch: LoopWatch;
+  readonly tickets: Tickets;
+  readonly blockThreads: BlockThreads;
+  /** Null without certificates, and before they are opened. */
+  readonly trust: () => NodeTrust | null;
+}
+
+export interface NodeOptions extends ServiceOptions {
+  /** Start although most drives of the newest log file are missing. */
+  readonly degraded: boolean;
+  /** Take part although other nodes have seen the journal further on. Default: false. */
+  readonly acceptsOldDrives?: boolean;
+  /** Of a new file system; null: one. An old one must have as many, where it is not null. */
+  readonly shardCount: number | null;
+  readonly labels: readonly string[];
+  /** Sockets that its listener accepts. Default: `limits`. */
+  readonly connectionsMax?: number;
+  /** Descriptors for more open containers. Default: none. */
+  readonly spareFiles?: number;
+}
