@@ -25,6 +25,7 @@ import { NodeStatus } from "./admin/node-status.ts";
 import { previewCall } from "./admin/preview-call.ts";
 import { Waits } from "./admin/waits.ts";
 import { Webhooks } from "./feed/webhooks.ts";
+import { browseCalls } from "./files/browse-calls.ts";
 import type { RestoreHost } from "./files/restore-host.ts";
 import { Metrics } from "./http/metrics.ts";
 import { scrubDamageEvent } from "./insight/action-events.ts";
@@ -160,7 +161,7 @@ export async function openService(
   return built({ status, calls }, new Metrics(engine, { webhooks, drives, status, sites: parts.sites }));
 }
 
-type CallsParts = Omit<ServiceParts, "insight"> & Omit<AdminParts, "pairs" | "policies"> & { readonly turns: Serial };
+type CallsParts = Omit<ServiceParts, "insight" | "drives"> & Omit<AdminParts, "pairs" | "policies"> & { readonly turns: Serial };
 
 /** The admin calls of the coordinator. Sites and restores use this epoch until `stack` ends. */
 function openCalls(stack: AsyncDisposableStack, given: CallsParts): ServingCalls {
@@ -168,8 +169,8 @@ function openCalls(stack: AsyncDisposableStack, given: CallsParts): ServingCalls
   const parts = { ...given, pairs: new PairBook(engine, clock), policies: new Policies(engine) };
   stack.defer(parts.sites.attach(parts.pairs));
   const restores = stack.use(parts.restores.attach(engine, parts.policies));
-  const calls = { ...adminHandlers(parts), ...siteCalls(parts), ...maintenanceCalls(parts), ...previewCall(parts), ...restores.calls };
-  return refusedWhileDark(engine.shards.team, confinedToTenants(engine, calls));
+  const calls = { ...adminHandlers(parts), ...siteCalls(parts), ...maintenanceCalls(parts), ...previewCall(parts) };
+  return refusedWhileDark(engine.shards.team, confinedToTenants(engine, { ...calls, ...browseCalls(engine), ...restores.calls }));
 }
 
 /** Each node answers for its shards, and the coordinator has the indexer. The result ends that. */

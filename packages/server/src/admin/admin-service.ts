@@ -18,7 +18,6 @@ import { tierHandlers } from "@cfs/tier";
 import type { TierHost } from "@cfs/tier";
 import { feedCalls } from "../feed/feed-calls.ts";
 import type { Webhooks } from "../feed/webhooks.ts";
-import { browseCalls } from "../files/browse-calls.ts";
 import type { Policies } from "../policies/policies.ts";
 import type { FleetCalls } from "../fleet/fleet-calls.ts";
 import { cacheCalls } from "./cache-calls.ts";
@@ -59,7 +58,9 @@ export interface AdminParts
   readonly logger: Logger;
 }
 
-export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" | "maintenance" | "preview" | "restore"}${string}`> {
+export function adminHandlers(
+  parts: AdminParts,
+): Omit<ServingCalls, `${"site" | "maintenance" | "preview" | "browse" | "restore"}${string}`> {
   return withSharedPolls(exactHandlers(parts), parts);
 }
 
@@ -73,7 +74,6 @@ function exactHandlers(parts: AdminParts): ReturnType<typeof adminHandlers> {
     ...indexCalls(parts.catalog),
     ...encryptionCalls(parts),
     ...trashCalls(engine, policies),
-    ...browseCalls(engine),
     ...quotaCalls(engine, policies),
     ...reduceCalls(engine, policies, parts.clock),
     ...tenantCalls(parts),
