@@ -139,10 +139,13 @@ async function viewer({ browser, page, cfs, paste }: Desk): Promise<void> {
   await other.close();
 }
 
-async function tenantAdmin({ browser, page, cfs, paste }: Desk): Promise<void> {
+async function tenantAdmin({ cluster, browser, page, cfs, paste }: Desk): Promise<void> {
+  await mkdir(join(cluster.base, "mnt/team b"));
+  await cfs("admin tenant create b --path '/team b'");
+  await page.reload();
   let dialog = await Dialog.open(page, "Add a client");
   await dialog.box.getByLabel("Role").selectOption("Administrator of a tenant");
-  await dialog.box.getByLabel("Tenant", { exact: true }).selectOption("a");
+  await dialog.box.getByLabel("Tenant", { exact: true }).selectOption("b");
   await paste(await dialog.command());
   await dialog.submit("Run this");
   await paste(await dialog.command(), "team");
@@ -151,7 +154,7 @@ async function tenantAdmin({ browser, page, cfs, paste }: Desk): Promise<void> {
   await visit(other, "Snapshots");
   dialog = await Dialog.open(other, "Create a snapshot", { Directory: "/", Name: "own" });
   await dialog.refuses("not possible");
-  await dialog.fill({ Directory: path });
+  await dialog.fill({ Directory: "/team b" });
   await dialog.finish(".snapshots/own");
   await other.close();
 }
@@ -168,7 +171,7 @@ async function tenantEnd({ page, cfs, paste }: Desk): Promise<void> {
   await dialog.says("1 S3 key.");
   await dialog.confirm("a");
   await dialog.finish("is removed");
-  expect(await cfs("admin tenant list")).toEqual({ tenants: [] });
+  expect(await cfs("admin tenant list")).toMatchObject({ tenants: [{ name: "b" }] });
   expect(JSON.stringify(await cfs("admin audit"))).toMatch(/client \w{8} at 127[^}]*remove tenant/);
   await visit(page, "Events");
   await expectText(page, "History", "removed the tenant a");
