@@ -107,7 +107,7 @@ beforeAll(async () => {
   await plantNames();
   [viewer, operator, tenant] = await Promise.all([enrolled("viewer"), enrolled("operator"), enrolled("tenant-admin:a")]);
   const { nodes } = await admin.call<NodeListReply>("nodeList");
-  expect(nodes.find(({ role }) => role === "ROLE_COORDINATES")?.address).toBe(first);
+  if (nodes.find(({ role }) => role === "ROLE_COORDINATES")?.address !== first) throw new Error("the first server does not coordinate");
 }, 300_000);
 afterAll(() => (whyNot === null ? site[Symbol.asyncDispose]() : undefined));
 
