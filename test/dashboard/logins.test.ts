@@ -184,6 +184,8 @@ async function terminals(): Promise<void> {
   expect(denied).toContain("denied at the provider");
   expect(await cfsIn(laptop, "admin key create --user 7")).toMatchObject({ code: 0 });
   expect(await adminText("events")).toMatch(/ada@example.org \[subject id-ada\] at \S+ has /);
+  await site.admin("snapshot create /a --name one");
+  expect(await cfsIn(laptop, "admin snapshot restore one --to /copy")).toMatchObject({ code: 0 });
   cpSync(laptop, copy, { recursive: true });
   expect((await cfsIn(laptop, "logout")).stdout).toContain("logged out");
   expect((await cfsIn(copy, "admin node list")).stderr).toMatch(/has signed out[^]*cfs login --server/);

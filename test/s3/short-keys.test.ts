@@ -25,7 +25,7 @@ const urlOf = ({ port }: Service): string => `http://127.0.0.1:${port}`;
 const codeOf = (call: Promise<unknown>): Promise<string> =>
   call.then(
     () => "ok",
-    (error: Error & { Code?: string }) => error.Code ?? error.message,
+    (error: unknown) => (error as { Code?: string }).Code ?? String(error),
   );
 let site: S3Site;
 let provider: TestProvider;

@@ -4,6 +4,7 @@
  * Invariant: only the subject identifies. People can often choose their names, so a name is one
  * plain word, and each record has the subject beside it.
  */
+import { hash } from "node:crypto";
 import { CfsError } from "@cfs/core";
 import { subjectCharsMax } from "./identity-token.ts";
 
@@ -33,6 +34,11 @@ export function personOf({ sub: subject, email, email_verified: isVerified, pref
 /** For the audit log and for events. */
 export function personName({ name, subject }: Person): string {
   return `${name} [subject ${subject}]`;
+}
+
+/** The gateway of a tenant learns of revocations, and need not learn whose they are. */
+export function personHash(subject: string): string {
+  return hash("sha256", subject).slice(0, 32);
 }
 
 function fieldOf(value: unknown, name: string): unknown {

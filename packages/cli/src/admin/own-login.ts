@@ -34,12 +34,16 @@ export async function loginFor(clock: Clock, server: ServerAddress): Promise<Cli
   return machine === null ? (candidates[0]?.credentials ?? null) : store.load(machine.credentials.clusterId);
 }
 
-export function openLogin(clock: Clock, login: ClientCredentials, server: ServerAddress): Pick<OwnCertificate, "security" | "cluster"> {
+export function openLogin(
+  clock: Clock,
+  login: ClientCredentials,
+  server: ServerAddress,
+): Pick<OwnCertificate, "security" | "cluster" | "grants"> {
   const { untilSec } = datesOf(login.certificate);
   if (clock.wallTime().sec >= untilSec)
     throw withLoginHint(new CfsError("KEY_EXPIRED", `your login has ended at ${new Date(untilSec * 1000).toISOString()}`), server);
   const others = [...(server.others ?? []), ...login.addresses.filter((one) => one !== formatAddress(server)).map(addressOf)];
-  return { security: clusterSecurity(clock, login.clusterId, login), cluster: { ...server, others } };
+  return { security: clusterSecurity(clock, login.clusterId, login), cluster: { ...server, others }, grants: login.grants };
 }
 
 export function withLoginHint(reason: unknown, server: ServerAddress): unknown {

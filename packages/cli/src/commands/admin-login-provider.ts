@@ -30,7 +30,7 @@ export function endedText({ endedCount }: LoginChangeReply): string {
   return `${endedCount === 0 ? "no login has" : endedCount === 1 ? "1 login has" : `${formatCount(endedCount)} logins have`} ended`;
 }
 
-function printProvider({ provider = null, redirectUris, silentServers, authority, address }: LoginProviderShowReply, ui: Ui): void {
+function printProvider({ provider, redirectUris, silentServers, authority, address }: LoginProviderShowReply, ui: Ui): void {
   if (provider === null) ui.print("there is no login provider; see: cfs admin login-provider set --help");
   else {
     ui.print(`issuer        ${shownText(provider.issuer)}${provider.hasCa ? ", own CA" : ""}`);

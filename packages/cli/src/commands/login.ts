@@ -68,7 +68,7 @@ async function waitForPerson(
   for (;;) {
     await setTimeout(intervalSec * 1000, undefined, { signal }).catch(() => signal.throwIfAborted());
     try {
-      const { issued = null, login = null, isTooFast } = await ask();
+      const { issued, login, isTooFast } = await ask();
       if (issued !== null && login !== null) return [issued, login];
       if (isTooFast) intervalSec += 5;
       silenceCount = 0;
@@ -83,11 +83,9 @@ async function runLogin(flags: LoginFlags, ui: Ui): Promise<void> {
   const clock = systemClock();
   const parts = { clock, security: securityFor(clock, flags) };
   const options = { timeoutMs: slowMs, signal: ui.signal };
-  const client = await UnaryClient.openAny(parts, server, { ...options, ...connecting });
-  const begun = await client
-    .call(trustService.loginBegin, {}, options)
-    .catch(explainOldServer)
-    .finally(() => client.close());
+  await using client = await UnaryClient.openAny(parts, server, { ...options, ...connecting });
+  const begun = await client.call(trustService.loginBegin, {}, options).catch(explainOldServer);
+  await client.close();
   ui.note(`open ${begun.url}`);
   ui.note(`and confirm the code ${begun.userCode}`);
   const { key, request: certificateRequest } = await createRequest();

@@ -48,7 +48,7 @@ const loginColumns: readonly Column<LoginInfo>[] = [
   },
 ];
 
-function Provider({ provider = null, logins }: LoginProviderShowReply & PersonListReply): JSX.Element {
+function Provider({ provider, logins }: LoginProviderShowReply & PersonListReply): JSX.Element {
   if (provider === null)
     return <Empty title="People cannot sign in with the logins of your company" command="cfs admin login-provider set --help" />;
   return (

@@ -33,7 +33,9 @@ test("a session token does not show the secret, and no changed one counts", () =
   expect(open(token)).toBe(secretKey);
   expect(token).not.toContain(secretKey);
   fc.assert(
-    fc.property(changed(token), (text) => void expect(() => open(text)).toThrow(S3Error)),
+    fc.property(changed(token), (text) => {
+      expect(() => open(text)).toThrow(S3Error);
+    }),
     { numRuns: 1_000 },
   );
 });

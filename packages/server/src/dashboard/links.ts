@@ -14,7 +14,7 @@ import { addressOf, addressText, UnaryClient } from "@cfs/rpc";
 import type { Address, Handlers } from "@cfs/rpc";
 import { fingerprintOf, isGrant, isLoopback } from "@cfs/trust";
 import type { PeerIdentity } from "@cfs/trust";
-import { loginStanding, withPerson } from "../login/login-standing.ts";
+import { loginStanding, withPerson } from "../trust/login/login-standing.ts";
 import type { NodeTrust } from "../trust/node-trust.ts";
 import { ownAddress } from "../trust/reachable.ts";
 import type { SpareLink } from "./contract.ts";

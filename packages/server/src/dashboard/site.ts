@@ -10,7 +10,7 @@ import type { AdminService } from "@cfs/api";
 import { CfsError, withoutCallNames } from "@cfs/core";
 import { addressText } from "@cfs/rpc";
 import type { CallContext, Handlers } from "@cfs/rpc";
-import { identityOfLogin } from "../login/login-standing.ts";
+import { identityOfLogin } from "../trust/login/login-standing.ts";
 import { peerName } from "../trust/cluster-trust.ts";
 import type { AddressReply, LoginStart, Refusal, SignInReply } from "./contract.ts";
 import { shownIssuers } from "./issuers.ts";

@@ -23,7 +23,7 @@ import {
   secretHash,
 } from "@cfs/trust";
 import type { Grant, Keyring, KeyringEntry, NodeSecrets, PeerIdentity, Role } from "@cfs/trust";
-import { loginStanding } from "../login/login-standing.ts";
+import { loginStanding } from "./login/login-standing.ts";
 import type { AuthorityKeys } from "./authority-secret.ts";
 
 /** The first shard, as this node reaches it. */

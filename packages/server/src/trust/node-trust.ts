@@ -18,7 +18,7 @@ import type { Address, ClientSecurity, RpcServer } from "@cfs/rpc";
 import type { TextCipher } from "@cfs/storage";
 import { createAuthority, createRequest, CredentialStore, kerberosService, keyringLabel, lifetimes } from "@cfs/trust";
 import type { NodeSecrets, PeerIdentity } from "@cfs/trust";
-import { LoginDesk } from "../login/login-desk.ts";
+import { LoginDesk } from "./login/login-desk.ts";
 import { AuditLog } from "./audit-log.ts";
 import { shipAudit } from "./audit-shipper.ts";
 import { AuthorityRotation } from "./authority-rotation.ts";

@@ -11,7 +11,7 @@ import type { Clock } from "@cfs/core";
 import type { Credentials, KnownPeer, ServerSecurity } from "@cfs/rpc";
 import { expired, judgeCertificate, mayCall } from "@cfs/trust";
 import type { AuditFact, JudgedPeer } from "@cfs/trust";
-import { withPerson } from "../login/login-standing.ts";
+import { withPerson } from "./login/login-standing.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { callRefusal } from "./call-refusal.ts";
 import { peerName } from "./cluster-trust.ts";

@@ -20,7 +20,7 @@ import type { CallContext, Handlers } from "@cfs/rpc";
 import { fingerprintOf, grantKinds, isGrant, lifetimes } from "@cfs/trust";
 import type { Role } from "@cfs/trust";
 import { clientNamed } from "../admin/client-named.ts";
-import { loginHandlers } from "../login/login-handlers.ts";
+import { loginHandlers } from "./login/login-handlers.ts";
 import { replyOf } from "./certificate-reply.ts";
 import { peerName } from "./cluster-trust.ts";
 import type { ClusterTrust, IssuedCertificate } from "./cluster-trust.ts";

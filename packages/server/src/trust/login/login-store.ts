@@ -3,11 +3,11 @@ import { CfsError, pause } from "@cfs/core";
 import type { Clock, ErrorCode, Logger, Random } from "@cfs/core";
 import { endOfLogin, loginsMax, rulesWithLogins } from "@cfs/namespace";
 import type { Login, LoginBook, LoginStep } from "@cfs/namespace";
-import type { AuditLog } from "../trust/audit-log.ts";
-import { readSecrets } from "../trust/authority-secret.ts";
-import type { SecretPlace } from "../trust/authority-secret.ts";
-import type { ClusterTrust, TrustLog } from "../trust/cluster-trust.ts";
-import type { PeerCheck } from "../trust/peer-check.ts";
+import type { AuditLog } from "../audit-log.ts";
+import { readSecrets } from "../authority-secret.ts";
+import type { SecretPlace } from "../authority-secret.ts";
+import type { ClusterTrust, TrustLog } from "../cluster-trust.ts";
+import type { PeerCheck } from "../peer-check.ts";
 
 export interface LoginParts {
   readonly cluster: ClusterTrust;

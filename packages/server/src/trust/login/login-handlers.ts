@@ -4,7 +4,7 @@ import { CfsError } from "@cfs/core";
 import { revocationsMax } from "@cfs/namespace";
 import type { CallContext, Handlers } from "@cfs/rpc";
 import { personOf } from "@cfs/trust";
-import type { NodeTrust } from "../trust/node-trust.ts";
+import type { NodeTrust } from "../node-trust.ts";
 import { loginInfo } from "./login-standing.ts";
 import type { LoginStore } from "./login-store.ts";
 

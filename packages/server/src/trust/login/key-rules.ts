@@ -4,17 +4,27 @@
  *
  * Invariant: only a rule gives access to data. Neither a role nor `issuer allow` does.
  */
-import { hash } from "node:crypto";
 import type { KeyAssumeReply, KeyAssumeRequest, KeyRuleInfo } from "@cfs/api";
 import { assert, CfsError, tenantIdOf } from "@cfs/core";
 import { keyRulesMax, subjectRuleFor } from "@cfs/namespace";
 import type { IssuerSettings, KeyRule } from "@cfs/namespace";
 import type { CallContext } from "@cfs/rpc";
-import { checkKeyRule, claimsIn, groupsOf, newAccessKey, personName, personOf, sealingKeyOf, shownClaim, TokenRefusal } from "@cfs/trust";
+import {
+  checkKeyRule,
+  claimsIn,
+  groupsOf,
+  newAccessKey,
+  personHash,
+  personName,
+  personOf,
+  sealingKeyOf,
+  shownClaim,
+  TokenRefusal,
+} from "@cfs/trust";
 import type { Claims } from "@cfs/trust";
-import { tenantNamed } from "../admin/tenant-calls.ts";
-import { peerName } from "../trust/cluster-trust.ts";
-import { IssuerKeys } from "../trust/issuer-keys.ts";
+import { tenantNamed } from "../../admin/tenant-calls.ts";
+import { peerName } from "../cluster-trust.ts";
+import { IssuerKeys } from "../issuer-keys.ts";
 import { Allowance } from "./allowance.ts";
 import type { LoginParts, LoginStore } from "./login-store.ts";
 
@@ -23,11 +33,6 @@ const tradesPerMinute = 600;
 /** No issuer can have this name. */
 const providerName = "of the logins";
 const nothing = { refusal: "", reason: "", ruleKey: "", subject: "", issuer: "", audience: "", holder: { person: "", serial: 0 } };
-
-/** The gateway of a tenant learns of revocations, and need not learn whose they are. */
-export function personHash(subject: string): string {
-  return hash("sha256", subject).slice(0, 32);
-}
 
 function stsCodeOf(error: CfsError): string {
   if (!(error instanceof TokenRefusal)) return error.code === "AGAIN" ? "Throttling" : "AccessDenied";

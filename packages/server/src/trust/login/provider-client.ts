@@ -9,7 +9,7 @@ import type { Clock } from "@cfs/core";
 import type { LoginProvider } from "@cfs/namespace";
 import { groupsOf, loadOpenId, providerUrlOf, shownClaim } from "@cfs/trust";
 import type { Claims, OpenId } from "@cfs/trust";
-import { fetchFromIssuer } from "../trust/issuer-fetch.ts";
+import { fetchFromIssuer } from "../issuer-fetch.ts";
 
 export interface CodeChecks {
   readonly redirectUri: string;

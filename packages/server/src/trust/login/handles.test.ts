@@ -1,8 +1,8 @@
 import { ManualClock } from "@cfs/core/testing";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { entriesMax, SignIns } from "../dashboard/sign-ins.ts";
-import type { Visitor } from "../dashboard/sign-ins.ts";
+import { entriesMax, SignIns } from "../../dashboard/sign-ins.ts";
+import type { Visitor } from "../../dashboard/sign-ins.ts";
 import { Allowance } from "./allowance.ts";
 import { Handles, handleSec } from "./handles.ts";
 

@@ -11,7 +11,7 @@ import type { Login, LoginProvider } from "@cfs/namespace";
 import type { CallContext } from "@cfs/rpc";
 import { bestMapping, groupsOf, lifetimes, personName, personOf, providerUrlOf, shownClaim } from "@cfs/trust";
 import type { Claims } from "@cfs/trust";
-import { replyOf } from "../trust/certificate-reply.ts";
+import { replyOf } from "../certificate-reply.ts";
 import { Allowance } from "./allowance.ts";
 import { Handles } from "./handles.ts";
 import { KeyRules } from "./key-rules.ts";

@@ -1,4 +1,4 @@
-/** Limits how often each sender does a thing, so that one of them cannot use up the share of all. */
+/** Limits how often each sender does a thing, so that one cannot use up the share of all. */
 import { CfsError, RecentMap } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 
