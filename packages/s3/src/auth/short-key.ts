@@ -7,13 +7,15 @@
  * Invariant: proof and secret are different HMACs, because a presigned URL shows the token.
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
-import type { PersonSerial } from "@cfs/api";
 import { S3Error } from "../http/s3-error.ts";
 
-export interface ShortKey extends PersonSerial {
+export interface ShortKey {
   readonly accessKey: string;
   readonly ruleKey: string;
   readonly untilSec: number;
+  /** By these two, a later revocation of its holder ends it. */
+  readonly person: string;
+  readonly serial: number;
 }
 
 const tokenPattern = /^1\.(\w{20})\.(\w{20})\.(\d{1,12})\.([0-9a-f]{0,32})\.(\d{1,15})\.[0-9a-f]{40}$/;
