@@ -185,8 +185,8 @@ async function terminals(): Promise<void> {
   expect(await cfsIn(laptop, "admin key create --user 7")).toMatchObject({ code: 0 });
   expect(await adminText("events")).toMatch(/ada@example.org \[subject id-ada\] at \S+ has /);
   await site.admin("snapshot create /a --name one");
-  const { stdout, stderr } = await cfsIn(laptop, "admin snapshot restore one --to /copy");
-  expect(stdout, stderr).toContain("restored /copy");
+  const { stdout, stderr } = await cfsIn(laptop, "admin snapshot restore one --to /a/copy");
+  expect(stdout, stderr).toContain("restored /a/copy");
   cpSync(laptop, copy, { recursive: true });
   expect((await cfsIn(laptop, "logout")).stdout).toContain("logged out");
   expect((await cfsIn(copy, "admin node list")).stderr).toMatch(/has signed out[^]*cfs login --server/);
