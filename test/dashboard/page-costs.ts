@@ -29,8 +29,8 @@ export async function loadPage(page: Page, url: string): Promise<PageCosts> {
     const all = (performance.getEntriesByType("resource") as PerformanceResourceTiming[]).filter(({ name }) => name.includes("/api/"));
     const calls = [...new Map(all.toReversed().map((call) => [call.name, call])).values()];
     const [slowest] = calls.toSorted((one, other) => other.duration - one.duration);
-    const failures = [...document.querySelectorAll(".failure, .empty")].filter(
-      (one) => one.matches(".failure") || one.textContent.includes("has a defect"),
+    const failures = [...document.querySelectorAll(".failure, .empty, .unknown")].filter(
+      (one) => one.matches(".failure") || /has a defect|until the servers answer/.test(one.textContent),
     );
     return {
       readyMs,

@@ -28,7 +28,7 @@ test.skipIf(whySkipped("the dashboard") !== null)("the pages of a large cluster 
       .getByRole("group", { name: `Pages: ${list}` })
       .getByText("Next")
       .press("Enter");
-  for (const title of ["Overview", "Space", "Mounts", "Servers"]) await visit(title);
+  for (const title of ["Overview", "Space", "Files", "Mounts", "Servers"]) await visit(title);
   const cards = page.getByRole("article");
   expect((await cards.allInnerTexts()).map((text) => text.includes("down"))).toEqual(Array.from({ length: 24 }, (_, at) => at < 4));
   await next("Servers");

@@ -75,6 +75,7 @@ const knowsPolls: { readonly [N in Name as "isPoll" extends keyof RequestOf<N> ?
   health: true,
   space: true,
   top: true,
+  policyShow: true,
   clientList: true,
   workerList: true,
   gatewayList: true,

@@ -52,7 +52,7 @@ export function WorkersPanel(): JSX.Element {
     <Panel title="Background work">
       <Loaded answer={useCall("workerList", {}, { everyMs: 5_000 })}>
         {({ workers, omittedCount = 0 }) => {
-          if (workers.length + omittedCount === 0) return <p class="unknown">Not known until the servers answer.</p>;
+          if (workers.length + omittedCount === 0) return <p class="unknown">Not known until all servers answer.</p>;
           const active = workers.filter(({ state }) => state !== "WORKER_IDLE");
           if (active.length === 0) return <p class="unknown">All {counted(workers.length + omittedCount, "worker")} are idle.</p>;
           return <Table label="Workers that are not idle" columns={workerColumns} rows={active} rowsAtFirst={10} />;

@@ -13,7 +13,7 @@ function* pagesOf<Item>(items: readonly Item[]): Generator<Item[], void, void> {
 export function policyCalls(policies: Policies): Pick<ServingCalls, `policy${"Set" | "Show" | "Plan" | "List"}`> {
   return {
     policySet: async (request, context) => ({ steps: await policies.as(context).set(request) }),
-    policyShow: ({ path }) => policies.show(path),
+    policyShow: ({ path, isPoll }) => policies.show(path, isPoll),
     async *policyPlan({ wishes, mayShorten }, context) {
       for (const steps of pagesOf(await policies.as(context).plan(wishes, mayShorten))) yield { steps };
     },

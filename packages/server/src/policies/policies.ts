@@ -138,8 +138,9 @@ export class Policies {
     return [...found.values()].sort((one, other) => (one.path < other.path ? -1 : 1));
   }
 
-  async show(text: string): Promise<PolicyShowReply> {
-    await this.#engine.snapshots.flushMounts();
+  async show(text: string, isPoll = false): Promise<PolicyShowReply> {
+    if (isPoll) this.#engine.snapshots.mustBeSupported();
+    else await this.#engine.snapshots.flushMounts();
     const directory = await this.#directoryOf(pathOfSpelling(text));
     const line = await lineOf(this.#engine, directory);
     const sources: Omit<PolicySource, "excluded">[] = [];
