@@ -7,6 +7,7 @@
 import { mock } from "node:test";
 import { assert, CfsError, ownVersion, pause, silentLogger, systemClock, systemRandom } from "@cfs/core";
 import type { Clock } from "@cfs/core";
+import { UnaryClient } from "@cfs/rpc";
 import { Engine, NodeCalls } from "@cfs/testkit/scale";
 import {
   DashboardSite,
@@ -113,6 +114,9 @@ export async function serveSimulatedSite(cluster: SimCluster): Promise<Simulated
   // The timers of a Clock hold no process.
   stack.use(setInterval(nothing, 60_000));
   stack.adopt(Object.getOwnPropertyDescriptors(NodeCalls.prototype), (real) => void Object.defineProperties(NodeCalls.prototype, real));
+  // The page asks for links to other servers, and their made-up addresses must not be dialled.
+  const dialling = mock.method(UnaryClient, "open", () => Promise.reject(new CfsError("UNREACHABLE", "a simulated node has no port")));
+  stack.defer(() => dialling.mock.restore());
   const clock = clockFrom(cluster.wires.clocks.get(engine.shards.team.self)?.monotonicMs() ?? 0, signal);
   const callCounts = connectNodes(cluster, engine, clock);
   standInForMounts(engine, clock);
