@@ -49,6 +49,9 @@ test("all ranges have the same rate, and the readers of 200 nodes share their qu
     others: () => Array.from({ length: 199 }, (_, at) => ({ number: at + 2, isUp: true })),
     fetch: async (_, afterMs, rangeMs) => (fetchCount++, traffic.stepsAfter(afterMs, rangeMs)),
   });
+  const pass = async (timeMs: number): Promise<void> => {
+    for (let ms = 0; ms < timeMs; ms += 20) await clock.run(20);
+  };
   clock.advance(500);
   for (let ms = 0; ms < 4 * hourMs; ms += 2_000) clock.advance(2_000);
   for (const [rangeMs, length] of [
@@ -58,13 +61,14 @@ test("all ranges have the same rate, and the readers of 200 nodes share their qu
     [30 * dayMs, 2],
     [0, 450],
   ] as const) {
+    const [early] = await Promise.all([traffic.figures(0, rangeMs), pass(2_000)]);
+    expect(early.silentNodes.length).toBeGreaterThan(0);
     const { steps } = await traffic.figures(0, rangeMs);
     expect(steps.map(({ operations }) => operations)).toEqual(Array.from({ length }, () => 200));
   }
   fetchCount = 0;
   for (let second = 0; second < 20; second++) {
-    clock.advance(1_000);
-    const [{ steps, silentNodes }] = await Promise.all([traffic.figures(0), traffic.figures(0)]);
+    const [{ steps, silentNodes }] = await Promise.all([traffic.figures(0), traffic.figures(0), pass(1_000)]);
     expect([steps.at(-1)?.operations, silentNodes]).toEqual([200, []]);
   }
   expect(fetchCount).toBe(2 * 199);

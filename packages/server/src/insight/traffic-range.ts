@@ -5,7 +5,7 @@
  * large cluster or a long range has one in 10 s at most.
  */
 import type { FiguresReply, FigureStep, TrafficStep } from "@cfs/api";
-import { waitAtMost } from "@cfs/core";
+import { pause, waitAtMost } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { smallClusterNodesMax } from "@cfs/engine";
 import { pollPatienceMs, roundMs } from "../admin/shared-round.ts";
@@ -28,9 +28,12 @@ interface Peer {
   fetching: Promise<void> | null;
 }
 
+/** The figures end so much before the present at most. */
+const lateMs = 2 * roundMs;
 const waitMs = 1_000;
-/** The first replies are long. With few at once, the other calls of the page get in between. */
+/** The first replies are long. With few at once and a rest, other work gets in between. */
 const fetchesAtOnce = 4;
+const restMs = 20;
 
 export class TrafficRange {
   readonly rangeMs: number;
@@ -68,7 +71,7 @@ export class TrafficRange {
     [this.#sums, this.#endedMs] = [sums, timeMs];
     if (step.operations + step.readSeconds + step.commitSeconds === 0) return;
     // The clock may have been set back.
-    this.#own = [...this.#own.filter((one) => one.timeMs > timeMs - this.rangeMs && one.timeMs < timeMs), { timeMs, ...step }];
+    this.#own = [...this.#own.filter((one) => one.timeMs > timeMs - this.rangeMs - lateMs && one.timeMs < timeMs), { timeMs, ...step }];
   }
 
   /** Of this node, the oldest first. */
@@ -106,13 +109,16 @@ export class TrafficRange {
       this.#round = null;
     });
     await (isLarge ? waitAtMost(clock, pollPatienceMs, this.#round) : this.#round);
-    return ageMs() < 2 * roundMs ? this.#roundMs : nowMs;
+    return ageMs() < lateMs ? this.#roundMs : nowMs;
   }
 
   async #askAll(nodes: readonly number[], isLarge: boolean): Promise<void> {
     const left = nodes.values();
     const ask = async (): Promise<void> => {
-      for (const node of left) await waitAtMost(this.#parts.clock, isLarge ? pollPatienceMs : waitMs, this.#fetch(node));
+      for (const node of left) {
+        await waitAtMost(this.#parts.clock, isLarge ? pollPatienceMs : waitMs, this.#fetch(node));
+        if (isLarge) await pause(this.#parts.clock, restMs);
+      }
     };
     await Promise.all(Array.from({ length: isLarge ? fetchesAtOnce : nodes.length }, ask));
   }
