@@ -784,6 +784,9 @@ importers:
       '@cfs/mount':
         specifier: workspace:*
         version: link:../mount
+      '@cfs/native':
+        specifier: workspace:*
+        version: link:../../native
       '@cfs/rpc':
         specifier: workspace:*
         version: link:../rpc

@@ -7,7 +7,7 @@
  * exact command is printed and the set-up stops.
  */
 import { spawnSync } from "node:child_process";
-import { accessSync, constants, existsSync, readFileSync, readdirSync, rmSync } from "node:fs";
+import { accessSync, constants, existsSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { SetupProblem, ownRust, pinnedEnvironment, probe, root, run, say } from "./step.mjs";
 
@@ -96,6 +96,10 @@ const needs = [
   { apt: "samba-vfs-modules", for: "test", found: () => hasLibrary("samba/vfs/acl_xattr.so") },
   { apt: "samba-testsuite", for: "test", found: () => onPath("smbtorture") },
   { apt: "smbclient", for: "test", found: () => onPath("smbclient") },
+  { apt: "winbind", for: "test:system", isService: true, found: () => onPath("winbindd") },
+  { apt: "libnss-winbind", for: "test:system", found: () => hasLibrary("libnss_winbind.so.2") },
+  { apt: "samba-ad-dc", for: "test:system", isService: true, found: () => onPath("samba") && hasLibrary("samba/ldb/samldb.so") },
+  { apt: "samba-ad-provision", for: "test:system", found: () => existsSync("/usr/share/samba/setup/provision.ldif") },
   { apt: "kmod", for: "test", found: () => onPath("modprobe") },
   { apt: "dpkg-dev", for: "test:system", found: () => onPath("dpkg-source") },
   { apt: "samba-dev", for: "test:system", found: () => existsSync("/usr/include/samba-4.0/gen_ndr") },
@@ -183,6 +187,7 @@ function installCommand(packages) {
   return `${onPath("apt-get") ? "apt-get install --no-install-recommends" : "dnf install"} ${packages.join(" ")}`;
 }
 
+const nameSwitchPath = "/etc/nsswitch.conf";
 const epel = "RHEL has some of these packages in EPEL and CRB.";
 
 async function install(packages) {
@@ -218,7 +223,10 @@ export async function checkSystem(level) {
     }
     const cure = `Run: sudo ${installCommand(missing)}${hasDnf ? `\n  ${epel}` : ""}`;
     if (!isRoot()) throw new SetupProblem(`system packages are missing: ${missing.join(" ")}`, cure);
+    // This package enters itself into the name service. The tests have a file of their own.
+    const nameSwitch = missing.includes("libnss-winbind") && existsSync(nameSwitchPath) ? readFileSync(nameSwitchPath) : null;
     await install(missing);
+    if (nameSwitch !== null) writeFileSync(nameSwitchPath, nameSwitch);
     // Debian starts a server when it is installed. The tests start their own.
     const services = unmet.filter((need) => need.isService && missing.includes(need.apt)).flatMap((need) => need.units ?? need.apt);
     if (services.length > 0) probe("systemctl", ["disable", ...(existsSync("/run/systemd/system") ? ["--now"] : []), ...services]);

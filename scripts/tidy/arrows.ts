@@ -55,7 +55,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   nfs: ["core", "metrics", "native", "object-store", "namespace", "storage", "rpc", "vfs", "session", "client"],
   s3: ["core", "metrics", "native", "trust", "namespace", "storage", "rpc", "api", "vfs", "session", "client"],
   mount: ["core", "metrics", "native", "traces", "rpc", "api", "vfs", "session", "fuse", "client"],
-  smb: ["core", "metrics", "rpc", "client", "mount"],
+  smb: ["core", "metrics", "native", "rpc", "client", "mount"],
   csi: ["core", "metrics", "native", "rpc", "api", "vfs", "client", "mount"],
   sync: ["core", "native", "object-store"],
   dashboard: ["core", "api", "server"],

@@ -102,14 +102,14 @@ export class Machine {
 
 export type NewMachine = (name: string, disks?: readonly string[], init?: "systemd" | "none") => Promise<Machine>;
 
-/** A network whose machines end with the test. */
-export async function newSite(): Promise<NewMachine> {
+/** A network whose machines end with the test, or when `atEnd` says so. */
+export async function newSite(atEnd: (end: () => Promise<void>) => void = onTestFinished): Promise<NewMachine> {
   const base = mkdtempSync(join(tmpdir(), "cfs-install-"));
   mkdirSync(join(base, "cache"));
   chmodSync(join(base, "cache"), 0o1777);
   const network = await Network.start(env);
   const machines: Machine[] = [];
-  onTestFinished(async () => {
+  atEnd(async () => {
     for (const machine of machines.toReversed()) await machine.dispose();
     network.close();
     rmSync(base, { recursive: true, force: true });

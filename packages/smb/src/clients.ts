@@ -1,5 +1,5 @@
 /** Who is connected to a gateway, as smbstatus(1) reports it. */
-import { signalProcess } from "./smbd.ts";
+import { signalProcess } from "./daemon.ts";
 import type { Samba } from "./samba.ts";
 
 /** One login. A machine can have several. */

@@ -10,7 +10,7 @@ import { shownText, UsageError } from "@cfs/core";
 import type { Address } from "@cfs/core";
 import { hostsAllow } from "./hosts-allow.ts";
 
-type Settings = Readonly<Record<string, string | number | boolean>>;
+export type Settings = Readonly<Record<string, string | number | boolean>>;
 export type Sections = readonly (readonly [name: string, settings: Settings])[];
 
 export interface ShareRules {

@@ -5,7 +5,7 @@
  * another Samba on this machine.
  */
 import { execFile } from "node:child_process";
-import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CfsError } from "@cfs/core";
 import { configText, machineSid, sambaFolders } from "./samba-config.ts";
@@ -17,10 +17,10 @@ export function missingSamba(what: string): CfsError {
   });
 }
 
-export function programPath(name: string): string {
+export function programPath(name: string, missing: (what: string) => CfsError = missingSamba): string {
   const folders = (process.env["PATH"] ?? "").split(":").filter((folder) => folder.startsWith("/"));
   const path = [...folders, "/usr/sbin"].map((folder) => join(folder, name)).find((one) => existsSync(one));
-  if (path === undefined) throw missingSamba(`program ${name}`);
+  if (path === undefined) throw missing(`program ${name}`);
   return path;
 }
 
@@ -29,10 +29,11 @@ export function makeFolder(path: string, mode: number): void {
   if (mkdirSync(path, { recursive: true, mode }) !== undefined) chmodSync(path, mode);
 }
 
-export function outputOf(program: string, args: readonly string[], input = ""): Promise<string> {
+export function outputOf(program: string, args: readonly string[], input = "", env: NodeJS.ProcessEnv = {}): Promise<string> {
   const details = { next: "check that Samba 4.17 or later is installed, and that the directory of --state can be written" };
   return new Promise((resolve, reject) => {
-    const child = execFile(programPath(program), args, { cwd: "/", timeout: 60_000, maxBuffer: 256 << 20 }, (cause, stdout, stderr) => {
+    const options = { cwd: "/", timeout: 60_000, maxBuffer: 256 << 20, env: { ...process.env, ...env } };
+    const child = execFile(programPath(program), args, options, (cause, stdout, stderr) => {
       if (cause === null) resolve(stdout);
       else
         reject(new CfsError("IO", `${program} has failed: ${((stderr + stdout).trim() || cause.message).slice(-500)}`, { cause, details }));
@@ -51,13 +52,19 @@ export class Samba {
     this.#configPath = join(directory, "smb.conf");
   }
 
-  get arguments(): readonly string[] {
-    return [`--configfile=${this.#configPath}`, `--log-basename=${join(this.#directory, "log")}`];
+  get configFlag(): string {
+    return `--configfile=${this.#configPath}`;
   }
 
-  async configure(sections: Sections): Promise<void> {
+  get arguments(): readonly string[] {
+    return [this.configFlag, `--log-basename=${join(this.#directory, "log")}`];
+  }
+
+  /** All programs of a member share the file `secrets`, which has the password of the machine. */
+  async configure(sections: Sections, secrets?: string): Promise<void> {
     makeFolder(this.#directory, 0o755);
     for (const [name, mode] of Object.entries(sambaFolders)) makeFolder(join(this.#directory, name), mode);
+    if (secrets !== undefined) symlinkSync(secrets, join(this.#directory, "private/secrets.tdb"));
     writeFileSync(this.#configPath, configText(sections));
     chmodSync(this.#configPath, 0o644);
     await this.run("net", ["setlocalsid", machineSid]);

@@ -10,12 +10,17 @@ import { stat } from "node:fs/promises";
 import { createServer } from "node:net";
 import type { AddressInfo } from "node:net";
 import { dirname } from "node:path";
-import { addressError, CfsError, mountAt, readSmallFile } from "@cfs/core";
-import type { Address, Logger } from "@cfs/core";
+import { addressError, CfsError, mountAt, readMembership, readSmallFile, UsageError } from "@cfs/core";
+import type { Address, Logger, Membership } from "@cfs/core";
 import { serveMetrics } from "@cfs/metrics";
 import { mountCfs, unmountCfs } from "@cfs/mount";
 import type { MountOptions } from "@cfs/mount";
 import { ChangeRelay } from "./change-relay.ts";
+import { Daemon, signalProcess } from "./daemon.ts";
+import { memberSettings } from "./domain/domain-config.ts";
+import { secretsPath } from "./domain/domain-state.ts";
+import { markIds } from "./domain/id-mark.ts";
+import { startNameService } from "./domain/name-service.ts";
 import { realmOfKeytab } from "./keytab-format.ts";
 import { checkModules } from "./modules.ts";
 import { placesOf } from "./places.ts";
@@ -23,7 +28,6 @@ import { gatewaySections, privateSettings } from "./samba-config.ts";
 import type { Served, ShareRules } from "./samba-config.ts";
 import { makeFolder, Samba } from "./samba.ts";
 import { SmbMetrics } from "./smb-metrics.ts";
-import { signalProcess, Smbd } from "./smbd.ts";
 import { accountOf, usersOf } from "./users.ts";
 
 export interface SmbConfig extends ShareRules {
@@ -36,11 +40,14 @@ export interface SmbConfig extends ShareRules {
   readonly keytab: string | null;
   /** Use cfs-samba-vfs.so if it is installed. */
   readonly wantsModule: boolean;
+  /** Serve a directory whose files have the ids of another domain or rule. */
+  readonly mayChangeIds: boolean;
   readonly stopTimeoutMs: number;
 }
 
 export interface SmbGateway extends AsyncDisposable {
   readonly served: Served;
+  readonly membership: Membership | null;
   readonly userCount: number;
   /** Only root may write to the directory, so no client can. */
   readonly isRootsOwn: boolean;
@@ -51,6 +58,8 @@ export interface SmbGateway extends AsyncDisposable {
 export async function startSmbGateway(config: SmbConfig, logger: Logger, signal: AbortSignal): Promise<SmbGateway> {
   const { stateDirectory, mount } = config;
   const hasModule = await checkModules(config.wantsModule, logger);
+  const membership = membershipFor(config);
+  const isVerbose = mount.logLevel === "debug";
   const kerberos = config.keytab === null ? null : kerberosOf(config.keytab);
   const listen = await freeAddress(config.listen);
   const { top, mountpoint, changesSocket, samba: directory } = placesOf(listen);
@@ -70,6 +79,10 @@ export async function startSmbGateway(config: SmbConfig, logger: Logger, signal:
     await removeMount(mountpoint, config, logger);
     await mounted.ended;
   });
+  if (membership !== null) {
+    markIds(mountpoint, membership, config.mayChangeIds, logger);
+    owner.use(await startNameService(logger, isVerbose, signal));
+  }
   const { uid, mode } = await stat(mountpoint);
   const guest = config.hasGuests ? ((uid === 0 ? null : accountOf(uid))?.name ?? "nobody") : null;
 
@@ -81,17 +94,25 @@ export async function startSmbGateway(config: SmbConfig, logger: Logger, signal:
   clear();
   owner.defer(clear);
   const module = hasModule ? { changesSocket } : null;
-  const served = { ...config, listen, mountpoint, guest, kerberos, module, isVerbose: mount.logLevel === "debug" };
-  await samba.configure(gatewaySections(privateSettings(directory, stateDirectory), served));
+  const served = { ...config, listen, mountpoint, guest, kerberos, module, isVerbose };
+  const own = { ...privateSettings(directory, stateDirectory), ...(membership !== null && memberSettings(membership)) };
+  await samba.configure(gatewaySections(own, served), membership === null ? undefined : secretsPath);
   if (hasModule) owner.use(relay.follow(mountpoint, mount.subdir ?? "/", logger));
   const userCount = (await usersOf(samba)).length;
-  const smbd = owner.use(new Smbd(samba, logger));
+  const smbd = owner.use(new Daemon("smbd", samba, logger));
   if (mount.http !== null && mountMetrics !== null)
     owner.use(await serveMetrics(new SmbMetrics({ samba, smbd, mountMetrics }, listen), mount.http, logger));
   await smbd.whenListening(listen, signal);
   const parts = owner.move();
   const isRootsOwn = uid === 0 && (mode & 0o022) === 0;
-  return { served, userCount, isRootsOwn, mountEnded: mounted.ended, [Symbol.asyncDispose]: () => parts.disposeAsync() };
+  return { served, membership, userCount, isRootsOwn, mountEnded: mounted.ended, [Symbol.asyncDispose]: () => parts.disposeAsync() };
+}
+
+function membershipFor({ hasGuests, keytab }: SmbConfig): Membership | null {
+  const membership = readMembership();
+  if (membership === null || (!hasGuests && keytab === null)) return membership;
+  const flag = hasGuests ? "--guest" : "--keytab";
+  throw new UsageError(`this machine is a member of ${membership.realm}, which checks passwords and tickets`, `leave ${flag} out`);
 }
 
 function kerberosOf(keytab: string): Served["kerberos"] {

@@ -5,11 +5,11 @@ import { MetricSet } from "@cfs/metrics";
 import { listClients } from "./clients.ts";
 import type { SmbClient } from "./clients.ts";
 import type { Samba } from "./samba.ts";
-import type { Smbd } from "./smbd.ts";
+import type { Daemon } from "./daemon.ts";
 
 interface Parts {
   readonly samba: Samba;
-  readonly smbd: Smbd;
+  readonly smbd: Daemon;
   readonly mountMetrics: Address;
 }
 

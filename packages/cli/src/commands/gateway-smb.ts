@@ -8,8 +8,10 @@ import { logLevelOption } from "../input/log-level-option.ts";
 import { flag, parsePath, repeatedFlag, UsageError } from "../input/parse.ts";
 import { parseListen, parseNetwork, parseStopTimeout } from "../nfs/values.ts";
 import type { Ui } from "../output/output.ts";
+import type { Ended } from "../program.ts";
 import type * as Actions from "../smb/actions.ts";
 import { newCommand } from "./command.ts";
+import { domainCommands } from "./gateway-smb-domain.ts";
 
 async function actions(): Promise<typeof Actions> {
   const loaded = await import("../smb/actions.ts");
@@ -17,7 +19,7 @@ async function actions(): Promise<typeof Actions> {
   return loaded;
 }
 
-export function smbGatewayCommand(ui: Ui): Command {
+export function smbGatewayCommand(ui: Ui, ended: Ended): Command {
   const command = newCommand({
     name: "smb",
     description: "serve a directory of a cfs server over SMB, with Samba",
@@ -25,6 +27,7 @@ export function smbGatewayCommand(ui: Ui): Command {
       ["cfs gateway smb /team --guest", "serve /team to this machine, without passwords"],
       ["cfs gateway smb user add ada", "give the account ada a password for SMB"],
       ["cfs gateway smb /team --listen 0.0.0.0", "serve these users on other machines"],
+      ["cfs gateway smb join corp.example.com", "let the users of an Active Directory in"],
     ],
   })
     .argument("[directory]", "a path inside a cfs mount of this machine, or one from the root of the file system", flag(parsePath))
@@ -39,6 +42,7 @@ export function smbGatewayCommand(ui: Ui): Command {
     .option("--ro", "read only")
     .addOption(new Option("--encrypt", "refuse clients that do not encrypt").conflicts("guest"))
     .option("--keytab <file>", "also accept Kerberos tickets, with the key of cifs/HOST in this file", flag(parsePath))
+    .option("--change-ids", "in a domain: serve a directory whose files got their ids by another rule")
     .option("--oplocks", "let clients cache files; only safe if nothing but this gateway uses the directory")
     .option("--no-module", "do without cfs-samba-vfs.so, also if it is installed")
     .addOption(serverOption())
@@ -48,7 +52,8 @@ export function smbGatewayCommand(ui: Ui): Command {
     .option("--stop-timeout <duration>", "how long a stop waits for the servers (default: 30s)", flag(parseStopTimeout))
     .addOption(logLevelOption());
   const flags = (): Actions.SmbFlags => command.opts<Actions.SmbFlags>();
-  for (const child of [userCommand(flags, ui), ...clientCommands(flags, ui)]) command.addCommand(child);
+  for (const child of [userCommand(flags, ui), ...clientCommands(flags, ui), ...domainCommands(flags, ui, ended)])
+    command.addCommand(child);
   return withCacheFlags(command).action(async (directory: string | undefined) => {
     if (directory === undefined) throw new UsageError("the directory is missing", "name one, or / for all: cfs gateway smb /team");
     await (await actions()).serve(directory, await chosenServer(command, ui), flags(), ui);

@@ -4,7 +4,7 @@ import { hostname } from "node:os";
 import { basename, resolve } from "node:path";
 import { CfsError, formatAddress, formatCount, jsonLogger, shellWord, shownText } from "@cfs/core";
 import type { LogLevel, ServerAddress } from "@cfs/core";
-import { disconnectClient, listClients, parseShareName, runningGateways, SmbUsers, startSmbGateway } from "@cfs/smb";
+import { disconnectClient, listClients, memberHost, parseShareName, runningGateways, SmbUsers, startSmbGateway } from "@cfs/smb";
 import type { SmbConfig, SmbGateway } from "@cfs/smb";
 import { isLoopback } from "@cfs/trust";
 import { mountOptions } from "../commands/mount.ts";
@@ -26,6 +26,7 @@ export interface SmbFlags extends CacheFlags, HttpFlags {
   readonly ro?: true;
   readonly encrypt?: true;
   readonly keytab?: string;
+  readonly changeIds?: true;
   readonly oplocks?: true;
   readonly module: boolean;
   readonly state: string;
@@ -40,7 +41,7 @@ export function mustBeRoot(): void {
   throw new CfsError("ACCESS_DENIED", "Samba needs root, because it acts as each user", { details: { next: "run the command with sudo" } });
 }
 
-function named(reason: unknown): never {
+export function named(reason: unknown): never {
   const { path } = reason as NodeJS.ErrnoException;
   throw path === undefined ? reason : fromNodeError(reason, path);
 }
@@ -60,23 +61,26 @@ async function configOf(directory: string, chosen: ServerAddress, flags: SmbFlag
     mustEncrypt: flags.encrypt ?? false,
     hasOplocks: flags.oplocks ?? false,
     keytab: flags.keytab === undefined ? null : resolve(flags.keytab),
+    mayChangeIds: flags.changeIds ?? false,
     wantsModule: flags.module,
     stateDirectory: resolve(flags.state),
     stopTimeoutMs: flags.stopTimeout ?? 30_000,
   };
 }
 
-function greet(path: string, { served, userCount, isRootsOwn }: SmbGateway, ui: Ui): void {
+function greet(path: string, { served, membership, userCount, isRootsOwn }: SmbGateway, ui: Ui): void {
   const { listen, name, guest, mountpoint, kerberos, module } = served;
-  const realm = kerberos?.realm ?? null;
+  const realm = (membership ?? kerberos)?.realm ?? null;
   ui.result({ pid: process.pid, ...listen, name, path, mountpoint, guest, userCount, realm, hasModule: module !== null }, () => {
-    const host = ["0.0.0.0", "::"].includes(listen.host) ? hostname() : listen.host;
+    const ownName = membership === null ? hostname() : memberHost(membership);
+    const user = membership === null ? "USER" : shellWord(`${membership.workgroup}\\USER`);
+    const host = ["0.0.0.0", "::"].includes(listen.host) ? ownName : listen.host;
     const port = listen.port === smbPort ? "" : ` -p ${listen.port}`;
     ui.print(`serving ${shownText(path)} as the share ${name} on ${formatAddress(listen)}, ${module ? "with" : "without"} cfs-samba-vfs`);
-    ui.print(`  smbclient ${shellWord(`//${host}/${name}`)}${port} ${guest === null ? "-U USER" : "-N"}`);
+    ui.print(`  smbclient ${shellWord(`//${host}/${name}`)}${port} ${guest === null ? `-U ${user}` : "-N"}`);
     if (guest !== null) ui.print(`all clients act as the user ${guest}`);
     else if (userCount === 0 && realm === null) ui.note("clients need a password: cfs gateway smb user add USER");
-    if (isRootsOwn && !served.isReadOnly) ui.note(`only root may write to it; to change that: chown ${guest ?? "USER"} ${mountpoint}`);
+    if (isRootsOwn && !served.isReadOnly) ui.note(`only root may write to it; to change that: chown ${guest ?? user} ${mountpoint}`);
     if (isLoopback(listen.host)) ui.note("only this machine can connect; for others: --listen 0.0.0.0");
   });
 }

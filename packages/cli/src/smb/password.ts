@@ -10,7 +10,8 @@ export async function askPassword(ui: Ui): Promise<string> {
   return password;
 }
 
-async function readPassword(ui: Ui): Promise<string> {
+/** A terminal asks twice for a new password, and once for that which `user` has. */
+export async function readPassword(ui: Ui, user?: string): Promise<string> {
   if (!process.stdin.isTTY) return (await stdinText("password", ui.signal)).replace(/[\r\n]+$/, "");
   // Without an output it shows nothing of what is typed.
   using terminal = createInterface({ input: process.stdin, terminal: true, historySize: 0, signal: ui.signal });
@@ -19,9 +20,10 @@ async function readPassword(ui: Ui): Promise<string> {
     ui.stderr.write(question);
     const line = await lines.next();
     ui.stderr.write("\n");
-    if (line.done === true) throw new CfsError("INTERRUPTED", "no password was set");
+    if (line.done === true) throw new CfsError("INTERRUPTED", `no password was ${user === undefined ? "set" : "given"}`);
     return line.value;
   };
+  if (user !== undefined) return await ask(`password of ${user}: `);
   const password = await ask("password: ");
   if (password !== (await ask("the same again: "))) throw new UsageError("the two passwords differ", "try again");
   return password;

@@ -20,3 +20,16 @@ test("a principal has all groups of its user, and is not nobody because the name
   expect(await accounts.userOf({ principal: "a@A", localName: "a" })).toEqual({ uid: 1, gid: 2, groups: [3, 4] });
   await expect(accounts.userOf({ principal: "a@A", localName: "a" })).rejects.toThrow("down");
 });
+
+test("a principal of the domain is a user of the domain, or is refused", async () => {
+  const known: Record<string, number[]> = { root: [0, 0], bin: [2, 2], "CORP\\root": [5001, 5002, 5003], "CORP\\wheel": [5004, 0] };
+  const lookUp: AccountsParts["lookUp"] = (_, name) => Promise.resolve(known[name] ?? []);
+  const domain = { realm: "CORP.TEST", workgroup: "CORP", ids: { kind: "rfc2307", first: 5000, last: 5999 } } as const;
+  const accounts = new Accounts({ lookUp, domain, clock: { monotonicMs: () => 0 }, logger: silentLogger }, { "SAFE$@CORP.TEST": "root" });
+  const userOf = (name: string, realm = "CORP.TEST"): Promise<unknown> =>
+    accounts.userOf({ principal: `${name}@${realm}`, localName: name });
+  for (const realm of ["CORP.TEST", "corp.test"]) expect(await userOf("root", realm)).toEqual({ uid: 5001, gid: 5002, groups: [5003] });
+  for (const name of ["bin", "wheel"]) await expect(userOf(name)).rejects.toThrow("has no uid and gid");
+  for (const name of ["DESK$", "host/desk", "root\\@other"]) expect(await userOf(name)).toMatchObject({ uid: 65_534 });
+  expect([await userOf("SAFE$"), await userOf("bin", "MIT.CORP.TEST")]).toMatchObject([{ uid: 0 }, { uid: 2 }]);
+});

@@ -3,18 +3,22 @@
  * machine decides, unless the configuration names the principal.
  *
  * Invariant: a principal without an account is nobody. It is never the anonymous user of a share,
- * who often owns all files there.
+ * who often owns all files there. A principal of the machine's Active Directory is never a local
+ * account, whatever its name is.
  */
-import { RecentMap } from "@cfs/core";
-import type { Clock, Logger } from "@cfs/core";
+import { CfsError, RecentMap } from "@cfs/core";
+import type { Clock, Logger, Membership } from "@cfs/core";
 import type { AcceptedTicket, accountIds } from "@cfs/native";
 import type { Credentials } from "../rpc/message-format.ts";
 import { refusal } from "../status.ts";
+
+type Domain = Pick<Membership, "realm" | "workgroup" | "ids">;
 
 export interface AccountsParts {
   readonly lookUp: typeof accountIds;
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly logger: Logger;
+  readonly domain?: Domain | null;
 }
 
 export const nobody: Credentials = { uid: 65_534, gid: 65_534, groups: [] };
@@ -35,10 +39,23 @@ export class Accounts {
 
   async userOf({ principal, localName }: Pick<AcceptedTicket, "principal" | "localName">): Promise<Credentials> {
     const named = this.#users.get(principal);
+    const { domain } = this.#parts;
+    if (named === undefined && domain && principal.toUpperCase().endsWith(`@${domain.realm}`))
+      return this.#userOfDomain(principal.slice(0, principal.lastIndexOf("@")), domain);
     const numbers = /^(\d+):(\d+)$/.exec(named ?? "")?.slice(1);
     const name = named ?? localName;
     const [uid, gid, ...groups] = numbers?.map(Number) ?? (name === undefined ? [] : await this.#parts.lookUp("user", name));
     return uid === undefined || gid === undefined ? nobody : { uid, gid, groups };
+  }
+
+  async #userOfDomain(name: string, { workgroup, ids }: Domain): Promise<Credentials> {
+    // Computers and services, and names that winbindd would split in another way.
+    if (/[/\\@]|\$$/.test(name)) return nobody;
+    const account = `${workgroup}\\${name}`;
+    const [uid = 0, gid = 0, ...groups] = await this.#parts.lookUp("user", account);
+    if ([uid, gid].every((id) => id >= ids.first && id <= ids.last)) return { uid, gid, groups };
+    // A winbindd that is away also answers "no such user". Nobody must not own this user's new files.
+    throw new CfsError("NOT_FOUND", `${account} has no uid and gid in ${ids.first}-${ids.last}; see: cfs gateway smb domain status`);
   }
 
   /**

@@ -4,7 +4,7 @@
  * Invariant: a procedure runs only for a call whose header has the signature of a living context,
  * and whose sequence number is new. A client whose context is gone makes another one by itself.
  */
-import { CfsError, RecentMap } from "@cfs/core";
+import { CfsError, readMembership, RecentMap } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import { accountIds, GssError } from "@cfs/native";
 import type { AcceptedTicket, GssContext, Keytab } from "@cfs/native";
@@ -48,7 +48,8 @@ export class GssAcceptor implements GssLayer {
   readonly #logins = new RecentMap<string, Login>(contextsMax);
 
   constructor(parts: GssAcceptorParts, config: KerberosConfig) {
-    this.#parts = { ...parts, keytab: openKeytab(config), accounts: new Accounts({ ...parts, lookUp: accountIds }, config.users) };
+    const accounts = new Accounts({ ...parts, lookUp: accountIds, domain: readMembership() }, config.users);
+    this.#parts = { ...parts, keytab: openKeytab(config), accounts };
   }
 
   get refusalCounts(): Readonly<Record<string, number>> {

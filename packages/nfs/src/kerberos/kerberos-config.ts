@@ -1,5 +1,5 @@
 /** The Kerberos part of a configuration. The start checks it, so that no client meets a typo. */
-import { CfsError } from "@cfs/core";
+import { CfsError, readMembership } from "@cfs/core";
 import { accountIds, Keytab } from "@cfs/native";
 
 export interface KerberosConfig {
@@ -15,6 +15,7 @@ export function openKeytab({ keytab }: KerberosConfig): Keytab {
 export async function checkKerberos(config: KerberosConfig | undefined): Promise<void> {
   if (config === undefined) return;
   openKeytab(config);
+  readMembership();
   for (const [principal, user] of Object.entries(config.users)) {
     if (user.includes(":") || (await accountIds("user", user)).length > 0) continue;
     const next = "name a user that `getent passwd` finds, or give UID:GID";

@@ -1,7 +1,7 @@
 /**
- * Runs smbd, and starts it again when it ends.
+ * Runs smbd or winbindd, and starts it again when it ends.
  *
- * Invariant: smbd does not outlive this process, because it ends when its standard input closes.
+ * Invariant: neither outlives this process, because it ends when its standard input closes.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -16,6 +16,9 @@ import type { Samba } from "./samba.ts";
 const startTimeoutMs = 120_000;
 const killAfterMs = 10_000;
 const pauseMsMax = 30_000;
+const losses = { smbd: "its clients have lost their open files", winbindd: "no user of the domain can log in" } as const;
+/** winbindd misses a cache that domain/name-service.ts keeps from it. */
+const noise = /^Copyright |netsamlogon_c/;
 
 /** A negative number names a group. It is no error if the process has ended. */
 export function signalProcess(pid: number | null, signal: NodeJS.Signals): void {
@@ -36,25 +39,29 @@ function isListening(address: Address): Promise<boolean> {
     .finally(() => socket.destroy());
 }
 
-export class Smbd {
+export class Daemon {
   restartCount = 0;
   isRunning = false;
+  readonly #name: keyof typeof losses;
   readonly #samba: Samba;
   readonly #logger: Logger;
   readonly #stop = new AbortController();
   readonly #running: Promise<void>;
   #lastLine = "";
 
-  constructor(samba: Samba, logger: Logger) {
+  constructor(name: keyof typeof losses, samba: Samba, logger: Logger) {
+    this.#name = name;
     this.#samba = samba;
     this.#logger = logger;
-    this.#running = this.#keepRunning(programPath("smbd"));
+    this.#running = this.#keepRunning(programPath(name));
   }
 
   async whenListening(address: Address, signal: AbortSignal): Promise<void> {
     for (const beginMs = performance.now(); !(await isListening(address)); await delay(50, undefined, { signal })) {
       if (this.restartCount === 0 && performance.now() - beginMs < startTimeoutMs) continue;
-      throw new CfsError("IO", `smbd has not started: ${this.#lastLine}`, { details: { next: "see more with --log-level debug" } });
+      throw new CfsError("IO", `${this.#name} has not started: ${this.#lastLine}`, {
+        details: { next: "see more with --log-level debug" },
+      });
     }
   }
 
@@ -66,7 +73,7 @@ export class Smbd {
       const reason = await this.#run(program).catch((cause: unknown) => CfsError.from(cause).text);
       if (signal.aborted) return;
       this.restartCount++;
-      this.#logger.error("smbd has ended, and its clients have lost their open files; starting it again", { reason });
+      this.#logger.error(`${this.#name} has ended, and ${losses[this.#name]}; starting it again`, { reason });
       if (performance.now() - beginMs > pauseMsMax) pauses.reset();
     } while (await delay(pauses.next(), true, { signal }).catch(() => false));
   }
@@ -95,9 +102,9 @@ export class Smbd {
   }
 
   #log(text: string): void {
-    if (text === "" || text.startsWith("Copyright ")) return;
+    if (text === "" || noise.test(text)) return;
     this.#lastLine = text;
-    this.#logger.info("smbd says", { text });
+    this.#logger.info(`${this.#name} says`, { text });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
