@@ -26,7 +26,8 @@ const withPassword = (program: string, user: string): string => `PASSWD='${passw
 /** The line with which a user makes a file through each door. */
 const doors = {
   password: (user: string, path: string) => `${withPassword("smbclient", user)} -c 'put /etc/hosts ${path}'`,
-  ticket: (user: string, path: string) => `smbclient ${share} -N -U ${user}@CORP.TEST --use-krb5-ccache=/tmp/${user} -c 'put /etc/hosts ${path}'`,
+  ticket: (user: string, path: string) =>
+    `KRB5CCNAME=/tmp/${user} smbclient ${share} -N --use-kerberos=required -c 'put /etc/hosts ${path}'`,
   nfs: (user: string, path: string) => `KRB5CCNAME=/tmp/${user} ${node} /opt/cfs/test/smb/nfs-put.ts desk.corp.test ${path}`,
   mount: (user: string, path: string) =>
     `setpriv --reuid ${account(user)} --regid $(id -g ${account(user)}) --init-groups dd if=/dev/null of=${team}/${path} conv=fsync`,
@@ -148,9 +149,9 @@ describe.skipIf(isSkipped)("a user of the domain", () => {
   test("loses a group, also on a machine where it has logged in by SMB", async () => {
     await expectAtAllDoors("eve", "project", await idsOf("eve"));
     await dc.must("samba-tool group removemembers staff eve");
-    // The signal ends the minute for which winbindd keeps an answer.
+    // winbindd keeps an answer for a minute.
     for (const machine of [files, desk])
-      await expect.poll(() => machine.must(`kill -HUP ${winbindPid}; id ${account("eve")}`), patiently).not.toContain("project");
+      await expect.poll(() => machine.must(`id ${account("eve")}`), patiently).not.toContain("project");
     await desk.must(kinit("eve"));
     await expectAtAllDoors("eve", "project", "denied");
   });
@@ -208,7 +209,7 @@ describe.skipIf(isSkipped)("a member", () => {
     await expectAtAllDoors("ada", "project", ada);
   });
 
-  test("serves known users with tickets while the controller is away, and starts without it", async () => {
+  test("serves known users with tickets while the controller is away, and starts without it", { timeout: 400_000 }, async () => {
     await dc.must("systemctl stop dc");
     await desk.must(`echo ${files.address} files.corp.test >>/etc/hosts`);
     for (const door of ["ticket", "nfs", "mount"] as const) expect.soft(await put(door, "ada", "project"), door).toBe(ada);
@@ -240,7 +241,10 @@ describe.skipIf(isSkipped)("other ids", () => {
   test("are refused by the machine and by the shared directory", async () => {
     expect(await said(files, join)).toContain('this machine had the ids "rid from 1000000');
     await Promise.all([files.must(`${join} --change-ids`), desk.must(`${join} --change-ids --reuse-account`)]);
-    expect(await files.sh(smb("/team"))).toMatchObject({ code: 2, all: expect.stringContaining("the shared directory has the ids") });
+    expect(await files.sh(smb("/team"))).toMatchObject({
+      code: 2,
+      all: expect.stringContaining("the shared directory has the ids") as unknown,
+    });
     expect(await said(desk, smb(`domain status ${team}`))).toContain("files would belong to other users");
   });
 

@@ -29,8 +29,8 @@ export { allButRoot, idsOfGrants, mayActAs, nobodyId, parseIdsGrant } from "./id
 export type { IdRange } from "./id-range.ts";
 export { loadRowsMax, noLoad, weightOfLoad } from "./load-report.ts";
 export type { LoadCounts, LoadReport, LoadRow } from "./load-report.ts";
-export { domainDirectory, domainIdLimits, membershipPath, readMembership } from "./membership-format.ts";
-export type { DomainIds, Membership } from "./membership-format.ts";
+export { domainDirectory, domainIdLimits, membershipPath, readMembership } from "./membership.ts";
+export type { DomainIds, Membership } from "./membership.ts";
 export { Fifo } from "./fifo.ts";
 export { kernelPageBytes } from "./page-size.ts";
 export { Patience, patient, stretchOf } from "./patience.ts";

@@ -1,4 +1,6 @@
-/** `cfs gateway smb join`, `leave` and `domain`: the membership of a machine in Active Directory. */
+/**
+ * `cfs gateway smb join`, `leave` and `domain`: the membership of a machine in Active Directory.
+ */
 import { type Command, Option } from "commander";
 import { exitCodes } from "../exit.ts";
 import { flag, parsePath } from "../input/parse.ts";

@@ -3,8 +3,22 @@ import { once } from "node:events";
 import { hostname } from "node:os";
 import { jsonLogger, readMembership } from "@cfs/core";
 import type { DomainIds, LogLevel, Membership } from "@cfs/core";
-import { checkDomain, joinDomain, keytabPath, leaveDomain, memberHost, mustBeMember, rotatePassword, startNameService } from "@cfs/smb";
-import { checkedPassword, parseAdministrator, parseComputer, parseDomainIds, parseRealm, parseUnit } from "@cfs/smb";
+import {
+  checkDomain,
+  joinDomain,
+  keytabPath,
+  leaveDomain,
+  memberHost,
+  mustBeMember,
+  rotatePassword,
+  startNameService,
+  checkedPassword,
+  parseAdministrator,
+  parseComputer,
+  parseDomainIds,
+  parseRealm,
+  parseUnit,
+} from "@cfs/smb";
 import type { Login } from "@cfs/smb";
 import type { Ui } from "../output/output.ts";
 import { named } from "./actions.ts";

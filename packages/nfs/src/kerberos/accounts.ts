@@ -54,7 +54,8 @@ export class Accounts {
     const account = `${workgroup}\\${name}`;
     const [uid = 0, gid = 0, ...groups] = await this.#parts.lookUp("user", account);
     if ([uid, gid].every((id) => id >= ids.first && id <= ids.last)) return { uid, gid, groups };
-    // A winbindd that is away also answers "no such user". Nobody must not own this user's new files.
+    // A winbindd that is away also answers "no such user". Nobody must not own this user's new
+    // files.
     throw new CfsError("NOT_FOUND", `${account} has no uid and gid in ${ids.first}-${ids.last}; see: cfs gateway smb domain status`);
   }
 

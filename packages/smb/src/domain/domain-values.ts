@@ -1,4 +1,6 @@
-/** What a person types for a join. None of it can become a flag of net, or change an LDAP filter. */
+/**
+ * What a person types for a join. None of it can become a flag of net, or change an LDAP filter.
+ */
 import { domainIdLimits, shownText, UsageError } from "@cfs/core";
 import type { DomainIds } from "@cfs/core";
 

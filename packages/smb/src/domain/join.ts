@@ -8,8 +8,18 @@ import { CfsError, domainDirectory, membershipPath, readMembership } from "@cfs/
 import type { DomainIds, Membership } from "@cfs/core";
 import { makeFolder } from "../samba.ts";
 import { memberSettings } from "./domain-config.ts";
-import { flush, formerPath, lockAccount, mustBeMember, privateDirectory, removeSecrets } from "./domain-state.ts";
-import { renameDurably, secretsPath, takeLock, writeMembership } from "./domain-state.ts";
+import {
+  flush,
+  formerPath,
+  lockAccount,
+  mustBeMember,
+  privateDirectory,
+  removeSecrets,
+  renameDurably,
+  secretsPath,
+  takeLock,
+  writeMembership,
+} from "./domain-state.ts";
 import { idRuleOf, otherIdsError } from "./id-mark.ts";
 import { checkLocalIds, checkMachine } from "./machine-checks.ts";
 import { writeKeytab } from "./machine-password.ts";

@@ -1,4 +1,6 @@
-/** What a member needs of its machine. cfs changes nothing in /etc, so each error says what to do. */
+/**
+ * What a member needs of its machine. cfs changes nothing in /etc, so each error says what to do.
+ */
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { CfsError, UsageError } from "@cfs/core";
 import type { DomainIds } from "@cfs/core";

@@ -9,8 +9,16 @@ import { join } from "node:path";
 import type { Logger, Membership } from "@cfs/core";
 import { Keytab } from "@cfs/native";
 import { memberSettings } from "./domain-config.ts";
-import { flush, keytabPath, lockAccount, mustBeMember, privateDirectory } from "./domain-state.ts";
-import { renameDurably, secretsPath, writeMembership } from "./domain-state.ts";
+import {
+  flush,
+  keytabPath,
+  lockAccount,
+  mustBeMember,
+  privateDirectory,
+  renameDurably,
+  secretsPath,
+  writeMembership,
+} from "./domain-state.ts";
 import { findController, NetAds } from "./net-ads.ts";
 
 /** As Windows does. */

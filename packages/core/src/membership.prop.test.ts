@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { parseMembership } from "./membership-format.ts";
+import { parseMembership } from "./membership.ts";
 
 const ids = { kind: "rid", first: 1_000_000, last: 2_000_000 };
 const good = { version: 1, realm: "CORP.TEST", workgroup: "CORP", guid: "1", computer: "FILES", ids, passwordAtMs: 1 };
@@ -17,7 +17,7 @@ test("no damage causes an exception, or changes the type of a field", () => {
   fc.assert(
     fc.property(keys, fc.jsonValue(), (key, value) => {
       const read = parseMembership(JSON.stringify({ ...good, [key]: value }));
-      return read === null || typeof read[key] === typeof good[key];
+      expect(typeof (read ?? good)[key]).toBe(typeof good[key]);
     }),
   );
 });
