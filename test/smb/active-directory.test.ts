@@ -209,7 +209,7 @@ describe.skipIf(isSkipped)("a member", () => {
     await expectAtAllDoors("ada", "project", ada);
   });
 
-  test("serves known users with tickets while the controller is away, and starts without it", { timeout: 400_000 }, async () => {
+  test("serves known users with tickets while the controller is away, and starts without it", async () => {
     await dc.must("systemctl stop dc");
     await desk.must(`echo ${files.address} files.corp.test >>/etc/hosts`);
     for (const door of ["ticket", "nfs", "mount"] as const) expect.soft(await put(door, "ada", "project"), door).toBe(ada);

@@ -69,6 +69,8 @@ export async function startDomain(atEnd: (end: () => Promise<void>) => void): Pr
       printf '127.0.0.1 localhost\n${machine.address} %s\n' $(hostname) >hosts
       printf 'passwd: files winbind\ngroup: files winbind\nhosts: files dns\n' >nsswitch.conf
       printf '[libdefaults]\ndefault_realm = CORP.TEST\nrdns = false\ndns_canonicalize_hostname = false\n' >krb5.conf
+      # Otherwise smbclient waits a minute for DNS while the controller is away.
+      printf 'dns_lookup_realm = false\ndns_lookup_kdc = false\n[realms]\nCORP.TEST = {\nkdc = ${dc.address}\n}\n' >>krb5.conf
       printf '[global]\nworkgroup = CORP\nrealm = CORP.TEST\n' >client.conf
       cp /opt/cfs/deploy/cfs-smb.service /opt/cfs/deploy/cfs-domain.service systemd/system`);
   }
