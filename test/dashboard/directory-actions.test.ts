@@ -78,7 +78,7 @@ async function settings({ page, cfs, paste }: Desk): Promise<void> {
 }
 
 async function tenants({ page, cfs, paste }: Desk): Promise<void> {
-  await visit(page, "Mounts");
+  await visit(page, "Access");
   let dialog = await Dialog.open(page, "Create a tenant", { Name: "a", Directory: "/", "Rate limit": "123456789", Weight: "7" });
   await dialog.refuses("below the root");
   await dialog.fill({ Directory: path });
@@ -118,7 +118,7 @@ async function viewer({ browser, page, cfs, paste }: Desk): Promise<void> {
   await paste(await dialog.command(), "viewer");
   await dialog.close();
   const { page: other } = await openTab(browser, (await cfs<{ url: string }>("admin dashboard", "viewer")).url);
-  for (const [name, text] of Object.entries({ Servers: "n1d1", Snapshots: "Deleting", Policies: "quota.inodes", Mounts: "20,000/s" })) {
+  for (const [name, text] of Object.entries({ Servers: "n1d1", Snapshots: "Deleting", Policies: "quota.inodes", Access: "20,000/s" })) {
     await visit(other, name);
     await other.getByText(text).first().waitFor();
     expect(await other.locator("button.action").count(), name).toBe(0);

@@ -90,7 +90,7 @@ async function rolesAndTheirEnd(): Promise<void> {
   await setProvider(mappings);
   expect(await call(olga, "me")).toMatchObject({ code: "KEY_REVOKED" });
 
-  const ada = await signedIn(browser, "ada", `${first}/dashboard/mounts`);
+  const ada = await signedIn(browser, "ada", `${first}/dashboard/access`);
   await expectText(ada, "Login provider", /cn=admins\s+admin[^]*tom@example.org\s+id-tom\s+tenant-admin:a/);
   await expectAccessible(ada);
   await ada.getByRole("button", { name: "Revoke the logins of tom@example.org" }).click();

@@ -60,7 +60,7 @@ test.skipIf(whySkipped("an operator in the dashboard") !== null)(
       const audit = await paste(`cfs admin audit --server ${first.address}`);
       expect(audit).toMatch(/olga@example.org.*replace drive[^]*olga@example.org.*start restore/);
 
-      await expectText(viewer.page, "Recent events", /restore/);
+      await expectText(viewer.page, "Latest events", /restore/);
       expect(await viewer.page.content()).not.toContain("payroll");
       expect([...troubles, ...viewer.troubles]).toEqual([]);
     }),

@@ -49,7 +49,7 @@ async function visitTeams(page: Page): Promise<void> {
       },
     ],
     [
-      "Mounts",
+      "Access",
       {
         Tenants: /a\s+\/team\s+0\s+500 MiB\/s/,
         "Rate limits": /tenant a[^]*500 MiB/,
@@ -68,7 +68,7 @@ async function visitTeams(page: Page): Promise<void> {
 
 /** A legal hold keeps the discard under way for as long as the test needs. */
 async function visitIssuersAndDiscards(page: Page, admin: (line: string) => Promise<string>): Promise<void> {
-  await open(page, "Mounts");
+  await open(page, "Access");
   await expectText(page, "Trusted issuers", "No machine comes in");
   await admin("issuer set k8s --url https://127.0.0.1:1 --audience <b>cfs");
   const lines = ["issuer allow k8s team-a:* --tenant a", "issuer deny k8s team-a:<i>guest", "retention hold /<b>old/held"];

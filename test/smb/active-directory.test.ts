@@ -150,8 +150,7 @@ describe.skipIf(isSkipped)("a user of the domain", () => {
     await expectAtAllDoors("eve", "project", await idsOf("eve"));
     await dc.must("samba-tool group removemembers staff eve");
     // winbindd keeps an answer for a minute.
-    for (const machine of [files, desk])
-      await expect.poll(() => machine.must(`id ${account("eve")}`), patiently).not.toContain("project");
+    for (const machine of [files, desk]) await expect.poll(() => machine.must(`id ${account("eve")}`), patiently).not.toContain("project");
     await desk.must(kinit("eve"));
     await expectAtAllDoors("eve", "project", "denied");
   });

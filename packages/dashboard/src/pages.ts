@@ -91,18 +91,7 @@ export const pages: readonly Page[] = [
     path: "mounts",
     title: "Mounts",
     icon: "mounts",
-    panels: [
-      NewMachinesPanel,
-      LoadPanel,
-      MountsPanel,
-      WaitsPanel,
-      ClientCachesPanel,
-      TenantsPanel,
-      RatesPanel,
-      AccessKeysPanel,
-      LoginsPanel,
-      IssuersPanel,
-    ],
+    panels: [NewMachinesPanel, LoadPanel, MountsPanel, WaitsPanel, ClientCachesPanel],
   },
   { path: "gateways", title: "Gateways", icon: "gateways", panels: [GatewaysPanel, VolumesPanel] },
   {
@@ -112,6 +101,7 @@ export const pages: readonly Page[] = [
     panels: [RestoresPanel, SnapshotsPanel, SchedulesPanel, TrashPanel, AllDeletedPanel, RetentionPanel],
   },
   { path: "policies", title: "Policies", icon: "policies", panels: [PoliciesPanel] },
+  { path: "access", title: "Access", icon: "access", panels: [TenantsPanel, RatesPanel, AccessKeysPanel, LoginsPanel, IssuersPanel] },
   { path: "sites", title: "Sites", icon: "sites", panels: [SitesPanel, SiteConflictsPanel] },
   { path: "events", title: "Events", icon: "events", panels: [EventsPanel] },
 ];

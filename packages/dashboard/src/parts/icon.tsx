@@ -14,6 +14,7 @@ export type IconName =
   | "mounts"
   | "snapshots"
   | "policies"
+  | "access"
   | "sites"
   | "events"
   | "theme"
@@ -37,6 +38,7 @@ const paths: Readonly<Record<IconName, string>> = {
   mounts: "M3 4h14v9h-14zM7 17h6M10 13v4",
   snapshots: "M10 3l7.5 4l-7.5 4l-7.5-4zM2.5 10.5l7.5 4l7.5-4M2.5 14l7.5 4l7.5-4",
   policies: "M3 6h14M7 3.5v5M3 14h14M13 11.5v5",
+  access: "M4.5 9h11v8h-11zM7 9v-3a3 3 0 0 1 6 0v3M10 12v2",
   sites: "M3 6.5h14M14 3.5l3 3l-3 3M17 13.5h-14M6 10.5l-3 3l3 3",
   events: "M7 5h10M7 10h10M7 15h10M3 5h.01M3 10h.01M3 15h.01",
   theme: "M16.5 12a7 7 0 1 1-8.5-8.5a6.5 6.5 0 0 0 8.5 8.5z",
