@@ -4,7 +4,7 @@
  * Invariant: a password reaches net only through its standard input, and no ticket reaches a file.
  */
 import { Resolver } from "node:dns/promises";
-import { mkdtempDisposableSync } from "node:fs";
+import { mkdtempDisposableSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CfsError } from "@cfs/core";
 import type { ErrorCode } from "@cfs/core";
@@ -62,21 +62,32 @@ const failuresOfMachines: readonly Failure[] = [
   unreachable,
 ];
 
+/** With --server, net would follow /etc/krb5.conf, which may name another controller or none. */
+function kerberosText(realm: string, server: string | null): string {
+  const defaults = `[libdefaults]\ndefault_realm = ${realm}\ndns_lookup_realm = false\nrdns = false\n`;
+  return server === null ? defaults : `${defaults}[realms]\n${realm} = {\nkdc = ${server}\nkpasswd_server = ${server}\n}\n`;
+}
+
 export class NetAds {
   readonly #scratch: { readonly path: string; remove(): void };
   readonly #samba: Samba;
   readonly #flags: readonly string[];
+  readonly #server: string | null;
+  readonly #kerberosPath: string;
 
   /** All calls go to one `server`, because other controllers learn of a change only later. */
   constructor(server: string | null) {
     makeFolder(domainRunDirectory, 0o755);
     this.#scratch = mkdtempDisposableSync(join(domainRunDirectory, "net-"));
     this.#samba = new Samba(this.#scratch.path);
+    this.#server = server;
+    this.#kerberosPath = join(this.#scratch.path, "krb5.conf");
     this.#flags = server === null ? [] : [`--server=${server}`];
   }
 
   configure(settings: Settings, secrets?: string): Promise<void> {
     const { path } = this.#scratch;
+    writeFileSync(this.#kerberosPath, kerberosText(String(settings["realm"]), this.#server));
     return this.#samba.configure([["global", { ...privateSettings(path, path), ...settings }]], secrets);
   }
 
@@ -87,6 +98,7 @@ export class NetAds {
       LC_ALL: "C.UTF-8",
       LANGUAGE: "C",
       SAMBA_DEPRECATED_SUPPRESS: "1",
+      KRB5_CONFIG: this.#kerberosPath,
       KRB5CCNAME: "MEMORY:cfs",
       ...(isUser && { PASSWD_FD: "0", PASSWD_FILE: undefined }),
     };
