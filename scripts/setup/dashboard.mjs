@@ -7,14 +7,13 @@ export async function buildDashboard() {
   const folder = join(root, "packages", "dashboard");
   const others = [
     "pnpm-lock.yaml",
-    "packages/core/src/format.ts",
-    "packages/core/src/shown-text.ts",
     "scripts/package/dashboard.ts",
     "scripts/package/served-manual.ts",
     "packages/api/src/problems.ts",
     "packages/api/src/space-figures.ts",
   ].map((path) => join(root, path));
-  const stamp = contentStamp([...filesBelow(join(folder, "src"), () => true), ...filesBelow(join(root, "docs"), () => true), ...others]);
+  const sources = ["packages/dashboard/src", "packages/core/src", "docs"].flatMap((path) => filesBelow(join(root, path), () => true));
+  const stamp = contentStamp([...sources, ...others]);
   if (isStamped("dashboard", stamp) && existsSync(join(folder, "dist", "page", "index.html"))) return;
   await run(pinnedNode, [join(root, "scripts", "build-dashboard.ts")], { cure: "The message above names a file of packages/dashboard." });
   writeStamp("dashboard", stamp);

@@ -50,12 +50,12 @@ function requestsOf(method: AnyMethod, base: string, own: string): fc.Arbitrary<
     if (typeof value === "boolean") return fc.boolean();
     return typeof value === "number" ? count : text;
   };
-  const defaults = Object.entries(method.request.decode(new Uint8Array()));
-  const fields = Object.fromEntries(defaults.map(([name, value]) => [name, byName[name] ?? byType(value)]));
   if (method === adminService.preview) {
     const change = fc.constantFrom("maintenance", "drain", "remove-node", "remove-drive", "create-tenant");
-    return fc.record({ ...fields, change, servers: few(count) });
+    return fc.record({ name: text, path, change, servers: few(count) });
   }
+  const defaults = Object.entries(method.request.decode(new Uint8Array()));
+  const fields = Object.fromEntries(defaults.map(([name, value]) => [name, byName[name] ?? byType(value)]));
   if (method !== adminService.tierSet) return fc.record(fields);
   const [url, key] = [text.map((name) => `s3://bucket/${name}`), text.map((name) => name.padEnd(32, "k"))];
   return fc.record({ ...fields, url, key, endpoint: fc.constant(`http://${own}`), isNewKey: fc.boolean(), isTakeBack: fc.boolean() });

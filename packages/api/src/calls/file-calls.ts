@@ -25,6 +25,6 @@ export const fileCalls: CallsAbout<"browse" | "restore"> = {
     ...access,
     isRepeatable: true,
     audit: "stop restore",
-    event: (_request, { job }) => `asked to stop the restore ${job.id}`,
+    event: (_request, { job }) => `told the restore ${job.id} to stop`,
   },
 };

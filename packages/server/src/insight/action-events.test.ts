@@ -12,7 +12,7 @@ const context = { identity: null, peer: "x", isForwarded: false } as CallContext
 /** Undefined for a call that has no event. */
 async function textOf(name: Name, fields: object = {}, replyFields: object = {}): Promise<string | undefined> {
   const method = adminService[name];
-  const reply = { ...method.reply.decode(new Uint8Array()), key: { accessKey: "CFSA" }, ...replyFields };
+  const reply = { ...method.reply.decode(new Uint8Array()), key: { accessKey: "CFSA" }, job: { id: "1", target: "/d" }, ...replyFields };
   const handler = method.kind === "unary" ? async () => reply : () => Readable.from([reply]);
   const actions: Action[] = [];
   const calls = auditedCalls({ [name]: handler } as unknown as Handlers<AdminService>, {
