@@ -18,7 +18,7 @@ import { KeyRules } from "./key-rules.ts";
 import { identityOfLogin, loginInfo } from "./login-standing.ts";
 import { LoginStore } from "./login-store.ts";
 import type { LoginParts } from "./login-store.ts";
-import type { CodeChecks } from "./provider-client.ts";
+import type { CodeChecks, DeviceProof } from "./provider-client.ts";
 import { ProviderSettings, redirectPath } from "./provider-settings.ts";
 
 type Result = "ok" | "no_role" | "denied" | "provider_away" | "failed";
@@ -51,7 +51,7 @@ export class LoginDesk {
   readonly results: Record<Result, number> = { ok: 0, no_role: 0, denied: 0, provider_away: 0, failed: 0 };
   readonly #parts: LoginParts;
   readonly #codes: Handles<CodeChecks>;
-  readonly #devices: Handles<string>;
+  readonly #devices: Handles<DeviceProof>;
   readonly #allowance: Allowance;
   #runningCount: number = 0;
 
@@ -89,9 +89,9 @@ export class LoginDesk {
   beginAtTerminal(peer: string): Promise<LoginBeginReply> {
     return this.#step("terminal", peer, async ({ provider }) => {
       this.#parts.cluster.mustBeUnlocked();
-      const begun = await (await this.settings.client(provider, { isFresh: true })).beginDevice();
+      const { begun, proof } = await (await this.settings.client(provider, { isFresh: true })).beginDevice();
       return {
-        handle: this.#devices.seal(provider.issuer, begun.device_code),
+        handle: this.#devices.seal(provider.issuer, proof),
         url: providerUrlOf(begun.verification_uri_complete ?? begun.verification_uri, provider.issuer).href,
         userCode: begun.user_code,
         intervalSec: Math.min(60, Math.ceil(begun.interval ?? 5)),
@@ -102,8 +102,8 @@ export class LoginDesk {
   finishAtTerminal({ handle, certificateRequest }: LoginFinishRequest, peer: string): Promise<LoginFinishReply> {
     const { cluster } = this.#parts;
     return this.#step("terminal", peer, async (attempt) => {
-      const deviceCode = this.#devices.open(attempt.provider.issuer, handle);
-      const claims = await (await this.settings.client(attempt.provider, { isFresh: false })).finishDevice(deviceCode);
+      const proof = this.#devices.open(attempt.provider.issuer, handle);
+      const claims = await (await this.settings.client(attempt.provider, { isFresh: false })).finishDevice(proof);
       if (typeof claims === "string") return { issued: null, login: null, isTooFast: claims === "slow_down" };
       const login = this.#admit(attempt, claims);
       const issued = await cluster.issue(identityOfLogin(this.store.people, login), certificateRequest, login.sinceSec, login.untilSec);

@@ -18,6 +18,9 @@ export interface CodeChecks {
   readonly expectedNonce: string;
 }
 
+/** What the token endpoint gets with each poll. */
+export type DeviceProof = Readonly<Record<string, string>>;
+
 type Tokens = OpenId.TokenEndpointResponse & OpenId.TokenEndpointResponseHelpers;
 
 const checkSettings = "an administrator can compare the client at the provider with: cfs admin login-provider show";
@@ -43,14 +46,29 @@ function refuse(reason: unknown): never {
   const { cause, error, message } = reason as Error & { readonly error?: unknown };
   if (reason instanceof CfsError) throw reason;
   if (cause instanceof CfsError) throw cause;
-  if (error === "access_denied")
+  // The second is the word of Entra ID.
+  if (error === "access_denied" || error === "authorization_declined")
     throw new CfsError("ACCESS_DENIED", "the login was denied at the provider", {
       details: { next: "begin again, or ask who runs the provider" },
     });
   if (error === "expired_token" || error === "invalid_grant")
     throw new CfsError("KEY_EXPIRED", "the code of this login has expired, or was used before", { details: { next: "begin again" } });
+  if (error === "invalid_client" || error === "unauthorized_client") {
+    const next = "an administrator must check --client-id and --client-secret-file, and that the provider allows this flow";
+    throw new CfsError("KEY_REJECTED", `the login provider refuses the client of cfs: ${error}`, { details: { next } });
+  }
   const why = shownClaim(error ?? (cause instanceof Error ? cause.message : message));
   throw new CfsError("KEY_REJECTED", `the answer of the login provider is of no use: ${why}`, { details: { next: checkSettings } });
+}
+
+function otherIssuer(issuer: unknown): CfsError {
+  return new CfsError("INVALID", `the provider calls itself ${shownClaim(issuer)}; give exactly that as --issuer`);
+}
+
+function refuseDiscovery(reason: unknown): never {
+  const { cause } = reason as { readonly cause?: { readonly attribute?: unknown; readonly body?: Claims } };
+  if (cause?.attribute === "issuer") throw otherIssuer(cause.body?.["issuer"]);
+  return refuse(reason);
 }
 
 export class ProviderClient {
@@ -77,12 +95,11 @@ export class ProviderClient {
     const execute = [library.allowInsecureRequests, library.enableNonRepudiationChecks];
     const options = { execute, [library.customFetch]: limitedFetch(clock, provider) };
     const metadata = { [library.clockTolerance]: 60 };
-    const config = await library.discovery(new URL(provider.issuer), provider.clientId, metadata, authenticate, options).catch(refuse);
+    const config = await library
+      .discovery(new URL(provider.issuer), provider.clientId, metadata, authenticate, options)
+      .catch(refuseDiscovery);
     const found = config.serverMetadata();
-    if (found.issuer !== provider.issuer)
-      throw new CfsError("INVALID", `the provider calls itself ${shownClaim(found.issuer)}`, {
-        details: { next: "give exactly that as --issuer" },
-      });
+    if (found.issuer !== provider.issuer) throw otherIssuer(found.issuer);
     for (const url of [found.authorization_endpoint, found.token_endpoint, found.jwks_uri]) providerUrlOf(url, provider.issuer);
     return new ProviderClient(library, config, provider);
   }
@@ -125,19 +142,31 @@ export class ProviderClient {
     return this.#claimsOf(await this.#library.authorizationCodeGrant(this.#config, url, checks).catch(refuse));
   }
 
-  async beginDevice(): Promise<OpenId.DeviceAuthorizationResponse> {
+  async beginDevice(): Promise<{ readonly begun: OpenId.DeviceAuthorizationResponse; readonly proof: DeviceProof }> {
     if (!this.hasDeviceFlow)
       throw new CfsError("NOT_SUPPORTED", "the login provider has no device flow", {
         details: { next: "turn it on there, or use the dashboard" },
       });
-    return this.#library.initiateDeviceAuthorization(this.#config, { scope: this.#provider.scopes }).catch(refuse);
+    const library = this.#library;
+    const scope = this.#provider.scopes;
+    try {
+      const begun = await library.initiateDeviceAuthorization(this.#config, { scope });
+      return { begun, proof: { device_code: begun.device_code } };
+    } catch (reason) {
+      if ((reason as { readonly error?: unknown }).error !== "invalid_request") refuse(reason);
+    }
+    // The standard has no PKCE in this flow. Keycloak demands it if the client enforces it.
+    const verifier = library.randomPKCECodeVerifier();
+    const challenge = { code_challenge: await library.calculatePKCECodeChallenge(verifier), code_challenge_method: "S256" };
+    const begun = await library.initiateDeviceAuthorization(this.#config, { scope, ...challenge }).catch(refuse);
+    return { begun, proof: { device_code: begun.device_code, code_verifier: verifier } };
   }
 
   /** Asks once, because the command does the waiting. */
-  async finishDevice(deviceCode: string): Promise<Claims | "authorization_pending" | "slow_down"> {
+  async finishDevice(proof: DeviceProof): Promise<Claims | "authorization_pending" | "slow_down"> {
     try {
       const grant = "urn:ietf:params:oauth:grant-type:device_code";
-      return await this.#claimsOf(await this.#library.genericGrantRequest(this.#config, grant, { device_code: deviceCode }));
+      return await this.#claimsOf(await this.#library.genericGrantRequest(this.#config, grant, proof));
     } catch (reason) {
       const { error } = reason as { readonly error?: unknown };
       return error === "authorization_pending" || error === "slow_down" ? error : refuse(reason);
