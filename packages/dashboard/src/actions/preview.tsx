@@ -29,8 +29,7 @@ export function usePreview<N extends Name>(name: N, request: RequestOf<N> | unde
 
 /** An older coordinator lacks the call. It still checks the change itself. */
 function isUnknown({ error }: Answer<unknown>): boolean {
-  // With certificates, it says that the server which passes the call on lacks the right.
-  return error?.code === "NOT_IMPLEMENTED" || (error?.code === "NOT_PERMITTED" && /^server .* may not call \S+$/.test(error.message));
+  return error?.code === "NOT_IMPLEMENTED";
 }
 
 export function isAccepted(answer: Answer<unknown>): boolean {

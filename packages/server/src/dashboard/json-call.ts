@@ -56,6 +56,13 @@ function handlerOf(parts: JsonCallParts, name: CallName): AnyHandler {
   throw new CfsError("NOT_SUPPORTED", "this server has no certificates", { details: { next: "make a cluster of it: cfs server init" } });
 }
 
+/** An older coordinator refuses a method that it does not know, as if this node lacked a right. */
+function withReleaseHint(reason: unknown): unknown {
+  if (!(reason instanceof CfsError) || reason.code !== "NOT_PERMITTED" || !/\bnode \w+ may not call \S+$/.test(reason.text)) return reason;
+  const details = { next: "upgrade all servers first" };
+  return new CfsError("NOT_IMPLEMENTED", "the coordinator runs an older release, which does not have this", { cause: reason, details });
+}
+
 /** The reply; of a stream, the list of its messages. */
 export async function jsonCall(parts: JsonCallParts, asked: string, json: unknown, context: CallContext): Promise<unknown> {
   const name = browserCalls.find((known) => known === asked);
@@ -86,6 +93,8 @@ export async function jsonCall(parts: JsonCallParts, asked: string, json: unknow
   const signal = onlyReads ? AbortSignal.any([context.signal, late.signal]) : late.signal;
   try {
     return await Promise.race([replyOf(handlerOf(parts, name)(request, { ...context, signal }), reply), timedOut]);
+  } catch (reason) {
+    throw withReleaseHint(reason);
   } finally {
     cancel();
   }

@@ -189,6 +189,12 @@ test("any request gets an answer, and none is a defect", async () => {
   expect(onDefect).not.toHaveBeenCalled();
 });
 
+test("a call that the coordinator does not know is no lack of rights", async () => {
+  const { ask, signIn, handler } = await serve();
+  handler.mockRejectedValue(new CfsError("NOT_PERMITTED", "server n1:9400: node f93cba07 may not call /cfs.v1.Admin/HostList"));
+  expect((await ask("/dashboard/api/hostList", await signIn(), "{}")).text).toMatch(/NOT_IMPLEMENTED.*older release/);
+});
+
 test("the oldest link gives way to a new one", () => {
   const signIns = new SignIns(new ManualClock());
   const links = Array.from({ length: entriesMax + 1 }, () => signIns.newLink({ identity: null, keyring: "", untilMs: Infinity }));
