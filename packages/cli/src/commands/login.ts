@@ -18,6 +18,7 @@ import { certificateHomes } from "../admin/certificate-home.ts";
 import { loginFor, loginStore } from "../admin/own-login.ts";
 import { dateText } from "../admin/trust-tables.ts";
 import { flag, formatAddress, formatServers, UsageError } from "../input/parse.ts";
+import type { ServerAddress } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
@@ -78,22 +79,34 @@ async function waitForPerson(
   }
 }
 
+/** A server without the secret of the authority refuses, so the rest of the list is asked. */
+export async function atIssuingServer<T>(server: ServerAddress, ask: (server: ServerAddress) => Promise<T>): Promise<T> {
+  try {
+    return await ask(server);
+  } catch (reason) {
+    const [next, ...others] = server.others ?? [];
+    if (next === undefined || !(reason instanceof CfsError) || !["ACCESS_DENIED", "NO_KEY"].includes(reason.code)) throw reason;
+    return atIssuingServer({ ...next, others }, ask);
+  }
+}
+
 async function runLogin(flags: LoginFlags, ui: Ui): Promise<void> {
   const { server } = flags;
   const clock = systemClock();
   const parts = { clock, security: securityFor(clock, flags) };
   const options = { timeoutMs: slowMs, signal: ui.signal };
-  await using client = await UnaryClient.openAny(parts, server, { ...options, ...connecting });
-  const begun = await client.call(trustService.loginBegin, {}, options).catch(explainOldServer);
-  await client.close();
+  const { begun, peer } = await atIssuingServer(server, async (asked) => {
+    await using client = await UnaryClient.openAny(parts, asked, { ...options, ...connecting });
+    return { begun: await client.call(trustService.loginBegin, {}, options).catch(explainOldServer), peer: client.peer };
+  });
   ui.note(`open ${begun.url}`);
   ui.note(`and confirm the code ${begun.userCode}`);
   const { key, request: certificateRequest } = await createRequest();
   // A connection without a certificate lasts for a minute, so each poll has its own.
   const ask = (): Promise<LoginFinishReply> =>
-    callUnary(parts, addressOf(client.peer), trustService.loginFinish, { handle: begun.handle, certificateRequest }, options);
+    callUnary(parts, addressOf(peer), trustService.loginFinish, { handle: begun.handle, certificateRequest }, options);
   const [{ clusterId, id, grants, authorities, certificate, ...issued }, login] = await waitForPerson(begun, ask, ui);
-  if (!/^[0-9a-f]{32}$/.test(clusterId)) throw new CfsError("CORRUPT", `${client.peer} has sent a malformed id of its cluster`);
+  if (!/^[0-9a-f]{32}$/.test(clusterId)) throw new CfsError("CORRUPT", `${peer} has sent a malformed id of its cluster`);
   const named = [server, ...(server.others ?? [])].map(formatAddress);
   const addresses = [...new Set([...named, ...issued.addresses])];
   loginStore().release(named);
