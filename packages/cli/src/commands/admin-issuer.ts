@@ -28,7 +28,7 @@ function parseSubject(text: string): string {
 
 export function readFile(path: string | undefined, what: string): string {
   const text = path === undefined ? "" : readConfigText(path, what);
-  if (path !== undefined && text === "") throw new UsageError(`${shownText(path)} is empty`, `give ${what}`);
+  if (path !== undefined && text.trim() === "") throw new UsageError(`${shownText(path)} is empty`, `give ${what}`);
   return text;
 }
 

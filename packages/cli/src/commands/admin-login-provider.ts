@@ -20,10 +20,20 @@ interface SetFlags extends ServerFlags {
 }
 
 /** A group of LDAP has = in its name. */
-function parseMapping(text: string): RoleMapping {
+export function parseMapping(text: string): RoleMapping {
   const at = text.lastIndexOf("=");
   if (at < 1) throw new UsageError("a mapping is GROUP=ROLE, such as storage-team=operator");
-  return { group: text.slice(0, at), role: text.slice(at + 1) };
+  const group = text.slice(0, at).trim();
+  // In cn=admin,ou=groups=viewer, the same words are part of the group.
+  if (/^(?!cn=|ou=)[^=]+=\s*(viewer|operator|admin|tenant-admin:[^,;\s]+)[,;\s]/i.test(group))
+    throw new UsageError("this is a list of mappings; give --map for each one");
+  const role = text.slice(at + 1).trim();
+  return { group, role: role.replace(/^[^:]+/, (word) => word.toLowerCase()) };
+}
+
+/** Providers print their scopes as one list. */
+export function scopesIn(lists: readonly string[]): string[] {
+  return lists.flatMap((list) => list.match(/[^\s,]+/g) ?? []);
 }
 
 export function endedText({ endedCount }: LoginChangeReply): string {
@@ -54,7 +64,8 @@ function printProvider({ provider, redirectUris, silentServers, authority, addre
 }
 
 async function runSet(flags: SetFlags, ui: Ui): Promise<void> {
-  const { issuer, clientId, groupsClaim, scope: scopes = [], map: mappings = [] } = flags;
+  const { issuer, clientId, groupsClaim, map: mappings = [] } = flags;
+  const scopes = scopesIn(flags.scope ?? []);
   const clientSecret = readFile(flags.clientSecretFile, "a client secret").trim();
   const request = checkedProvider({ issuer, clientId, clientSecret, groupsClaim, scopes, mappings, ca: readFile(flags.ca, "a PEM file") });
   await withAdmin(flags.server, ui, async (admin) => {
