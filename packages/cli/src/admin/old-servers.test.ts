@@ -20,6 +20,13 @@ test("a refusal names the servers that are behind", async () => {
   });
 });
 
+test("a role is no typing error, although 0.2.0 says so", async () => {
+  const unknown = new CfsError("INVALID", "unknown grant in viewer; there are admin, root and ids:FIRST-LAST");
+  expect(await withOldServers(unknown, listOf("0.2.0", ""), "0.3.0")).toMatchObject({
+    text: "the server runs a release without roles (server 1 runs cfs 0.2.0)",
+  });
+});
+
 test("other failures stay, and so does a refusal when no server is behind or none answers", async () => {
   const other = new CfsError("NOT_FOUND", "no such snapshot");
   expect(await withOldServers(other, listOf("0.2.0", "0.2.0"), "0.3.0")).toBe(other);

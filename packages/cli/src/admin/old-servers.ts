@@ -12,6 +12,8 @@ export function nodesWithReleases({ nodes, version }: Pick<NodeListReply, "nodes
 
 /** A server refuses a method that it does not know. If only a grant is missing, it says that. */
 function withReleaseHint(reason: unknown): unknown {
+  if (reason instanceof CfsError && /unknown grant in (viewer|operator|tenant-admin:\S+); there are admin, root and ids/.test(reason.text))
+    return new CfsError("NOT_SUPPORTED", "the server runs a release without roles", { cause: reason });
   if (!(reason instanceof CfsError) || reason.code !== "NOT_PERMITTED" || reason.details["next"] !== undefined) return reason;
   const method = /may not call (\S+)$/.exec(reason.text)?.[1];
   if (method === undefined) return reason;
