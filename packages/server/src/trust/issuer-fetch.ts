@@ -46,6 +46,11 @@ export function fetchFromIssuer(clock: Pick<Clock, "after">, url: URL, { ca, bod
       });
     });
     const cancel = clock.after(timeoutMs, () => fail(`does not answer within ${timeoutMs / 1000} s`));
+    // Without a listener, Node closes such a request with neither an answer nor an error.
+    request.on("upgrade", (_, socket) => {
+      fail("switches to another protocol");
+      socket.destroy();
+    });
     request.on("close", cancel).on("error", reject).end(body);
   });
 }

@@ -52,6 +52,7 @@ test("a fetch fails with its reason", async () => {
   expect(await idOf(false, { ca: "" })).toContain("self-signed certificate");
   const cases: [string, typeof state.answer][] = [
     ["status 302", (response) => response.writeHead(302, { location: url }).end()],
+    ["another protocol", (response) => response.writeHead(101, { connection: "upgrade", upgrade: "other" }).end()],
     ["more than 262144 bytes", (response) => response.end(" ".repeat(300_000))],
     ["does not answer within 4 s", () => state.onLate()],
     ["is not JSON", (response) => response.end("<html>")],

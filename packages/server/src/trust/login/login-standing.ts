@@ -11,7 +11,7 @@ const textByEnd: Readonly<Record<LoginEnd, readonly [ErrorCode, string]>> = {
   expired: ["KEY_EXPIRED", "its time is over"],
   signedOut: ["KEY_EXPIRED", "the person has signed out"],
   revoked: ["KEY_REVOKED", "an administrator has revoked it"],
-  unmapped: ["KEY_REVOKED", "its group has lost that role"],
+  unmapped: ["KEY_REVOKED", "its group has lost that role, or the cluster no longer has its provider"],
 };
 
 /** Null while it counts. */
