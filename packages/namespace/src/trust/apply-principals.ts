@@ -52,7 +52,9 @@ export function denyTenant({ principals, issuers }: TrustBook, tenantId: string)
       if (tenantBehind(grants) === tenantId) rules.set(pattern, { pattern, grants: [], isDenied: true });
 }
 
-const isLimit = (grant: string): boolean => grant.includes(":") && !grant.startsWith("manage:");
+/** A role below admin is one too: without it, a certificate can mount. */
+const isLimit = (grant: string): boolean =>
+  grant === "viewer" || grant === "operator" || (grant.includes(":") && !grant.startsWith("manage:"));
 
 /** A grant that is a limit cannot be left out. */
 export function covers(rule: PrincipalRule | null, held: readonly string[]): boolean {
