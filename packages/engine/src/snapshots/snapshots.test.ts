@@ -160,3 +160,16 @@ test("a cut without a name is dropped, and its number is not used again", async 
   await new Snapshots({ shards, views, inspection, sessions: () => sessions, clock: systemClock() }).dropVoidCuts();
   expect(shards.list.map(({ state }) => state.versions.cuts.kept)).toEqual([[2], [2]]);
 });
+
+test("callers share a flush of all mounts, but none that has begun", async () => {
+  await using bed = await EngineBed.start({ driveCount: 1, shardCount: 1 });
+  const { snapshots, sessions } = bed.engine;
+  const late: Promise<unknown>[] = [];
+  const flush = vi.spyOn(sessions, "whileFlushed").mockImplementationOnce(async () => {
+    late.push(snapshots.flushMounts(), snapshots.flushMounts());
+    return [];
+  });
+  await Promise.all([snapshots.flushMounts(), snapshots.flushMounts()]);
+  await Promise.all(late);
+  expect(flush).toHaveBeenCalledTimes(2);
+});

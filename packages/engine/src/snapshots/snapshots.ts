@@ -53,6 +53,8 @@ export class Snapshots {
   readonly #parts: SnapshotsParts;
   readonly #callsOf: CallsOf<SnapshotCalls>;
   readonly #turns = new Serial();
+  /** The flush that has not begun yet. Callers share it, so that they cannot starve schedules. */
+  #nextFlush: Promise<readonly NamedMount[]> | null = null;
   readonly #over = new AbortController();
   /** Only this object changes the records, so it reads them once. */
   #known: readonly Snapshot[] | null = null;
@@ -135,7 +137,10 @@ export class Snapshots {
   /** Afterwards the live tree has what the mounts had done before, except for the silent ones. */
   flushMounts(): Promise<readonly NamedMount[]> {
     this.mustBeSupported();
-    return this.#turns.run(() => this.#parts.sessions().whileFlushed(async () => undefined, this.#over.signal));
+    return (this.#nextFlush ??= this.#turns.run(() => {
+      this.#nextFlush = null;
+      return this.#parts.sessions().whileFlushed(async () => undefined, this.#over.signal);
+    }));
   }
 
   /** Resolves a path without a cut. A mount may have made the directory, and not have sent that. */
