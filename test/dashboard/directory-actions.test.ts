@@ -139,13 +139,10 @@ async function viewer({ browser, page, cfs, paste }: Desk): Promise<void> {
   await other.close();
 }
 
-async function tenantAdmin({ cluster, browser, page, cfs, paste }: Desk): Promise<void> {
-  await mkdir(join(cluster.base, "mnt/team b"));
-  await cfs("admin tenant create b --path '/team b'");
-  await page.reload();
+async function tenantAdmin({ browser, page, cfs, paste }: Desk): Promise<void> {
   let dialog = await Dialog.open(page, "Add a client");
   await dialog.box.getByLabel("Role").selectOption("Administrator of a tenant");
-  await dialog.box.getByLabel("Tenant", { exact: true }).selectOption("b");
+  await dialog.box.getByLabel("Tenant", { exact: true }).selectOption("a");
   await paste(await dialog.command());
   await dialog.submit("Run this");
   await paste(await dialog.command(), "team");
@@ -154,7 +151,7 @@ async function tenantAdmin({ cluster, browser, page, cfs, paste }: Desk): Promis
   await visit(other, "Snapshots");
   dialog = await Dialog.open(other, "Create a snapshot", { Directory: "/", Name: "own" });
   await dialog.refuses("not possible");
-  await dialog.fill({ Directory: "/team b" });
+  await dialog.fill({ Directory: path });
   await dialog.finish(".snapshots/own");
   await other.close();
 }
@@ -171,7 +168,7 @@ async function tenantEnd({ page, cfs, paste }: Desk): Promise<void> {
   await dialog.says("1 S3 key.");
   await dialog.confirm("a");
   await dialog.finish("is removed");
-  expect(await cfs("admin tenant list")).toMatchObject({ tenants: [{ name: "b" }] });
+  expect(await cfs("admin tenant list")).toEqual({ tenants: [] });
   expect(JSON.stringify(await cfs("admin audit"))).toMatch(/client \w{8} at 127[^}]*remove tenant/);
   await visit(page, "Events");
   await expectText(page, "History", "removed the tenant a");

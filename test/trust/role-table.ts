@@ -16,13 +16,13 @@ export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin
     driveAdd driveRemove driveSet driveReplace scrub fsck nodeDrain maintenanceStart maintenanceStop rebalance workerStart
     preview rateSet tenantSet keyList fileInfo indexReset indexQuery indexUsage
     policySet policyPlan policyShow trashSet quotaSet quotaRemove retentionShow reduceSet reduceStatus cacheSet
-    snapshotCreate snapshotDiff snapshotRestoreSettings scheduleSet
+    snapshotCreate snapshotDiff scheduleSet
     siteVerify sitePause siteResume siteConflictList tierFlush warmup drill
     browseDirectory browseVersions browseTrash restorePlan restoreStart restoreList restoreStop
   `),
   admin: words(`
     shutdown nodeRemove encryptionRotate encryptionConvert clientEvict tenantCreate tenantRemove keyCreate keyRevoke
-    retentionSet retentionHold retentionRelease retentionRemove cacheRemove treeDiscard snapshotDelete scheduleRemove
+    retentionSet retentionHold retentionRelease retentionRemove cacheRemove treeDiscard snapshotDelete snapshotRestoreSettings scheduleRemove
     feedRead feedShow feedSet webhookAdd webhookRemove tierSet tierRemove
     siteToken siteAdd siteSet sitePromote siteRotate siteRemove siteResolve
     principalSet principalRemove principalList issuerSet issuerRuleSet issuerRemove issuerList authorityList authorityRotate

@@ -4,6 +4,7 @@
  * Each name outside of the tenant a has "canary" in it. The holders of roles ask the server that
  * does not coordinate, so that their calls are passed on.
  */
+import { randomBytes } from "node:crypto";
 import { mkdir, readdir, readFile, rename, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { accessByMethod, adminService } from "@cfs/api";
@@ -132,6 +133,7 @@ describe.skipIf(whyNot !== null)("the roles of a cluster", () => {
       ["driveRemove", { force: true }],
       ["maintenanceStart", { force: true }],
       ["fsck", { repair: true }],
+      ["snapshotRestoreSettings", { name: "whole" }],
       ["trashSet", { path: "/shop", keepMs: 0 }],
       ["trashSet", { path: "/shop/inner", keepMs: dayMs }],
       ["scheduleSet", { path: "/shop", everyMs: dayMs, keepCount: 4 }],
@@ -277,6 +279,54 @@ describe.skipIf(whyNot !== null)("the administrator of a tenant", () => {
     for (let count = 1; count <= 16; count++) await mkdir(at(`ab/${count}`));
     for (let count = 1; count < 16; count++) await tenant.call("trashSet", { path: `/ab/${count}`, keepMs: dayMs });
     expect(await tenant.hear("trashSet", { path: "/ab/16", keepMs: dayMs })).toContain("16 directories with a trash");
+  });
+});
+
+async function newTenant(name: string, path: string): Promise<RoleHolder> {
+  await mkdir(at(path));
+  await admin.call("tenantCreate", { name, path });
+  return enrolled(`tenant-admin:${name}`);
+}
+
+describe.skipIf(whyNot !== null)("the bounds of a tenant's administrator", () => {
+  test("tell its directory from one whose name is its escape", async () => {
+    const [path, escaped] = ["/odd\n", String.raw`/odd\x0a`];
+    const odd = await newTenant("odd", path);
+    await mkdir(at(`${escaped}/canary`), { recursive: true });
+    await admin.call("scheduleSet", { path: `${escaped}/canary`, everyMs: dayMs, keepCount: 1 });
+    await expectNoCanary(odd, listsOfTenants);
+    expect.soft(await odd.hear("snapshotCreate", { name: "odd", path: `${escaped}/missing` })).toContain("only the tenant odd");
+    await odd.call("snapshotCreate", { name: "odd", path });
+    await odd.call("policySet", setting(escaped, "snapshots.every=1d snapshots.keep=1"));
+    for (const name of ["policyList", "scheduleList"]) expect(await odd.hear(name)).toContain("/odd");
+    await odd.call("scheduleRemove", { path });
+  });
+
+  test("count what its snapshots hold together against its quota", async () => {
+    const path = "/small";
+    const small = await newTenant("small", path);
+    await admin.call("policySet", setting(path, "quota.bytes=3M"));
+    await writeFile(at("small/file"), randomBytes(2 << 20));
+    for (const name of ["one", "two"]) await small.call("snapshotCreate", { name, path });
+    await operator.call("snapshotCreate", { name: "above", path: "/" });
+    await writeFile(at("small/file"), randomBytes(2 << 20), { flag: "r+", flush: true });
+    await operator.call("snapshotCreate", { name: "of-operator", path });
+    await admin.call("snapshotList", { waitMs: 30_000 });
+    expect(await small.hear("snapshotCreate", { name: "three", path })).toContain("more than its quota");
+    expect(await small.hear("scheduleSet", { path, everyMs: dayMs, keepCount: 1 })).toContain("more than its quota");
+    for (const name of ["one", "two"]) await small.call("snapshotDelete", { name });
+    await admin.call("snapshotList", { waitMs: 30_000 });
+    await small.call("snapshotCreate", { name: "three", path });
+  });
+
+  test("leave room for the snapshots of the cluster", async () => {
+    const late = await newTenant("late", "/late");
+    const paths = ["/", "/empty"];
+    for (const path of paths) await admin.call("scheduleSet", { path, everyMs: dayMs, keepCount: 850 });
+    expect(await late.hear("scheduleSet", { path: "/late", everyMs: dayMs, keepCount: 1 })).toContain("are reserved");
+    expect(await late.hear("snapshotCreate", { name: "late", path: "/late" })).toContain("are reserved");
+    for (const path of paths) await admin.call("scheduleRemove", { path });
+    await late.call("snapshotCreate", { name: "late", path: "/late" });
   });
 });
 

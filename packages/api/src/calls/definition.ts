@@ -83,6 +83,8 @@ export interface Managed<Request, Reply> {
   readonly by: readonly ScopedRole[];
   /** What the request is about. Each must lie in the scope. Null: it names nothing. */
   readonly pathOf: (request: Request) => string | readonly string[] | null;
+  /** In the paths of this call, `\xNN` stands for one byte. */
+  readonly hasEscapes?: true;
   /** The snapshots that it names. Each must be one of the tenant. Empty names do not count. */
   readonly snapshotsOf?: (request: Request) => readonly string[];
   /** Fields that are set in the request. */

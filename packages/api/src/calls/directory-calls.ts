@@ -34,22 +34,26 @@ export const directoryCalls: CallsAbout<
     role: "operator",
     isInDashboard: true,
     isRepeatable: true,
-    managed: { ...atPath, demands: () => ({ mayShorten: false }) },
+    managed: { ...atPath, hasEscapes: true, demands: () => ({ mayShorten: false }) },
     audit: "set policy",
     event: ({ path, set, unset }) => withParts(`set the policy of ${path}`, [...set, ...unset.map((name) => `no ${name}`)]),
   },
   policyPlan: {
     role: "operator",
-    managed: { ...inTenant, pathOf: ({ wishes }) => wishes.map(({ path }) => path) },
+    managed: { ...inTenant, hasEscapes: true, pathOf: ({ wishes }) => wishes.map(({ path }) => path) },
     isInDashboard: true,
     isRepeatable: true,
     audit: null,
   },
-  policyShow: { role: "operator", isInDashboard: true, ...reading, managed: atPath },
+  policyShow: { role: "operator", isInDashboard: true, ...reading, managed: { ...atPath, hasEscapes: true } },
   policyList: {
     role: "viewer",
     viewed: (reply) => ({ ...reply, directories: reply.directories.map(withoutPath) }),
-    managed: { ...ofTenant, shown: ({ directories }, { has }) => ({ directories: directories.filter(({ path }) => has(path)) }) },
+    managed: {
+      ...ofTenant,
+      hasEscapes: true,
+      shown: ({ directories }, { has }) => ({ directories: directories.filter(({ path }) => has(path)) }),
+    },
     ...reading,
     isInDashboard: true,
   },
@@ -172,8 +176,9 @@ export const directoryCalls: CallsAbout<
     audit: "delete snapshot",
     event: null,
   },
+  // It gives tenants and retention to whatever has their old paths. A restore job does not call it.
   snapshotRestoreSettings: {
-    role: "operator",
+    role: "admin",
     audit: "restore settings",
     event: ({ name }) => `given the directories of the snapshot ${name} their settings again`,
   },
@@ -194,7 +199,8 @@ export const directoryCalls: CallsAbout<
   scheduleList: {
     role: "viewer",
     viewed: ({ schedules }) => ({ schedules: schedules.map((one) => ({ ...withoutPath(one), failure: hidden(one.failure) })) }),
-    managed: { ...ofTenant, shown: ({ schedules }, { has }) => ({ schedules: schedules.filter(({ path }) => has(path)) }) },
+    // The handler leaves out those of others, because two paths can be shown alike.
+    managed: ofTenant,
     ...reading,
     isInDashboard: true,
     timeoutMs: quickMs,

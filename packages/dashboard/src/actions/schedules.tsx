@@ -12,7 +12,7 @@ import { directoryHint, useTyped } from "./fields.tsx";
 import { isAccepted, Preview, usePreview } from "./preview.tsx";
 import { lossesOf } from "./setting-changes.ts";
 import { Losses } from "./settings.tsx";
-import { absolutePath, commandLine, flagWords, literalPath } from "./typed.ts";
+import { absolutePath, commandLine, flagWords, literalPath, reading } from "./typed.ts";
 
 function SetForm({ old }: { readonly old?: ScheduleInfo }): JSX.Element {
   const home = useMe()?.tenant?.path ?? "";
@@ -68,8 +68,9 @@ export function ScheduleAddAction(): JSX.Element {
 
 export function ScheduleActions({ schedule }: { readonly schedule: ScheduleInfo }): JSX.Element {
   const { path, snapshotCount } = schedule;
+  const literal = reading(() => literalPath(path)).value ?? path;
   const remove = async (): Promise<string> => {
-    await call("scheduleRemove", { path });
+    await call("scheduleRemove", { path: literal });
     return "The schedule is removed.";
   };
   return (
@@ -80,7 +81,7 @@ export function ScheduleActions({ schedule }: { readonly schedule: ScheduleInfo 
       <Action call="scheduleRemove" label="Remove" title={`Remove the schedule of ${shown(path)}`}>
         <ActionForm
           effect={`The directory gets no more snapshots. Its ${counted(snapshotCount, "scheduled snapshot stays", "scheduled snapshots stay")}.`}
-          command={commandLine("admin snapshot schedule", path, "--remove")}
+          command={commandLine("admin snapshot schedule", literal, "--remove")}
           submit="Remove"
           run={remove}
         />

@@ -6,9 +6,9 @@
  * before compression and parity. Segments that clones share have a count of their own.
  */
 import { CfsError, pause, Serial, slicesOf, waitAtMost } from "@cfs/core";
-import type { Clock } from "@cfs/core";
+import type { Clock, InodeNumber } from "@cfs/core";
 import { changeItemsMax, extentsNotIn, keyAfter, listVersionedKeys, ownerOfKey, parseRegionKey, regionOf } from "@cfs/namespace";
-import type { Extent, KvKey, KvState, Region, VersionId } from "@cfs/namespace";
+import type { Extent, KvKey, KvState, Region, Snapshot, VersionId } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
@@ -16,6 +16,7 @@ import { pagesOf } from "../walk/pages.ts";
 import type { Pages } from "../walk/pages.ts";
 import { Rest, Walk } from "../walk/walk.ts";
 import { several, SharedChunks } from "./shared-chunks.ts";
+import { SnapshotTenants } from "./snapshot-tenants.ts";
 import { changeSnapshotsIn } from "./snapshots.ts";
 import type { Snapshots } from "./snapshots.ts";
 import { Trimmer } from "./trimmer.ts";
@@ -41,6 +42,7 @@ interface Count {
   appliedIndex: number;
   totalBytes: number;
   readonly ownBytes: Map<number, number>;
+  readonly bytesByTenant: Map<InodeNumber, number>;
 }
 
 /** What a version has that the next one lacks, and that both of its neighbours lack. */
@@ -49,12 +51,15 @@ interface Measured extends VersionId {
   readonly ownBytes: number;
   /** Its extents in shared segments, which those two leave out. */
   readonly shared: readonly Extent[];
+  /** `lostBytes` as a quota counts them: with those in shared segments. */
+  readonly quotaBytes: number;
 }
 
 type CountedPages = Pages<KvKey, { readonly shard: Shard; readonly unshown: readonly VersionId[] }>;
 
 interface HeldCalls {
   heldBySnapshots(waitMs: number): Promise<Held>;
+  heldByTenant(root: InodeNumber): number;
 }
 
 const keysPerPage = 64;
@@ -68,14 +73,15 @@ function measure(state: KvState, key: KvKey): Measured[] {
   const all = state.versions.marksOf(key).map(({ cut }) => ({ cut, version: state.versions.get({ cut, key }) }));
   const held = all.flatMap(({ cut, version }) => (typeof version === "string" ? [] : [{ cut, version }]));
   if (key.startsWith("F"))
-    return held.map(({ cut, version }) => ({ cut, key, lostBytes: version.length, ownBytes: version.length, shared: [] }));
+    return held.map(({ cut, version: { length } }) => ({ cut, key, lostBytes: length, ownBytes: length, shared: [], quotaBytes: length }));
   const none: Region = { extents: [] };
   const regions = [...held.map(({ version }) => regionOf(version)), state.region(ownerOfKey(key), parseRegionKey(key).index) ?? none];
   const isShared = ({ source }: Extent): boolean => source.kind === "chunk" && state.segment(source.segment)?.isShared === true;
   return held.map(({ cut }, at) => {
     const { plain = [], shared = [] } = Object.groupBy((regions[at] ?? none).extents, (extent) => (isShared(extent) ? "shared" : "plain"));
     const lost = extentsNotIn(plain, regions[at + 1] ?? none);
-    return { cut, key, lostBytes: bytesOf(lost), ownBytes: bytesOf(extentsNotIn(lost, regions[at - 1] ?? none)), shared };
+    const quotaBytes = bytesOf(lost) + bytesOf(extentsNotIn(shared, regions[at + 1] ?? none));
+    return { cut, key, lostBytes: bytesOf(lost), ownBytes: bytesOf(extentsNotIn(lost, regions[at - 1] ?? none)), shared, quotaBytes };
   });
 }
 
@@ -87,12 +93,21 @@ export class HeldSpace {
   /** The pass that has not begun yet. */
   #next: Promise<void> | null = null;
   readonly #rest: Rest;
+  readonly #tenants: SnapshotTenants;
   readonly walk: Walk = new Walk();
 
   constructor(parts: HeldSpaceParts) {
     this.#parts = parts;
     this.#rest = new Rest(parts.clock, restTimes);
-    this.#callsOf = parts.shards.team.offer<HeldCalls>({ heldBySnapshots: (waitMs) => this.#own(waitMs) });
+    this.#tenants = new SnapshotTenants(parts.views);
+    this.#callsOf = parts.shards.team.offer<HeldCalls>({
+      heldBySnapshots: (waitMs) => this.#own(waitMs),
+      heldByTenant: (root) =>
+        [...this.#counts].reduce(
+          (sum, [{ state }, { bytesByTenant }]) => sum + (state.versions.newest > 0 ? (bytesByTenant.get(root) ?? 0) : 0),
+          0,
+        ),
+    });
   }
 
   /** On the coordinator. Waits for so long for a new count, and takes the last one otherwise. */
@@ -101,6 +116,15 @@ export class HeldSpace {
     const nodes = first.state.versions.newest === 0 ? [] : team.nodes;
     const all = await Promise.all(nodes.map((node) => this.#callsOf(node).heldBySnapshots(waitMs)));
     return sumOfHeld(all);
+  }
+
+  /**
+   * What the snapshots of a tenant have and its files have lost, at the last count. The sum of
+   * their `ownBytes` would lack all that two of them share. It needs rules version 10.
+   */
+  async ofTenant(root: InodeNumber): Promise<number> {
+    const all = await Promise.all(this.#parts.shards.team.nodes.map((node) => this.#callsOf(node).heldByTenant(root)));
+    return all.reduce((sum, bytes) => sum + bytes, 0);
   }
 
   async #own(waitMs: number): Promise<Held> {
@@ -145,15 +169,15 @@ export class HeldSpace {
   async *#countAll(shards: readonly Shard[]): CountedPages {
     const list = await this.#parts.snapshots.list();
     const trimmer = new Trimmer(this.#parts.views, list);
-    const named = new Set(list.map(({ cut }) => cut));
+    const named = new Map(list.map((snapshot) => [snapshot.cut, snapshot]));
     for (const shard of shards) if (!this.walk.isClosed) yield* this.#count(shard, trimmer, named);
   }
 
-  async *#count(shard: Shard, trimmer: Trimmer, named: ReadonlySet<number>): CountedPages {
+  async *#count(shard: Shard, trimmer: Trimmer, named: ReadonlyMap<number, Snapshot>): CountedPages {
     const { state } = shard;
     // A cut gets its name without an entry in this shard, and only then can it be trimmed.
     const appliedIndex = state.versions.cuts.kept.every((cut) => named.has(cut)) ? shard.appliedIndex : -1;
-    const count: Count = { appliedIndex, totalBytes: 0, ownBytes: new Map() };
+    const count: Count = { appliedIndex, totalBytes: 0, ownBytes: new Map(), bytesByTenant: new Map() };
     const chunks = new SharedChunks();
     const list = (last: KvKey | null): Promise<KvKey[]> => listVersionedKeys(state, last === null ? "E" : keyAfter(last), "G", keysPerPage);
     for await (const { items } of pagesOf(keysPerPage, list)) {
@@ -165,6 +189,8 @@ export class HeldSpace {
           const readers = await trimmer.readersOf(state, one);
           if (readers.length > 0) add(count, chunks, one, readers);
           else unshown.push(one);
+          const tenant = readers.length === 0 ? 0 : await this.#tenants.holderOf(state, one, named);
+          if (tenant !== 0) count.bytesByTenant.set(tenant, (count.bytesByTenant.get(tenant) ?? 0) + one.quotaBytes);
         }
         if (measured.length > keysPerPage) await pause(this.#parts.clock, 0);
       }

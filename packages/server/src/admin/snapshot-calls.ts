@@ -153,7 +153,12 @@ export function snapshotCalls(engine: Engine, policies: Policies, tier: Pick<Tie
       await policies.as(context).put("schedule", await snapshots.directoryNow(path), given);
       return { schedule: scheduleInfo(await scheduleAt(engine, path)) };
     },
-    scheduleList: async () => ({ schedules: (await schedules.list()).map(scheduleInfo) }),
+    scheduleList: async (_request, context) => {
+      const realm = await TenantRealm.of(engine, context);
+      const shown: ScheduleInfo[] = [];
+      for (const report of await schedules.list()) if (realm === null || (await realm.holds(report))) shown.push(scheduleInfo(report));
+      return { schedules: shown };
+    },
     scheduleRemove: async ({ path }, context) => {
       // A mount may still hold a rename of the directory.
       await snapshots.flushMounts();

@@ -4,11 +4,11 @@
  * Invariant: the inode of the tenant's directory decides. Stored paths are old after a rename, and
  * another tenant can have them by now. A realm remembers what it has read, so it serves one check.
  */
-import { CfsError, rootInode } from "@cfs/core";
+import { CfsError, formatBytes, rootInode } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { isDeleted, ViewTree } from "@cfs/engine";
 import type { Directory, Engine } from "@cfs/engine";
-import { live } from "@cfs/namespace";
+import { live, snapshotsMax } from "@cfs/namespace";
 import type { Snapshot, Tenant } from "@cfs/namespace";
 import { callingTenant } from "@cfs/trust";
 import type { Caller } from "@cfs/trust";
@@ -16,6 +16,9 @@ import { spelledPath } from "./policy-paths.ts";
 
 /** The tables of the cluster have limits. The administrator of a tenant fills a tenth at most. */
 export const tenantShares = { snapshots: 200, keys: 100, trash: 16, cache: 16, settings: 100 } as const;
+
+/** Places in the table of snapshots that the administrators of all tenants leave free. */
+const reservedSnapshots = 300;
 
 export function shareUsedUp(name: string, max: number, what: string): CfsError {
   const next = "remove some, or ask an administrator of the cluster, who has no such limit";
@@ -89,5 +92,31 @@ export class TenantRealm {
       if (!(snapshot.isScheduled && scheduled.has(snapshot.root)) && (await this.pathOfSnapshot(snapshot)) !== null) count++;
     if (count > tenantShares.snapshots)
       throw shareUsedUp(this.tenant.name, tenantShares.snapshots, "snapshots, with those that its schedules keep,");
+    await this.#mustLeaveReserve(moreCount, without);
+    await this.#mustFitQuota();
+  }
+
+  async #mustLeaveReserve(moreCount: number, without?: InodeNumber): Promise<void> {
+    const schedules = (await this.#engine.schedules.list()).filter(({ root }) => root !== without);
+    const scheduled = new Set([without, ...schedules.map(({ root }) => root)]);
+    const others = (await this.#engine.snapshots.list()).filter(({ isScheduled, root }) => !isScheduled || !scheduled.has(root));
+    const keptCount = schedules.reduce((sum, { keepCount, keepDailyCount }) => sum + keepCount + keepDailyCount, 0);
+    if (moreCount + keptCount + others.length <= snapshotsMax - reservedSnapshots) return;
+    throw new CfsError("NO_SPACE", `the last ${reservedSnapshots} snapshots of the cluster are reserved for its operators`, {
+      details: { next: "delete some of yours, let your schedules keep fewer, or ask an operator" },
+    });
+  }
+
+  /** No quota stops what snapshots hold, so they would let a tenant store any amount. */
+  async #mustFitQuota(): Promise<void> {
+    const { root, name } = this.tenant;
+    const [quota] = await this.#engine.quotas.report([{ kind: "directory", id: root }]);
+    if (quota === undefined || quota.bytes.hard === 0) return;
+    const heldBytes = await this.#engine.heldSpace.ofTenant(root);
+    if (heldBytes === 0 || quota.used.bytes + heldBytes <= quota.bytes.hard) return;
+    const use = `${formatBytes(quota.used.bytes)} in files and ${formatBytes(heldBytes)} in snapshots`;
+    throw new CfsError("NO_SPACE", `the tenant ${name} has ${use}, which is more than its quota, so it gets no further snapshot`, {
+      details: { next: "delete old snapshots and wait for the next count, or ask an operator" },
+    });
   }
 }

@@ -18,14 +18,16 @@ import { confined, gatedCalls } from "./managed-calls.ts";
 import type { Passage } from "./managed-calls.ts";
 import { TenantRealm } from "../policies/tenant-realm.ts";
 
-/** Some calls read `\x2e` as a dot and others do not, so both readings must stay inside. */
-function isInside(text: string, { path }: TenantRealm): boolean {
-  if (path === null || !`${text}/`.startsWith(`${spelledPath(path)}/`)) return false;
-  const names = pathOfSpelling(text).slice(path.length).split("/");
+/** It reads the text as the handler does: a name can look like the escape of another one. */
+function isInside(text: string, { path }: TenantRealm, hasEscapes: boolean): boolean {
+  const bytes = hasEscapes ? pathOfSpelling(text) : Buffer.from(text).toString("latin1");
+  if (path === null || !`${bytes}/`.startsWith(`${path}/`)) return false;
+  // Dots count in both readings, in case a definition lacks `hasEscapes`.
+  const names = pathOfSpelling(bytes.slice(path.length)).split("/");
   return !names.includes("..") && !names.includes(".snapshots");
 }
 
-function scopeOf({ snapshots }: Engine, realm: TenantRealm): Scope {
+function scopeOf({ snapshots }: Engine, realm: TenantRealm, hasEscapes: boolean): Scope {
   let listing: ReturnType<typeof snapshots.list> | undefined;
   const bytesOf: Scope["find"] = async ({ inode, consistencyPoint }) => {
     if (consistencyPoint === undefined) return inode === undefined ? null : realm.pathOf(inode as InodeNumber);
@@ -36,7 +38,7 @@ function scopeOf({ snapshots }: Engine, realm: TenantRealm): Scope {
   return {
     path: spelledPath(realm.path ?? realm.tenant.path),
     tenant: realm.tenant,
-    has: (text) => isInside(text, realm),
+    has: (text) => isInside(text, realm, hasEscapes),
     find: (record) => bytesOf(record).then((path) => (path === null ? null : shownName(path))),
   };
 }
@@ -57,11 +59,12 @@ async function passage(engine: Engine, managed: Managed<object, unknown> | undef
     assert(found !== null, "the caller manages a tenant");
     return found;
   };
+  const { hasEscapes = false } = managed;
   const first = await realmNow();
-  const isMet = [managed.pathOf(request) ?? []].flat().every((path) => isInside(path, first));
+  const isMet = [managed.pathOf(request) ?? []].flat().every((path) => isInside(path, first, hasEscapes));
   // A mount may still hold a rename of the tenant's directory.
   const realm = isMet ? first : await engine.snapshots.flushMounts().then(realmNow);
-  const scope = scopeOf(engine, realm);
+  const scope = scopeOf(engine, realm, hasEscapes);
   const { shown } = confined(managed, request, scope, (path) => realm.refusal(path));
   for (const name of managed.snapshotsOf?.(request).filter((one) => one !== "") ?? []) {
     const snapshot = (await engine.snapshots.list()).find((one) => one.name === name);
