@@ -330,6 +330,13 @@ describe.skipIf(whyNot !== null)("the bounds of a tenant's administrator", () =>
   });
 });
 
+test.skipIf(whyNot !== null)("a panel with a defect says so", async () => {
+  const { page } = await openTab(await openBrowser(), await viewer.link());
+  await page.route("**/scheduleList", (route) => route.fulfill({ json: { schedules: [null] } }));
+  await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Snapshots" }).click();
+  await expect(page.getByText("This panel has a defect").first().innerText()).resolves.toContain("defect");
+});
+
 // These change the cluster, so they come last.
 describe.skipIf(whyNot !== null)("all calls", () => {
   test("are open to the roles of the table alone, over gRPC and in the dashboard", async () => {

@@ -59,7 +59,8 @@ function Who({ me: { name, role, tenant } }: { readonly me: MeReply }): JSX.Elem
 
 /** A defect in one panel leaves the others alone. */
 function Guarded({ Panel }: { readonly Panel: Page["panels"][number] }): JSX.Element {
-  const [defect] = useErrorBoundary(reportError) as [unknown, unknown];
+  // Preact calls it as a method, which the browser refuses for `reportError`.
+  const [defect] = useErrorBoundary((reason) => reportError(reason)) as [unknown, unknown];
   if (defect === undefined) return <Panel />;
   return (
     <div class="panel">
