@@ -32,6 +32,7 @@ function shown(reasons: readonly Reason[], more: Partial<CauseFacts> = {}): stri
 test.for([
   ["server-down:3 data-degraded no-spare-server data-at-risk healing", "warning server-down:3 +4"],
   ["drive-lost:d1 data-degraded state-copies state-copies:2", "warning drive-lost:d1 +2", "warning state-copies:2 +0"],
+  ["data-degraded data-at-risk repair-waits healing", "warning data-degraded +3"],
   ["server-maintenance:3 data-degraded no-spare-server", "warning server-maintenance:3 +2"],
   ["server-maintenance:2 data-degraded", "warning data-degraded +0", "note server-maintenance:2 +0"],
   ["server-down:3 server-down:4 server-down:5 data-degraded", "warning rack 2 is down, with its 2 servers +3", "warning server-down:5 +0"],

@@ -116,15 +116,17 @@ class Causes {
         return this.#facts.voters.length === 1 ? undefined : (this.#absentServer ?? this.#first("server-behind", "server-maintenance"));
       case "data-unreadable":
       case "data-degraded":
-      case "data-at-risk":
       case "no-drive":
       case "no-redundancy":
       case "not-checked":
-      case "repair-waits":
       case "setting-unmet":
-      case "healing":
       case "reencoding":
         return this.#loss;
+      case "data-at-risk":
+      case "repair-waits":
+      case "healing":
+        // A replaced drive is no reason any more, while its data is still rebuilt.
+        return this.#loss ?? this.#first("data-degraded");
       case "no-place":
       case "move-blocked":
         return this.#first("space-full") ?? this.#loss ?? this.#first("space-low", "drive-full");
