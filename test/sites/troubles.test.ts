@@ -51,10 +51,15 @@ async function killReplicator(site: Site): Promise<void> {
 async function failOverAndBack(scene: Scene): Promise<void> {
   const { near, far, here, there } = scene;
   await far.until("the round is complete", async () => (await statusOf(far, "/data"))?.state === "synced");
+  await mustAdmin(far, "snapshot create / --name all");
+  const planOf = async (path: string): Promise<string> => JSON.stringify(await admin(far, `snapshot restore all --dry-run --path ${path}`));
+  expect(await planOf("/data/plan")).toContain("/data is a one-way copy");
+  expect(await planOf("/")).toContain("undoes the restore there");
   await scene.cut();
   await write(`${here}/unsent`, "only the source has it");
   await write(`${here}/plan`, "of the source");
   const { sites } = await mustAdmin<SiteStatusReply>(far, "site promote");
+  expect(await planOf("/data/plan")).toContain("also reaches the other site");
   await write(`${there}/plan`, "of the promoted copy");
   expect(await readFile(`${there}/.snapshots/${sites[0]?.snapshot}/plan`, "utf8")).toBe("first");
   await near.until("the cut is seen", async () => (await statusOf(near, "/data"))?.state === "disconnected");

@@ -8,6 +8,7 @@ import type { Inode, Snapshot } from "@cfs/namespace";
 import type { ListedTrash } from "@cfs/session/server";
 import type { Caller } from "@cfs/trust";
 import { TenantRealm } from "../policies/tenant-realm.ts";
+import { pairsOf } from "../sites/pair-book.ts";
 import { deletedAt, entryIdOf, parseEntryId } from "./deleted-entries.ts";
 import { above, namesOf, Reach, spelled, wayTo } from "./reach.ts";
 import type { Way } from "./reach.ts";
@@ -111,6 +112,14 @@ function mustHavePlace({ path, target, present }: Places): void {
     });
 }
 
+function mustBeNoCopy(engine: Engine, { present }: Places): void {
+  const copy = pairsOf(engine).find(({ role, root }) => role === "copy" && present.line.some(({ ino }) => ino === root));
+  if (copy !== undefined)
+    throw new CfsError("NOT_PERMITTED", `${copy.path} is a one-way copy of another site, which would undo the restore`, {
+      details: { next: "restore on that site; if it is lost, first run: cfs admin site promote" },
+    });
+}
+
 export async function planRestore(engine: Engine, asked: RestoreRequest, caller: Caller): Promise<Plan> {
   if ((engine.shards.first.state.superblock()?.rulesVersion ?? 1) < rulesWithRestoreJobs)
     throw new CfsError("NOT_SUPPORTED", "not all servers can run restores", { details: { next: "upgrade all servers, and start them" } });
@@ -124,6 +133,7 @@ export async function planRestore(engine: Engine, asked: RestoreRequest, caller:
   // Who names a target expects that nothing is replaced.
   if (asked.to !== "" && target === path && places.present.end !== null) throw exists(target);
   mustHavePlace(places);
+  mustBeNoCopy(engine, places);
   const source = await (snapshot === null ? inTrash(reach, asked.entryId, places) : inSnapshot(reach, snapshot, places));
   const entryId = source.entry === null ? asked.entryId : entryIdOf(source.entry);
   const request = {

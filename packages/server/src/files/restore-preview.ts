@@ -52,9 +52,12 @@ async function count(
 export async function previewOf(engine: Engine, clock: Clock, plan: Plan): Promise<RestorePlanReply> {
   const { request, target, present, effect, timeMs } = plan;
   const notes: string[] = [];
-  const pairs = new PairBook(engine, clock).all;
-  if (pairs.some(({ root, path }) => present.line.some(({ ino }) => ino === root) || isWithin(path, target && spelled(target))))
-    notes.push("the restore also reaches the other site");
+  const pairs = new PairBook(engine, clock).all.filter(
+    ({ root, path }) => present.line.some(({ ino }) => ino === root) || isWithin(path, target && spelled(target)),
+  );
+  if (pairs.some(({ role }) => role !== "copy")) notes.push("the restore also reaches the other site");
+  for (const { path } of pairs.filter(({ role }) => role === "copy"))
+    notes.push(`${path} is a one-way copy of another site, which undoes the restore there`);
   if (present.line.some(isKeptTop)) notes.push("a retention default locks the restored files, and locked files stay as they are");
   return {
     ...(await count(engine, plan)),

@@ -10,6 +10,10 @@ import { nameOf } from "../admin/snapshot-calls.ts";
 
 const isWithin = (inner: string, outer: string): boolean => `${inner}/`.startsWith(`${outer}/`);
 
+export function pairsOf(engine: Engine): Pair[] {
+  return [...engine.shards.first.state.trust().sites.values()].map((text) => JSON.parse(text) as Pair);
+}
+
 export class PairBook {
   readonly engine: Engine;
   readonly #clock: Clock;
@@ -21,7 +25,7 @@ export class PairBook {
   }
 
   get all(): Pair[] {
-    return [...this.engine.shards.first.state.trust().sites.values()].map((text) => JSON.parse(text) as Pair);
+    return pairsOf(this.engine);
   }
 
   withId(id: string): Pair | undefined {
