@@ -11,7 +11,13 @@ import { Dialog } from "./dialog.ts";
 const hostile = `/<b>it's  "$(false)" --server é\n`;
 const path = hostile.replace("\n", String.raw`\x0a`);
 
-async function snapshots({ page, cfs, paste }: Desk): Promise<void> {
+async function snapshots({ cluster, page, cfs, paste }: Desk): Promise<void> {
+  await mkdir(Buffer.from(join(cluster.base, "mnt/café"), "latin1"));
+  await visit(page, "Files");
+  await page.getByRole("link", { name: String.raw`caf\xe9` }).press("Enter");
+  const refused = await Dialog.open(page, /^Create a snapshot of .caf/);
+  await refused.refuses("choose the one above it");
+  await refused.close();
   await visit(page, "Snapshots");
   let dialog = await Dialog.open(page, "Create a snapshot", { Directory: "/missing", Name: "pasted" });
   await dialog.refuses("has no /missing");
@@ -38,6 +44,7 @@ async function schedules({ page, cfs, paste }: Desk): Promise<void> {
   let dialog = await Dialog.open(page, "Add a schedule", { Directory: path, Every: "5s", Keep: "1k" });
   await dialog.refuses("out of range");
   await dialog.fill({ Every: "2 days" });
+  await dialog.says("every 2 d, and");
   await dialog.finish("is set");
   expect(await cfs("admin snapshot schedule --list")).toMatchObject({ schedules: [{ path, everyMs: 172_800_000, keepCount: 1000 }] });
   dialog = await Dialog.open(page, /^Change the schedule/, { Keep: "3" });

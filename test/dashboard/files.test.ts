@@ -8,6 +8,7 @@ import { buildDashboard } from "../../scripts/package/dashboard.ts";
 import { Operator } from "../cluster/operator.ts";
 import { expectAccessible, expectText, openBrowser, openTab } from "../insight/browser.ts";
 import { whySkipped } from "../settings.ts";
+import { Dialog } from "./dialog.ts";
 
 const odd = "<b>50% &+#?\n";
 const oddShown = String.raw`<b>50% &+#?\x0a`;
@@ -48,6 +49,23 @@ async function restoreOldVersion(page: Page): Promise<void> {
   await submit(page);
 }
 
+async function undoFinishedRestore(page: Page, operator: Operator): Promise<void> {
+  const at = (name: string): string => join(operator.mount.path, "data", name);
+  const run = async (title: string, result: string): Promise<void> => {
+    const dialog = await Dialog.open(page, title);
+    await dialog.confirm("data");
+    await dialog.finish(result);
+  };
+  for (const name of ["held", "newer"]) await writeFile(at(name), name, { flush: true });
+  await operator.must("admin retention hold /data/held");
+  await run("Restore /data from monday", "Remove the cause");
+  await operator.must("admin retention release /data/held");
+  await run("Finish the restore of /data", "is restored");
+  await expectAccessible(page);
+  await run("Undo all runs of the restore of /data", "is restored");
+  expect(await readFile(at("newer"), "utf8")).toBe("newer");
+}
+
 test.skipIf(whySkipped("the page Files") !== null)(
   "files come back in a browser, also when the server of a restore dies",
   { timeout: 360_000 },
@@ -71,6 +89,7 @@ test.skipIf(whySkipped("the page Files") !== null)(
       expect(await Promise.all(["file", "file-restored"].map((name) => readFile(at(odd, name), "utf8")))).toEqual(["next", "old"]);
 
       await follow(page, "Snapshots");
+      await undoFinishedRestore(page, operator);
       await press(page, "Restore /data from monday");
       await page.getByLabel("Type data to confirm").fill("data");
       const frozen = page.waitForResponse(/restoreStart/).then(() => {

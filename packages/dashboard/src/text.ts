@@ -16,8 +16,9 @@ export function sentence(text: string): string {
 
 export { percent } from "@cfs/core/format";
 
+/** "1 d", not "1 d 0 h". */
 export function duration(ms: number): string {
-  return formatDuration(ms / 1000);
+  return formatDuration(ms / 1000).replace(/ 0+ \w+$/, "");
 }
 
 /** 0.5, 12, 1,234. */

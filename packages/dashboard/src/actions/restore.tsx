@@ -70,7 +70,7 @@ function Started({ first }: { readonly first: RestoreJob }): JSX.Element {
             {job.state === "done" && <strong>{shown(job.target)} is restored.</strong>}
             <RestoreStatus job={job} />
             {job.state === "running" && <small>You can close this. The servers go on, and the panel Restores shows the result.</small>}
-            {job.state === "incomplete" && <small>To complete it, choose Finish in the panel Restores.</small>}
+            {job.state === "incomplete" && <small>Remove the cause, and then choose Finish in the panel Restores.</small>}
           </>
         );
       }}

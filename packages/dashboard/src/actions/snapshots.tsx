@@ -32,11 +32,15 @@ function CreateForm({ path: given }: CreateProps): JSX.Element {
     "policyPlan",
     path.value === undefined ? undefined : { wishes: [{ path: absolutePath(path.text), set: [], unset: [] }] },
   );
-  const effect = (
-    <Preview answer={answer}>
-      {() => <p>This keeps {shown(path.value ?? "")} as it is now. It copies no data, and costs space only when files change.</p>}
-    </Preview>
-  );
+  // Without a field, nothing else shows the problem.
+  const effect =
+    given !== undefined && path.value === undefined ? (
+      <Refused why={path.props.problem} />
+    ) : (
+      <Preview answer={answer}>
+        {() => <p>This keeps {shown(path.value ?? "")} as it is now. It copies no data, and costs space only when files change.</p>}
+      </Preview>
+    );
   const run = async (): Promise<JSX.Element> => {
     const { snapshot, unflushed } = await call("snapshotCreate", { path: path.value ?? "", name: name.value ?? "" });
     return (

@@ -8,16 +8,19 @@ import { placeLink } from "../parts/file-place.tsx";
 import { Loaded, Panel } from "../parts/panel.tsx";
 import { RestoreStatus, useRestores } from "../parts/restore-status.tsx";
 import { moment, shown } from "../text.ts";
+import { firstUndoSnapshot } from "./first-run.ts";
 
 /** For so long an incomplete restore stays in view. */
 const remindMs = 7 * 86_400_000;
 const tones = { running: "note", done: "ok", incomplete: "warning", repeated: "plain" } as const;
 
-function Job({ job }: { readonly job: RestoreJob }): JSX.Element {
+function Job({ job, firstUndo }: { readonly job: RestoreJob; readonly firstUndo: string }): JSX.Element {
   const { state, target, request, undoSnapshot, startedMs } = job;
-  const action = (label: string, what: Partial<RestoreJob["request"]>): JSX.Element => (
-    <RestoreAction label={label} title={`${label} the restore of ${shown(target)}`} request={what} path={target} isFixed />
+  const action = (label: string, what: Partial<RestoreJob["request"]>, verb = label): JSX.Element => (
+    <RestoreAction label={label} title={`${verb} the restore of ${shown(target)}`} request={what} path={target} isFixed />
   );
+  const undo = (snapshot: string, label: string, verb = `${label} of`): JSX.Element | false =>
+    state !== "running" && snapshot !== "" && action(label, { snapshot, path: target }, verb);
   return (
     <li>
       <div class="restore-status">
@@ -32,7 +35,14 @@ function Job({ job }: { readonly job: RestoreJob }): JSX.Element {
       <div class="buttons">
         {state === "running" && <RestoreStopAction job={job} />}
         {state === "incomplete" && action("Finish", request)}
-        {state !== "running" && undoSnapshot !== "" && action("Undo", { snapshot: undoSnapshot, path: target })}
+        {firstUndo === undoSnapshot ? (
+          undo(undoSnapshot, "Undo", "Undo")
+        ) : (
+          <>
+            {undo(firstUndo, "Undo all runs")}
+            {undo(undoSnapshot, "Undo this run")}
+          </>
+        )}
       </div>
     </li>
   );
@@ -57,7 +67,7 @@ export function RestoresPanel(): JSX.Element | null {
         {() => (
           <ul class="restores">
             {(showsAll ? jobs : first).map((job) => (
-              <Job key={job.id} job={job} />
+              <Job key={job.id} job={job} firstUndo={firstUndoSnapshot(job, jobs)} />
             ))}
           </ul>
         )}
