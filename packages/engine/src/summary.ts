@@ -99,7 +99,7 @@ export function summaryOf(parts: SummaryParts, countsLeases = true): Summary {
     isBalancing: repairer.isBalancing,
     hasSpace: compactor.narrow.waiting === 0 || compactor.hasSpace,
     healing: healer.progress,
-    emptyDrives: drives.filter((drive) => !writable.has(drive) && healer.isEmpty(drive)),
+    emptyDrives: healer.emptyAmong(drives.filter((drive) => !writable.has(drive))),
     slowDrives: drives.filter((drive) => table.segments.slow.has(drive)),
     trash: { ...sumOfTrash(shards.list.map(trashSumsOf)), earlyBytes: parts.trashPurger.earlyBytes },
     retention: { ...parts.keep.retention.ownSums, overdueSec: parts.keep.defaults.overdueSec },

@@ -81,11 +81,19 @@ export class Healer {
 
   /** Whether a complete census found nothing on a drive, after the last write to it had ended. */
   isEmpty(drive: number): boolean {
+    return this.emptyAmong([drive]).length > 0;
+  }
+
+  /** One question looks at all drives of the cluster, so a lost rack must be asked for at once. */
+  emptyAmong(drives: readonly number[]): number[] {
+    if (drives.length === 0) return [];
     this.#noteChanges();
-    if (this.#seen.planner.writable.some(({ index }) => index === drive)) return false;
-    const sinceMs = this.#closedMs.get(drive) ?? Number.NEGATIVE_INFINITY;
+    const writable = new Set(this.#seen.planner.writable.map(({ index }) => index));
     const { coversMs } = this.#taken;
-    return coversMs > sinceMs && coversMs >= this.#startedMs && this.#census.loadOf(drive).fragments === 0;
+    return drives.filter((drive) => {
+      const sinceMs = this.#closedMs.get(drive) ?? Number.NEGATIVE_INFINITY;
+      return !writable.has(drive) && coversMs > sinceMs && coversMs >= this.#startedMs && this.#census.loadOf(drive).fragments === 0;
+    });
   }
 
   get #movedBytes(): number {
