@@ -39,6 +39,7 @@ test.for([
   ["drive-lost:d2 server-down:3 data-unreadable", "critical server-down:3 +1", "warning drive-lost:d2 +0"],
   ["shards-dark server-down:3 server-down:5 server-down:2", "critical shards-dark +2", "warning server-down:2 +0"],
   ["no-majority server-down:3 server-down:5 drive-lost:d1", "critical no-majority +2", "warning drive-lost:d1 +0"],
+  ["server-down:3 server-behind:3 server-behind:1 server-behind:2", "warning server-down:3 +1", "warning server-behind:1 +1"],
   ["space-full reserve-used:/a reserve-used:/b reencoding-waits", "critical space-full +3"],
   ["drive-full drive-full space-low server-down:3", "warning space-low +2", "warning server-down:3 +0"],
 ])("%s", ([words = "", ...wanted]) => {

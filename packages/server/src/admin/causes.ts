@@ -69,6 +69,10 @@ class Causes {
     return this.#all(...codes).find((other) => this.#serverOf(other) === server);
   }
 
+  #whyBehind(one: Reason): Reason | undefined {
+    return this.#onServerOf(one, "server-down", "server-silent", "server-overloaded", "server-maintenance");
+  }
+
   get #absentServer(): Reason | undefined {
     const isDown = ({ subject }: Reason): boolean => this.#facts.servers.some(({ number, isUp }) => !isUp && String(number) === subject);
     return this.#first("shards-dark", "server-down") ?? this.#all("server-maintenance").find(isDown);
@@ -105,7 +109,8 @@ class Causes {
       case "domain-down":
         return this.#parentOfDown(one);
       case "server-behind":
-        return this.#onServerOf(one, "server-down", "server-silent", "server-overloaded", "server-maintenance");
+        // After a fail-over, many servers catch up at once.
+        return this.#whyBehind(one) ?? this.#all("server-behind").find((other) => this.#whyBehind(other) === undefined);
       case "drive-suspect":
       case "drive-slow":
         return this.#onServerOf(one, "drives-silent", "server-silent");
