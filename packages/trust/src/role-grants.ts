@@ -59,6 +59,6 @@ export function callingTenant(caller: Caller): string | null {
 
 /** `deed` follows "to". */
 export function needsRole(needed: ClusterRole, deed: string, held: string): CfsError {
-  const next = `ask an administrator to do it, or to give you the role: cfs admin token create --client --grant ${needed}`;
+  const next = `ask an administrator to do it, or to give you the role: by a group of your login, or by cfs admin token create --client --grant ${needed}`;
   return new CfsError("NOT_PERMITTED", `you need the role ${needed} to ${deed}, and you have the role ${held}`, { details: { next } });
 }

@@ -1,5 +1,6 @@
 /** Starts a restore on the servers, and waits for its end. */
 import { setTimeout as delay } from "node:timers/promises";
+import { firstUndoSnapshot } from "@cfs/api";
 import type { RestoreJob, RestoreRequest, RestoreResult } from "@cfs/api";
 import { CfsError, counted, formatBytes, shellWord, shownMoment } from "@cfs/core";
 import { formatServers } from "../input/parse.ts";
@@ -36,9 +37,10 @@ export async function printPlan(server: ServerAddress, request: RestoreRequest, 
 async function untilEnded(admin: AdminClient, id: string, ui: Ui): Promise<RestoreJob> {
   using bars = new PhaseBars(ui);
   for (;;) {
-    const job = (await admin.restoreList()).jobs.find((one) => one.id === id);
+    const { jobs } = await admin.restoreList();
+    const job = jobs.find((one) => one.id === id);
     if (job === undefined) throw new CfsError("NOT_FOUND", `the servers do not list the restore ${id} any more`);
-    if (job.state !== "running") return job;
+    if (job.state !== "running") return { ...job, undoSnapshot: firstUndoSnapshot(job, jobs) };
     if (job.progress !== null) bars.update({ ...job.progress, totalCount: job.progress.totalCount || null });
     await delay(lookMs);
   }

@@ -1,4 +1,5 @@
 /** `cfs admin restore`: the restores that the servers run, or have run. */
+import { firstUndoSnapshot } from "@cfs/api";
 import type { RestoreJob } from "@cfs/api";
 import { formatCount, formatDuration, shownMoment } from "@cfs/core";
 import type { Command } from "commander";
@@ -32,7 +33,8 @@ function printJobs(jobs: readonly RestoreJob[], server: ServerAddress, ui: Ui): 
   for (const job of jobs.filter(({ state }) => state === "incomplete")) {
     ui.print(`${job.id} is not complete: ${job.problem}`);
     ui.print(`  to complete it: ${job.command}${serverFlag(server)}`);
-    if (job.undoSnapshot !== "") ui.print(`  to undo it: ${undoCommand(job, server)}`);
+    const undoSnapshot = firstUndoSnapshot(job, jobs);
+    if (undoSnapshot !== "") ui.print(`  to undo it: ${undoCommand({ ...job, undoSnapshot }, server)}`);
   }
 }
 

@@ -1,5 +1,6 @@
 /** The restores that the servers run or have run. Without any, there is no panel. */
 import type { RestoreJob } from "@cfs/api";
+import { firstUndoSnapshot } from "@cfs/api/restore-runs";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { RestoreAction, RestoreStopAction } from "../actions/restore.tsx";
@@ -8,7 +9,6 @@ import { placeLink } from "../parts/file-place.tsx";
 import { Loaded, Panel } from "../parts/panel.tsx";
 import { RestoreStatus, useRestores } from "../parts/restore-status.tsx";
 import { moment, shown } from "../text.ts";
-import { firstUndoSnapshot } from "./first-run.ts";
 
 /** For so long an incomplete restore stays in view. */
 const remindMs = 7 * 86_400_000;

@@ -1,5 +1,5 @@
 /** Links the runs of a restore that was not complete at once. */
-import type { RestoreJob } from "@cfs/api";
+import type { RestoreJob } from "./generated/messages.ts";
 
 export type Run = Pick<RestoreJob, "state" | "target" | "undoSnapshot"> & { readonly request: { readonly snapshot: string } };
 

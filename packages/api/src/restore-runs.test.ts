@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { firstUndoSnapshot } from "./first-run.ts";
-import type { Run } from "./first-run.ts";
+import { firstUndoSnapshot } from "./restore-runs.ts";
+import type { Run } from "./restore-runs.ts";
 
 function run(state: Run["state"], undoSnapshot: string, target = "/data"): Run {
   return { state, undoSnapshot, target, request: { snapshot: "monday" } };
