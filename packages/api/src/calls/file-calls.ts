@@ -25,6 +25,6 @@ export const fileCalls: CallsAbout<"browse" | "restore"> = {
     ...access,
     isRepeatable: true,
     audit: "stop restore",
-    event: (_request, { job }) => `told the restore ${job.id} to stop`,
+    event: (_request, { job }) => `requested the end of the restore ${job.id}`,
   },
 };
