@@ -14,6 +14,8 @@ use std::time::Duration;
 const CELL_BYTES: usize = 32;
 const LOCK_TRIES: usize = 400;
 const LOCK_PAUSE: Duration = Duration::from_micros(200);
+/// What writers may have reserved in one folder, or removed from it, in the moment of a count.
+const UNDER_WAY_BYTES: i64 = 8 << 20;
 
 #[derive(Clone, Copy, Default, PartialEq)]
 pub struct Usage {
@@ -34,11 +36,13 @@ pub struct Ledger {
     folder_count: usize,
     /// The last wait for the lock of the file was in vain, so its holder is probably stopped.
     is_lock_stuck: Mutex<bool>,
+    /// For each folder: by how much its cell stayed above the last count.
+    surplus_bytes: Mutex<Vec<i64>>,
 }
 
 impl Ledger {
     pub fn new(file: File, folder_count: usize) -> Self {
-        Self { file, folder_count, is_lock_stuck: Mutex::new(false) }
+        Self { file, folder_count, is_lock_stuck: Mutex::new(false), surplus_bytes: Mutex::new(vec![0; folder_count]) }
     }
 
     pub fn total(&self) -> Usage {
@@ -72,7 +76,11 @@ impl Ledger {
             let old = self.folder(folder);
             let doubt_bytes = (old.moved_bytes - counted.moved_bytes).abs();
             let near = |noted: i64, seen: i64| noted.clamp(seen - doubt_bytes, seen + doubt_bytes);
-            let used_bytes = near(old.used_bytes, counted.used_bytes);
+            let seen_bytes = near(old.used_bytes, counted.used_bytes);
+            // A file and its charge do not change at once. So a small surplus needs a second count.
+            let mut surplus_bytes = locked(&self.surplus_bytes);
+            surplus_bytes[folder] = (old.used_bytes - seen_bytes - surplus_bytes[folder]).clamp(0, UNDER_WAY_BYTES);
+            let used_bytes = seen_bytes + surplus_bytes[folder];
             let new = Usage { used_bytes, pinned_bytes: near(old.pinned_bytes, counted.pinned_bytes), ..old };
             if new != old {
                 self.write(folder + 1, new)?;

@@ -48,3 +48,14 @@ fn each_miss_may_evict_more() {
     assert_eq!(ghosts.note_miss(id, &(0..4096), start_ms + hour_ms), start_ms - 7 * hour_ms);
     assert_eq!(ghosts.note_miss(id, &(0..4096), start_ms + 2 * hour_ms), start_ms);
 }
+
+#[test]
+fn a_reservation_outlasts_one_sweep_but_not_two() {
+    let path = std::env::temp_dir().join(format!("cfs-reservation-{}", std::process::id()));
+    fs::create_dir(&path).unwrap();
+    let directory = crate::Directory::open(&path, 32 << 20, std::sync::Arc::default()).unwrap();
+    assert!(directory.reserve(Id(0), 1 << 20, 0).unwrap());
+    let used_bytes = [(); 2].map(|()| directory.sweep(0).map(|_| directory.ledger.total().used_bytes).unwrap());
+    fs::remove_dir_all(path).unwrap();
+    assert_eq!(used_bytes, [1 << 20, 0]);
+}
