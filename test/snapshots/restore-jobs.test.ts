@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import type { BrowseDirectoryReply, BrowseTrashReply, BrowseVersionsReply, RestoreJob, RestoreJobReply, RestoreListReply } from "@cfs/api";
 import { freePort, programArguments, whyNoMounts } from "@cfs/testkit";
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFailed, test, vi } from "vitest";
 import { patiently, Site } from "../nfs/site.ts";
 import type { Service } from "../nfs/site.ts";
 import { RoleHolder } from "../trust/role-holder.ts";
@@ -191,7 +191,10 @@ describe.skipIf(whyNot !== null)("files without a mount", () => {
   test("a restore that hangs keeps others out, and can be stopped", async () => {
     const request = { snapshot: "second" };
     const { job } = await operator.call<RestoreJobReply>("restoreStart", request);
-    process.kill(Number(await site.must("pgrep", "-P", String(server.pid), "-f", "restorer")), "SIGSTOP");
+    const pid = Number(await site.must("pgrep", "-P", String(server.pid), "-f", "restorer"));
+    process.kill(pid, "SIGSTOP");
+    // A stopped process would outlive its server.
+    onTestFailed(() => void process.kill(pid, "SIGCONT"));
     expect(await operator.hear("restoreStart", { ...request, path: "/data/file" })).toContain("another restore works");
     expect(await typed(operator, `cfs admin restore stop ${job.id}`)).toMatch(/it was stopped\n.*snapshot restore second --path \/data/);
     await site.cfs("fsck", "--server", address);
