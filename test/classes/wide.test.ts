@@ -110,6 +110,8 @@ test.skipIf(isSkipped)("data follows a rename to another setting, also after the
     await bed.must("policy", "set", "/scratch", "redundancy=copies:2", "redundancy.after=1s");
     const filler = join(bed.first.data[9] as string, "filler");
     await run("cp", ["/dev/zero", filler], { timeoutMs: 60_000 });
+    // Until the server has measured the drive, its prepared space rightly takes stripes of 8+2.
+    await expect.poll(async () => (await bed.cfs("admin", "status", "--json")).stdout, patiently).toContain('"drive-full"');
     await bed.must("policy", "set", "/archive", "redundancy=8+2", "redundancy.after=1s");
     await untilAllHave(bed, "7+2");
     await rm(filler);
