@@ -31,12 +31,14 @@ async function snapshots({ cluster, page, cfs, paste }: Desk): Promise<void> {
   await dialog.confirm("pasted");
   await dialog.refuses("legal hold");
   await dialog.close();
+  const button = await page.getByRole("button", { name: "Delete the snapshot pasted" }).elementHandle();
   dialog = await Dialog.open(page, "Delete the snapshot monday");
   await dialog.says("This frees");
   await dialog.confirm("monday");
   await inspect(page, "delete");
   await dialog.finish("is deleted");
   await page.locator("h1:focus").waitFor();
+  expect(await button.evaluate((one) => one.isConnected && one.ariaLabel)).toBe("Delete the snapshot pasted");
   expect(await cfs("admin snapshot list")).toMatchObject({ snapshots: [{ name: "pasted", path }] });
 }
 

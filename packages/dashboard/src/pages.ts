@@ -101,7 +101,12 @@ export const pages: readonly Page[] = [
     panels: [RestoresPanel, SnapshotsPanel, SchedulesPanel, TrashPanel, AllDeletedPanel, RetentionPanel],
   },
   { path: "policies", title: "Policies", icon: "policies", panels: [PoliciesPanel] },
-  { path: "access", title: "Access", icon: "access", panels: [TenantsPanel, RatesPanel, AccessKeysPanel, LoginsPanel, IssuersPanel] },
+  {
+    path: "access",
+    title: "Access",
+    icon: "access",
+    panels: [NewMachinesPanel, TenantsPanel, RatesPanel, AccessKeysPanel, LoginsPanel, IssuersPanel],
+  },
   { path: "sites", title: "Sites", icon: "sites", panels: [SitesPanel, SiteConflictsPanel] },
   { path: "events", title: "Events", icon: "events", panels: [EventsPanel] },
 ];

@@ -76,7 +76,12 @@ export function SnapshotsPanel(): JSX.Element {
               <p class="figure">
                 <strong>{formatBytes(heldBytes)}</strong> only in {counted(snapshots.length, "snapshot")}, before compression and parity
               </p>
-              <Table label="Snapshots" columns={[...columnsOf(heldBytes), ...actions]} rows={snapshots.toReversed()} />
+              <Table
+                label="Snapshots"
+                columns={[...columnsOf(heldBytes), ...actions]}
+                rows={snapshots.toReversed()}
+                keyOf={({ name }) => name}
+              />
             </>
           )
         }

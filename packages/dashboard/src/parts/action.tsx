@@ -24,17 +24,14 @@ const Open = createContext<(opened: Opened) => void>(() => undefined);
 /**
  * The browser gives the focus back to the button. If the change removes that, the heading gets it.
  */
-function keepFocus(title: string): () => void {
+function keepFocus(): () => void {
   const look = (): void => {
-    const active = document.activeElement;
-    // A table uses the button of a row that has gone for the next row.
-    const isOfOther = active?.matches("td .action") === true && active.ariaLabel !== title;
-    if (active !== document.body && !isOfOther) return;
+    if (document.activeElement !== document.body) return;
     document.querySelector("h1")?.focus({ preventScroll: true });
     observer.disconnect();
   };
   const observer = new MutationObserver(look);
-  observer.observe(document.body, { childList: true, subtree: true, attributeFilter: ["aria-label"] });
+  observer.observe(document.body, { childList: true, subtree: true });
   document.activeElement?.addEventListener("keydown", () => observer.disconnect(), { once: true });
   addEventListener("pointerdown", () => observer.disconnect(), { once: true });
   look();
@@ -51,11 +48,11 @@ export function ActionHost({ children }: { readonly children: ComponentChildren 
   const dialog = useRef<HTMLDialogElement>(null);
   const allowed = useMe()?.calls;
   const id = useId();
-  const lastTitle = useRef("");
+  const wasOpen = useRef(false);
   useLayoutEffect(() => {
     dialog.current?.showModal();
-    if (opened !== null) lastTitle.current = opened.title;
-    return opened === null && lastTitle.current !== "" ? keepFocus(lastTitle.current) : undefined;
+    if (opened !== null) wasOpen.current = true;
+    return opened === null && wasOpen.current ? keepFocus() : undefined;
   }, [opened]);
   return (
     <Open.Provider value={setOpened}>
@@ -76,8 +73,9 @@ export function ActionHost({ children }: { readonly children: ComponentChildren 
 export function Action({ call, label, ...opened }: Opened & { readonly call: CallName; readonly label: string }): JSX.Element | null {
   const open = useContext(Open);
   if (useContext(Allowed)?.includes(call) !== true) return null;
+  // Rows come and go. By the key, a button that has the focus never becomes that of another row.
   return (
-    <button type="button" class="action" aria-label={opened.title} aria-haspopup="dialog" onClick={() => open(opened)}>
+    <button key={opened.title} type="button" class="action" aria-label={opened.title} aria-haspopup="dialog" onClick={() => open(opened)}>
       {label}
     </button>
   );

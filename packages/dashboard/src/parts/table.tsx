@@ -19,6 +19,8 @@ interface TableProps<Row> {
   readonly label: string;
   readonly columns: readonly Column<Row>[];
   readonly rows: readonly Row[];
+  /** With it, the focus follows its row when others come or go. */
+  readonly keyOf?: (row: Row) => string;
   /** The rows of one page. */
   readonly rowsAtFirst?: number;
 }
@@ -49,7 +51,7 @@ function compare(one: number | string, other: number | string): number {
   return typeof one === "number" ? Number(other) - one : collator.compare(one, String(other));
 }
 
-export function Table<Row>({ label, columns, rows: all, rowsAtFirst: pageRows = 25 }: TableProps<Row>): JSX.Element {
+export function Table<Row>({ label, columns, rows: all, keyOf, rowsAtFirst: pageRows = 25 }: TableProps<Row>): JSX.Element {
   const [order, setOrder] = useState({ at: -1, sign: 1 });
   const [view, setView] = useState({ filter: "", first: 0 });
   const rows = filtered(all, columns, view.filter);
@@ -86,7 +88,7 @@ export function Table<Row>({ label, columns, rows: all, rowsAtFirst: pageRows = 
           </thead>
           <tbody>
             {sorted.slice(first, first + pageRows).map((row) => (
-              <tr>
+              <tr key={keyOf?.(row)}>
                 {columns.map((column) => (
                   <td class={classOf(column)}>{column.cell(row)}</td>
                 ))}
