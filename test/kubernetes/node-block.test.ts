@@ -1,6 +1,6 @@
 /** Block volumes of `cfs csi node`, with a real server. Needs root, FUSE, loop devices and ext4. */
 import { execFileSync } from "node:child_process";
-import { constants, existsSync, readdirSync, readFileSync } from "node:fs";
+import { constants, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { mkdir, open, readFile, stat, symlink, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { mountAt } from "@cfs/core";
@@ -173,7 +173,10 @@ describe.skipIf(whySkipped("block volumes") !== null || !hasLoops)("block volume
       await node.signal("SIGKILL");
       keeperEnded = keeper.signal("SIGTERM");
       await expect.poll(() => keeper.log(), patiently).toContain("the keeper leaves when");
+      const descriptor = `/proc/self/fd/${device.fd}`;
       closed = device.close();
+      // A child with a copy of the descriptor would make the last close, and wait for the server.
+      await expect.poll(() => statSync(descriptor, { throwIfNoEntry: false })?.isBlockDevice(), patiently).not.toBe(true);
       node = await bed.startNode();
       await unpublish("raw", "one");
     });
