@@ -14,6 +14,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildDashboard } from "./setup/dashboard.mjs";
+import { installGuestKernel } from "./setup/guest-kernel.mjs";
 import { installPackages } from "./setup/packages.mjs";
 import { buildNative } from "./setup/native.mjs";
 import { installMoto, installS3Clients } from "./setup/python.mjs";
@@ -42,7 +43,7 @@ async function setUp() {
     // pip waits for the network while cargo compiles. The lock stays until both have ended.
     const steps = [buildNative(), buildDashboard()];
     if (isTest) steps.push(installMoto());
-    if (task === "test:system") steps.push(installS3Clients(), installSambaModule());
+    if (task === "test:system") steps.push(installS3Clients(), installSambaModule(), installGuestKernel());
     await Promise.allSettled(steps);
     await Promise.all(steps);
   } finally {

@@ -10,7 +10,8 @@ export async function setup(): Promise<void> {
   const reasons = {
     mounts: whyNoMounts(),
     "drives on loop devices": await whyNoDrives("loop"),
-    "user-mode Linux": whyNoGuests(),
+    // `npm test` boots none, and does not set them up.
+    "virtual machines": process.env["CFS_SYSTEM_TESTS"] === "first" ? null : whyNoGuests(),
     "networks of several hosts": hasNamespaces ? null : "they need root, network namespaces and nft",
   };
   const lines = Object.entries(reasons).flatMap(([what, why]) => (why === null ? [] : [`  tests with ${what}: ${why}`]));

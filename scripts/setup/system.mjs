@@ -86,7 +86,7 @@ const needs = [
   { apt: "libfaketime", for: "test", found: () => hasLibrary("faketime/libfaketimeMT.so.1") },
   { apt: "chromium", for: "test:system", found: () => onPath("chromium") },
   { apt: "strace", for: "test", found: () => onPath("strace") },
-  { apt: "user-mode-linux", for: "test", found: () => process.arch !== "x64" || onPath("linux.uml") },
+  { apt: "qemu-system-x86", for: "test:system", found: () => process.arch !== "x64" || onPath("qemu-system-x86_64") },
   { apt: "nfs-common", for: "test", found: () => onPath("mount.nfs") },
   { apt: "krb5-kdc", for: "test", isService: true, found: () => onPath("krb5kdc") },
   { apt: "krb5-admin-server", for: "test", isService: true, found: () => onPath("kadmin.local") },

@@ -1,6 +1,6 @@
 /**
  * Mounts on Linux 6.1, which cannot expire names and cannot map files that were opened for direct
- * access. Needs root, User-Mode Linux, a C compiler and Python. CFS_LONG=1 runs all POSIX cases.
+ * access. Needs root, QEMU, a C compiler and Python. CFS_LONG=1 runs all POSIX cases.
  */
 import { copyFileSync, readdirSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -8,6 +8,7 @@ import { Guest, programArguments, whyNoGuests } from "@cfs/testkit";
 import { buildC, judge, listCases, parseResult } from "@cfs/testkit/posix";
 import type { CaseResult } from "@cfs/testkit/posix";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { Site } from "../nfs/site.ts";
 import { heavy } from "../posix/heavy-cases.ts";
 import { isLong } from "../settings.ts";
 
@@ -17,18 +18,24 @@ if (whyNot !== null) console.warn(`mounts on an old kernel are not tested: ${why
 const longMs = 3_600_000;
 const needsWritableRoot = "rmdir/mount-point-is-busy-or-root";
 const scale = isLong ? 10 : 1;
+let site: Site;
 let guest: Guest;
 
 async function start(): Promise<void> {
-  guest = await Guest.boot({ modules: ["fuse", "loop"], memoryMiB: 2048, coreNumber: 0 });
-  const cfs = [process.execPath, ...programArguments([])].join(" ");
-  const script = `export NODE_COMPILE_CACHE=${process.env["NODE_COMPILE_CACHE"] ?? "/tmp/cache"}
-    mkdir -p /dev/shm drive /mnt/{a,b,uncached}; mount -t tmpfs shm /dev/shm; mkfifo ready
-    truncate -s 8G $SHARED/disk; mkfs.ext4 -q -O ^has_journal $SHARED/disk; mount -o loop $SHARED/disk drive; mkdir drive/data
-    ${cfs} server start --data drive/data --json >ready 2>$SHARED/server.log &
-    exec 4<ready; read <&4 || { cat $SHARED/server.log; exit 1; }; cat <&4 >/dev/null &
-    for name in a b; do ${cfs} mount --json --log $SHARED/$name.log /mnt/$name >/tmp/$name.json; done
-    ${cfs} mount --log $SHARED/uncached.log --cache-mode none /mnt/uncached`;
+  site = new Site();
+  await site.isolate();
+  guest = await Guest.boot({ modules: ["fuse", "loop"], memoryMiB: 2048, namespace: basename(site.base) });
+  // Only the mounts need the old kernel, and the server is much faster on the host.
+  const address = `${guest.hostAddress}:9400`;
+  await site.start(["server", "init", "--data", site.directory("drive"), "--advertise", address, "--json"], 9400);
+  const created = await site.cfs("admin", "token", "create", "--client", "--grant", "root", "--json", "--server", address);
+  const { token } = JSON.parse(created) as { token: string };
+  const mount = [process.execPath, ...programArguments(["mount", "--server", address])].join(" ");
+  const script = `export NODE_COMPILE_CACHE=/tmp/cache
+    mkdir -p /dev/shm drive /mnt/{a,b,uncached}; mount -t tmpfs shm /dev/shm
+    truncate -s 8G disk; mkfs.ext4 -q -O ^has_journal disk; mount -o loop disk drive
+    ${mount} --token ${token} --log $SHARED/uncached.log --cache-mode none /mnt/uncached
+    for name in a b; do ${mount} --json --log $SHARED/$name.log /mnt/$name >/tmp/$name.json; done`;
   await guest.must(script, 300_000);
 }
 
@@ -62,7 +69,10 @@ async function failedCases(): Promise<string[]> {
 
 describe.skipIf(whyNot !== null)("on Linux 6.1", { timeout: longMs }, () => {
   beforeAll(start, 400_000);
-  afterAll(() => guest?.close());
+  afterAll(async () => {
+    await guest?.close();
+    await site[Symbol.asyncDispose]();
+  });
 
   test.each(["a", "uncached"])("shared maps and SQLite's WAL work on mount %s", async (name) => {
     expect(await python("content.py", `maps /mnt/{${name},b}/maps-${name} 1`)).toBe("right\n");

@@ -1,4 +1,4 @@
-/** The client of Linux with rpc.gssd. Needs root, User-Mode Linux, nfs-common and MIT Kerberos. */
+/** The client of Linux with rpc.gssd. Needs root, QEMU, nfs-common and MIT Kerberos. */
 import { chmodSync, copyFileSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { Kdc, whyNoGuests, whyNoKdc } from "@cfs/testkit";
@@ -22,7 +22,7 @@ let gateway: Service;
 async function start(): Promise<void> {
   site = new Site();
   await site.isolate();
-  [kdc, guest] = await Promise.all([Kdc.start({ namespace: basename(site.base) }), site.guest(0)]);
+  [kdc, guest] = await Promise.all([Kdc.start({ namespace: basename(site.base) }), site.guest()]);
   Object.assign(site.env, kdc.env);
   for (const flavor of flavors) chmodSync(site.directory(flavor), 0o777);
   gateway = await site.gateway({
@@ -33,7 +33,7 @@ async function start(): Promise<void> {
   });
   copyFileSync(await kdc.keytab("host/client.cfs.test", "daemon"), join(guest.directory, "keytab"));
   writeFileSync(join(guest.directory, "krb5.conf"), kdc.configFor(guest.hostAddress));
-  await guest.must(`modprobe --dirname /run -a hmac ecb cbc cts rpcsec_gss_krb5
+  await guest.must(`/run/modprobe rpcsec_gss_krb5
     echo client.cfs.test >/proc/sys/kernel/hostname
     printf '127.0.0.1 localhost\n%s ${server}\n${guest.address} client.cfs.test\n' $HOST >hosts
     printf '%s: files\n' passwd group hosts >nsswitch.conf
@@ -49,7 +49,7 @@ async function start(): Promise<void> {
 describe.skipIf(whyNot !== null)("the client of Linux with Kerberos", () => {
   beforeAll(start);
   afterAll(async () => {
-    await kdc.close();
+    await kdc?.close();
     await site[Symbol.asyncDispose]();
   });
 

@@ -1,5 +1,5 @@
 /**
- * Two other machines mount with the client of Linux. Needs root, User-Mode Linux and nfs-common.
+ * Two other machines mount with the client of Linux. Needs root, QEMU and nfs-common.
  */
 import { chownSync, copyFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -26,7 +26,7 @@ let guests: Record<"3" | "4.2", Guest>;
 async function start(): Promise<void> {
   site = new Site();
   await site.isolate();
-  const [server, old, modern] = await Promise.all([site.server(), site.guest(0), site.guest(1)]);
+  const [server, old, modern] = await Promise.all([site.server(), site.guest(), site.guest()]);
   guests = { "3": old, "4.2": modern };
   serverAddress = `127.0.0.1:${server.port}`;
   const rules = { squash: "none", allow: [old.address, modern.address] };

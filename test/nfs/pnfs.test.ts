@@ -1,6 +1,6 @@
 /**
  * The client of Linux with three gateways of one cluster: pNFS, NFS 4.2, and a takeover. Needs
- * root, FUSE, User-Mode Linux and nfs-common.
+ * root, FUSE, QEMU and nfs-common.
  */
 import { hash, randomBytes } from "node:crypto";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -37,12 +37,12 @@ async function reportOf(port: number): Promise<GatewayReport> {
 async function start(): Promise<void> {
   site = new Site();
   await site.isolate();
-  [server, guest] = await Promise.all([site.server(), site.guest(0)]);
+  [server, guest] = await Promise.all([site.server(), site.guest()]);
   mount = site.directory("mount");
   const mounting = site.cfs("mount", "--server", `127.0.0.1:${server.port}`, mount);
   [, ...gateways] = await Promise.all([mounting, ...ports.map((port) => startGateway(port))]);
   contents.forEach((content, index) => writeFileSync(join(mount, `file${index}`), content));
-  await guest.must("modprobe --dirname /run nfs_layout_flexfiles; mount -t nfs $HOST:/cfs /mnt");
+  await guest.must("mount -t nfs $HOST:/cfs /mnt");
 }
 
 describe.skipIf(whyNot !== null)("the client of Linux with three gateways", () => {

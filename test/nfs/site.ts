@@ -124,8 +124,8 @@ export class Site {
   }
 
   /** A client machine with the services that the locks of NFSv3 need. */
-  async guest(coreNumber: number): Promise<Guest> {
-    const guest = await Guest.boot({ modules: ["nfsv3", "nfsv4"], namespace: basename(this.base), coreNumber });
+  async guest(): Promise<Guest> {
+    const guest = await Guest.boot({ modules: ["nfsv3", "nfsv4"], namespace: basename(this.base) });
     this.#guests.push(guest);
     await guest.must("mkdir -p /run/rpcbind /var/lib/nfs/sm /var/lib/nfs/sm.bak; rpcbind; rpc.statd");
     return guest;

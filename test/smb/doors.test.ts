@@ -1,5 +1,5 @@
 /**
- * Needs root, FUSE, Samba and User-Mode Linux. The kernel's SMB client beside NFS, S3
+ * Needs root, FUSE, Samba and QEMU. The kernel's SMB client beside NFS, S3
  * and a mount, and cfs-samba-vfs.so if it is installed.
  */
 import { mkdir, readFile, rename, writeFile } from "node:fs/promises";
@@ -34,8 +34,7 @@ afterAll(() => (why === null ? site[Symbol.asyncDispose]() : undefined));
 describe.skipIf(why !== null)("other doors", () => {
   test("the kernel's clients of SMB and NFS share bytes and locks", async () => {
     await site.start(["gateway", "nfs", "--server", site.address, "--path", "/team", "--allow", "*", "--no-portmapper"], 2049);
-    const modules = "nfsv4 cifs nls_utf8 hmac cmac sha512_generic ctr ghash-generic gcm ccm".split(" ");
-    await using guest = await Guest.boot({ modules, namespace: basename(site.base), coreNumber: 0 });
+    await using guest = await Guest.boot({ namespace: basename(site.base) });
     await guest.must(`mkdir /mnt/smb /mnt/nfs; mount -t nfs -o vers=4.1 $HOST:/team /mnt/nfs
       mount -i -t cifs -o "ip=$HOST,iocharset=utf8,username=${owner.name},password=${password}" //$HOST/team /mnt/smb`);
     expect(await guest.must("cd /mnt; echo one >smb/both; exec 3<smb/both; cat <&3; echo two >>nfs/both; cat <&3")).toBe("one\ntwo\n");

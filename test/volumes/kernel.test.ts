@@ -1,5 +1,5 @@
 /**
- * The kernel's nbd in User-Mode Linux, with ext4 and XFS, under kill -9. Needs root.
+ * The kernel's nbd in QEMU, with ext4 and XFS, under kill -9. Needs root.
  * CFS_LONG=1 runs 50 rounds for each back end. In a cluster, each round also kills a node.
  */
 import { randomInt } from "node:crypto";
@@ -63,7 +63,7 @@ describe.skipIf(reason !== null)("the kernel", { timeout: 300_000 * rounds }, ()
     guest = await Guest.boot({ modules: ["nbd"] });
     copyFileSync(join(import.meta.dirname, "src/files.py"), join(guest.directory, "files.py"));
   });
-  afterAll(() => guest.close());
+  afterAll(() => guest?.close());
 
   test("XFS is cloned while it is mounted, grows, and frees space with fstrim", async () => {
     await using site = await Site.open("memory");

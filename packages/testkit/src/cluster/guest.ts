@@ -1,5 +1,6 @@
 /**
- * Another machine for tests: User-Mode Linux, with the kernel's own NFS and NBD clients.
+ * Another machine for tests: Debian's kernel in QEMU, with its own NFS, SMB and NBD clients.
+ * The processor is emulated, so the host needs no KVM, and its processor does not matter.
  *
  * The guest sees the files of the host read-only, so it has the same programs. /tmp, /run, /mnt and
  * /var/lib/nfs are its own. TCP connections to `$HOST` arrive at 127.0.0.1 of the host. A shell
@@ -17,38 +18,41 @@ import type { CommandResult } from "./program.ts";
 import { tail } from "./program.ts";
 
 export interface GuestOptions {
-  /** Kernel modules to load, such as "nbd" or "nfsv3". */
+  /** Modules that the kernel does not load by itself, such as "nbd". */
   readonly modules?: readonly string[];
   /** The network namespace that the guest is connected to. Default: that of this process. */
   readonly namespace?: string;
   /** Default 512. */
   readonly memoryMiB?: number;
-  /**
-   * Keeps the guest on one core; guests with different numbers get different cores if possible.
-   * Each of its system calls passes between two processes, which is much faster on one core.
-   */
-  readonly coreNumber?: number;
 }
 
-const kernel = "/usr/bin/linux.uml";
+const qemu = "/usr/bin/qemu-system-x86_64";
 const checkout = join(import.meta.dirname, "../../../..");
+/** scripts/setup/guest-kernel.mjs fills it. */
+const image = join(checkout, ".toolchain/guest");
 
 /** Null when guests can run here. */
 export function whyNoGuests(): string | null {
   if (process.getuid?.() !== 0) return "it needs root";
-  return [kernel, "/dev/net/tun"].filter((path) => !existsSync(path)).map((path) => `${path} is missing`)[0] ?? null;
+  const missing = [qemu, join(image, "initramfs"), "/dev/net/tun"].find((path) => !existsSync(path));
+  return missing === undefined ? null : `${missing} is missing`;
 }
 
 const hostScript = `
-directory=$1 tap=$2 host=$3 memory=$4
+directory=$1 tap=$2 host=$3 memory=$4 image=$5
 exec >"$directory/console" 2>&1
 ip tuntap add "$tap" mode tap && ip address add "$host/30" dev "$tap" && ip link set "$tap" up
 echo 1 >"/proc/sys/net/ipv4/conf/$tap/route_localnet"
 nft "table ip $tap { chain in { type nat hook prerouting priority -100; iifname $tap ip protocol tcp dnat to 127.0.0.1; }; }"
-setsid ${kernel} "mem=$memory" rootfstype=hostfs ro "init=$directory/init" "uml_dir=$directory" \\
-  "eth0=tuntap,$tap" con=null con0=null,fd:1 con1=fd:3,fd:4 quiet </dev/null &
+setsid ${qemu} -nodefaults -display none -no-reboot -accel tcg -cpu Westmere -m "$memory" \\
+  -kernel "$image/kernel" -initrd "$image/initramfs" \\
+  -append "console=ttyS0 quiet panic=-1 mitigations=off norandmaps no_timer_check tsc=reliable cryptomgr.notests script=$directory/init" \\
+  -serial stdio -chardev socket,id=jobs,fd=3 -serial chardev:jobs -device virtio-rng-pci \\
+  -virtfs local,mount_tag=host,path=/,security_model=none,multidevs=remap,readonly=on \\
+  -virtfs "local,mount_tag=shared,path=$directory,security_model=none" \\
+  -netdev "tap,id=net,ifname=$tap,script=no,downscript=no" -device virtio-net-pci,netdev=net,romfile= </dev/null &
 guest=$!
-exec 3>&- 4>&-
+exec 3>&-
 cat >/dev/null
 kill -9 -- "-$guest"
 wait
@@ -57,7 +61,7 @@ ip link delete "$tap"
 rm -rf "$directory"
 `;
 
-/** Reads the numbers of scripts from the second console, and reports their exit codes there. */
+/** Reads the numbers of scripts from the second serial port, and reports their exit codes there. */
 function initScript({ directory, address, hostAddress }: Guest, modules: readonly string[]): string {
   return `#!/bin/bash
 set -e
@@ -65,19 +69,23 @@ export PATH=/usr/sbin:/usr/bin:/sbin:/bin HOST=${hostAddress} SHARED=${directory
 mount -t proc proc /proc
 mount -t sysfs sys /sys
 ln -s /proc/self/fd /dev/fd
+# The checkout may lie in one of the guest's own directories.
+mkdir /dev/checkout /dev/image
+mount --bind "${checkout}" /dev/checkout
+mount --bind "${image}" /dev/image
 for own in /tmp /run /mnt /var/lib/nfs; do [ ! -d $own ] || mount -t tmpfs own $own; done
-mount -t hostfs -o "$SHARED" shared "$SHARED"
-# The checkout may lie in one of these directories.
-[ -d "${checkout}" ] || { mkdir -p "${checkout}"; mount -r -t hostfs -o "${checkout}" checkout "${checkout}"; }
-mkdir /run/lib
-ln -s /usr/lib/uml/modules /run/lib/modules
-${modules.map((name) => `modprobe --dirname /run ${name}`).join("\n")}
+mount --mkdir --move /dev/checkout "${checkout}"
+mount -t 9p -o trans=virtio,msize=512000 shared "$SHARED"
+printf '#!/bin/sh\\nexec modprobe --dirname /dev/image "$@"\\n' >/run/modprobe
+chmod +x /run/modprobe
+echo /run/modprobe >/proc/sys/kernel/modprobe
+/run/modprobe --all virtio_net virtio_rng ${modules.join(" ")}
 echo guest-${address.replaceAll(".", "-")} >/proc/sys/kernel/hostname
 ip link set lo up
 ip link set eth0 up
 ip address add ${address}/30 dev eth0
 cd /tmp
-exec 3<>/dev/tty1
+exec 3<>/dev/ttyS1
 stty raw -echo <&3
 set +e
 echo 0 0 >&3
@@ -85,16 +93,6 @@ while read -r job <&3; do
   { bash -e "$SHARED/$job.sh" >"$SHARED/$job.out" 2>"$SHARED/$job.err" </dev/null 3>&-; echo "$job $?" >&3; } &
 done
 `;
-}
-
-/** One of the cores that this process may use. */
-function coreOf(number: number): string {
-  const list = /^Cpus_allowed_list:\s*(.*)/m.exec(readFileSync("/proc/self/status", "utf8"))?.[1] ?? "0";
-  const cores = list.split(",").flatMap((range) => {
-    const [first = 0, last = first] = range.split("-").map(Number);
-    return Array.from({ length: last - first + 1 }, (_, index) => first + index);
-  });
-  return String(cores[number % cores.length]);
 }
 
 export class Guest {
@@ -108,7 +106,7 @@ export class Guest {
   readonly #waiting = new Map<number, (code: number | null) => void>();
   #jobCount = 0;
 
-  private constructor({ modules = [], namespace, memoryMiB = 512, coreNumber }: GuestOptions) {
+  private constructor({ modules = [], namespace, memoryMiB = 512 }: GuestOptions) {
     // RFC 2544 reserves these addresses for tests.
     const [third, fourth] = [randomInt(256), 4 * randomInt(64)];
     this.hostAddress = `198.19.${third}.${fourth + 1}`;
@@ -117,17 +115,17 @@ export class Guest {
     writeFileSync(join(this.directory, "init"), initScript(this, modules), { mode: 0o755 });
     // "ip netns exec" would copy the mounts of other tests, and keep them alive after their umount.
     const inside = namespace === undefined ? [] : ["nsenter", `--net=/run/netns/${namespace}`];
-    if (coreNumber !== undefined) inside.push("taskset", "--cpu-list", coreOf(coreNumber));
-    const args = [this.directory, `cfsg${third}x${fourth}`, this.hostAddress, `${memoryMiB}M`];
+    const args = [this.directory, `cfsg${third}x${fourth}`, this.hostAddress, `${memoryMiB}M`, image];
     this.#child = spawn("env", [...inside, "bash", "-c", hostScript, "guest", ...args], {
-      stdio: ["pipe", "ignore", "ignore", "pipe", "pipe"],
+      stdio: ["pipe", "ignore", "ignore", "pipe"],
       detached: true,
     });
     this.#ended = once(this.#child, "exit");
     const abandon = (): void => this.#waiting.forEach((end) => end(null));
     this.#child.stdio[3]?.on("error", abandon);
-    createInterface({ input: this.#child.stdio[4] as Duplex })
+    createInterface({ input: this.#child.stdio[3] as Duplex })
       .on("line", (line) => this.#waiting.get(Number(line.split(" ")[0]))?.(Number(line.split(" ")[1])))
+      .on("error", abandon)
       .on("close", abandon);
   }
 
