@@ -68,7 +68,7 @@ describe.skipIf(whySkipped("snapshot commands") !== null)("snapshot commands", (
     await cluster.startServer(["d1", "d2", "d3"].map((name) => join(old, name)));
     const { path: top } = await cluster.mount();
     const inside = await readFile(join(top, "a/lines-9000"));
-    expect((await admin("snapshot", "create", "/a", "--name", "a")).code).toBe(0);
+    await cluster.cfsMust(["admin", "snapshot", "create", "/a", "--name", "a", "--server", cluster.address]);
     await appendFile(join(top, "a/lines-9"), "10\n");
     await rm(join(top, "a/lines-9000"));
     // This file lies outside. Its data is given up only if its inode has been adopted.

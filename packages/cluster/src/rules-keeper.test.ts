@@ -1,7 +1,7 @@
 /** A node of an older release cannot read a salt. */
 import { silentLogger, systemClock, systemRandom } from "@cfs/core";
 import { rulesWithStamps } from "@cfs/namespace";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { keepRules } from "./rules-keeper.ts";
 import type { RulesKeeperParts } from "./rules-keeper.ts";
 
@@ -16,4 +16,20 @@ test.each([
   const command = await promise;
   await keeper.close();
   expect(command).toEqual({ type: "raiseRules", version, salt });
+});
+
+test("an upgraded server raises its rules before any time passes", async () => {
+  const commit = vi.fn<() => Promise<void>>(() => Promise.resolve());
+  const list = [{ state: { superblock: () => ({ rulesVersion: 1 }) }, commit }];
+  const shards = { list, map: { nodes: [{ number: 1, state: "ok" }] } } as unknown as RulesKeeperParts["shards"];
+  const due: (() => void)[] = [];
+  const after = (delayMs: number, work: () => void) => {
+    if (delayMs === 0) due.push(work);
+    return () => undefined;
+  };
+  const clock = { after } as unknown as RulesKeeperParts["clock"];
+  const keeper = keepRules({ shards, rulesVersionOf: () => rulesWithStamps, clock, random: systemRandom(), logger: silentLogger });
+  for (const work of due) work();
+  await keeper.close();
+  expect(commit).toHaveBeenCalledOnce();
 });

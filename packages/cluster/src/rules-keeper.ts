@@ -20,16 +20,20 @@ const lookMs = 1_000;
 
 export function keepRules(parts: RulesKeeperParts): Periodic {
   const looks = new Periodic(parts, { intervalMs: lookMs, failure: "raising the rules version failed" }, () => raise(parts));
-  looks.start();
+  // Until the first look, an upgraded server refuses all that needs the new rules.
+  looks.start(below(parts.shards, rulesVersionMax).length > 0 ? 0 : lookMs);
   return looks;
 }
 
+function below({ list }: Pick<Shards, "list">, version: number): Shards["list"] {
+  return list.filter(({ state }) => (state.superblock()?.rulesVersion ?? 0) < version);
+}
+
 async function raise({ shards, rulesVersionOf, random, logger }: RulesKeeperParts): Promise<void | "done"> {
-  const below = (version: number): Shards["list"] => shards.list.filter(({ state }) => (state.superblock()?.rulesVersion ?? 0) < version);
-  if (below(rulesVersionMax).length === 0) return "done";
+  if (below(shards, rulesVersionMax).length === 0) return "done";
   const nodes = shards.map?.nodes.filter(({ state }) => state !== "removed") ?? [];
   const version = Math.min(rulesVersionMax, ...nodes.map(({ number }) => rulesVersionOf(number)));
-  const behind = below(version);
+  const behind = below(shards, version);
   await Promise.all(
     behind.map((shard) =>
       shard.commit({ type: "raiseRules", version, salt: drawStamp(random, version) }, `shard ${shard.id} rejected rules ${version}`),
