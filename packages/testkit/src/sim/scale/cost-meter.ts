@@ -48,6 +48,8 @@ export async function measureCosts({ servers, mounts, wires }: SimCluster, work:
     if (one.isUp) members[role].push(sum);
     one.onRun = () => {
       if (running === sum) return;
+      // Linux advances the time of a thread only at its ticks, or when the whole process is asked.
+      process.cpuUsage();
       const { user, system } = process.threadCpuUsage();
       const spentUs = user + system - sinceUs;
       if (running !== null && (spentUs < collectionUsMin || !hasCollected())) running.cpuUs += spentUs;
