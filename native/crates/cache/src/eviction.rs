@@ -17,6 +17,7 @@ pub const ANY_TIME: u64 = u64::MAX;
 const SAMPLE_FILES: usize = 256;
 const SAMPLE_TIME: Duration = Duration::from_millis(200);
 const EVICTION_TIME: Duration = Duration::from_millis(500);
+const STEPS_MIN: usize = 8;
 const RESERVE_BYTES_MAX: u64 = 20 << 30;
 const RESERVE_INODES_MAX: u64 = 100_000;
 
@@ -40,6 +41,12 @@ impl Victims {
     pub fn new() -> Self {
         Self { oldest: Vec::new(), folder: random() as u32 as usize, listing: None, pause_count: 0 }
     }
+}
+
+/// Steps until the time is up. A few come in any case, so that one stall does not end the work.
+fn steps_for(time: Duration) -> impl Iterator<Item = usize> {
+    let start = Instant::now();
+    (0..).take_while(move |&step| step < STEPS_MIN || start.elapsed() < time)
 }
 
 impl Directory {
@@ -70,23 +77,26 @@ impl Directory {
 
     /// Charges bytes before they are written, so that two writers cannot take the same room.
     pub(crate) fn reserve(&self, id: Id, bytes: i64, cutoff_ms: u64) -> Result<bool> {
-        let start = Instant::now();
-        loop {
+        for _ in steps_for(EVICTION_TIME) {
             if self.disk_room_bytes()? >= bytes && self.ledger.add(self.folder_of(id), bytes, 0, self.limit_bytes())? {
                 return Ok(true);
             }
             // The spare room lets the blocks in that are fetched ahead of this one.
             let spare_bytes = if cutoff_ms == ANY_TIME { 0 } else { (self.size_bytes / 128).min(32 << 20) };
-            if start.elapsed() > EVICTION_TIME || self.make_room(bytes + spare_bytes, cutoff_ms)? < bytes {
-                return Ok(false);
+            if self.make_room(bytes + spare_bytes, cutoff_ms)? < bytes {
+                break;
             }
         }
+        Ok(false)
     }
 
-    /// Evicts for a limited time, and returns the room.
+    /// Evicts for a limited time, and returns the room. Another writer may take it at once.
     pub(crate) fn make_room(&self, bytes: i64, cutoff_ms: u64) -> Result<i64> {
-        let start = Instant::now();
-        while self.room_bytes()? < bytes && start.elapsed() < EVICTION_TIME {
+        for _ in steps_for(EVICTION_TIME) {
+            let room_bytes = self.room_bytes()?;
+            if room_bytes >= bytes {
+                return Ok(room_bytes);
+            }
             let Some((victim, _lock)) = self.take_victim(&mut locked(&self.victims), cutoff_ms)? else { break };
             self.remove(victim.id, victim.kind)?;
             self.shared.eviction_count.fetch_add(1, Relaxed);
@@ -112,9 +122,16 @@ impl Directory {
         let mut taken = take(&mut victims.oldest);
         let is_outdated = victims.oldest.len() < known_count;
         if taken.is_none() && (is_outdated || victims.pause_count == 0 || cutoff_ms == ANY_TIME) {
-            self.sample(victims)?;
             victims.pause_count = SAMPLE_FILES;
-            taken = take(&mut victims.oldest);
+            // Other processes choose the same victims, and can be first with all of them.
+            for _ in 0..STEPS_MIN {
+                self.sample(victims)?;
+                let has_candidates = !victims.oldest.is_empty();
+                taken = take(&mut victims.oldest);
+                if taken.is_some() || !has_candidates || cutoff_ms != ANY_TIME {
+                    break;
+                }
+            }
         }
         victims.pause_count = if taken.is_some() { 0 } else { victims.pause_count - 1 };
         Ok(taken)
@@ -130,10 +147,10 @@ impl Directory {
 
     /// Names are hashes, so the next files of a listing are a random sample.
     fn sample(&self, victims: &mut Victims) -> Result<()> {
-        let start = Instant::now();
+        let mut steps = steps_for(SAMPLE_TIME);
         let mut folders_left = self.folder_count;
         victims.oldest.clear();
-        while victims.oldest.len() < SAMPLE_FILES && start.elapsed() < SAMPLE_TIME {
+        while victims.oldest.len() < SAMPLE_FILES && steps.next().is_some() {
             let Some(Ok(entry)) = victims.listing.as_mut().and_then(Iterator::next) else {
                 if folders_left == 0 {
                     break;

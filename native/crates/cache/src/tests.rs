@@ -1,5 +1,6 @@
 //! The parsers, the tags, and the rules of time. disk-store.test.ts tests the store as a whole.
 
+use crate::blocks::{Placing, Reason};
 use crate::format::{BLOCK_TAGS_BYTES, Block, Id, PIECE_BYTES, TAG_BYTES, parse_name, parse_pointer};
 use crate::ghosts::{ABANDONED_MS, Ghosts};
 use std::ffi::OsStr;
@@ -58,4 +59,20 @@ fn a_reservation_outlasts_one_sweep_but_not_two() {
     let used_bytes = [(); 2].map(|()| directory.sweep(0).map(|_| directory.ledger.total().used_bytes).unwrap());
     fs::remove_dir_all(path).unwrap();
     assert_eq!(used_bytes, [1 << 20, 0]);
+}
+
+#[test]
+fn writers_that_take_each_others_room_and_victims_all_store() {
+    let path = std::env::temp_dir().join(format!("cfs-rivals-{}", std::process::id()));
+    fs::create_dir(&path).unwrap();
+    let count_refusals = |writer: usize| {
+        let directory = crate::Directory::open(&path, 512 << 10, std::sync::Arc::default()).unwrap();
+        let placing = Placing { reason: Reason::Warmup, pin: None, whole: None };
+        let blocks = (0..1500).map(|index| Block::new(format!("{writer} {index}").as_bytes(), 4000, None));
+        blocks.filter(|block| !directory.put(block, &placing, &mut vec![0; block.file_bytes()]).unwrap()).count()
+    };
+    let refusals =
+        std::thread::scope(|scope| [0, 1, 2, 3].map(|writer| scope.spawn(move || count_refusals(writer))).map(|thread| thread.join()));
+    fs::remove_dir_all(path).unwrap();
+    assert_eq!(refusals.map(Result::unwrap), [0; 4]);
 }
