@@ -7,7 +7,7 @@ export async function generateTypes() {
   // The output is among these files, so the step also runs when it is gone.
   const stamp = () =>
     contentStamp(
-      filesBelow(api, (path) => /\.(proto|ts)$/.test(path)),
+      [api, join(root, "packages", "csi")].flatMap((folder) => filesBelow(folder, (path) => /\.(proto|ts)$/.test(path))),
       "",
     );
   if (isStamped("types", stamp())) return;

@@ -1,8 +1,9 @@
 /** The three services of CSI: the types of their handlers, and their codecs for grpc-js. */
 import { fileURLToPath } from "node:url";
+import type { UnaryMethod } from "@cfs/rpc";
 import type { MethodDefinition } from "@grpc/grpc-js";
 import protobuf from "protobufjs";
-import type * as csi from "./messages.ts";
+import type * as csi from "./generated/messages.ts";
 
 export interface Call {
   /** Aborts when the caller gives up, or its deadline passes. */
@@ -11,38 +12,17 @@ export interface Call {
 
 export type Handler<Request, Response> = (request: Request, call: Call) => Promise<Response>;
 
-export interface IdentityService {
-  readonly getPluginInfo: Handler<csi.Empty, csi.GetPluginInfoResponse>;
-  readonly getPluginCapabilities: Handler<csi.Empty, csi.GetPluginCapabilitiesResponse>;
-  readonly probe: Handler<csi.Empty, csi.ProbeResponse>;
-}
+/**
+ * A request has every field: a part that the caller left out is null, and any other field is empty,
+ * zero or false.
+ */
+type Handlers<Service> = {
+  readonly [Name in keyof Service]: Service[Name] extends UnaryMethod<infer Request, infer Response> ? Handler<Request, Response> : never;
+};
 
-export interface ControllerService {
-  readonly createVolume: Handler<csi.CreateVolumeRequest, csi.CreateVolumeResponse>;
-  readonly deleteVolume: Handler<csi.DeleteVolumeRequest, csi.Empty>;
-  readonly controllerPublishVolume: Handler<csi.ControllerPublishVolumeRequest, csi.ControllerPublishVolumeResponse>;
-  readonly controllerUnpublishVolume: Handler<csi.ControllerUnpublishVolumeRequest, csi.Empty>;
-  readonly validateVolumeCapabilities: Handler<csi.ValidateVolumeCapabilitiesRequest, csi.ValidateVolumeCapabilitiesResponse>;
-  readonly listVolumes: Handler<csi.ListVolumesRequest, csi.ListVolumesResponse>;
-  readonly getCapacity: Handler<csi.GetCapacityRequest, csi.GetCapacityResponse>;
-  readonly controllerGetCapabilities: Handler<csi.Empty, csi.ControllerGetCapabilitiesResponse>;
-  readonly createSnapshot: Handler<csi.CreateSnapshotRequest, csi.SnapshotEntry>;
-  readonly deleteSnapshot: Handler<csi.DeleteSnapshotRequest, csi.Empty>;
-  readonly listSnapshots: Handler<csi.ListSnapshotsRequest, csi.ListSnapshotsResponse>;
-  readonly controllerExpandVolume: Handler<csi.ControllerExpandVolumeRequest, csi.ControllerExpandVolumeResponse>;
-  readonly controllerGetVolume: Handler<csi.ControllerGetVolumeRequest, csi.VolumeEntry>;
-}
-
-export interface NodeService {
-  readonly nodeStageVolume: Handler<csi.NodeStageVolumeRequest, csi.Empty>;
-  readonly nodeUnstageVolume: Handler<csi.NodeUnstageVolumeRequest, csi.Empty>;
-  readonly nodePublishVolume: Handler<csi.NodePublishVolumeRequest, csi.Empty>;
-  readonly nodeUnpublishVolume: Handler<csi.NodeUnpublishVolumeRequest, csi.Empty>;
-  readonly nodeGetVolumeStats: Handler<csi.NodeGetVolumeStatsRequest, csi.NodeGetVolumeStatsResponse>;
-  readonly nodeExpandVolume: Handler<csi.NodeExpandVolumeRequest, csi.NodeExpandVolumeResponse>;
-  readonly nodeGetCapabilities: Handler<csi.Empty, csi.NodeGetCapabilitiesResponse>;
-  readonly nodeGetInfo: Handler<csi.Empty, csi.NodeGetInfoResponse>;
-}
+export type IdentityService = Handlers<csi.IdentityService>;
+export type ControllerService = Handlers<csi.ControllerService>;
+export type NodeService = Handlers<csi.NodeService>;
 
 export type ServiceName = "Identity" | "Controller" | "Node";
 export type Methods = Readonly<Record<string, MethodDefinition<object, object>>>;

@@ -1,6 +1,6 @@
 /** The Controller service: checks each request, and passes it to the part that does the work. */
 import { CfsError } from "@cfs/core";
-import type * as csi from "../messages.ts";
+import type * as csi from "../generated/messages.ts";
 import type { ControllerService, Handler } from "../services.ts";
 import { quoted, refusal, required, statusOf } from "../status.ts";
 import { parseVolumeId, readVolumeId } from "../volume-id.ts";

@@ -1,5 +1,5 @@
 /** Parts of the controller's answers, and the refusals that several of its calls share. */
-import type { Volume, VolumeContentSource, VolumeEntry } from "../messages.ts";
+import type { Volume, VolumeContentSource, VolumeEntry } from "../generated/messages.ts";
 import { quoted, refusal } from "../status.ts";
 import type { Source } from "./volume-records.ts";
 

@@ -1,11 +1,13 @@
 /** Checks what a claim and its StorageClass ask for, before anything is made. */
 import { formatBytes, parseSettings, patchedSettings, policyNames, policyTable, settingNamed, settingText, UsageError } from "@cfs/core";
 import type { SettingsPatch } from "@cfs/core";
-import type { CapacityRange, Mode, Strings, VolumeCapability } from "../messages.ts";
+import type { CapacityRange, Mode, VolumeCapability } from "../generated/messages.ts";
 import { quoted, refusal, required } from "../status.ts";
 import { checkedImageSize, imageUnitBytes } from "./images.ts";
 import type { Kind, Place } from "./layout.ts";
 import type { Source } from "./volume-records.ts";
+
+type Strings = Readonly<Record<string, string>>;
 
 /** A checked CreateVolume. */
 export interface Wish extends Place {

@@ -9,7 +9,7 @@ import { adminService } from "@cfs/api";
 import type { SnapshotInfo } from "@cfs/api";
 import type { InodeNumber, Name } from "@cfs/core";
 import { viewSource } from "@cfs/vfs";
-import type { Snapshot } from "../messages.ts";
+import type { Snapshot } from "../generated/messages.ts";
 import { refusal } from "../status.ts";
 import { unless } from "./cluster-link.ts";
 import type { ClusterLink } from "./cluster-link.ts";

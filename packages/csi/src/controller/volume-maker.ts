@@ -9,7 +9,7 @@ import type { SnapshotInfo } from "@cfs/api";
 import { restoreSnapshot } from "@cfs/client";
 import { CfsError } from "@cfs/core";
 import type { InodeNumber, Logger, Name } from "@cfs/core";
-import type { CapacityRange } from "../messages.ts";
+import type { CapacityRange } from "../generated/messages.ts";
 import { isPassing, refusal, statusOf } from "../status.ts";
 import { idBytesMax, parseVolumeId } from "../volume-id.ts";
 import { namesOf, superuser, unless } from "./cluster-link.ts";

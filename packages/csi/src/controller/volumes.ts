@@ -5,7 +5,7 @@
  * Invariant: each change may be repeated, also after a kill.
  */
 import { formatBytes } from "@cfs/core";
-import type { CapacityRange, Snapshot, Volume, VolumeEntry } from "../messages.ts";
+import type { CapacityRange, Snapshot, Volume, VolumeEntry } from "../generated/messages.ts";
 import { refusal } from "../status.ts";
 import { parseVolumeId } from "../volume-id.ts";
 import { unless } from "./cluster-link.ts";

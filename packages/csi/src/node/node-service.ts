@@ -10,7 +10,7 @@ import type { Logger } from "@cfs/core";
 import { callMount } from "@cfs/mount/calls";
 import { openBeneath } from "@cfs/native";
 import type { FileSystemStatistics } from "@cfs/vfs";
-import type * as csi from "../messages.ts";
+import type * as csi from "../generated/messages.ts";
 import type { NodeService } from "../services.ts";
 import { quoted, refusal, required } from "../status.ts";
 import { blockPrefix, parseVolumeId } from "../volume-id.ts";

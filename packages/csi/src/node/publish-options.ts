@@ -1,7 +1,7 @@
 /** From the capability of a request to the flags and the group of its bind mount. */
 import { bindFlags } from "@cfs/native";
 import type { BindFlag, LoopAccess } from "@cfs/native";
-import type { NodePublishVolumeRequest } from "../messages.ts";
+import type { NodePublishVolumeRequest } from "../generated/messages.ts";
 import { quoted, refusal, required } from "../status.ts";
 import type { VolumeId } from "../volume-id.ts";
 
