@@ -19,7 +19,7 @@ import { mountOptions } from "./mount.ts";
 function remount(request: HelperRequest): void {
   const flags = [
     "remount",
-    request.readOnly ? "ro" : "rw",
+    request.ro ? "ro" : "rw",
     request.dev ? "dev" : "nodev",
     request.suid ? "suid" : "nosuid",
     ...request.flagWords,
@@ -37,11 +37,11 @@ function remount(request: HelperRequest): void {
  * The kernel would take what the session does not follow. Of `rw` every write fails then: a mount that began read-only changes nothing, not even
  * access times.
  */
-async function mustBePossible({ mountpoint, readOnly, flagWords }: HelperRequest): Promise<void> {
+async function mustBePossible({ mountpoint, ro, flagWords }: HelperRequest): Promise<void> {
   const mount = mountAt(placeOf(resolve(mountpoint)).path);
   const answer = mount?.type === "fuse.cfs" ? await queryMount(mount) : null;
   if (answer?.kind !== "answers") return;
-  if (!readOnly && answer.status.readOnly) {
+  if (!ro && answer.status.readOnly) {
     throw new CfsError("READ_ONLY", `${mountpoint} was mounted read-only and cannot be remounted for writing`, {
       details: { next: `unmount it, then mount it without ro: umount ${shellWord(mountpoint)}` },
     });
@@ -59,34 +59,10 @@ export async function runMountHelper(request: HelperRequest, ui: Pick<Ui, "signa
     await mustBePossible(request);
     return remount(request);
   }
-  const { server, mountpoint, dev, suid, cacheMode, directWrites, logLevel, transport, privateNetwork } = request;
+  const { server, mountpoint, dev, suid, flagWords } = request;
   const isRoot = process.getuid?.() === 0;
   await useTicket(server, request, ui.signal);
-  const options = await mountOptions(mountpoint, {
-    server,
-    subdir: request.subdir,
-    dev: dev && isRoot,
-    suid: suid && isRoot,
-    cacheMode,
-    cacheDir: request.cacheDir,
-    cacheSize: request.cacheSize,
-    cachePassthrough: request.cachePassthrough,
-    directWrites,
-    supervisor: request.supervisor,
-    logLevel,
-    transport,
-    privateNetwork,
-    traceEndpoint: request.traceEndpoint,
-    traceRatio: request.traceRatio,
-    traceLimit: request.traceLimit,
-    options: flagsAmong(request.flagWords),
-    ...(request.readOnly ? { ro: true } : {}),
-    ...(request.allowOther === null ? {} : { allowOther: request.allowOther }),
-    ...(request.uid === null ? {} : { uid: request.uid }),
-    ...(request.gid === null ? {} : { gid: request.gid }),
-    ...(request.http === undefined ? {} : { http: request.http }),
-    ...(request.log === null ? {} : { log: request.log }),
-  });
+  const options = await mountOptions(mountpoint, { ...request, dev: dev && isRoot, suid: suid && isRoot, options: flagsAmong(flagWords) });
   await mountCfs(options, false, ui.signal);
 }
 

@@ -38,7 +38,7 @@ export interface MountFlags extends CacheFlags, TransportFlags, HttpFlags, Kerbe
   /** Lets this machine into the cluster, once. */
   readonly token?: string;
   readonly subdir?: string | undefined;
-  readonly ro?: true;
+  readonly ro?: boolean;
   /** Default: as root all users, otherwise only the one who mounts. */
   readonly allowOther?: boolean;
   readonly dev: boolean;

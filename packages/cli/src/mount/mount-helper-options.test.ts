@@ -8,15 +8,11 @@ test("mount(8) calls with source, mount point and options", () => {
     mountpoint: "/mnt/cfs",
     isRemount: false,
     isFake: false,
-    readOnly: false,
-    allowOther: null,
+    ro: false,
     dev: true,
     suid: true,
     cacheMode: "writethrough",
     directWrites: true,
-    uid: null,
-    gid: null,
-    log: null,
     logLevel: "info",
     flagWords: [],
   });
@@ -28,7 +24,7 @@ test("everything that fstab may say is taken in silence", () => {
   expect(request).toMatchObject({
     server: { host: "::1", port: 9400, others: [] },
     mountpoint: "/mnt/a b",
-    readOnly: false,
+    ro: false,
     dev: true,
     suid: true,
     flagWords: [],
@@ -36,13 +32,13 @@ test("everything that fstab may say is taken in silence", () => {
 });
 
 test.each([
-  ["ro", { readOnly: true }],
+  ["ro", { ro: true }],
   [
     'auto_unmount,bg,netdev,iversion,fsname=a,subtype=b,max_read=1,blksize=1,user_id=0,rootmode=4,context="u:r:t:s0:c1,c2",ro',
-    { readOnly: true },
+    { ro: true },
   ],
-  ["ro,rw", { readOnly: false }],
-  ["remount,ro,user_id=0,group_id=0", { isRemount: true, readOnly: true }],
+  ["ro,rw", { ro: false }],
+  ["remount,ro,user_id=0,group_id=0", { isRemount: true, ro: true }],
   ["nodev,nosuid", { dev: false, suid: false }],
   ["allow_other", { allowOther: true }],
   ["noallow_other", { allowOther: false }],
@@ -61,7 +57,7 @@ test.each([
 
 test("flags of mount(8): sloppy, fake, read only, namespace, type", () => {
   expect(parseHelperArguments(["h:1", "/m", "-sfnv", "-N", "1", "-t", "fuse.cfs", "-o", "made-up"])).toMatchObject({ isFake: true });
-  expect(parseHelperArguments(["h:1", "/m", "-r"])).toMatchObject({ readOnly: true });
+  expect(parseHelperArguments(["h:1", "/m", "-r"])).toMatchObject({ ro: true });
 });
 
 test.each([

@@ -7,39 +7,23 @@
  * Source: mount(8) "External helpers", fuse(8).
  */
 import { oneOf, parseOwnerId, splitSource } from "@cfs/core";
-import type { Address, LogLevel } from "@cfs/core";
-import { type CacheMode, cacheModes } from "@cfs/mount";
+import { cacheModes } from "@cfs/mount";
 import { parseTraceEndpoint, parseTraceLimit, parseTraceRatio } from "@cfs/traces";
-import type { TraceOptions } from "@cfs/traces";
-import { type CacheFlags, cacheOptionsOf, parseCacheSize } from "../input/cache-flags.ts";
-import type { HttpFlags } from "../input/http-option.ts";
-import { type KerberosFlags, parseKerberosHost } from "../input/kerberos-flags.ts";
-import { parsePath, parseServers, type ServerAddress, UsageError } from "../input/parse.ts";
+import type { MountFlags } from "../commands/mount.ts";
+import { cacheOptionsOf, parseCacheSize } from "../input/cache-flags.ts";
+import { parseKerberosHost } from "../input/kerberos-flags.ts";
+import { parsePath, parseServers, UsageError } from "../input/parse.ts";
 import { parseLogLevel } from "../input/server-values.ts";
-import { parseTransport, type TransportFlags } from "../input/transport-flags.ts";
+import { parseTransport } from "../input/transport-flags.ts";
 import { parseMetrics } from "../nfs/values.ts";
 import { FlagWords } from "./mount-flag-words.ts";
 import { parseSubdir } from "./subdir.ts";
 
-export interface HelperRequest extends CacheFlags, TransportFlags, HttpFlags, KerberosFlags, TraceOptions {
-  readonly server: ServerAddress;
+export interface HelperRequest extends MountFlags {
   readonly mountpoint: string;
-  readonly subdir?: string;
   readonly isRemount: boolean;
   /** `-f`: everything but the mount itself. */
   readonly isFake: boolean;
-  readonly readOnly: boolean;
-  /** Null: nothing was said. */
-  readonly allowOther: boolean | null;
-  readonly dev: boolean;
-  readonly suid: boolean;
-  readonly cacheMode: CacheMode;
-  readonly directWrites: boolean;
-  readonly supervisor?: false;
-  readonly uid: number | null;
-  readonly gid: number | null;
-  readonly log: string | null;
-  readonly logLevel: LogLevel;
   /** Words about flags of the mount, one for each thing that was spoken of. */
   readonly flagWords: readonly string[];
 }
@@ -57,38 +41,13 @@ const foreignWords: ReadonlySet<string> = new Set([
   "context", "fscontext", "defcontext", "rootcontext",
 ]); // prettier-ignore
 
-interface Draft {
-  isRemount: boolean;
-  readOnly: boolean;
-  allowOther: boolean | null;
-  dev: boolean;
-  suid: boolean;
-  cacheMode: CacheMode;
-  cacheDir?: string;
-  cacheSize?: number;
-  cachePassthrough?: false;
-  directWrites: boolean;
-  supervisor?: false;
-  uid: number | null;
-  gid: number | null;
-  log: string | null;
-  logLevel: LogLevel;
-  transport?: TransportFlags["transport"];
-  privateNetwork?: true;
-  kerberos?: true;
-  kerberosHost?: string;
-  http?: Address;
-  traceEndpoint?: string;
-  traceRatio?: number;
-  traceLimit?: number;
-  readonly flags: FlagWords;
-}
+type Draft = { -readonly [Name in keyof Omit<MountFlags, "server">]: MountFlags[Name] } & { readonly flags: FlagWords };
 
 const parseCacheMode = oneOf(cacheModes, "a cache mode");
 
 const wordEffects: Readonly<Record<string, (draft: Draft) => void>> = {
-  ro: (draft) => void (draft.readOnly = true),
-  rw: (draft) => void (draft.readOnly = false),
+  ro: (draft) => void (draft.ro = true),
+  rw: (draft) => void (draft.ro = false),
   remount: () => undefined,
   allow_other: (draft) => void (draft.allowOther = true),
   noallow_other: (draft) => void (draft.allowOther = false),
@@ -184,10 +143,14 @@ export function parseHelperArguments(args: readonly string[]): HelperRequest {
     throw new UsageError("expected HOST:PORT and MOUNTPOINT, as in: mount -t fuse.cfs 127.0.0.1:9400 /mnt/cfs");
   }
   const draft: Draft = {
-    isRemount: false, readOnly: false, allowOther: null, dev: true, suid: true, cacheMode: "writethrough",
-    directWrites: true, uid: null, gid: null, log: null, logLevel: "info", flags: new FlagWords(),
-  }; // prettier-ignore
-  draft.isRemount = options.includes("remount");
+    ro: false,
+    dev: true,
+    suid: true,
+    cacheMode: "writethrough",
+    directWrites: true,
+    logLevel: "info",
+    flags: new FlagWords(),
+  };
   for (const option of options) {
     if (!applyOption(draft, option) && !isSloppy)
       throw new UsageError(`unknown mount option "${option}"; docs/operating/cli.md lists those that there are`);
@@ -197,5 +160,5 @@ export function parseHelperArguments(args: readonly string[]): HelperRequest {
   const { flags, ...rest } = draft;
   const { source: servers, subdir } = splitSource(source);
   const origin = { server: parseServers(servers), ...(subdir !== undefined && { subdir: parseSubdir(subdir) }) };
-  return { ...rest, ...origin, flagWords: flags.words, mountpoint, isFake };
+  return { ...rest, ...origin, flagWords: flags.words, mountpoint, isFake, isRemount: options.includes("remount") };
 }
