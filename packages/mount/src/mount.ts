@@ -292,31 +292,8 @@ export async function whenServing(
   changesPath: string | null,
   signal: AbortSignal,
 ): Promise<void> {
-  const { server, home, mountpoint, readOnly, cacheMode, hasDirectWrites, flags, uid, gid, logLevel, transport, isNetworkPrivate } =
-    options;
-  const config: WorkerConfig = {
-    server,
-    home,
-    mountpoint,
-    readOnly,
-    cacheMode,
-    hasDirectWrites,
-    flags,
-    uid,
-    gid,
-    logLevel,
-    transport,
-    isNetworkPrivate,
-    cache: options.cache,
-    host: options.host,
-    gateway: options.gateway,
-    subdir: options.subdir,
-    http: options.http,
-    traceEndpoint: options.traceEndpoint,
-    traceRatio: options.traceRatio,
-    traceLimit: options.traceLimit,
-    changesPath,
-  };
+  const { allowOther: _other, allowDevices: _devices, allowSetId: _setId, hasSupervisor: _supervisor, logFile: _log, ...own } = options;
+  const config: WorkerConfig = { ...own, changesPath };
   using clock = new SteadyClock(systemClock());
   const failed = Promise.withResolvers<never>();
   const ready = Promise.withResolvers<void>();
@@ -339,7 +316,7 @@ export async function whenServing(
   worker.send(config);
   // This process has the FUSE device open as well. So if the worker ends now, stat(2) waits until
   // the caller closes the device.
-  const answered = ready.promise.then(() => stat(mountpoint));
+  const answered = ready.promise.then(() => stat(options.mountpoint));
   try {
     await Promise.race([answered, failed.promise]);
   } finally {

@@ -3,16 +3,14 @@
  * start order; stop is the reverse.
  */
 import { connectVfs, troublesOf } from "@cfs/client";
-import type { CacheOptions, ConnectedVfs, GatewayCard } from "@cfs/client";
+import type { ConnectedVfs } from "@cfs/client";
 import { CfsError, jsonLogger, kernelPageBytes, SteadyClock, systemClock } from "@cfs/core";
-import type { Address, ErrorCode, InodeNumber, Logger, LogLevel } from "@cfs/core";
+import type { ErrorCode, InodeNumber, Logger } from "@cfs/core";
 import { FuseSession, setReadAhead } from "@cfs/fuse";
 import type { SessionOptions } from "@cfs/fuse";
 import { fileTime, FuseDevice } from "@cfs/native";
 import { serverText } from "@cfs/rpc";
-import type { ServerAddress, TransportOptions } from "@cfs/rpc";
 import { startTraces } from "@cfs/traces";
-import type { TraceOptions } from "@cfs/traces";
 import { BrowsingVfs, SnapshotFiles, subtreeVfs, tracedVfs } from "@cfs/vfs";
 import type { CachedVfsSettings, HandOver, Vfs } from "@cfs/vfs";
 import { startAbortGuard } from "./abort-guard.ts";
@@ -21,9 +19,8 @@ import { startingStatus } from "./control-socket.ts";
 import type { MountStatus } from "./control-socket.ts";
 import { startDeathNotice } from "./death-notice.ts";
 import { atimeSettings, awaitedChanges } from "./mount-flags.ts";
-import type { MountFlag } from "./mount-flags.ts";
 import type { MountMetrics } from "./mount-metrics.ts";
-import type { CacheMode } from "./mount.ts";
+import type { MountOptions } from "./mount.ts";
 import { Passthrough } from "./passthrough.ts";
 import { isHeldMount, noHistory, workerFds } from "./supervision.ts";
 import type { Supervision } from "./supervision.ts";
@@ -32,23 +29,7 @@ import { tenantDepth } from "./tenant-paths.ts";
 import { WorkerControl } from "./worker-control.ts";
 
 /** What the mounting process tells its worker. */
-export interface WorkerConfig extends TransportOptions, TraceOptions {
-  readonly server: ServerAddress;
-  /** Has the certificates of this machine. */
-  readonly home: string;
-  readonly host?: string | undefined;
-  readonly gateway?: GatewayCard | undefined;
-  readonly mountpoint: string;
-  readonly subdir?: string | undefined;
-  readonly readOnly: boolean;
-  readonly cacheMode: CacheMode;
-  readonly cache?: CacheOptions | undefined;
-  readonly hasDirectWrites: boolean;
-  readonly flags: readonly MountFlag[];
-  readonly uid: number | null;
-  readonly gid: number | null;
-  readonly logLevel: LogLevel;
-  readonly http: Address | null;
+export interface WorkerConfig extends Omit<MountOptions, "allowOther" | "allowDevices" | "allowSetId" | "hasSupervisor" | "logFile"> {
   /** The file for kept changes that the supervisor has open. */
   readonly changesPath: string | null;
 }
