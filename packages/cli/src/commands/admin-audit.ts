@@ -3,10 +3,9 @@ import { shownText } from "@cfs/core";
 import { firstDifference, verifyAudit } from "@cfs/trust";
 import type { Command } from "commander";
 import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
-import { exitCodes } from "../exit.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
-import { newCommand } from "./command.ts";
+import { exitByHealth, newCommand } from "./command.ts";
 
 interface Line {
   readonly time: string;
@@ -49,7 +48,5 @@ export function adminAuditCommand(ui: Ui, ended: Ended): Command {
     name: "audit",
     description: "show who changed the cluster and who was rejected, and verify that nobody has edited this log",
     examples: [["cfs admin audit", "the exit code is 3 if the log was changed"]],
-  }).action(async (flags: ServerFlags) => {
-    if (!(await runAudit(flags, ui))) ended.exitCode = exitCodes.unhealthy;
-  });
+  }).action((flags: ServerFlags) => exitByHealth(ended, runAudit(flags, ui)));
 }

@@ -8,12 +8,11 @@ import { CfsError, formatCount, parseDriveClass, shownText } from "@cfs/core";
 import type { Command } from "commander";
 import { type ServerFlags, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
 import { detailsOf, driveWord, printDrives, shortId } from "../admin/server-status.ts";
-import { exitCodes } from "../exit.ts";
 import { flag, numberBetween, parseHexId, parsePath } from "../input/parse.ts";
 import { followWork } from "../output/follow-work.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
-import { newCommand } from "./command.ts";
+import { exitByHealth, newCommand } from "./command.ts";
 
 export async function runDriveList({ server }: ServerFlags, ui: Ui): Promise<boolean> {
   const { drives } = await withAdmin(server, ui, (admin) => admin.driveList());
@@ -114,9 +113,7 @@ function listCommand(ui: Ui, ended: Ended): Command {
     name: "list",
     description: "show the drives, their state and their errors",
     examples: [["cfs admin drive list", "the exit code is 3 if a drive is not ok"]],
-  }).action(async (flags: ServerFlags) => {
-    if (!(await runDriveList(flags, ui))) ended.exitCode = exitCodes.unhealthy;
-  });
+  }).action((flags: ServerFlags) => exitByHealth(ended, runDriveList(flags, ui)));
 }
 
 function addCommand(ui: Ui): Command {
@@ -163,9 +160,7 @@ function removeCommand(ui: Ui, ended: Ended): Command {
     .argument("<drive>", driveArgument, parseHexId)
     .option("--force", "forget the drive without moving its data, and accept less redundancy")
     .option("--no-wait", "return at once; the server continues")
-    .action(async (drive: string, flags: RemoveFlags) => {
-      if (!(await runDriveRemove(drive, flags, ui))) ended.exitCode = exitCodes.unhealthy;
-    });
+    .action((drive: string, flags: RemoveFlags) => exitByHealth(ended, runDriveRemove(drive, flags, ui)));
 }
 
 function replaceCommand(ui: Ui, ended: Ended): Command {
@@ -177,9 +172,7 @@ function replaceCommand(ui: Ui, ended: Ended): Command {
     .argument("<drive>", driveArgument, parseHexId)
     .argument("<dir>", "an empty directory on the server's machine", flag(parsePath))
     .option("--no-wait", "return at once; the server continues")
-    .action(async (drive: string, dir: string, flags: WaitFlags) => {
-      if (!(await runDriveReplace(drive, dir, flags, ui))) ended.exitCode = exitCodes.unhealthy;
-    });
+    .action((drive: string, dir: string, flags: WaitFlags) => exitByHealth(ended, runDriveReplace(drive, dir, flags, ui)));
 }
 
 export function adminDriveCommand(ui: Ui, ended: Ended): Command {

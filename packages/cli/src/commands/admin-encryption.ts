@@ -5,12 +5,11 @@ import type { Command } from "commander";
 import { withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
-import { exitCodes } from "../exit.ts";
 import { flag, orNoLimit, parseRate } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
-import { newCommand } from "./command.ts";
+import { exitByHealth, newCommand } from "./command.ts";
 
 interface ConvertFlags extends ServerFlags {
   readonly rate?: number;
@@ -93,9 +92,7 @@ export function adminEncryptionCommand(ui: Ui, ended: Ended): Command {
     name: "rotate",
     description: "let each server read its keys again, and make the last one the master key of its drives",
     examples: [["cfs admin encryption rotate", "after this on each server: openssl rand -hex 32 >> KEYFILE"]],
-  }).action(async (flags: ServerFlags) => {
-    if (!(await runRotate(flags, ui))) ended.exitCode = exitCodes.unhealthy;
-  });
+  }).action((flags: ServerFlags) => exitByHealth(ended, runRotate(flags, ui)));
   const convert = newCommand({
     name: "convert",
     description: "encrypt the file data from before the key, drive by drive, while programs work",
@@ -105,9 +102,7 @@ export function adminEncryptionCommand(ui: Ui, ended: Ended): Command {
     ],
   })
     .option("--rate <rate>", "bytes per second for each server (default: no limit)", flag(orNoLimit(parseRate)))
-    .action(async (flags: ConvertFlags) => {
-      if (!(await runConvert(flags, ui))) ended.exitCode = exitCodes.unhealthy;
-    });
+    .action((flags: ConvertFlags) => exitByHealth(ended, runConvert(flags, ui)));
   return newCommand({
     name: "encryption",
     description: "see and manage the encryption of the drives",

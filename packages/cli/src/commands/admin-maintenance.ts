@@ -5,7 +5,6 @@ import { CfsError, formatDuration, shownText } from "@cfs/core";
 import { type Command, Option } from "commander";
 import { type AdminClient, type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { chooseServers, type Target } from "../admin/hosts.ts";
-import { exitCodes } from "../exit.ts";
 import { flag } from "../input/parse.ts";
 import { parseGrace } from "../input/server-values.ts";
 import { passingErrors } from "../output/follow-work.ts";
@@ -13,7 +12,7 @@ import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { aboutNode } from "./admin-node.ts";
-import { newCommand } from "./command.ts";
+import { exitByHealth, newCommand } from "./command.ts";
 
 interface StartFlags extends ServerFlags {
   /** Milliseconds. */
@@ -111,9 +110,7 @@ export function adminMaintenanceCommand(ui: Ui, ended: Ended): Command {
   })
     .addOption(new Option("--for <duration>", "when it ends by itself, 1s to 168h").argParser(flag(parseGrace)).default(7_200_000, "2h"))
     .option("--force", "also when the cluster would lack a majority or data without the server")
-    .action(async (target: Target, flags: StartFlags) => {
-      if (!(await runStart(target, flags, ui))) ended.exitCode = exitCodes.unhealthy;
-    });
+    .action((target: Target, flags: StartFlags) => exitByHealth(ended, runStart(target, flags, ui)));
   const stop = aboutNode({
     name: "stop",
     description: "end the maintenance of a server, so that it serves again",

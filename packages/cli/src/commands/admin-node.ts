@@ -9,12 +9,11 @@ import { type ServerFlags, type WaitFlags, withAdmin } from "../admin/admin-clie
 import { chooseServers, parseTarget, type Target } from "../admin/hosts.ts";
 import { nodesWithReleases } from "../admin/old-servers.ts";
 import { printNodes, spareText } from "../admin/server-status.ts";
-import { exitCodes } from "../exit.ts";
 import { flag, parseAddress, type ServerAddress } from "../input/parse.ts";
 import { followWork } from "../output/follow-work.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
-import { newCommand } from "./command.ts";
+import { exitByHealth, newCommand } from "./command.ts";
 
 export async function runNodeList({ server }: ServerFlags, ui: Ui): Promise<void> {
   const nodes = nodesWithReleases(await withAdmin(server, ui, (admin) => admin.nodeList()));
@@ -104,9 +103,7 @@ export function adminNodeCommand(ui: Ui, ended: Ended): Command {
     ],
   })
     .option("--no-wait", "return at once, with the exit code 3 while the server is needed")
-    .action(async (target: Target, flags: WaitFlags) => {
-      if (!(await runNodeDrain(target, flags, ui))) ended.exitCode = exitCodes.unhealthy;
-    });
+    .action((target: Target, flags: WaitFlags) => exitByHealth(ended, runNodeDrain(target, flags, ui)));
   const undrain = aboutNode({
     name: "undrain",
     description: "end a drain, so that the server takes data again",
@@ -119,9 +116,7 @@ export function adminNodeCommand(ui: Ui, ended: Ended): Command {
   })
     .option("--force", "also when some data cannot be read without the server; that data is lost")
     .option("--no-wait", "return at once; the servers continue")
-    .action(async (target: Target, flags: RemoveFlags) => {
-      if (!(await runNodeRemove(target, flags, ui))) ended.exitCode = exitCodes.unhealthy;
-    });
+    .action((target: Target, flags: RemoveFlags) => exitByHealth(ended, runNodeRemove(target, flags, ui)));
   return newCommand({
     name: "node",
     description: "list, drain and remove the servers of a cluster",

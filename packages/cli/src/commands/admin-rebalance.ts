@@ -2,11 +2,10 @@
 import { formatBytes } from "@cfs/core";
 import type { Command } from "commander";
 import { type AdminClient, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
-import { exitCodes } from "../exit.ts";
 import { followWork } from "../output/follow-work.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
-import { newCommand } from "./command.ts";
+import { exitByHealth, newCommand } from "./command.ts";
 
 /** False when some data could not be moved. */
 export async function runRebalance({ server, wait }: WaitFlags, ui: Ui): Promise<boolean> {
@@ -29,7 +28,5 @@ export function adminRebalanceCommand(ui: Ui, ended: Ended): Command {
     examples: [["cfs admin rebalance", "after you have added drives or servers; shows the progress and waits"]],
   })
     .option("--no-wait", "return at once; the server continues")
-    .action(async (flags: WaitFlags) => {
-      if (!(await runRebalance(flags, ui))) ended.exitCode = exitCodes.unhealthy;
-    });
+    .action((flags: WaitFlags) => exitByHealth(ended, runRebalance(flags, ui)));
 }

@@ -6,12 +6,11 @@ import type { ScrubProgress } from "@cfs/api";
 import { counted, formatBytes, formatCount, shownText } from "@cfs/core";
 import type { Command } from "commander";
 import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
-import { exitCodes } from "../exit.ts";
 import { flag, orNoLimit, parseHexId, parseRate } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
-import { newCommand } from "./command.ts";
+import { exitByHealth, newCommand } from "./command.ts";
 
 interface ScrubFlags extends ServerFlags {
   readonly drive?: string;
@@ -90,7 +89,5 @@ export function adminScrubCommand(ui: Ui, ended: Ended): Command {
   })
     .option("--drive <drive>", "only this drive: the first digits of its id, or its directory", parseHexId)
     .option("--rate <rate>", "the maximum speed in bytes per second (default: no limit)", flag(orNoLimit(parseRate)))
-    .action(async (flags: ScrubFlags) => {
-      if (!(await runScrub(flags, ui))) ended.exitCode = exitCodes.unhealthy;
-    });
+    .action((flags: ScrubFlags) => exitByHealth(ended, runScrub(flags, ui)));
 }

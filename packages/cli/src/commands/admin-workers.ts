@@ -3,11 +3,10 @@ import type { WorkerReport } from "@cfs/api";
 import { formatBytes, formatCount, formatDuration, formatThroughput, shownText } from "@cfs/core";
 import type { Command } from "commander";
 import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
-import { exitCodes } from "../exit.ts";
 import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
-import { newCommand } from "./command.ts";
+import { exitByHealth, newCommand } from "./command.ts";
 
 interface WorkersFlags extends ServerFlags {
   readonly start?: string;
@@ -79,7 +78,5 @@ export function adminWorkersCommand(ui: Ui, ended: Ended): Command {
     ],
   })
     .option("--start <worker>", "start this worker wherever a defect has stopped it")
-    .action(async (flags: WorkersFlags) => {
-      if (!(await runWorkers(flags, ui))) ended.exitCode = exitCodes.unhealthy;
-    });
+    .action((flags: WorkersFlags) => exitByHealth(ended, runWorkers(flags, ui)));
 }

@@ -1,5 +1,7 @@
 /** How every command begins: its name, `--json`, and examples at the end of its help. */
 import { Command } from "commander";
+import { exitCodes } from "../exit.ts";
+import type { Ended } from "../program.ts";
 
 export interface CommandText {
   readonly name: string;
@@ -16,4 +18,9 @@ export function newCommand({ name, description, examples }: CommandText): Comman
     .helpOption("-h, --help", "show this help")
     .option("--json", "print the result as one JSON value")
     .addHelpText("after", `\nExamples:\n${lines.join("\n")}`);
+}
+
+/** Awaits a command that tells whether all is healthy, and sets the exit code by its answer. */
+export async function exitByHealth(ended: Ended, isHealthy: Promise<boolean>): Promise<void> {
+  if (!(await isHealthy)) ended.exitCode = exitCodes.unhealthy;
 }

@@ -5,14 +5,13 @@
 import { type Command, Option } from "commander";
 import type { DoctorFlags } from "../doctor/examine.ts";
 import { printFindings } from "../doctor/finding.ts";
-import { exitCodes } from "../exit.ts";
 import { flag, parsePath, parseServers, repeatedFlag } from "../input/parse.ts";
 import { parseClusterListen } from "../input/server-values.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { serverConfigPath } from "../setup/config-files.ts";
 import { parseBucket, parseEndpoint } from "../tier/tier-key.ts";
-import { newCommand } from "./command.ts";
+import { exitByHealth, newCommand } from "./command.ts";
 import { parseDirectory } from "./server.ts";
 
 /** False if there is a problem. */
@@ -46,7 +45,5 @@ export function doctorCommand(ui: Ui, ended: Ended): Command {
     .addOption(server.argParser(flag(parseServers)).env("CFS_SERVER"))
     .option("--s3 <url>", "a bucket to read from: s3://BUCKET/PREFIX", flag(parseBucket))
     .option("--s3-endpoint <url>", "another store than AWS, such as https://s3.example.org", flag(parseEndpoint))
-    .action(async (flags: DoctorFlags) => {
-      if (!(await runDoctor(flags, ui))) ended.exitCode = exitCodes.unhealthy;
-    });
+    .action((flags: DoctorFlags) => exitByHealth(ended, runDoctor(flags, ui)));
 }

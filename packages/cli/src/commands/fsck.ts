@@ -6,11 +6,10 @@ import type { FsckProgress } from "@cfs/api";
 import { counted, formatCount, shownText } from "@cfs/core";
 import type { Command } from "commander";
 import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
-import { exitCodes } from "../exit.ts";
 import type { Ui } from "../output/output.ts";
 import { PhaseBars } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
-import { newCommand } from "./command.ts";
+import { exitByHealth, newCommand } from "./command.ts";
 
 interface FsckFlags extends ServerFlags {
   readonly repair?: true;
@@ -50,7 +49,5 @@ export function fsckCommand(ui: Ui, ended: Ended): Command {
   })
     .addOption(serverOption())
     .option("--repair", "repair what can be repaired safely")
-    .action(async (flags: FsckFlags) => {
-      if (!(await runFsck(flags, ui))) ended.exitCode = exitCodes.unhealthy;
-    });
+    .action((flags: FsckFlags) => exitByHealth(ended, runFsck(flags, ui)));
 }
