@@ -4,7 +4,7 @@ import type { JSX } from "preact";
 import { KeyCreateAction, KeyRevokeAction } from "../actions/access-keys.tsx";
 import { useCall } from "../api.ts";
 import { useActionColumn } from "../parts/action.tsx";
-import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { shown } from "../text.ts";
@@ -20,16 +20,14 @@ const columns: readonly Column<AccessKey>[] = [
 export function AccessKeysPanel(): JSX.Element {
   const actions = useActionColumn<AccessKey>(["keyRevoke"], (key) => <KeyRevokeAction {...key} />);
   return (
-    <Panel title="Access keys of the S3 API" aside={<KeyCreateAction />}>
-      <Loaded answer={useCall("keyList", {}, { everyMs: 30_000 })}>
-        {({ keys }) =>
-          keys.length === 0 ? (
-            <Empty title="No S3 client has a key" command="cfs admin key create --help" />
-          ) : (
-            <Table label="Access keys" columns={[...columns, ...actions]} rows={keys} rowsAtFirst={10} />
-          )
-        }
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Access keys of the S3 API" aside={<KeyCreateAction />} answer={useCall("keyList", {}, { everyMs: 30_000 })}>
+      {({ keys }) =>
+        keys.length === 0 ? (
+          <Empty title="No S3 client has a key" command="cfs admin key create --help" />
+        ) : (
+          <Table label="Access keys" columns={[...columns, ...actions]} rows={keys} rowsAtFirst={10} />
+        )
+      }
+    </LoadedPanel>
   );
 }

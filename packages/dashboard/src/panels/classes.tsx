@@ -4,7 +4,7 @@ import { formatBytes, formatCount, paceText } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { Badge } from "../parts/badge.tsx";
 import { Meter, toneOfFullness } from "../parts/meter.tsx";
-import { Loaded, Panel } from "../parts/panel.tsx";
+import { LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { percent, shown } from "../text.ts";
@@ -73,10 +73,8 @@ function Storage({ report }: { readonly report: StorageReport }): JSX.Element {
 
 export function ClassesPanel(): JSX.Element {
   return (
-    <Panel title="Codes and classes">
-      <Loaded answer={useSpace()}>
-        {({ storage }) => (storage === null ? <p class="unknown">The coordinator runs an older release.</p> : <Storage report={storage} />)}
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Codes and classes" answer={useSpace()}>
+      {({ storage }) => (storage === null ? <p class="unknown">The coordinator runs an older release.</p> : <Storage report={storage} />)}
+    </LoadedPanel>
   );
 }

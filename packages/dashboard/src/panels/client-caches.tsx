@@ -4,7 +4,7 @@ import { formatBytes, formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
 import { Badge } from "../parts/badge.tsx";
-import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { mountName } from "../text.ts";
@@ -33,21 +33,19 @@ const columns: readonly Column<Row>[] = [
 
 export function ClientCachesPanel(): JSX.Element {
   return (
-    <Panel title="Caches on local disks">
-      <Loaded answer={useCall("clientList", {})}>
-        {({ clients }) => {
-          const rows = clients.flatMap((client) => (client.cache ? [{ ...client.cache, name: mountName(client) }] : []));
-          if (rows.length === 0) return <Empty title="No mount has a cache" command="cfs mount --cache-dir /nvme/cfs DIRECTORY" />;
-          return (
-            <Table
-              label="Local caches"
-              columns={columns}
-              rows={rows.toSorted((one, other) => troubleOf(other) - troubleOf(one))}
-              rowsAtFirst={10}
-            />
-          );
-        }}
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Caches on local disks" answer={useCall("clientList", {})}>
+      {({ clients }) => {
+        const rows = clients.flatMap((client) => (client.cache ? [{ ...client.cache, name: mountName(client) }] : []));
+        if (rows.length === 0) return <Empty title="No mount has a cache" command="cfs mount --cache-dir /nvme/cfs DIRECTORY" />;
+        return (
+          <Table
+            label="Local caches"
+            columns={columns}
+            rows={rows.toSorted((one, other) => troubleOf(other) - troubleOf(one))}
+            rowsAtFirst={10}
+          />
+        );
+      }}
+    </LoadedPanel>
   );
 }

@@ -4,7 +4,7 @@ import { counted, formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
 import { Command } from "../parts/command.tsx";
-import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { shown } from "../text.ts";
@@ -20,27 +20,25 @@ const isDone = ({ state }: DriveEncryption): boolean => state === "encrypted";
 
 export function EncryptionPanel(): JSX.Element {
   return (
-    <Panel title="Encryption">
-      <Loaded answer={useCall("encryptionStatus", {}, { everyMs: 10_000 })}>
-        {({ drives }) =>
-          drives.every(({ keyIds }) => keyIds.length === 0) ? (
-            <Empty title="No drive is encrypted" command="cfs admin encryption --help" />
-          ) : (
-            <>
-              <p class="figure">
-                <strong>{drives.filter(isDone).length}</strong> of {counted(drives.length, "drive")} encrypted
-              </p>
-              {drives.some(({ state }) => state === "converting") && <Command text="cfs admin encryption convert" />}
-              <Table
-                label="Encryption of the drives"
-                columns={columns}
-                rows={drives.toSorted((one, other) => Number(isDone(one)) - Number(isDone(other)))}
-                rowsAtFirst={6}
-              />
-            </>
-          )
-        }
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Encryption" answer={useCall("encryptionStatus", {}, { everyMs: 10_000 })}>
+      {({ drives }) =>
+        drives.every(({ keyIds }) => keyIds.length === 0) ? (
+          <Empty title="No drive is encrypted" command="cfs admin encryption --help" />
+        ) : (
+          <>
+            <p class="figure">
+              <strong>{drives.filter(isDone).length}</strong> of {counted(drives.length, "drive")} encrypted
+            </p>
+            {drives.some(({ state }) => state === "converting") && <Command text="cfs admin encryption convert" />}
+            <Table
+              label="Encryption of the drives"
+              columns={columns}
+              rows={drives.toSorted((one, other) => Number(isDone(one)) - Number(isDone(other)))}
+              rowsAtFirst={6}
+            />
+          </>
+        )
+      }
+    </LoadedPanel>
   );
 }

@@ -7,7 +7,7 @@ import { base, useCall } from "../api.ts";
 import { Choice } from "../parts/choice.tsx";
 import { Icon } from "../parts/icon.tsx";
 import { Sentence } from "../parts/manual.tsx";
-import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { clockTime } from "../text.ts";
 
 const filters = [
@@ -47,11 +47,9 @@ function EventList({ events }: { readonly events: readonly ClusterEvent[] }): JS
 
 export function RecentEventsPanel(): JSX.Element {
   return (
-    <Panel title="Latest events" aside={<a href={`${base}events`}>All events</a>}>
-      <Loaded answer={useCall("events", { countMax: 5 })}>
-        {({ events }) => (events.length === 0 ? <p class="unknown">Nothing has happened yet.</p> : <EventList events={events} />)}
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Latest events" aside={<a href={`${base}events`}>All events</a>} answer={useCall("events", { countMax: 5 })}>
+      {({ events }) => (events.length === 0 ? <p class="unknown">Nothing has happened yet.</p> : <EventList events={events} />)}
+    </LoadedPanel>
   );
 }
 
@@ -67,19 +65,17 @@ export function EventsPanel(): JSX.Element {
     </div>
   );
   return (
-    <Panel title="History" aside={controls}>
-      <Loaded answer={useCall("events", { countMax })}>
-        {({ events, omittedCount }) => (
-          <>
-            {events.some(fits) ? (
-              <EventList events={events.filter(fits)} />
-            ) : (
-              <Empty title={events.length === 0 ? "Nothing has happened yet" : "No event fits"} />
-            )}
-            {omittedCount > 0 && <small>For {counted(omittedCount, "older event")}, see: cfs admin events --help</small>}
-          </>
-        )}
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="History" aside={controls} answer={useCall("events", { countMax })}>
+      {({ events, omittedCount }) => (
+        <>
+          {events.some(fits) ? (
+            <EventList events={events.filter(fits)} />
+          ) : (
+            <Empty title={events.length === 0 ? "Nothing has happened yet" : "No event fits"} />
+          )}
+          {omittedCount > 0 && <small>For {counted(omittedCount, "older event")}, see: cfs admin events --help</small>}
+        </>
+      )}
+    </LoadedPanel>
   );
 }

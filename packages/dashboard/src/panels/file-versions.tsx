@@ -6,7 +6,7 @@ import { RestoreAction } from "../actions/restore.tsx";
 import { useCall } from "../api.ts";
 import { Badge } from "../parts/badge.tsx";
 import { placeLink, sizeText, usePlace } from "../parts/file-place.tsx";
-import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { moment } from "../text.ts";
@@ -52,16 +52,14 @@ function rowsOf({ path, versions, deleted }: BrowseVersionsReply): Row[] {
 export function FileVersionsPanel(): JSX.Element {
   const { path } = usePlace();
   return (
-    <Panel title="Versions" width="half">
-      <Loaded answer={useCall("browseVersions", { path }, { everyMs: 60_000 })}>
-        {(reply) =>
-          reply.versions.length + reply.deleted.length === 0 ? (
-            <Empty title="There is no earlier version">Neither a snapshot nor the trash has this path.</Empty>
-          ) : (
-            <Table label="Earlier versions" columns={columns} rows={rowsOf(reply)} rowsAtFirst={5} />
-          )
-        }
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Versions" width="half" answer={useCall("browseVersions", { path }, { everyMs: 60_000 })}>
+      {(reply) =>
+        reply.versions.length + reply.deleted.length === 0 ? (
+          <Empty title="There is no earlier version">Neither a snapshot nor the trash has this path.</Empty>
+        ) : (
+          <Table label="Earlier versions" columns={columns} rows={rowsOf(reply)} rowsAtFirst={5} />
+        )
+      }
+    </LoadedPanel>
   );
 }

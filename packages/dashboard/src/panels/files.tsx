@@ -11,7 +11,7 @@ import { useMay } from "../me.ts";
 import { Badge } from "../parts/badge.tsx";
 import { FileLink, pathIn, placeLink, sizeText, useListing, usePlace } from "../parts/file-place.tsx";
 import { indexPoll } from "../parts/indexed.tsx";
-import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { moment, shown, userName } from "../text.ts";
@@ -153,8 +153,8 @@ export function FilesPanel(): JSX.Element {
     </div>
   );
   return (
-    <Panel title={snapshot === "" ? "Present files" : `In the snapshot ${shown(snapshot)}`} aside={aside}>
-      <Loaded answer={answer}>{(reply) => <Listing {...reply} />}</Loaded>
-    </Panel>
+    <LoadedPanel title={snapshot === "" ? "Present files" : `In the snapshot ${shown(snapshot)}`} aside={aside} answer={answer}>
+      {(reply) => <Listing {...reply} />}
+    </LoadedPanel>
   );
 }

@@ -4,7 +4,7 @@ import { counted, formatBytes, formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
 import { Badge } from "../parts/badge.tsx";
-import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { rate, shown } from "../text.ts";
@@ -48,19 +48,17 @@ const columns: readonly Column<Gateway>[] = [
 
 export function GatewaysPanel(): JSX.Element {
   return (
-    <Panel title="All gateways">
-      <Loaded answer={useCall("gatewayList", {}, { everyMs: 2_000 })}>
-        {({ gateways, omittedCount }) =>
-          gateways.length === 0 ? (
-            <Empty title="No gateway is connected" command="cfs gateway --help" />
-          ) : (
-            <>
-              <Table label="Gateways" columns={columns} rows={gateways} />
-              {omittedCount > 0 && <small>The page Mounts has {counted(omittedCount, "more gateway")}.</small>}
-            </>
-          )
-        }
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="All gateways" answer={useCall("gatewayList", {}, { everyMs: 2_000 })}>
+      {({ gateways, omittedCount }) =>
+        gateways.length === 0 ? (
+          <Empty title="No gateway is connected" command="cfs gateway --help" />
+        ) : (
+          <>
+            <Table label="Gateways" columns={columns} rows={gateways} />
+            {omittedCount > 0 && <small>The page Mounts has {counted(omittedCount, "more gateway")}.</small>}
+          </>
+        )
+      }
+    </LoadedPanel>
   );
 }

@@ -5,7 +5,7 @@ import type { IssuersReply } from "@cfs/server";
 import type { JSX } from "preact";
 import { post, usePoll } from "../api.ts";
 import { Badge } from "../parts/badge.tsx";
-import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { shown } from "../text.ts";
@@ -51,8 +51,8 @@ function Issuers({ hasCertificates, issuers }: IssuersReply): JSX.Element {
 export function IssuersPanel(): JSX.Element {
   const answer = usePoll(["issuers"], (signal) => post<IssuersReply>("issuers", {}, { signal }), { everyMs: 30_000 });
   return (
-    <Panel title="Trusted issuers">
-      <Loaded answer={answer}>{(reply) => <Issuers {...reply} />}</Loaded>
-    </Panel>
+    <LoadedPanel title="Trusted issuers" answer={answer}>
+      {(reply) => <Issuers {...reply} />}
+    </LoadedPanel>
   );
 }

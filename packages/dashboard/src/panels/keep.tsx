@@ -3,7 +3,7 @@ import type { CacheInfo } from "@cfs/api";
 import { counted, formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
-import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { duration, shown } from "../text.ts";
@@ -17,39 +17,35 @@ const cacheColumns: readonly Column<CacheInfo>[] = [
 
 export function RetentionPanel(): JSX.Element {
   return (
-    <Panel title="Retention">
-      <Loaded answer={useCall("retentionList", {}, { everyMs: 30_000 })}>
-        {({ defaults, snapshots, lockedCount, heldCount, waitingCount }) =>
-          defaults.length + snapshots.length + lockedCount === 0 ? (
-            <Empty title="Nothing is locked" command="cfs admin retention set --help" />
-          ) : (
-            <>
-              <p class="figure">
-                <strong>{counted(lockedCount, "locked file")}</strong> and {counted(snapshots.length, "locked snapshot")}
-              </p>
-              <small>
-                {counted(heldCount, "file has", "files have")} a legal hold. {counted(waitingCount, "file waits", "files wait")} for a lock.
-              </small>
-            </>
-          )
-        }
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Retention" answer={useCall("retentionList", {}, { everyMs: 30_000 })}>
+      {({ defaults, snapshots, lockedCount, heldCount, waitingCount }) =>
+        defaults.length + snapshots.length + lockedCount === 0 ? (
+          <Empty title="Nothing is locked" command="cfs admin retention set --help" />
+        ) : (
+          <>
+            <p class="figure">
+              <strong>{counted(lockedCount, "locked file")}</strong> and {counted(snapshots.length, "locked snapshot")}
+            </p>
+            <small>
+              {counted(heldCount, "file has", "files have")} a legal hold. {counted(waitingCount, "file waits", "files wait")} for a lock.
+            </small>
+          </>
+        )
+      }
+    </LoadedPanel>
   );
 }
 
 export function CachesPanel(): JSX.Element {
   return (
-    <Panel title="Cache directories">
-      <Loaded answer={useCall("cacheList", {}, { everyMs: 10_000 })}>
-        {({ caches }) =>
-          caches.length === 0 ? (
-            <Empty title="No directory is a cache" command="cfs admin cache set --help" />
-          ) : (
-            <Table label="Cache directories" columns={cacheColumns} rows={caches} rowsAtFirst={10} />
-          )
-        }
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Cache directories" answer={useCall("cacheList", {}, { everyMs: 10_000 })}>
+      {({ caches }) =>
+        caches.length === 0 ? (
+          <Empty title="No directory is a cache" command="cfs admin cache set --help" />
+        ) : (
+          <Table label="Cache directories" columns={cacheColumns} rows={caches} rowsAtFirst={10} />
+        )
+      }
+    </LoadedPanel>
   );
 }

@@ -5,7 +5,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { useCall } from "../api.ts";
 import { Choice } from "../parts/choice.tsx";
-import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { mountName, rate, shown, userName } from "../text.ts";
@@ -34,15 +34,13 @@ export function LoadPanel(): JSX.Element {
   const [view, setView] = useState<View>("Mount");
   const answer = useCall("top", {}, { everyMs: (reply) => (reply?.windowMs === 0 ? 800 : 2_000) });
   return (
-    <Panel title="Who causes load" aside={<Choice label="Load by" options={views} value={view} onChoose={setView} />}>
-      <Loaded answer={answer}>
-        {(reply) => {
-          if (reply.windowMs === 0) return <Empty title="Measuring">The mounts count their load for two seconds.</Empty>;
-          const rows = rowsByView[view](reply).filter((row) => row.operations + row.readBytes + row.writtenBytes > 0);
-          if (rows.length === 0) return <Empty title="It is quiet">Load shows here within seconds.</Empty>;
-          return <Table label="Load" columns={[{ title: view, kind: "name", cell: ({ name }) => name }, ...figureColumns]} rows={rows} />;
-        }}
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Who causes load" aside={<Choice label="Load by" options={views} value={view} onChoose={setView} />} answer={answer}>
+      {(reply) => {
+        if (reply.windowMs === 0) return <Empty title="Measuring">The mounts count their load for two seconds.</Empty>;
+        const rows = rowsByView[view](reply).filter((row) => row.operations + row.readBytes + row.writtenBytes > 0);
+        if (rows.length === 0) return <Empty title="It is quiet">Load shows here within seconds.</Empty>;
+        return <Table label="Load" columns={[{ title: view, kind: "name", cell: ({ name }) => name }, ...figureColumns]} rows={rows} />;
+      }}
+    </LoadedPanel>
   );
 }

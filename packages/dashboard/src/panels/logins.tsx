@@ -6,7 +6,7 @@ import { call, usePoll } from "../api.ts";
 import { useMay } from "../me.ts";
 import { ActionForm } from "../parts/action-form.tsx";
 import { Action } from "../parts/action.tsx";
-import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { moment, shown } from "../text.ts";
@@ -70,9 +70,9 @@ async function ask(signal: AbortSignal): Promise<LoginProviderShowReply & Person
 function Logins(): JSX.Element {
   const answer = usePoll(["logins"], ask, { everyMs: 10_000 });
   return (
-    <Panel title="Login provider">
-      <Loaded answer={answer}>{(reply) => <Provider {...reply} />}</Loaded>
-    </Panel>
+    <LoadedPanel title="Login provider" answer={answer}>
+      {(reply) => <Provider {...reply} />}
+    </LoadedPanel>
   );
 }
 

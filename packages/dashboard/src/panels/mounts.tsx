@@ -4,7 +4,7 @@ import { formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
 import { Badge } from "../parts/badge.tsx";
-import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { duration, mountName, shown } from "../text.ts";
@@ -30,22 +30,20 @@ const mountColumns: readonly Column<Client>[] = [
 
 export function MountsPanel(): JSX.Element {
   return (
-    <Panel title="Who is connected">
-      <Loaded answer={useCall("clientList", {})}>
-        {({ clients }) =>
-          clients.length === 0 ? (
-            <Empty title="Nobody has mounted the file system" command="cfs mount DIRECTORY" />
-          ) : (
-            <Table
-              label="Mounts"
-              columns={mountColumns}
-              rows={clients.toSorted((one, other) => troubleOf(other) - troubleOf(one))}
-              rowsAtFirst={10}
-            />
-          )
-        }
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Who is connected" answer={useCall("clientList", {})}>
+      {({ clients }) =>
+        clients.length === 0 ? (
+          <Empty title="Nobody has mounted the file system" command="cfs mount DIRECTORY" />
+        ) : (
+          <Table
+            label="Mounts"
+            columns={mountColumns}
+            rows={clients.toSorted((one, other) => troubleOf(other) - troubleOf(one))}
+            rowsAtFirst={10}
+          />
+        )
+      }
+    </LoadedPanel>
   );
 }
 
@@ -64,16 +62,14 @@ function waitColumns({ clients }: ClientListReply): Column<Wait>[] {
 
 export function WaitsPanel(): JSX.Element {
   return (
-    <Panel title="Who waits for whom">
-      <Loaded answer={useCall("clientList", {})}>
-        {(reply) =>
-          reply.waits.length === 0 ? (
-            <p class="unknown">No mount waits for a lock or a lease of another one.</p>
-          ) : (
-            <Table label="Waits" columns={waitColumns(reply)} rows={reply.waits} rowsAtFirst={10} />
-          )
-        }
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Who waits for whom" answer={useCall("clientList", {})}>
+      {(reply) =>
+        reply.waits.length === 0 ? (
+          <p class="unknown">No mount waits for a lock or a lease of another one.</p>
+        ) : (
+          <Table label="Waits" columns={waitColumns(reply)} rows={reply.waits} rowsAtFirst={10} />
+        )
+      }
+    </LoadedPanel>
   );
 }

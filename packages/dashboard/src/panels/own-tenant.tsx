@@ -3,7 +3,7 @@ import type { Tenant } from "@cfs/api";
 import { counted, formatBytes, formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
-import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { shown } from "../text.ts";
 
 function limitsText({ limits }: Tenant): string {
@@ -16,21 +16,19 @@ function limitsText({ limits }: Tenant): string {
 
 export function OwnTenantPanel(): JSX.Element {
   return (
-    <Panel title="Your tenant">
-      <Loaded answer={useCall("tenantList", {}, { everyMs: 60_000 })}>
-        {({ tenants: [tenant] }) =>
-          tenant === undefined ? (
-            <Empty title="Your tenant was removed" />
-          ) : (
-            <>
-              <p class="figure own-tenant">
-                <strong>{shown(tenant.name)}</strong> in {shown(tenant.path)}, with {counted(tenant.machineCount, "machine")}
-              </p>
-              <small>{limitsText(tenant)} An operator of the cluster sets its quota and its limits.</small>
-            </>
-          )
-        }
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Your tenant" answer={useCall("tenantList", {}, { everyMs: 60_000 })}>
+      {({ tenants: [tenant] }) =>
+        tenant === undefined ? (
+          <Empty title="Your tenant was removed" />
+        ) : (
+          <>
+            <p class="figure own-tenant">
+              <strong>{shown(tenant.name)}</strong> in {shown(tenant.path)}, with {counted(tenant.machineCount, "machine")}
+            </p>
+            <small>{limitsText(tenant)} An operator of the cluster sets its quota and its limits.</small>
+          </>
+        )
+      }
+    </LoadedPanel>
   );
 }

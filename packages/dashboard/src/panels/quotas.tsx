@@ -3,7 +3,7 @@ import type { Quota, QuotaLimit } from "@cfs/api";
 import { formatBytes, formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
-import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { shown } from "../text.ts";
@@ -26,16 +26,14 @@ const columns: readonly Column<Quota>[] = [
 
 export function QuotasPanel(): JSX.Element {
   return (
-    <Panel title="Fullest quotas">
-      <Loaded answer={useCall("quotaList", { target: null, after: "", onlyFullest: true }, { everyMs: 10_000 })}>
-        {({ quotas }) =>
-          quotas.length === 0 ? (
-            <Empty title="No directory, user or group has a quota" command="cfs admin quota set --help" />
-          ) : (
-            <Table label="Quotas" columns={columns} rows={quotas} rowsAtFirst={10} />
-          )
-        }
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Fullest quotas" answer={useCall("quotaList", { target: null, after: "", onlyFullest: true }, { everyMs: 10_000 })}>
+      {({ quotas }) =>
+        quotas.length === 0 ? (
+          <Empty title="No directory, user or group has a quota" command="cfs admin quota set --help" />
+        ) : (
+          <Table label="Quotas" columns={columns} rows={quotas} rowsAtFirst={10} />
+        )
+      }
+    </LoadedPanel>
   );
 }

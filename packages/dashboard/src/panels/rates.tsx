@@ -3,7 +3,7 @@ import type { Rate } from "@cfs/api";
 import { formatBytes, formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
-import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { shown } from "../text.ts";
@@ -27,16 +27,14 @@ const columns: readonly Column<Rate>[] = [
 
 export function RatesPanel(): JSX.Element {
   return (
-    <Panel title="Rate limits">
-      <Loaded answer={useCall("rateList", {}, { everyMs: 5_000 })}>
-        {({ rates }) =>
-          rates.length === 0 ? (
-            <Empty title="Nobody has a rate limit" command="cfs admin rate set --help" />
-          ) : (
-            <Table label="Rate limits" columns={columns} rows={rates} rowsAtFirst={10} />
-          )
-        }
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Rate limits" answer={useCall("rateList", {}, { everyMs: 5_000 })}>
+      {({ rates }) =>
+        rates.length === 0 ? (
+          <Empty title="Nobody has a rate limit" command="cfs admin rate set --help" />
+        ) : (
+          <Table label="Rate limits" columns={columns} rows={rates} rowsAtFirst={10} />
+        )
+      }
+    </LoadedPanel>
   );
 }

@@ -4,7 +4,7 @@ import { estimateText } from "@cfs/api/space-figures";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
 import { Meter } from "../parts/meter.tsx";
-import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 
@@ -27,18 +27,16 @@ function stepColumns(savings: ReduceSavings): Column<Step>[] {
 
 export function ReducePanel(): JSX.Element {
   return (
-    <Panel title="Data reduction">
-      <Loaded answer={useCall("reduceList", {}, { everyMs: 10_000 })}>
-        {({ directories, savings }) =>
-          directories.length === 0 ? (
-            <Empty title="No directory has dedupe or zstd" command="cfs admin reduce set --help" />
-          ) : savings ? (
-            <Table label="Savings" columns={stepColumns(savings)} rows={steps} />
-          ) : (
-            <Empty title="The savings are not counted yet" />
-          )
-        }
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Data reduction" answer={useCall("reduceList", {}, { everyMs: 10_000 })}>
+      {({ directories, savings }) =>
+        directories.length === 0 ? (
+          <Empty title="No directory has dedupe or zstd" command="cfs admin reduce set --help" />
+        ) : savings ? (
+          <Table label="Savings" columns={stepColumns(savings)} rows={steps} />
+        ) : (
+          <Empty title="The savings are not counted yet" />
+        )
+      }
+    </LoadedPanel>
   );
 }

@@ -6,7 +6,7 @@ import { useState } from "preact/hooks";
 import { RestoreAction, RestoreStopAction } from "../actions/restore.tsx";
 import { Badge } from "../parts/badge.tsx";
 import { placeLink } from "../parts/file-place.tsx";
-import { Loaded, Panel } from "../parts/panel.tsx";
+import { LoadedPanel } from "../parts/panel.tsx";
 import { RestoreStatus, useRestores } from "../parts/restore-status.tsx";
 import { moment, shown } from "../text.ts";
 
@@ -62,16 +62,14 @@ export function RestoresPanel(): JSX.Element | null {
     </button>
   );
   return (
-    <Panel title="Restores" aside={first.length < jobs.length && toggle}>
-      <Loaded answer={answer}>
-        {() => (
-          <ul class="restores">
-            {(showsAll ? jobs : first).map((job) => (
-              <Job key={job.id} job={job} firstUndo={firstUndoSnapshot(job, jobs)} />
-            ))}
-          </ul>
-        )}
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Restores" aside={first.length < jobs.length && toggle} answer={answer}>
+      {() => (
+        <ul class="restores">
+          {(showsAll ? jobs : first).map((job) => (
+            <Job key={job.id} job={job} firstUndo={firstUndoSnapshot(job, jobs)} />
+          ))}
+        </ul>
+      )}
+    </LoadedPanel>
   );
 }

@@ -3,7 +3,7 @@ import type { StatusReply } from "@cfs/api";
 import type { JSX } from "preact";
 import { detailsOf, useStatus } from "../api.ts";
 import { Meter } from "../parts/meter.tsx";
-import { Loaded, Panel } from "../parts/panel.tsx";
+import { LoadedPanel } from "../parts/panel.tsx";
 import { duration } from "../text.ts";
 
 function Scrub({ status }: { readonly status: StatusReply }): JSX.Element {
@@ -30,8 +30,8 @@ function Scrub({ status }: { readonly status: StatusReply }): JSX.Element {
 
 export function ScrubPanel(): JSX.Element {
   return (
-    <Panel title="Scrub">
-      <Loaded answer={useStatus()}>{(status) => <Scrub status={status} />}</Loaded>
-    </Panel>
+    <LoadedPanel title="Scrub" answer={useStatus()}>
+      {(status) => <Scrub status={status} />}
+    </LoadedPanel>
   );
 }

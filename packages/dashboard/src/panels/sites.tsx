@@ -8,7 +8,7 @@ import { useActionColumn } from "../parts/action.tsx";
 import { Badge } from "../parts/badge.tsx";
 import type { Tone } from "../parts/badge.tsx";
 import { Command } from "../parts/command.tsx";
-import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { duration, moment, sentence, shown } from "../text.ts";
@@ -50,23 +50,21 @@ const conflictColumns: readonly Column<SiteConflictInfo>[] = [
 
 export function SitesPanel(): JSX.Element {
   return (
-    <Panel title="Shared directories">
-      <Loaded answer={useCall("siteStatus", { path: "" }, { everyMs: 2_000 })}>
-        {({ sites }) =>
-          sites.length === 0 ? (
-            <Empty title="No directory is shared with another site">
-              Two clusters can replicate a directory, and both take writes.
-              <Command text="cfs admin site --help" />
-            </Empty>
-          ) : (
-            <>
-              <Table label="Shared directories" columns={siteColumns} rows={sites} rowsAtFirst={16} />
-              {sites.flatMap(({ warnings }) => warnings.map((warning) => <p class="stale">{sentence(warning)}</p>))}
-            </>
-          )
-        }
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Shared directories" answer={useCall("siteStatus", { path: "" }, { everyMs: 2_000 })}>
+      {({ sites }) =>
+        sites.length === 0 ? (
+          <Empty title="No directory is shared with another site">
+            Two clusters can replicate a directory, and both take writes.
+            <Command text="cfs admin site --help" />
+          </Empty>
+        ) : (
+          <>
+            <Table label="Shared directories" columns={siteColumns} rows={sites} rowsAtFirst={16} />
+            {sites.flatMap(({ warnings }) => warnings.map((warning) => <p class="stale">{sentence(warning)}</p>))}
+          </>
+        )
+      }
+    </LoadedPanel>
   );
 }
 
@@ -75,19 +73,17 @@ export function SiteConflictsPanel(): JSX.Element {
   const answer = useCall("siteConflictList", { path: "" }, { everyMs: 10_000 });
   const count = answer.data?.count ?? 0;
   return (
-    <Panel title="Conflicts" aside={count > 0 && <Badge tone="warning">{counted(count, "conflict")}</Badge>}>
-      <Loaded answer={answer}>
-        {({ conflicts }) =>
-          conflicts.length === 0 ? (
-            <Empty title="There are no conflicts" />
-          ) : (
-            <>
-              <Table label="Conflicts between the sites" columns={[...conflictColumns, ...actions]} rows={conflicts} rowsAtFirst={20} />
-              <p>“mine” is the version of this site, and “theirs” that of the other site.</p>
-            </>
-          )
-        }
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Conflicts" aside={count > 0 && <Badge tone="warning">{counted(count, "conflict")}</Badge>} answer={answer}>
+      {({ conflicts }) =>
+        conflicts.length === 0 ? (
+          <Empty title="There are no conflicts" />
+        ) : (
+          <>
+            <Table label="Conflicts between the sites" columns={[...conflictColumns, ...actions]} rows={conflicts} rowsAtFirst={20} />
+            <p>“mine” is the version of this site, and “theirs” that of the other site.</p>
+          </>
+        )
+      }
+    </LoadedPanel>
   );
 }

@@ -7,7 +7,7 @@ import type { JSX } from "preact";
 import { base, useCall } from "../api.ts";
 import type { Answer } from "../api.ts";
 import { ManualLink } from "../parts/manual.tsx";
-import { Loaded, Panel } from "../parts/panel.tsx";
+import { Loaded, LoadedPanel, Panel } from "../parts/panel.tsx";
 import { Plot } from "../parts/plot.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
@@ -70,33 +70,24 @@ export function SpacePartsPanel(): JSX.Element {
 export function TrendPanel(): JSX.Element {
   const { rangeMs: spanMs, choice } = useTimeRange(["day", "week", "month", "all"], "month");
   return (
-    <Panel title="Trend" aside={choice}>
-      <Loaded answer={useSpace()}>
-        {({ samples, trend, parts, fileData }) => {
-          const rows = usedRows({ parts, fileData });
-          const { timeMs: nowMs = 0, usedBytes = 0, availableBytes = 0 } = samples.at(-1) ?? {};
-          const recent = samples.filter(({ timeMs }) => timeMs >= nowMs - spanMs);
-          const lines = [{ name: "Used", values: recent.map((sample) => sample.usedBytes) }];
-          return (
-            <>
-              <p class="figure">
-                <strong>{formatBytes(usedBytes)}</strong> used, space for {formatBytes(availableBytes)} more. {sentence(trend.text)}
-              </p>
-              {rows.length > 1 && (
-                <p class="soft">The used space is {rows.map(({ name, bytes }) => `${formatBytes(bytes)} ${name}`).join(", ")}.</p>
-              )}
-              <Plot
-                timesMs={recent.map(({ timeMs }) => timeMs)}
-                lines={lines}
-                format={formatBytes}
-                topMin={1 << 20}
-                height={190}
-                isBinary
-              />
-            </>
-          );
-        }}
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Trend" aside={choice} answer={useSpace()}>
+      {({ samples, trend, parts, fileData }) => {
+        const rows = usedRows({ parts, fileData });
+        const { timeMs: nowMs = 0, usedBytes = 0, availableBytes = 0 } = samples.at(-1) ?? {};
+        const recent = samples.filter(({ timeMs }) => timeMs >= nowMs - spanMs);
+        const lines = [{ name: "Used", values: recent.map((sample) => sample.usedBytes) }];
+        return (
+          <>
+            <p class="figure">
+              <strong>{formatBytes(usedBytes)}</strong> used, space for {formatBytes(availableBytes)} more. {sentence(trend.text)}
+            </p>
+            {rows.length > 1 && (
+              <p class="soft">The used space is {rows.map(({ name, bytes }) => `${formatBytes(bytes)} ${name}`).join(", ")}.</p>
+            )}
+            <Plot timesMs={recent.map(({ timeMs }) => timeMs)} lines={lines} format={formatBytes} topMin={1 << 20} height={190} isBinary />
+          </>
+        );
+      }}
+    </LoadedPanel>
   );
 }

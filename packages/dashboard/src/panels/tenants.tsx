@@ -5,7 +5,7 @@ import type { JSX } from "preact";
 import { TenantActions, TenantCreateAction } from "../actions/tenants.tsx";
 import { useCall } from "../api.ts";
 import { useActionColumn } from "../parts/action.tsx";
-import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { shown } from "../text.ts";
@@ -24,16 +24,14 @@ const columns: readonly Column<Tenant>[] = [
 export function TenantsPanel(): JSX.Element {
   const actions = useActionColumn<Tenant>(["tenantSet", "tenantRemove"], (tenant) => <TenantActions tenant={tenant} />);
   return (
-    <Panel title="Tenants" aside={<TenantCreateAction />}>
-      <Loaded answer={useCall("tenantList", {}, { everyMs: 30_000 })}>
-        {({ tenants }) =>
-          tenants.length === 0 ? (
-            <Empty title="No team is confined to a directory" command="cfs admin tenant create --help" />
-          ) : (
-            <Table label="Tenants" columns={[...columns, ...actions]} rows={tenants} rowsAtFirst={10} />
-          )
-        }
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Tenants" aside={<TenantCreateAction />} answer={useCall("tenantList", {}, { everyMs: 30_000 })}>
+      {({ tenants }) =>
+        tenants.length === 0 ? (
+          <Empty title="No team is confined to a directory" command="cfs admin tenant create --help" />
+        ) : (
+          <Table label="Tenants" columns={[...columns, ...actions]} rows={tenants} rowsAtFirst={10} />
+        )
+      }
+    </LoadedPanel>
   );
 }

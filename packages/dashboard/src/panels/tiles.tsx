@@ -5,7 +5,7 @@ import { counted, formatBytes, formatCount } from "@cfs/core/format";
 import type { ComponentChildren, JSX } from "preact";
 import { base, detailsOf, unlessSilent, useNodes, useStatus } from "../api.ts";
 import { Meter, toneOfFullness } from "../parts/meter.tsx";
-import { Loaded, Panel } from "../parts/panel.tsx";
+import { LoadedPanel } from "../parts/panel.tsx";
 
 const marksMax = 48;
 
@@ -31,40 +31,36 @@ function Marks({ areUp }: { readonly areUp: readonly boolean[] }): JSX.Element {
 
 export function ServersTile(): JSX.Element {
   return (
-    <Panel title="Servers" width="quarter">
-      <Loaded answer={unlessSilent(useNodes())}>
-        {({ nodes }) => {
-          const down = nodes.filter(({ state }) => state !== "NODE_UP").map(({ number }) => number);
-          const which = down.length === 1 ? `Server ${down[0]} is down` : `${down.length} are down`;
-          return (
-            <>
-              <Figure value={formatCount(nodes.length - down.length)}>of {formatCount(nodes.length)} up</Figure>
-              <Marks areUp={nodes.map(({ state }) => state === "NODE_UP")} />
-              <a href={`${base}servers`}>{down.length === 0 ? "See each server" : which}</a>
-            </>
-          );
-        }}
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Servers" width="quarter" answer={unlessSilent(useNodes())}>
+      {({ nodes }) => {
+        const down = nodes.filter(({ state }) => state !== "NODE_UP").map(({ number }) => number);
+        const which = down.length === 1 ? `Server ${down[0]} is down` : `${down.length} are down`;
+        return (
+          <>
+            <Figure value={formatCount(nodes.length - down.length)}>of {formatCount(nodes.length)} up</Figure>
+            <Marks areUp={nodes.map(({ state }) => state === "NODE_UP")} />
+            <a href={`${base}servers`}>{down.length === 0 ? "See each server" : which}</a>
+          </>
+        );
+      }}
+    </LoadedPanel>
   );
 }
 
 export function DrivesTile(): JSX.Element {
   return (
-    <Panel title="Drives" width="quarter">
-      <Loaded answer={unlessSilent(useStatus())}>
-        {({ drives }) => {
-          const areUp = drives.map(({ state }) => state === "DRIVE_ONLINE");
-          return (
-            <>
-              <Figure value={formatCount(areUp.filter(Boolean).length)}>of {formatCount(drives.length)} ok</Figure>
-              <Marks areUp={areUp} />
-              <a href={`${base}servers`}>See each drive</a>
-            </>
-          );
-        }}
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Drives" width="quarter" answer={unlessSilent(useStatus())}>
+      {({ drives }) => {
+        const areUp = drives.map(({ state }) => state === "DRIVE_ONLINE");
+        return (
+          <>
+            <Figure value={formatCount(areUp.filter(Boolean).length)}>of {formatCount(drives.length)} ok</Figure>
+            <Marks areUp={areUp} />
+            <a href={`${base}servers`}>See each drive</a>
+          </>
+        );
+      }}
+    </LoadedPanel>
   );
 }
 
@@ -80,39 +76,35 @@ function DriveFullness(fullness: Fullness): JSX.Element {
 
 export function SpaceTile(): JSX.Element {
   return (
-    <Panel title="Space" width="quarter">
-      <Loaded answer={useStatus()}>
-        {(status) => {
-          const { space } = detailsOf(status);
-          return (
-            <>
-              <Figure value={formatBytes(status.usedBytes)}>
-                used, space for <span class="whole">{formatBytes(status.availableBytes)}</span> more
-              </Figure>
-              {space !== undefined && <DriveFullness {...fullnessOf(space)} />}
-              <a href={`${base}usage`}>Who has filled it?</a>
-            </>
-          );
-        }}
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Space" width="quarter" answer={useStatus()}>
+      {(status) => {
+        const { space } = detailsOf(status);
+        return (
+          <>
+            <Figure value={formatBytes(status.usedBytes)}>
+              used, space for <span class="whole">{formatBytes(status.availableBytes)}</span> more
+            </Figure>
+            {space !== undefined && <DriveFullness {...fullnessOf(space)} />}
+            <a href={`${base}usage`}>Who has filled it?</a>
+          </>
+        );
+      }}
+    </LoadedPanel>
   );
 }
 
 export function MountsTile(): JSX.Element {
   return (
-    <Panel title="Mounts" width="quarter">
-      <Loaded answer={useStatus()}>
-        {(status) => (
-          <>
-            <Figure value={formatCount(status.connections)}>connected</Figure>
-            <Marks areUp={(detailsOf(status).sessions ?? []).map(({ isConnected }) => isConnected)} />
-            <a href={`${base}mounts`}>
-              {status.waits.length === 0 ? "Who causes load?" : counted(status.waits.length, "request waits", "requests wait")}
-            </a>
-          </>
-        )}
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Mounts" width="quarter" answer={useStatus()}>
+      {(status) => (
+        <>
+          <Figure value={formatCount(status.connections)}>connected</Figure>
+          <Marks areUp={(detailsOf(status).sessions ?? []).map(({ isConnected }) => isConnected)} />
+          <a href={`${base}mounts`}>
+            {status.waits.length === 0 ? "Who causes load?" : counted(status.waits.length, "request waits", "requests wait")}
+          </a>
+        </>
+      )}
+    </LoadedPanel>
   );
 }

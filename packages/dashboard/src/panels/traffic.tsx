@@ -6,7 +6,7 @@ import { useState } from "preact/hooks";
 import { useCall } from "../api.ts";
 import type { Answer } from "../api.ts";
 import { Choice } from "../parts/choice.tsx";
-import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Plot } from "../parts/plot.tsx";
 import { useTimeRange } from "../parts/time-range.tsx";
 import { duration, rate } from "../text.ts";
@@ -45,21 +45,19 @@ export function TrafficRange(): JSX.Element {
 function Traffic({ title, lines, controls, ...scale }: TrafficProps): JSX.Element {
   const { answer } = useFigures();
   return (
-    <Panel title={title} width="third" aside={controls}>
-      <Loaded answer={answer}>
-        {({ steps, stepMs }) =>
-          steps.length === 0 ? (
-            <Empty title="No figures yet">The first ones come within {duration(stepMs)}.</Empty>
-          ) : (
-            <Plot
-              timesMs={steps.map(({ timeMs }) => timeMs)}
-              lines={Object.entries(lines).map(([name, valueOf]) => ({ name, values: steps.map(valueOf) }))}
-              {...scale}
-            />
-          )
-        }
-      </Loaded>
-    </Panel>
+    <LoadedPanel title={title} width="third" aside={controls} answer={answer}>
+      {({ steps, stepMs }) =>
+        steps.length === 0 ? (
+          <Empty title="No figures yet">The first ones come within {duration(stepMs)}.</Empty>
+        ) : (
+          <Plot
+            timesMs={steps.map(({ timeMs }) => timeMs)}
+            lines={Object.entries(lines).map(([name, valueOf]) => ({ name, values: steps.map(valueOf) }))}
+            {...scale}
+          />
+        )
+      }
+    </LoadedPanel>
   );
 }
 

@@ -6,7 +6,7 @@ import { useState } from "preact/hooks";
 import { RestoreAction } from "../actions/restore.tsx";
 import { post, usePoll } from "../api.ts";
 import { FileLink, lastName, pathIn, useListing, usePlace } from "../parts/file-place.tsx";
-import { Loaded, Panel } from "../parts/panel.tsx";
+import { LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { moment, shown, userName } from "../text.ts";
@@ -48,29 +48,27 @@ function Deleted({ path, isLive }: { readonly path: string; readonly isLive: boo
     />
   );
   return (
-    <Panel title="Deleted files" aside={isLive && path !== "" && own.length > 1 && all}>
-      <Loaded answer={answer}>
-        {({ entries, next, isUnset }) => (
-          <>
-            {entries.length > 0 && <Table label="Entries of the trash" columns={columns} rows={entries} rowsAtFirst={5} />}
-            {entries.length === 0 && next === "" && (
-              <p class="soft">
-                {isUnset ? "No trash is set here." : "The trash has nothing from here."} A snapshot may have your file: open one under
-                Versions, or on the page Snapshots.
-              </p>
-            )}
-            {(next !== "" || entries.length === rowsMax) && (
-              <small>This is only a part of the trash. Open a directory to see its own deletes first.</small>
-            )}
-            {next !== "" && (
-              <button type="button" class="more" onClick={() => setPageCount(4 * pageCount)}>
-                Search further
-              </button>
-            )}
-          </>
-        )}
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Deleted files" aside={isLive && path !== "" && own.length > 1 && all} answer={answer}>
+      {({ entries, next, isUnset }) => (
+        <>
+          {entries.length > 0 && <Table label="Entries of the trash" columns={columns} rows={entries} rowsAtFirst={5} />}
+          {entries.length === 0 && next === "" && (
+            <p class="soft">
+              {isUnset ? "No trash is set here." : "The trash has nothing from here."} A snapshot may have your file: open one under
+              Versions, or on the page Snapshots.
+            </p>
+          )}
+          {(next !== "" || entries.length === rowsMax) && (
+            <small>This is only a part of the trash. Open a directory to see its own deletes first.</small>
+          )}
+          {next !== "" && (
+            <button type="button" class="more" onClick={() => setPageCount(4 * pageCount)}>
+              Search further
+            </button>
+          )}
+        </>
+      )}
+    </LoadedPanel>
   );
 }
 

@@ -8,7 +8,7 @@ import { useHealth, useNodes } from "../api.ts";
 import { Command } from "../parts/command.tsx";
 import { Icon } from "../parts/icon.tsx";
 import { ManualLink, Sentence } from "../parts/manual.tsx";
-import { Loaded, Panel } from "../parts/panel.tsx";
+import { LoadedPanel } from "../parts/panel.tsx";
 import { shown } from "../text.ts";
 
 const problemsAtFirst = 4;
@@ -68,9 +68,9 @@ export function VerdictPanel(): JSX.Element | null {
   if (nodes.error?.status === 0) return null;
   if (health.data === undefined || health.isError) {
     return (
-      <Panel title="Health">
-        <Loaded answer={{ ...health, data: undefined } as typeof health}>{() => null}</Loaded>
-      </Panel>
+      <LoadedPanel title="Health" answer={{ ...health, data: undefined } as typeof health}>
+        {() => null}
+      </LoadedPanel>
     );
   }
   const { verdict } = health.data;

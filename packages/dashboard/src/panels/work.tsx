@@ -6,26 +6,24 @@ import { MoveRow, movesOf } from "../actions/moves.tsx";
 import { RemoveServerAction } from "../actions/servers.tsx";
 import { useCall, useStatus } from "../api.ts";
 import { Badge } from "../parts/badge.tsx";
-import { Loaded, Panel } from "../parts/panel.tsx";
+import { LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { shown } from "../text.ts";
 
 export function MovesPanel(): JSX.Element {
   return (
-    <Panel title="Rebuilds and drains">
-      <Loaded answer={useStatus()}>
-        {(status) => {
-          const moves = movesOf(status);
-          if (moves.length === 0) return <p class="unknown">No data is being rebuilt or moved.</p>;
-          return moves.map((move) => (
-            <MoveRow key={move.title} move={move}>
-              {move.isDrained === true && move.node !== undefined && <RemoveServerAction number={move.node} />}
-            </MoveRow>
-          ));
-        }}
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Rebuilds and drains" answer={useStatus()}>
+      {(status) => {
+        const moves = movesOf(status);
+        if (moves.length === 0) return <p class="unknown">No data is being rebuilt or moved.</p>;
+        return moves.map((move) => (
+          <MoveRow key={move.title} move={move}>
+            {move.isDrained === true && move.node !== undefined && <RemoveServerAction number={move.node} />}
+          </MoveRow>
+        ));
+      }}
+    </LoadedPanel>
   );
 }
 
@@ -49,15 +47,13 @@ const workerColumns: readonly Column<WorkerReport>[] = [
 
 export function WorkersPanel(): JSX.Element {
   return (
-    <Panel title="Background work">
-      <Loaded answer={useCall("workerList", {}, { everyMs: 5_000 })}>
-        {({ workers, omittedCount = 0 }) => {
-          if (workers.length + omittedCount === 0) return <p class="unknown">Not known until all servers answer.</p>;
-          const active = workers.filter(({ state }) => state !== "WORKER_IDLE");
-          if (active.length === 0) return <p class="unknown">All {counted(workers.length + omittedCount, "worker")} are idle.</p>;
-          return <Table label="Workers that are not idle" columns={workerColumns} rows={active} rowsAtFirst={10} />;
-        }}
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Background work" answer={useCall("workerList", {}, { everyMs: 5_000 })}>
+      {({ workers, omittedCount = 0 }) => {
+        if (workers.length + omittedCount === 0) return <p class="unknown">Not known until all servers answer.</p>;
+        const active = workers.filter(({ state }) => state !== "WORKER_IDLE");
+        if (active.length === 0) return <p class="unknown">All {counted(workers.length + omittedCount, "worker")} are idle.</p>;
+        return <Table label="Workers that are not idle" columns={workerColumns} rows={active} rowsAtFirst={10} />;
+      }}
+    </LoadedPanel>
   );
 }

@@ -68,6 +68,15 @@ export function Loaded<Reply>({ answer, children }: LoadedProps<Reply>): JSX.Ele
   );
 }
 
+/** A panel that shows one answer. */
+export function LoadedPanel<Reply>({ answer, children, ...panel }: Omit<PanelProps, "children"> & LoadedProps<Reply>): JSX.Element {
+  return (
+    <Panel {...panel}>
+      <Loaded answer={answer}>{children}</Loaded>
+    </Panel>
+  );
+}
+
 function useLastError(error: CallError | null, isRetrying: boolean): CallError | null {
   const last = useRef(error);
   if (error !== null || !isRetrying) last.current = error;
