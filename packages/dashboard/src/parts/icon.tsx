@@ -2,31 +2,9 @@
 import type { JSX } from "preact";
 
 const ring = "M10 2.5a7.5 7.5 0 1 0 0 15a7.5 7.5 0 0 0 0-15";
-export type IconName =
-  | "overview"
-  | "servers"
-  | "hosts"
-  | "gateways"
-  | "space"
-  | "usage"
-  | "files"
-  | "file"
-  | "mounts"
-  | "snapshots"
-  | "policies"
-  | "access"
-  | "sites"
-  | "events"
-  | "theme"
-  | "leave"
-  | "manual"
-  | "copy"
-  | "ok"
-  | "warning"
-  | "critical"
-  | "note";
+export type IconName = keyof typeof paths;
 
-const paths: Readonly<Record<IconName, string>> = {
+const paths = {
   overview: "M2 10h3.5l2.5-6l4 12l2.5-6h3.5",
   servers: "M3 3.5h14v5h-14zM3 11.5h14v5h-14zM6 6h.01M6 14h.01",
   hosts: "M5 5h10v10h-10zM8 2v3M12 2v3M8 15v3M12 15v3M2 8h3M2 12h3M15 8h3M15 12h3",
