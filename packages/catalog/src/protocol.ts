@@ -10,7 +10,7 @@ import type {
   IndexUsersRequest,
 } from "@cfs/api";
 import type { InodeNumber, Name } from "@cfs/core";
-import type { FeedEvent } from "@cfs/namespace";
+import type { FeedEvent, FeedPage } from "@cfs/namespace";
 
 /** An upgrade can replace the indexer's code under a server. So each change here raises this. */
 export const protocolVersion = 1;
@@ -67,13 +67,7 @@ export interface Names {
 /** `last`: where the next page goes on; null at the end. */
 export type Page<Content> = Content & { readonly last: string | null };
 
-export interface Changes {
-  readonly events: readonly FeedEvent[];
-  readonly next: string;
-  readonly isGap: boolean;
-  /** 0 while more events are waiting. */
-  readonly completeUntilMs: number;
-}
+export type Changes = FeedPage<FeedEvent>;
 
 /** The file system, as the indexer reads it. */
 export interface Source {

@@ -4,19 +4,18 @@
  */
 import { maintenanceService } from "@cfs/api";
 import { FileScan } from "@cfs/catalog";
-import type { Catalog } from "@cfs/catalog";
 import type { Beat, ReplicaOverview, Served, ServingCalls } from "@cfs/cluster";
 import { ClusterDrives, ClusterNodes, CopyNeed, keepMaintenance, maintenanceCalls, NodeBook, NodeReports } from "@cfs/cluster";
 import { CfsError, ownVersion, Serial, stopStep } from "@cfs/core";
-import type { Clock, InodeNumber, Logger, Random } from "@cfs/core";
-import type { BlockThreads, NodeCallsParts, OpenDrives, OwnDrives } from "@cfs/drives";
+import type { InodeNumber } from "@cfs/core";
+import type { NodeCallsParts, OwnDrives } from "@cfs/drives";
 import { NodeCalls } from "@cfs/drives";
 import { Engine, FileLayouts, shownName } from "@cfs/engine";
-import type { EngineOptions, EngineParts, NodeLog, Replicas, Shards, ShardsOptions, WorkerGuard } from "@cfs/engine";
+import type { EngineOptions, EngineParts, NodeLog, Replicas, Shards, ShardsOptions } from "@cfs/engine";
 import type { ConflictReport } from "@cfs/session/server";
-import type { AbandonableIo, DriveKeys } from "@cfs/storage";
 import { TierHost } from "@cfs/tier";
 import { serviceHome } from "@cfs/trust";
+import type { NodeParts } from "./node-parts.ts";
 import { confinedToTenants } from "./trust/tenant-confinement.ts";
 import { adminHandlers } from "./admin/admin-service.ts";
 import type { AdminParts } from "./admin/admin-service.ts";
@@ -39,26 +38,17 @@ import { AuditedLocks } from "./trust/audited-locks.ts";
 import type { NodeTrust } from "./trust/node-trust.ts";
 import type { Upkeep } from "./upkeep.ts";
 
-export interface ServiceParts {
-  readonly io: AbandonableIo;
-  readonly keys: DriveKeys;
+export interface ServiceParts extends Omit<NodeParts, "store" | "machineClock" | "driveClock" | "choice" | "loopWatch" | "tickets"> {
   readonly upkeep: Upkeep;
   readonly insight: NodeInsight;
-  readonly catalog: Catalog;
   readonly sites: SiteHost;
   readonly restores: RestoreHost;
-  readonly drives: OpenDrives;
   readonly log: NodeLog;
   readonly replicas: Replicas;
   readonly own: OwnDrives;
-  readonly blockThreads: BlockThreads;
-  readonly guard: WorkerGuard;
   readonly directReads: EngineParts["directReads"];
   readonly connectDrives: EngineParts["connectDrives"];
   readonly addressOf: NodeCallsParts["addressOf"];
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
   /** Whether another node answers. */
   readonly isUp: (node: number) => boolean;
   readonly downMs: EngineParts["downMs"];
@@ -69,8 +59,6 @@ export interface ServiceParts {
   readonly releaseOf: (node: number) => string;
   /** An admin call is under way. */
   readonly hasCalls: () => boolean;
-  /** Null without certificates. */
-  readonly trust: () => NodeTrust | null;
   /** Why the node cannot go on; null while it can. */
   readonly fatal: () => string | null;
 }

@@ -1,19 +1,15 @@
 /** `cfs admin audit`: who did what to the cluster, and who was rejected; verified line by line. */
 import { shownText } from "@cfs/core";
-import { firstDifference, verifyAudit } from "@cfs/trust";
+import { type AuditFact, firstDifference, verifyAudit } from "@cfs/trust";
 import type { Command } from "commander";
 import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { exitByHealth, newCommand } from "./command.ts";
 
-interface Line {
+interface Line extends AuditFact {
   readonly time: string;
   readonly node: string;
-  readonly who: string;
-  readonly did: string;
-  readonly object: string;
-  readonly result: string;
 }
 
 /** True when nobody has changed the log. */

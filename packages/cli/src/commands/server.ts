@@ -10,10 +10,8 @@ import { flushCompileCache } from "node:module";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
 import {
-  type AddressParts,
   CfsError,
   type ErrorCode,
-  type LogLevel,
   logLevels,
   mustBeOutsideCfs,
   mustNotAbandon,
@@ -22,11 +20,10 @@ import {
   splitAddress,
 } from "@cfs/core";
 import type { RunningServer, ServerOptions } from "@cfs/server";
-import type { TraceOptions } from "@cfs/traces";
 import { belongToCluster, holdFileSystem, parseToken } from "@cfs/trust";
 import type { Command } from "commander";
-import { type DriveKeyFlags, driveKeyOf, driveWords, withDriveKeyFlags } from "../input/drive-key-flags.ts";
-import { indexOptions, type ServerIndexFlags, withServerIndexFlags } from "../input/index-flags.ts";
+import { driveKeyOf, driveWords, withDriveKeyFlags } from "../input/drive-key-flags.ts";
+import { indexOptions, withServerIndexFlags } from "../input/index-flags.ts";
 import {
   type Address,
   defaultPort,
@@ -40,6 +37,7 @@ import {
   UsageError,
 } from "../input/parse.ts";
 import { scrubOption } from "../input/scrub-option.ts";
+import type { ServerFile } from "../input/server-file.ts";
 import {
   parseDriveThreads,
   parseEvictAfter,
@@ -51,7 +49,7 @@ import {
 } from "../input/server-values.ts";
 import { tokenText } from "../input/token-input.ts";
 import { withServerTraceFlags } from "../input/trace-flags.ts";
-import { type TransportFlags, withTransportFlags } from "../input/transport-flags.ts";
+import { withTransportFlags } from "../input/transport-flags.ts";
 import type { Ui } from "../output/output.ts";
 import { notifyReady } from "../server/service-manager.ts";
 import { StartLog } from "../server/start-log.ts";
@@ -81,25 +79,10 @@ function testShards(): number | null {
   return text === undefined ? null : parseShards(text);
 }
 
-export interface ServerStartFlags extends BucketFlags, DriveKeyFlags, ServerIndexFlags, TransportFlags, TraceOptions {
+export interface ServerStartFlags extends BucketFlags, Omit<ServerFile, "labels"> {
   readonly s3?: string;
-  readonly data?: readonly string[];
-  readonly listen?: AddressParts;
-  readonly http?: Address;
-  readonly log?: LogLevel;
-  readonly degraded?: true;
   readonly acceptOldDrives?: true;
-  readonly shards?: number;
-  readonly advertise?: readonly Address[];
   readonly label?: readonly string[];
-  readonly authoritySecret?: string;
-  readonly keytab?: string;
-  readonly strictAudit?: true;
-  readonly rebuildAfter?: number;
-  readonly evictAfter?: number;
-  readonly rebuildRate?: number;
-  readonly scrubEvery?: number;
-  readonly driveThreads?: number;
   readonly config?: string;
   readonly create?: boolean;
   readonly thenStop?: true;

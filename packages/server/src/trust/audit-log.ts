@@ -8,26 +8,19 @@
  */
 import { constants, open, readFile } from "node:fs/promises";
 import { CfsError, Serial, waitAtMost } from "@cfs/core";
-import type { Clock, Logger } from "@cfs/core";
 import { writePrivate } from "@cfs/drives";
 import type { TextCipher } from "@cfs/storage";
 import { auditLine, auditStart, verifyAudit } from "@cfs/trust";
 import type { AuditFact, AuditPlace } from "@cfs/trust";
+import type { SecretsFilesParts } from "./secrets-files.ts";
 
 export const auditName = "audit.log";
 const writeWaitMs = 3_000;
 const rejectionsPerMinute = 20;
 const recentMax = 1_000;
 
-export interface AuditLogParts {
-  readonly paths: () => readonly string[];
-  readonly keys: TextCipher;
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
-
 export class AuditLog {
-  readonly #parts: AuditLogParts;
+  readonly #parts: SecretsFilesParts;
   readonly #nodeId: string;
   readonly #turns: Serial = new Serial();
   #place: AuditPlace = auditStart;
@@ -41,13 +34,13 @@ export class AuditLog {
   #rejections = 0;
   #unlisted = 0;
 
-  private constructor(parts: AuditLogParts, nodeId: string, isStrict: boolean) {
+  private constructor(parts: SecretsFilesParts, nodeId: string, isStrict: boolean) {
     this.isStrict = isStrict;
     this.#parts = parts;
     this.#nodeId = nodeId;
   }
 
-  static async open(parts: AuditLogParts, nodeId: string, isStrict: boolean): Promise<AuditLog> {
+  static async open(parts: SecretsFilesParts, nodeId: string, isStrict: boolean): Promise<AuditLog> {
     const log = new AuditLog(parts, nodeId, isStrict);
     await log.spread();
     return log;

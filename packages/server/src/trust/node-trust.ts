@@ -11,11 +11,10 @@ import { hostname } from "node:os";
 import { datesOf, renew } from "@cfs/api";
 import type { NewCertificate } from "@cfs/api";
 import { CfsError, Periodic, sparingLogger, waitAtMost } from "@cfs/core";
-import type { Clock, Logger, Random } from "@cfs/core";
+import type { Logger, Random } from "@cfs/core";
 import { Keytab } from "@cfs/native";
 import { addressOf, clusterSecurity } from "@cfs/rpc";
 import type { Address, ClientSecurity, RpcServer } from "@cfs/rpc";
-import type { TextCipher } from "@cfs/storage";
 import { createAuthority, createRequest, CredentialStore, kerberosService, keyringLabel, lifetimes } from "@cfs/trust";
 import type { NodeSecrets, PeerIdentity } from "@cfs/trust";
 import { LoginDesk } from "./login/login-desk.ts";
@@ -29,15 +28,11 @@ import type { ClusterTrustParts } from "./cluster-trust.ts";
 import { IdentityDesk } from "./identity-desk.ts";
 import { PeerCheck } from "./peer-check.ts";
 import { localNames, reachableAt } from "./reachable.ts";
-import { SecretsFiles } from "./secrets-files.ts";
+import { SecretsFiles, type SecretsFilesParts } from "./secrets-files.ts";
 import { TicketDesk } from "./ticket-desk.ts";
 
-export interface NodeTrustParts extends Omit<ClusterTrustParts, "addresses"> {
-  readonly clock: Clock;
+export interface NodeTrustParts extends Omit<ClusterTrustParts, "addresses" | "clock">, SecretsFilesParts {
   readonly random: Random;
-  readonly logger: Logger;
-  readonly keys: TextCipher;
-  readonly paths: () => readonly string[];
   /** The secrets of this node have changed. */
   readonly onRenewed?: () => void;
 }
