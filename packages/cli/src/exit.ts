@@ -100,8 +100,7 @@ function cfsErrorIn(reason: unknown): CfsError | null {
 }
 
 function describeError(error: CfsError): Failure {
-  const prefix = `${error.code}: `;
-  const message = withoutCallNames(error.message.startsWith(prefix) ? error.message.slice(prefix.length) : error.message);
+  const message = withoutCallNames(error.text);
   const own = error.details["next"];
   const exitCode = error.code === "INTERRUPTED" ? exitCodes.interrupted : exitCodes.failed;
   return { exitCode, code: error.code, message, next: typeof own === "string" ? own : nextStepByCode[error.code], stack: null };

@@ -1,5 +1,5 @@
 /** What the parts of the tier on one node share. */
-import { CfsError, inParallel, slicesOf } from "@cfs/core";
+import { CfsError, inParallel, slicesOf, wallMs } from "@cfs/core";
 import type { Clock, Logger, SegmentId } from "@cfs/core";
 import { DriveFill, writeThroughShare } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
@@ -48,8 +48,7 @@ export class TierContext {
 
   /** Since 1970. */
   get nowMs(): number {
-    const { sec, nsec } = this.clock.wallTime();
-    return sec * 1000 + Math.floor(nsec / 1e6);
+    return wallMs(this.clock);
   }
 
   /** User data that would fit if the drives were empty. */

@@ -193,8 +193,7 @@ export function startError(reason: unknown, { degraded }: Pick<ServerOptions, "d
   const step = startSteps[reason.code];
   if (step === undefined) return reason;
   const next = degraded && step.includes("--degraded") ? "repair what the message names; --log debug shows more" : step;
-  const message = reason.message.slice(reason.code.length + 2);
-  return new CfsError(reason.code, message, { cause: reason, details: { ...reason.details, next } });
+  return new CfsError(reason.code, reason.text, { cause: reason, details: { ...reason.details, next } });
 }
 
 export function sizeThreadPool(): void {

@@ -10,6 +10,7 @@ import type { ServerFlags } from "../admin/admin-client.ts";
 import { clusterPathHelp, localPath, localPaths, notInMount, pathInMount } from "../input/cluster-path.ts";
 import { confirm } from "../input/confirm.ts";
 import { flag, orNoLimit, parsePath, parseSince, UsageError } from "../input/parse.ts";
+import { entriesText } from "../output/copy-report.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import { newestFirst, rowOf, treeRows } from "../output/trash-rows.ts";
@@ -46,8 +47,6 @@ async function placeIn(text: string, { server }: ServerFlags): Promise<Place> {
   if (place === null) throw notInMount(local);
   return place;
 }
-
-const entriesText = (count: number): string => `${formatCount(count)} ${count === 1 ? "entry" : "entries"}`;
 
 /** So many of the newest entries are gathered into trees. */
 const gatheredMax = 100_000;

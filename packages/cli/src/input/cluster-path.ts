@@ -5,7 +5,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { realpath } from "node:fs/promises";
 import { join, normalize, relative, resolve } from "node:path";
-import { CfsError, listCfsMounts, placeOf } from "@cfs/core";
+import { CfsError, listCfsMounts, placeOf, unescapeOctal } from "@cfs/core";
 import type { MountEntry } from "@cfs/core";
 import { callMount } from "@cfs/mount/calls";
 import { serversOfMount } from "../admin/mount-servers.ts";
@@ -24,10 +24,8 @@ const prefixTimeoutMs = 30_000;
 
 /** A bind mount shows a directory below the root (proc_pid_mountinfo(5), fields 4 and 5). */
 function rootOf({ mountpoint, subdir = "/" }: MountEntry): string {
-  const unescaped = (text: string): string =>
-    text.replace(/\\([0-7]{3})/g, (_, digits: string) => String.fromCharCode(Number.parseInt(digits, 8)));
   const lines = readFileSync("/proc/self/mountinfo", "utf8").split("\n");
-  const bound = lines.map((line) => line.split(" ").map(unescaped)).findLast((fields) => fields[4] === mountpoint)?.[3] ?? "/";
+  const bound = lines.map((line) => line.split(" ").map(unescapeOctal)).findLast((fields) => fields[4] === mountpoint)?.[3] ?? "/";
   return resolve(subdir, `.${bound}`);
 }
 

@@ -14,7 +14,5 @@ export async function checkAddress(address: Address): Promise<void> {
     server.once("error", (reason: NodeJS.ErrnoException) => reject(addressError(address, reason)));
     server.listen({ host: address.host, port: address.port, exclusive: true }, resolve);
   });
-  await new Promise<void>((resolve) => {
-    server.close(() => resolve());
-  });
+  await server[Symbol.asyncDispose]();
 }

@@ -5,6 +5,7 @@
  * /healthz answers 200 while the node serves (its body names the level and the warnings), 503 when
  * it cannot go on. Reads only; nothing here changes anything.
  */
+import { once } from "node:events";
 import { addressError, CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import type { Address } from "@cfs/rpc";
@@ -54,13 +55,10 @@ export class HttpServer {
 
   static async listen(parts: HttpServerParts, address: Address): Promise<HttpServer> {
     const http = new HttpServer(parts);
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
     const server = http.#server;
-    const fail = (reason: NodeJS.ErrnoException): void => reject(addressError(address, reason));
-    server.once("error", fail);
-    server.listen({ host: address.host, port: address.port }, resolve);
-    await promise;
-    server.off("error", fail);
+    await once(server.listen({ host: address.host, port: address.port }), "listening").catch((reason: unknown) => {
+      throw addressError(address, reason as NodeJS.ErrnoException);
+    });
     const bound = server.address();
     http.#address = { host: address.host, port: typeof bound === "object" && bound !== null ? bound.port : address.port };
     return http;

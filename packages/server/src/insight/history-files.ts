@@ -109,11 +109,7 @@ export class HistoryFiles {
 }
 
 async function append(path: string, text: string): Promise<void> {
-  const file = await open(path, constants.O_WRONLY | constants.O_APPEND | constants.O_NOFOLLOW);
-  try {
-    await file.writeFile(text);
-    await file.datasync();
-  } finally {
-    await file.close();
-  }
+  await using file = await open(path, constants.O_WRONLY | constants.O_APPEND | constants.O_NOFOLLOW);
+  await file.writeFile(text);
+  await file.datasync();
 }
