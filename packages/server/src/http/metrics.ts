@@ -102,24 +102,12 @@ export class Metrics {
   }
 
   #addFeed({ webhooks }: ClusterParts): void {
-    const each = (read: (hook: WebhookInfo) => number) => (): [{ webhook: string }, number][] =>
-      webhooks.list.map((hook) => [{ webhook: hook.name }, read(hook)]);
+    const add = (type: "gauge" | "counter", metric: string, help: string, read: (hook: WebhookInfo) => number): void =>
+      this.#set[type](metric, help, () => webhooks.list.map((hook) => [{ webhook: hook.name }, read(hook)]));
     this.#set.gauge("cfs_feed_events", "Events that the feed of changes keeps", () => this.#engine.feed.keeper.eventCount);
-    this.#set.gauge(
-      "cfs_webhook_waiting_seconds",
-      "Age of the oldest event that is on its way",
-      each((hook) => hook.waitingMs / 1000),
-    );
-    this.#set.counter(
-      "cfs_webhook_events_total",
-      "Events that the receiver has accepted",
-      each((hook) => hook.deliveredCount),
-    );
-    this.#set.counter(
-      "cfs_webhook_failures_total",
-      "Requests that have failed",
-      each((hook) => hook.failureCount),
-    );
+    add("gauge", "cfs_webhook_waiting_seconds", "Age of the oldest event that is on its way", (hook) => hook.waitingMs / 1000);
+    add("counter", "cfs_webhook_events_total", "Events that the receiver has accepted", (hook) => hook.deliveredCount);
+    add("counter", "cfs_webhook_failures_total", "Requests that have failed", (hook) => hook.failureCount);
   }
 
   #addRates(): void {
