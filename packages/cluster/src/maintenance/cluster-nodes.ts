@@ -7,11 +7,10 @@
  * all file data that was in the log while it voted is in segments.
  */
 import { CfsError, pause, Periodic } from "@cfs/core";
-import type { Clock, Logger, Serial } from "@cfs/core";
 import type { Engine, Replicas } from "@cfs/engine";
 import { failureDomains, firstGroup, hostsInRacks } from "@cfs/engine";
-import type { NodeBook } from "../node-book.ts";
 import type { ReplicaOverview } from "../replicas/replica-overview.ts";
+import type { ClusterDrivesParts } from "./cluster-drives.ts";
 import { mustBeReadable, whyNeeded } from "./drive-removal.ts";
 import type { NodeReports } from "./node-reports.ts";
 import { named, spareUnitsOf } from "./stop-risk.ts";
@@ -25,19 +24,13 @@ export interface DrainDetails {
   readonly isSafe: boolean;
 }
 
-export interface ClusterNodesParts {
+export interface ClusterNodesParts extends Pick<ClusterDrivesParts, "book" | "isUp" | "turns" | "clock" | "logger"> {
   readonly engine: Pick<Engine, "table" | "segments" | "overview" | "capacity" | "shards">;
   readonly replicas: Pick<Replicas, "voters" | "driver" | "self">;
   readonly keeper: Pick<ReplicaOverview, "dutiesOf" | "shards">;
   readonly reports: Pick<NodeReports, "issuers" | "nodes">;
-  readonly book: NodeBook;
-  readonly isUp: (node: number) => boolean;
   /** The certificate of this node counts for nothing from now on. */
   readonly revoke: (nodeId: string) => Promise<void>;
-  /** Drives and nodes leave one after the other, because each check counts on the rest. */
-  readonly turns: Serial;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 /** The fewest voters that go on without one of them. */

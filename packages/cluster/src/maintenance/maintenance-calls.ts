@@ -6,26 +6,20 @@
  */
 import type { MaintenanceReply, MaintenanceStartRequest } from "@cfs/api";
 import { CfsError, pause } from "@cfs/core";
-import type { Clock, Serial } from "@cfs/core";
 import { failureDomains, hostsInRacks } from "@cfs/engine";
 import type { Engine, Replicas } from "@cfs/engine";
 import { rulesWithMaintenance } from "@cfs/namespace";
-import type { NodeBook } from "../node-book.ts";
 import type { ReplicaOverview } from "../replicas/replica-overview.ts";
 import type { ServingCalls } from "../serving-calls.ts";
 import { settleMs } from "./cluster-nodes.ts";
-import type { ClusterNodes } from "./cluster-nodes.ts";
+import type { ClusterNodes, ClusterNodesParts } from "./cluster-nodes.ts";
 import { named, riskOfStopping } from "./stop-risk.ts";
 
-export interface MaintenanceParts {
+export interface MaintenanceParts extends Pick<ClusterNodesParts, "book" | "isUp" | "turns" | "clock"> {
   readonly engine: Pick<Engine, "table" | "overview" | "outlook" | "others" | "shards">;
   readonly replicas: Pick<Replicas, "inMaintenance" | "map" | "voters">;
   readonly keeper: Pick<ReplicaOverview, "hasExposedPayloads" | "shards">;
   readonly nodes: Pick<ClusterNodes, "lagging">;
-  readonly book: NodeBook;
-  readonly isUp: (node: number) => boolean;
-  readonly turns: Serial;
-  readonly clock: Clock;
 }
 
 const durationMaxSec = 7 * 86_400;

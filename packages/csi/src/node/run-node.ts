@@ -3,25 +3,21 @@ import { once } from "node:events";
 import { closeSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { SteadyClock, systemClock } from "@cfs/core";
-import type { Address, Logger } from "@cfs/core";
 import type { MountOptions } from "@cfs/mount";
 import { becomeIoFlusher } from "@cfs/native";
-import { serveCsi } from "../csi-server.ts";
+import { type CsiServerOptions, serveCsi } from "../csi-server.ts";
 import { KeeperLink } from "./keeper-link.ts";
 import { NodeMounts } from "./node-mounts.ts";
 import { nodeService, NodeVolumes } from "./node-service.ts";
 import { openStateDirectory, takeRole } from "./state-directory.ts";
 import { Targets } from "./targets.ts";
 
-export interface NodeOptions {
-  readonly socketPath: string;
-  readonly http: Address | null;
+export interface NodeOptions extends Pick<CsiServerOptions, "socketPath" | "http" | "logger"> {
   readonly nodeId: string;
   readonly stateDirectory: string;
   readonly mount: Pick<MountOptions, "server" | "home" | "logLevel" | "cache">;
   /** After `signal`, it waits so long for a keeper. */
   readonly keeperWaitMs: number;
-  readonly logger: Logger;
   /** Asks it to leave. */
   readonly signal: AbortSignal;
   readonly onReady: () => void;

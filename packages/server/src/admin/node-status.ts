@@ -4,8 +4,7 @@
  */
 import { mayFailOf } from "@cfs/api";
 import type { Client, FileData, SpaceSample, StatusReply, StorageReport, TierStatus, Verdict } from "@cfs/api";
-import type { Beat, ClusterDrives, ClusterNodes, NodeReports, ReplicaOverview } from "@cfs/cluster";
-import type { Clock, Logger } from "@cfs/core";
+import type { ClusterDrives, ClusterNodes, NodeReports, ReplicaOverview } from "@cfs/cluster";
 import { CfsError, hostCountOf, hostNameOf, waitAtMost } from "@cfs/core";
 import { explainSpace } from "@cfs/drives";
 import type { DriveSet, MeasuredSpace, OwnReport, SpaceReport } from "@cfs/drives";
@@ -23,14 +22,14 @@ import { drivesSurvived } from "./file-info.ts";
 import { judgeHealth } from "./health.ts";
 import type { Health } from "./health.ts";
 import { withOldFields } from "./old-fields.ts";
-import { nodesOf } from "./own-calls.ts";
+import { nodesOf, type OwnCallsParts } from "./own-calls.ts";
 import { latencyWarnings } from "./rate-calls.ts";
 import type { Sight } from "./reasons.ts";
 import { isSharedPoll, SharedRound } from "./shared-round.ts";
 import { domainLabelOf, rootCodes, storageReasons, storageReport } from "./storage-report.ts";
 import { tenantFigures } from "./tenant-health.ts";
 
-export interface NodeStatusParts {
+export interface NodeStatusParts extends Omit<OwnCallsParts, "onShutdown"> {
   readonly engine: Engine;
   readonly tier: Pick<TierHost, "lead">;
   readonly sites: Pick<Sight, "reasons">;
@@ -38,16 +37,11 @@ export interface NodeStatusParts {
   readonly nodes: ClusterNodes;
   readonly reports: NodeReports;
   readonly keeper: Pick<ReplicaOverview, "hasExposedPayloads" | "dark" | "shards">;
-  readonly shares: () => Beat["shares"];
-  readonly releaseOf: (node: number) => string;
   readonly upkeep: { readonly driveSet: DriveSet; readonly ownReport: OwnReport };
   readonly open: readonly Drive[];
   readonly io: Io;
   readonly blockThreads: { readonly description: string };
-  readonly clock: Clock;
-  readonly logger: Logger;
   readonly replicas: Replicas;
-  readonly isUp: (node: number) => boolean;
   /** Why the node cannot go on; null while it can. */
   readonly fatal: () => string | null;
 }
