@@ -83,6 +83,20 @@ export class ByteWriter {
     return this;
   }
 
+  /** varint count, then each number as a varint. */
+  varints(values: readonly number[]): this {
+    this.varint(values.length);
+    for (const value of values) this.varint(value);
+    return this;
+  }
+
+  /** varint count, then what `write` makes of each item. */
+  list<Item>(items: readonly Item[], write: (writer: ByteWriter, item: Item) => unknown): this {
+    this.varint(items.length);
+    for (const item of items) write(this, item);
+    return this;
+  }
+
   /** Raw bytes without a length. */
   raw(bytes: Uint8Array): this {
     const at = this.#room(bytes.length);
@@ -210,6 +224,12 @@ export class ByteReader {
       scale *= 0x80;
     }
     throw new CfsError("CORRUPT", `${this.#what} holds a varint past 2^53`);
+  }
+
+  varints(): number[] {
+    const values: number[] = [];
+    for (let left = this.varint(); left > 0; left--) values.push(this.varint());
+    return values;
   }
 
   /** A view of the next `count` bytes of the input. */

@@ -70,8 +70,7 @@ export function writeSnapshot(
   writer.u8(autoLeave ? 1 : 0);
   for (const nodes of [voters, votersOutgoing, learners, learnersNext]) {
     assert(nodes.length <= configurationNodesMax, "a configuration is small");
-    writer.varint(nodes.length);
-    for (const node of nodes) writer.varint(node);
+    writer.varints(nodes);
   }
   if (cutFrom !== null) writer.varint(cutFrom);
 }

@@ -21,11 +21,6 @@ import type { ChangeDedupe, ChunkId, DedupeChange, DedupeHead, QueuedFile } from
 /** The numbers are on disk: never changed. */
 const changeKinds = ["store", "share", "advance", "search", "coldProgress"] as const;
 
-function writeList<Item>(writer: ByteWriter, items: readonly Item[], write: (writer: ByteWriter, item: Item) => unknown): void {
-  writer.varint(items.length);
-  for (const item of items) write(writer, item);
-}
-
 const writeNumber = (writer: ByteWriter, number: number): ByteWriter => writer.varint(number);
 const readNumber = (reader: ByteReader): number => reader.varint();
 
@@ -61,7 +56,7 @@ export const indexEntryCodec: RecordCodec<ChunkId> = recordCodec<ChunkId>(
 
 export const coldProgressCodec: RecordCodec<readonly number[]> = recordCodec<readonly number[]>(
   "the progress of recompression",
-  (writer, numbers) => writeList(writer, numbers, writeNumber),
+  (writer, numbers) => writer.varints(numbers),
   (reader) => readUpTo(reader, coldProgressMax, readNumber),
 );
 
@@ -70,16 +65,16 @@ export function writeChangeDedupe(writer: ByteWriter, { change }: ChangeDedupe):
   switch (change.kind) {
     case "store":
       writeNewSegment(writer, change.segment);
-      writeList(writer, change.fingerprints, writeFingerprint);
-      return writeList(writer, change.swaps, writeSwap);
+      writer.list(change.fingerprints, writeFingerprint);
+      return void writer.list(change.swaps, writeSwap);
     case "share":
-      return writeList(writer, change.swaps, writeSwap);
+      return void writer.list(change.swaps, writeSwap);
     case "advance":
-      return writeList(writer, change.files, writeWaiting);
+      return void writer.list(change.files, writeWaiting);
     case "search":
-      return writeList(writer.varint(change.round).u8(Number(change.isLast)), change.inos, writeNumber);
+      return void writer.varint(change.round).u8(Number(change.isLast)).varints(change.inos);
     case "coldProgress":
-      return writeList(writer, change.numbers, writeNumber);
+      return void writer.varints(change.numbers);
   }
 }
 

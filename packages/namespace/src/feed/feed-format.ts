@@ -34,11 +34,6 @@ const changeKinds = ["on", "off", "seal", "dropPages", "batch", "dropBatches", "
 export const pageEnd = 255;
 export const noName = "" as Name;
 
-function writeNumbers(writer: ByteWriter, numbers: readonly number[]): void {
-  writer.varint(numbers.length);
-  for (const number of numbers) writer.varint(number);
-}
-
 const readNumbers = (reader: ByteReader, countMax: number): number[] => readUpTo(reader, countMax, () => reader.varint());
 const readFlag = (reader: ByteReader): boolean => readFlags(reader, 1) === 1;
 
@@ -53,8 +48,8 @@ export function writeFeedItem(writer: ByteWriter, item: FeedItem): void {
   }
   writer.u8(firstOtherKind + otherKinds.indexOf(item.kind));
   if ("id" in item) writeTransactionId(writer, item.id);
-  if (item.kind === "deciding") writeNumbers(writer, item.participants);
-  if (item.kind === "part") writeNumbers(writer, item.inos);
+  if (item.kind === "deciding") writer.varints(item.participants);
+  if (item.kind === "part") writer.varints(item.inos);
 }
 
 function readEvent(reader: ByteReader, kind: FeedEvent["kind"]): FeedEvent {
@@ -116,7 +111,7 @@ export const pastDirectoryCodec: RecordCodec<PastDirectory> = recordCodec<PastDi
 );
 
 function writeBatch(writer: ByteWriter, { id, previousId, number, counts }: FeedBatch): void {
-  writeNumbers(writer.varint(id).varint(previousId).varint(number), counts);
+  writer.varint(id).varint(previousId).varint(number).varints(counts);
 }
 
 function readBatch(reader: ByteReader): FeedBatch {
@@ -144,10 +139,7 @@ export const feedBatchCodec: RecordCodec<FeedBatch> = recordCodec("a batch of th
 export const feedSettingsCodec: RecordCodec<FeedSettings> = recordCodec("the settings of the feed", writeSettings, readSettings);
 export const webhooksCodec: RecordCodec<readonly Webhook[]> = recordCodec<readonly Webhook[]>(
   "the webhooks",
-  (writer, webhooks) => {
-    writer.varint(webhooks.length);
-    for (const webhook of webhooks) writeWebhook(writer, webhook);
-  },
+  (writer, webhooks) => writer.list(webhooks, writeWebhook),
   (reader) => readUpTo(reader, webhooksMax, readWebhook),
 );
 
@@ -155,7 +147,7 @@ export function writeChangeFeed(writer: ByteWriter, { change }: ChangeFeed): voi
   writer.u8(changeKinds.indexOf(change.kind));
   if (change.kind === "dropPages") writer.varint(change.before);
   else if (change.kind === "batch") writeBatch(writer, change.batch);
-  else if (change.kind === "dropBatches") writeNumbers(writer, change.ids);
+  else if (change.kind === "dropBatches") writer.varints(change.ids);
   else if (change.kind === "settings") writeSettings(writer, change.settings);
   else if (change.kind === "webhook") writeWebhook(writer, change.webhook);
   else if (change.kind === "dropWebhook") writer.latin1(change.name);

@@ -14,15 +14,7 @@ import { readChangeSnapshots, writeChangeSnapshots } from "../snapshots/snapshot
 import { readCompareReplicas, writeCompareReplicas } from "../state/comparison.ts";
 import { readStamp, writeStamp } from "../content/stamps.ts";
 import { readChangeTier, writeChangeTier } from "../tier/tier-format.ts";
-import {
-  readCrossing,
-  readFlag,
-  readShards,
-  readTransactionId,
-  writeCrossing,
-  writeShards,
-  writeTransactionId,
-} from "../transaction/transaction-format.ts";
+import { readCrossing, readFlag, readTransactionId, writeCrossing, writeTransactionId } from "../transaction/transaction-format.ts";
 import { readChangeTrash, writeChangeTrash } from "../trash/trash-format.ts";
 import { readChangeTrees, writeChangeTrees } from "../trees/tree-format.ts";
 import { readChangeTrust, writeChangeTrust } from "../trust/trust-format.ts";
@@ -83,8 +75,7 @@ const raiseRulesWithSalt = 96;
 
 function writeWriteSegment(writer: ByteWriter, command: WriteSegment): void {
   writeNewSegment(writer, command.segment);
-  writer.varint(command.writes.length);
-  for (const write of command.writes) writeWrite(writer, write);
+  writer.list(command.writes, writeWrite);
 }
 
 function readWriteSegment(reader: ByteReader): WriteSegment {
@@ -93,8 +84,7 @@ function readWriteSegment(reader: ByteReader): WriteSegment {
 
 function writePublish(writer: ByteWriter, command: Publish): void {
   writeNewSegment(writer, command.segment);
-  writer.varint(command.swaps.length);
-  for (const swap of command.swaps) writeSwap(writer, swap);
+  writer.list(command.swaps, writeSwap);
 }
 
 function readPublish(reader: ByteReader): Publish {
@@ -118,8 +108,7 @@ function readIntendTruncate(reader: ByteReader): IntendTruncate {
 }
 
 function writeFormat(writer: ByteWriter, command: Format): void {
-  writer.utf8(command.clusterId).varint(command.shard).varint(command.shardCount).varint(command.drives.length);
-  for (const drive of command.drives) writeDrive(writer, drive);
+  writer.utf8(command.clusterId).varint(command.shard).varint(command.shardCount).list(command.drives, writeDrive);
   writer.varint(command.uid).varint(command.gid);
   writeMoment(writer, command.time);
 }
@@ -142,7 +131,7 @@ function writeTransactionStep(writer: ByteWriter, command: TransactionStep): voi
       return writeCrossing(writer, command.crossing);
     case "decide":
       writeCrossing(writer, command.crossing);
-      return writeShards(writer, command.participants);
+      return void writer.varints(command.participants);
     case "finish":
       writeTransactionId(writer, command.id);
       writer.u8(command.isCommitted ? 1 : 0);
@@ -232,7 +221,7 @@ function readTransactionStep(reader: ByteReader, type: number): TransactionStep 
     case typeNumbers.prepare:
       return { type: "prepare", crossing: readCrossing(reader) };
     case typeNumbers.decide:
-      return { type: "decide", crossing: readCrossing(reader), participants: readShards(reader) };
+      return { type: "decide", crossing: readCrossing(reader), participants: reader.varints() };
     case typeNumbers.finish:
       return { type: "finish", id: readTransactionId(reader), isCommitted: readFlag(reader) };
     case typeNumbers.forget:

@@ -75,8 +75,7 @@ function writeItem(writer: ByteWriter, item: MendItem): unknown {
     case "logRun":
       return writeSigned(writeSigned(writer.varint(item.run), item.extentsDelta), item.bytesDelta);
     case "regions":
-      writer.varint(item.ino).varint(item.indexes.length);
-      for (const index of item.indexes) writer.varint(index);
+      writer.varint(item.ino).varints(item.indexes);
       return undefined;
     case "marks":
     case "reconnect":
@@ -121,7 +120,7 @@ function readItem(reader: ByteReader): MendItem {
     case "logRun":
       return { kind, run: reader.varint(), extentsDelta: readSigned(reader), bytesDelta: readSigned(reader) };
     case "regions":
-      return { kind, ino: readInodeNumber(reader), indexes: readList(reader, reader.varint(), () => reader.varint()) };
+      return { kind, ino: readInodeNumber(reader), indexes: reader.varints() };
     case "marks":
     case "reconnect":
       return { kind, ino: readInodeNumber(reader) };
@@ -141,8 +140,7 @@ function readItem(reader: ByteReader): MendItem {
 }
 
 export function writeMend(writer: ByteWriter, command: Mend): void {
-  writer.varint(command.items.length);
-  for (const item of command.items) writeItem(writer, item);
+  writer.list(command.items, writeItem);
 }
 
 export function readMend(reader: ByteReader): Mend {

@@ -33,8 +33,7 @@ export function readCode(reader: ByteReader): CodeOfSegment {
 export function writeNewSegment(writer: ByteWriter, segment: NewSegment): void {
   if (segment.stamp !== undefined) writeStamp(writer.varint(stampMark), segment.stamp);
   writeCode(writer.varint(segment.id), segment).varint(segment.fragmentBytes).varint(segment.segmentBytes);
-  writer.varint(segment.places.length);
-  for (const place of segment.places) writePlace(writer, place);
+  writer.list(segment.places, writePlace);
   writer.varint(segment.chunks.length);
   // The references of a new segment, always 0, have their place in the format.
   for (const chunk of segment.chunks) writeChunkShape(writer, chunk).varint(0);

@@ -133,10 +133,8 @@ export function encodeSuperblock(superblock: Superblock): Uint8Array {
     .varint(superblock.nextInodeCount)
     .varint(superblock.nextSegment)
     .varint(superblock.mapEpoch);
-  shared.varint(superblock.nodes.length);
-  for (const node of superblock.nodes) writeNode(shared, node);
-  shared.varint(superblock.drives.length);
-  for (const drive of superblock.drives) writeDrive(shared, drive);
+  shared.list(superblock.nodes, writeNode);
+  shared.list(superblock.drives, writeDrive);
   return shared.varint(superblock.rulesVersion).take();
 }
 

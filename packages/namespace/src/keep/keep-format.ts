@@ -94,14 +94,8 @@ function readStep(reader: ByteReader): WaitingStep {
 export function writeChangeKeep(writer: ByteWriter, { change }: ChangeKeep): void {
   writer.u8(changeKinds.indexOf(change.kind));
   if (change.kind === "settings") return writeSettings(writer, change.settings);
-  if (change.kind === "wait") {
-    writer.varint(change.steps.length);
-    return change.steps.forEach((step) => writeStep(writer, step));
-  }
-  if (change.kind === "arrive") {
-    writer.varint(change.directory).varint(change.inos.length);
-    return change.inos.forEach((ino) => writer.varint(ino));
-  }
+  if (change.kind === "wait") return void writer.list(change.steps, writeStep);
+  if (change.kind === "arrive") return void writer.varint(change.directory).varints(change.inos);
   if (change.kind === "top") return void writer.varint(change.target).u8(topUses.indexOf(change.use));
   if (change.kind === "used") {
     writer.varint(change.uses.length);

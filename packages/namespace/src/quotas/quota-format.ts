@@ -65,8 +65,7 @@ export function writeChangeQuotas(writer: ByteWriter, { change }: ChangeQuotas):
   writer.u8(changeKinds.indexOf(change.kind));
   if (change.kind === "set") return writeQuota(writer, change.quota);
   if (change.kind === "remove") return void writeAccount(writer, change.account);
-  writer.varint(change.inos.length);
-  for (const ino of change.inos) writer.varint(ino);
+  writer.varints(change.inos);
   writer.u8(change.isLast ? 1 : 0);
 }
 

@@ -7,7 +7,6 @@
  *     comparison  | comparedMs v | hasMajority 1 | count v | node v | … |
  */
 import type { ByteReader, ByteWriter } from "@cfs/core";
-import { readList } from "../format/content-format.ts";
 import { recordCodec } from "../format/record-codec.ts";
 import type { RecordCodec } from "../format/record-codec.ts";
 import { done, fail } from "../outcome.ts";
@@ -31,15 +30,14 @@ export interface CompareReplicas {
 }
 
 function writeComparison(writer: ByteWriter, { comparedMs, hasMajority, differing }: Comparison): void {
-  writer.varint(comparedMs).u8(Number(hasMajority)).varint(differing.length);
-  for (const node of differing) writer.varint(node);
+  writer.varint(comparedMs).u8(Number(hasMajority)).varints(differing);
 }
 
 function readComparison(reader: ByteReader): Comparison {
   return {
     comparedMs: reader.varint(),
     hasMajority: readFlag(reader),
-    differing: readList(reader, reader.varint(), () => reader.varint()),
+    differing: reader.varints(),
   };
 }
 

@@ -13,8 +13,7 @@ import { corrupt } from "../format/record-format.ts";
 import type { ChangeTier, TierChange } from "./change-tier.ts";
 
 export function writeChangeTier(writer: ByteWriter, { changes }: ChangeTier): void {
-  writer.varint(changes.length);
-  for (const change of changes) writeChange(writer, change);
+  writer.list(changes, writeChange);
 }
 
 function writeChange(writer: ByteWriter, change: TierChange): void {
@@ -32,8 +31,7 @@ function writeChange(writer: ByteWriter, change: TierChange): void {
     case "recall": {
       const { generation, fragmentBytes, places } = change.fragments;
       writer.u8(4).varint(change.segment).varint(generation);
-      writeCode(writer, change.fragments).varint(fragmentBytes).varint(places.length);
-      return places.forEach((place) => writePlace(writer, place));
+      return void writeCode(writer, change.fragments).varint(fragmentBytes).list(places, writePlace);
     }
   }
 }

@@ -103,8 +103,7 @@ export function writeCrossing(writer: ByteWriter, { id, clientId, commands, read
   writeTransactionId(writer, id);
   writer.u8(clientId === null ? 0 : 1);
   if (clientId !== null) writer.latin1(clientId);
-  writer.bytes(commands).varint(reads.length);
-  for (const copy of reads) writeCopy(writer, copy);
+  writer.bytes(commands).list(reads, writeCopy);
 }
 
 export function readCrossing(reader: ByteReader): Crossing {
@@ -112,15 +111,6 @@ export function readCrossing(reader: ByteReader): Crossing {
   const clientId = readFlag(reader) ? readClientId(reader) : null;
   const commands = Uint8Array.from(reader.bytes());
   return { id, clientId, commands, reads: readList(reader, reader.varint(), readCopy) };
-}
-
-export function writeShards(writer: ByteWriter, shards: readonly number[]): void {
-  writer.varint(shards.length);
-  for (const shard of shards) writer.varint(shard);
-}
-
-export function readShards(reader: ByteReader): readonly number[] {
-  return readList(reader, reader.varint(), () => reader.varint());
 }
 
 function readLock(reader: ByteReader): Lock {
@@ -132,7 +122,7 @@ function readPrepared(reader: ByteReader): Prepared {
 }
 
 function readDecision(reader: ByteReader): Decision {
-  return { id: readTransactionId(reader), participants: readShards(reader) };
+  return { id: readTransactionId(reader), participants: reader.varints() };
 }
 
 export function encodeBook({ prepared, decisions }: TransactionBook): Uint8Array {
@@ -145,7 +135,7 @@ export function encodeBook({ prepared, decisions }: TransactionBook): Uint8Array
   shared.varint(decisions.length);
   for (const { id, participants } of decisions) {
     writeTransactionId(shared, id);
-    writeShards(shared, participants);
+    shared.varints(participants);
   }
   return shared.take();
 }

@@ -73,8 +73,7 @@ export function writeChangeTrash(writer: ByteWriter, { change }: ChangeTrash): v
   if (change.kind === "settings") return writeSettings(writer, change.settings);
   if (change.kind === "jobs") return void writer.utf8(change.text);
   if (change.kind === "expire") writer.varint(change.expiresMs);
-  writer.varint(change.ids.length);
-  for (const id of change.ids) writeTrashId(writer, id);
+  writer.list(change.ids, writeTrashId);
 }
 
 export function readChangeTrash(reader: ByteReader): ChangeTrash {

@@ -92,21 +92,15 @@ function readWalk(reader: ByteReader): TreeWalk {
 
 export const treeWalkCodec: RecordCodec<TreeWalk> = recordCodec("the walk of a tree", writeWalk, readWalk);
 
-function writeInodeNumbers(writer: ByteWriter, inos: readonly InodeNumber[]): void {
-  writer.varint(inos.length);
-  for (const ino of inos) writer.varint(ino);
-}
-
 export function writeChangeTrees(writer: ByteWriter, { change }: ChangeTrees): void {
   writer.u8(changeKinds.indexOf(change.kind));
   if (change.kind === "table") {
-    writer.varint(change.number).varint(change.trees.length);
-    for (const tree of change.trees) writeTree(writer, tree);
-    return writeInodeNumbers(writer, change.dropped);
+    writer.varint(change.number).list(change.trees, writeTree);
+    return void writer.varints(change.dropped);
   }
   writer.varint(change.directory);
   if (change.kind === "advance") writeWalk(writer, change);
-  if (change.kind === "adopt") writeInodeNumbers(writer.varint(change.tree), change.inos);
+  if (change.kind === "adopt") writer.varint(change.tree).varints(change.inos);
 }
 
 export function readChangeTrees(reader: ByteReader): ChangeTrees {

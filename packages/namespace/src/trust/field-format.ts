@@ -31,8 +31,7 @@ export function readOptional<T>(reader: ByteReader, read: () => T): T | null {
 }
 
 export function writeKey(writer: ByteWriter, key: AccessKeyRecord): void {
-  writer.utf8(key.id).utf8(key.name).varint(key.uid).varint(key.gid).varint(key.groups.length);
-  for (const group of key.groups) writer.varint(group);
+  writer.utf8(key.id).utf8(key.name).varint(key.uid).varint(key.gid).varints(key.groups);
   writeHex(writer.u8(key.tenantId === "" ? 0 : 1), key.tenantId);
   writer.u8(Number(key.isReadOnly)).varint(key.createdSec).utf8(key.sealed);
 }
@@ -43,7 +42,7 @@ export function readKey(reader: ByteReader): AccessKeyRecord {
     name: reader.utf8(),
     uid: reader.varint(),
     gid: reader.varint(),
-    groups: readList(reader, reader.varint(), () => reader.varint()),
+    groups: reader.varints(),
     tenantId: readOptional(reader, () => readHex(reader, idBytes)) ?? "",
     isReadOnly: readOptional(reader, () => true) ?? false,
     createdSec: reader.varint(),

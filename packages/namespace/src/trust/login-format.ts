@@ -88,12 +88,10 @@ export function isUnused({ provider, serial, logins, revocations, keyRules }: Lo
 export function writeLoginBook(writer: ByteWriter, book: LoginBook): void {
   writer.u8(Number(book.provider !== null));
   if (book.provider !== null) writeProvider(writer, book.provider);
-  writer.varint(book.serial).varint(book.logins.size);
-  for (const login of book.logins.values()) writeLogin(writer, login);
+  writer.varint(book.serial).list([...book.logins.values()], writeLogin);
   writer.varint(book.revocations.size);
   for (const one of book.revocations.values()) writer.utf8(one.subject).varint(one.serial).varint(one.atSec).u8(Number(one.isDenied));
-  writer.varint(book.keyRules.size);
-  for (const rule of book.keyRules.values()) writeKeyRule(writer, rule);
+  writer.list([...book.keyRules.values()], writeKeyRule);
 }
 
 export function readLoginBook(reader: ByteReader): LoginBook {

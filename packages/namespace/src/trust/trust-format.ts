@@ -231,28 +231,23 @@ function versionOf({ tenants, rates, accessKeys, sites, principals, tickets, iss
 export function encodeTrustBook(book: TrustBook): Uint8Array {
   const { tokens, enrolments, audited, keyring, tenants, rates, accessKeys, sites, principals, tickets, issuers } = book;
   const version = versionOf(book);
-  shared.begin().u8(version).varint(tokens.size);
-  for (const token of tokens.values()) writeToken(shared, token);
-  shared.varint(enrolments.size);
-  for (const enrolment of enrolments.values()) writeEnrolment(shared, enrolment);
+  shared.begin().u8(version);
+  shared.list([...tokens.values()], writeToken);
+  shared.list([...enrolments.values()], writeEnrolment);
   shared.varint(audited.size);
   for (const [node, seq] of audited) writeHex(shared, node).varint(seq);
   if (keyring === null) shared.u8(0);
   else shared.u8(1).utf8(keyring.label).utf8(keyring.text);
   if (version === plainVersion) return shared.take();
-  shared.varint(tenants.size);
-  for (const tenant of tenants.values()) writeTenant(shared, tenant);
-  shared.varint(rates.size);
-  for (const entry of rates.values()) writeRate(shared, entry);
+  shared.list([...tenants.values()], writeTenant);
+  shared.list([...rates.values()], writeRate);
   if (version === tenantVersion) return shared.take();
-  shared.varint(accessKeys.size);
-  for (const key of accessKeys.values()) writeKey(shared, key);
+  shared.list([...accessKeys.values()], writeKey);
   if (version === keyVersion) return shared.take();
   shared.varint(sites.size);
   for (const [id, text] of sites) shared.utf8(id).utf8(text);
   if (version === siteVersion) return shared.take();
-  shared.varint(principals.size);
-  for (const rule of principals.values()) writeRule(shared, rule);
+  shared.list([...principals.values()], writeRule);
   const { ofKerberos = [], ofIssuers = [] } = Object.groupBy(tickets, ([, { issuer }]) =>
     issuer === undefined ? "ofKerberos" : "ofIssuers",
   );
@@ -260,8 +255,7 @@ export function encodeTrustBook(book: TrustBook): Uint8Array {
   if (version === kerberosVersion) return shared.take();
   shared.varint(issuers.size);
   for (const issuer of issuers.values()) {
-    writeSettings(shared, issuer).varint(issuer.rules.size);
-    for (const rule of issuer.rules.values()) writeRule(shared, rule);
+    writeSettings(shared, issuer).list([...issuer.rules.values()], writeRule);
   }
   writeTickets(shared, ofIssuers);
   if (version === loginVersion) writeLoginBook(shared, book.people);

@@ -19,8 +19,7 @@ export const firstPagesMax = 64;
 export const firstPagesEntriesMax = 1_024;
 
 export function writeFirstPagesRequest(writer: ByteWriter, { parents }: FirstPagesRequest): void {
-  writer.varint(parents.length);
-  for (const parent of parents) writer.varint(parent);
+  writer.varints(parents);
 }
 
 export function readFirstPagesRequest(reader: ByteReader): FirstPagesRequest {

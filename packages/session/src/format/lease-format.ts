@@ -82,9 +82,7 @@ export function readLease(reader: ByteReader): WantedLease & Recall {
 }
 
 export function writeLeases(writer: ByteWriter, leases: readonly AnyLease[]): ByteWriter {
-  writer.varint(leases.length);
-  for (const lease of leases) writeLease(writer, lease);
-  return writer;
+  return writer.list(leases, writeLease);
 }
 
 export function readLeases(reader: ByteReader): (WantedLease & GrantedLease)[] {
@@ -102,14 +100,8 @@ export function readReleaseDetails(reader: ByteReader): { readonly details?: Rel
   return reader.remaining === 0 ? {} : { details: { isAhead: reader.u8() === 1, kept: readLeases(reader) } };
 }
 
-export function writeInodes(writer: ByteWriter, inos: readonly InodeNumber[]): ByteWriter {
-  writer.varint(inos.length);
-  for (const ino of inos) writer.varint(ino);
-  return writer;
-}
-
 export function readInodes(reader: ByteReader): InodeNumber[] {
-  return readList(reader, reader.varint(), () => reader.varint() as InodeNumber);
+  return reader.varints() as InodeNumber[];
 }
 
 export function writeLock(writer: ByteWriter, lock: LockMessage): ByteWriter {
@@ -128,12 +120,6 @@ export function writeLockedFile(writer: ByteWriter, { kind, ino }: LockedFile): 
 
 export function readLockedFile(reader: ByteReader): LockedFile {
   return { kind: pick(kinds, reader.u8(), "lock kind"), ino: reader.varint() as InodeNumber };
-}
-
-export function writeLocks(writer: ByteWriter, locks: readonly LockMessage[]): ByteWriter {
-  writer.varint(locks.length);
-  for (const lock of locks) writeLock(writer, lock);
-  return writer;
 }
 
 function halvesOf(offset: bigint): number[] {

@@ -31,16 +31,6 @@ export interface Routes {
   readonly served: readonly number[];
 }
 
-export function writeShards(writer: ByteWriter, shards: readonly number[]): ByteWriter {
-  writer.varint(shards.length);
-  for (const shard of shards) writer.varint(shard);
-  return writer;
-}
-
-export function readShards(reader: ByteReader): number[] {
-  return readList(reader, reader.varint(), () => reader.varint());
-}
-
 /** A server sends the same map to thousands of mounts. */
 const encodedMaps = new WeakMap<ShardMap, Uint8Array>();
 
@@ -62,7 +52,7 @@ function encodeMap({ epoch, others, servers, dark }: ShardMap): Uint8Array {
 export function readMap(reader: ByteReader): ShardMap {
   const epoch = reader.varint();
   const others = readList(reader, reader.varint(), () => reader.utf8());
-  const servers = readList(reader, reader.varint(), () => reader.varint());
+  const servers = reader.varints();
   const dark = servers.flatMap((server, shard) => (shard > 0 && server === others.length + 1 ? shard : []));
   for (const shard of dark) servers[shard] = 0;
   if (servers.some((server) => server > others.length)) throw new CfsError("CORRUPT", "a shard map names an unknown server");

@@ -4,7 +4,7 @@
  */
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { InodeNumber, Name, NewNamesAnswer } from "@cfs/core";
-import { decodeInode, readInode, readKind, readList, writeInode, writeKind } from "@cfs/namespace";
+import { decodeInode, readInode, readKind, writeInode, writeKind } from "@cfs/namespace";
 import type { Inode, NamedDirent } from "@cfs/namespace";
 
 /** An empty reply with this id confirms the message `closed`. Requests count from 1. */
@@ -100,8 +100,7 @@ export function encodeNewNamesReply({ mark, isWhole, cookies }: NewNamesAnswer):
     .u8(isWhole ? 1 : 0)
     .varint(mark.watch)
     .varint(mark.position)
-    .varint(cookies.length);
-  for (const cookie of cookies) writer.varint(cookie);
+    .varints(cookies);
   return writer.take();
 }
 
@@ -109,7 +108,7 @@ export function decodeNewNamesReply(body: Uint8Array): NewNamesAnswer {
   const reader = new ByteReader(body, "names reply");
   const isWhole = reader.u8() === 1;
   const mark = { watch: reader.varint(), position: reader.varint() };
-  const cookies = readList(reader, reader.varint(), () => reader.varint());
+  const cookies = reader.varints();
   reader.end();
   return { mark, isWhole, cookies };
 }
@@ -119,9 +118,7 @@ export function decodeNewNamesReply(body: Uint8Array): NewNamesAnswer {
  * order of FileSystemStatistics.
  */
 export function encodeNumbersReply(numbers: readonly number[]): Uint8Array {
-  const writer = shared.begin().varint(numbers.length);
-  for (const number of numbers) writer.varint(number);
-  return writer.take();
+  return shared.begin().varints(numbers).take();
 }
 
 export function decodeNumbersReply(body: Uint8Array, count: number): number[] {

@@ -12,7 +12,7 @@ import { readList } from "@cfs/namespace";
 import type { Placement, QuotaNews } from "@cfs/namespace";
 import { readLease, readLeases, readLockedFile, writeLease, writeLeases, writeLockedFile } from "./lease-format.ts";
 import type { LockedFile } from "./lease-format.ts";
-import { readMap, readShards, writeMap, writeShards } from "./map-format.ts";
+import { readMap, writeMap } from "./map-format.ts";
 import type { Routes, ShardMap } from "./map-format.ts";
 
 /** The first version whose mounts take `backlog`. */
@@ -116,9 +116,9 @@ export function encodeServerMessage(message: ServerMessage): Uint8Array {
       if (message.top !== undefined) writer.varint(message.top.root).latin1(message.top.path);
       return writer.take();
     case "routes":
-      return writeShards(writeMap(writer.u8(90), message.map).utf8(message.coordinator), message.served).take();
+      return writeMap(writer.u8(90), message.map).utf8(message.coordinator).varints(message.served).take();
     case "summon":
-      return writeShards(writer.u8(91), message.shards).take();
+      return writer.u8(91).varints(message.shards).take();
     case "resumed":
       return writer.u8(11).take();
     case "progress":
@@ -135,7 +135,7 @@ export function encodeServerMessage(message: ServerMessage): Uint8Array {
       const { leases, lostLocks } = message;
       writeLeases(writer.u8(7), leases).varint(lostLocks === "all" ? 0 : lostLocks.length + 1);
       if (lostLocks !== "all") for (const file of lostLocks) writeLockedFile(writer, file);
-      if (message.shards !== undefined) writeShards(writer, message.shards);
+      if (message.shards !== undefined) writer.varints(message.shards);
       return writer.take();
     }
     case "flush":
@@ -186,9 +186,9 @@ export function decodeServerMessage(head: Uint8Array): ServerMessage {
         ...(reader.remaining > 0 && { top: { root: reader.varint() as InodeNumber, path: reader.latin1() } }),
       };
     case 90:
-      return { type: "routes", map: readMap(reader), coordinator: reader.utf8(), served: readShards(reader) };
+      return { type: "routes", map: readMap(reader), coordinator: reader.utf8(), served: reader.varints() };
     case 91:
-      return { type: "summon", shards: readShards(reader) };
+      return { type: "summon", shards: reader.varints() };
     case 11:
       reader.end();
       return { type: "resumed" };
@@ -249,5 +249,5 @@ function readQuotaNews(reader: ByteReader): ServerMessage {
 function readLeased(reader: ByteReader): ServerMessage {
   const [leases, count] = [readLeases(reader), reader.varint()];
   const lostLocks = count === 0 ? "all" : readList(reader, count - 1, readLockedFile);
-  return { type: "leased", leases, lostLocks, ...(reader.remaining > 0 && { shards: readShards(reader) }) };
+  return { type: "leased", leases, lostLocks, ...(reader.remaining > 0 && { shards: reader.varints() }) };
 }

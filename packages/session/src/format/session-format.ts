@@ -25,17 +25,15 @@ import {
   readLeases,
   readLock,
   readReleaseDetails,
-  writeInodes,
   writeLease,
   writeLeases,
-  writeLocks,
+  writeLock,
   writeReleaseDetails,
 } from "./lease-format.ts";
 import type { LockMessage } from "./lease-format.ts";
 import { readLoad, writeLoad } from "./load-format.ts";
 import { decodeRequest, encodeRequest } from "./request-format.ts";
 import type { Request } from "./request-format.ts";
-import { readShards, writeShards } from "./map-format.ts";
 
 export { pageEntriesMax } from "./request-format.ts";
 export type { Request } from "./request-format.ts";
@@ -186,9 +184,9 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
       return writer.u8(4).take();
     case "claim":
       writeLeases(writer.u8(5), message.leases);
-      writeLocks(writeInodes(writer, message.openFiles), message.locks);
+      writer.varints(message.openFiles).list(message.locks, writeLock);
       writer.u8((message.isResuming === true ? 1 : 0) | (message.hasLate === true ? 2 : 0));
-      if (message.scope !== undefined) writeShards(writer.varint(message.scope.epoch), message.scope.shards);
+      if (message.scope !== undefined) writer.varint(message.scope.epoch).varints(message.scope.shards);
       return writer.take();
     case "standBy":
       return writer.u8(70).take();
@@ -201,9 +199,9 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
     case "conflict":
       return writer.u8(14).utf8(message.path).utf8(message.result).take();
     case "lists":
-      return writeLocks(writeInodes(writer.u8(12), message.openFiles), message.locks).take();
+      return writer.u8(12).varints(message.openFiles).list(message.locks, writeLock).take();
     case "release":
-      return writeReleaseDetails(writeInodes(writeLease(writer.u8(6), message.lease), message.openFiles), message.details).take();
+      return writeReleaseDetails(writeLease(writer.u8(6), message.lease).varints(message.openFiles), message.details).take();
     case "keep":
       return writeLeases(writer.u8(20), message.leases).take();
     case "closed":
@@ -298,7 +296,7 @@ function readSharingMessage(reader: ByteReader, type: number): ClientMessage {
       const claim = { type: "claim", leases, openFiles, locks: readList(reader, reader.varint(), readLock) } as const;
       // Version 12 has no flags.
       const flags = reader.remaining > 0 ? reader.u8() : 0;
-      const scoped = reader.remaining > 0 && { scope: { epoch: reader.varint(), shards: readShards(reader) } };
+      const scoped = reader.remaining > 0 && { scope: { epoch: reader.varint(), shards: reader.varints() } };
       return { ...claim, ...scoped, ...((flags & 1) === 0 ? {} : { isResuming: true }), ...((flags & 2) === 0 ? {} : { hasLate: true }) };
     }
     case 70:
