@@ -14,7 +14,8 @@ export type { CheckedShard, CheckLimits, Problem, ProblemMend, ShardReader } fro
 export { isHeavy, stepsOf, truncateOnly } from "./operations/bounded-steps.ts";
 export { decodeCommand, decodeCommands, encodeCommand, encodeCommands, readCommand, writeCommand } from "./format/command-format.ts";
 export type * from "./commands.ts";
-export { decodeRegion, decodeSegment, encodeSegment, readList, readSource, writeSource } from "./format/content-format.ts";
+export { decodeRegion, decodeSegment, encodeSegment, readSource, writeSource } from "./format/content-format.ts";
+export { readList } from "./format/record-codec.ts";
 export { isSourceAt, reservedSource } from "./content/extents.ts";
 export { drawStamp } from "./content/stamps.ts";
 export { fragmentHeaderBytes } from "./content/segments.ts";

@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { applyCommand } from "../apply.ts";
 import { flipBit } from "../content/region-bitmaps.ts";
 import { decodeCommand, encodeCommand } from "../format/command-format.ts";
-import { decodeBitmap, encodeBitmap, encodeRuns } from "../format/content-format.ts";
+import { bitmapCodec, encodeRuns } from "../format/content-format.ts";
 import { bitmapKey, runsKey } from "../format/keys.ts";
 import type { KvWrite } from "../kv/ordered-kv.ts";
 import { KvState } from "../state/kv-state.ts";
@@ -46,9 +46,9 @@ function damaged({ kv }: World, ino: InodeNumber, { kind, level, index, anyBit }
   const key = bitmapKey(ino, level, Math.floor(bit / bitmapBits));
   if (kind === "remove") return { key, value: null };
   const stored = kind === "clear" ? null : kv.get(key);
-  const bitmap = stored === null ? new Uint8Array(bitmapBits / 8) : decodeBitmap(stored);
+  const bitmap = stored === null ? new Uint8Array(bitmapBits / 8) : bitmapCodec.decode(stored);
   if (kind !== "clear") flipBit(bitmap, kind === "flip" ? bit % bitmapBits : anyBit);
-  return { key, value: encodeBitmap(bitmap) };
+  return { key, value: bitmapCodec.encode(bitmap) };
 }
 
 const pastTheLastRegion: Damage = { kind: "any bit", level: 2, index: 0, anyBit: 1024 };

@@ -7,7 +7,7 @@
  */
 import type { InodeNumber } from "@cfs/core";
 import { flipBit, hasBit } from "../content/region-bitmaps.ts";
-import { decodeBitmap, encodeRuns } from "../format/content-format.ts";
+import { bitmapCodec, encodeRuns } from "../format/content-format.ts";
 import { bitmapKey, fileRange, parseBitmapKey, parseRegionKey, runsKey } from "../format/keys.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
 import { mendIndexesMax } from "../operations/mend.ts";
@@ -50,7 +50,7 @@ export async function checkBitmaps(run: CheckRun, ino: InodeNumber): Promise<voi
   };
   for await (const page of pagesIn(run.kv, fileRange("N", ino))) {
     for (const entry of page) {
-      const stored = decodeOr(run, entry, decodeBitmap);
+      const stored = decodeOr(run, entry, bitmapCodec.decode);
       // A repair would have to read this record.
       if (stored === null) return;
       if (!counted.has(entry.key) && wrong.size < mendIndexesMax) wrong.add(regionAt(entry.key, 0));
@@ -76,7 +76,7 @@ export async function checkStrayBitmaps(run: CheckRun): Promise<void> {
         report(file);
         file = { ino, isStray: Buffer.compare(run.kv.get(runsKey(ino)) ?? empty, mark) !== 0, indexes: [] };
       }
-      if (file.isStray && file.indexes.length < mendIndexesMax && decodeOr(run, entry, decodeBitmap) !== null)
+      if (file.isStray && file.indexes.length < mendIndexesMax && decodeOr(run, entry, bitmapCodec.decode) !== null)
         file.indexes.push(regionAt(entry.key, 0));
     }
   }

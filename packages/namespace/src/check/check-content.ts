@@ -4,7 +4,7 @@
  */
 import type { InodeNumber } from "@cfs/core";
 import { isInRuns } from "../content/region-runs.ts";
-import { decodeLogRun, decodeRegion, decodeRuns } from "../format/content-format.ts";
+import { decodeRegion, decodeRuns, logRunCodec } from "../format/content-format.ts";
 import { inodeKey, logRunKey, parseNumberKey, parseRegionKey, regionKey, runsKey, zombieKey } from "../format/keys.ts";
 import { decodeInode } from "../format/record-format.ts";
 import { mendIndexesMax } from "../operations/mend.ts";
@@ -174,7 +174,7 @@ async function checkLogRuns(run: CheckRun, logRuns: Map<number, LogRunUse>): Pro
   for await (const page of pagesOf(run.kv, "J")) {
     for (const entry of page) {
       const id = parseNumberKey(entry.key);
-      const stored = decodeOr(run, entry, decodeLogRun);
+      const stored = decodeOr(run, entry, logRunCodec.decode);
       const counted = logRuns.get(id) ?? { run: id, liveExtents: 0, liveBytes: 0 };
       if (stored !== null && (stored.liveExtents !== counted.liveExtents || stored.liveBytes !== counted.liveBytes)) {
         run.report(

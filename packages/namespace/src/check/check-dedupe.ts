@@ -10,7 +10,7 @@ import { decodeRegion, decodeSegment } from "../format/content-format.ts";
 import * as keys from "../format/keys.ts";
 import type { KvEntry } from "../kv/ordered-kv.ts";
 import { regionOf } from "../snapshots/region-versions.ts";
-import { decodeMarks, decodeVersion } from "../snapshots/snapshot-format.ts";
+import { decodeVersion, marksCodec } from "../snapshots/snapshot-format.ts";
 import type { Region } from "../state/records.ts";
 import type { CheckRun } from "./check.ts";
 import { decodeOr, pagesIn, recordAt } from "./stream.ts";
@@ -27,7 +27,7 @@ function extentsIn(segment: SegmentId, region: Region | null): number {
 function checkBackReference(run: CheckRun, entry: KvEntry): void {
   const reference = keys.parseBackReferenceKey(entry.key);
   const key = keys.regionKey(reference.ino, reference.index);
-  const marks = recordAt(run, keys.marksKey(key), decodeMarks) ?? [];
+  const marks = recordAt(run, keys.marksKey(key), marksCodec.decode) ?? [];
   const versions = marks.map(({ cut }) => recordAt(run, keys.versionKey(cut, key), (bytes) => regionOf(decodeVersion(bytes))));
   const count = [recordAt(run, key, decodeRegion), ...versions].reduce((sum, region) => sum + extentsIn(reference.segment, region), 0);
   const noted = decodeOr(run, entry, backReferenceCodec.decode);

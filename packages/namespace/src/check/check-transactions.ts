@@ -3,14 +3,14 @@
  * still finds one has found a fault.
  */
 import { transactionsKey } from "../format/keys.ts";
-import { decodeBook } from "../transaction/transaction-format.ts";
+import { bookCodec } from "../transaction/transaction-format.ts";
 import { transactionText } from "../transaction/transactions.ts";
 import type { CheckRun } from "./check.ts";
 import { decodeOr } from "./stream.ts";
 
 export function checkTransactions(run: CheckRun): void {
   const bytes = run.kv.get(transactionsKey);
-  const book = bytes === null ? null : decodeOr(run, { key: transactionsKey, value: bytes }, decodeBook);
+  const book = bytes === null ? null : decodeOr(run, { key: transactionsKey, value: bytes }, bookCodec.decode);
   for (const { id, locks } of book?.prepared ?? [])
     run.report("transaction", transactionText(id), `is prepared and was not finished; it locks ${locks.length} inodes`);
   for (const { id, participants } of book?.decisions ?? [])

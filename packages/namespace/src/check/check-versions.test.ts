@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import * as keys from "../format/keys.ts";
 import type { KvWrite } from "../kv/ordered-kv.ts";
 import { nameHash } from "../names/cookie.ts";
-import { encodeCuts, encodeMarks, encodeSnapshot, encodeVersion } from "../snapshots/snapshot-format.ts";
+import { cutsCodec, encodeVersion, marksCodec, snapshotCodec } from "../snapshots/snapshot-format.ts";
 import { noCuts } from "../snapshots/snapshot-records.ts";
 import { root, World } from "../testing/world.ts";
 import { checkState } from "./check.ts";
@@ -39,9 +39,13 @@ const nameKey = keys.direntKey(rootInode, nameHash("f" as Name), "f" as Name);
 test.each<[string, (ino: InodeNumber) => KvWrite[], RegExp]>([
   ["a version without its list", (ino) => [marks(region(ino), null)], /^version E\/\d+: its version of cut 5 is not listed/],
   ["a list without its version", (ino) => [version(region(ino), null)], /^version E\/\d+: its version of cut 5 is missing/],
-  ["a wrong mark", (ino) => [marks(region(ino), encodeMarks([{ cut, hasLog: false }]))], /wrong mark for data in the log/],
-  ["a version that no sweep will find", () => [{ key: keys.cutsKey, value: encodeCuts({ ...noCuts, kept: [6] }) }], /older than all/],
-  ["a shard without the cut", () => [{ key: keys.cutsKey, value: encodeCuts(noCuts) }], /^snapshot weekly: this shard does not keep it/],
+  ["a wrong mark", (ino) => [marks(region(ino), marksCodec.encode([{ cut, hasLog: false }]))], /wrong mark for data in the log/],
+  ["a version that no sweep will find", () => [{ key: keys.cutsKey, value: cutsCodec.encode({ ...noCuts, kept: [6] }) }], /older than all/],
+  [
+    "a shard without the cut",
+    () => [{ key: keys.cutsKey, value: cutsCodec.encode(noCuts) }],
+    /^snapshot weekly: this shard does not keep it/,
+  ],
   [
     "an old name without its inode",
     (ino) => [version(inode(ino), null), marks(inode(ino), null)],
@@ -54,7 +58,7 @@ test.each<[string, (ino: InodeNumber) => KvWrite[], RegExp]>([
   ],
   [
     "a snapshot without its directory",
-    (ino) => [{ key: keys.snapshotKey(snapshot.name), value: encodeSnapshot({ ...snapshot, root: (ino * 2) as InodeNumber }) }],
+    (ino) => [{ key: keys.snapshotKey(snapshot.name), value: snapshotCodec.encode({ ...snapshot, root: (ino * 2) as InodeNumber }) }],
     /^snapshot weekly: its directory, inode \d+, is missing/,
   ],
   ["old extents that are lost", (ino) => [version(region(ino), null), marks(region(ino), null)], /^logRun/],

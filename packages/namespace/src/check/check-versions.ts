@@ -9,7 +9,7 @@ import { decodeDirent, decodeInode } from "../format/record-format.ts";
 import type { KvEntry, KvKey } from "../kv/ordered-kv.ts";
 import { shardOf } from "../names/placement.ts";
 import { hasLogExtents } from "../snapshots/region-versions.ts";
-import { decodeCuts, decodeMarks, decodeSchedule, decodeSnapshot, decodeVersion } from "../snapshots/snapshot-format.ts";
+import { cutsCodec, decodeVersion, marksCodec, scheduleCodec, snapshotCodec } from "../snapshots/snapshot-format.ts";
 import { noCuts } from "../snapshots/snapshot-records.ts";
 import type { Cuts, VersionMark } from "../snapshots/snapshot-records.ts";
 import type { CheckRun, LinkRun, ShardReader } from "./check.ts";
@@ -40,7 +40,7 @@ function checkVersion(run: CheckRun, entry: KvEntry, { kept, dropped }: Cuts): v
   const { cut, key } = keys.parseVersionKey(entry.key);
   const report = (message: string): void => run.report("version", idOf(key), `its version of cut ${cut} ${message}`);
   const listed = run.kv.get(keys.marksKey(key));
-  const marks = listed === null ? null : decodeOr(run, { key: keys.marksKey(key), value: listed }, decodeMarks);
+  const marks = listed === null ? null : decodeOr(run, { key: keys.marksKey(key), value: listed }, marksCodec.decode);
   const mark = marks?.find((one) => one.cut === cut);
   if (mark === undefined) report("is not listed");
   if (cut < Math.min(kept[0] ?? Infinity, dropped[0] ?? Infinity)) report("is older than all snapshots");
@@ -52,22 +52,22 @@ function checkVersion(run: CheckRun, entry: KvEntry, { kept, dropped }: Cuts): v
 }
 
 export async function checkVersions(run: CheckRun): Promise<void> {
-  const cuts = (await read(run, run.kv, keys.cutsKey, decodeCuts)) ?? noCuts;
+  const cuts = (await read(run, run.kv, keys.cutsKey, cutsCodec.decode)) ?? noCuts;
   for await (const page of pagesOf(run.kv, "H")) for (const entry of page) checkVersion(run, entry, cuts);
   for await (const page of pagesOf(run.kv, "Y")) {
     for (const entry of page) {
       const key = entry.key.slice(1);
-      for (const { cut } of decodeOr(run, entry, decodeMarks) ?? [])
+      for (const { cut } of decodeOr(run, entry, marksCodec.decode) ?? [])
         if (run.kv.get(keys.versionKey(cut, key)) === null) run.report("version", idOf(key), `its version of cut ${cut} is missing`);
     }
   }
-  for await (const page of pagesOf(run.kv, "r")) for (const entry of page) decodeOr(run, entry, decodeSchedule);
+  for await (const page of pagesOf(run.kv, "r")) for (const entry of page) decodeOr(run, entry, scheduleCodec.decode);
 }
 
 async function hasInodeAt(run: LinkRun, cut: number, ino: InodeNumber): Promise<boolean> {
   const kv = run.shards[shardOf(ino, run.shards.length)] as ShardReader;
   const key = keys.inodeKey(ino);
-  const mark = (await read(run, kv, keys.marksKey(key), decodeMarks))?.find((one) => one.cut >= cut);
+  const mark = (await read(run, kv, keys.marksKey(key), marksCodec.decode))?.find((one) => one.cut >= cut);
   if (mark === undefined) return (await kv.get(key)) !== null;
   return (await read(run, kv, keys.versionKey(mark.cut, key), decodeVersion)) instanceof Uint8Array;
 }
@@ -90,15 +90,16 @@ export async function checkSnapshots(runs: readonly LinkRun[]): Promise<void> {
   const [first] = runs;
   if (first === undefined) return;
   const snapshots = [];
-  for await (const page of pagesOf(first.kv, "s")) snapshots.push(...page.flatMap((entry) => decodeOr(first, entry, decodeSnapshot) ?? []));
+  for await (const page of pagesOf(first.kv, "s"))
+    snapshots.push(...page.flatMap((entry) => decodeOr(first, entry, snapshotCodec.decode) ?? []));
   if (snapshots.length === 0) return;
   for (const { name, cut, root } of snapshots)
     if (!(await hasInodeAt(first, cut, root))) first.report("snapshot", name, `its directory, inode ${root}, is missing`);
   const snapshotCuts = snapshots.map(({ cut }) => cut).sort((one, other) => one - other);
   for (const run of runs) {
-    const kept = new Set((await read(run, run.kv, keys.cutsKey, decodeCuts))?.kept);
+    const kept = new Set((await read(run, run.kv, keys.cutsKey, cutsCodec.decode))?.kept);
     for (const { name, cut } of snapshots) if (!kept.has(cut)) run.report("snapshot", name, "this shard does not keep it");
     for await (const page of pagesIn(run.kv, { begin: keys.marksKey("D"), end: keys.marksKey("E") }))
-      for (const entry of page) await checkOldNames(run, entry.key.slice(1), decodeOr(run, entry, decodeMarks) ?? [], snapshotCuts);
+      for (const entry of page) await checkOldNames(run, entry.key.slice(1), decodeOr(run, entry, marksCodec.decode) ?? [], snapshotCuts);
   }
 }

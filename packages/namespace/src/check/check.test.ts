@@ -5,7 +5,7 @@ import { describe, expect, test } from "vitest";
 import { applyCommand } from "../apply.ts";
 import type { Command } from "../commands.ts";
 import { decodeCommand, encodeCommand } from "../format/command-format.ts";
-import { encodeLogRun, encodeRegion, encodeRuns, encodeSegment } from "../format/content-format.ts";
+import { encodeRegion, encodeRuns, encodeSegment, logRunCodec } from "../format/content-format.ts";
 import { encodeDirent, encodeInode, encodeOrphan } from "../format/record-format.ts";
 import { encodeSession, encodeUsage } from "../format/system-format.ts";
 import * as keys from "../format/keys.ts";
@@ -216,13 +216,13 @@ const damages: readonly [string, string, (sample: Sample) => void][] = [
   [
     "a counter of log entries",
     "a recount gives 1 of 100",
-    (s) => s.put(keys.logRunKey(1), encodeLogRun({ run: 1, liveExtents: 2, liveBytes: 100 })),
+    (s) => s.put(keys.logRunKey(1), logRunCodec.encode({ run: 1, liveExtents: 2, liveBytes: 100 })),
   ],
   ["a lost counter of log entries", "is used by extents, but has no counter", (s) => s.put(keys.logRunKey(2), null)],
   [
     "a counter of log entries of nothing",
     "no extent uses it",
-    (s) => s.put(keys.logRunKey(9), encodeLogRun({ run: 9, liveExtents: 0, liveBytes: 0 })),
+    (s) => s.put(keys.logRunKey(9), logRunCodec.encode({ run: 9, liveExtents: 0, liveBytes: 0 })),
   ],
   [
     "references",

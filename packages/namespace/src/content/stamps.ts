@@ -6,13 +6,13 @@
  *
  * Invariant: the number of a segment and its stamp, or else the salt, stand for one content.
  */
-import { assert, ByteReader, ByteWriter } from "@cfs/core";
-import type { Random } from "@cfs/core";
-import { corrupt } from "../format/record-format.ts";
+import { assert } from "@cfs/core";
+import type { ByteReader, ByteWriter, Random } from "@cfs/core";
+import { recordCodec } from "../format/record-codec.ts";
+import type { RecordCodec } from "../format/record-codec.ts";
 import { rulesWithStamps } from "../rules-version.ts";
 
 const stampBytes: number = 16;
-const saltVersion: number = 1;
 
 /** 32 hex digits. Undefined under rules that know no stamps. */
 export function drawStamp(random: Random, rulesVersion: number): string | undefined {
@@ -31,14 +31,4 @@ export function readStamp(reader: ByteReader): string {
 }
 
 /** It is no part of the superblock, which older releases must read to say why they stop. */
-export function encodeSalt(salt: string): Uint8Array {
-  return writeStamp(new ByteWriter(1 + stampBytes).u8(saltVersion), salt).take();
-}
-
-export function decodeSalt(bytes: Uint8Array): string {
-  const reader = new ByteReader(bytes, "the salt of a shard");
-  if (reader.u8() !== saltVersion) corrupt("the salt of a shard has an unknown version");
-  const salt = readStamp(reader);
-  reader.end();
-  return salt;
-}
+export const saltCodec: RecordCodec<string> = recordCodec("the salt of a shard", writeStamp, readStamp);

@@ -10,9 +10,9 @@
  *     command         | kind 1 | the fields of the change; each list has its count first |
  */
 import type { ByteReader, ByteWriter, InodeNumber } from "@cfs/core";
-import { readFingerprint, readList, readSegmentId, writeFingerprint } from "../format/content-format.ts";
+import { readFingerprint, readSegmentId, writeFingerprint } from "../format/content-format.ts";
 import { readNewSegment, readSwap, writeNewSegment, writeSwap } from "../format/publish-format.ts";
-import { readUpTo, recordCodec } from "../format/record-codec.ts";
+import { readList, readUpTo, recordCodec } from "../format/record-codec.ts";
 import type { RecordCodec } from "../format/record-codec.ts";
 import { corrupt, readInodeNumber } from "../format/record-format.ts";
 import { coldProgressMax, dedupeFilesMax } from "./dedupe-records.ts";

@@ -19,9 +19,10 @@ import { readChangeTrash, writeChangeTrash } from "../trash/trash-format.ts";
 import { readChangeTrees, writeChangeTrees } from "../trees/tree-format.ts";
 import { readChangeTrust, writeChangeTrust } from "../trust/trust-format.ts";
 import { readMoment, readWrite, writeMoment, writeWrite } from "./command-parts.ts";
-import { readList, readPlace, readSegmentId, writePlace } from "./content-format.ts";
+import { readPlace, readSegmentId, writePlace } from "./content-format.ts";
 import { readMend, writeMend } from "./mend-format.ts";
 import { readNewSegment, readSwap, writeNewSegment, writeSwap } from "./publish-format.ts";
+import { readList } from "./record-codec.ts";
 import { corrupt, readClientId, readId, readInodeNumber } from "./record-format.ts";
 import { readDrive, readLoneDrive, readNode, readSuspension, writeDrive, writeNode, writeSuspension } from "./system-format.ts";
 

@@ -40,6 +40,8 @@ import type {
   RegionList,
   Segment,
 } from "../state/records.ts";
+import { readList, recordCodec } from "./record-codec.ts";
+import type { RecordCodec } from "./record-codec.ts";
 import { corrupt } from "./record-format.ts";
 
 const version = 1;
@@ -131,17 +133,12 @@ export function decodeRuns(bytes: Uint8Array): RegionList {
   return { runs };
 }
 
-export function encodeBitmap(bitmap: Uint8Array): Uint8Array {
-  return shared.u8(version).raw(bitmap).take();
-}
-
-/** Returns a copy, which the caller may change. */
-export function decodeBitmap(bytes: Uint8Array): Uint8Array {
-  const reader = begin(bytes, "a bitmap of regions");
-  const bitmap = new Uint8Array(reader.raw(bitmapBits / 8));
-  reader.end();
-  return bitmap;
-}
+/** Decoding returns a copy, which the caller may change. */
+export const bitmapCodec: RecordCodec<Uint8Array> = recordCodec<Uint8Array>(
+  "a bitmap of regions",
+  (writer, bitmap) => writer.raw(bitmap),
+  (reader) => new Uint8Array(reader.raw(bitmapBits / 8)),
+);
 
 export function writePlace(writer: ByteWriter, place: FragmentPlace): void {
   assert(place.offsetBytes % placeUnitBytes === 0, "a fragment lies at a multiple of 4096");
@@ -171,12 +168,6 @@ function readChunk(reader: ByteReader, found: number): ChunkRecord {
   const shape = readChunkShape(reader);
   const refs = reader.varint();
   return { ...shape, refs, extentBytes: found === 1 ? refs * shape.rawBytes : reader.varint() };
-}
-
-export function readList<T>(reader: ByteReader, count: number, read: (reader: ByteReader) => T): T[] {
-  const list: T[] = [];
-  for (let index = 0; index < count; index++) list.push(read(reader));
-  return list;
 }
 
 function readMark(reader: ByteReader): boolean {
@@ -255,24 +246,14 @@ export function decodeSegment(bytes: Uint8Array): Segment {
 }
 
 /** The size that the file is to have in the end. */
-export function encodeTruncation(sizeBytes: number): Uint8Array {
-  return shared.u8(version).varint(sizeBytes).take();
-}
+export const truncationCodec: RecordCodec<number> = recordCodec<number>(
+  "a truncation record",
+  (writer, sizeBytes) => writer.varint(sizeBytes),
+  (reader) => reader.varint(),
+);
 
-export function decodeTruncation(bytes: Uint8Array): number {
-  const reader = begin(bytes, "a truncation record");
-  const sizeBytes = reader.varint();
-  reader.end();
-  return sizeBytes;
-}
-
-export function encodeLogRun(use: LogRunUse): Uint8Array {
-  return shared.u8(version).varint(use.run).varint(use.liveExtents).varint(use.liveBytes).take();
-}
-
-export function decodeLogRun(bytes: Uint8Array): LogRunUse {
-  const reader = begin(bytes, "the record of a run of log entries");
-  const use = { run: reader.varint(), liveExtents: reader.varint(), liveBytes: reader.varint() };
-  reader.end();
-  return use;
-}
+export const logRunCodec: RecordCodec<LogRunUse> = recordCodec<LogRunUse>(
+  "the record of a run of log entries",
+  (writer, use) => writer.varint(use.run).varint(use.liveExtents).varint(use.liveBytes),
+  (reader) => ({ run: reader.varint(), liveExtents: reader.varint(), liveBytes: reader.varint() }),
+);

@@ -3,7 +3,7 @@ import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { runs } from "../testing/runs.ts";
-import { decodeBook, encodeBook } from "../transaction/transaction-format.ts";
+import { bookCodec } from "../transaction/transaction-format.ts";
 import * as feed from "../feed/feed-format.ts";
 import * as ofFeed from "../testing/feed-arbitraries.ts";
 import * as dedupe from "../dedupe/dedupe-format.ts";
@@ -60,12 +60,11 @@ const forms: Readonly<Record<string, Form>> = {
   orphan: { values: arbitrary.clientIds, encode: record.encodeOrphan, decode: record.decodeOrphan },
   region: { values: arbitrary.regions, encode: content.encodeRegion, decode: content.decodeRegion },
   runs: { values: fc.oneof(arbitrary.regionRuns, fc.constant("bitmaps")), encode: content.encodeRuns, decode: content.decodeRuns },
-  bitmap: { values: fc.uint8Array({ minLength: 256, maxLength: 256 }), encode: content.encodeBitmap, decode: content.decodeBitmap },
+  bitmap: { values: fc.uint8Array({ minLength: 256, maxLength: 256 }), ...content.bitmapCodec },
   segment: { values: arbitrary.segments, encode: content.encodeSegment, decode: content.decodeSegment },
   logRun: {
     values: fc.record({ run: counts, liveExtents: counts, liveBytes: counts }),
-    encode: content.encodeLogRun,
-    decode: content.decodeLogRun,
+    ...content.logRunCodec,
   },
   session: { values: arbitrary.sessions, encode: system.encodeSession, decode: system.decodeSession },
   superblock: { values: arbitrary.superblocks, encode: system.encodeSuperblock, decode: system.decodeSuperblock },
@@ -106,13 +105,13 @@ const forms: Readonly<Record<string, Form>> = {
   webhooks: { values: fc.array(ofFeed.webhooks), ...feed.webhooksCodec },
   feedCommand: { values: ofFeed.commands, encode: encodeCommand, decode: decodeCommand },
   trashCommand: { values: trashCommands, encode: encodeCommand, decode: decodeCommand },
-  book: { values: arbitrary.transactionBooks, encode: encodeBook, decode: decodeBook },
+  book: { values: arbitrary.transactionBooks, ...bookCodec },
   command: { values: arbitrary.commands, encode: encodeCommand, decode: decodeCommand },
   "command of snapshots": { values: ofSnapshots.commands, encode: encodeCommand, decode: decodeCommand },
-  "record of cuts": { values: ofSnapshots.cuts, encode: snapshot.encodeCuts, decode: snapshot.decodeCuts },
-  snapshot: { values: ofSnapshots.snapshots, encode: snapshot.encodeSnapshot, decode: snapshot.decodeSnapshot },
-  schedule: { values: ofSnapshots.schedules, encode: snapshot.encodeSchedule, decode: snapshot.decodeSchedule },
-  "list of versions": { values: ofSnapshots.marks, encode: snapshot.encodeMarks, decode: snapshot.decodeMarks },
+  "record of cuts": { values: ofSnapshots.cuts, ...snapshot.cutsCodec },
+  snapshot: { values: ofSnapshots.snapshots, ...snapshot.snapshotCodec },
+  schedule: { values: ofSnapshots.schedules, ...snapshot.scheduleCodec },
+  "list of versions": { values: ofSnapshots.marks, ...snapshot.marksCodec },
 };
 
 /** Views of Buffers and plain arrays compare as the same bytes. */

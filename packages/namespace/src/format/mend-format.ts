@@ -20,7 +20,8 @@ import type { ByteReader, ByteWriter, InodeNumber } from "@cfs/core";
 import type { ChunkDelta, Mend, MendItem } from "../operations/mend.ts";
 import { usageNames } from "../operations/mend.ts";
 import { readAccount, writeAccount } from "../quotas/quota-format.ts";
-import { readFingerprint, readList, readSegmentId, writeFingerprint } from "./content-format.ts";
+import { readFingerprint, readSegmentId, writeFingerprint } from "./content-format.ts";
+import { readList } from "./record-codec.ts";
 import { corrupt, readInodeNumber } from "./record-format.ts";
 
 /** The numbers are on disk: never changed. */

@@ -2,16 +2,8 @@
 import type { ByteReader, ByteWriter, SegmentId } from "@cfs/core";
 import type { NewSegment, Swap } from "../commands.ts";
 import { readStamp, writeStamp } from "../content/stamps.ts";
-import {
-  readChunkShape,
-  readList,
-  readPlace,
-  readSegmentId,
-  readSource,
-  writeChunkShape,
-  writePlace,
-  writeSource,
-} from "./content-format.ts";
+import { readChunkShape, readPlace, readSegmentId, readSource, writeChunkShape, writePlace, writeSource } from "./content-format.ts";
+import { readList } from "./record-codec.ts";
 import { corrupt, readInodeNumber } from "./record-format.ts";
 
 type CodeOfSegment = Pick<NewSegment, "k" | "m" | "hasOwnCode">;

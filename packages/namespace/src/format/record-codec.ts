@@ -1,7 +1,6 @@
 /** Encoder and decoder of a record that begins with its version, 1. */
 import { ByteReader, ByteWriter } from "@cfs/core";
 import type { RecordKind } from "../state/record-cache.ts";
-import { readList } from "./content-format.ts";
 import { corrupt } from "./record-format.ts";
 
 export type RecordCodec<Value> = Pick<RecordKind<never, Value>, "encode" | "decode">;
@@ -27,6 +26,12 @@ export function recordCodec<Value>(
       return value;
     },
   };
+}
+
+export function readList<T>(reader: ByteReader, count: number, read: (reader: ByteReader) => T): T[] {
+  const list: T[] = [];
+  for (let index = 0; index < count; index++) list.push(read(reader));
+  return list;
 }
 
 /** Reads a count, and so many items. */

@@ -18,7 +18,7 @@
  */
 import { ByteReader, ByteWriter } from "@cfs/core";
 import type { DriveRecord, DriveState, NodeRecord, NodeState, Session, Superblock, Suspension, Usage } from "../state/records.ts";
-import { readList } from "./content-format.ts";
+import { readList } from "./record-codec.ts";
 import { corrupt, readClientId, readInodeNumber } from "./record-format.ts";
 
 const version = 1;

@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { decodeCommand, encodeCommand } from "../format/command-format.ts";
 import type { RecordCodec } from "../format/record-codec.ts";
-import { decodeSnapshot, encodeSnapshot } from "../snapshots/snapshot-format.ts";
+import { snapshotCodec } from "../snapshots/snapshot-format.ts";
 import { keepSettingsCodec, keepSumsCodec, lockedFileCodec, waitingFileCodec } from "./keep-format.ts";
 import type { KeepChange, KeepSettings } from "./keep-records.ts";
 
@@ -39,7 +39,7 @@ test.each([
   sample(keepSumsCodec, { lockedCount: 3, heldCount: 2, waitingCount: 1 }),
   sample(lockedFileCodec, { wasImmutable: false, isHeld: true }),
   sample(waitingFileCodec, { directory: ino, round: 1, stamp: "1.2 3", sinceSec: 8 }),
-  sample({ encode: encodeSnapshot, decode: decodeSnapshot }, snapshot),
+  sample(snapshotCodec, snapshot),
 ])("format %#", ({ value, bytes, decode }) => {
   expect(decode(bytes)).toEqual(value);
   const endOf = (damaged: Uint8Array): unknown => {

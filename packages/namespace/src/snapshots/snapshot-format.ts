@@ -13,26 +13,19 @@
  *
  * Invariant: lists of cuts are strictly ascending, or the decoder throws CORRUPT.
  */
-import { ByteReader, ByteWriter, unreachable } from "@cfs/core";
+import { ByteWriter, unreachable } from "@cfs/core";
+import type { ByteReader } from "@cfs/core";
 import { readFlags, readName } from "../format/command-parts.ts";
-import { readList } from "../format/content-format.ts";
 import { cutMax, isVersioned } from "../format/keys.ts";
+import { readList, recordCodec } from "../format/record-codec.ts";
+import type { RecordCodec } from "../format/record-codec.ts";
 import { corrupt, readInodeNumber } from "../format/record-format.ts";
 import { readDate } from "../keep/keep-format.ts";
 import type { ChangeSnapshots, Cuts, Schedule, Snapshot, SnapshotChange, Version, VersionId, VersionMark } from "./snapshot-records.ts";
 
-const formatVersion = 1;
 const shared = new ByteWriter(8192);
 /** The positions are on disk: never changed. */
 const kinds = ["reserve", "keep", "add", "remove", "drop", "sweep", "swept", "trim", "adopt", "schedule", "unschedule"] as const;
-
-function decodeWith<T>(bytes: Uint8Array, what: string, read: (reader: ByteReader) => T): T {
-  const reader = new ByteReader(bytes, what);
-  if (reader.u8() !== formatVersion) corrupt(`${what} has an unknown version`);
-  const record = read(reader);
-  reader.end();
-  return record;
-}
 
 function cutAfter(before: number, gap: number): number {
   return gap === 0 || before + gap > cutMax ? corrupt("the number of a cut is out of range") : before + gap;
@@ -53,19 +46,17 @@ function readCutList(reader: ByteReader): number[] {
   return readList(reader, reader.varint(), () => (cut = cutAfter(cut, reader.varint())));
 }
 
-export function encodeCuts({ kept, dropped, lastReserved, isAdopted }: Cuts): Uint8Array {
-  writeCutList(writeCutList(shared.u8(formatVersion), kept), dropped);
-  return shared.varint(lastReserved).u8(Number(isAdopted)).take();
-}
-
-export function decodeCuts(bytes: Uint8Array): Cuts {
-  return decodeWith(bytes, "the record of cuts", (reader) => ({
+export const cutsCodec: RecordCodec<Cuts> = recordCodec<Cuts>(
+  "the record of cuts",
+  (writer, { kept, dropped, lastReserved, isAdopted }) =>
+    writeCutList(writeCutList(writer, kept), dropped).varint(lastReserved).u8(Number(isAdopted)),
+  (reader) => ({
     kept: readCutList(reader),
     dropped: readCutList(reader),
     lastReserved: reader.varint(),
     isAdopted: readFlags(reader, 1) === 1,
-  }));
-}
+  }),
+);
 
 function writeSnapshot(writer: ByteWriter, { name, cut, root, path, timeMs, isScheduled, lock }: Snapshot): ByteWriter {
   writer.latin1(name).varint(cut).varint(root).latin1(path).varint(timeMs);
@@ -79,13 +70,7 @@ function readSnapshot(reader: ByteReader): Snapshot {
   return flags < 2 ? snapshot : { ...snapshot, lock: { untilSec: readDate(reader), isHeld: (flags & 4) !== 0 } };
 }
 
-export function encodeSnapshot(snapshot: Snapshot): Uint8Array {
-  return writeSnapshot(shared.u8(formatVersion), snapshot).take();
-}
-
-export function decodeSnapshot(bytes: Uint8Array): Snapshot {
-  return decodeWith(bytes, "the record of a snapshot", readSnapshot);
-}
+export const snapshotCodec: RecordCodec<Snapshot> = recordCodec("the record of a snapshot", writeSnapshot, readSnapshot);
 
 function writeSchedule(writer: ByteWriter, { root, path, everyMs, keepCount, keepDailyCount }: Schedule): ByteWriter {
   return writer.varint(root).latin1(path).varint(everyMs).varint(keepCount).varint(keepDailyCount);
@@ -101,13 +86,7 @@ function readSchedule(reader: ByteReader): Schedule {
   };
 }
 
-export function encodeSchedule(schedule: Schedule): Uint8Array {
-  return writeSchedule(shared.u8(formatVersion), schedule).take();
-}
-
-export function decodeSchedule(bytes: Uint8Array): Schedule {
-  return decodeWith(bytes, "the record of a schedule", readSchedule);
-}
+export const scheduleCodec: RecordCodec<Schedule> = recordCodec("the record of a schedule", writeSchedule, readSchedule);
 
 export function encodeVersion(version: Version): Uint8Array {
   if (typeof version === "string") return Uint8Array.of(version === "absent" ? 0 : 2);
@@ -121,21 +100,21 @@ export function decodeVersion(bytes: Uint8Array): Version {
   return bytes[0] === 0 ? "absent" : "trimmed";
 }
 
-export function encodeMarks(marks: readonly VersionMark[]): Uint8Array {
-  shared.u8(formatVersion).varint(marks.length);
-  marks.forEach(({ cut, hasLog }, at) => shared.varint(2 * (cut - (marks[at - 1]?.cut ?? 0)) + Number(hasLog)));
-  return shared.take();
+function writeMarks(writer: ByteWriter, marks: readonly VersionMark[]): void {
+  writer.varint(marks.length);
+  marks.forEach(({ cut, hasLog }, at) => writer.varint(2 * (cut - (marks[at - 1]?.cut ?? 0)) + Number(hasLog)));
 }
 
-export function decodeMarks(bytes: Uint8Array): readonly VersionMark[] {
+function readMarks(reader: ByteReader): readonly VersionMark[] {
   let cut = 0;
-  const readMark = (reader: ByteReader): VersionMark => {
+  return readList(reader, reader.varint(), () => {
     const coded = reader.varint();
     cut = cutAfter(cut, Math.floor(coded / 2));
     return { cut, hasLog: coded % 2 === 1 };
-  };
-  return decodeWith(bytes, "a list of versions", (reader) => readList(reader, reader.varint(), readMark));
+  });
 }
+
+export const marksCodec: RecordCodec<readonly VersionMark[]> = recordCodec("a list of versions", writeMarks, readMarks);
 
 function readVersionId(reader: ByteReader): VersionId {
   const [cut, key] = [readCut(reader), reader.latin1()];

@@ -13,7 +13,7 @@ import type { Sought } from "../state/queries.ts";
 import { regionBytes } from "../state/records.ts";
 import type { NamedDirent } from "../state/records.ts";
 import { listDirectory } from "../state/state-scans.ts";
-import { decodeSchedule, decodeSnapshot } from "./snapshot-format.ts";
+import { scheduleCodec, snapshotCodec } from "./snapshot-format.ts";
 import { live } from "./snapshot-records.ts";
 import type { Schedule, Snapshot, VersionId } from "./snapshot-records.ts";
 import { isCacheTop } from "./view.ts";
@@ -60,11 +60,11 @@ async function listAll<Value>(state: KvState, letter: string, decode: (bytes: Ui
 
 /** Of the first shard, the oldest first. */
 export async function listSnapshots(state: KvState): Promise<Snapshot[]> {
-  return (await listAll(state, "s", decodeSnapshot)).sort((one, other) => one.cut - other.cut);
+  return (await listAll(state, "s", snapshotCodec.decode)).sort((one, other) => one.cut - other.cut);
 }
 
 export function listSchedules(state: KvState): Promise<Schedule[]> {
-  return listAll(state, "r", decodeSchedule);
+  return listAll(state, "r", scheduleCodec.decode);
 }
 
 /**

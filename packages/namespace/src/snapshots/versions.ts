@@ -42,11 +42,11 @@ export class Versions {
   constructor({ kv, liveInode }: VersionsParts, capacity: CacheCapacity) {
     const keyOf = (key: KvKey): KvKey => key;
     this.#liveInode = liveInode;
-    this.#cutRecords = new RecordCache(kv, { keyOf, encode: format.encodeCuts, decode: format.decodeCuts }, fewRecords);
-    this.#marks = new RecordCache(kv, { keyOf: marksKey, encode: format.encodeMarks, decode: format.decodeMarks }, capacity);
+    this.#cutRecords = new RecordCache(kv, { keyOf, ...format.cutsCodec }, fewRecords);
+    this.#marks = new RecordCache(kv, { keyOf: marksKey, ...format.marksCodec }, capacity);
     this.#values = new RecordCache(kv, { keyOf, encode: format.encodeVersion, decode: format.decodeVersion }, capacity);
-    this.#snapshots = new RecordCache(kv, { keyOf: snapshotKey, encode: format.encodeSnapshot, decode: format.decodeSnapshot }, fewRecords);
-    this.#schedules = new RecordCache(kv, { keyOf: scheduleKey, encode: format.encodeSchedule, decode: format.decodeSchedule }, fewRecords);
+    this.#snapshots = new RecordCache(kv, { keyOf: snapshotKey, ...format.snapshotCodec }, fewRecords);
+    this.#schedules = new RecordCache(kv, { keyOf: scheduleKey, ...format.scheduleCodec }, fewRecords);
     this.caches = [this.#cutRecords, this.#marks, this.#values, this.#snapshots, this.#schedules];
     this.#useCuts(this.#cutRecords.get(cutsKey) ?? noCuts);
   }

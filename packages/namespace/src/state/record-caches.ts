@@ -2,13 +2,13 @@
 import type { ClientId, InodeNumber, SegmentId } from "@cfs/core";
 import { scrubCodec } from "../content/scrub-progress.ts";
 import type { ShardScrub } from "../content/scrub-progress.ts";
-import { decodeSalt, encodeSalt } from "../content/stamps.ts";
+import { saltCodec } from "../content/stamps.ts";
 import * as content from "../format/content-format.ts";
 import * as keys from "../format/keys.ts";
 import { decodeInode, decodeOrphan, encodeInode, encodeOrphan } from "../format/record-format.ts";
 import * as system from "../format/system-format.ts";
 import type { KvKey, OrderedKv } from "../kv/ordered-kv.ts";
-import { decodeBook, encodeBook } from "../transaction/transaction-format.ts";
+import { bookCodec } from "../transaction/transaction-format.ts";
 import type { TransactionBook } from "../transaction/transactions.ts";
 import { decodeTrustBook, encodeTrustBook } from "../trust/trust-format.ts";
 import type { TrustBook } from "../trust/trust-records.ts";
@@ -88,24 +88,20 @@ export function recordCaches(kv: OrderedKv, max: KvStateOptions): RecordCaches {
     inlines: new RecordCache(kv, { keyOf: keys.inlineKey, ...bytesKind }, max.xattrs),
     orphans: new RecordCache(kv, { keyOf: keys.orphanKey, encode: encodeOrphan, decode: decodeOrphan }, max.others),
     zombies: new RecordCache(kv, { keyOf: keys.zombieKey, ...markKind }, max.others),
-    truncations: new RecordCache(
-      kv,
-      { keyOf: keys.truncationKey, encode: content.encodeTruncation, decode: content.decodeTruncation },
-      max.others,
-    ),
+    truncations: new RecordCache(kv, { keyOf: keys.truncationKey, ...content.truncationCodec }, max.others),
     regions: new RecordCache(kv, { keyOf: sameKey, encode: content.encodeRegion, decode: content.decodeRegion }, max.regions),
     lists: new RecordCache(kv, { keyOf: keys.runsKey, encode: content.encodeRuns, decode: content.decodeRuns }, max.others),
-    bitmaps: new RecordCache(kv, { keyOf: sameKey, encode: content.encodeBitmap, decode: content.decodeBitmap }, max.others),
+    bitmaps: new RecordCache(kv, { keyOf: sameKey, ...content.bitmapCodec }, max.others),
     segments: new RecordCache(kv, { keyOf: keys.segmentKey, encode: content.encodeSegment, decode: content.decodeSegment }, max.segments),
     candidates: new RecordCache(kv, { keyOf: keys.candidateKey, ...markKind }, max.others),
-    logRuns: new RecordCache(kv, { keyOf: keys.logRunKey, encode: content.encodeLogRun, decode: content.decodeLogRun }, max.others),
+    logRuns: new RecordCache(kv, { keyOf: keys.logRunKey, ...content.logRunCodec }, max.others),
     sessions: new RecordCache(kv, { keyOf: keys.sessionKey, encode: system.encodeSession, decode: system.decodeSession }, max.others),
     superblocks: new RecordCache(kv, { keyOf: sameKey, encode: system.encodeSuperblock, decode: system.decodeSuperblock }, loneCapacity),
     usages: new RecordCache(kv, { keyOf: sameKey, encode: system.encodeUsage, decode: system.decodeUsage }, loneCapacity),
-    salts: new RecordCache(kv, { keyOf: sameKey, encode: encodeSalt, decode: decodeSalt }, loneCapacity),
+    salts: new RecordCache(kv, { keyOf: sameKey, ...saltCodec }, loneCapacity),
     scrubs: new RecordCache(kv, { keyOf: sameKey, ...scrubCodec }, loneCapacity),
     comparisons: new RecordCache(kv, { keyOf: sameKey, ...comparisonCodec }, loneCapacity),
-    books: new RecordCache(kv, { keyOf: sameKey, encode: encodeBook, decode: decodeBook }, loneCapacity),
+    books: new RecordCache(kv, { keyOf: sameKey, ...bookCodec }, loneCapacity),
     trust: new RecordCache(kv, { keyOf: sameKey, encode: encodeTrustBook, decode: decodeTrustBook }, loneCapacity),
     audit: new RecordCache(kv, { keyOf: sameKey, ...bytesKind }, max.xattrs),
     tier: new RecordCache(kv, { keyOf: sameKey, ...bytesKind }, 2 * loneCapacity),

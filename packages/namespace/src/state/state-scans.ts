@@ -6,7 +6,7 @@
  */
 import { assert } from "@cfs/core";
 import type { ClientId, InodeNumber, SegmentId } from "@cfs/core";
-import { decodeLogRun, decodeRegion, decodeSegment, decodeTruncation } from "../format/content-format.ts";
+import { decodeRegion, decodeSegment, logRunCodec, truncationCodec } from "../format/content-format.ts";
 import { decodeDirent, decodeOrphan } from "../format/record-format.ts";
 import { decodeSession } from "../format/system-format.ts";
 import type { KvEntry, KvKey } from "../kv/ordered-kv.ts";
@@ -86,7 +86,7 @@ export async function listTruncations(
   limit: number,
 ): Promise<{ readonly ino: InodeNumber; readonly sizeBytes: number }[]> {
   const entries = await scanKind(state, "truncations", "T", after === 0 ? null : keys.truncationKey(after), limit);
-  return entries.map(({ key, value }) => ({ ino: keys.parseNumberKey(key) as InodeNumber, sizeBytes: decodeTruncation(value) }));
+  return entries.map(({ key, value }) => ({ ino: keys.parseNumberKey(key) as InodeNumber, sizeBytes: truncationCodec.decode(value) }));
 }
 
 export async function listCandidates(state: KvState, after: SegmentId | 0, limit: number): Promise<SegmentId[]> {
@@ -102,7 +102,7 @@ export async function listSegments(state: KvState, after: SegmentId | 0, limit: 
 /** `after`: a file number, -1 from the start. */
 export async function listLogRuns(state: KvState, after: number, limit: number): Promise<LogRunUse[]> {
   const entries = await scanKind(state, "logRuns", "J", after < 0 ? null : keys.logRunKey(after), limit);
-  return entries.map(({ value }) => decodeLogRun(value));
+  return entries.map(({ value }) => logRunCodec.decode(value));
 }
 
 export async function listSessions(state: KvState, after: ClientId | null, limit: number): Promise<Session[]> {

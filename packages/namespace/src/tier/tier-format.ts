@@ -7,8 +7,9 @@
  *     | 5 | stamps |
  */
 import type { ByteReader, ByteWriter } from "@cfs/core";
-import { readCopy, readList, readPlace, readSegmentId, writeCopy, writePlace } from "../format/content-format.ts";
+import { readCopy, readPlace, readSegmentId, writeCopy, writePlace } from "../format/content-format.ts";
 import { readCode, writeCode } from "../format/publish-format.ts";
+import { readList } from "../format/record-codec.ts";
 import { corrupt } from "../format/record-format.ts";
 import type { ChangeTier, TierChange } from "./change-tier.ts";
 

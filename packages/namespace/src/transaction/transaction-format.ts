@@ -11,17 +11,15 @@
  *
  * Nothing that is read here refers to the input.
  */
-import { ByteReader, ByteWriter } from "@cfs/core";
-import type { InodeNumber } from "@cfs/core";
+import type { ByteReader, ByteWriter, InodeNumber } from "@cfs/core";
 import { readName } from "../format/command-parts.ts";
-import { readList } from "../format/content-format.ts";
+import { readList, recordCodec } from "../format/record-codec.ts";
+import type { RecordCodec } from "../format/record-codec.ts";
 import { corrupt, readClientId, readInode, readInodeNumber, readKind, writeInode, writeKind } from "../format/record-format.ts";
 import type { Inode } from "../state/records.ts";
 import type { RecordCopy } from "./record-copy.ts";
 import type { Crossing, Decision, Lock, Prepared, TransactionBook, TransactionId } from "./transactions.ts";
 
-const bookVersion = 1;
-const shared = new ByteWriter(4096);
 /** The numbers are on disk: never changed. */
 const copyKinds = ["inode", "dirent", "xattr", "place"] as const satisfies readonly RecordCopy["kind"][];
 const lockModes = ["place", "use", "move"] as const satisfies readonly Lock["mode"][];
@@ -117,34 +115,27 @@ function readLock(reader: ByteReader): Lock {
   return { ino: readInodeNumber(reader), mode: lockModes[reader.u8()] ?? corrupt("a lock has an unknown mode") };
 }
 
+function writePrepared(writer: ByteWriter, prepared: Prepared): void {
+  writeCrossing(writer, prepared);
+  writer.varint(prepared.locks.length);
+  for (const { ino, mode } of prepared.locks) writer.varint(ino).u8(lockModes.indexOf(mode));
+}
+
 function readPrepared(reader: ByteReader): Prepared {
   return { ...readCrossing(reader), locks: readList(reader, reader.varint(), readLock) };
+}
+
+function writeDecision(writer: ByteWriter, { id, participants }: Decision): void {
+  writeTransactionId(writer, id);
+  writer.varints(participants);
 }
 
 function readDecision(reader: ByteReader): Decision {
   return { id: readTransactionId(reader), participants: reader.varints() };
 }
 
-export function encodeBook({ prepared, decisions }: TransactionBook): Uint8Array {
-  shared.u8(bookVersion).varint(prepared.length);
-  for (const one of prepared) {
-    writeCrossing(shared, one);
-    shared.varint(one.locks.length);
-    for (const { ino, mode } of one.locks) shared.varint(ino).u8(lockModes.indexOf(mode));
-  }
-  shared.varint(decisions.length);
-  for (const { id, participants } of decisions) {
-    writeTransactionId(shared, id);
-    shared.varints(participants);
-  }
-  return shared.take();
-}
-
-export function decodeBook(bytes: Uint8Array): TransactionBook {
-  const reader = new ByteReader(bytes, "the record of transactions");
-  if (reader.u8() !== bookVersion) corrupt("the record of transactions has an unknown version");
-  const prepared = readList(reader, reader.varint(), readPrepared);
-  const decisions = readList(reader, reader.varint(), readDecision);
-  reader.end();
-  return { prepared, decisions };
-}
+export const bookCodec: RecordCodec<TransactionBook> = recordCodec<TransactionBook>(
+  "the record of transactions",
+  (writer, { prepared, decisions }) => writer.list(prepared, writePrepared).list(decisions, writeDecision),
+  (reader) => ({ prepared: readList(reader, reader.varint(), readPrepared), decisions: readList(reader, reader.varint(), readDecision) }),
+);

@@ -1,6 +1,6 @@
 /** Binary form of the fields that several records of the trust book have (trust-format.ts). */
 import type { ByteReader, ByteWriter } from "@cfs/core";
-import { readList } from "../format/content-format.ts";
+import { readList } from "../format/record-codec.ts";
 import { corrupt } from "../format/record-format.ts";
 import type { AccessKeyRecord } from "./access-key-records.ts";
 

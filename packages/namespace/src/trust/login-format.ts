@@ -12,7 +12,7 @@
  *     step        | kind 1 | as the kind says |
  */
 import type { ByteReader, ByteWriter } from "@cfs/core";
-import { readList } from "../format/content-format.ts";
+import { readList } from "../format/record-codec.ts";
 import { corrupt } from "../format/record-format.ts";
 import { readKey, readOptional, readTexts, writeKey, writeTexts } from "./field-format.ts";
 import type { KeyRule, Login, LoginBook, LoginProvider, LoginStep, Revocation } from "./login-records.ts";

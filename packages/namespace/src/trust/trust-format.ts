@@ -26,7 +26,7 @@
  */
 import { ByteReader, ByteWriter } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { readList } from "../format/content-format.ts";
+import { readList } from "../format/record-codec.ts";
 import { corrupt } from "../format/record-format.ts";
 import { idBytes, readHex, readKey, readOptional, readTexts, writeHex, writeKey, writeTexts } from "./field-format.ts";
 import type { Issuer, IssuerSettings } from "./issuer-records.ts";
