@@ -3,7 +3,7 @@
  *
  * The command line, the unit tests and the table of planted bugs know families only by this.
  */
-import { Simulation } from "./engine/simulation.ts";
+import { errorOf, Simulation } from "./engine/simulation.ts";
 import type { Trace } from "./engine/trace.ts";
 
 export interface RunOptions {
@@ -29,6 +29,18 @@ export interface RunOutcome {
 
 export function simulationOf(seed: number, { trace }: RunOptions): Simulation {
   return new Simulation(trace === null ? { seed } : { seed, trace });
+}
+
+/** Puts into the trace what has ended a run early. */
+export function noteViolation(sim: Simulation, reason: unknown): Error {
+  const violation = errorOf(reason);
+  sim.note(0, violation.message);
+  return violation;
+}
+
+/** Call it after the last note, because it takes the hash of the trace. */
+export function outcomeOf(sim: Simulation, found: Omit<RunOutcome, "seed" | "hash" | "simulatedUs" | "eventCount">): RunOutcome {
+  return { seed: sim.seed, hash: sim.trace.hash, simulatedUs: sim.nowUs, eventCount: sim.queue.runCount, ...found };
 }
 
 export interface Family {

@@ -12,6 +12,7 @@
  */
 import { checkLinearizable, registerModel, withoutUnseen } from "../linearizability/index.ts";
 import type { Simulation } from "./engine/simulation.ts";
+import { noteViolation, outcomeOf } from "./family.ts";
 import type { RunOutcome } from "./family.ts";
 import { Nemesis } from "./nemesis.ts";
 import type { NemesisOptions, Patient } from "./nemesis.ts";
@@ -117,21 +118,16 @@ export class GroupRun {
   /** `reason`: what ended the story early, or null. */
   #outcome(reason: unknown): RunOutcome {
     const sim = this.#sim;
-    const violation = reason === null || reason instanceof Error ? reason : new Error(String(reason), { cause: reason });
-    if (violation !== null) sim.note(0, violation.message);
+    const violation = reason === null ? null : noteViolation(sim, reason);
     const { links, checkers } = this.#cluster;
     sim.note(0, "end", sim.queue.runCount, links.sentCount, links.lostCount);
     const sum = (numbers: readonly number[]): number => numbers.reduce((total, number) => total + number, 0);
-    return {
-      seed: sim.seed,
-      hash: sim.trace.hash,
-      simulatedUs: sim.nowUs,
-      eventCount: sim.queue.runCount,
+    return outcomeOf(sim, {
       checkCount: sum([...checkers.entries()].map(([, { checkCount }]) => checkCount)),
       operationCount: sum([...this.#clients.values()].map(({ answeredCount }) => answeredCount)),
       faultCount: sum([...this.#nemesis.counts.values()]),
       violation,
-    };
+    });
   }
 }
 

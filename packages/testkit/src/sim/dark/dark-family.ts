@@ -3,7 +3,7 @@ import type { Holdings } from "@cfs/session/server";
 
 import type { SimRandom } from "../engine/sim-random.ts";
 import type { Family, RunOptions, RunOutcome } from "../family.ts";
-import { simulationOf } from "../family.ts";
+import { noteViolation, outcomeOf, simulationOf } from "../family.ts";
 import { drawClusterPlan } from "../mount/mount-plan.ts";
 import type { MountPlan } from "../mount/mount-plan.ts";
 import { standardMountRules } from "../mount/mount-rules.ts";
@@ -83,12 +83,10 @@ export async function runStory(
     await site.start();
     await story(site);
   } catch (reason) {
-    violation = reason instanceof Error ? reason : new Error(String(reason), { cause: reason });
-    sim.note(0, violation.message);
+    violation = noteViolation(sim, reason);
   }
   const { checkCount, operationCount, faultCount } = site;
-  const counts = { eventCount: sim.queue.runCount, checkCount, operationCount, faultCount };
-  return { seed, hash: sim.trace.hash, simulatedUs: sim.nowUs, ...counts, violation };
+  return outcomeOf(sim, { checkCount, operationCount, faultCount, violation });
 }
 
 export const darkFamily: Family = {

@@ -3,8 +3,7 @@
  * group can lose its majority while the first shard keeps its own.
  */
 import { isDeepStrictEqual } from "node:util";
-import { assert, silentLogger } from "@cfs/core";
-import type { Logger } from "@cfs/core";
+import { assert } from "@cfs/core";
 import type { Engine } from "@cfs/engine";
 import { shardOf } from "@cfs/namespace";
 import type { Command } from "@cfs/namespace";
@@ -49,10 +48,7 @@ export class DarkSite {
     };
     const wires = (this.wires = new SimWires(sim, random.fork("wires"), null));
     wires.delayMeanUs = random.pick([100, 1_000]);
-    const logger = (who: number): Logger => {
-      const tell = (message: string, fields = {}): void => sim.note(who, message, JSON.stringify(fields));
-      return { ...silentLogger, info: tell, warn: tell, error: tell };
-    };
+    const logger = sim.logger.bind(sim);
     const [parts, history] = [
       { sim, wires, rules, logger, plan },
       { submitted: nothing, promised: nothing },

@@ -6,6 +6,7 @@
  * drivers: each event is a turn of the machine's event loop of its own, after which the engine
  * empties its microtasks, so a driver's awaits never depend on wall time.
  */
+import type { Logger } from "@cfs/core";
 import { watchDefects } from "./defect-guard.ts";
 import { forbidMachine } from "./determinism-guard.ts";
 import { EventQueue } from "./event-queue.ts";
@@ -22,6 +23,10 @@ const realSetImmediate = setImmediate;
 export interface SimulationOptions {
   readonly seed: number;
   readonly trace?: Trace;
+}
+
+export function errorOf(reason: unknown): Error {
+  return reason instanceof Error ? reason : new Error(String(reason), { cause: reason });
 }
 
 /** What a simulated world is made of; processes, disks and networks take their parts from it. */
@@ -49,12 +54,18 @@ export class Simulation {
     this.trace.event(this.queue.nowUs, who, what, ...details);
   }
 
+  /** A log that goes into the trace, without its debug lines. */
+  logger(who: number): Logger {
+    const tell = (message: string, fields = {}): void => this.note(who, message, JSON.stringify(fields));
+    return { debug: () => undefined, info: tell, warn: tell, error: tell };
+  }
+
   /**
    * Ends the run after the present event; the first failure counts. For what is found where nobody
    * would hear an exception.
    */
   fail(failure: unknown): void {
-    this.#failure ??= failure instanceof Error ? failure : new Error(String(failure), { cause: failure });
+    this.#failure ??= errorOf(failure);
   }
 
   /** Until `endUs`, or until `isOver` says so after an event. Throws what an event threw. */

@@ -7,15 +7,16 @@
  *   verdict: all servers lose power once more; what a new mount finds then belongs to the history
  */
 import { assert, rootInode } from "@cfs/core";
-import type { InodeNumber, Logger, Name } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
 
 import type { Engine, Shards } from "@cfs/engine";
 import type { Sharing } from "@cfs/session/server";
-import { simulationOf } from "../family.ts";
+import { noteViolation, outcomeOf, simulationOf } from "../family.ts";
 import type { RunOptions, RunOutcome } from "../family.ts";
 import type { SimRandom } from "../engine/sim-random.ts";
 import type { Simulation } from "../engine/simulation.ts";
 import { SafetyViolation } from "../violation.ts";
+import { until, within } from "../waits.ts";
 import { EffectWatch } from "./effect-watch.ts";
 import { FeedWatch } from "./feed-watch.ts";
 import { LateWatch } from "./late-watch.ts";
@@ -39,7 +40,6 @@ import { SnapshotWatch } from "./snapshot-watch.ts";
 
 const beginMaxUs = 30e6;
 const workInOutageUs = 6e6;
-const stepUs = 250_000;
 const storyMountCount = 2;
 /** The trimmer and the compactor have had their turns after this. */
 const workersUs = 12e6;
@@ -56,22 +56,17 @@ export async function runMount(
   try {
     await run.tell();
   } catch (reason) {
-    violation = reason instanceof Error ? reason : new Error(String(reason), { cause: reason });
-    sim.note(0, violation.message);
+    violation = noteViolation(sim, reason);
   }
   sim.note(0, "end", sim.queue.runCount);
   const { history, faultCount } = run;
-  return {
-    seed,
-    hash: sim.trace.hash,
-    simulatedUs: sim.nowUs,
-    eventCount: sim.queue.runCount,
+  return outcomeOf(sim, {
     checkCount: run.checkCount,
     operationCount: history.answeredCount,
     faultCount,
     violation,
     covered: [...run.moves.covered],
-  };
+  });
 }
 
 class MountRun {
@@ -110,7 +105,7 @@ class MountRun {
     this.#wires = new SimWires(sim, sim.random.fork("wires"), rules.reorder);
     this.#leases = new LeaseWatch(this.#wires);
     this.#effects = new EffectWatch(sim, this.history);
-    const parts = { sim, wires: this.#wires, rules, plan: this.#plan, logger: (who: number) => this.#logger(who) };
+    const parts = { sim, wires: this.#wires, rules, plan: this.#plan, logger: (who: number) => sim.logger(who) };
     this.#servers = new ServerGroup({
       ...parts,
       onApplied: (shard, entry, outcome, place) => {
@@ -192,23 +187,18 @@ class MountRun {
     );
   }
 
-  #logger(who: number): Logger {
-    const tell = (message: string, fields = {}): void => this.#sim.note(who, message, JSON.stringify(fields));
-    return { debug: () => undefined, info: tell, warn: tell, error: tell };
-  }
-
   async tell(): Promise<void> {
     const [first, ...others] = this.#mounts;
     assert(first !== undefined, "there are mounts");
     const { serverCount, lateCount, troubleUs, calmUs } = this.#plan;
     const { list } = this.#servers;
     for (const server of list.slice(0, serverCount - lateCount)) server.start();
-    if (lateCount === 0) await this.#until(beginMaxUs, () => this.#servers.unsettled);
-    if (this.#feed !== null) await this.#within(beginMaxUs, "the feed is to start", this.#feed.start());
+    if (lateCount === 0) await until(this.#sim, beginMaxUs, () => this.#servers.unsettled);
+    if (this.#feed !== null) await within(this.#sim, beginMaxUs, "the feed is to start", this.#feed.start());
     await this.moves.prepare();
     first.needsEpochs = this.#plan.olderMount === "always";
     first.start();
-    await this.#until(beginMaxUs, () => (this.#places === null ? "the files are not there" : null));
+    await until(this.#sim, beginMaxUs, () => (this.#places === null ? "the files are not there" : null));
     this.#phase = "trouble";
     for (const late of list.slice(serverCount - lateCount)) this.#undo(troubleUs / 4, () => late.process.state === "down" && late.start());
     for (const node of others) node.start();
@@ -219,9 +209,9 @@ class MountRun {
     await this.#longOutage();
     await this.#calm();
     await this.#lookAgain();
-    await this.#until(calmUs, () => this.#servers.unsettled);
-    await this.#within(calmUs, "the state is to be checked", this.#servers.check());
-    if (this.#feed !== null) await this.#within(calmUs, "the feed is to be read", this.#feed.judge(this.#servers.engine as Engine));
+    await until(this.#sim, calmUs, () => this.#servers.unsettled);
+    await within(this.#sim, calmUs, "the state is to be checked", this.#servers.check());
+    if (this.#feed !== null) await within(this.#sim, calmUs, "the feed is to be read", this.#feed.judge(this.#servers.engine as Engine));
     if (this.#snapshots !== null) await this.#judgeSnapshots(this.#snapshots, first);
     this.history.judge();
   }
@@ -229,31 +219,13 @@ class MountRun {
   async #judgeSnapshots(snapshots: SnapshotWatch, reader: MountNode): Promise<void> {
     const { calmUs } = this.#plan;
     await this.#sim.run(this.#sim.nowUs + workersUs);
-    await this.#until(calmUs, () => this.#servers.unsettled);
+    await until(this.#sim, calmUs, () => this.#servers.unsettled);
     const engine = this.#servers.engine as Engine;
-    await this.#within(calmUs, "the snapshots are to be read", snapshots.readAll((reader.mounted as Mounted).session, engine));
-    await this.#within(calmUs, "the snapshots are to be deleted", snapshots.removeAll(engine));
-    await this.#until(calmUs, () => this.#servers.unsettled ?? snapshots.unswept);
-    await this.#within(calmUs, "the versions are to be listed", snapshots.checkNothingLeft());
-    await this.#within(calmUs, "the state is to be checked", this.#servers.check());
-  }
-
-  /** Runs until nothing is missing; `missing` says what. */
-  async #until(mostUs: number, missing: () => string | null): Promise<void> {
-    const endUs = this.#sim.nowUs + mostUs;
-    while (missing() !== null && this.#sim.nowUs < endUs) await this.#sim.run(this.#sim.nowUs + stepUs);
-    const left = missing();
-    if (left !== null) throw new SafetyViolation("progress", `${mostUs / 1e6} s after the last fault: ${left}`);
-  }
-
-  /** Runs a piece of work in simulated time. */
-  async #within(mostUs: number, what: string, work: Promise<unknown>): Promise<void> {
-    let isDone = false;
-    work.then(
-      () => (isDone = true),
-      (reason: unknown) => this.#sim.fail(reason),
-    );
-    await this.#until(mostUs, () => (isDone ? null : what));
+    await within(this.#sim, calmUs, "the snapshots are to be read", snapshots.readAll((reader.mounted as Mounted).session, engine));
+    await within(this.#sim, calmUs, "the snapshots are to be deleted", snapshots.removeAll(engine));
+    await until(this.#sim, calmUs, () => this.#servers.unsettled ?? snapshots.unswept);
+    await within(this.#sim, calmUs, "the versions are to be listed", snapshots.checkNothingLeft());
+    await within(this.#sim, calmUs, "the state is to be checked", this.#servers.check());
   }
 
   #mounted(mount: Mounted): void {
@@ -437,14 +409,14 @@ class MountRun {
     for (const { process } of [...this.#servers.list, ...this.#mounts]) if (process.state === "paused") process.resume();
     for (const node of [...this.#servers.list, ...this.#mounts]) if (node.process.state === "down") node.start();
     this.#stopPrograms();
-    await this.#until(this.#plan.calmUs, () => {
+    await until(this.#sim, this.#plan.calmUs, () => {
       for (const mount of this.#mounts.slice(0, this.#plan.mountCount)) {
         if (this.#users.get(mount)?.isIdle !== true) return `mount ${mount.process.id} waits`;
         if (this.#lockUsers.get(mount)?.some(({ isIdle }) => !isIdle)) return `mount ${mount.process.id} waits for a lock`;
       }
       return this.#snapshots?.waiting ?? null;
     });
-    for (const user of this.#users.values()) await this.#within(this.#plan.calmUs, "everything is to be durable", user.sync());
+    for (const user of this.#users.values()) await within(this.#sim, this.#plan.calmUs, "everything is to be durable", user.sync());
   }
 
   /** After one more loss of power a mount that knows nothing looks at everything. */
@@ -457,7 +429,7 @@ class MountRun {
     const [first] = this.#mounts;
     assert(first !== undefined, "there are mounts");
     first.start();
-    await this.#until(this.#plan.calmUs, () => (this.#users.has(first) ? null : "a new mount waits"));
+    await until(this.#sim, this.#plan.calmUs, () => (this.#users.has(first) ? null : "a new mount waits"));
     const user = this.#users.get(first) as MountUser;
     const look = async (): Promise<void> => {
       for (let file = 0; file < this.#plan.fileCount; file++) await user.act({ kind: "read", file });
@@ -465,6 +437,6 @@ class MountRun {
       const kept = this.#late.kept.filter(({ clientId, seq }) => this.history.isApplied(clientId, seq));
       await checkLostFound((first.mounted as Mounted).vfs, kept);
     };
-    await this.#within(this.#plan.calmUs, "a new mount reads", look());
+    await within(this.#sim, this.#plan.calmUs, "a new mount reads", look());
   }
 }

@@ -1,5 +1,4 @@
 /** Servers and mounts for the runs that follow a script, and keep no history of calls. */
-import type { Logger } from "@cfs/core";
 
 import type { Simulation } from "../engine/simulation.ts";
 import { SafetyViolation } from "../violation.ts";
@@ -22,10 +21,7 @@ export class SimCluster {
 
   constructor(parts: Pick<ServerNodeParts, "sim" | "plan" | "rules" | "openTier">) {
     const { sim } = parts;
-    const logger = (who: number): Logger => {
-      const tell = (message: string, fields = {}): void => sim.note(who, message, JSON.stringify(fields));
-      return { debug: nothing, info: tell, warn: tell, error: tell };
-    };
+    const logger = sim.logger.bind(sim);
     this.sim = sim;
     this.wires = new SimWires(sim, sim.random.fork("wires"), null);
     this.#parts = { ...parts, wires: this.wires, logger, history: { submitted: nothing, promised: nothing } };

@@ -5,7 +5,8 @@
  * One step follows the other, so the model is exact. Only the background work of the servers and
  * the replicas runs beside the steps. The promises are in the headers of the other files here.
  */
-import { simulationOf } from "../family.ts";
+import { errorOf } from "../engine/simulation.ts";
+import { outcomeOf, simulationOf } from "../family.ts";
 import type { Family, RunOptions, RunOutcome } from "../family.ts";
 import type { Simulation } from "../engine/simulation.ts";
 import { SafetyViolation } from "../violation.ts";
@@ -159,17 +160,12 @@ async function runSeed(seed: number, options: RunOptions): Promise<RunOutcome> {
     await sim.run(Number.MAX_SAFE_INTEGER, () => isOver || run.isHanging);
     if (!isOver) throw new SafetyViolation("progress", `step ${run.stepCount} does not end`);
   } catch (reason) {
-    violation = reason instanceof Error ? reason : new Error(String(reason), { cause: reason });
+    violation = errorOf(reason);
   }
   sim.note(0, violation?.message ?? "end", sim.queue.runCount);
   const { checkCount, covered, world } = run.scene;
-  const counts = {
-    eventCount: sim.queue.runCount,
-    checkCount,
-    operationCount: run.stepCount,
-    faultCount: world.faultCount + world.fillCount,
-  };
-  return { seed, hash: sim.trace.hash, simulatedUs: sim.nowUs, ...counts, violation, covered: [...covered] };
+  const faultCount = world.faultCount + world.fillCount;
+  return outcomeOf(sim, { checkCount, operationCount: run.stepCount, faultCount, violation, covered: [...covered] });
 }
 
 export const servicesFamily: Family = {

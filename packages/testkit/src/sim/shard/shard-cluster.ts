@@ -28,7 +28,7 @@ const operatorPeriodUs = 700_000;
 const detectorPeriodUs = 1_000_000;
 const machinesMax = 20;
 /** Batches as bytes, as between real machines. */
-function throughCodec(batch: Batch): () => Batch {
+export function throughCodec(batch: Batch): () => Batch {
   const bytes = Buffer.concat(encodePeerBatch(batch));
   return () => decodePeerBatch(bytes);
 }

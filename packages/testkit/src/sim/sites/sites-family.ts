@@ -11,8 +11,9 @@ import type { Name } from "@cfs/core";
 import { inodeFlag } from "@cfs/namespace";
 import { standardRules } from "@cfs/sites";
 import type { ReplicaRules } from "@cfs/sites";
+import { errorOf } from "../engine/simulation.ts";
 import type { Simulation } from "../engine/simulation.ts";
-import { simulationOf } from "../family.ts";
+import { outcomeOf, simulationOf } from "../family.ts";
 import type { Family, RunOptions, RunOutcome } from "../family.ts";
 import { superuser } from "../mount/mount-user.ts";
 import { SafetyViolation } from "../violation.ts";
@@ -216,22 +217,10 @@ export const sitesFamily: Family = {
   async run(seed: number, options: RunOptions): Promise<RunOutcome> {
     const sim = simulationOf(seed, options);
     const run = new SitesRun(sim, { ...standardRules, ...plantedBugs[options.planted ?? ""] });
-    const violation = await run.tell().then(
-      () => null,
-      (reason: unknown) => (reason instanceof Error ? reason : new Error(String(reason), { cause: reason })),
-    );
+    const violation = await run.tell().then(() => null, errorOf);
     sim.note(0, violation?.message ?? "end", sim.queue.runCount);
     const { faultCount, checkCount } = run;
     const operationCount = run.users.reduce((sum, { stepCount }) => sum + stepCount, 0);
-    return {
-      seed,
-      hash: sim.trace.hash,
-      simulatedUs: sim.nowUs,
-      eventCount: sim.queue.runCount,
-      checkCount,
-      operationCount,
-      faultCount,
-      violation,
-    };
+    return outcomeOf(sim, { checkCount, operationCount, faultCount, violation });
   },
 };

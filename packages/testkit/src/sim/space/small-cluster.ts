@@ -8,6 +8,7 @@ import { assert } from "@cfs/core";
 import type { Engine } from "@cfs/engine";
 
 import type { SimRandom } from "../engine/sim-random.ts";
+import { noteViolation, outcomeOf } from "../family.ts";
 import type { RunOutcome } from "../family.ts";
 import { drawMountPlan } from "../mount/mount-plan.ts";
 import { makeDirectories } from "../mount/saved-files.ts";
@@ -52,13 +53,11 @@ export class SmallCluster extends SimCluster {
       await this.finish("the mounts wait", this.#addFillers());
       await script();
     } catch (reason) {
-      violation = reason instanceof Error ? reason : new Error(String(reason), { cause: reason });
-      sim.note(0, violation.message);
+      violation = noteViolation(sim, reason);
     }
     const operationCount = this.fillers.reduce((sum, { callCount }) => sum + callCount, 0);
-    const counts = { eventCount: sim.queue.runCount, checkCount: this.checkCount, operationCount, faultCount: this.#faultCount };
-    sim.note(0, "end", counts.eventCount);
-    return { seed: sim.seed, hash: sim.trace.hash, simulatedUs: sim.nowUs, ...counts, violation };
+    sim.note(0, "end", sim.queue.runCount);
+    return outcomeOf(sim, { checkCount: this.checkCount, operationCount, faultCount: this.#faultCount, violation });
   }
 
   async #addFillers(): Promise<void> {

@@ -7,7 +7,7 @@
  */
 import type { SwimRules } from "@cfs/membership";
 
-import { simulationOf } from "../family.ts";
+import { noteViolation, outcomeOf, simulationOf } from "../family.ts";
 import type { RunOptions, RunOutcome } from "../family.ts";
 import { Nemesis } from "../nemesis.ts";
 import { SwimChecker } from "./swim-checker.ts";
@@ -38,19 +38,14 @@ export function runSwim(seed: number, options: RunOptions, rules: SwimRules | nu
       runTrial(trial, court);
     }
   } catch (reason) {
-    violation = reason instanceof Error ? reason : new Error(String(reason), { cause: reason });
-    sim.note(0, violation.message);
+    violation = noteViolation(sim, reason);
   }
   const { sentCount, lostCount } = cluster.links;
   sim.note(0, "end", sim.queue.runCount, sentCount, lostCount);
-  return {
-    seed,
-    hash: sim.trace.hash,
-    simulatedUs: sim.nowUs,
-    eventCount: sim.queue.runCount,
+  return outcomeOf(sim, {
     checkCount: checker.checkCount,
     operationCount: sentCount,
     faultCount: [...nemesis.counts.values()].reduce((total, count) => total + count, 0),
     violation,
-  };
+  });
 }

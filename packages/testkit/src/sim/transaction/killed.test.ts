@@ -8,10 +8,10 @@ import type { ClientCommand, Command, FileKind } from "@cfs/namespace";
 import { root } from "@cfs/namespace/testing";
 
 import { Simulation } from "../engine/simulation.ts";
+import { until, within } from "../waits.ts";
 import { formatShards, TransactionClient } from "./transaction-client.ts";
 import { startTime, TransactionCluster } from "./transaction-cluster.ts";
 import type { TransactionNode } from "./transaction-node.ts";
-import { until, within } from "./transaction-run.ts";
 
 const shardCount = 3;
 const clientId = "a".repeat(32) as ClientId;

@@ -9,9 +9,9 @@ import type { ClientCommand, FileKind } from "@cfs/namespace";
 import { root } from "@cfs/namespace/testing";
 
 import { Simulation } from "../engine/simulation.ts";
+import { until, within } from "../waits.ts";
 import { formatShards, TransactionClient } from "./transaction-client.ts";
 import { startTime, TransactionCluster } from "./transaction-cluster.ts";
-import { until, within } from "./transaction-run.ts";
 
 const shardCount = 3;
 const change = { caller: root, time: startTime };

@@ -7,13 +7,14 @@ import type { ClientId } from "@cfs/core";
 import { checkState, decodeCommands, encodeCommands, rulesVersionMax } from "@cfs/namespace";
 import type { Command, Outcome } from "@cfs/namespace";
 import { firstDifference, OneState, treeRecords } from "@cfs/namespace/testing";
-import { decodeEntries, outcomesOf, decodePeerBatch, encodePeerBatch } from "@cfs/replication";
+import { decodeEntries, outcomesOf } from "@cfs/replication";
 import type { AppliedCommand, ShardAccess } from "@cfs/replication";
 
 import { SimNetwork } from "../engine/sim-network.ts";
 import type { SimRandom } from "../engine/sim-random.ts";
 import type { Simulation } from "../engine/simulation.ts";
 import type { Machine, Patient } from "../nemesis.ts";
+import { throughCodec } from "../shard/shard-cluster.ts";
 import { SafetyViolation } from "../violation.ts";
 import { TransactionNode } from "./transaction-node.ts";
 import type { Batch, Led, TransactionBug } from "./transaction-node.ts";
@@ -36,12 +37,6 @@ export interface ClusterOptions {
 interface Committed {
   readonly clientId: ClientId;
   readonly command: Command;
-}
-
-/** Batches as bytes, as between real machines. */
-function throughCodec(batch: Batch): () => Batch {
-  const bytes = Buffer.concat(encodePeerBatch(batch));
-  return () => decodePeerBatch(bytes);
 }
 
 export class TransactionCluster implements Patient {

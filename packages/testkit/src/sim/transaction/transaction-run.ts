@@ -12,10 +12,11 @@ import type { DrawnCommand } from "@cfs/namespace/testing";
 
 import type { SimRandom } from "../engine/sim-random.ts";
 import type { Simulation } from "../engine/simulation.ts";
-import { simulationOf } from "../family.ts";
+import { noteViolation, outcomeOf, simulationOf } from "../family.ts";
 import type { RunOptions, RunOutcome } from "../family.ts";
 import { drawMeans, Nemesis } from "../nemesis.ts";
 import { SafetyViolation } from "../violation.ts";
+import { until, within } from "../waits.ts";
 import { formatShards, TransactionClient } from "./transaction-client.ts";
 import { startTime, TransactionCluster } from "./transaction-cluster.ts";
 import { transactionBugs } from "./transaction-node.ts";
@@ -24,7 +25,6 @@ import type { TransactionBug } from "./transaction-node.ts";
 const troubles = ["kill", "power", "pause", "isolate", "split", "oneWay", "flap", "slowDisk", "networkChange"];
 const troubleUs = 6e6;
 const calmUs = 40e6;
-const stepUs = 250_000;
 
 export async function runTransactions(seed: number, options: RunOptions): Promise<RunOutcome> {
   const sim = simulationOf(seed, options);
@@ -33,39 +33,11 @@ export async function runTransactions(seed: number, options: RunOptions): Promis
   try {
     await run.tell();
   } catch (reason) {
-    violation = reason instanceof Error ? reason : new Error(String(reason), { cause: reason });
-    sim.note(0, violation.message);
+    violation = noteViolation(sim, reason);
   }
   sim.note(0, "end", sim.queue.runCount);
   const { cluster, faultCount, answeredCount } = run;
-  return {
-    seed,
-    hash: sim.trace.hash,
-    simulatedUs: sim.nowUs,
-    eventCount: sim.queue.runCount,
-    checkCount: cluster.committed.length,
-    operationCount: answeredCount,
-    faultCount,
-    violation,
-  };
-}
-
-/** Runs a piece of work in simulated time. */
-export async function within(sim: Simulation, mostUs: number, what: string, work: Promise<unknown>): Promise<void> {
-  let isDone = false;
-  work.then(
-    () => (isDone = true),
-    (reason: unknown) => sim.fail(reason),
-  );
-  await until(sim, mostUs, () => (isDone ? null : what));
-}
-
-/** Runs until nothing is missing; `missing` says what. */
-export async function until(sim: Simulation, mostUs: number, missing: () => string | null): Promise<void> {
-  const endUs = sim.nowUs + mostUs;
-  while (missing() !== null && sim.nowUs < endUs) await sim.run(sim.nowUs + stepUs);
-  const left = missing();
-  if (left !== null) throw new SafetyViolation("progress", `after ${mostUs / 1e6} s: ${left}`);
+  return outcomeOf(sim, { checkCount: cluster.committed.length, operationCount: answeredCount, faultCount, violation });
 }
 
 class TransactionRun {
