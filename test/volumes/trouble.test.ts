@@ -1,6 +1,6 @@
 /** A full cluster, a gateway that hangs, and an S3 server that is away. The first needs root. */
 import { randomBytes } from "node:crypto";
-import { startCluster } from "@cfs/testkit";
+import { Cluster } from "@cfs/testkit";
 import type { NodeCluster } from "@cfs/testkit";
 import { command, commandFlag, TestClient } from "@cfs/volumes/nbd/testing";
 import { expect, test } from "vitest";
@@ -12,7 +12,7 @@ const enospc = 28;
 test.skipIf(whySkipped("volumes in a full cluster") !== null)(
   "a full cluster gives ENOSPC, and the volume works when space is free",
   async () => {
-    await using cluster = await startCluster({ drives: 2, driveKind: "tmpfs", driveBytes: 300 * MiB });
+    await using cluster = await Cluster.start({ drives: 2, driveKind: "tmpfs", driveBytes: 300 * MiB });
     await using site = await Site.open("memory");
     site.store = ["--server", cluster.address];
     await site.start();

@@ -3,7 +3,7 @@
  * a runtime dependency.
  */
 export { Cable } from "./cluster/cable.ts";
-export { Cluster, ClusterMount, startCluster, whyNoMounts, withCluster } from "./cluster/cluster.ts";
+export { Cluster, ClusterMount, whyNoMounts, withCluster } from "./cluster/cluster.ts";
 export { cacheFlagsOf } from "./cluster/cluster.ts";
 export type { ClusterMountOptions, ClusterOptions } from "./cluster/cluster.ts";
 export { NodeCluster, TestNode, withNodes } from "./cluster/node-cluster.ts";

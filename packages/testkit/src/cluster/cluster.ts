@@ -320,8 +320,3 @@ export async function withCluster(
     throw new Error(`${message}${replay}\n${cluster.report()}`, { cause: reason });
   }
 }
-
-/** The same as `Cluster.start`. */
-export function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  return Cluster.start(options);
-}

@@ -34,49 +34,13 @@ const detectorPeriodUs = 1_000_000;
 /** Machines over the life of a run: beyond it none is replaced any more. */
 const machinesMax = 40;
 
-class BareMachine implements Machine {
-  readonly node: BareNode;
-
-  constructor(node: BareNode) {
-    this.node = node;
-  }
-
-  get id(): number {
-    return this.node.id;
-  }
-
-  get process(): BareNode["process"] {
-    return this.node.process;
-  }
-
-  start(): void {
-    this.node.start();
-  }
-
-  crash(kind: "kill" | "power"): void {
-    this.node.crash(kind);
-  }
-
-  setClockRate(rate: number): void {
-    this.node.clock.setRate(rate);
-  }
-
-  setDiskSlowness(factor: number): void {
-    this.node.diskSlowness = factor;
-  }
-
-  setDiskFull(isFull: boolean): void {
-    this.node.setDiskFull(isFull);
-  }
-}
-
 export class BareCluster implements Patient {
   readonly links: SimNetwork<GroupMessage>;
   readonly checkers: readonly RaftChecker[];
   readonly #sim: Simulation;
   readonly #random: SimRandom;
   readonly #options: BareClusterOptions;
-  readonly #machines: BareMachine[] = [];
+  readonly #machines: BareNode[] = [];
   /** Those that are lost included: what was on their media counted when it was counted. */
   readonly #everyNode: Map<NodeId, BareNode> = new Map();
   readonly #wanted: Set<NodeId> = new Set();
@@ -109,7 +73,7 @@ export class BareCluster implements Patient {
         this.#sim.queue.schedule(delayUs(), () => {
           const reply = (told: Answer): void => void this.#sim.queue.schedule(delayUs(), () => answer(told));
           if (machine === undefined || machine.process.state === "down") return reply({ refusedFor: 0 });
-          machine.node.call(group, (replica) => this.#ask(replica, input, reply, placed));
+          machine.call(group, (replica) => this.#ask(replica, input, reply, placed));
         });
       },
     };
@@ -125,7 +89,7 @@ export class BareCluster implements Patient {
       if (leader === null) return `group ${group} has no leader`;
       if (!isSettled(leader.raft.status(), this.#wanted)) return `group ${group} has not the wanted voters`;
       for (const id of this.#wanted) {
-        const replica = this.#machines.find((machine) => machine.id === id)?.node.replicas.get(group);
+        const replica = this.#machines.find((machine) => machine.id === id)?.replicas.get(group);
         if (replica === undefined) return `n${id} has no replica of group ${group}`;
         if (replica.appliedIndex !== leader.appliedIndex)
           return `n${id} has applied ${replica.appliedIndex} of group ${group}, not ${leader.appliedIndex}`;
@@ -160,13 +124,12 @@ export class BareCluster implements Patient {
 
   /** Where a disturbance hurts most. */
   favourite(): Machine | null {
-    return this.leaderOf(this.#random.below(this.checkers.length))?.machine ?? null;
+    return this.leaderOf(this.#random.below(this.checkers.length));
   }
 
-  leaderOf(group: number): { readonly machine: Machine; readonly node: BareNode } | null {
+  leaderOf(group: number): BareNode | null {
     const replica = this.#leader(group);
-    const machine = this.#machines.find(({ node }) => node.replicas.get(group) === replica);
-    return replica === null || machine === undefined ? null : { machine, node: machine.node };
+    return this.#machines.find((node) => node.replicas.get(group) === replica) ?? null;
   }
 
   #resize(): void {
@@ -196,7 +159,7 @@ export class BareCluster implements Patient {
     const isEnough = ({ voters, votersOutgoing }: Configuration): boolean => isMajority(voters) && isMajority(votersOutgoing);
     if (configurations.some(isEnough)) return true;
     // The leader counts by a configuration that may be on its way to the others.
-    return this.#machines.some(({ node }) => {
+    return this.#machines.some((node) => {
       const replica = node.replicas.get(group);
       return replica !== undefined && isEnough(replica.raft.status().configuration);
     });
@@ -209,12 +172,12 @@ export class BareCluster implements Patient {
     const node = new BareNode({ sim: this.#sim, network, checkers, random, isOnQuorum }, this.#options, this.#lastId);
     this.#everyNode.set(node.id, node);
     for (const group of checkers.keys()) node.host(group, founding);
-    this.#machines.push(new BareMachine(node));
+    this.#machines.push(node);
     node.start();
     return node.id;
   }
 
-  #lose(machine: BareMachine, why: string): void {
+  #lose(machine: BareNode, why: string): void {
     this.#sim.note(machine.id, why);
     if (machine.process.state !== "down") machine.crash("power");
     this.links.detach(machine.id);
@@ -225,7 +188,7 @@ export class BareCluster implements Patient {
 
   #leader(group: number): BareReplica | null {
     let found: BareReplica | null = null;
-    for (const { node } of this.#machines) {
+    for (const node of this.#machines) {
       const replica = node.process.isUp ? node.replicas.get(group) : undefined;
       if (replica === undefined || replica.role !== "leader") continue;
       if (found === null || replica.log.hardState.term > found.log.hardState.term) found = replica;
@@ -255,9 +218,7 @@ export class BareCluster implements Patient {
         const change = nextChange(status.configuration, this.#wanted, this.#random);
         if (change !== null && leader.change(change)) this.#sim.note(0, `group ${group}: ${JSON.stringify(change)}`);
       }
-      const idle = this.#machines.find(
-        (machine) => !this.#wanted.has(machine.id) && machine.node.replicas.size === 0 && machine.process.isUp,
-      );
+      const idle = this.#machines.find((machine) => !this.#wanted.has(machine.id) && machine.replicas.size === 0 && machine.process.isUp);
       if (idle !== undefined) this.#lose(idle, "is switched off");
     });
   }
@@ -267,21 +228,21 @@ export class BareCluster implements Patient {
    * may disturb.
    */
   #retire(group: number): void {
-    for (const { id, node } of this.#machines) {
-      if (this.#wanted.has(id) || !node.process.isUp || !node.replicas.has(group) || !this.#random.chance(0.5)) continue;
+    for (const node of this.#machines) {
+      if (this.#wanted.has(node.id) || !node.process.isUp || !node.replicas.has(group) || !this.#random.chance(0.5)) continue;
       node.unhost(group);
-      this.#sim.note(id, "hosts no more", group);
+      this.#sim.note(node.id, "hosts no more", group);
     }
   }
 
   #detect(): void {
     this.#sim.queue.schedule(detectorPeriodUs, () => {
       this.#detect();
-      for (const { node } of this.#machines) {
+      for (const node of this.#machines) {
         if (!node.process.isUp) continue;
         for (const other of this.#machines) {
           const isAbsent = !other.process.isUp || this.links.isCut(other.id, node.id);
-          if (other.node !== node && isAbsent !== node.absent.has(other.id)) node.changeAbsent(other.id, isAbsent);
+          if (other !== node && isAbsent !== node.absent.has(other.id)) node.changeAbsent(other.id, isAbsent);
         }
         for (const id of node.absent) if (this.#machines.every((other) => other.id !== id)) node.absent.delete(id);
       }

@@ -15,6 +15,7 @@ import type { SimNetwork } from "../engine/sim-network.ts";
 import { SimProcess } from "../engine/sim-process.ts";
 import type { SimRandom } from "../engine/sim-random.ts";
 import type { Simulation } from "../engine/simulation.ts";
+import type { Machine } from "../nemesis.ts";
 import { BareLog } from "./bare-log.ts";
 import { BareReplica } from "./bare-replica.ts";
 import type { ReplicaSettings } from "./bare-replica.ts";
@@ -58,7 +59,7 @@ const idleTicks = 20;
 /** Late answers about the gate come after this at most. */
 const lateAnswerUsMax = 5e6;
 
-export class BareNode {
+export class BareNode implements Machine {
   readonly id: NodeId;
   readonly process: SimProcess;
   readonly replicas: Map<number, BareReplica> = new Map();
@@ -66,7 +67,7 @@ export class BareNode {
   readonly absent: Set<NodeId> = new Set();
   clock: SimClock;
   /** Factor on the time of every sync. */
-  diskSlowness = 1;
+  #diskSlowness = 1;
   readonly #parts: BareNodeParts;
   readonly #options: BareNodeOptions;
   readonly #late: SimRandom;
@@ -137,6 +138,14 @@ export class BareNode {
     this.replicas.clear();
   }
 
+  setClockRate(rate: number): void {
+    this.clock.setRate(rate);
+  }
+
+  setDiskSlowness(factor: number): void {
+    this.#diskSlowness = factor;
+  }
+
   /** A full disk takes no writes; what wants to be written waits for room. */
   setDiskFull(isFull: boolean): void {
     this.#isDiskFull = isFull;
@@ -197,7 +206,7 @@ export class BareNode {
       this.#stalledSyncs.push(() => this.#sync(done));
       return;
     }
-    const latencyUs = (20 + this.#parts.random.exponential(this.#options.diskLatencyUs)) * this.diskSlowness;
+    const latencyUs = (20 + this.#parts.random.exponential(this.#options.diskLatencyUs)) * this.#diskSlowness;
     this.process.after(Math.min(latencyUs, syncUsMax), done);
   }
 
