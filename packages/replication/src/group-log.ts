@@ -55,8 +55,6 @@ export interface GroupLogStatistics {
   /** Written again so that an old file could go. */
   readonly movedBytes: number;
   readonly reclaimedFiles: number;
-  /** Of entries that are held in memory for the groups. */
-  readonly entryBytes: number;
 }
 
 /** On the drive. `low`: the next file cannot be made; appends go on as long as the newest one has room. `none`: appends wait. */

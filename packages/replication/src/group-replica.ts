@@ -397,7 +397,6 @@ export class GroupReplica<Result> {
   send({ ready, update }: Work<Result>): void {
     for (const { bytes } of update.payloads) this.#compaction.payloadBytes += bytes.length;
     this.desk.advance(ready?.committed.at(-1)?.index ?? this.#appliedIndex);
-    if (update.snapshot?.how === "compacted") this.#parts.listener.onCompacted?.(this.group, update.snapshot.meta);
     if (ready !== null && this.#parts.rules.messagesWait()) for (const message of ready.messages) this.desk.send(message);
   }
 
@@ -444,7 +443,6 @@ export class GroupReplica<Result> {
     let at = 0;
     for (const entry of committed) {
       this.waiters.applied(entry, entry.kind === entryKinds.command ? (results[at++] as Result) : null);
-      if (entry.kind === entryKinds.configuration) this.#parts.listener.onConfiguration?.(this.group, entry.index);
     }
     this.waiters.advanced(this.#appliedIndex);
   }

@@ -4,7 +4,7 @@ import type { Raft, SnapshotMeta } from "raft-ts";
 import type { DriverRules } from "./driver-rules.ts";
 import type { GroupEntries } from "./group-entries.ts";
 import type { GroupId, GroupLog } from "./group-log.ts";
-import type { MultiRaftListener, MultiRaftOptions } from "./shard-options.ts";
+import type { MultiRaftOptions } from "./shard-options.ts";
 import type { StateMachine } from "./state-machine.ts";
 
 export interface LogCompactionParts {
@@ -14,7 +14,6 @@ export interface LogCompactionParts {
   readonly log: GroupLog;
   readonly rules: DriverRules;
   readonly options: MultiRaftOptions;
-  readonly listener: MultiRaftListener;
   readonly wake: () => void;
   readonly fail: (reason: CfsError) => void;
 }
@@ -75,9 +74,9 @@ export class LogCompaction {
 
   /** With the next write; while writes wait for room, before them: room may come of it. */
   async #letGo(meta: SnapshotMeta): Promise<void> {
-    const { replica, log, rules, listener, wake } = this.#parts;
+    const { replica, log, rules, wake } = this.#parts;
     const isAhead = log.room === "none" && rules.storesSnapshot("compacted") && (await log.compact(replica.group, meta));
-    if (isAhead) return listener.onCompacted?.(replica.group, meta);
+    if (isAhead) return;
     this.#next = meta;
     wake();
   }

@@ -152,9 +152,9 @@ export class MultiRaft<Result> {
   status(group: GroupId): GroupStatus {
     const replica = this.#group(group);
     const entries = this.#parts.log.groups.get(group);
-    const [entryBytes, lastTerm] = [entries?.sizeBytes ?? 0, entries?.term(entries.lastIndex) ?? 0];
+    const lastTerm = entries?.term(entries.lastIndex) ?? 0;
     const { appliedIndex, desk } = replica;
-    return { ...replica.raft.status(), appliedIndex, mates: desk.mates, heldIndex: desk.heldIndex, entryBytes, lastTerm };
+    return { ...replica.raft.status(), appliedIndex, mates: desk.mates, heldIndex: desk.heldIndex, lastTerm };
   }
 
   /** A replica of a new group, with the group's first configuration; without voters where it joins a group that others began. */
@@ -331,7 +331,7 @@ export class MultiRaft<Result> {
 
   #take(from: PeerId, item: PeerItem): void {
     const replica = this.#groups.get(item.group);
-    if (replica === undefined) return this.#listener.onUnknownGroup?.(item.group, from);
+    if (replica === undefined) return;
     if (replica.isClosed) return;
     this.#lent.recall(replica);
     this.#inbox.take(replica, from, item);

@@ -3,7 +3,7 @@ import type { CfsError, Clock, Logger, Random } from "@cfs/core";
 import type { Raft, RaftOptions, RaftParts, RaftStatus, SoftState, SnapshotMeta } from "raft-ts";
 import type { DriverRules } from "./driver-rules.ts";
 import type { GroupId, GroupLog } from "./group-log.ts";
-import type { PeerId, Peers, Placement } from "./peers.ts";
+import type { Peers, Placement } from "./peers.ts";
 import type { MachineOpener } from "./state-machine.ts";
 
 export interface MultiRaftParts<Result> extends Pick<Clock, "patience"> {
@@ -89,7 +89,6 @@ export interface GroupStatus extends RaftStatus {
   readonly mates: readonly number[];
   /** How far payloads are here for certain. */
   readonly heldIndex: number;
-  readonly entryBytes: number;
   /** Of the last durable entry. */
   readonly lastTerm: number;
 }
@@ -98,12 +97,7 @@ export interface GroupStatus extends RaftStatus {
 export interface MultiRaftListener {
   /** Role, leader or term of this node's replica changed. */
   readonly onRole?: (group: GroupId, state: SoftState) => void;
-  /** An item for a group that is not here: whoever places replicas may create it. */
-  readonly onUnknownGroup?: (group: GroupId, from: PeerId) => void;
-  readonly onCompacted?: (group: GroupId, meta: SnapshotMeta) => void;
   readonly onSnapshotInstalled?: (group: GroupId, meta: SnapshotMeta) => void;
-  /** A configuration was applied; this replica may not be in it any more. */
-  readonly onConfiguration?: (group: GroupId, index: number) => void;
   /** One write for all groups is durable, after so many milliseconds. */
   readonly onWritten?: (groupCount: number, durationMs: number) => void;
   /** The node cannot go on: its log is broken, or a state failed. Nothing is answered any more. */

@@ -46,10 +46,6 @@ export class Waiters<Result> {
     return this.#proposals.size === 0 && this.#reads.size === 0;
   }
 
-  get hasReads(): boolean {
-    return this.#reads.size > 0;
-  }
-
   proposed(index: number, term: number): Promise<Applied<Result>> {
     // Raft cut the entry that had this index: another leader's took its place, or will.
     this.#proposals.get(index)?.reject(unknownOutcome(index));

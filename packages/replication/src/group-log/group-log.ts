@@ -164,12 +164,10 @@ export class FileGroupLog implements GroupLog {
   }
 
   get statistics(): FileLogStatistics {
-    let entryBytes = 0;
-    for (const group of this.groups.values()) entryBytes += group.sizeBytes;
     const journal = this.#journal.statistics;
     const { fileCount, totalBytes, frameCount, frameBytes } = journal;
     const { movedBytes, reclaimedFiles } = this.#reclaimer;
-    return { fileCount, totalBytes, frameCount, frameBytes, movedBytes, reclaimedFiles, entryBytes, journal };
+    return { fileCount, totalBytes, frameCount, frameBytes, movedBytes, reclaimedFiles, journal };
   }
 
   append(updates: readonly GroupUpdate[], { signal = null }: { readonly signal?: AbortSignal | null } = {}): Promise<void> {
