@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 
 import { lockDrive } from "./drive-lock.ts";
 import type { DriveParts } from "./drive.ts";
-import { Drive, openDrives, reserveBytesOf } from "./drive.ts";
+import { Drive, openDrives, probeDrive, reserveBytesOf } from "./drive.ts";
 import { FaultyIo } from "./faulty-io.ts";
 import { parseIdentity } from "./identity.ts";
 import { openPlain } from "./io.ts";
@@ -52,7 +52,7 @@ describe("a drive", () => {
     expect(held.size).toBe(0);
     const opened = await Drive.open(parts, "/a", owner);
     expect(opened.driveId).toBe(made.driveId);
-    expect(await opened.probe()).toEqual({ writeMs: 0, readMs: 0 });
+    expect(await probeDrive(parts, "/a")).toEqual({ writeMs: 0, readMs: 0 });
     opened.close();
     opened.close();
     expect(await memory.list("/a")).toEqual(["identity.json", "journal", "segments", "state"]);

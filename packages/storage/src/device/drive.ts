@@ -162,11 +162,6 @@ export class Drive {
     return { totalBytes, freeBytes, reserveBytes, usableBytes: Math.max(0, freeBytes - reserveBytes) };
   }
 
-  /** Whether it can be written and read right now; throws what failed. */
-  probe(): Promise<ProbeResult> {
-    return probeDrive(this.#parts, this.path);
-  }
-
   /** Gives the lock back; idempotent. */
   close(): void {
     this.#lock.release();

@@ -96,7 +96,6 @@ export class JournalLoans {
     const news = borrower.end(bytes);
     for (const [at, copy] of copies.entries()) this.#lastWrites.set(copy.file, news.flight[at]);
     const records = this.#recordsIn(bytes.subarray(0, news.durableBytes), loan);
-    for (const { payloadBytes } of records) file.payloadBytes += payloadBytes;
     chunk.usedBytes += news.durableBytes;
     file.endBytes += news.durableBytes;
     file.sentBytes = file.endBytes;

@@ -24,7 +24,6 @@ export interface FileChain {
   readonly spans: number[];
   /** By position in file.copies: positions in this chain that the copy lacks. */
   readonly missing: number[][];
-  payloadBytes: number;
   /** Where the frame of the last record begins; 0 when the file does not say it. */
   lastFrameOffsetBytes: number;
 }
@@ -103,7 +102,6 @@ function follow(file: LogFile, walker: Walker, expected: number, appliedIndex: n
     sources: [],
     spans: [],
     missing: walker.scans.map(() => []),
-    payloadBytes: 0,
     lastFrameOffsetBytes: 0,
   };
   for (;;) {
@@ -122,7 +120,6 @@ function follow(file: LogFile, walker: Walker, expected: number, appliedIndex: n
     chain.indexes.push(next);
     chain.sources.push(source);
     chain.spans.push(scan.spans[at] as number);
-    chain.payloadBytes += scan.payloads[at] as number;
     expected = next + 1;
   }
 }

@@ -23,7 +23,6 @@ export interface CopyScan {
   readonly indexes: number[];
   /** Bytes each takes in its frame. */
   readonly spans: number[];
-  readonly payloads: number[];
   /** Where frames begin, as far as the file says it; ascending. */
   readonly frames: number[];
   /** Highest durable index that any of them claims, and the highest begin. */
@@ -45,7 +44,6 @@ export async function scanCopy(parts: ScanParts, file: IoFile, header: FileHeade
     offsets: [],
     indexes: [],
     spans: [],
-    payloads: [],
     frames: [],
     durableIndex: 0,
     beginIndex: 0,
@@ -109,7 +107,6 @@ function take(scan: CopyScan, info: RecordInfo, span: number, payload: Uint8Arra
   scan.offsets.push(info.offsetBytes);
   scan.indexes.push(info.index);
   scan.spans.push(span);
-  scan.payloads.push(info.payloadBytes);
   if (info.frameBytes > 0) scan.frames.push(info.offsetBytes);
   if (info.durableIndex > scan.durableIndex) scan.durableIndex = info.durableIndex;
   if (info.beginIndex > scan.beginIndex) scan.beginIndex = info.beginIndex;

@@ -311,7 +311,6 @@ async function settleChain(parts: JournalParts, files: JournalFiles, chain: File
   file.lastIndex = indexes.at(-1) as number;
   file.endBytes = roundUp((offsets.at(-1) as number) + (spans.at(-1) as number), blockBytes);
   file.sentBytes = file.endBytes;
-  file.payloadBytes = chain.payloadBytes;
   const copies = [...file.copies];
   const whole = copies.find((_, position) => chain.missing[position]?.length === 0) ?? null;
   for (const [position, copy] of copies.entries()) {

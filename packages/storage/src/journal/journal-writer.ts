@@ -170,7 +170,6 @@ export class JournalWriter {
     this.#lastIndex = index;
     if (file.firstIndex === 0) file.firstIndex = index;
     file.lastIndex = index;
-    file.payloadBytes += payloadBytes;
     this.counts.appendCount++;
     this.#schedule();
     return { index, fileId: file.fileId, recordOffsetBytes };

@@ -3,6 +3,7 @@ import {
   crc32c,
   decodeFragmentHeader as nativeDecode,
   encodeFragmentHeader as nativeEncode,
+  fragmentCrcs,
   packOutputBytesMax,
   packSegmentSync,
   sealFragment,
@@ -11,7 +12,7 @@ import {
 import type { ClusterId, SegmentId } from "@cfs/core";
 import { expect, test } from "vitest";
 import { crc32cOracle } from "./testing/erasure-oracle.ts";
-import { crcsOf, decodeFragmentHeader, encodeFragmentHeader, fragmentBytesOf, fragmentRanges, headerBytes } from "./fragment-format.ts";
+import { decodeFragmentHeader, encodeFragmentHeader, fragmentBytesOf, fragmentRanges, headerBytes } from "./fragment-format.ts";
 import type { FragmentHeader } from "./fragment-format.ts";
 
 const header: FragmentHeader = {
@@ -39,7 +40,7 @@ test("both languages write the same page and read each other's", () => {
   expect(Buffer.compare(page, other)).toBe(0);
   expect(decodeFragmentHeader(other, crc32cOracle)).toEqual(header);
   expect(nativeDecode(page)).toEqual({ ...native(header), clusterId: Uint8Array.from(Buffer.from(header.clusterId, "hex")) });
-  expect([...new Uint32Array(Uint8Array.from(crcsOf(page, header)).buffer)]).toEqual([...crcs]);
+  expect([...new Uint32Array(Uint8Array.from(fragmentCrcs(page, header.fragmentBytes)).buffer)]).toEqual([...crcs]);
 });
 
 test("every flipped bit of a page is CORRUPT in both languages", () => {
@@ -91,12 +92,7 @@ function isWhole(fragment: Uint8Array): boolean {
   const decoded = codeOf(() => decodeFragmentHeader(page, crc32c));
   return (
     decoded === null &&
-    verifyBlocks(
-      fragment.subarray(headerBytes),
-      crcsOf(page, { ...header, fragmentBytes: fragment.length - headerBytes }),
-      0,
-      fragment.length / 4096 - 1,
-    ) === -1
+    verifyBlocks(fragment.subarray(headerBytes), fragmentCrcs(page, fragment.length - headerBytes), 0, fragment.length / 4096 - 1) === -1
   );
 }
 

@@ -134,11 +134,6 @@ function isZero(part: Buffer): boolean {
   return part.equals(zeros.subarray(0, part.length));
 }
 
-/** The CRC words of a page that was decoded, as a view: what verifyBlocks of @cfs/native takes. */
-export function crcsOf(page: Uint8Array, header: FragmentHeader): Uint8Array {
-  return page.subarray(crcsOffset, crcsOffset + (header.fragmentBytes / blockBytes) * 4);
-}
-
 /** One contiguous part of one data fragment's payload. */
 export interface FragmentRange {
   readonly index: number;

@@ -6,6 +6,7 @@ import {
   decompressChunk,
   decompressDelta,
   encodeParity,
+  fragmentCrcs,
   packedChunkAt,
   packedChunkCount,
   packOutputBytes,
@@ -20,7 +21,7 @@ import type { ClusterId, SegmentId } from "@cfs/core";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { crc32cOracle, encodeParityOracle, rebuildOracle } from "./testing/erasure-oracle.ts";
-import { blockBytes, crcsOf, decodeFragmentHeader, fragmentBytesOf, fragmentRanges, headerBytes } from "./fragment-format.ts";
+import { blockBytes, decodeFragmentHeader, fragmentBytesOf, fragmentRanges, headerBytes } from "./fragment-format.ts";
 import { decodeSegmentTable } from "./table-format.ts";
 
 const codes: readonly (readonly [number, number])[] = [
@@ -80,7 +81,7 @@ function recover(
     if (fragment === null) return null;
     expect(headers[index]).toEqual({ ...header, index });
     const payload = fragment.subarray(headerBytes);
-    expect(verifyBlocks(payload, crcsOf(fragment, header), 0, payload.length / blockBytes)).toBe(-1);
+    expect(verifyBlocks(payload, fragmentCrcs(fragment, header.fragmentBytes), 0, payload.length / blockBytes)).toBe(-1);
     return payload;
   });
   const want = Array.from({ length: dataCount }, (_, index) => index);
