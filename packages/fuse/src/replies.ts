@@ -76,10 +76,6 @@ export class Replies {
     return this.#opened;
   }
 
-  get waiting(): number {
-    return this.#count;
-  }
-
   get refused(): number {
     return this.#refused;
   }

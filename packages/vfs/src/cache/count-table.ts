@@ -88,11 +88,6 @@ export class CountTable {
     return keys;
   }
 
-  clear(): void {
-    this.#keys.fill(0);
-    this.#size = 0;
-  }
-
   /** The slot that holds the key, or the free slot where it would go. */
   #find(key: number): number {
     let slot = this.#home(key);

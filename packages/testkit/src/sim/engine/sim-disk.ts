@@ -81,11 +81,6 @@ export class SimDisk {
     return this.#faulty.faultCount;
   }
 
-  /** Bytes that a power failure may take now. */
-  get unsyncedBytes(): number {
-    return this.#memory.unsyncedBytes;
-  }
-
   /** The disk as the current life of `process` sees it. */
   mount(process: SimProcess): Io {
     return new LifeIo(this.#faulty, process);

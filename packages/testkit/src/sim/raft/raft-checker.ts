@@ -63,12 +63,6 @@ export class RaftChecker {
     return this.#committedIndex;
   }
 
-  get highestTerm(): number {
-    let highest = 0;
-    for (const term of this.#leaders.keys()) highest = Math.max(highest, term);
-    return highest;
-  }
-
   elected(node: number, term: number, lastIndex: number, termOf: TermOf): void {
     this.checkCount++;
     const other = this.#leaders.get(term) ?? node;

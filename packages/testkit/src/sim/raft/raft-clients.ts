@@ -50,7 +50,6 @@ export class Clients {
   /** Operations without an answer whose place in the log is known. */
   readonly placeOf: Map<RegisterOperation, Place> = new Map();
   answeredCount = 0;
-  #lostCount = 0;
   readonly #sim: Simulation;
   readonly #random: SimRandom;
   readonly #service: Service;
@@ -68,11 +67,6 @@ export class Clients {
     this.#service = service;
     this.#options = options;
     for (let count = 0; count < options.clientCount; count++) this.#think(this.#newClient(), 0, random.chance(0.4));
-  }
-
-  /** Operations that got no answer in time. */
-  get lostCount(): number {
-    return this.#lostCount;
   }
 
   stop(): void {
@@ -132,7 +126,6 @@ export class Clients {
     let isOver = false;
     const timeout = queue.schedule(this.#options.timeoutUs, () => {
       isOver = true;
-      this.#lostCount++;
       done(false, 0);
     });
     const answer = (told: Answer): void => {

@@ -54,7 +54,6 @@ export class SwimNode implements Machine {
   readonly process: SimProcess;
   agent: SwimAgent | null = null;
   clock: SimClock;
-  bytesSent = 0;
   /** Packets that this life has received, for who listens and repeats. */
   readonly captured: Uint8Array[] = [];
   metadata: Metadata = { labels: {}, capacityBytes: 0, features: 0 };
@@ -121,7 +120,6 @@ export class SwimNode implements Machine {
     const { tombstoneMs, usesRealSeal, rules } = this.#options;
     const packets = {
       send: (address: string, packet: Uint8Array): void => {
-        this.bytesSent += packet.length;
         network.send(this.id, idOf(address), packet);
       },
       onPacket: (receive: (packet: Uint8Array, from: string) => void): (() => void) => {
