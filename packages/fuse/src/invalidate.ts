@@ -9,7 +9,7 @@
  * are written on another thread, one batch at a time, and no request may wait for an invalidation
  * but those that docs/internals/fuse.md names. What is asked for twice while waiting is sent once.
  */
-import { Fifo } from "@cfs/core";
+import { Fifo, slicesOf } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { Invalidation } from "@cfs/vfs";
 import type { Device } from "./device.ts";
@@ -222,7 +222,7 @@ class Queue {
     await Promise.resolve();
     const notices = [...this.#waiting.values()];
     this.#waiting.clear();
-    for (let from = 0; from < notices.length; from += batchMax) await this.#send(notices.slice(from, from + batchMax));
+    for (const some of slicesOf(notices, batchMax)) await this.#send(some);
     if (this.#next !== null) return;
     this.#running = null;
     this.#onIdle?.();

@@ -5,7 +5,7 @@
  * Invariant: only this class ends walks, one turn after the other. So when a turn finds no walk in
  * any shard, there was none at its start, and every inode has its tree.
  */
-import { CfsError, discardsInode, rootInode, Serial } from "@cfs/core";
+import { allEnded, CfsError, discardsInode, rootInode, Serial } from "@cfs/core";
 import type { InodeNumber, StorageSetting } from "@cfs/core";
 import { live, rulesWithSnapshots, treeItemsMax, treesMax } from "@cfs/namespace";
 import type { ReduceSetting, Tree, TreeChange, Amount, TreeUse } from "@cfs/namespace";
@@ -29,11 +29,6 @@ export interface TreesParts {
 const changedMax = 64;
 /** Of one step of the worker. */
 const turnsMax = 64;
-
-/** No step may still run when the next turn begins. */
-async function allEnded(steps: readonly Promise<void>[]): Promise<void> {
-  for (const result of await Promise.allSettled(steps)) if (result.status === "rejected") throw result.reason;
-}
 
 export class Trees {
   readonly #parts: TreesParts;
@@ -252,6 +247,7 @@ export class Trees {
       const outer = (await this.#all.treeOf(parent)) ?? tree.outer;
       if (outer !== tree.outer) await this.#change([{ ...tree, outer }]);
     }
+    // No step may still run when the next turn begins.
     await allEnded(pages.map((page) => this.#adopt(page)));
   }
 

@@ -5,6 +5,7 @@
  * Invariant: as in RecordCache. The hash of a name is taken only when the store is asked or written.
  * Of a directory that was made since this cache began, and of which nothing was forgotten yet, every name is known: the store is not asked for others.
  */
+import { firstNotBefore } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { direntKey } from "../format/keys.ts";
 import { decodeDirent, encodeDirent } from "../format/record-format.ts";
@@ -138,12 +139,5 @@ function writeOf(parent: InodeNumber, name: Name, dirent: Dirent | null): KvWrit
 }
 
 function firstAtLeast(writes: readonly KvWrite[], key: KvKey): number {
-  let low = 0;
-  let high = writes.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((writes[middle] as KvWrite).key < key) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return firstNotBefore(writes.length, (at) => (writes[at] as KvWrite).key < key);
 }

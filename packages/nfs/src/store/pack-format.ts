@@ -5,7 +5,7 @@
  * Block: | entry index | inode | offset in the file | length | crc32c |
  * The blocks are sorted by entry index. The object is their bytes in this order, and nothing else.
  */
-import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
+import { ByteReader, ByteWriter, CfsError, firstNotBefore } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 
 /** A part of one write. It is the unit of reading, checking and freeing. */
@@ -69,13 +69,7 @@ export class Pack {
   }
 
   #countBefore(entryIndex: number): number {
-    let [low, high] = [0, this.#offsets.length - 1];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#numberAt(middle * recordBytes) < entryIndex) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return firstNotBefore(this.#offsets.length - 1, (at) => this.#numberAt(at * recordBytes) < entryIndex);
   }
 
   #between(begin: number, end: number): PlacedBlock[] {

@@ -7,6 +7,7 @@
  * come behind something newer than itself. A busy group has such a moment whenever its append is
  * done.
  */
+import { slicesOf } from "@cfs/core";
 import type { GroupEntries } from "../group-entries.ts";
 import type { GroupId, PayloadUse } from "../group-log.ts";
 import { recordOverheadBytes, writeEntry, writeHardState, writePlaced, writeSnapshot } from "../group-record-format.ts";
@@ -108,8 +109,7 @@ export class Relocation {
     }
     for (const [fileId, indexes] of files) {
       const placed = indexes.flatMap((index) => placeOf(entries, fileId, index));
-      for (let at = 0; at < placed.length; at += rowsPerRecord) {
-        const rows = placed.slice(at, at + rowsPerRecord);
+      for (const rows of slicesOf(placed, rowsPerRecord)) {
         sink.reserve(recordOverheadBytes + rows.length * rowBytes * 2, written);
         writePlaced(writer, group, fileId, rows);
       }

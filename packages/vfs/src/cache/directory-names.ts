@@ -6,7 +6,7 @@
  * the directory's inode, the directory is complete (PartialState draws that conclusion).
  * The sorted list serves listings: removed entries stay in it until half of it is gone, added ones are merged when next asked for.
  */
-import { assert } from "@cfs/core";
+import { assert, firstNotBefore } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { nameCookie } from "@cfs/namespace";
 import type { Dirent, FileKind } from "@cfs/namespace";
@@ -136,14 +136,7 @@ export class DirectoryNames {
   listFrom(cookie: number): { readonly entries: readonly CachedName[]; readonly begin: number } {
     assert(this.isComplete, "only a complete directory is listed from memory");
     const entries = this.#sort();
-    let low = 0;
-    let high = entries.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((entries[middle] as CachedName).cookie > cookie) high = middle;
-      else low = middle + 1;
-    }
-    return { entries, begin: low };
+    return { entries, begin: firstNotBefore(entries.length, (at) => (entries[at] as CachedName).cookie <= cookie) };
   }
 
   #add(entry: CachedName): void {

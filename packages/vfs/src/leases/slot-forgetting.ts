@@ -11,7 +11,7 @@
  * request that needs a lease which this mount gets only after it gave this one back. Then nobody
  * waits for the kernel (docs/internals/leases.md).
  */
-import { isSlotKey, waitAtMost } from "@cfs/core";
+import { isSlotKey, slicesOf, waitAtMost } from "@cfs/core";
 import type { Clock, GrantedLease, InodeNumber, LeaseKey, LeaseMode, ReleaseDetails } from "@cfs/core";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Durability } from "../commands/durability.ts";
@@ -146,8 +146,7 @@ function dropPages(parts: SlotForgettingParts, inodes: readonly InodeNumber[]): 
 
 /** These wait for no request, so one turn never holds up the next. */
 async function forgetNamesAndAttributes(parts: SlotForgettingParts, inodes: readonly InodeNumber[]): Promise<void> {
-  for (let at = 0; at < inodes.length; at += invalidationsMax) {
-    const some = inodes.slice(at, at + invalidationsMax);
+  for (const some of slicesOf(inodes, invalidationsMax)) {
     for (const kind of ["attributes", "namesOf"] as const)
       await invalidateAll(
         parts,

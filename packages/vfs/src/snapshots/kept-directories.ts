@@ -6,11 +6,12 @@
  * one part stays, and its pages are not fetched again and again.
  * Invariant: the pages of a directory follow each other from its start, without a gap.
  */
+import { firstNotBefore } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
 import { nameCookie } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import type { ListedEntry } from "../remote.ts";
-import { firstNotBefore, PackedPage } from "./packed-page.ts";
+import { PackedPage } from "./packed-page.ts";
 import type { Page } from "./packed-page.ts";
 
 interface Directory {

@@ -5,7 +5,7 @@
  *
  * Invariant: entries are in the order of their cookies, and those of one cookie are on one page.
  */
-import { ByteReader, ByteWriter } from "@cfs/core";
+import { ByteReader, ByteWriter, firstNotBefore } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { readInode, readKind, writeInode, writeKind } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
@@ -22,17 +22,6 @@ export interface Page {
 const pageOverheadBytes = 1_200;
 const addedOverheadBytes = 64;
 const writer = new ByteWriter();
-
-/** The first index below `count` that is not `isBefore`, or `count`. */
-export function firstNotBefore(count: number, isBefore: (index: number) => boolean): number {
-  let low = 0;
-  for (let high = count; low < high;) {
-    const middle = (low + high) >>> 1;
-    if (isBefore(middle)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}
 
 export class PackedPage {
   /** It has all entries up to this cookie. Infinite for the last page. */
