@@ -21,7 +21,8 @@ import { NotCached } from "./state/state.ts";
 import type { ApplyContext, Outcome } from "./state/state.ts";
 import { isInTheWay } from "./transaction/in-the-way.ts";
 
-export interface Entry {
+/** A command, and whose it is. */
+export interface SentCommand {
   /** Null for commands of the server itself. */
   readonly clientId: ClientId | null;
   /** The client's sequence number, the last one that the command stands for; 0 without a client. */
@@ -32,6 +33,9 @@ export interface Entry {
    */
   readonly seqCount: number;
   readonly command: Command;
+}
+
+export interface Entry extends SentCommand {
   /** The writes of a bundle share a payload. Default 0. */
   readonly payloadOffsetBytes?: number;
 }

@@ -134,7 +134,7 @@ export type * from "./trust/trust-records.ts";
 export { auditLinesMax, enrolmentsMax, tokensMax } from "./trust/trust-records.ts";
 export { isOpenToOthers, needsRoot } from "./trust/without-root.ts";
 export { applyEntry } from "./apply-entry.ts";
-export type { Entry, EntryPlace } from "./apply-entry.ts";
+export type { Entry, EntryPlace, SentCommand } from "./apply-entry.ts";
 export { OverlayKv } from "./kv/overlay-kv.ts";
 export { KeySpace, snapshotBelow } from "./kv/key-space.ts";
 export { copyRecord, ownerOf } from "./transaction/record-copy.ts";

@@ -41,7 +41,7 @@ export type { Applied, CallOptions } from "./waiters.ts";
 export { decodePeerBatch, encodePeerBatch, peerBatchVersion } from "./peer-batch-format.ts";
 export { Transactions, transactionsDefaults } from "./transactions.ts";
 export type { Configuration, ConfigurationStep, SoftState } from "raft-ts";
-export type { ShardAccess, TransactCall, TransactionsOptions, TransactionsParts } from "./transactions.ts";
+export type { ShardAccess, TransactionsOptions, TransactionsParts } from "./transactions.ts";
 export type { LogPosition } from "raft-ts";
 export type { GroupLogOptions } from "./group-log/group-log-options.ts";
 export { FileGroupLog } from "./group-log/group-log.ts";

@@ -6,9 +6,9 @@
  * durable, and `state` shows it.
  */
 import { CfsError, currentSpan, pause } from "@cfs/core";
-import type { ClientId, Clock, InodeNumber } from "@cfs/core";
+import type { Clock, InodeNumber } from "@cfs/core";
 import { isLocked, payloadKey, rulesWithBundles } from "@cfs/namespace";
-import type { Command, KvSnapshot, KvState, Outcome } from "@cfs/namespace";
+import type { Command, KvSnapshot, KvState, Outcome, SentCommand } from "@cfs/namespace";
 import { Bundler } from "./bundler.ts";
 import type { Committed } from "./bundler.ts";
 import { encodeEntry } from "./entry-format.ts";
@@ -18,12 +18,7 @@ import type { NamespaceMachine } from "./namespace-machine.ts";
 import type { ProposalBarrier } from "./proposal-barrier.ts";
 import type { ProposalWindow } from "./proposal-window.ts";
 
-export interface Proposal {
-  /** Null for commands of the server itself. */
-  readonly clientId: ClientId | null;
-  readonly seq: number;
-  readonly seqCount: number;
-  readonly command: Command;
+export interface Proposal extends SentCommand {
   /** Given until the promise settles. */
   readonly payload: Uint8Array | null;
 }

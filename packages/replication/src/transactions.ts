@@ -32,6 +32,7 @@ import type {
   Missing,
   Outcome,
   RecordCopy,
+  SentCommand,
   Transacted,
   TransactionId,
   TransactParts,
@@ -78,14 +79,6 @@ export interface TransactionsOptions {
 }
 
 export const transactionsDefaults: TransactionsOptions = { pauseMs: 2, pauseMaxMs: 200, settleMs: 1_000 };
-
-export interface TransactCall {
-  readonly clientId: ClientId | null;
-  /** As in a proposal. */
-  readonly seq: number;
-  readonly seqCount: number;
-  readonly command: Command;
-}
 
 /** One for each time that the node begins to serve the shard. */
 export class Transactions implements ShardAccess {
@@ -199,7 +192,7 @@ export class Transactions implements ShardAccess {
    * The caller sees to it that all earlier commands of the client are applied, in every shard that
    * this one may need.
    */
-  transact({ clientId, seq, seqCount, command }: TransactCall): Promise<Transacted> {
+  transact({ clientId, seq, seqCount, command }: SentCommand): Promise<Transacted> {
     return this.#decide((parts) => transact({ shard: this.#place.shard, clientId, seq, seqCount, command }, parts));
   }
 

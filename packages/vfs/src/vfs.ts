@@ -6,7 +6,7 @@
  * Names are byte strings (core Name); times are seconds and nanoseconds since 1970, seconds may be negative.
  */
 import type { CfsError, FileLock, InodeNumber, Name } from "@cfs/core";
-import type { Account } from "@cfs/namespace";
+import type { Account, FileKind } from "@cfs/namespace";
 import type { Conflicts } from "./outages/conflicts.ts";
 
 export type Awaitable<T> = T | Promise<T>;
@@ -26,7 +26,7 @@ export interface Time {
   readonly nsec: number;
 }
 
-export type FileKind = "file" | "directory" | "symlink" | "character" | "block" | "fifo" | "socket";
+export type { FileKind };
 
 export interface Attributes {
   /** Negative for a file in a snapshot. */

@@ -5,9 +5,9 @@
  * used or changed it since it was chosen.
  */
 import { CfsError, slicesOf } from "@cfs/core";
-import type { Clock, InodeNumber, Name } from "@cfs/core";
+import type { Clock, InodeNumber } from "@cfs/core";
 import { isCached, keepItemsMax, shardOf } from "@cfs/namespace";
-import type { Moment } from "@cfs/namespace";
+import type { Moment, PlacedDirent } from "@cfs/namespace";
 import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
 import { changeKeepIn } from "./kept-directories.ts";
@@ -19,12 +19,6 @@ export interface CacheFilesParts {
   readonly clock: Clock;
 }
 
-export interface CacheName {
-  readonly parent: InodeNumber;
-  readonly name: Name;
-  readonly ino: InodeNumber;
-}
-
 interface Facts {
   /** The share of one name. */
   readonly bytes: number;
@@ -34,7 +28,7 @@ interface Facts {
   readonly usedMs: number;
 }
 
-export type CacheFile = CacheName & Facts;
+export type CacheFile = PlacedDirent & Facts;
 
 interface CacheCalls {
   cacheFacts(inos: readonly InodeNumber[]): (Facts | null)[];
@@ -81,7 +75,7 @@ export class CacheFiles {
   }
 
   /** Names whose file is gone are left out. */
-  async look(names: readonly CacheName[]): Promise<CacheFile[]> {
+  async look(names: readonly PlacedDirent[]): Promise<CacheFile[]> {
     const byNode = [...Map.groupBy(names, ({ ino }) => this.#nodeOf(ino))].map(async ([node, some]) => {
       const all = await this.#callsOf(node).cacheFacts(some.map(({ ino }) => ino));
       return some.flatMap(({ parent, name, ino }, index) => {
@@ -135,7 +129,7 @@ export class CacheFiles {
   }
 
   /** NOT_PERMITTED if the file or its directory is immutable. */
-  #unlink({ parent, name }: CacheName): Promise<void> {
+  #unlink({ parent, name }: PlacedDirent): Promise<void> {
     const { shards, clock } = this.#parts;
     const command = { type: "unlink", parent, name, directory: false, caller: root, time: clock.wallTime() } as const;
     return shards.commit(shardOf(parent, shards.count), command, "a file of a cache stays");

@@ -14,25 +14,14 @@ import { nameCame } from "../effects.ts";
 import { cacheName, isCached, markValue } from "../keep/cache-marks.ts";
 import { nameError, targetBytesMax } from "../names/names.ts";
 import { done, fail } from "../outcome.ts";
-import type { FileKind, Inode } from "../state/records.ts";
+import type { Inode } from "../state/records.ts";
 import type { ApplyContext, ContentState, Outcome, State } from "../state/state.ts";
 
 /** Far above what any program needs, and it fits the 32 bits of the FUSE protocol. */
 export const linkCountMax = 0x7fff_ffff;
 const noNames: readonly string[] = Object.freeze([]);
 
-interface NewInode {
-  readonly ino: InodeNumber;
-  readonly kind: FileKind;
-  readonly mode: number;
-  readonly flags: number;
-  readonly uid: number;
-  readonly gid: number;
-  readonly nlink: number;
-  readonly rdev: number;
-  readonly parent: InodeNumber | 0;
-  readonly target: Uint8Array | null;
-}
+type NewInode = Readonly<Pick<Inode, "ino" | "kind" | "mode" | "flags" | "uid" | "gid" | "nlink" | "rdev" | "parent" | "target">>;
 
 /** Adds an inode, born now, and counts it. */
 export function addInode(state: State, node: NewInode, time: Moment, xattrNames: readonly string[] = noNames): Inode {

@@ -10,8 +10,7 @@
  * Any of it may end at any point. `settle` and `complete` end what was left behind, for anybody.
  */
 import { errnoByCode } from "@cfs/core";
-import type { ClientId } from "@cfs/core";
-import type { Entry } from "../apply-entry.ts";
+import type { Entry, SentCommand } from "../apply-entry.ts";
 import { applyCommand } from "../apply.ts";
 import type { ClientCommand, Command } from "../commands.ts";
 import { encodeCommands } from "../format/command-format.ts";
@@ -42,15 +41,9 @@ export type Answer = RecordCopy | Outcome | Fate | null;
 /** Asks several things at once, and goes on with the answers in the same order. */
 export type Course<Result> = Generator<readonly Ask[], Result, readonly Answer[]>;
 
-export interface TransactRequest {
+export interface TransactRequest extends SentCommand {
   /** As homeShardOf says. */
   readonly shard: number;
-  /** Null for commands of the server itself. */
-  readonly clientId: ClientId | null;
-  /** As in an entry of the log. */
-  readonly seq: number;
-  readonly seqCount: number;
-  readonly command: Command;
 }
 
 export interface Transacted {

@@ -20,6 +20,7 @@ import type {
   QuotaNews,
   QuotaReport,
   RecordCopy,
+  SentCommand,
   Tenant,
   TrashId,
   Usage,
@@ -36,12 +37,7 @@ import type { LockedFile } from "../locks/lock-table.ts";
 import type { TakenLocks } from "../locks/suspended-locks.ts";
 
 /** One command for the log. */
-export interface Proposal {
-  /** Null for commands of the server itself. */
-  readonly clientId: ClientId | null;
-  readonly seq: number;
-  readonly seqCount: number;
-  readonly command: Command;
+export interface Proposal extends SentCommand {
   /** Given until the promise settles. */
   readonly payload: Uint8Array | null;
 }

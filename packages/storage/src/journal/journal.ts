@@ -26,7 +26,7 @@ import type { ReplayRecord } from "./journal-start.ts";
 import { readHeader, replayChains, startJournal } from "./journal-start.ts";
 import { JournalTail } from "./journal-tail.ts";
 import { JournalWriter } from "./journal-writer.ts";
-import type { RecordPlace } from "./journal-writer.ts";
+import type { RecordPlace, WriterCounts } from "./journal-writer.ts";
 
 export interface JournalFileInfo {
   readonly fileId: number;
@@ -51,7 +51,7 @@ export interface JournalSpace {
   readonly lacksSpace: boolean;
 }
 
-export interface JournalStatistics {
+export interface JournalStatistics extends Readonly<WriterCounts>, Readonly<FileCounts> {
   readonly lastIndex: number;
   readonly durableIndex: number;
   readonly pendingBytes: number;
@@ -59,15 +59,8 @@ export interface JournalStatistics {
   readonly fileCount: number;
   /** Of one copy. */
   readonly totalBytes: number;
-  readonly appendCount: number;
-  readonly nativeCount: number;
-  readonly frameCount: number;
-  readonly frameBytes: number;
-  readonly stallCount: number;
   readonly cacheHitCount: number;
   readonly driveReadCount: number;
-  readonly repairedCount: number;
-  readonly unrepairedCount: number;
 }
 
 export class Journal {

@@ -1,6 +1,7 @@
 /**
  * The port that turns pieces of files into the fragments of a segment; the native addon implements it (native-packer.ts).
  */
+import type { ChunkShape } from "@cfs/namespace";
 import type { SurveyedChunk, SurveyOptions } from "@cfs/native";
 
 export interface PackPiece {
@@ -10,13 +11,9 @@ export interface PackPiece {
   readonly offsetBytes: number;
 }
 
-export interface PackedChunk {
+export interface PackedChunk extends ChunkShape {
   /** Index of the piece that the chunk is cut from; chunks come in piece order and in order of offset. */
   readonly piece: number;
-  readonly rawBytes: number;
-  readonly storedOffsetBytes: number;
-  readonly storedBytes: number;
-  readonly codec: number;
 }
 
 export interface PackedSegment {
