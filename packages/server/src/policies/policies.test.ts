@@ -136,6 +136,16 @@ test("a file weakens no retention by a cache or a longer wait, but may bring bot
   expect(await set("/r/late cache.ttl=1s")).toHaveLength(1);
 });
 
+test("a refusal names the line that a file lacks, if its default would weaken a retention", async () => {
+  await bed.makeDirectory("in", await bed.makeDirectory("soon"));
+  await set("/soon retention=1h retention.after=1s");
+  const next = 'the default is 10m, so add "retention.after: 1s" to this directory in the file';
+  await expect(plan("/soon/in retention=2h")).rejects.toMatchObject({ details: { next } });
+  await expect(plan("/soon retention.after")).rejects.toMatchObject({ details: { next } });
+  await expect(plan("/soon retention.after=10m")).rejects.toHaveProperty("details.next", expect.stringContaining("correct the file"));
+  expect(await plan("/soon/in retention=2h retention.after=1s")).toHaveLength(1);
+});
+
 test("the directory at the path of a deleted one has its schedule and trash at once", async () => {
   await bed.makeDirectory("g");
   const line = "/g trash=1d snapshots.every=366d snapshots.keep=600";

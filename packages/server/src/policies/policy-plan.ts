@@ -143,7 +143,7 @@ export class PolicyPlan {
   }
 
   /** A directory without a record of its own has the value of the nearest one above it. */
-  async #mustNotShorten({ policy, directory, before, after }: Step): Promise<void> {
+  async #mustNotShorten({ policy, directory, before, after, given }: Step): Promise<void> {
     const { title, excludes = {} } = policyTable[policy];
     const ended = before === null ? Object.keys(excludes).map(settingNamed) : [];
     for (const setting of [...settingsOf(policy), ...ended].filter(({ applyNever }) => applyNever)) {
@@ -154,7 +154,10 @@ export class PolicyPlan {
       if (setting.applyNever === "shortens" ? growth >= 0 : growth <= 0) continue;
       const has = `${spelledPath(directory.path)} has ${setting.name}=${settingText(setting, held)}`;
       const how = setting.policy === policy ? "" : `, as a ${title} would`;
-      const next = "correct the file; if you mean it, use cfs policy set or unset";
+      const byDefault = given[setting.name] ? "" : settingText(setting, after ?? {});
+      const next = byDefault
+        ? `the default is ${byDefault}, so add "${setting.name}: ${settingText(setting, held)}" to this directory in the file`
+        : "correct the file; if you mean it, use cfs policy set or unset";
       throw new CfsError("NOT_PERMITTED", `${has}, and apply never ${setting.applyNever} or removes that${how}`, { details: { next } });
     }
   }
