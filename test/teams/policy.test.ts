@@ -66,6 +66,11 @@ test.skipIf(why !== null)("settings take effect, and come back from their export
     await cfs("admin", "trash", "off", "/a");
     expect(await cfs("policy", "list", "/b")).not.toContain("trash");
 
+    await cfs("policy", "set", "/records", "trash=1h");
+    await rm(join(mnt, "records"), { recursive: true });
+    expect(await cfs("policy", "list", "/records/")).toMatch(/settings\n\/records \(deleted\) +trash=1h\n$/);
+    await expect(cfs("policy", "list", "/record")).rejects.toThrow("has no /record");
+
     await withNodes({ nodes: 1, drives: 1 }, async ({ nodes }) => {
       const words = ["policy", "set", join(mnt, "b"), "trash=1d", "--server", nodes[0]?.address ?? ""];
       await expect(cluster.cfsMust(words)).rejects.toThrow("another cluster");

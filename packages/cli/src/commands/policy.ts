@@ -115,10 +115,16 @@ async function runList(text: string | undefined, flags: PlaceFlags, ui: Ui, prin
   const { server, path } = await placeOf(text, flags, ui);
   const directories = await insist(() =>
     withAdmin(server, ui, async (admin) => {
-      // A viewer and the administrator of a tenant may not ask about the root.
-      const top = path === "/" ? null : (await admin.policyShow({ path })).path;
       const all = await allOf(admin.policyList({ limit: 0 }), (page) => page.directories);
-      return all.filter((one) => top === null || isWithin(one.path, top));
+      // A viewer and the administrator of a tenant may not ask about the root.
+      if (path === "/") return all;
+      const { path: top } = await admin.policyShow({ path }).catch((reason: unknown) => {
+        // A deleted directory keeps some settings.
+        const gone = path.replace(/\/$/, "");
+        if (CfsError.from(reason).code !== "NOT_FOUND" || !all.some((one) => isWithin(one.path, gone))) throw reason;
+        return { path: gone };
+      });
+      return all.filter((one) => isWithin(one.path, top));
     }),
   );
   ui.result({ directories }, () => print(directories));
