@@ -19,7 +19,7 @@ export { enrolByTicket } from "./trade-ticket.ts";
 export { keepChangesIn, openChangesFile } from "./kept-files.ts";
 export type { Keeping } from "./kept-files.ts";
 export type { Supervised } from "./resumed-session.ts";
-export type { Block, BlockStore, Miss, OpenWhole, Placing, StoreFigures, WholeFile } from "./cache/block-store.ts";
+export type { Block, Miss, OpenWhole, Placing } from "./cache/block-store.ts";
 export type { CacheOptions, CacheStatus } from "./cache/cache-options.ts";
 export { BlockCache } from "./cache/block-cache.ts";
 export { MemoryStore } from "./cache/memory-store.ts";

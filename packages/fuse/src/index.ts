@@ -7,7 +7,6 @@ export { mountFuse } from "./mount.ts";
 export type { FuseMount, MountOptions } from "./mount.ts";
 export type { SessionOptions } from "./options.ts";
 export { FuseSession } from "./session.ts";
-export type { SessionParts } from "./session.ts";
 export { deviceOfMount, setReadAhead } from "./readahead.ts";
 export { notifyThreadsMax } from "./invalidate.ts";
 export { forgetInheritedCaches } from "./inherited-caches.ts";

@@ -1,5 +1,5 @@
 /** The namespace state machine, and the ordered key-value interface that its records lie in. */
-export { MemoryKv, scanLimitMax } from "./kv/memory-kv.ts";
+export { MemoryKv } from "./kv/memory-kv.ts";
 export type { KvEntry, KvKey, KvRange, KvReader, KvSnapshot, KvWrite, OrderedKv, SnapshotKv } from "./kv/ordered-kv.ts";
 export { accessAclName, aclWithIds, defaultAclName } from "./access/acl.ts";
 export type { ShardScrub } from "./content/scrub-progress.ts";
@@ -8,18 +8,18 @@ export { applyCommand } from "./apply.ts";
 export { listAllDirents, parentOf } from "./names/all-dirents.ts";
 export { SortedNames, sortKeyOf } from "./names/sorted-names.ts";
 export type { SortedDirents } from "./names/sorted-names.ts";
-export type { DirentPage, PlacedDirent } from "./names/all-dirents.ts";
-export { checkDefaults, checkedShard, checkShards, checkState } from "./check/check.ts";
-export type { CheckedShard, CheckLimits, Problem, ProblemMend, ShardReader } from "./check/check.ts";
+export type { PlacedDirent } from "./names/all-dirents.ts";
+export { checkedShard, checkShards, checkState } from "./check/check.ts";
+export type { CheckedShard, Problem, ShardReader } from "./check/check.ts";
 export { isHeavy, stepsOf, truncateOnly } from "./operations/bounded-steps.ts";
 export { decodeCommand, decodeCommands, encodeCommand, encodeCommands, readCommand, writeCommand } from "./format/command-format.ts";
 export type * from "./commands.ts";
-export { decodeRegion, decodeSegment, encodeSegment, readSource, writeSource } from "./format/content-format.ts";
+export { decodeRegion, decodeSegment, encodeSegment } from "./format/content-format.ts";
 export { readList } from "./format/record-codec.ts";
 export { isSourceAt, reservedSource } from "./content/extents.ts";
 export { drawStamp } from "./content/stamps.ts";
 export { fragmentHeaderBytes } from "./content/segments.ts";
-export { firstNameCookie, hashAfterCookie, nameCookie, nameHash, nameHashMax } from "./names/cookie.ts";
+export { firstNameCookie, nameCookie, nameHash, nameHashMax } from "./names/cookie.ts";
 export {
   mustKnowRules,
   rulesVersionMax,
@@ -59,39 +59,18 @@ export {
 export { isAppendOnly, isImmutable, isSealed } from "./access/inode-flags.ts";
 export { Generations } from "./state/generations.ts";
 export { KvState } from "./state/kv-state.ts";
-export { kvStateDefaults } from "./state/record-caches.ts";
 export type { KvStateOptions } from "./state/record-caches.ts";
-export { isName, nameBytesMax, nameError, targetBytesMax } from "./names/names.ts";
-export {
-  isInGroup,
-  isStickyRefusal,
-  mayAccess,
-  mayExecute,
-  mayRead,
-  mayWrite,
-  modeWithoutSetId,
-  setGid,
-  setUid,
-} from "./access/permission.ts";
+export { nameBytesMax, nameError, targetBytesMax } from "./names/names.ts";
+export { isInGroup, mayAccess, mayExecute, mayRead, mayWrite, modeWithoutSetId, setGid, setUid } from "./access/permission.ts";
 export { isOwnInode, isSpread, shardAfter, shardCountMax, shardOf, shardOfNewDirectory, shardOfSegment } from "./names/placement.ts";
 export type { Placement } from "./names/placement.ts";
 export { locate, promisedBytes, seek, seekData, seekHole } from "./state/queries.ts";
-export type { Piece, Sought } from "./state/queries.ts";
+export type { Piece } from "./state/queries.ts";
 export { mendItemsMax, nameOfLost } from "./operations/mend.ts";
-export type { Mend, MendItem } from "./operations/mend.ts";
-export {
-  decodeDirent,
-  decodeInode,
-  encodeInode,
-  readClientId,
-  readInode,
-  readInodeNumber,
-  readKind,
-  writeInode,
-  writeKind,
-} from "./format/record-format.ts";
+export type { MendItem } from "./operations/mend.ts";
+export { decodeDirent, decodeInode, encodeInode, readInode, readKind, writeInode, writeKind } from "./format/record-format.ts";
 export type * from "./state/records.ts";
-export { entriesPerRun, fileKinds, inlineBytesMax, inodeFlag, inodeFlagsMax, regionBytes, runOf } from "./state/records.ts";
+export { entriesPerRun, fileKinds, inlineBytesMax, inodeFlag, regionBytes, runOf } from "./state/records.ts";
 export {
   listCandidates,
   listDirectory,
@@ -111,10 +90,9 @@ export type { SearchBudget } from "./names/name-search.ts";
 export type { ListedRegion } from "./state/state-scans.ts";
 export { NotCached } from "./state/state.ts";
 export type { ApplyContext, ContentState, Missing, Outcome, State } from "./state/state.ts";
-export { grantCountMax } from "./operations/system.ts";
 export { fileSizeMax } from "./operations/truncate.ts";
 export { fitsInline, needsSpill } from "./operations/write.ts";
-export { capabilityName, hasXattrNamespace, xattrListBytesMax, xattrNameBytesMax, xattrValueBytesMax } from "./operations/xattr.ts";
+export { capabilityName, hasXattrNamespace, xattrNameBytesMax, xattrValueBytesMax } from "./operations/xattr.ts";
 export type * from "./trust/access-key-records.ts";
 export { sitesMax } from "./trust/site-records.ts";
 export { accessKeysMax } from "./trust/access-key-records.ts";
@@ -122,7 +100,7 @@ export { ruleOfTicket } from "./trust/apply-principals.ts";
 export type * from "./trust/issuer-records.ts";
 export { issuersMax, subjectRuleFor, subjectRulesMax } from "./trust/issuer-records.ts";
 export type * from "./trust/login-records.ts";
-export { emptyLoginBook, endOfLogin, keyRulesMax, loginsMax, mappingOf, revocationsMax } from "./trust/login-records.ts";
+export { endOfLogin, keyRulesMax, loginsMax, mappingOf, revocationsMax } from "./trust/login-records.ts";
 export type * from "./trust/principal-records.ts";
 export { principalRulesMax, ruleFor } from "./trust/principal-records.ts";
 export type * from "./trust/rate-records.ts";
@@ -131,21 +109,20 @@ export type * from "./trust/tenant-records.ts";
 export { tenantsMax } from "./trust/tenant-records.ts";
 export { bequeathedTrust, decodeTrustBook } from "./trust/trust-format.ts";
 export type * from "./trust/trust-records.ts";
-export { auditLinesMax, enrolmentsMax, tokensMax } from "./trust/trust-records.ts";
+export { auditLinesMax, enrolmentsMax } from "./trust/trust-records.ts";
 export { isOpenToOthers, needsRoot } from "./trust/without-root.ts";
 export { applyEntry } from "./apply-entry.ts";
-export type { Entry, EntryPlace, SentCommand } from "./apply-entry.ts";
+export type { Entry, SentCommand } from "./apply-entry.ts";
 export { OverlayKv } from "./kv/overlay-kv.ts";
-export { KeySpace, snapshotBelow } from "./kv/key-space.ts";
+export { KeySpace } from "./kv/key-space.ts";
 export { copyRecord, ownerOf } from "./transaction/record-copy.ts";
-export type { RecordCopy, RecordId } from "./transaction/record-copy.ts";
+export type { RecordCopy } from "./transaction/record-copy.ts";
 export { mayNameDirectory, mayNeedOthers } from "./transaction/needs-others.ts";
 export { mayJoinSeries, rulesOfSeries, seriesCountMaxOf, transactSeries } from "./transaction/series.ts";
-export type { SeriesRequest } from "./transaction/series.ts";
 export { complete, homeShardOf, settle, transact } from "./transaction/transact.ts";
-export type { Answer, Ask, Course, Fate, Transacted, TransactParts, TransactRequest } from "./transaction/transact.ts";
+export type { Answer, Ask, Course, Fate, Transacted, TransactParts } from "./transaction/transact.ts";
 export { isLocked, isSameTransaction, transactionText } from "./transaction/transactions.ts";
-export type { Crossing, Decision, Lock, Prepared, TransactionBook, TransactionId } from "./transaction/transactions.ts";
+export type { Decision, TransactionId } from "./transaction/transactions.ts";
 export { isAtimeUpdate } from "./operations/attributes.ts";
 export { CopiedRecords, ScratchState } from "./transaction/scratch-state.ts";
 export { decodeSuperblock, decodeUsage, encodeUsage } from "./format/system-format.ts";
@@ -180,36 +157,36 @@ export { listDirectoryAt, listSchedules, listSnapshots, listVersionedKeys, listV
 export type { DirectoryPage } from "./snapshots/snapshot-scans.ts";
 export type { ReadableState } from "./snapshots/view.ts";
 export { keepSettingsKey } from "./format/keys.ts";
-export { coldProgressMax, dedupeFilesMax } from "./dedupe/dedupe-records.ts";
-export type { BackReference, ChunkId, DedupeChange, Fingerprint, QueuedFile } from "./dedupe/dedupe-records.ts";
+export { dedupeFilesMax } from "./dedupe/dedupe-records.ts";
+export type { BackReference, DedupeChange, Fingerprint, QueuedFile } from "./dedupe/dedupe-records.ts";
 export { visitExtents } from "./content/file-ranges.ts";
 export { cacheName, isCached, isCacheOnly, isKeptTop } from "./keep/cache-marks.ts";
 export { keepSettingsCodec } from "./keep/keep-format.ts";
-export { dateSecMax, isNoLock, keepItemsMax, keepRootsMax, noLock } from "./keep/keep-records.ts";
-export type { CacheDirectory, Due, KeepChange, KeepRoot, KeepSettings, KeepSums, LockTarget } from "./keep/keep-records.ts";
+export { keepItemsMax, keepRootsMax, noLock } from "./keep/keep-records.ts";
+export type { CacheDirectory, Due, KeepChange, KeepRoot, KeepSettings, KeepSums } from "./keep/keep-records.ts";
 export type { RetentionDefault, RetentionLock, TopUse, WaitingFile, WaitingStep } from "./keep/keep-records.ts";
 export { isOpenElsewhere, openElsewhereName, openElsewhereValue } from "./keep/retention.ts";
 export { isLockByClient, isOwnXattr, isRetained, legalHoldName, lockOf, retainUntilName, xattrLocks } from "./keep/retention.ts";
 export { parseTrashEntryKey, trashEntryKey } from "./format/keys.ts";
 export { readTrashId, writeTrashId } from "./trash/trash-format.ts";
 export { isEntryOf, trashItemsMax, trashRootsMax } from "./trash/trash-records.ts";
-export type { TrashChange, TrashEntry, TrashId, TrashRoot, TrashSettings, TrashSums } from "./trash/trash-records.ts";
+export type { TrashChange, TrashId, TrashRoot, TrashSettings, TrashSums } from "./trash/trash-records.ts";
 export type { Expiry } from "./trash/trash-state.ts";
 export { readCaller, writeCaller } from "./format/command-parts.ts";
 export { isModified, listChangedRecords } from "./snapshots/changed-records.ts";
 export { historyPage, listChangedSpans } from "./snapshots/history.ts";
-export type { FileSpan, History, HistoryPage, HistoryPosition, Home, SpanPage } from "./snapshots/history.ts";
+export type { FileSpan, History, HistoryPage, HistoryPosition, SpanPage } from "./snapshots/history.ts";
 export type { ChangedPage, ChangedRecord, CutPair } from "./snapshots/changed-records.ts";
 export { BatchReader, FeedGap } from "./feed/batch-reader.ts";
 export type { PageSource } from "./feed/batch-reader.ts";
-export { EventPlaces, findDirectory, maySee } from "./feed/event-places.ts";
-export type { FoundDirectory, Link as FoundLink, NamePlace, PlaceSource } from "./feed/event-places.ts";
-export { feedDropBatchesMax, feedEventKinds, webhooksMax } from "./feed/feed-records.ts";
-export type { FeedBatch, FeedChange, FeedEvent, FeedEventKind, FeedSettings, Webhook } from "./feed/feed-records.ts";
+export { EventPlaces, findDirectory } from "./feed/event-places.ts";
+export type { FoundDirectory, Link as FoundLink, PlaceSource } from "./feed/event-places.ts";
+export { feedDropBatchesMax, webhooksMax } from "./feed/feed-records.ts";
+export type { FeedBatch, FeedChange, FeedEvent, FeedSettings, Webhook } from "./feed/feed-records.ts";
 export { unknownUid, watchEventOf } from "./feed/watch-events.ts";
 export type { FeedPage, WatchEvent, WatchQuery } from "./feed/watch-events.ts";
-export { compressions, reduceDefaults, treeItemsMax, treesMax } from "./trees/tree-records.ts";
-export type { ReduceSetting, Reduction, TableChange, Tree, TreeChange, TreeUse, TreeWalk } from "./trees/tree-records.ts";
+export { treeItemsMax, treesMax } from "./trees/tree-records.ts";
+export type { ReduceSetting, Reduction, TableChange, Tree, TreeChange, TreeUse } from "./trees/tree-records.ts";
 export { readAccount, readAmount, writeAccount, writeAmount } from "./quotas/quota-format.ts";
 export { accountKinds, accountName, limitInForce, measures, noAmount, quotasMax } from "./quotas/quota-records.ts";
 export type { Account, Amount, CreditAnswer, CreditWish, Limit, Measure } from "./quotas/quota-records.ts";

@@ -14,7 +14,6 @@ export {
 } from "./format/blocks-format.ts";
 export type { BlocksRequest, PushedName } from "./format/blocks-format.ts";
 export type { PackedPiece, PlannedPlace, PlannedSegment, PlanPiece, StoredPiece } from "./format/plan-format.ts";
-export type { ShardMap } from "./format/map-format.ts";
 export type { Allotment } from "./format/allotment-format.ts";
 export { version as keptChangesFormat } from "./client/kept-changes.ts";
 export { linesOfPage } from "./format/feed-lines.ts";

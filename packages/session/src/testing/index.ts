@@ -1,3 +1,2 @@
 /** For tests only: the conformance suite of sessions. */
 export { sessionSuite } from "./session-suite.ts";
-export type { SessionsUnderTest } from "./session-suite.ts";

@@ -2,16 +2,14 @@
  * The simulator: an engine for any cluster, and the families of runs that try to break consensus
  * and membership.
  */
-export { EventQueue } from "./engine/event-queue.ts";
 export { SimClock } from "./engine/sim-clock.ts";
 export { SimDisk } from "./engine/sim-disk.ts";
 export { SimNetwork } from "./engine/sim-network.ts";
-export type { NetworkFaults } from "./engine/sim-network.ts";
 export { SimProcess } from "./engine/sim-process.ts";
 export { SimRandom } from "./engine/sim-random.ts";
 export { Simulation } from "./engine/simulation.ts";
 export { Trace } from "./engine/trace.ts";
-export type { Family, RunOptions, RunOutcome } from "./family.ts";
+export type { Family, RunOutcome } from "./family.ts";
 export { families, familyOf } from "./families.ts";
 export { LockWatch } from "./mount/lock-watch.ts";
 export type { SeenLock } from "./mount/lock-watch.ts";
@@ -20,8 +18,6 @@ export { mountModel } from "./mount/mount-model.ts";
 export type { Input as MountInput, Output as MountOutput } from "./mount/mount-model.ts";
 export { pairName, pairTable, services } from "./services/service-list.ts";
 export { promiseOf, SafetyViolation } from "./violation.ts";
-export type { PathShell } from "./mount/path-shell.ts";
 export type { SimSite } from "./sites/sim-site.ts";
-export { SitePair } from "./sites/site-pair.ts";
 export { script, SiteBed } from "./sites/site-bed.ts";
 export type { SiteWork } from "./sites/site-bed.ts";
