@@ -4,7 +4,8 @@ import { createHash } from "node:crypto";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { silentLogger, systemClock } from "@cfs/core";
+import { silentLogger } from "@cfs/core";
+import { ManualClock } from "@cfs/core/testing";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { Block, Placing, WholeFile } from "./block-store.ts";
 import { checkCacheDirectory, openDiskStore } from "./disk-store.ts";
@@ -26,7 +27,8 @@ afterEach(async () => {
 });
 
 function open(sizeBytes: number = 16 * mib): DiskStore {
-  const store = openDiskStore({ clock: systemClock(), logger: silentLogger }, { directory, sizeBytes });
+  // With a running clock, the store refuses all calls after a busy disk has taken two seconds.
+  const store = openDiskStore({ clock: new ManualClock(), logger: silentLogger }, { directory, sizeBytes });
   stores.push(store);
   return store;
 }
