@@ -5,8 +5,8 @@
  */
 import { pause } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
-import type { Called, Engine } from "@cfs/engine";
-import { decodeDirent, decodeInode, listAllRecords, parseDirentKey, shardOf } from "@cfs/namespace";
+import type { CallsOf, Engine } from "@cfs/engine";
+import { decodeDirent, decodeInode, listAllRecords, parseDirentKey } from "@cfs/namespace";
 import type { KvEntry } from "@cfs/namespace";
 import { addFacts } from "./file-facts.ts";
 import { pageRecords } from "./protocol.ts";
@@ -27,7 +27,7 @@ const lastOf = (entries: readonly KvEntry[]): string | null => (entries.length <
 export class FileScan implements Source {
   readonly #engine: Pick<Engine, "shards" | "feed">;
   readonly #clock: Clock;
-  readonly #callsOf: (node: number) => Called<ScanCalls>;
+  readonly #callsOf: CallsOf<ScanCalls>;
   #reads = 0;
 
   /** Each node that serves needs one, because it answers for its shards. */
@@ -57,21 +57,17 @@ export class FileScan implements Source {
   }
 
   namePage(shard: number, after: string | null): Promise<Page<Names>> {
-    return this.#of(shard).indexNamePage(shard, after);
+    return this.#callsOf.ofShard(shard).indexNamePage(shard, after);
   }
 
   factPage(shard: number, after: string | null): Promise<Page<Facts>> {
-    return this.#of(shard).indexFactPage(shard, after);
+    return this.#callsOf.ofShard(shard).indexFactPage(shard, after);
   }
 
   async facts(inos: readonly InodeNumber[]): Promise<Facts> {
-    const byNode = Map.groupBy(inos, (ino) => this.#of(shardOf(ino, this.#engine.shards.count)));
+    const byNode = Map.groupBy(inos, (ino) => this.#callsOf.ofInode(ino));
     const all = await Promise.all([...byNode].map(([calls, own]) => calls.indexFacts(own)));
     return { numbers: all.flatMap(({ numbers }) => numbers), acls: all.flatMap(({ acls }) => acls) };
-  }
-
-  #of(shard: number): Called<ScanCalls> {
-    return this.#callsOf(this.#engine.shards.team.ownerOf(shard));
   }
 
   async #ownNamePage(shard: number, after: string | null): Promise<Page<Names>> {

@@ -36,7 +36,7 @@ export { openNodeLog, openReplicas } from "./shards/node-log.ts";
 export type { NodeLog } from "./shards/node-log.ts";
 export { clientsOf, Shards, sumOf } from "./shards/shards.ts";
 export { epochsPerTerm, isPassing, servingNodes, Team } from "./shards/team.ts";
-export type { Called, Roster } from "./shards/team.ts";
+export type { Called, CallsOf, Roster } from "./shards/team.ts";
 export type { ScheduleReport } from "./snapshots/schedules.ts";
 export type { CacheReport } from "./keep/caches.ts";
 export type { LockStep } from "./keep/retention.ts";

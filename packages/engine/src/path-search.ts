@@ -8,11 +8,11 @@
  */
 import { rootInode, shardKeyOf } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { accessAclName, directoriesOf, nameIn, shardOf } from "@cfs/namespace";
+import { accessAclName, directoriesOf, nameIn } from "@cfs/namespace";
 import type { FoundLink, Inode, KvState, SearchBudget } from "@cfs/namespace";
 import { shownName } from "./check/paths.ts";
 import type { Shards } from "./shards/shards.ts";
-import type { Called } from "./shards/team.ts";
+import type { CallsOf } from "./shards/team.ts";
 
 export interface FoundPath {
   /** From the root of the file system. Control characters and invalid UTF-8 are escaped. */
@@ -52,7 +52,7 @@ const stepEntries = 20;
 
 export class PathSearch {
   readonly #shards: Shards;
-  readonly #callsOf: (node: number) => Called<PathCalls>;
+  readonly #callsOf: CallsOf<PathCalls>;
 
   constructor(shards: Shards) {
     this.#shards = shards;
@@ -71,12 +71,12 @@ export class PathSearch {
     const names: string[] = [];
     let isPublic = true;
     for (let at = ino; names.length < depthMax && budget.entries > 0; budget.entries -= stepEntries) {
-      const facts = await this.#owner(at).pathFacts(at);
+      const facts = await this.#callsOf.ofInode(at).pathFacts(at);
       if (facts === null) return null;
       isPublic &&= at === ino || facts.isPublic;
       if (at === rootInode) return { path: `/${names.join("/")}`, isPublic };
       const { home } = facts;
-      const isHome = home !== undefined && (await this.#owner(home.parent).pathLeadsTo(home.parent, home.name)) === at;
+      const isHome = home !== undefined && (await this.#callsOf.ofInode(home.parent).pathLeadsTo(home.parent, home.name)) === at;
       const { parent, name } = isHome ? home : await this.#findLink(at, facts.parent, budget);
       if (parent === 0) return null;
       names.unshift(shownName(name));
@@ -88,7 +88,7 @@ export class PathSearch {
   /** A directory of the slot. Most slots have only one. */
   async ofSlot(slot: number, budget: SearchBudget): Promise<FoundPath | null> {
     if (slot === shardKeyOf(rootInode)) return this.ofInode(rootInode, budget);
-    const { parent, entriesLeft } = await this.#owner(slot).pathOfSlot(slot, budget.entries);
+    const { parent, entriesLeft } = await this.#callsOf.ofInode(slot as InodeNumber).pathOfSlot(slot, budget.entries);
     budget.entries = entriesLeft;
     return parent === 0 ? null : this.ofInode(parent, budget);
   }
@@ -99,12 +99,8 @@ export class PathSearch {
     return parent === 0 ? null : { parent, name: name as Name };
   }
 
-  #owner(key: number): Called<PathCalls> {
-    return this.#callsOf(this.#shards.team.ownerOf(shardOf(key as InodeNumber, this.#shards.count)));
-  }
-
   async #findLink(ino: InodeNumber, parent: InodeNumber | 0, budget: SearchBudget): Promise<Link> {
-    let link = await this.#owner(parent === 0 ? ino : parent).pathLink(ino, parent === 0 ? "slot" : parent, budget.entries);
+    let link = await this.#callsOf.ofInode(parent === 0 ? ino : parent).pathLink(ino, parent === 0 ? "slot" : parent, budget.entries);
     // A file that was moved can be anywhere.
     for (const node of parent === 0 ? this.#shards.team.present : [])
       if (link.parent === 0 && link.entriesLeft > 0) link = await this.#callsOf(node).pathLink(ino, "all", link.entriesLeft);

@@ -123,7 +123,7 @@ export class TierAdmin {
     sets.doubt();
     await sets.sync();
     if (node.tier.settings.options.mode === "cache") return;
-    await node.everywhere((calls) => calls.tierUploadAll());
+    await node.callsOf.everywhere((calls) => calls.tierUploadAll());
     await sets.sync();
   }
 
@@ -139,7 +139,7 @@ export class TierAdmin {
       .toString("latin1")
       .split("/")
       .filter((one) => one !== "")) {
-      const child = await node.ofInode(ino).tierLookUp(ino, name as Name);
+      const child = await node.callsOf.ofInode(ino).tierLookUp(ino, name as Name);
       if (child === null) throw new CfsError("NOT_FOUND", `the file system has no ${path}`);
       ino = child;
     }
@@ -164,10 +164,10 @@ export class TierAdmin {
       });
     if (settings.state === "active") await this.#host.change({ ...settings, state: "paused" });
     // An eviction that was under way can add some more.
-    let left = (await node.everywhere((calls) => calls.tierEvicted())).flat();
+    let left = (await node.callsOf.everywhere((calls) => calls.tierEvicted())).flat();
     do {
       if (!(await this.#recall(job, left, false))) return;
-      left = (await node.everywhere((calls) => calls.tierForget(null))).flat();
+      left = (await node.callsOf.everywhere((calls) => calls.tierForget(null))).flat();
     } while (left.length > 0);
     await this.#host.change(null);
   }

@@ -139,12 +139,12 @@ export class TierLead {
     const [{ changeCount }, beganMs] = [this.#figures, node.tier.clock.monotonicMs()];
     if (changeCount === this.#walked.changeCount || beganMs < this.#walked.nextMs) return;
     const [pinned, forced] = [new Map<SegmentId, number>(), new Map<SegmentId, number>()];
-    for (const [ino, policy] of (await node.everywhere((calls) => calls.tierPolicyRoots())).flat())
+    for (const [ino, policy] of (await node.callsOf.everywhere((calls) => calls.tierPolicyRoots())).flat())
       for (const [id, evictedBytes] of await segmentsBelow(node, ino, true, this.#newJob()))
         (policy === "flash" ? pinned : forced).set(id, evictedBytes);
     const ofNode = (all: Map<SegmentId, number>, number: number): SegmentId[] =>
       [...all.keys()].filter((id) => node.ownerOf(id) === number);
-    await node.everywhere((calls, number) => calls.tierPolicies(ofNode(pinned, number), ofNode(forced, number)));
+    await node.callsOf.everywhere((calls, number) => calls.tierPolicies(ofNode(pinned, number), ofNode(forced, number)));
     this.#pinnedInBucket = [...pinned].flatMap(([id, evictedBytes]) => (evictedBytes > 0 ? id : []));
     const nextMs = beganMs + (node.tier.clock.monotonicMs() - beganMs) / (pinned.size + forced.size > 0 ? walkShare : 1 / 2);
     this.#walked = { changeCount: this.#pinnedInBucket.length > 0 ? -1 : changeCount, nextMs };

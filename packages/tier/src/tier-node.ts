@@ -4,8 +4,8 @@
  */
 import { CfsError, inParallel, slicesOf, waitAtMost } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
-import type { Called, Worker } from "@cfs/engine";
-import { parseNumberKey, shardOf, shardOfSegment } from "@cfs/namespace";
+import type { Called, CallsOf, Worker } from "@cfs/engine";
+import { parseNumberKey, shardOfSegment } from "@cfs/namespace";
 import type { Segment, TierPolicy } from "@cfs/namespace";
 import type { Shard, StateWatcher } from "@cfs/replication";
 import { blobKey } from "./bucket/blob.ts";
@@ -76,7 +76,7 @@ const thinSegmentsMax = 1_024;
 export class TierNode {
   readonly tier: TierContext;
   readonly cold: ColdReader;
-  readonly callsOf: (node: number) => Called<TierNodeCalls>;
+  readonly callsOf: CallsOf<TierNodeCalls>;
   readonly #uploader: Uploader;
   readonly #shipper: Shipper;
   readonly #evictor: Evictor;
@@ -271,18 +271,9 @@ export class TierNode {
     tier.bucket.keyring = new Keyring(settings.dataKeys, tier.bucket.random);
   }
 
-  everywhere<Result>(call: (calls: Called<TierNodeCalls>, node: number) => Promise<Result>): Promise<Result[]> {
-    return Promise.all(this.tier.engine.shards.team.nodes.map((node) => call(this.callsOf(node), node)));
-  }
-
   /** Only for figures, which may lack the dark shards. */
   wherePresent<Result>(call: (calls: Called<TierNodeCalls>) => Promise<Result>): Promise<Result[]> {
     return Promise.all(this.tier.engine.shards.team.present.map((node) => call(this.callsOf(node))));
-  }
-
-  ofInode(ino: InodeNumber): Called<TierNodeCalls> {
-    const { team, count } = this.tier.engine.shards;
-    return this.callsOf(team.ownerOf(shardOf(ino, count)));
   }
 
   ownerOf(id: SegmentId): number {

@@ -58,7 +58,7 @@ export async function segmentsBelow(node: TierNode, root: InodeNumber, isForPoli
   for (const open: Visit["next"] = [[root, 0]]; open.length > 0;) {
     job.signal.throwIfAborted();
     await inParallel(open.splice(-8), 8, async ([ino, cookie]) => {
-      const found = await node.ofInode(ino).tierVisit(ino, cookie, isForPolicy ? root : null);
+      const found = await node.callsOf.ofInode(ino).tierVisit(ino, cookie, isForPolicy ? root : null);
       for (const [id, evictedBytes] of found.segments) segments.set(id, evictedBytes);
       open.push(...found.next);
       job.progress.fileCount += found.fileCount;

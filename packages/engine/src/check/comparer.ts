@@ -159,14 +159,14 @@ export class Comparer {
 
   #newRound(limit: RateLimit): HashRound {
     const { team } = this.#parts.shards;
-    const commitMark = (shard: number, mark: number): Promise<void> => this.#callsOf(team.ownerOf(shard)).markReplicas(shard, mark);
+    const commitMark = (shard: number, mark: number): Promise<void> => this.#callsOf.ofShard(shard).markReplicas(shard, mark);
     return new HashRound({ ...this.#parts, team, limit, commitMark });
   }
 
   /** Null for a shard with one replica. */
   async #compare(round: HashRound, shard: number): Promise<ShardResult | null> {
-    const { shards, replicas } = this.#parts;
-    const owner = this.#callsOf(shards.team.ownerOf(shard));
+    const { replicas } = this.#parts;
+    const owner = this.#callsOf.ofShard(shard);
     const facts = await owner.replicasOf(shard);
     if (facts.members.length < 2 && facts.differing.length === 0) return null;
     const up = facts.members.filter((node) => replicas.driver.ranks.isUp(node));

@@ -11,7 +11,7 @@ import { isCached, isKeptTop, live, nameBytesMax, shardOf } from "@cfs/namespace
 import type { Caller, Moment, NamedDirent, Rename } from "@cfs/namespace";
 import type { ServerLeases } from "../keep/server-leases.ts";
 import type { Shards } from "../shards/shards.ts";
-import type { Called } from "../shards/team.ts";
+import type { CallsOf } from "../shards/team.ts";
 import type { Views } from "../snapshots/views.ts";
 
 export interface DiscardStepsParts {
@@ -56,7 +56,7 @@ export async function placeOf(views: Pick<Views, "inode">, name: Name): Promise<
 
 export class DiscardSteps {
   readonly #parts: DiscardStepsParts;
-  readonly #callsOf: (node: number) => Called<StepCalls>;
+  readonly #callsOf: CallsOf<StepCalls>;
 
   constructor(parts: DiscardStepsParts) {
     this.#parts = parts;
@@ -85,22 +85,17 @@ export class DiscardSteps {
 
   /** Into the folder. False if the name does not lead to this directory any more. */
   move(parent: InodeNumber, top: Entry): Promise<boolean> {
-    return this.#at(parent).discardMove(parent, top);
+    return this.#callsOf.ofInode(parent).discardMove(parent, top);
   }
 
   /** Files, or empty directories. Null if the way is not there any more. */
   remove(way: Way, entries: readonly Entry[]): Promise<Tally | null> {
-    return this.#at(endOf(way)).discardNames(way, entries);
+    return this.#callsOf.ofInode(endOf(way)).discardNames(way, entries);
   }
 
   /** Moves a directory as far up in its tree as it can go. False if it stays. */
   lift(way: Way, entry: Entry): Promise<boolean> {
-    return this.#at(endOf(way)).discardLift(way, entry);
-  }
-
-  #at(directory: InodeNumber): Called<StepCalls> {
-    const { team, count } = this.#parts.shards;
-    return this.#callsOf(team.ownerOf(shardOf(directory, count)));
+    return this.#callsOf.ofInode(endOf(way)).discardLift(way, entry);
   }
 
   get #change(): { readonly caller: Caller; readonly time: Moment } {

@@ -4,12 +4,12 @@
  * Nodes of older releases answer none of these calls, so callers first look at the rules version.
  */
 import type { InodeNumber } from "@cfs/core";
-import { findDirectory, shardOf } from "@cfs/namespace";
+import { findDirectory } from "@cfs/namespace";
 import type { FeedChange, FoundDirectory, FoundLink, PageSource, PlaceSource } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { PathSearch } from "../path-search.ts";
 import type { Shards } from "../shards/shards.ts";
-import type { Called, CallsOf } from "../shards/team.ts";
+import type { CallsOf } from "../shards/team.ts";
 
 interface FeedShardCalls {
   feedCounts(): [shard: number, count: number][];
@@ -38,7 +38,6 @@ async function dropIn(shard: Shard, before: number): Promise<boolean> {
 
 export class FeedShards implements PlaceSource {
   readonly shardCount: number;
-  readonly #shards: Shards;
   readonly #paths: Pick<PathSearch, "linkOf">;
   readonly #callsOf: CallsOf<FeedShardCalls>;
 
@@ -46,7 +45,6 @@ export class FeedShards implements PlaceSource {
     const changeWhere = async (isDue: (shard: Shard) => boolean, change: FeedChange): Promise<void> =>
       void (await Promise.all(shards.list.filter(isDue).map((shard) => changeFeedIn(shard, change))));
     this.shardCount = shards.count;
-    this.#shards = shards;
     this.#paths = paths;
     this.#callsOf = shards.team.offer<FeedShardCalls>({
       feedCounts: () => shards.list.map(({ id, state }) => [id - 1, state.feed.count]),
@@ -59,10 +57,6 @@ export class FeedShards implements PlaceSource {
       feedPage: (shard, number) => shards.at(shard).state.feed.pageWith(number),
       feedDirectory: (ino, number) => findDirectory(shards.ofInode(ino).state, ino, number),
     });
-  }
-
-  #of(shard: number): Called<FeedShardCalls> {
-    return this.#callsOf(this.#shards.team.ownerOf(shard));
   }
 
   async counts(): Promise<number[]> {
@@ -83,10 +77,10 @@ export class FeedShards implements PlaceSource {
     return (await this.#callsOf.everywhere((calls) => calls.feedDrop(counts))).every(Boolean);
   }
 
-  readonly page: PageSource = (shard, number) => this.#of(shard).feedPage(shard, number);
+  readonly page: PageSource = (shard, number) => this.#callsOf.ofShard(shard).feedPage(shard, number);
 
   directory(ino: InodeNumber, number: number): Promise<FoundDirectory> {
-    return this.#of(shardOf(ino, this.shardCount)).feedDirectory(ino, number);
+    return this.#callsOf.ofInode(ino).feedDirectory(ino, number);
   }
 
   findLink(ino: InodeNumber, parent: InodeNumber | 0): Promise<FoundLink | null> {

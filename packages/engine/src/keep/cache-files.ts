@@ -9,7 +9,7 @@ import type { Clock, InodeNumber } from "@cfs/core";
 import { isCached, keepItemsMax, shardOf } from "@cfs/namespace";
 import type { Moment, PlacedDirent } from "@cfs/namespace";
 import type { Shards } from "../shards/shards.ts";
-import type { Called } from "../shards/team.ts";
+import type { CallsOf } from "../shards/team.ts";
 import { changeKeepIn } from "./kept-directories.ts";
 import type { ServerLeases } from "./server-leases.ts";
 
@@ -43,7 +43,7 @@ const msOf = (sec: number, nsec: number): number => sec * 1000 + nsec / 1e6;
 
 export class CacheFiles {
   readonly #parts: CacheFilesParts;
-  readonly #callsOf: (node: number) => Called<CacheCalls>;
+  readonly #callsOf: CallsOf<CacheCalls>;
   /** Those that are not in the state yet. */
   readonly #uses = new Map<InodeNumber, Moment>();
 
@@ -76,8 +76,8 @@ export class CacheFiles {
 
   /** Names whose file is gone are left out. */
   async look(names: readonly PlacedDirent[]): Promise<CacheFile[]> {
-    const byNode = [...Map.groupBy(names, ({ ino }) => this.#nodeOf(ino))].map(async ([node, some]) => {
-      const all = await this.#callsOf(node).cacheFacts(some.map(({ ino }) => ino));
+    const byNode = [...Map.groupBy(names, ({ ino }) => this.#callsOf.ofInode(ino))].map(async ([calls, some]) => {
+      const all = await calls.cacheFacts(some.map(({ ino }) => ino));
       return some.flatMap(({ parent, name, ino }, index) => {
         const facts = all[index] ?? null;
         return facts === null ? [] : [{ parent, name, ino, ...facts }];
@@ -91,17 +91,13 @@ export class CacheFiles {
     const removed: CacheFile[] = [];
     for (const [parent, some] of Map.groupBy(files, (file) => file.parent)) {
       try {
-        removed.push(...(await this.#callsOf(this.#nodeOf(parent)).removeCached(parent, some)));
+        removed.push(...(await this.#callsOf.ofInode(parent).removeCached(parent, some)));
       } catch (reason) {
         // A mount keeps a lease there. The files of other directories can go meanwhile.
         if (CfsError.from(reason).code !== "BUSY") throw reason;
       }
     }
     return removed;
-  }
-
-  #nodeOf(ino: InodeNumber): number {
-    return this.#parts.shards.team.ownerOf(shardOf(ino, this.#parts.shards.count));
   }
 
   #factsOf(ino: InodeNumber): Facts | null {

@@ -11,7 +11,7 @@ import { isCached, isOpenElsewhere, keepItemsMax, knowsDrafts, live, lockOf, sha
 import type { Due, Inode, KvState, RetentionDefault, WaitingFile, WaitingStep } from "@cfs/namespace";
 import { WorkPlaces } from "../drafts/work-places.ts";
 import type { Shards } from "../shards/shards.ts";
-import type { Called } from "../shards/team.ts";
+import type { CallsOf } from "../shards/team.ts";
 import type { Views } from "../snapshots/views.ts";
 import { namePages } from "../walk/pages.ts";
 import { nearestSetting } from "../walk/upwards.ts";
@@ -53,7 +53,7 @@ async function isUnfinished(places: WorkPlaces, { kind, nlink, home, uid }: Inod
 
 export class DefaultLocks {
   readonly #parts: DefaultLocksParts;
-  readonly #callsOf: (node: number) => Called<ArrivalCalls>;
+  readonly #callsOf: CallsOf<ArrivalCalls>;
   /** The file that has been open for longest behind its time, and when it was last seen so. */
   #overdue = { sinceSec: 0, seenSec: 0, ino: 0 };
 
@@ -73,10 +73,10 @@ export class DefaultLocks {
 
   /** These inodes wait as if they had just come to the directory. */
   async arrive(directory: InodeNumber, inos: readonly InodeNumber[]): Promise<void> {
-    const { team, count } = this.#parts.shards;
+    const { count } = this.#parts.shards;
     const byShard = [...Map.groupBy(inos, (ino) => shardOf(ino, count))];
     const steps = byShard.flatMap(([shard, own]) =>
-      [...slicesOf(own, keepItemsMax)].map((some) => this.#callsOf(team.ownerOf(shard)).arriveIn(shard, directory, some)),
+      [...slicesOf(own, keepItemsMax)].map((some) => this.#callsOf.ofShard(shard).arriveIn(shard, directory, some)),
     );
     await Promise.all(steps);
   }

@@ -146,9 +146,8 @@ export class KeptDirectories {
   }
 
   async #mark({ root, path }: KeepRoot, use: TopUse): Promise<void> {
-    const { team, count } = this.#parts.shards;
     try {
-      await this.#callsOf(team.ownerOf(shardOf(root, count))).markKept(root, use);
+      await this.#callsOf.ofInode(root).markKept(root, use);
     } catch (reason) {
       const { code } = CfsError.from(reason);
       if (code === "NOT_EMPTY") throw new CfsError(code, `${shownName(path)} is not empty`);

@@ -73,8 +73,7 @@ export class Retention {
 
   /** Returns the lock as it is afterwards. */
   file(ino: InodeNumber, step: LockStep | null): Promise<RetentionLock> {
-    const { team, count } = this.#parts.shards;
-    return this.#callsOf(team.ownerOf(shardOf(ino, count))).retainFile(ino, step);
+    return this.#callsOf.ofInode(ino).retainFile(ino, step);
   }
 
   /** For a file of this node, on which the caller has a lease. */

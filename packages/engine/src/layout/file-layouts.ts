@@ -7,13 +7,13 @@
 import type { FileStorage } from "@cfs/api";
 import { CfsError, codeText, pause } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
-import { extentsNotIn, regionBytes, shardOf, versionsOfRegion } from "@cfs/namespace";
+import { extentsNotIn, regionBytes, versionsOfRegion } from "@cfs/namespace";
 import type { Extent, Inode, KvState } from "@cfs/namespace";
 import { Planner } from "@cfs/storage";
 import type { SegmentStore } from "@cfs/storage";
 import type { Goals } from "../classes/goals.ts";
 import type { Shards } from "../shards/shards.ts";
-import type { Called } from "../shards/team.ts";
+import type { CallsOf } from "../shards/team.ts";
 import { LayoutTally } from "./layout-tally.ts";
 import type { TalliedLayout } from "./layout-tally.ts";
 
@@ -60,7 +60,7 @@ export class FileLayouts {
   readonly #parts: FileLayoutsParts;
   readonly #clock: Clock;
   readonly #regionsMax: number;
-  readonly #callsOf: (node: number) => Called<LayoutCalls>;
+  readonly #callsOf: CallsOf<LayoutCalls>;
 
   constructor(parts: FileLayoutsParts, clock: Clock, regionsMax: number = regionsMaxDefault) {
     this.#parts = parts;
@@ -71,8 +71,7 @@ export class FileLayouts {
 
   /** Servers of older releases do not answer, so the caller first checks the rules version. */
   of(question: LayoutQuestion): Promise<FileLayout> {
-    const { team, count } = this.#parts.shards;
-    return this.#callsOf(team.ownerOf(shardOf(question.ino, count))).fileLayout(question);
+    return this.#callsOf.ofInode(question.ino).fileLayout(question);
   }
 
   async #examine({ ino, offsetBytes, cut, readable }: LayoutQuestion): Promise<FileLayout> {

@@ -10,7 +10,7 @@ import type { Repairer, RepairProblem } from "../repair/repairer.ts";
 import { usersOf } from "../repair/segment-users.ts";
 import type { SegmentUsers } from "../repair/segment-users.ts";
 import type { Shards } from "./shards.ts";
-import type { Called, CallsOf, Team } from "./team.ts";
+import type { CallsOf, Team } from "./team.ts";
 
 export interface AllShardsParts {
   readonly shards: Shards;
@@ -53,16 +53,12 @@ export class AllShards {
     );
   }
 
-  #of(shard: number): Called<ShardCalls> {
-    return this.#callsOf(this.#team.ownerOf(shard));
-  }
-
   /** In ascending order. */
   async *segments(after: SegmentId | 0 = 0): AsyncGenerator<Segment> {
     for (const shard of this.#team.owners.keys()) {
       let page: readonly Segment[] = [];
       do {
-        page = await this.#of(shard).segmentPage(shard, page.at(-1)?.id ?? after);
+        page = await this.#callsOf.ofShard(shard).segmentPage(shard, page.at(-1)?.id ?? after);
         yield* page;
       } while (page.length === segmentsPerPage);
     }
@@ -71,17 +67,17 @@ export class AllShards {
   /** A copy of the record as it is now. */
   segment(id: SegmentId): Promise<Segment | null> {
     if (shardOfSegment(id) >= this.#team.owners.length) return Promise.reject(new CfsError("INVALID", `no shard has segment ${id}`));
-    return this.#of(shardOfSegment(id)).segment(id);
+    return this.#callsOf.ofShard(shardOfSegment(id)).segment(id);
   }
 
   async usersOf(ids: readonly SegmentId[]): Promise<SegmentUsers> {
-    const byNode = Map.groupBy(ids, (id) => this.#of(shardOfSegment(id)));
+    const byNode = Map.groupBy(ids, (id) => this.#callsOf.ofShard(shardOfSegment(id)));
     return (await Promise.all([...byNode].map(([calls, own]) => calls.usersOf(own)))).flat();
   }
 
   /** Queues the repair of a fragment. */
   repair(id: SegmentId, fragment: number): Promise<void> {
-    return this.#of(shardOfSegment(id)).repair(id, fragment);
+    return this.#callsOf.ofShard(shardOfSegment(id)).repair(id, fragment);
   }
 
   /** Queues all fragments that have to move, also those that have failed before. */
@@ -96,7 +92,7 @@ export class AllShards {
 
   /** As `Shards.commit`. */
   commit(shard: number, command: Command, refusal: string): Promise<void> {
-    return this.#of(shard).commit(shard, encodeCommand(command), refusal);
+    return this.#callsOf.ofShard(shard).commit(shard, encodeCommand(command), refusal);
   }
 
   /** The contradictions that commands have met are not there any more. */

@@ -6,7 +6,8 @@
  * take the shards that answer for all shards, unless it asks for `present` or `others`.
  */
 import { assert, BackOff, CfsError, pause } from "@cfs/core";
-import type { Clock } from "@cfs/core";
+import type { Clock, InodeNumber } from "@cfs/core";
+import { shardOf } from "@cfs/namespace";
 
 export interface Roster {
   /** Rises with each roster. Drives take it as their term. */
@@ -33,8 +34,11 @@ export type Called<Calls> = {
 
 export interface CallsOf<Calls> {
   (node: number): Called<Calls>;
+  /** Of the node that serves it. Throws if the shard is dark. */
+  ofShard(shard: number): Called<Calls>;
+  ofInode(ino: InodeNumber): Called<Calls>;
   /** Calls all nodes at once. Throws while a shard is dark. */
-  everywhere<Result>(call: (calls: Called<Calls>) => Promise<Result>): Promise<Result[]>;
+  everywhere<Result>(call: (calls: Called<Calls>, node: number) => Promise<Result>): Promise<Result[]>;
 }
 
 type Handler = (...args: readonly unknown[]) => unknown;
@@ -164,8 +168,10 @@ export class Team {
       stubs.set(node, Object.fromEntries(Object.keys(calls).map((name) => [name, stubOf(name)])) as Called<Calls>);
       return callsOf(node);
     };
-    const everywhere: CallsOf<Calls>["everywhere"] = (call) => Promise.all(this.nodes.map((node) => call(callsOf(node))));
-    return Object.assign(callsOf, { everywhere });
+    const everywhere: CallsOf<Calls>["everywhere"] = (call) => Promise.all(this.nodes.map((node) => call(callsOf(node), node)));
+    const ofShard = (shard: number): Called<Calls> => callsOf(this.ownerOf(shard));
+    const ofInode = (ino: InodeNumber): Called<Calls> => ofShard(shardOf(ino, this.#owners.length));
+    return Object.assign(callsOf, { ofShard, ofInode, everywhere });
   }
 
   async answer(name: string, args: readonly unknown[]): Promise<unknown> {

@@ -6,7 +6,7 @@ import type { ChangedPage, ChangedRecord, CutPair, History, Snapshot, SpanPage, 
 import { shownName } from "../check/paths.ts";
 import { withoutDrafts } from "../drafts/without-drafts.ts";
 import type { Shards } from "../shards/shards.ts";
-import type { Called } from "../shards/team.ts";
+import type { CallsOf } from "../shards/team.ts";
 import { likenessOf, marksOf } from "./likeness.ts";
 import type { InodeMarks } from "./likeness.ts";
 import { TreeDiff } from "./tree-diff.ts";
@@ -42,7 +42,7 @@ const changeBytes = 32;
 
 export class Diffs {
   readonly #parts: DiffsParts;
-  readonly #callsOf: (node: number) => Called<DiffCalls>;
+  readonly #callsOf: CallsOf<DiffCalls>;
 
   constructor(parts: DiffsParts) {
     const { shards } = parts;
@@ -60,15 +60,11 @@ export class Diffs {
     return {
       changes: (cuts, from) =>
         historyPage(shards.count, from, ({ shard, after }) =>
-          this.#of(shard).changedRecords(shard, { ...cuts, withDirectoryTimes: true }, after),
+          this.#callsOf.ofShard(shard).changedRecords(shard, { ...cuts, withDirectoryTimes: true }, after),
         ),
-      spans: (ino, cuts, from) => this.#of(shardOf(ino, shards.count)).changedSpans(ino, cuts, from),
+      spans: (ino, cuts, from) => this.#callsOf.ofInode(ino).changedSpans(ino, cuts, from),
       homes: (cut, inos) => Promise.all(inos.map(async (ino) => (await views.inode(cut, ino))?.home ?? null)),
     };
-  }
-
-  #of(shard: number): Called<DiffCalls> {
-    return this.#callsOf(this.#parts.shards.team.ownerOf(shard));
   }
 
   /**
@@ -76,7 +72,7 @@ export class Diffs {
    * Either may be the older one. The live tree may change meanwhile.
    */
   async *between(first: Snapshot, second: Snapshot | null, signal: AbortSignal): AsyncGenerator<DiffBatch, void, void> {
-    const { shards, clock } = this.#parts;
+    const { clock } = this.#parts;
     const views = withoutDrafts(this.#parts.views);
     const from = new ViewTree(views, first.cut, first.root);
     const to = new ViewTree(views, second?.cut ?? live, await this.#rootIn(second, first));
@@ -90,13 +86,13 @@ export class Diffs {
       signal.throwIfAborted();
     };
     const marksIn = ({ cut }: ViewTree, ino: InodeNumber, offsetBytes: number): Promise<InodeMarks | null> =>
-      this.#of(shardOf(ino, shards.count)).inodeMarks(cut, ino, offsetBytes);
+      this.#callsOf.ofInode(ino).inodeMarks(cut, ino, offsetBytes);
     const diff = new TreeDiff({
       views,
       from,
       to,
       records: this.#records(cuts, isBackward, onRead),
-      isModified: (ino) => this.#of(shardOf(ino, shards.count)).isModified(ino, cuts),
+      isModified: (ino) => this.#callsOf.ofInode(ino).isModified(ino, cuts),
       compare: (older, newer) =>
         likenessOf(async (offsetBytes) => {
           if (offsetBytes > 0) await onRead(1);
@@ -132,7 +128,7 @@ export class Diffs {
     for (let shard = 0; shard < this.#parts.shards.count; shard++) {
       let after: VersionId | null = null;
       do {
-        const page: ChangedPage = await this.#of(shard).changedRecords(shard, cuts, after);
+        const page: ChangedPage = await this.#callsOf.ofShard(shard).changedRecords(shard, cuts, after);
         await onRead(page.readCount);
         for (const one of page.records) yield isBackward && one.kind === "name" ? { ...one, older: one.newer, newer: one.older } : one;
         after = page.last;

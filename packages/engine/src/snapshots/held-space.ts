@@ -11,7 +11,7 @@ import { changeItemsMax, extentsNotIn, keyAfter, listVersionedKeys, ownerOfKey, 
 import type { Extent, KvKey, KvState, Region, Snapshot, VersionId } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { Shards } from "../shards/shards.ts";
-import type { Called } from "../shards/team.ts";
+import type { CallsOf } from "../shards/team.ts";
 import { pagesOf } from "../walk/pages.ts";
 import type { Pages } from "../walk/pages.ts";
 import { Rest, Walk } from "../walk/walk.ts";
@@ -87,7 +87,7 @@ function measure(state: KvState, key: KvKey): Measured[] {
 
 export class HeldSpace {
   readonly #parts: HeldSpaceParts;
-  readonly #callsOf: (node: number) => Called<HeldCalls>;
+  readonly #callsOf: CallsOf<HeldCalls>;
   readonly #counts = new Map<Shard, Count>();
   readonly #turns = new Serial();
   /** The pass that has not begun yet. */
@@ -123,7 +123,7 @@ export class HeldSpace {
    * their `ownBytes` would lack all that two of them share. It needs rules version 10.
    */
   async ofTenant(root: InodeNumber): Promise<number> {
-    const all = await Promise.all(this.#parts.shards.team.nodes.map((node) => this.#callsOf(node).heldByTenant(root)));
+    const all = await this.#callsOf.everywhere((calls) => calls.heldByTenant(root));
     return all.reduce((sum, bytes) => sum + bytes, 0);
   }
 

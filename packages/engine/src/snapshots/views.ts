@@ -7,10 +7,10 @@
 import { hash } from "node:crypto";
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { accessAclName, listDirectoryAt, live, shardOf } from "@cfs/namespace";
+import { accessAclName, listDirectoryAt, live } from "@cfs/namespace";
 import type { DirectoryPage, Dirent, Inode, KvState, ReadableState, Snapshot } from "@cfs/namespace";
 import type { Shards } from "../shards/shards.ts";
-import type { Called } from "../shards/team.ts";
+import type { CallsOf } from "../shards/team.ts";
 
 interface ViewCalls {
   viewInode(cut: number, ino: InodeNumber): Inode | null;
@@ -42,12 +42,10 @@ function stepOf(view: ReadableState, directory: InodeNumber, name: Name): Step |
 const depthMax = 100_000;
 
 export class Views {
-  readonly #shards: Shards;
-  readonly #callsOf: (node: number) => Called<ViewCalls>;
+  readonly #callsOf: CallsOf<ViewCalls>;
 
   constructor(shards: Shards) {
     const stateOf = (ino: InodeNumber): KvState => shards.ofInode(ino).state;
-    this.#shards = shards;
     this.#callsOf = shards.team.offer<ViewCalls>({
       viewInode: (cut, ino) => structuredClone(stateOf(ino).at(cut).inode(ino)),
       viewText: (cut, ino, name) => {
@@ -69,30 +67,26 @@ export class Views {
     });
   }
 
-  #of(ino: InodeNumber): Called<ViewCalls> {
-    return this.#callsOf(this.#shards.team.ownerOf(shardOf(ino, this.#shards.count)));
-  }
-
   inode(cut: number, ino: InodeNumber): Promise<Inode | null> {
-    return this.#of(ino).viewInode(cut, ino);
+    return this.#callsOf.ofInode(ino).viewInode(cut, ino);
   }
 
   /** An extended attribute, as UTF-8. It needs rules version 10. */
   xattrText(cut: number, ino: InodeNumber, name: string): Promise<string | null> {
-    return this.#of(ino).viewText(cut, ino, name);
+    return this.#callsOf.ofInode(ino).viewText(cut, ino, name);
   }
 
   dirent(cut: number, parent: InodeNumber, name: Name): Promise<Dirent | null> {
-    return this.#of(parent).viewDirent(cut, parent, name);
+    return this.#callsOf.ofInode(parent).viewDirent(cut, parent, name);
   }
 
   list(cut: number, parent: InodeNumber, cookie: number, limit: number): Promise<DirectoryPage> {
-    return this.#of(parent).viewList(cut, parent, cookie, limit);
+    return this.#callsOf.ofInode(parent).viewList(cut, parent, cookie, limit);
   }
 
   /** For each cut; null where the name is no directory, or the cut is gone. */
   steps(cuts: readonly number[], directory: InodeNumber, name: Name): Promise<(Step | null)[]> {
-    return this.#of(directory).viewSteps(cuts, directory, name);
+    return this.#callsOf.ofInode(directory).viewSteps(cuts, directory, name);
   }
 
   /** The name that the inode has in its home at the cut; null if the home is unknown or wrong. */
@@ -111,7 +105,7 @@ export class Views {
     for (let depth = 0; level.size > 0 && depth < depthMax; depth++) {
       const above: [InodeNumber, Snapshot][] = [];
       for (const [at, open] of level) {
-        const parents = await this.#of(at).viewParents(
+        const parents = await this.#callsOf.ofInode(at).viewParents(
           open.map(({ cut }) => cut),
           at,
         );

@@ -9,7 +9,7 @@ import type { Caller, Inode, KvState, TrashChange, TrashId, TrashSettings, Trash
 import type { Shard } from "@cfs/replication";
 import type { ListedTrash } from "@cfs/session/server";
 import type { Shards } from "../shards/shards.ts";
-import type { Called, CallsOf } from "../shards/team.ts";
+import type { CallsOf } from "../shards/team.ts";
 
 export interface DirectoryFacts extends Pick<Inode, "parent" | "home"> {
   readonly isLive: boolean;
@@ -130,16 +130,12 @@ export class TrashShards {
     return shardOf(ino, this.#shards.count);
   }
 
-  #of(shard: number): Called<TrashCalls> {
-    return this.#callsOf(this.#shards.team.ownerOf(shard));
-  }
-
   async shrink(share: number): Promise<void> {
     await this.#callsOf.everywhere((calls) => calls.trashShrink(share));
   }
 
   ofShard(shard: number, after: TrashId | null, limit: number): Promise<Scanned> {
-    return this.#of(shard).trashOfShard(shard, after, limit);
+    return this.#callsOf.ofShard(shard).trashOfShard(shard, after, limit);
   }
 
   /** An entry lies in the shard of its inode, so this asks all of them. The newest is the first. */
@@ -152,18 +148,18 @@ export class TrashShards {
   }
 
   entry(id: TrashId): Promise<ListedTrash | null> {
-    return this.#of(this.shardOf(id.ino)).trashEntry(id);
+    return this.#callsOf.ofInode(id.ino).trashEntry(id);
   }
 
   directory(ino: InodeNumber, caller: Caller): Promise<DirectoryFacts | null> {
-    return this.#of(this.shardOf(ino)).trashDirectory(ino, caller);
+    return this.#callsOf.ofInode(ino).trashDirectory(ino, caller);
   }
 
   /** Returns the entries that have gone. A transaction can keep one. */
   async purge(entries: readonly ListedTrash[]): Promise<ListedTrash[]> {
     const kept = new Set<string>();
     for (const [shard, own] of Map.groupBy(entries, ({ ino }) => this.shardOf(ino)))
-      for (const id of await this.#of(shard).trashPurge(shard, own)) kept.add(trashEntryKey(id));
+      for (const id of await this.#callsOf.ofShard(shard).trashPurge(shard, own)) kept.add(trashEntryKey(id));
     return entries.filter((entry) => !kept.has(trashEntryKey(entry)));
   }
 
@@ -177,7 +173,7 @@ export class TrashShards {
 
   /** The record counts, because the tier itself opens some time after the engine. */
   hasTier(): Promise<boolean> {
-    return this.#of(0).trashHasTier();
+    return this.#callsOf.ofShard(0).trashHasTier();
   }
 
   async sums(): Promise<TrashSums> {

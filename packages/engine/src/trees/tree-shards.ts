@@ -11,7 +11,7 @@ import { listDirectory, shardOf, treeItemsMax } from "@cfs/namespace";
 import type { KvState, TableChange, Tree, TreeChange, Amount } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { Shards } from "../shards/shards.ts";
-import type { Called, CallsOf } from "../shards/team.ts";
+import type { CallsOf } from "../shards/team.ts";
 import { pagesOf } from "../walk/pages.ts";
 
 /** The next entries of a directory that has a walk. */
@@ -116,7 +116,7 @@ export class TreeShards {
     await Promise.all(this.#shards.list.filter(isNext).map((shard) => changeTreesIn(shard, { kind: "table", ...change })));
     const behind = this.#shards.list.filter(({ state }) => state.trees.number < change.number);
     if (behind.length === 0) return;
-    const original = await wholeTable((after) => this.#of(0).treesPage(after));
+    const original = await wholeTable((after) => this.#callsOf.ofShard(0).treesPage(after));
     await Promise.all(behind.map((shard) => this.#catchUp(shard, original, change.number)));
   }
 
@@ -136,10 +136,6 @@ export class TreeShards {
     return shardOf(ino, this.#shards.count);
   }
 
-  #of(shard: number): Called<TreeCalls> {
-    return this.#callsOf(this.#shards.team.ownerOf(shard));
-  }
-
   /** The first shard has made this change. */
   async copy(change: TableChange): Promise<void> {
     await this.#callsOf.everywhere((calls) => calls.treesCopy(change, false));
@@ -151,12 +147,12 @@ export class TreeShards {
   }
 
   step(turn: number, shard: number, change: TreeChange): Promise<void> {
-    return this.#of(shard).treesStep(turn, shard, change);
+    return this.#callsOf.ofShard(shard).treesStep(turn, shard, change);
   }
 
   /** The slots of those inodes that would have another tenant in `tree`. All are of this shard. */
   async crossing(shard: number, inos: readonly InodeNumber[], tree: InodeNumber | 0): Promise<number[]> {
-    return this.#shards.first.state.trust().tenants.size === 0 ? [] : this.#of(shard).treesCrossing(inos, tree);
+    return this.#shards.first.state.trust().tenants.size === 0 ? [] : this.#callsOf.ofShard(shard).treesCrossing(inos, tree);
   }
 
   async walks(): Promise<WalkPage[]> {
@@ -169,6 +165,6 @@ export class TreeShards {
 
   /** Null: there is no such inode. */
   treeOf(ino: InodeNumber): Promise<InodeNumber | 0 | null> {
-    return this.#of(this.shardOf(ino)).treeOf(ino);
+    return this.#callsOf.ofInode(ino).treeOf(ino);
   }
 }

@@ -39,7 +39,7 @@ export class Collector {
   async round(): Promise<void> {
     const node = this.#node;
     const sizes = await this.#list();
-    const reports = await node.everywhere((calls) => calls.tierUses());
+    const reports = await node.callsOf.everywhere((calls) => calls.tierUses());
     const uses = Map.groupBy(
       reports.flatMap(({ blobs }) => blobs),
       ({ blob }) => blob,
@@ -56,7 +56,7 @@ export class Collector {
       const wasteBytes = (sizes.get(blobKey(blob)) ?? 0) - liveBytes;
       return wasteBytes > Math.max(liveBytes, wasteBytesMin) && !open.has(blobKey(blob)) ? blob : [];
     });
-    await node.everywhere((calls) => calls.tierCompact(thin));
+    await node.callsOf.everywhere((calls) => calls.tierCompact(thin));
   }
 
   /** Without a listing all garbage stays, and the search for lost objects asks for each one. */
@@ -118,7 +118,7 @@ export class Collector {
     await inParallel(uses, 8, async ([blob, own]) => {
       if (await isLost(blobKey(blob), Math.max(...own.map(({ endBytes }) => endBytes)))) lost.push(blob);
     });
-    const gone = lost.length === 0 ? [] : await this.#node.everywhere((calls) => calls.tierForget(lost));
+    const gone = lost.length === 0 ? [] : await this.#node.callsOf.everywhere((calls) => calls.tierForget(lost));
     return gone.flat().reduce((sum, { segmentBytes }) => sum + segmentBytes, 0);
   }
 }

@@ -77,7 +77,7 @@ export async function runDrill(node: TierNode, job: Job, sampleCount: number): P
   );
   if (settings.options.mode === "tiered") for (const [id, { blob }] of gaps) if (blob === null) gaps.delete(id);
   const damaged = [...gaps.values()].flatMap(({ blob }) => blob ?? []);
-  if (damaged.length > 0) await node.everywhere((calls) => calls.tierForget(damaged));
+  if (damaged.length > 0) await node.callsOf.everywhere((calls) => calls.tierForget(damaged));
   const missing = await filesWithGaps(shards, gaps, job.signal);
   const paths = await findPaths(shards, different, job.signal);
   return [
@@ -135,7 +135,7 @@ async function compare(node: TierNode, { shards, gaps, samples }: Restored, job:
     const restored = await digestOf(state, setReads({ ...host, kv, state, fetch }), sample).catch((reason: unknown) =>
       CfsError.from(reason).code === "NO_DATA" ? null : Promise.reject(reason),
     );
-    const live = restored === null ? null : await node.ofInode(sample.ino).tierDigest(sample);
+    const live = restored === null ? null : await node.callsOf.ofInode(sample.ino).tierDigest(sample);
     job.progress.doneBytes += windowBytes;
     if (live !== null) job.progress.fileCount++;
     if (live !== null && live !== restored) different.add(sample.ino);

@@ -86,7 +86,7 @@ export class SetKeeper {
   /** Whether the newest set has all changes. */
   async isCurrent(): Promise<boolean> {
     const { nowMs } = this.#node.tier;
-    const { changeCount } = sumOf(await this.#node.everywhere((calls) => calls.tierMark()));
+    const { changeCount } = sumOf(await this.#node.callsOf.everywhere((calls) => calls.tierMark()));
     if (changeCount === this.mark?.changeCount) this.safeMs = nowMs;
     return changeCount === this.mark?.changeCount;
   }
@@ -137,7 +137,7 @@ export class SetKeeper {
     if (this.#base !== "streams") {
       const chains = last === undefined || this.#base === "none" ? [] : await readChains(bucket, last).catch(nullIfDamaged);
       const byNode = Map.groupBy(chains ?? [], ({ shard }) => engine.shards.team.ownerOf(shard));
-      await this.#node.everywhere((calls, node) => calls.tierBegin(byNode.get(node) ?? []));
+      await this.#node.callsOf.everywhere((calls, node) => calls.tierBegin(byNode.get(node) ?? []));
     }
     // Only a set that succeeds leaves streams that can go on.
     else this.#base = "set";
@@ -150,16 +150,16 @@ export class SetKeeper {
     try {
       await node.tier.engine.inspection.whileQuiet(async () => {
         try {
-          await node.everywhere((calls) => calls.tierHold(true));
+          await node.callsOf.everywhere((calls) => calls.tierHold(true));
           timeMs = node.tier.nowMs;
-          marks = await node.everywhere((calls) => calls.tierCut());
+          marks = await node.callsOf.everywhere((calls) => calls.tierCut());
         } finally {
-          await node.everywhere((calls) => calls.tierHold(false));
+          await node.callsOf.everywhere((calls) => calls.tierHold(false));
         }
       });
-      shipped = await node.everywhere((calls) => calls.tierShip());
+      shipped = await node.callsOf.everywhere((calls) => calls.tierShip());
     } catch (reason) {
-      await node.everywhere((calls) => calls.tierDrop());
+      await node.callsOf.everywhere((calls) => calls.tierDrop());
       throw reason;
     }
     await this.#writeHead([nextSet(this.head?.sets.at(-1), shipped, timeMs)]);
