@@ -18,6 +18,7 @@ export { draftName, draftNameSource, isDraftIn, isDraftName, isDraftPath, isOldD
 export type { DraftKind } from "./drafts.ts";
 export { CfsError, errnoByCode } from "./errors.ts";
 export type { ErrorCode, ErrorDetails } from "./errors.ts";
+export { unless } from "./unless.ts";
 export { hasEnded } from "./process-end.ts";
 export { isInside, listCfsMounts, listMounts, mountAt, mustBeOutsideCfs, placeOf, splitSource, unescapeOctal } from "./mount-table.ts";
 export type { MountEntry, Place } from "./mount-table.ts";

@@ -3,11 +3,11 @@
  * admin calls. It needs no kernel mount, and follows no symbolic link.
  */
 import type { ConnectedVfs } from "@cfs/client";
-import { CfsError, rootInode } from "@cfs/core";
-import type { Clock, ErrorCode, InodeNumber, Name, Random } from "@cfs/core";
+import { rootInode, unless } from "@cfs/core";
+import type { Clock, InodeNumber, Name, Random } from "@cfs/core";
 import type { UnaryMethod } from "@cfs/rpc";
 import { namesIn } from "@cfs/vfs";
-import type { Attributes, Awaitable, Caller } from "@cfs/vfs";
+import type { Attributes, Caller } from "@cfs/vfs";
 import { refusal } from "../status.ts";
 import type { VolumeId } from "../volume-id.ts";
 
@@ -15,16 +15,6 @@ export const superuser: Caller = { uid: 0, gid: 0, pid: 0, groups: null };
 const callTimeoutMs = 120_000;
 /** A change of the leader takes less, and calls wait for it. */
 const awayMsMax = 5_000;
-
-/** Null if `work` fails with one of the codes. */
-export async function unless<Result>(codes: readonly ErrorCode[], work: () => Awaitable<Result>): Promise<Result | null> {
-  try {
-    return await work();
-  } catch (reason) {
-    if (codes.includes(CfsError.from(reason).code)) return null;
-    throw reason;
-  }
-}
 
 export function namesOf(path: string): Name[] {
   return Buffer.from(path).toString("latin1").split("/").slice(1) as Name[];

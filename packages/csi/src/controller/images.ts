@@ -5,10 +5,10 @@
  * Invariant: an image never shrinks, even if a stalled call goes on after a later one.
  */
 import { constants } from "node:fs";
-import { formatBytes } from "@cfs/core";
+import { formatBytes, unless } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { refusal } from "../status.ts";
-import { superuser, unless } from "./cluster-link.ts";
+import { superuser } from "./cluster-link.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 import { imageName } from "./layout.ts";
 

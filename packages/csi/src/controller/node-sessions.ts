@@ -7,10 +7,9 @@
  * Invariant: a session is evicted only after it was silent at each look for `fenceAfterMs`.
  */
 import { adminService } from "@cfs/api";
-import { Periodic } from "@cfs/core";
+import { Periodic, unless } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { quoted, refusal } from "../status.ts";
-import { unless } from "./cluster-link.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 
 interface Seen {

@@ -7,11 +7,11 @@
  */
 import { adminService } from "@cfs/api";
 import type { SnapshotInfo } from "@cfs/api";
+import { unless } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { viewSource } from "@cfs/vfs";
 import type { Snapshot } from "../generated/messages.ts";
 import { refusal } from "../status.ts";
-import { unless } from "./cluster-link.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 import { dataName, imageName } from "./layout.ts";
 import type { Kind, Layout, Place } from "./layout.ts";

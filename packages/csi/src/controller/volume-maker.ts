@@ -7,12 +7,12 @@
 import { adminService } from "@cfs/api";
 import type { SnapshotInfo } from "@cfs/api";
 import { restoreSnapshot } from "@cfs/client";
-import { CfsError } from "@cfs/core";
+import { CfsError, unless } from "@cfs/core";
 import type { InodeNumber, Logger, Name } from "@cfs/core";
 import type { CapacityRange } from "../generated/messages.ts";
 import { isPassing, refusal, statusOf } from "../status.ts";
 import { idBytesMax, parseVolumeId } from "../volume-id.ts";
-import { namesOf, superuser, unless } from "./cluster-link.ts";
+import { namesOf, superuser } from "./cluster-link.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 import { growImage, makeImage, mustSuitImages } from "./images.ts";
 import { dataName, imageName } from "./layout.ts";

@@ -5,11 +5,11 @@
  *
  * Invariant: neither a pod nor a tenant reaches a record. Of a copy only `Shape` is read.
  */
-import { rootInode } from "@cfs/core";
+import { rootInode, unless } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { refusal } from "../status.ts";
 import { readVolumeId } from "../volume-id.ts";
-import { namesOf, superuser, unless } from "./cluster-link.ts";
+import { namesOf, superuser } from "./cluster-link.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 import type { Kind, Layout, Place } from "./layout.ts";
 import { keyOf } from "./names.ts";

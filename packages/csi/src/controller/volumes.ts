@@ -4,11 +4,10 @@
  *
  * Invariant: each change may be repeated, also after a kill.
  */
-import { formatBytes } from "@cfs/core";
+import { formatBytes, unless } from "@cfs/core";
 import type { CapacityRange, Snapshot, Volume, VolumeEntry } from "../generated/messages.ts";
 import { refusal } from "../status.ts";
 import { parseVolumeId } from "../volume-id.ts";
-import { unless } from "./cluster-link.ts";
 import { Creations } from "./creations.ts";
 import { conflict, contentSourceOf, entryOf, foreign, missing } from "./replies.ts";
 import { isInRange, sizeFor } from "./requests.ts";

@@ -6,7 +6,7 @@
  */
 import { access, constants, realpath, stat, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
-import { CfsError, mustBeOutsideCfs, shellWord } from "@cfs/core";
+import { CfsError, mustBeOutsideCfs, shellWord, unless } from "@cfs/core";
 import { checkNew, Drive, readIdentity } from "@cfs/storage";
 import type { DriveOwner, DriveParts } from "@cfs/storage";
 
@@ -66,11 +66,7 @@ async function mustBeWritable(path: string): Promise<void> {
  */
 export async function openOrFormat(parts: DriveParts, path: string, owner: DriveOwner, removedIds: readonly string[]): Promise<Drive> {
   mustBeOutsideCfs([path]);
-  const identity = await readIdentity(parts.io, path).catch((reason: unknown) => {
-    const { code } = CfsError.from(reason);
-    if (code === "NOT_FOUND" || code === "NOT_DIRECTORY") return null;
-    throw reason;
-  });
+  const identity = await unless(["NOT_FOUND", "NOT_DIRECTORY"], () => readIdentity(parts.io, path));
   if (identity === null) {
     await checkNew(parts.io, path);
     await mustBeFit([path]);

@@ -5,7 +5,7 @@
  * Invariant: anybody can make a directory with the right name. So a path counts only if each
  * directory on it let all users pass at the cut, or the same users as the one that is there now.
  */
-import { CfsError, RecentMap, rootInode } from "@cfs/core";
+import { CfsError, RecentMap, rootInode, unless } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { live } from "@cfs/namespace";
 import type { Snapshot } from "@cfs/namespace";
@@ -49,13 +49,8 @@ export class SnapshotFolders {
     return [...same.map((snapshot) => ({ ...snapshot, ino: directory })), ...byPath].sort((one, other) => one.cut - other.cut);
   }
 
-  async #pathOf(directory: InodeNumber): Promise<string | null> {
-    try {
-      return await new ViewTree(this.#parts.views, live, rootInode).pathOfDirectory(directory);
-    } catch (reason) {
-      if (CfsError.from(reason).code === "NAME_TOO_LONG") return null;
-      throw reason;
-    }
+  #pathOf(directory: InodeNumber): Promise<string | null> {
+    return unless(["NAME_TOO_LONG"], () => new ViewTree(this.#parts.views, live, rootInode).pathOfDirectory(directory));
   }
 
   /** Those that cover the path, and those of deleted directories below it. */

@@ -6,7 +6,7 @@
  * writes an attribute of its own, and removes only earlier ones. So a gateway that has been
  * replaced cannot undo the reservation of its successor.
  */
-import { CfsError, Serial } from "@cfs/core";
+import { CfsError, Serial, unless } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { decodeReservation, encodeReservation, reservationPrefix, reservedFilesMax } from "@cfs/session";
 import type { Reservation } from "@cfs/session";
@@ -15,7 +15,6 @@ import { isLive } from "../shares/browsing-tree.ts";
 import { superuser } from "../shares/file-tree.ts";
 import type { FileId } from "../shares/file-tree.ts";
 import { inoOf } from "../shares/vfs-tree.ts";
-import { unless } from "../store/cluster-files.ts";
 import { exclusiveLock } from "./meeting-place.ts";
 import type { MeetingPlace } from "./meeting-place.ts";
 
@@ -117,14 +116,14 @@ export class LockReservation implements LockKeeper {
   }
 
   #read(name: string): Promise<Uint8Array | null> {
-    return unless("NO_DATA", () => this.#place.files.vfs.getXattr(this.#place.folder, name));
+    return unless(["NO_DATA"], () => this.#place.files.vfs.getXattr(this.#place.folder, name));
   }
 
   /** It reads first, so that an idle gateway takes no lease from the others. */
   async #remove(name: string): Promise<void> {
     const { files, folder } = this.#place;
     if ((await this.#read(name)) === null) return;
-    await unless("NO_DATA", () => files.vfs.removeXattr(folder, name, superuser));
+    await unless(["NO_DATA"], () => files.vfs.removeXattr(folder, name, superuser));
     await files.vfs.whenDurable(folder);
     await this.#spread();
   }

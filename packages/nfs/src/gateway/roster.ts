@@ -6,9 +6,8 @@
  * needed. A gateway that misses its own file or lock makes a new one, under a new name.
  */
 import { randomBytes } from "node:crypto";
-import { Periodic } from "@cfs/core";
+import { Periodic, unless } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { unless } from "../store/cluster-files.ts";
 import type { ClusterFile } from "../store/cluster-files.ts";
 import { exclusiveLock } from "./meeting-place.ts";
 import type { MeetingPlace } from "./meeting-place.ts";
@@ -45,7 +44,7 @@ export class Roster {
     const paths = await files.namesIn(folder);
     const offers = new Map<string, Offer>();
     for (const path of paths.filter((one) => one !== this.#own?.path).slice(0, gatewaysMax - 1)) {
-      const offer = await unless("STALE_HANDLE", () => unless("NOT_FOUND", () => this.#read(path)));
+      const offer = await unless(["NOT_FOUND", "STALE_HANDLE"], () => this.#read(path));
       if (offer !== null) offers.set(path, offer);
     }
     this.#parts.onOffers(offers.set("own", this.#offer));

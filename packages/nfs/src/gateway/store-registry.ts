@@ -10,7 +10,7 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { connectVfs, troublesOf } from "@cfs/client";
 import type { ConnectedVfs, SessionTroubles } from "@cfs/client";
-import { CfsError, formatAddress, gatewayFolders, rootInode } from "@cfs/core";
+import { CfsError, formatAddress, gatewayFolders, rootInode, unless } from "@cfs/core";
 import type { Clock, Logger, Name } from "@cfs/core";
 import { serverText } from "@cfs/rpc";
 import type { ServerAddress } from "@cfs/rpc";
@@ -298,12 +298,8 @@ async function storedKey(vfs: CachedVfs): Promise<Uint8Array | null> {
 }
 
 async function newKey(vfs: CachedVfs): Promise<Uint8Array> {
-  try {
-    await vfs.setXattr(vfs.root, keyName, randomBytes(keyBytes), onlyCreate, false, superuser);
-  } catch (reason) {
-    // Another gateway was first.
-    if (CfsError.from(reason).code !== "EXISTS") throw reason;
-  }
+  // Another gateway may have been first.
+  await unless(["EXISTS"], () => vfs.setXattr(vfs.root, keyName, randomBytes(keyBytes), onlyCreate, false, superuser));
   await vfs.syncAll();
   return vfs.getXattr(vfs.root, keyName);
 }

@@ -4,10 +4,10 @@
  * What gateways know of each other is below /.nfs-gateways in the same way.
  */
 import { constants } from "node:fs";
-import { CfsError, gatewayFolders, rootInode } from "@cfs/core";
-import type { ErrorCode, InodeNumber, Name } from "@cfs/core";
+import { CfsError, gatewayFolders, rootInode, unless } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
 import { namesIn } from "@cfs/vfs";
-import type { Awaitable, GuardedVfs } from "@cfs/vfs";
+import type { GuardedVfs } from "@cfs/vfs";
 import { superuser } from "../shares/file-tree.ts";
 import type { PackFolders, PackStore } from "./pack-store.ts";
 
@@ -18,16 +18,6 @@ export interface ClusterFile extends AsyncDisposable {
 
 const transferBytes = 1 << 20;
 const plainWrite = { killSetId: false, fromPageCache: false } as const;
-
-/** Null if the work fails with this code. */
-export async function unless<T>(code: ErrorCode, work: () => Awaitable<T>): Promise<T | null> {
-  try {
-    return await work();
-  } catch (reason) {
-    if (CfsError.from(reason).code === code) return null;
-    throw reason;
-  }
-}
 
 export class ClusterFiles implements PackStore, PackFolders {
   readonly vfs: GuardedVfs;
@@ -71,7 +61,7 @@ export class ClusterFiles implements PackStore, PackFolders {
         target: null,
         ...(last === "directory" && { beside: ino }),
       };
-      const made = node && (await unless("EXISTS", () => vfs.makeNode(ino, name, node, superuser)));
+      const made = node && (await unless(["EXISTS"], () => vfs.makeNode(ino, name, node, superuser)));
       const { attributes } = made ?? (await vfs.lookup(ino, name, superuser));
       vfs.forget((ino = attributes.ino), 1);
       if (attributes.uid !== 0)
@@ -134,7 +124,7 @@ export class ClusterFiles implements PackStore, PackFolders {
 
   read(name: string, offsetBytes: number, target: Uint8Array): Promise<number | null> {
     return this.#inSession(async () => {
-      await using file = await unless("NOT_FOUND", () => this.open(name, "read"));
+      await using file = await unless(["NOT_FOUND"], () => this.open(name, "read"));
       return file && (await this.readInto(file, offsetBytes, target));
     });
   }
@@ -142,9 +132,9 @@ export class ClusterFiles implements PackStore, PackFolders {
   delete(path: string): Promise<void> {
     const [folder = "", name = ""] = path.split("/");
     return this.#inSession(async () => {
-      const parent = await unless("NOT_FOUND", async () => this.#find(folder));
+      const parent = await unless(["NOT_FOUND"], async () => this.#find(folder));
       if (parent === null) return;
-      await unless("NOT_FOUND", () => this.vfs.unlink(parent, name as Name, superuser));
+      await unless(["NOT_FOUND"], () => this.vfs.unlink(parent, name as Name, superuser));
       await this.vfs.whenDurable(parent);
     });
   }
@@ -154,11 +144,11 @@ export class ClusterFiles implements PackStore, PackFolders {
   }
 
   async has(name: string): Promise<boolean> {
-    return (await unless("NOT_FOUND", () => this.#find(name))) !== null;
+    return (await unless(["NOT_FOUND"], () => this.#find(name))) !== null;
   }
 
   async namesIn(folder: string): Promise<string[]> {
-    const ino = await unless("NOT_FOUND", () => this.#find(folder));
+    const ino = await unless(["NOT_FOUND"], () => this.#find(folder));
     if (ino === null) return [];
     return (await namesIn(this.vfs, ino, superuser)).filter((name) => !name.startsWith(".")).map((name) => `${folder}/${name}`);
   }

@@ -4,9 +4,9 @@
  *
  * Invariant: the way follows no symbolic link, so a tenant cannot lead its keys to other files.
  */
-import { CfsError, shownText } from "@cfs/core";
+import { CfsError, shownText, unless } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import type { Entry, Vfs } from "@cfs/vfs";
+import type { Awaitable, Entry, Vfs } from "@cfs/vfs";
 import { findEntry, superuser } from "../store/walk.ts";
 
 /** As /tmp: each user can make buckets, and remove only the own ones. */
@@ -66,16 +66,9 @@ export class BucketRoots {
   }
 
   async #entry(parent: InodeNumber, name: Name, mode: number): Promise<Entry> {
-    try {
-      return await this.#vfs.lookup(parent, name, superuser);
-    } catch (reason) {
-      if (CfsError.from(reason).code !== "NOT_FOUND") throw reason;
-    }
-    try {
-      return await this.#vfs.makeNode(parent, name, { kind: "directory", mode, umask: 0, rdev: 0, target: null }, superuser);
-    } catch (reason) {
-      if (CfsError.from(reason).code !== "EXISTS") throw reason;
-      return await this.#vfs.lookup(parent, name, superuser);
-    }
+    const lookUp = (): Awaitable<Entry> => this.#vfs.lookup(parent, name, superuser);
+    const node = { kind: "directory", mode, umask: 0, rdev: 0, target: null } as const;
+    const found = await unless(["NOT_FOUND"], lookUp);
+    return found ?? (await unless(["EXISTS"], () => this.#vfs.makeNode(parent, name, node, superuser))) ?? (await lookUp());
   }
 }
