@@ -69,7 +69,7 @@ export type {
 } from "./lease.ts";
 export type { NamesMark, NewNamesAnswer } from "./new-names.ts";
 export { pause, stopStep, waitAtMost } from "./waits.ts";
-export { wallMs } from "./wall-ms.ts";
+export { msOf, wallMs } from "./wall-ms.ts";
 export { firstNotBefore } from "./binary-search.ts";
 export { BackOff } from "./back-off.ts";
 export { inParallel, slicesOf } from "./in-parallel.ts";

@@ -4,7 +4,7 @@
  *
  * Invariants: walks take a tenth of the time at most. The list of candidates is bounded.
  */
-import { formatBytes, isDefect } from "@cfs/core";
+import { formatBytes, isDefect, wallMs } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { keepItemsMax, live } from "@cfs/namespace";
 import type { CacheDirectory, Usage } from "@cfs/namespace";
@@ -79,8 +79,7 @@ export class Caches {
   }
 
   get #nowMs(): number {
-    const { sec, nsec } = this.#parts.clock.wallTime();
-    return sec * 1000 + Math.floor(nsec / 1e6);
+    return wallMs(this.#parts.clock);
   }
 
   get reports(): CacheReport[] {

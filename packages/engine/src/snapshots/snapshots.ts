@@ -5,7 +5,7 @@
  * a cut only when no snapshot names it. A cut that an epoch has left without a name is void, and
  * the next coordinator has it dropped.
  */
-import { CfsError, RecentMap, Serial, waitAtMost } from "@cfs/core";
+import { CfsError, RecentMap, Serial, waitAtMost, wallMs } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
 import { listSnapshots, live, rulesWithSnapshots, snapshotsMax, treesMax } from "@cfs/namespace";
 import type { Snapshot, SnapshotChange } from "@cfs/namespace";
@@ -167,8 +167,7 @@ export class Snapshots {
       this.#hasVoidCuts = true;
       let timeMs = 0;
       const unflushed = await sessions().whileFlushed(() => {
-        const { sec, nsec } = clock.wallTime();
-        timeMs = sec * 1000 + Math.floor(nsec / 1e6);
+        timeMs = wallMs(clock);
         return this.#cut(cut);
       }, this.#over.signal);
       const { root, path } = await findRoot(cut, unflushed);

@@ -7,6 +7,7 @@
  *
  * In each case the permissions of the files decide the rest. Only grants that are in force count.
  */
+import { wallMs } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import type { Caller } from "@cfs/vfs";
 import type { S3Caller } from "../auth/caller.ts";
@@ -19,7 +20,6 @@ import { S3Error } from "../http/s3-error.ts";
 import { Setting } from "../rules/setting.ts";
 import type { Access } from "../store/hooks.ts";
 import type { Bucket, Store } from "../store/store.ts";
-import { msOf } from "../store/times.ts";
 import { superuser } from "../store/walk.ts";
 import { lockHeaders } from "../versions/lock-rules.ts";
 import { asksToBypass } from "../versions/versioned-objects.ts";
@@ -182,7 +182,7 @@ export class Admission {
       case "aws:securetransport":
         return String(isSecure);
       case "aws:currenttime":
-        return new Date(msOf(this.#clock.wallTime())).toISOString();
+        return new Date(wallMs(this.#clock)).toISOString();
       case "aws:referer":
         return headers.get("referer");
       case "aws:useragent":

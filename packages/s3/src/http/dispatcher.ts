@@ -4,11 +4,10 @@
  * Invariant: an operation runs only for a verified key, or after an interceptor has admitted the
  * request as public. A read-only key reaches neither with a change.
  */
-import { assert, type Clock } from "@cfs/core";
+import { assert, type Clock, wallMs } from "@cfs/core";
 import type { AccessKey, KeyRing } from "../auth/caller.ts";
 import { claimOf, sessionTokenOf } from "../auth/request-signature.ts";
 import { findKey } from "../auth/signer.ts";
-import { msOf } from "../store/times.ts";
 import { isForSts, parseKeyWish, stsAction, stsBodyBytesMax, stsResponse, type TokenService } from "../sts/sts-request.ts";
 import { bodyClaimsOf } from "./body-claims.ts";
 import type { Exchange } from "./exchange.ts";
@@ -90,7 +89,7 @@ export class Dispatcher {
     }
   }
 
-  readonly #nowMs = (): number => msOf(this.#parts.clock.wallTime());
+  readonly #nowMs = (): number => wallMs(this.#parts.clock);
 
   async dispatch(exchange: Exchange, facts: RequestFacts): Promise<S3Response> {
     const { method = "", url = "", rawHeaders } = exchange.incoming;

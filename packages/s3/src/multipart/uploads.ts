@@ -11,7 +11,7 @@
  * The directory is in the shard of its key, and so are its parts. They can share their extents with
  * the object.
  */
-import { CfsError, inParallel } from "@cfs/core";
+import { CfsError, inParallel, wallMs } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, Name, Random } from "@cfs/core";
 import { isSealed } from "@cfs/namespace";
 import type { Attributes, SortedEntry } from "@cfs/vfs";
@@ -20,7 +20,6 @@ import { durably } from "../store/durably.ts";
 import { findHidden, makeHidden, privateDirectory } from "../store/hidden.ts";
 import type { Bucket } from "../store/store.ts";
 import { recordName } from "../store/stored-object.ts";
-import { msOf } from "../store/times.ts";
 import { despiteRaces, findEntry, hasCode, isGone, superuser } from "../store/walk.ts";
 import { damaged, decodeStored, storedBytes, storedName, writeStored } from "../store/xattrs.ts";
 import { isUploadRecord } from "./upload-record.ts";
@@ -137,7 +136,7 @@ export function createUpload(
 ): Promise<string> {
   const { vfs } = bucket;
   const create = async (): Promise<string> => {
-    const record: UploadRecord = { ...wanted, startMs: msOf(clock.wallTime()) };
+    const record: UploadRecord = { ...wanted, startMs: wallMs(clock) };
     const id = newId(record.startMs, random);
     const parent = await makeHidden(bucket, folder);
     if ((await vfs.getAttributes(parent, false)).attributes.nlink - 2 >= uploadsMax)

@@ -6,7 +6,7 @@
  * two gateways that sweep at once do no harm. One lock only spares them the double work.
  */
 import { hash } from "node:crypto";
-import { inParallel, isDefect } from "@cfs/core";
+import { inParallel, isDefect, msOf, wallMs } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import type { Operation } from "../http/operation.ts";
 import { S3Error } from "../http/s3-error.ts";
@@ -17,7 +17,7 @@ import { removeObject } from "../store/remove.ts";
 import type { Bucket, Store } from "../store/store.ts";
 import { objectOf } from "../store/stored-object.ts";
 import type { StoredObject } from "../store/stored-object.ts";
-import { dayMs, msOf } from "../store/times.ts";
+import { dayMs } from "../store/times.ts";
 import { superuser } from "../store/walk.ts";
 import { asOnlyRunner, readProgress, writeProgress } from "../versions/bucket-locks.ts";
 import { History } from "../versions/history.ts";
@@ -89,7 +89,7 @@ class Sweep {
     this.#bucket = bucket;
     this.#text = text;
     this.#rules = rules;
-    this.#nowMs = msOf(parts.clock.wallTime());
+    this.#nowMs = wallMs(parts.clock);
   }
 
   async run(): Promise<void> {
@@ -208,7 +208,7 @@ class Sweep {
 export async function sweepBucket(parts: SweepParts, bucket: Bucket): Promise<void> {
   const stored = await lifecycleSetting.read(bucket);
   if (stored === null) return;
-  const stamp = `${Math.floor(msOf(parts.clock.wallTime()) / dayMs)} ${hash("sha256", stored.text)}`;
+  const stamp = `${Math.floor(wallMs(parts.clock) / dayMs)} ${hash("sha256", stored.text)}`;
   const isDone = async (): Promise<boolean> => (await readProgress(bucket, "swept")) === stamp;
   if (await isDone()) return;
   await asOnlyRunner(bucket, "lifecycle", async () => {

@@ -1,10 +1,10 @@
 /** The operations for versioning and object lock. */
+import { wallMs } from "@cfs/core";
 import type { Interceptor, Operation, S3Request, S3Response } from "../http/operation.ts";
 import { S3Error } from "../http/s3-error.ts";
 import { ownBucket, settingOperations } from "../rules/setting-operations.ts";
 import { mustOwn } from "../store/store.ts";
 import type { Bucket, Store } from "../store/store.ts";
-import { msOf } from "../store/times.ts";
 import { despiteRaces } from "../store/walk.ts";
 import { readXml } from "../xml/xml-reader.ts";
 import { xmlDocument, xmlResponse } from "../xml/xml-writer.ts";
@@ -71,7 +71,7 @@ async function changeLock({ store, clock }: Parts, request: S3Request, change: L
   await despiteRaces(() => ownVersion(history, request));
   return changeHistory(history, async () => {
     const version = await ownVersion(history, request);
-    const nowMs = msOf(clock.wallTime());
+    const nowMs = wallMs(clock);
     await writeLock(history, version, change(await readLock(bucket, version), bucket, nowMs), nowMs);
     return { headers: { "x-amz-version-id": version.id } };
   });
@@ -148,7 +148,7 @@ export function versionOperations(parts: Parts): Operation[] {
 export function lockInterceptor({ store, clock }: Parts): Interceptor {
   const checked: Interceptor["intercept"] = async (request, next) => {
     const bucket = await store.bucket(request.caller, request.bucket);
-    const lock = lockOfNew(request.headers, (await lockSetting.read(bucket))?.value ?? null, msOf(clock.wallTime()));
+    const lock = lockOfNew(request.headers, (await lockSetting.read(bucket))?.value ?? null, wallMs(clock));
     checkLockOfTenant(lock.retention, request.caller.tenant);
     if (request.key.endsWith("/")) throw folderHasNoLock();
     return next(request);

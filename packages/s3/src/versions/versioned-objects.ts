@@ -4,6 +4,7 @@
  * An old version lies outside the directories whose permissions once guarded it. So only the owner
  * of the bucket, and the owner of the version, may read it.
  */
+import { wallMs } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { mayRead } from "@cfs/namespace";
 import { S3Error } from "../http/s3-error.ts";
@@ -17,7 +18,6 @@ import type { OpenObject } from "../store/open-object.ts";
 import { mustOwn } from "../store/store.ts";
 import type { Bucket } from "../store/store.ts";
 import type { StoredObject } from "../store/stored-object.ts";
-import { msOf } from "../store/times.ts";
 import { despiteRaces } from "../store/walk.ts";
 import { History } from "./history.ts";
 import type { LockFiles, Version } from "./history.ts";
@@ -180,6 +180,6 @@ export class VersionedObjects {
   }
 
   #nowMs(): number {
-    return msOf(this.#parts.clock.wallTime());
+    return wallMs(this.#parts.clock);
   }
 }

@@ -6,7 +6,7 @@
  * Invariant: a former winner stays until the other site cannot choose it any more.
  */
 import { hash } from "node:crypto";
-import { CfsError, draftName } from "@cfs/core";
+import { CfsError, draftName, msOf } from "@cfs/core";
 import type { InodeNumber, Name, Serial } from "@cfs/core";
 import { live } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
@@ -18,7 +18,7 @@ import { nullOn, partsOf } from "./contents.ts";
 import { Edit } from "./edit.ts";
 import { acrossBorders } from "./free-space.ts";
 import type { Node, Place } from "./item-format.ts";
-import { contentTagOf, msOf, nodeOf } from "./nodes.ts";
+import { contentTagOf, nodeOf } from "./nodes.ts";
 import type { ReplicaPorts, ReplicaSettings } from "./ports.ts";
 import { SharedTree } from "./shared-tree.ts";
 import type { Scrap } from "./site-drafts.ts";

@@ -6,7 +6,7 @@
  * inode itself tells, also after a crash, whether a program has changed it.
  */
 import { hash } from "node:crypto";
-import { draftName, RecentMap } from "@cfs/core";
+import { draftName, msOf, RecentMap } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { isKeptTop, isSealed, live, nameCookie } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
@@ -17,7 +17,7 @@ import type { Version } from "./conflict-folder.ts";
 import { Downloads } from "./downloads.ts";
 import { Edit } from "./edit.ts";
 import type { Node, Place } from "./item-format.ts";
-import { changedMsOf, contentTagOf, ctimeOf, isSameTime, mergeAttributes, msOf, nodeOf } from "./nodes.ts";
+import { changedMsOf, contentTagOf, ctimeOf, isSameTime, mergeAttributes, nodeOf } from "./nodes.ts";
 import type { Ask } from "./peer.ts";
 import type { SiteConflict } from "./ports.ts";
 import { Refusal, Refusals, sealedRefusal } from "./refusals.ts";

@@ -1,4 +1,5 @@
 /** Reads, compares and merges the attributes of inodes. */
+import { msOf } from "@cfs/core";
 import { isOwnXattr, openElsewhereName } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { markOf } from "@cfs/vfs";
@@ -7,10 +8,6 @@ import type { Node, Xattr } from "./item-format.ts";
 
 /** An inode must fit into a message. Names are sorted, so ACLs come before those of users. */
 const xattrBytesMax: number = 2 << 20;
-
-export function msOf({ sec, nsec }: Time): number {
-  return sec * 1000 + Math.floor(nsec / 1e6);
-}
 
 export function ctimeOf({ ctimeSec, ctimeNsec }: Inode): Time {
   return { sec: ctimeSec, nsec: ctimeNsec };

@@ -4,7 +4,7 @@
  *
  * Invariant: the other site hears only of a cursor that is durable.
  */
-import { BackOff, CfsError, pause, Serial, waitAtMost } from "@cfs/core";
+import { BackOff, CfsError, pause, Serial, waitAtMost, wallMs } from "@cfs/core";
 import { counterpart, roleAdvice } from "../pair.ts";
 import { ConflictFolder } from "./conflict-folder.ts";
 import { nullOn } from "./contents.ts";
@@ -14,7 +14,6 @@ import { idMapOf } from "./id-map.ts";
 import { holdsData, localChanges, weighChanges } from "./local-changes.ts";
 import { failureOf, replyShapes, requestShape } from "./message-format.ts";
 import type { Failure, Hello, Offer, Request, Result } from "./message-format.ts";
-import { msOf } from "./nodes.ts";
 import { OpenFiles } from "./open-files.ts";
 import { mustGoOn, Peer } from "./peer.ts";
 import { messageBytesMax } from "./ports.ts";
@@ -210,7 +209,7 @@ export class Replica implements SiteReplica {
 
   /** Null while the link is down. */
   async #greet({ store, ports }: Site, signal: AbortSignal, mustLook = false): Promise<Hello | null> {
-    const sentMs = msOf(ports.clock.wallTime());
+    const sentMs = wallMs(ports.clock);
     const asked = this.#peer.asker(store.cursor, signal, false)<"hello">({ type: "hello", hasNews: this.#hasNews, mustLook });
     this.#hasNews = false;
     const heard = await asked.catch((reason: unknown) => {
@@ -219,7 +218,7 @@ export class Replica implements SiteReplica {
     });
     if (heard === null) return null;
     // The least skew that explains the answer, so a slow link is no wrong clock.
-    this.#skewMs = Math.max(heard.timeMs - msOf(ports.clock.wallTime()), Math.min(0, heard.timeMs - sentMs));
+    this.#skewMs = Math.max(heard.timeMs - wallMs(ports.clock), Math.min(0, heard.timeMs - sentMs));
     this.#heard = heard;
     this.#behindMs = this.#isInSync ? null : (this.#behindMs ?? this.#nowMs);
     return heard;
@@ -252,7 +251,7 @@ export class Replica implements SiteReplica {
     const { store, ports } = site;
     if (!(await hasRoot(site))) return this.#followPath(site);
     if (offer !== null) {
-      const [round, stampMs] = [store.cursor.round + 1, Math.max(store.cursor.stampMs + 1, msOf(ports.clock.wallTime()))];
+      const [round, stampMs] = [store.cursor.round + 1, Math.max(store.cursor.stampMs + 1, wallMs(ports.clock))];
       await store.save({ round, phase: "merging", offer, stampMs, donePages: 0, doneBytes: 0, owesAnswer: store.cursor.base === 0 });
     }
     const end = new AbortController();
@@ -273,7 +272,7 @@ export class Replica implements SiteReplica {
       wantsTurn: this.#waiting !== null || cursor.problem !== null,
       isWorking: phase === "merging" || (phase === "holding" && cursor.owesAnswer),
       lagBytes: (phase === "merging" ? Math.max(0, offer.dataBytes - counts.doneBytes) : 0) + (this.#waiting?.bytes ?? 0),
-      timeMs: msOf(ports.clock.wallTime()),
+      timeMs: wallMs(ports.clock),
       problem: this.#error === null ? cursor.problem : failureOf(this.#error),
     };
   }

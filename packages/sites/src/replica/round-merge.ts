@@ -2,7 +2,7 @@
  * Applies a round of the other site, one item after the other. Pages, bytes and records are fetched
  * ahead. After a crash it goes on from the cursor.
  */
-import { inParallel, RecentMap, rootInode } from "@cfs/core";
+import { inParallel, msOf, RecentMap, rootInode } from "@cfs/core";
 import type { ErrorCode, InodeNumber } from "@cfs/core";
 import { isCached, isImmutable, isSealed } from "@cfs/namespace";
 import { markOf } from "@cfs/vfs";
@@ -15,7 +15,7 @@ import { mergeDrop, sweepAside } from "./merge-drop.ts";
 import { PutMerge } from "./merge-put.ts";
 import { Merge } from "./merge.ts";
 import type { ItemRef } from "./message-format.ts";
-import { isSameTime, msOf, mtimeOf } from "./nodes.ts";
+import { isSameTime, mtimeOf } from "./nodes.ts";
 import { mustGoOn } from "./peer.ts";
 import type { Ask } from "./peer.ts";
 import { refusalCodes, refusalOf } from "./refusals.ts";
