@@ -5,7 +5,7 @@
  * each level, and lifts what lies deeper than `levelsMax`. Passes that free nothing take a tenth of
  * the time at most.
  */
-import { discardsInode, formatCount, isDefect } from "@cfs/core";
+import { counted, discardsInode, isDefect } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { live, rulesWithDiscards } from "@cfs/namespace";
 import { shownName } from "../check/paths.ts";
@@ -49,8 +49,6 @@ const restMsMax = 60_000;
 const patienceMs = 600_000;
 /** Further trees get no rest and no warning. */
 const stuckMax = 10_000;
-
-const filesText = (count: number): string => (count === 1 ? "1 file" : `${formatCount(count)} files`);
 
 export class Discarder {
   readonly #parts: DiscarderParts;
@@ -111,8 +109,8 @@ export class Discarder {
     this.#stuck.delete(top.ino);
     if ((lockedCount + openCount === 0 && guard === "") || this.#stuck.size >= stuckMax) return;
     const causes = [
-      lockedCount > 0 && `${filesText(lockedCount)} that retention, a legal hold or a flag protects`,
-      openCount > 0 && `${filesText(openCount)} that a program has open`,
+      lockedCount > 0 && `${counted(lockedCount, "file")} that retention, a legal hold or a flag protects`,
+      openCount > 0 && `${counted(openCount, "file")} that a program has open`,
       guard !== "" && guard,
     ];
     const text = `the discarded directory ${shownName(await placeOf(views, top.name))} still has ${causes.filter(Boolean).join(", and ")}`;

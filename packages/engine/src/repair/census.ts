@@ -142,8 +142,7 @@ export class Census {
   }
 
   #lower(own: Tolerance): void {
-    const { drives, nodes, domains } = this.tolerance ?? own;
-    this.tolerance = { drives: Math.min(drives, own.drives), nodes: Math.min(nodes, own.nodes), domains: Math.min(domains, own.domains) };
+    this.tolerance = lowerOf(this.tolerance ?? own, own);
   }
 
   /** Returns whether the segment can be read. */

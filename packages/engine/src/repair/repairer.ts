@@ -229,7 +229,7 @@ export class Repairer {
       this.#problems.set(keyOf(task), {
         segment: task.segment,
         fragment: task.fragment,
-        reason: error.message.slice(error.code.length + 2),
+        reason: error.text,
       });
       this.#parts.logger.error("a fragment could not be repaired", {
         segment: task.segment,

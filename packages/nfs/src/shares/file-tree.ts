@@ -120,8 +120,3 @@ export interface FileTree {
   statistics(id: FileId): Awaitable<FileSystemStatistics>;
   openLocks(id: FileId, isReadOnly: boolean): Awaitable<OwnerLocks>;
 }
-
-/** Goes on at once if the value is there. */
-export function andThen<T, U>(value: Awaitable<T>, use: (value: T) => Awaitable<U>): Awaitable<U> {
-  return value instanceof Promise ? value.then(use) : use(value);
-}

@@ -6,7 +6,7 @@
 import { appendFileSync } from "node:fs";
 import { flushCompileCache } from "node:module";
 import { setTimeout as delay } from "node:timers/promises";
-import { CfsError, jsonLogger, type Logger, systemClock, writeToStderr } from "@cfs/core";
+import { CfsError, jsonLogger, type Logger, silentLogger, systemClock, writeToStderr } from "@cfs/core";
 import { fileTime, guardExit } from "@cfs/native";
 import { type Config, readConfig } from "../config.ts";
 import { loadStore } from "../load-store.ts";
@@ -52,11 +52,7 @@ async function whenUnlocked<T>(open: () => Promise<T>): Promise<T> {
 
 async function inspect(config: Config): Promise<Answer> {
   using _locks = await lockDrives(config);
-  const store = await loadStore(
-    config,
-    clock,
-    jsonLogger(() => undefined, "error"),
-  );
+  const store = await loadStore(config, clock, silentLogger);
   if (store.catalog.seq === 0)
     throw refusal(
       "NOT_FOUND",

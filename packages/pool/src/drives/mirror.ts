@@ -5,23 +5,13 @@
  * the commit that holds the change. After a crash jobs/check-names.ts makes up for the missed ones.
  * Invariant: no call replaces or removes a file that is not a body.
  */
-import { constants } from "node:fs";
 import type { InodeNumber } from "@cfs/core";
-import { accessAclName, defaultAclName, type FileKind } from "@cfs/namespace";
+import { typeBitsByKind } from "@cfs/fuse";
+import { accessAclName, defaultAclName } from "@cfs/namespace";
 import type { Body } from "../catalog/body.ts";
 import type { Item, Link, Tree } from "../catalog/tree.ts";
 import type { Drive } from "./drive.ts";
 import type { Drives } from "./drives.ts";
-
-export const typeBits: Readonly<Record<FileKind, number>> = {
-  file: constants.S_IFREG,
-  directory: constants.S_IFDIR,
-  symlink: constants.S_IFLNK,
-  character: constants.S_IFCHR,
-  block: constants.S_IFBLK,
-  fifo: constants.S_IFIFO,
-  socket: constants.S_IFSOCK,
-};
 
 /** XFS shows each ACL under a second name. A write to that name would bring an old ACL back. */
 export function isAclAlias(name: string): boolean {
@@ -58,7 +48,7 @@ export class Mirror {
   }
 
   makeDirectory(item: Item, drive: Drive): void {
-    drive.names.make(drive.root, this.#tree.pathOf(item.links[0]), typeBits.directory | 0o700);
+    drive.names.make(drive.root, this.#tree.pathOf(item.links[0]), typeBitsByKind.directory | 0o700);
     // The drive passes the default ACL of the parent on, also to a directory that was moved there.
     if (this.#tree.xattr(item.inode.parent as InodeNumber, defaultAclName) !== null)
       for (const name of [accessAclName, defaultAclName]) if (item.xattrs?.has(name) !== true) this.xattr(item, name, [drive]);
@@ -72,8 +62,8 @@ export class Mirror {
     const body = item.body as Body;
     const drive = this.#drives.of(body);
     if (kind !== "file") {
-      drive.names.make(drive.root, body.directory, typeBits.directory | 0o700);
-      drive.names.make(drive.root, body.path, typeBits[kind], rdev, target);
+      drive.names.make(drive.root, body.directory, typeBitsByKind.directory | 0o700);
+      drive.names.make(drive.root, body.path, typeBitsByKind[kind], rdev, target);
     }
     this.#allXattrs(item, drive);
     this.#tree.changed.add(item);

@@ -7,12 +7,13 @@
 import type { BigIntStats } from "node:fs";
 import { readlink } from "node:fs/promises";
 import { CfsError, inParallel, type Name, shellWord } from "@cfs/core";
+import { typeBitsByKind } from "@cfs/fuse";
 import { type FileKind, fileKinds } from "@cfs/namespace";
 import { FileBatch } from "@cfs/native/files";
 import type { Body } from "../catalog/body.ts";
 import { blankInode, type Item, type Link } from "../catalog/tree.ts";
 import type { Drive } from "../drives/drive.ts";
-import { isAclAlias, typeBits } from "../drives/mirror.ts";
+import { isAclAlias } from "../drives/mirror.ts";
 import { bytePath, pathBelow, shownPath } from "../paths.ts";
 import type { Pool } from "../pool.ts";
 import { mustSucceed, refusal } from "../refusal.ts";
@@ -227,7 +228,7 @@ class Import {
 
   #newItem({ status, target, xattrs }: Found): Item {
     const { catalog } = this.#pool;
-    const kind = fileKinds.find((one) => typeBits[one] === Number(status.mode & 0o170000n)) as FileKind;
+    const kind = fileKinds.find((one) => typeBitsByKind[one] === Number(status.mode & 0o170000n)) as FileKind;
     const inode = blankInode(catalog.newInodeNumber(), kind, Number(status.rdev), target);
     [inode.mode, inode.uid, inode.gid] = [Number(status.mode & 0o7777n), Number(status.uid), Number(status.gid)];
     if (kind !== "directory") inode.sizeBytes = Number(status.size);

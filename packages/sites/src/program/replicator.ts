@@ -6,9 +6,9 @@ import { CfsError, replicatorMountpoint, Serial, waitAtMost } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
 import { clusterSecurity } from "@cfs/rpc";
 import type { ClientSecurity } from "@cfs/rpc";
-import type { Caller } from "@cfs/vfs";
 import { conflictsListedMax } from "../protocol.ts";
 import type { Orders, ReplicatorCalls } from "../protocol.ts";
+import { superuser } from "../replica/edit.ts";
 import type { Verification } from "../replica/ports.ts";
 import { invite, join } from "./pairing.ts";
 import { SharedDirectory } from "./shared-directory.ts";
@@ -19,7 +19,6 @@ export interface ReplicatorParts extends Omit<SharedParts, "connected" | "orders
 }
 
 const refreshWaitMs = 1_500;
-const superuser: Caller = { uid: 0, gid: 0, pid: 0, groups: [] };
 
 export class Replicator implements ReplicatorCalls {
   readonly #parts: SharedParts;
