@@ -26,18 +26,14 @@ export interface DriveReturnParts extends Pick<DriveParts, "io" | "random"> {
   readonly logger: Logger;
 }
 
-export interface DriveReturnOptions {
-  /** Between two looks; and the wait after a first failure. */
-  readonly lookMs: number;
-  /** The wait after each further failure is so many times the one before, */
-  readonly waitFactor: number;
-  /** at most this. */
-  readonly waitMsMax: number;
-  /** A failure counts for this long. */
-  readonly rememberMs: number;
-}
-
-export const driveReturnDefaults: DriveReturnOptions = { lookMs: 3_000, waitFactor: 4, waitMsMax: 3_600_000, rememberMs: 86_400_000 };
+/** Between two looks; and the wait after a first failure. */
+const lookMs = 3_000;
+/** The wait after each further failure is so many times the one before, */
+const waitFactor = 4;
+/** at most this. */
+const waitMsMax = 3_600_000;
+/** A failure counts for this long. */
+const rememberMs = 86_400_000;
 
 interface History {
   /** Times of failures, oldest first. */
@@ -47,18 +43,15 @@ interface History {
 
 export class DriveReturn {
   readonly #parts: DriveReturnParts;
-  readonly #options: DriveReturnOptions;
   readonly #histories = new Map<string, History>();
   /** Drives that are looked at: one that hangs is not asked twice. */
   readonly #looks = new Map<string, Promise<void>>();
   readonly #rounds: Periodic;
   #isClosed = false;
 
-  constructor(parts: DriveReturnParts, options: DriveReturnOptions = driveReturnDefaults) {
+  constructor(parts: DriveReturnParts) {
     this.#parts = parts;
-    this.#options = options;
-    const { lookMs: intervalMs } = options;
-    this.#rounds = new Periodic(parts, { intervalMs, failure: "looking for lost drives failed" }, () => this.#look());
+    this.#rounds = new Periodic(parts, { intervalMs: lookMs, failure: "looking for lost drives failed" }, () => this.#look());
   }
 
   start(): void {
@@ -67,7 +60,6 @@ export class DriveReturn {
 
   /** The drive was taken out of service. */
   noteFailure(driveId: string): void {
-    const { lookMs, waitFactor, waitMsMax, rememberMs } = this.#options;
     const nowMs = this.#parts.clock.monotonicMs();
     const recent = (this.#histories.get(driveId)?.failuresMs ?? []).filter((atMs) => nowMs - atMs < rememberMs);
     const waitMs = Math.min(waitMsMax, lookMs * waitFactor ** recent.length);

@@ -16,20 +16,16 @@ import type { Clock, Logger, SteadyClock } from "@cfs/core";
 import { lacksSpace, probeDrive, readIdentity } from "@cfs/storage";
 import type { Drive, DriveParts } from "@cfs/storage";
 
-export interface DriveWatchOptions {
-  /** Between two glances at what is under way. */
-  readonly tickMs: number;
-  /** Every so many ticks each drive is looked at. */
-  readonly lookTicks: number;
-  /** Every so many looks a block is written and read back as well. */
-  readonly probeLooks: number;
-  /** A look that takes longer makes a drive a silent one. */
-  readonly silentMs: number;
-  /** That long one drive may be silent while others answer. */
-  readonly timeoutMs: number;
-}
-
-export const driveWatchDefaults: DriveWatchOptions = { tickMs: 500, lookTicks: 4, probeLooks: 5, silentMs: 1_000, timeoutMs: 8_000 };
+/** Between two glances at what is under way. */
+const tickMs = 500;
+/** Every so many ticks each drive is looked at. */
+const lookTicks = 4;
+/** Every so many looks a block is written and read back as well. */
+const probeLooks = 5;
+/** A look that takes longer makes a drive a silent one. */
+const silentMs = 1_000;
+/** That long one drive may be silent while others answer. */
+const timeoutMs = 8_000;
 
 export interface DriveWatchParts extends Pick<DriveParts, "io" | "random"> {
   readonly clock: Clock;
@@ -58,7 +54,6 @@ const toldMs = 3_000;
 
 export class DriveWatch {
   readonly #parts: DriveWatchParts;
-  readonly #options: DriveWatchOptions;
   /** What is under way, at most one for each drive. */
   readonly #looks = new Map<Drive, Look>();
   readonly #rounds: Periodic;
@@ -68,11 +63,9 @@ export class DriveWatch {
   #isTold = false;
   #isClosed = false;
 
-  constructor(parts: DriveWatchParts, options: DriveWatchOptions = driveWatchDefaults) {
+  constructor(parts: DriveWatchParts) {
     this.#parts = parts;
-    this.#options = options;
-    const { tickMs: intervalMs } = options;
-    this.#rounds = new Periodic(parts, { intervalMs, failure: "looking at the drives failed" }, () => this.#tick());
+    this.#rounds = new Periodic(parts, { intervalMs: tickMs, failure: "looking at the drives failed" }, () => this.#tick());
   }
 
   start(): void {
@@ -87,7 +80,6 @@ export class DriveWatch {
   }
 
   #tick(): void {
-    const { lookTicks, probeLooks } = this.#options;
     const write = this.#parts.write();
     const isStuck = write !== null && write === this.#write;
     this.#write = write;
@@ -101,7 +93,6 @@ export class DriveWatch {
   #lookAt(drive: Drive, mustProbe: boolean): void {
     if (this.#looks.has(drive)) return;
     const { clock, driveClock } = this.#parts;
-    const { timeoutMs } = this.#options;
     const cancel = driveClock.after(timeoutMs, () =>
       this.#failed(drive, new CfsError("TIMED_OUT", `${drive.path} has not answered for ${timeoutMs} ms while other drives did`)),
     );
@@ -145,7 +136,7 @@ export class DriveWatch {
     const { clock, driveClock, drives, logger } = this.#parts;
     const nowMs = clock.monotonicMs();
     const begins = drives().map((drive) => this.#looks.get(drive)?.beganMs ?? nowMs);
-    const isSilent = begins.length > 0 && begins.every((beganMs) => nowMs - beganMs >= this.#options.silentMs);
+    const isSilent = begins.length > 0 && begins.every((beganMs) => nowMs - beganMs >= silentMs);
     if (!isSilent) return this.#answered();
     if (!driveClock.isStopped) {
       driveClock.stop();
