@@ -87,8 +87,6 @@ export interface ReplicaStatus {
   readonly lagMs: number;
   /** What is left of the round under way, and what has changed here since. */
   readonly lagBytes: number;
-  /** Their clock minus ours. Null before the first answer. */
-  readonly skewMs: number | null;
   readonly peerRole: Role | null;
   /** Taken after the last round that has arrived completely. */
   readonly snapshot: string | null;
@@ -99,7 +97,6 @@ export interface ReplicaStatus {
   /** Since the start of this replica. Bytes are those of files. */
   readonly receivedBytes: number;
   readonly sentBytes: number;
-  readonly receivedEntries: number;
 }
 
 export interface Verification {

@@ -318,16 +318,6 @@ test("a round that names inodes outside neither changes nor fetches them", async
   expect([isSent, b.sentBytes, await bed.on(b, (shell) => shell.tree("out"))]).toEqual([true, 0, { "out/secret": "secret" }]);
 });
 
-test("the status tells a wrong clock from a slow link", async () => {
-  const bed = await Bed.with();
-  bed.delayUs = 400_000;
-  await bed.pass(3);
-  expect(Math.abs(replicaOf(bed.a).status().skewMs ?? 1)).toBe(0);
-  bed.b.host.process.drift.wallOffsetMs = 30_000;
-  await bed.pass(3);
-  expect(bed.sites.map((site) => Math.round((replicaOf(site).status().skewMs ?? 0) / 1_000))).toEqual([30, -30]);
-});
-
 test("behind a refresh, the status knows a change of either site", async () => {
   const bed = await Bed.with();
   for (const site of bed.sites) {

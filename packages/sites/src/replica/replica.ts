@@ -51,7 +51,6 @@ export class Replica implements SiteReplica {
   #site: Site | null = null;
   #source: Source | null = null;
   #heard: Hello | null = null;
-  #skewMs: number | null = null;
   #error: CfsError | null = null;
   #snapshot: string | null = null;
   /** Local changes that no round has yet. */
@@ -67,7 +66,7 @@ export class Replica implements SiteReplica {
   #wake: PromiseWithResolvers<void> = Promise.withResolvers();
 
   constructor(ports: ReplicaPorts, settings: ReplicaSettings, rules: ReplicaRules = standardRules) {
-    const counts = { receivedBytes: 0, sentBytes: 0, receivedEntries: 0, doneBytes: 0 };
+    const counts = { receivedBytes: 0, sentBytes: 0, doneBytes: 0 };
     this.#parts = { ports, settings, rules, ids: idMapOf(settings), counts };
     this.#peer = new Peer(ports);
     this.#behindMs = this.#nowMs;
@@ -208,8 +207,7 @@ export class Replica implements SiteReplica {
   }
 
   /** Null while the link is down. */
-  async #greet({ store, ports }: Site, signal: AbortSignal, mustLook = false): Promise<Hello | null> {
-    const sentMs = wallMs(ports.clock);
+  async #greet({ store }: Site, signal: AbortSignal, mustLook = false): Promise<Hello | null> {
     const asked = this.#peer.asker(store.cursor, signal, false)<"hello">({ type: "hello", hasNews: this.#hasNews, mustLook });
     this.#hasNews = false;
     const heard = await asked.catch((reason: unknown) => {
@@ -217,8 +215,6 @@ export class Replica implements SiteReplica {
       return null;
     });
     if (heard === null) return null;
-    // The least skew that explains the answer, so a slow link is no wrong clock.
-    this.#skewMs = Math.max(heard.timeMs - wallMs(ports.clock), Math.min(0, heard.timeMs - sentMs));
     this.#heard = heard;
     this.#behindMs = this.#isInSync ? null : (this.#behindMs ?? this.#nowMs);
     return heard;
@@ -319,7 +315,7 @@ export class Replica implements SiteReplica {
 
   status(): ReplicaStatus {
     const [site, heard, isInSync, { linkError, heardMs }] = [this.#site, this.#heard, this.#isInSync, this.#peer];
-    const { receivedBytes, sentBytes, receivedEntries } = this.#parts.counts;
+    const { receivedBytes, sentBytes } = this.#parts.counts;
     const own = site && this.#hello(site);
     const lead = (own?.round ?? 0) - (heard?.round ?? own?.round ?? 0);
     const unread = lead === 0 ? null : (lead > 0 ? own : heard)?.offer;
@@ -332,7 +328,6 @@ export class Replica implements SiteReplica {
       round: own?.round ?? 0,
       lagMs: isInSync ? 0 : this.#nowMs - sinceMs,
       lagBytes: (own?.lagBytes ?? 0) + (heard?.lagBytes ?? 0) + (unread?.dataBytes ?? 0),
-      skewMs: this.#skewMs,
       peerRole: heard?.role ?? null,
       snapshot: this.#snapshot,
       conflictCount: site?.conflicts.count ?? 0,
@@ -340,7 +335,6 @@ export class Replica implements SiteReplica {
       peerProblem: errorOf(heard?.problem),
       receivedBytes,
       sentBytes,
-      receivedEntries,
     };
   }
 

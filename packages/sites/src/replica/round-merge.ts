@@ -88,7 +88,6 @@ export class RoundMerge {
         outcomes.push(outcome);
         owesAnswer ||= outcome !== "same";
         counts.doneBytes = Math.min(afterBytes, store.cursor.offer.dataBytes);
-        if (outcome === "taken") counts.receivedEntries++;
       }
       await store.received.put(donePages, encode(receiptShape, { page: bytes, outcomes }));
     }

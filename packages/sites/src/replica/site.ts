@@ -11,7 +11,6 @@ import type { Store } from "./store.ts";
 export interface Counts {
   receivedBytes: number;
   sentBytes: number;
-  receivedEntries: number;
   /** Of the round that is being merged. */
   doneBytes: number;
 }
