@@ -5,11 +5,11 @@
 import { adminCallNames, adminCalls, adminService, nodeCalls } from "@cfs/api";
 import type { AdminService } from "@cfs/api";
 import { CfsError, isDefect, pause } from "@cfs/core";
-import type { Clock } from "@cfs/core";
+import type { NodeCallsParts } from "@cfs/drives";
 import type { Replicas } from "@cfs/engine";
 import { isPassing } from "@cfs/engine";
 import { addressOf, UnaryClient } from "@cfs/rpc";
-import type { CallContext, ClientSecurity, Handlers, ServerStreamMethod, UnaryMethod } from "@cfs/rpc";
+import type { CallContext, Handlers, ServerStreamMethod, UnaryMethod } from "@cfs/rpc";
 import { lastingScrub } from "./lasting-scrub.ts";
 import type { NodeCard } from "./node-book.ts";
 import type { PeerLinks } from "./peers/peer-links.ts";
@@ -19,14 +19,9 @@ export type OwnCalls = Pick<Handlers<AdminService>, keyof typeof nodeCalls>;
 /** What the coordinator answers for all. */
 export type ServingCalls = Omit<Handlers<AdminService>, keyof OwnCalls>;
 
-export interface ServingCallsParts {
+export interface ServingCallsParts extends NodeCallsParts {
   readonly replicas: Pick<Replicas, "leader" | "self" | "changed" | "voters">;
   readonly isUp: (node: number) => boolean;
-  readonly clock: Clock;
-  /** With which this node calls others; null without certificates. */
-  readonly security: () => ClientSecurity | null;
-  /** HOST:PORT of a node; null where it is not known. */
-  readonly addressOf: (node: number) => string | null;
   /** Why this node, as the coordinator, cannot begin an epoch; empty when nothing is known. */
   readonly problem: () => string;
   /** Counts a call that a new epoch would interrupt. */

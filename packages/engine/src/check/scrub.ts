@@ -21,6 +21,7 @@ import type { Segment } from "@cfs/namespace";
 import { fragmentBlockBytes } from "@cfs/storage";
 import type { Damage } from "@cfs/storage";
 import type { Overview } from "../overview.ts";
+import type { RepairProblem } from "../repair/repairer.ts";
 import { AbsentDrives } from "./absent-drives.ts";
 import type { ComparedShards, Comparer } from "./comparer.ts";
 import { filesIn, furtherFiles, heldFiles } from "./damaged-files.ts";
@@ -50,12 +51,9 @@ const damagedMax = 10_000;
 const cursorDamagedMax = 100;
 const cursorMs = 500;
 
-interface Damaged {
-  readonly segment: SegmentId;
-  readonly fragment: number;
+interface Damaged extends RepairProblem {
   /** Which drive it was on, and its directory. */
   readonly where: string;
-  readonly reason: string;
 }
 
 class ScrubRun {

@@ -8,16 +8,11 @@
  * nothing.
  */
 import { wallMs } from "@cfs/core";
-import type { Clock, Random } from "@cfs/core";
 import { createAuthority, fingerprintOf, lifetimes } from "@cfs/trust";
 import { keyNumberMax } from "../link/messages.ts";
 import type { KeyCard } from "../link/messages.ts";
 import type { Pair } from "../pair.ts";
-
-interface KeyParts {
-  readonly clock: Clock;
-  readonly random: Random;
-}
+import type { PairingParts } from "./pairing.ts";
 
 export function keyCardOf({ own, nextOwn = null, keyNumber = 0, peerNextFingerprint = "" }: Pair): KeyCard {
   const next = nextOwn === null ? "" : fingerprintOf(nextOwn.certificate);
@@ -29,7 +24,7 @@ function followPeer({ peerFingerprint, peerNextFingerprint = "" }: Pair, { prese
   return present === peerFingerprint && next !== "" && next !== peerNextFingerprint ? { peerNextFingerprint: next } : {};
 }
 
-async function renewOwn({ clock, random }: KeyParts, pair: Pair, peer: KeyCard): Promise<Partial<Pair>> {
+async function renewOwn({ clock, random }: PairingParts, pair: Pair, peer: KeyCard): Promise<Partial<Pair>> {
   const { nextOwn = null, keyNumber = 0, keySinceMs = 0, wantsNewKey = false } = pair;
   const nowMs = Math.floor(wallMs(clock));
   if (nextOwn !== null)
@@ -45,6 +40,6 @@ async function renewOwn({ clock, random }: KeyParts, pair: Pair, peer: KeyCard):
 }
 
 /** What to store next. Without a card, as from release 0.2.0, the keys stay. */
-export async function nextKeyStep(parts: KeyParts, pair: Pair, peer: KeyCard | undefined): Promise<Partial<Pair>> {
+export async function nextKeyStep(parts: PairingParts, pair: Pair, peer: KeyCard | undefined): Promise<Partial<Pair>> {
   return peer === undefined ? {} : { ...followPeer(pair, peer), ...(await renewOwn(parts, pair, peer)) };
 }
