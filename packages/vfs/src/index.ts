@@ -1,5 +1,4 @@
 /** POSIX semantics once, for every front end. */
-export { andThen } from "./and-then.ts";
 export { CachedVfs } from "./cached-vfs.ts";
 export type { CachedVfsParts } from "./cached-vfs-parts.ts";
 export { cacheBudgetDefaults } from "./cache/partial-state.ts";

@@ -7,11 +7,10 @@
  */
 import * as fs from "node:fs";
 import type { Clock, Logger, Name } from "@cfs/core";
-import { andThen } from "@cfs/vfs";
 import type { Awaitable, Caller, FileSystemStatistics, NewNode, ReadResult, Time } from "@cfs/vfs";
 import { nameBytesMax } from "../limits.ts";
 import type { RecordMemory } from "../rpc/record-format.ts";
-import { superuser } from "../shares/file-tree.ts";
+import { andThen, superuser } from "../shares/file-tree.ts";
 import type {
   FileId,
   FileRange,

@@ -7,11 +7,11 @@
 import { crc32 } from "node:zlib";
 import { RecentMap } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { andThen } from "@cfs/vfs";
 import type { Awaitable } from "@cfs/vfs";
 import type { CallCounts } from "../call-counts.ts";
 import { senderOf } from "../kerberos/flavors.ts";
 import type { Principal } from "../kerberos/flavors.ts";
+import { andThen } from "../shares/file-tree.ts";
 import { acceptStatus, authDenial, authStatus, beginReply, readCall } from "./message-format.ts";
 import type { CallHeader, Credentials, GssCredential } from "./message-format.ts";
 import { XdrError, XdrReader, XdrWriter } from "./xdr-format.ts";

@@ -8,9 +8,10 @@
 import { CfsError } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { live } from "@cfs/namespace";
-import { andThen, shownNumberOf, snapshotsName } from "@cfs/vfs";
+import { shownNumberOf, snapshotsName } from "@cfs/vfs";
 import type { Awaitable, Caller, FileSystemStatistics, NewNode, ReadResult, SnapshotFile, SnapshotFiles, SnapshotPlace } from "@cfs/vfs";
 import { refusal } from "../status.ts";
+import { andThen } from "./file-tree.ts";
 import type { FileId, FileRange, FileStatus, FileTree, Found, Listed, OwnerLocks, StatusChange, XattrChange } from "./file-tree.ts";
 import { setIdBits } from "./shared-file.ts";
 import { inoOf } from "./vfs-tree.ts";

@@ -120,3 +120,8 @@ export interface FileTree {
   statistics(id: FileId): Awaitable<FileSystemStatistics>;
   openLocks(id: FileId, isReadOnly: boolean): Awaitable<OwnerLocks>;
 }
+
+/** Goes on at once if the value is there. With that of @cfs/vfs, disk threads would load it all. */
+export function andThen<T, U>(value: Awaitable<T>, use: (value: T) => Awaitable<U>): Awaitable<U> {
+  return value instanceof Promise ? value.then(use) : use(value);
+}

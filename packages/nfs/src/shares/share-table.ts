@@ -1,7 +1,6 @@
 /** All shares of a gateway. Every call reaches its files here, so every call is checked. */
 import { RecentMap } from "@cfs/core";
 import type { Logger } from "@cfs/core";
-import { andThen } from "@cfs/vfs";
 import type { Awaitable } from "@cfs/vfs";
 import { nobody } from "../kerberos/accounts.ts";
 import { flavorsFrom, isWeaker, senderOf } from "../kerberos/flavors.ts";
@@ -10,6 +9,7 @@ import { KerberosRefusals } from "../kerberos/refusals.ts";
 import type { Call, Peer } from "../rpc/dispatcher.ts";
 import { refusal, statusOf } from "../status.ts";
 import type { Status } from "../status.ts";
+import { andThen } from "./file-tree.ts";
 import type { FileId } from "./file-tree.ts";
 import { tagBytes } from "./share.ts";
 import type { Share } from "./share.ts";

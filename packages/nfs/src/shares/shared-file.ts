@@ -3,12 +3,11 @@
  * names, permissions, the borders of the share, and when a change must be durable.
  */
 import type { Name } from "@cfs/core";
-import { andThen } from "@cfs/vfs";
 import type { Awaitable, FileKind, NewNode, ReadResult } from "@cfs/vfs";
 import { fileBytesMax, nameBytesMax, transferBytesMax } from "../limits.ts";
 import { refusal, statusOf } from "../status.ts";
 import type { Status } from "../status.ts";
-import { mayExecute, mayRead, mayWrite, superuser } from "./file-tree.ts";
+import { andThen, mayExecute, mayRead, mayWrite, superuser } from "./file-tree.ts";
 import type { FileId, FileRange, FileStatus, FileTree, Found, Listed, StatusChange, XattrChange } from "./file-tree.ts";
 import { noId } from "./share.ts";
 import type { Share, ShareCaller } from "./share.ts";

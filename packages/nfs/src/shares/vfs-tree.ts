@@ -5,11 +5,10 @@
  */
 import { CfsError, inodeOfStat, RecentMap, rootInode, shardKeyOf, statInode } from "@cfs/core";
 import type { FileLock, InodeNumber, Name } from "@cfs/core";
-import { andThen } from "@cfs/vfs";
 import type { Awaitable, Caller, Entry, FileSystemStatistics, Finding, GuardedVfs, NewNode, ReadResult, Rejection } from "@cfs/vfs";
 import { XdrWriter } from "../rpc/xdr-format.ts";
 import { refusal, statusOf } from "../status.ts";
-import { superuser } from "./file-tree.ts";
+import { andThen, superuser } from "./file-tree.ts";
 import type { FileId, FileRange, FileStatus, FileTree, Found, Listed, OwnerLocks, StatusChange, XattrChange } from "./file-tree.ts";
 import { VfsLocks } from "./vfs-locks.ts";
 

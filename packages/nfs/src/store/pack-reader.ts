@@ -8,9 +8,9 @@ import { CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { locate, runOf } from "@cfs/namespace";
 import type { KvState, Piece } from "@cfs/namespace";
-import { andThen } from "@cfs/vfs";
 import type { Awaitable, ReadResult } from "@cfs/vfs";
 import type { BufferPool } from "../rpc/buffer-pool.ts";
+import { andThen } from "../shares/file-tree.ts";
 import type { Pack, PlacedBlock } from "./pack-format.ts";
 import type { Packs } from "./packs.ts";
 

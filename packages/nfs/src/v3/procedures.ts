@@ -3,13 +3,12 @@
  * it gets that file. It writes what follows the status of a success, or throws.
  * The frequent ones make no promise unless they must wait.
  */
-import { andThen } from "@cfs/vfs";
 import type { Awaitable } from "@cfs/vfs";
 import { fileBytesMax, linkCountMax, listingBytesMax, nameBytesMax, transferBytesMax } from "../limits.ts";
 import type { Call } from "../rpc/dispatcher.ts";
 import type { XdrWriter } from "../rpc/xdr-format.ts";
 import { createFile, readVerifier } from "../shares/create-file.ts";
-import { mayRead, mayWrite } from "../shares/file-tree.ts";
+import { andThen, mayRead, mayWrite } from "../shares/file-tree.ts";
 import { readDevice, readKind } from "../shares/file-types.ts";
 import type { ShareTable } from "../shares/share-table.ts";
 import type { SharedFile } from "../shares/shared-file.ts";
