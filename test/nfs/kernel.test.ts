@@ -74,19 +74,15 @@ async function failedCases(version: keyof typeof guests, share: string): Promise
   const partOf = (name: string): number => (isLimitOfNfs(name, "3") ? 2 : isLimitOfNfs(name, "4.2") ? 0 : all.indexOf(name) % 4);
   const names = isLong ? possible : possible.filter((name) => !heavy.test(name) && partOf(name) === part);
   copyFileSync(program, join(guests[version].directory, share));
+  const place = `/mnt/${share}/cases-${version}`;
+  const { stdout } = await guests[version].run(`mkdir ${place}; $SHARED/${share} ${place} ${names.join(" ")}`, 2_400_000);
   const results = new Map<string, CaseResult>();
-  const failed = (): string[] => names.filter((name) => (results.get(name)?.status ?? "fail") === "fail");
-  // Some cases give another process 100 ms, which a guest on a busy machine can miss.
-  for (let attempt = 0; attempt < 3 && failed().length > 0; attempt++) {
-    if (attempt > 0) console.warn(`NFS ${version}, ${share}: repeating ${failed().join(" ")}`);
-    const place = `/mnt/${share}/${version}-${attempt}`;
-    const { stdout } = await guests[version].run(`mkdir ${place}; $SHARED/${share} ${place} ${failed().join(" ")}`, 2_400_000);
-    for (const result of stdout.trim().split("\n").map(parseResult)) results.set(result.name, result);
-  }
+  for (const result of stdout.trim().split("\n").map(parseResult)) results.set(result.name, result);
+  const failed = names.filter((name) => (results.get(name)?.status ?? "fail") === "fail");
   console.log(
     `NFS ${version}, ${share}: ${names.filter((name) => results.get(name)?.status === "pass").length} of ${names.length} cases pass`,
   );
-  return failed().map((name) => `${version} ${share} ${name}: ${results.get(name)?.detail}`);
+  return failed.map((name) => `${version} ${share} ${name}: ${results.get(name)?.detail}`);
 }
 
 describe.skipIf(whyNot !== null)("the client of Linux", () => {
