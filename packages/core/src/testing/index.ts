@@ -1,2 +1,3 @@
-/** What tests of all packages take instead of the machine. */
+/** The clocks of tests and benchmarks in all packages. */
 export { ManualClock } from "./manual-clock.ts";
+export { scriptClock } from "./script-clock.ts";

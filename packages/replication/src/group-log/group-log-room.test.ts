@@ -1,5 +1,6 @@
 /** A drive without room: appends wait and go on, the log says so, and nothing is lost by it. */
 import { CfsError } from "@cfs/core";
+import { ManualClock } from "@cfs/core/testing";
 import { expect, test } from "vitest";
 import { noUpdate } from "../group-log.ts";
 import type { GroupUpdate } from "../group-log.ts";
@@ -7,7 +8,7 @@ import type { GroupUpdate } from "../group-log.ts";
 import { FaultyIo, MemoryIo, seededRandom } from "@cfs/storage";
 import type { FaultRule, Io } from "@cfs/storage";
 import type { FileGroupLog } from "./group-log.ts";
-import { appended, created, openLog, settle, snapshotOf, StillClock, viewOf } from "../testing/log-bed.ts";
+import { appended, created, openLog, settle, snapshotOf, viewOf } from "../testing/log-bed.ts";
 
 type Meta = NonNullable<GroupUpdate["snapshot"]>["meta"];
 
@@ -25,14 +26,14 @@ function stateOf(promise: Promise<void>): { text: string } {
 
 interface Bed {
   readonly io: FaultyIo;
-  readonly clock: StillClock;
+  readonly clock: ManualClock;
   readonly log: FileGroupLog;
   next: number;
 }
 
 async function started(io: Io, rules: readonly FaultRule[] = []): Promise<Bed> {
   const faulty = new FaultyIo({ io });
-  const clock = new StillClock();
+  const clock = new ManualClock({ startMs: 0 });
   const log = await openLog(faulty, { fileBytes }, clock);
   await log.append([created(1)]);
   await settle();
@@ -59,7 +60,7 @@ async function filled(bed: Bed): Promise<{ text: string }> {
 
 async function again(bed: Bed): Promise<void> {
   for (let retry = 0; retry < 3; retry++) {
-    bed.clock.advance();
+    bed.clock.advance(1_000);
     await settle();
   }
 }
@@ -154,7 +155,7 @@ test("a write that finds no space is done again at the same place", async () => 
   await again(bed);
   expect([waiting.text, bed.log.room]).toEqual(["waits", "none"]);
   bed.io.setRules([]);
-  bed.clock.advance();
+  bed.clock.advance(1_000);
   await settle();
   expect([waiting.text, bed.log.room, bed.log.isFull]).toEqual(["done", "enough", false]);
   await append(bed);

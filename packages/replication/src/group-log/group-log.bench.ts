@@ -14,7 +14,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { silentLogger } from "@cfs/core";
-import type { Clock } from "@cfs/core";
+import { scriptClock as clock } from "@cfs/core/testing";
 import { noUpdate } from "../group-log.ts";
 import { crc32c } from "@cfs/native";
 
@@ -22,14 +22,6 @@ import { Journal, RingIo } from "@cfs/storage";
 import type { JournalDrive } from "@cfs/storage";
 import { FileGroupLog } from "./group-log.ts";
 
-const clock: Clock = {
-  wallTime: () => ({ sec: Math.floor(Date.now() / 1000), nsec: 0 }),
-  monotonicMs: () => performance.now(),
-  after: (delayMs, callback) => {
-    const timer = setTimeout(callback, delayMs);
-    return () => clearTimeout(timer);
-  },
-};
 const random = { next: Math.random, bytes: (target: Uint8Array): Uint8Array => (target.set(randomBytes(target.length)), target) };
 const ids = { clusterId: "c".repeat(32), nodeId: "a".repeat(32) };
 const copies = Number(process.argv[3] ?? 3);

@@ -1,6 +1,7 @@
 /** What tests of the group log share: logs on a memory drive with small files, updates in short form, and a view of the log to compare. */
 import { silentLogger } from "@cfs/core";
 import type { Clock } from "@cfs/core";
+import { ManualClock } from "@cfs/core/testing";
 import type { GroupUpdate } from "../group-log.ts";
 import { noUpdate } from "../group-log.ts";
 
@@ -21,33 +22,6 @@ export const small: GroupLogOptions = {
   cacheBytes: 32 << 10,
 };
 
-/** Time stands still but for `advance`. */
-export class StillClock implements Clock {
-  #timers: (() => void)[] = [];
-  #nowMs = 0;
-
-  wallTime(): { readonly sec: number; readonly nsec: number } {
-    return { sec: 0, nsec: 0 };
-  }
-
-  monotonicMs(): number {
-    return this.#nowMs;
-  }
-
-  after(_delayMs: number, callback: () => void): () => void {
-    this.#timers.push(callback);
-    return () => {
-      this.#timers = this.#timers.filter((other) => other !== callback);
-    };
-  }
-
-  /** A second passes, and all timers are due. */
-  advance(): void {
-    this.#nowMs += 1000;
-    for (const callback of this.#timers.splice(0)) callback();
-  }
-}
-
 /** Lets everything happen that can happen without time passing: a log that failed leaves work on its drive behind. */
 export async function settle(): Promise<void> {
   for (let round = 0; round < 50; round++) await new Promise((resolve) => setImmediate(resolve));
@@ -55,7 +29,11 @@ export async function settle(): Promise<void> {
 
 let seed = 1;
 
-export async function openLog(io: Io, options: Partial<GroupLogOptions> = {}, clock: Clock = new StillClock()): Promise<FileGroupLog> {
+export async function openLog(
+  io: Io,
+  options: Partial<GroupLogOptions> = {},
+  clock: Clock = new ManualClock({ startMs: 0 }),
+): Promise<FileGroupLog> {
   const all = { ...small, ...options };
   for (const { path } of all.drives) await io.makeDirectory(path);
   await io.syncDirectory("/");

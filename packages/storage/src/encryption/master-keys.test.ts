@@ -1,9 +1,9 @@
 import { systemClock } from "@cfs/core";
 import type { CfsError } from "@cfs/core";
+import { ManualClock } from "@cfs/core/testing";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 
-import { HandClock } from "../journal/testing/journal-bed.ts";
 import { parseMasterKeys, readMasterKeys } from "./master-keys.ts";
 import type { KeySource } from "./master-keys.ts";
 
@@ -57,7 +57,7 @@ test.each([hex, key.toString("base64")])("the key %s in place of its file is not
 });
 
 test("a command that hangs is given up", async () => {
-  const clock = new HandClock();
+  const clock = new ManualClock({ startMs: 0 });
   const reading = readMasterKeys(clock, { command: "sleep 1000" });
   clock.advance(30_000);
   await expect(reading).rejects.toThrow("has not ended within 30 s");

@@ -11,22 +11,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { silentLogger } from "@cfs/core";
-import type { Clock } from "@cfs/core";
+import { scriptClock as clock } from "@cfs/core/testing";
 import { loadAddon } from "@cfs/native";
 
 import { RingIo } from "../device/ring-io.ts";
 import { crc32cTable } from "./crc32c.ts";
 import type { Crc32c } from "./journal-format.ts";
 import { Journal } from "./journal.ts";
-
-const clock: Clock = {
-  wallTime: () => ({ sec: Math.floor(Date.now() / 1000), nsec: 0 }),
-  monotonicMs: () => performance.now(),
-  after: (delayMs, callback) => {
-    const timer = setTimeout(callback, delayMs);
-    return () => clearTimeout(timer);
-  },
-};
 
 const crc32c: Crc32c = (loadAddon() as { crc32c?: Crc32c }).crc32c ?? crc32cTable;
 const copies = Number(process.argv[3] ?? 3);

@@ -8,18 +8,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { silentLogger } from "@cfs/core";
-import type { Clock } from "@cfs/core";
 
+import { scriptClock as clock } from "@cfs/core/testing";
 import { MirroredKv } from "./mirrored-kv.ts";
 
-const clock: Clock = {
-  wallTime: () => ({ sec: 0, nsec: 0 }),
-  monotonicMs: () => performance.now(),
-  after: (delayMs, callback) => {
-    const timer = setTimeout(callback, delayMs);
-    return () => clearTimeout(timer);
-  },
-};
 const count = 200_000;
 const value = Buffer.alloc(200, 7);
 

@@ -10,21 +10,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { silentLogger } from "@cfs/core";
-import type { Clock } from "@cfs/core";
+import { scriptClock as clock } from "@cfs/core/testing";
 import { FileGroupLog, MultiRaft } from "@cfs/replication";
 import { crc32c } from "@cfs/native";
 import { RingIo } from "@cfs/storage";
 
 import { CountingMachine } from "./counting-machine.ts";
 
-const clock: Clock = {
-  wallTime: () => ({ sec: Math.floor(Date.now() / 1000), nsec: 0 }),
-  monotonicMs: () => performance.now(),
-  after: (delayMs, callback) => {
-    const timer = setTimeout(callback, delayMs);
-    return () => clearTimeout(timer);
-  },
-};
 const random = { next: Math.random, bytes: (target: Uint8Array): Uint8Array => (target.set(randomBytes(target.length)), target) };
 
 async function proposals(root: string, window: number, count: number, payloadBytes: number): Promise<void> {

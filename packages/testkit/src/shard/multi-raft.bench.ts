@@ -6,22 +6,13 @@
  * Everything of three nodes runs in one thread: encoding and checksums of three logs, three state machines, the network between.
  */
 import { silentLogger } from "@cfs/core";
-import type { Clock } from "@cfs/core";
+import { scriptClock as clock } from "@cfs/core/testing";
 import { crc32c } from "@cfs/native";
 import { FileGroupLog, MultiRaft } from "@cfs/replication";
 import type { PeerItem } from "@cfs/replication";
 import { MemoryIo, seededRandom } from "@cfs/storage";
 
 import { CountingMachine } from "./counting-machine.ts";
-
-const clock: Clock = {
-  wallTime: () => ({ sec: Math.floor(Date.now() / 1000), nsec: 0 }),
-  monotonicMs: () => performance.now(),
-  after: (delayMs, callback) => {
-    const timer = setTimeout(callback, delayMs);
-    return () => clearTimeout(timer);
-  },
-};
 
 interface Bench {
   readonly drivers: readonly MultiRaft<number>[];

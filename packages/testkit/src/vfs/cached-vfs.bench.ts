@@ -5,7 +5,8 @@
  * Run: node --conditions=cfs-source packages/testkit/src/vfs/cached-vfs.bench.ts [count]
  */
 import { rootInode, silentLogger, shardKeyOf } from "@cfs/core";
-import type { Clock, InodeNumber, Lease, Name } from "@cfs/core";
+import type { InodeNumber, Lease, Name } from "@cfs/core";
+import { scriptClock as clock } from "@cfs/core/testing";
 import type { Inode, Placement } from "@cfs/namespace";
 import { CachedVfs } from "@cfs/vfs";
 import type { Awaitable, Caller, Remote, RemoteListener } from "@cfs/vfs";
@@ -13,17 +14,6 @@ import { MemoryServer } from "../memory-server.ts";
 
 const count = Number(process.argv[2] ?? 50_000);
 const caller: Caller = { uid: 0, gid: 0, pid: 1, groups: null };
-const clock: Clock = {
-  wallTime: () => {
-    const ms = Date.now();
-    return { sec: Math.floor(ms / 1000), nsec: (ms % 1000) * 1e6 };
-  },
-  monotonicMs: () => performance.now(),
-  after: (delayMs, callback) => {
-    const timer = setTimeout(callback, delayMs);
-    return () => clearTimeout(timer);
-  },
-};
 
 /** Takes commands, acknowledges them 256 at a time, and knows one empty directory. */
 class SinkRemote implements Remote {

@@ -1,7 +1,7 @@
 /** What journal tests share: a memory Io with drives, a clock set by hand, and journals small enough that files roll all the time. */
-import type { Clock } from "@cfs/core";
 import { silentLogger } from "@cfs/core";
 
+import { ManualClock } from "@cfs/core/testing";
 import { FaultyIo } from "../../device/faulty-io.ts";
 import type { Io } from "../../device/io.ts";
 import { MemoryIo } from "../../device/memory-io.ts";
@@ -18,32 +18,6 @@ import { Journal } from "../journal.ts";
 export const clusterId: string = "c0".repeat(16);
 export const nodeId: string = "0d".repeat(16);
 
-export class HandClock implements Clock {
-  nowMs = 0;
-  readonly #timers: Set<{ readonly atMs: number; readonly callback: () => void }> = new Set();
-
-  wallTime(): { sec: number; nsec: number } {
-    return { sec: Math.floor(this.nowMs / 1000), nsec: 0 };
-  }
-
-  monotonicMs(): number {
-    return this.nowMs;
-  }
-
-  after(delayMs: number, callback: () => void): () => void {
-    const timer = { atMs: this.nowMs + delayMs, callback };
-    this.#timers.add(timer);
-    return () => this.#timers.delete(timer);
-  }
-
-  advance(ms: number): void {
-    this.nowMs += ms;
-    for (const timer of [...this.#timers]) {
-      if (timer.atMs <= this.nowMs && this.#timers.delete(timer)) timer.callback();
-    }
-  }
-}
-
 /** Lets everything that can happen without time passing happen. */
 export async function quiet(turns = 20): Promise<void> {
   for (let turn = 0; turn < turns; turn++) await new Promise((resolve) => setImmediate(resolve));
@@ -52,7 +26,7 @@ export async function quiet(turns = 20): Promise<void> {
 export interface Bed {
   readonly memory: MemoryIo;
   readonly io: FaultyIo;
-  readonly clock: HandClock;
+  readonly clock: ManualClock;
   readonly drives: readonly JournalDrive[];
   /** What the journals said. */
   readonly failed: string[];
@@ -91,7 +65,7 @@ export async function bedWith(options: BedOptions = {}): Promise<Bed> {
     drives.push({ driveId: String(number).padStart(32, "d"), path });
   }
   await memory.syncDirectory("/");
-  const clock = new HandClock();
+  const clock = new ManualClock({ startMs: 0 });
   return {
     memory,
     io: new FaultyIo({ io: options.isEncrypted === true ? encrypting(memory, drives) : memory, clock }),

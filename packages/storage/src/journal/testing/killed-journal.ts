@@ -7,22 +7,14 @@ import { createHash, randomBytes } from "node:crypto";
 import { writeSync } from "node:fs";
 
 import { silentLogger } from "@cfs/core";
-import type { Clock } from "@cfs/core";
 
+import { scriptClock as clock } from "@cfs/core/testing";
 import { RingIo } from "../../device/ring-io.ts";
 import { crc32cTable } from "../crc32c.ts";
 import { Journal } from "../journal.ts";
 
 const [, , root, copies, applied] = process.argv as [string, string, string, string, string];
 
-const clock: Clock = {
-  wallTime: () => ({ sec: 0, nsec: 0 }),
-  monotonicMs: () => performance.now(),
-  after: (delayMs, callback) => {
-    const timer = setTimeout(callback, delayMs);
-    return () => clearTimeout(timer);
-  },
-};
 const random = { next: Math.random, bytes: (target: Uint8Array): Uint8Array => (target.set(randomBytes(target.length)), target) };
 const say = (line: string): void => void writeSync(1, `${line}\n`);
 

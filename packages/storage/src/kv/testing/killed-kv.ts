@@ -5,18 +5,10 @@
 import { writeSync } from "node:fs";
 
 import { silentLogger } from "@cfs/core";
-import type { Clock } from "@cfs/core";
 
+import { scriptClock as clock } from "@cfs/core/testing";
 import { MirroredKv } from "../mirrored-kv.ts";
 
-const clock: Clock = {
-  wallTime: () => ({ sec: 0, nsec: 0 }),
-  monotonicMs: () => performance.now(),
-  after: (delayMs, callback) => {
-    const timer = setTimeout(callback, delayMs);
-    return () => clearTimeout(timer);
-  },
-};
 const listener = {
   onMemberFailed: (directory: string, error: Error) => void writeSync(1, `wrong ${directory} ${error.message}\n`),
   onResync: () => undefined,
