@@ -6,7 +6,7 @@
  */
 import { mkdir, mkdtemp, open, opendir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
-import { CfsError } from "@cfs/core";
+import { CfsError, syncPath } from "@cfs/core";
 import { checkKey } from "./object-store.ts";
 import type { ByteRange, ListedObject, ObjectStore } from "./object-store.ts";
 
@@ -39,7 +39,7 @@ export class DirectoryStore implements ObjectStore {
       await writeFile(join(staging, "object"), bytes, { flush: true, mode: 0o600 });
       await mkdir(dirname(path), { recursive: true });
       await rename(join(staging, "object"), path);
-      for (let at = path; at !== this.location; at = dirname(at)) await syncParent(at);
+      for (let at = path; at !== this.location; at = dirname(at)) await syncPath(dirname(at));
     } catch (reason) {
       this.#fail(reason);
     } finally {
@@ -51,7 +51,7 @@ export class DirectoryStore implements ObjectStore {
     const path = join(this.location, checkKey(key));
     try {
       await rm(path);
-      await syncParent(path);
+      await syncPath(dirname(path));
     } catch (reason) {
       await this.#absent(reason);
     }
@@ -87,9 +87,4 @@ export class DirectoryStore implements ObjectStore {
     const { errno = -5, message } = cause as NodeJS.ErrnoException;
     throw CfsError.fromErrno(-errno, `the object store in ${this.location} failed: ${message}`, { cause });
   }
-}
-
-async function syncParent(path: string): Promise<void> {
-  await using directory = await open(dirname(path));
-  await directory.sync();
 }

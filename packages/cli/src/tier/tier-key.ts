@@ -10,7 +10,7 @@ import { mkdir, open } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { createInterface } from "node:readline/promises";
-import { CfsError, placeOf, readConfigText } from "@cfs/core";
+import { CfsError, placeOf, readConfigText, syncPath } from "@cfs/core";
 import { Option } from "commander";
 import type { Command } from "commander";
 import { flag, parsePath, UsageError } from "../input/parse.ts";
@@ -70,8 +70,7 @@ export async function addKey(path: string): Promise<string> {
   await using file = await open(path, "a", 0o600);
   await file.appendFile(`${isFirst ? "" : "\n"}${key}\n`);
   await file.sync();
-  await using directory = await open(dirname(path));
-  await directory.sync();
+  await syncPath(dirname(path));
   return key;
 }
 

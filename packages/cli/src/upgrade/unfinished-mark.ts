@@ -6,9 +6,9 @@
  * for all of them, and an upgrade that resumes cannot overwrite anybody's work.
  */
 import { existsSync } from "node:fs";
-import { appendFile, open, readFile, rm, writeFile } from "node:fs/promises";
+import { appendFile, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { CfsError } from "@cfs/core";
+import { CfsError, syncPath } from "@cfs/core";
 
 /** A new drive may contain this name (storage/src/device/drive.ts). */
 export const markName = "upgrade-unfinished";
@@ -35,15 +35,10 @@ export async function readMark(drive: string): Promise<Mark | null> {
   return oldId === "" ? null : { oldId, hasDiffered: second !== "" };
 }
 
-async function syncDirectory(path: string): Promise<void> {
-  await using directory = await open(path);
-  await directory.sync();
-}
-
 export async function addMark(drive: string, oldId: string): Promise<void> {
   if ((await readMark(drive)) !== null) return;
   await writeFile(join(drive, markName), `${oldId}\n`, { flush: true });
-  await syncDirectory(drive);
+  await syncPath(drive);
 }
 
 export function markAsDiffering(drive: string): Promise<void> {
@@ -52,5 +47,5 @@ export function markAsDiffering(drive: string): Promise<void> {
 
 export async function removeMark(drive: string): Promise<void> {
   await rm(join(drive, markName));
-  await syncDirectory(drive);
+  await syncPath(drive);
 }

@@ -10,9 +10,9 @@
  * seen, before the state can be opened. It is a hint: every drive still proves its identity. The
  * registry with the highest sequence wins; one that cannot be read counts as none.
  */
-import { open, readFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import type { Logger } from "@cfs/core";
-import { CfsError } from "@cfs/core";
+import { CfsError, syncPath } from "@cfs/core";
 import { isCopyPlan } from "../state/copy-plan.ts";
 import type { CopyPlan } from "../state/copy-plan.ts";
 import { writePrivate } from "./private-file.ts";
@@ -75,8 +75,7 @@ export async function writeRegistry(paths: readonly string[], registry: DriveReg
   const write = async (path: string): Promise<boolean> => {
     try {
       await writePrivate(`${path}/${registryName}`, text);
-      await using directory = await open(path);
-      await directory.sync();
+      await syncPath(path);
       return true;
     } catch (reason) {
       logger.warn("the drive registry could not be written to a drive", { path, reason: CfsError.from(reason).message });

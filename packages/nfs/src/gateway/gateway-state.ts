@@ -6,23 +6,18 @@
  */
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { link, mkdir, open, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { link, mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { CfsError } from "@cfs/core";
+import { CfsError, syncPath } from "@cfs/core";
 import type { LockRecords } from "../locks/grace.ts";
 import { nlmClientOf } from "../locks/status-monitor.ts";
 
 export const keyBytes = 32;
 
-export async function syncDirectory(path: string): Promise<void> {
-  await using directory = await open(path);
-  await directory.sync();
-}
-
 /** Makes a directory that only this user may enter, and that survives a power cut. */
 export async function makePrivateDirectory(path: string): Promise<void> {
   const first = await mkdir(path, { recursive: true, mode: 0o700 });
-  for (let at = path; first !== undefined && at.length >= first.length; at = dirname(at)) await syncDirectory(dirname(at));
+  for (let at = path; first !== undefined && at.length >= first.length; at = dirname(at)) await syncPath(dirname(at));
 }
 
 export async function writeWhole(path: string, content: string | Uint8Array, publish: typeof rename = rename): Promise<void> {
@@ -30,7 +25,7 @@ export async function writeWhole(path: string, content: string | Uint8Array, pub
   try {
     await writeFile(draft, content, { mode: 0o600, flush: true });
     await publish(draft, path);
-    await syncDirectory(dirname(path));
+    await syncPath(dirname(path));
   } finally {
     await rm(draft, { force: true });
   }

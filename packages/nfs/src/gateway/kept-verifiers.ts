@@ -7,16 +7,17 @@
 import { existsSync } from "node:fs";
 import { readFile, rm } from "node:fs/promises";
 import { dirname } from "node:path";
+import { syncPath } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import type { Share } from "../shares/share.ts";
-import { syncDirectory, writeWhole } from "./gateway-state.ts";
+import { writeWhole } from "./gateway-state.ts";
 
 /** The owner closes the server before, and the trees afterwards. */
 export async function keepVerifiers(owner: AsyncDisposableStack, logger: Logger, path: string, shares: readonly Share[]): Promise<void> {
   if (existsSync(path)) {
     const lines = (await readFile(path, "latin1")).split("\n");
     await rm(path);
-    await syncDirectory(dirname(path));
+    await syncPath(dirname(path));
     for (const share of shares) {
       const [, verifier = ""] = lines.find((line) => line.startsWith(`${keyOf(share)} `))?.split(" ") ?? [];
       if (/^[0-9a-f]{16}$/.test(verifier)) share.resumeVerifier(Buffer.from(verifier, "hex").toString("latin1"));

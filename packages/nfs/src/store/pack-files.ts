@@ -5,12 +5,11 @@
 import { open } from "node:fs/promises";
 import type { FileHandle } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { CfsError } from "@cfs/core";
+import { CfsError, syncPath } from "@cfs/core";
 import { descriptorCalls } from "@cfs/native";
 import type { DirectoryStore } from "@cfs/object-store";
 import type { Io } from "@cfs/storage";
 import type { Awaitable } from "@cfs/vfs";
-import { syncDirectory } from "../gateway/gateway-state.ts";
 import { writeDirectFile } from "./direct-file.ts";
 import { bytesOf } from "./log-format.ts";
 import type { PackStore } from "./pack-store.ts";
@@ -38,7 +37,7 @@ export class PackFiles implements PackStore {
     const sizeBytes = bytesOf(views);
     if (sizeBytes >= directBytesMin && (await writeDirectFile(await (this.#ring ??= openRing()), path, views))) return;
     await using file = await open(path, "wx", 0o600);
-    const [{ bytesWritten }] = await Promise.all([file.writev(views), syncDirectory(dirname(path))]);
+    const [{ bytesWritten }] = await Promise.all([file.writev(views), syncPath(dirname(path))]);
     if (bytesWritten < sizeBytes) throw new CfsError("NO_SPACE", `the disk took only a part of ${path}`);
     await file.sync();
   }

@@ -8,7 +8,7 @@
  */
 import { type FileHandle, open, rename, rm, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
-import { CfsError, FrameLog } from "@cfs/core";
+import { CfsError, FrameLog, syncPath } from "@cfs/core";
 import { crc32c } from "@cfs/native";
 import { FileBatch } from "@cfs/native/files";
 import { bytePath } from "../paths.ts";
@@ -120,8 +120,7 @@ export class ContentFile {
       if (this.isUnknown) await rename(this.path, `${this.path}.unknown`);
       this.isUnknown = false;
       await rename(draft, this.path);
-      await using directory = await open(dirname(this.path));
-      await directory.sync();
+      await syncPath(dirname(this.path));
     } catch (reason) {
       this.problem = problem ?? "it cannot be replaced";
       throw reason;

@@ -1,7 +1,8 @@
 /** What the pool keeps in its own directory on a data drive. */
 import { createHash, randomBytes } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { constants, copyFile, open, readdir, rename, rm, rmdir } from "node:fs/promises";
+import { constants, copyFile, readdir, rename, rm, rmdir } from "node:fs/promises";
+import { syncPath } from "@cfs/core";
 import { type Body, ownDirectory } from "../catalog/body.ts";
 
 /** A new place for a version of a file that differs from that of the pool. */
@@ -20,18 +21,13 @@ export async function keepCopy(root: string, body: Body): Promise<string> {
     const hash = createHash("sha256");
     for await (const chunk of createReadStream(draft)) hash.update(chunk as Buffer);
     const copy = `${root}/${ownDirectory}/changed-${body.id}-${hash.digest("hex").slice(0, 16)}`;
-    await sync(draft);
+    await syncPath(draft);
     await rename(draft, copy);
-    await sync(`${root}/${ownDirectory}`);
+    await syncPath(`${root}/${ownDirectory}`);
     return copy;
   } finally {
     await rm(draft, { force: true });
   }
-}
-
-async function sync(path: string): Promise<void> {
-  await using file = await open(path);
-  await file.sync();
 }
 
 /** Kept versions stay, because they may be somebody's only copy. This returns their paths. */

@@ -10,7 +10,7 @@ import { existsSync, lstatSync, readFileSync, renameSync, rmSync, statSync, writ
 import { open } from "node:fs/promises";
 import { hostname } from "node:os";
 import { basename, dirname } from "node:path";
-import { CfsError } from "@cfs/core";
+import { CfsError, syncPath } from "@cfs/core";
 import type { CallVerb } from "../api/verbs.ts";
 import { blockBytes } from "../backend.ts";
 import { FlushClient } from "../nbd/flush-client.ts";
@@ -179,12 +179,7 @@ export async function exportVolume(
   mustBeNew(path);
   renameSync(partial, path);
   rmSync(`${partial}.progress`);
-  await sync(dirname(path));
+  await syncPath(dirname(path));
   if (named === null) await call("delete", { name: exportName });
   return { format, sizeBytes, asOf: createdAt };
-}
-
-async function sync(path: string): Promise<void> {
-  await using file = await open(path);
-  await file.sync();
 }
