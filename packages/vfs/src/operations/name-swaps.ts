@@ -67,7 +67,7 @@ export class NameSwaps {
   swap({ parent, name, ino, isExpected }: NameSwap, caller: Caller): Awaitable<boolean> {
     const { commands, tree } = this.#parts;
     return commands.change(() => {
-      const current = this.#toChange(() => this.#named(parent, name));
+      const current = this.#parts.commands.changing(() => this.#named(parent, name));
       if (!isExpected(current && attributesOf(current), current?.xattrNames ?? [])) return false;
       if (current === null) {
         if (ino !== null) tree.addName(ino, parent, name, caller);
@@ -80,7 +80,7 @@ export class NameSwaps {
   #replace(parent: InodeNumber, name: Name, current: Inode, ino: InodeNumber, caller: Caller): void {
     const { state, commands, tree } = this.#parts;
     // The rename must neither wait nor fail behind the link, so all that it reads is read here.
-    const left = this.#toChange(() => {
+    const left = this.#parts.commands.changing(() => {
       const directory = tree.inodeOf(parent);
       const refusal = removeError(state, directory, current, caller) ?? removeError(state, directory, tree.inodeOf(ino), caller);
       if (refusal !== null) throw quickError(refusal, `replacing ${name} in directory ${parent}`);
@@ -111,15 +111,5 @@ export class NameSwaps {
     const { state, tree } = this.#parts;
     tree.inodeOf(parent);
     return state.dirent(parent, name) === null ? null : tree.find(parent, name, mountCaller);
-  }
-
-  #toChange<T>(read: () => T): T {
-    const { state } = this.#parts;
-    state.isChanging = true;
-    try {
-      return read();
-    } finally {
-      state.isChanging = false;
-    }
   }
 }

@@ -86,17 +86,14 @@ export class LateRedo {
    * Reads what `redo` will read first. Many such steps can wait for the server at the same time.
    */
   look({ command, basis }: LateChange): void {
-    const { state } = this.#parts;
-    state.isChanging = true;
-    try {
+    const { state, commands } = this.#parts;
+    commands.changing(() => {
       for (const { ino } of basis?.inodes ?? []) state.inode(ino);
       if ("ino" in command) state.inode(command.ino);
       if (command.type === "rename" && command.whiteout !== 0) state.inode(command.whiteout);
       if ("parent" in command && command.name !== null && state.inode(command.parent) !== null) state.dirent(command.parent, command.name);
       if (command.type === "rename" && state.inode(command.newParent) !== null) state.dirent(command.newParent, command.newName);
-    } finally {
-      state.isChanging = false;
-    }
+    });
   }
 
   /** Returns true if a new command has taken over the payload. */
@@ -153,22 +150,12 @@ export class LateRedo {
 
   /** With a lease to write, so that nobody changes it before the step has ended. */
   #inode(ino: InodeNumber): Inode | null {
-    return this.#changing(() => this.#parts.state.inode(ino));
+    return this.#parts.commands.changing(() => this.#parts.state.inode(ino));
   }
 
   /** 0 if the name or its directory is missing. */
   #lookUp({ parent, name }: Named): InodeNumber | 0 {
-    return this.#inode(parent) === null ? 0 : (this.#changing(() => this.#parts.state.dirent(parent, name))?.ino ?? 0);
-  }
-
-  #changing<T>(read: () => T): T {
-    const { state } = this.#parts;
-    state.isChanging = true;
-    try {
-      return read();
-    } finally {
-      state.isChanging = false;
-    }
+    return this.#inode(parent) === null ? 0 : (this.#parts.commands.changing(() => this.#parts.state.dirent(parent, name))?.ino ?? 0);
   }
 
   #seen(ino: InodeNumber): SeenInode | undefined {
@@ -223,7 +210,7 @@ export class LateRedo {
   }
 
   #shelter(ino: InodeNumber, name: Name, caller: Caller): Shelter {
-    return this.#changing(() => this.#lostFound.shelter(name, this.#userOf(ino, caller)));
+    return this.#parts.commands.changing(() => this.#lostFound.shelter(name, this.#userOf(ino, caller)));
   }
 
   #noteSheltered(ino: InodeNumber, meant: Named, shelter: Shelter, reason: string): void {
@@ -342,7 +329,7 @@ export class LateRedo {
     const did = this.#inode(ino) === null ? "deleted or replaced" : this.#lockedByOthers.has(ino) ? "locked" : "changed";
     const reason = `another mount has ${did} the file`;
     const shelter = this.#shelter(ino, place.name, caller);
-    const made = this.#changing(() => this.#lostFound.makeFile(shelter, ino, this.#seen(ino), this.#userOf(ino, caller)));
+    const made = this.#parts.commands.changing(() => this.#lostFound.makeFile(shelter, ino, this.#seen(ino), this.#userOf(ino, caller)));
     this.#changed.add(ino);
     this.#copies.set(ino, made);
     this.#find(ino, place, reason, shelter.path);
@@ -389,7 +376,8 @@ export class LateRedo {
     const { ino, name, value } = command;
     const inode = this.#inode(ino);
     if (inode !== null && !this.#isChanged(ino)) return this.#parts.commands.apply(command);
-    const present = inode?.xattrNames.includes(name) === true ? this.#changing(() => this.#parts.state.xattr(ino, name)) : null;
+    const present =
+      inode?.xattrNames.includes(name) === true ? this.#parts.commands.changing(() => this.#parts.state.xattr(ino, name)) : null;
     if (value === null) return present === null ? undefined : this.#keptTheirs(ino, `attribute ${name}`);
     if (present !== null && Buffer.compare(present, value) === 0) return;
     // Other attributes decide who may use a file, or with which rights it runs.
