@@ -4,7 +4,7 @@
  *
  * As with each change, the lock is durable after a sync.
  */
-import { CfsError } from "@cfs/core";
+import { unless } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { legalHoldName, retainUntilName, xattrLocks } from "@cfs/namespace";
 import type { RetentionLock } from "@cfs/namespace";
@@ -21,12 +21,8 @@ export async function setLegalHold(vfs: Pick<Vfs, "setXattr">, ino: InodeNumber,
 
 export async function retentionOf(vfs: Pick<Vfs, "getXattr">, ino: InodeNumber): Promise<RetentionLock> {
   const numberOf = async (name: string): Promise<number> => {
-    try {
-      return Number(Buffer.from(await vfs.getXattr(ino, name)).toString());
-    } catch (reason) {
-      if (CfsError.from(reason).code === "NO_DATA") return 0;
-      throw reason;
-    }
+    const value = await unless(["NO_DATA"], () => vfs.getXattr(ino, name));
+    return value === null ? 0 : Number(Buffer.from(value).toString());
   };
   return { untilSec: await numberOf(retainUntilName), isHeld: (await numberOf(legalHoldName)) > 0 };
 }

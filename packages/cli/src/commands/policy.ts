@@ -2,6 +2,7 @@
 import type { PolicyDirectory, PolicyStep, PolicyWish } from "@cfs/api";
 import {
   CfsError,
+  isInside,
   parseSettings,
   policyNames,
   policyTable,
@@ -63,10 +64,6 @@ async function placeOf(text: string | undefined, flags: PlaceFlags, ui: Ui): Pro
   return { server, path: withLiteralBackslashes(path) };
 }
 
-function isWithin(path: string, top: string): boolean {
-  return top === "/" || `${path}/`.startsWith(`${top}/`);
-}
-
 async function allOf<Page, Item>(pages: AsyncIterable<Page>, itemsOf: (page: Page) => readonly Item[]): Promise<Item[]> {
   const items: Item[] = [];
   for await (const page of pages) items.push(...itemsOf(page));
@@ -121,10 +118,10 @@ async function runList(text: string | undefined, flags: PlaceFlags, ui: Ui, prin
       const { path: top } = await admin.policyShow({ path }).catch((reason: unknown) => {
         // A deleted directory keeps some settings.
         const gone = path.replace(/\/$/, "");
-        if (CfsError.from(reason).code !== "NOT_FOUND" || !all.some((one) => isWithin(one.path, gone))) throw reason;
+        if (CfsError.from(reason).code !== "NOT_FOUND" || !all.some((one) => isInside(one.path, gone))) throw reason;
         return { path: gone };
       });
-      return all.filter((one) => isWithin(one.path, top));
+      return all.filter((one) => isInside(one.path, top));
     }),
   );
   ui.result({ directories }, () => print(directories));
@@ -179,7 +176,7 @@ export async function apply(admin: AdminClient, wishes: PolicyWish[], { dryRun, 
   }
   const notInFile = prune ? [] : exact.filter(({ unset }) => unset.length > 0).map(({ path, unset }) => ({ path, names: unset }));
   ui.result({ steps, notInFile, isDryRun: dryRun === true }, () => {
-    const near = notInFile.filter(({ path }) => wishes.some((wish) => isWithin(path, wish.path)));
+    const near = notInFile.filter(({ path }) => wishes.some((wish) => isInside(path, wish.path)));
     for (const { path, names } of near) ui.print(`${path} also has ${names.join(", ")}, which the file lacks; see: cfs policy unset`);
     if (near.length < notInFile.length) ui.print("directories outside the file's trees keep their settings; see: cfs policy list");
     if (steps.length === 0) ui.print("nothing to change");

@@ -1,5 +1,5 @@
 /** The trash and the tree as one user has them, through the session and the vfs of a client. */
-import { CfsError, rootInode, shownText } from "@cfs/core";
+import { CfsError, rootInode, shownText, unless } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { ListedTrash, SessionQueries, TrashPage, TrashQuery } from "@cfs/session/client";
 import type { Attributes, CachedVfs, Caller, Entry, Invalidation } from "@cfs/vfs";
@@ -57,12 +57,7 @@ export class UserTrash {
   /** Null if nothing has this name. Other mounts send what they have changed there. */
   async child(parent: Found, name: Name): Promise<Found | null> {
     if (parent.kind !== "directory") return null;
-    try {
-      return this.#uncounted(await this.#parts.vfs.lookup(parent.ino, name, this.#call.caller));
-    } catch (reason) {
-      if (CfsError.from(reason).code === "NOT_FOUND") return null;
-      throw reason;
-    }
+    return await unless(["NOT_FOUND"], async () => this.#uncounted(await this.#parts.vfs.lookup(parent.ino, name, this.#call.caller)));
   }
 
   /** `whenMissing` may make what lacks. */

@@ -5,11 +5,12 @@
  * Invariant: an answer belongs to the request as it is now, never to an earlier one.
  */
 import { useQuery } from "@tanstack/preact-query";
-import type { ComponentChildren, JSX } from "preact";
+import type { JSX } from "preact";
 import { useId } from "preact/hooks";
 import { call, CallError } from "../api.ts";
 import type { Answer, Name, ReplyOf, RequestOf } from "../api.ts";
 import { Failure } from "../parts/panel.tsx";
+import type { LoadedProps } from "../parts/panel.tsx";
 
 const typingMs = 300;
 
@@ -45,12 +46,7 @@ export function Refused({ why, next = "" }: { readonly why: string; readonly nex
   );
 }
 
-interface PreviewProps<Reply> {
-  readonly answer: Answer<Reply>;
-  readonly children: (reply: Reply) => ComponentChildren;
-}
-
-export function Preview<Reply>({ answer, children }: PreviewProps<Reply>): JSX.Element {
+export function Preview<Reply>({ answer, children }: LoadedProps<Reply>): JSX.Element {
   if (answer.isSuccess) return <>{children(answer.data)}</>;
   if (answer.error === null)
     return <p>{answer.isFetching ? "Asking the servers what this would do…" : "Fill in the fields to see the effect."}</p>;

@@ -1,13 +1,14 @@
 /** Answers from the index of all files, which the first question starts. */
 import type { IndexState } from "@cfs/api";
 import { formatCount } from "@cfs/core/format";
-import type { ComponentChildren, JSX } from "preact";
+import type { JSX } from "preact";
 import { useLocation } from "preact-iso/router";
 import { base } from "../api.ts";
-import type { Answer, PollOptions } from "../api.ts";
+import type { PollOptions } from "../api.ts";
 import { moment, sentence } from "../text.ts";
 import { Meter } from "./meter.tsx";
 import { Empty, Loaded } from "./panel.tsx";
+import type { LoadedProps } from "./panel.tsx";
 
 interface IndexReply {
   readonly index: IndexState;
@@ -51,11 +52,6 @@ export function NotReady({ index }: IndexReply): JSX.Element {
   );
 }
 
-interface IndexedProps<Reply> {
-  readonly answer: Answer<Reply>;
-  readonly children: (reply: Reply) => ComponentChildren;
-}
-
-export function Indexed<Reply extends IndexReply>({ answer, children }: IndexedProps<Reply>): JSX.Element {
+export function Indexed<Reply extends IndexReply>({ answer, children }: LoadedProps<Reply>): JSX.Element {
   return <Loaded answer={answer}>{(reply) => (reply.index.state === "ready" ? children(reply) : <NotReady index={reply.index} />)}</Loaded>;
 }

@@ -40,7 +40,7 @@ export function Failure({ error }: { readonly error: CallError }): JSX.Element {
   );
 }
 
-interface LoadedProps<Reply> {
+export interface LoadedProps<Reply> {
   readonly answer: Answer<Reply>;
   readonly children: (reply: Reply) => ComponentChildren;
 }

@@ -3,7 +3,7 @@
  * at the root of the file system. Symbolic links are not followed: only a mount knows where they
  * lead.
  */
-import { CfsError, discardsInode, rootInode } from "@cfs/core";
+import { CfsError, discardsInode, rootInode, unless } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { live } from "@cfs/namespace";
 import type { Snapshot } from "@cfs/namespace";
@@ -45,12 +45,8 @@ export async function directoryAt(views: Pick<Views, "dirent">, cut: number, tex
 
 /** `path` is bytes. Null if no directory has it. */
 export async function directoryOrNull(views: Pick<Views, "dirent">, cut: number, path: string): Promise<InodeNumber | null> {
-  try {
-    return (await directoryAt(views, cut, Buffer.from(path, "latin1"))).root;
-  } catch (reason) {
-    if (["NOT_FOUND", "NOT_DIRECTORY", "INVALID"].includes(CfsError.from(reason).code)) return null;
-    throw reason;
-  }
+  const found = await unless(["NOT_FOUND", "NOT_DIRECTORY", "INVALID"], () => directoryAt(views, cut, Buffer.from(path, "latin1")));
+  return found?.root ?? null;
 }
 
 /** In the live tree. False for a directory that has been removed. */

@@ -4,11 +4,11 @@
  *
  * Invariant: a page shows every change that any client had finished before the call.
  */
-import { CfsError, inParallel } from "@cfs/core";
-import type { ErrorCode, InodeNumber, Name } from "@cfs/core";
+import { inParallel, unless } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
 import { mayExecute, mayRead, sortKeyOf } from "@cfs/namespace";
 import type { FetchedSortedEntry, Remote, SortedQuery } from "../remote.ts";
-import type { Attributes, Awaitable, Caller, Vfs } from "../vfs.ts";
+import type { Attributes, Caller, Vfs } from "../vfs.ts";
 import { attributesOf } from "./attributes.ts";
 
 export interface SortedEntry {
@@ -37,15 +37,6 @@ export interface SortedListing {
 type Reader = Pick<Vfs, "access" | "lookup" | "forget" | "getXattr">;
 
 const lookupsAtOnce = 64;
-
-async function unless<Result>(codes: readonly ErrorCode[], work: () => Awaitable<Result>): Promise<Result | null> {
-  try {
-    return await work();
-  } catch (reason) {
-    if (reason instanceof CfsError && codes.includes(reason.code)) return null;
-    throw reason;
-  }
-}
 
 /** For an entry that another client may be changing. Null if it is gone. */
 async function lookUp(vfs: Reader, parent: InodeNumber, name: Name, xattrName: string, caller: Caller): Promise<SortedEntry | null> {

@@ -1,5 +1,5 @@
 /** Calls on a vfs by paths, for tests that read like a shell session. */
-import { CfsError, rootInode } from "@cfs/core";
+import { rootInode, unless } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { namesIn } from "@cfs/vfs";
 import type { AttributeChange, Attributes, Caller, Vfs } from "@cfs/vfs";
@@ -112,11 +112,7 @@ export class PathShell {
   }
 
   async #tagOf(ino: InodeNumber): Promise<string> {
-    try {
-      return ` (${Buffer.from(await this.vfs.getXattr(ino, "user.tag")).toString()})`;
-    } catch (reason) {
-      if (CfsError.from(reason).code === "NO_DATA") return "";
-      throw reason;
-    }
+    const tag = await unless(["NO_DATA"], () => this.vfs.getXattr(ino, "user.tag"));
+    return tag === null ? "" : ` (${Buffer.from(tag).toString()})`;
   }
 }

@@ -2,7 +2,7 @@
  * Programs that know what the others have done. A call must see each change that had returned when
  * it began, on whichever mount, and none that had not begun when it returned.
  */
-import { CfsError } from "@cfs/core";
+import { unless } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { Attributes, Vfs } from "@cfs/vfs";
 import { SafetyViolation } from "../violation.ts";
@@ -36,13 +36,8 @@ interface Wanderer extends Count {
 }
 
 /** Null if the name or the inode is gone, as far as the mount can see. */
-async function unlessGone<Result>(call: () => Result | Promise<Result>): Promise<Result | null> {
-  try {
-    return await call();
-  } catch (reason) {
-    if (reason instanceof CfsError && (reason.code === "NOT_FOUND" || reason.code === "STALE_HANDLE")) return null;
-    throw reason;
-  }
+function unlessGone<Result>(call: () => Result | Promise<Result>): Promise<Result | null> {
+  return unless(["NOT_FOUND", "STALE_HANDLE"], call);
 }
 
 function lookUp(vfs: Vfs, parent: InodeNumber, name: string): Promise<Attributes | null> {

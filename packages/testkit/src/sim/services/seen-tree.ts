@@ -1,6 +1,6 @@
 /** Reads a tree as a program on a mount does, and compares it with the model. */
 import { constants } from "node:fs";
-import { CfsError, rootInode } from "@cfs/core";
+import { rootInode, unless } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { Amount } from "@cfs/namespace";
 import { namesIn } from "@cfs/vfs";
@@ -41,12 +41,8 @@ async function bytesOf(vfs: Vfs, { ino, kind, sizeBytes }: Attributes): Promise<
 }
 
 async function tagOf(vfs: Vfs, ino: InodeNumber): Promise<string> {
-  try {
-    return Buffer.from(await vfs.getXattr(ino, tagName)).toString();
-  } catch (reason) {
-    if (CfsError.from(reason).code === "NO_DATA") return "";
-    throw reason;
-  }
+  const tag = await unless(["NO_DATA"], () => vfs.getXattr(ino, tagName));
+  return tag === null ? "" : Buffer.from(tag).toString();
 }
 
 /** The result has the paths that it would have at `shownAs`. */
