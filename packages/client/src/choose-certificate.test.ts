@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { systemClock, systemRandom } from "@cfs/core";
-import { addressText, RpcServer, type ServerAddress } from "@cfs/rpc";
+import { formatAddress, systemClock, systemRandom } from "@cfs/core";
+import { RpcServer, type ServerAddress } from "@cfs/rpc";
 import { CredentialStore } from "@cfs/trust";
 import { TestAuthority } from "@cfs/trust/testing";
 import { expect, onTestFinished, test } from "vitest";
@@ -27,7 +27,7 @@ async function newCluster(digit: string): Promise<{ rpc: RpcServer; admit: (home
   const rpc = await RpcServer.listen({ clock, security }, { host: "127.0.0.1", port: 0 }, { onConnection: () => undefined, routes: [] });
   onTestFinished(() => rpc.close());
   const admit = async (home: string, at: ServerAddress[]): Promise<void> =>
-    new CredentialStore(home).save({ ...known, ...(await authority.issue("client", id)), addresses: at.map(addressText) });
+    new CredentialStore(home).save({ ...known, ...(await authority.issue("client", id)), addresses: at.map(formatAddress) });
   return { rpc, admit };
 }
 

@@ -5,8 +5,8 @@
  * Invariant: it changes no file. The certificate of an old cluster may be the only key to it.
  */
 import { dirname } from "node:path";
-import { CfsError, type Clock } from "@cfs/core";
-import { type Address, addressText, clusterSecurity, type ServerAddress, UnaryClient } from "@cfs/rpc";
+import { CfsError, formatAddress, type Clock } from "@cfs/core";
+import { type Address, clusterSecurity, type ServerAddress, UnaryClient } from "@cfs/rpc";
 import { type ClientCredentials, CredentialStore, isLoopback, noCertificateFor } from "@cfs/trust";
 
 export interface ChosenCertificate {
@@ -35,7 +35,7 @@ export function noCertificateFits(homes: readonly string[], server: Address): Cf
       return `${dirname(store.pathOf(clusterId))} is of the cluster at ${shown.join(", ") || "no known address"}`;
     });
   });
-  const text = `no certificate fits ${addressText(server)}, which is a server of another cluster: ${folders.join("; ")}`;
+  const text = `no certificate fits ${formatAddress(server)}, which is a server of another cluster: ${folders.join("; ")}`;
   const next = "name another server, or get a token of its cluster: cfs setup token, or cfs admin token create --client";
   return new CfsError("KEY_REJECTED", text, { details: { next } });
 }

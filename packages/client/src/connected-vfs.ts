@@ -2,9 +2,9 @@
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
-import { CfsError, HostMeter, ownVersion, SteadyClock, systemClock, systemRandom } from "@cfs/core";
+import { CfsError, formatServers, HostMeter, ownVersion, SteadyClock, systemClock, systemRandom } from "@cfs/core";
 import type { ClientId, Clock, IdRange, Logger } from "@cfs/core";
-import { serverText, TransportChoice } from "@cfs/rpc";
+import { TransportChoice } from "@cfs/rpc";
 import type { ClientSecurity, ServerAddress, TransportOptions } from "@cfs/rpc";
 import type { GatewayCard } from "@cfs/session";
 import { SessionClient } from "@cfs/session/client";
@@ -106,7 +106,7 @@ export async function connectGateway(logger: Logger, options: ConnectOptions): P
 }
 
 function sessionOptionsOf({ server, name, host = hostname(), isAlone = false, isRepeatable }: ConnectOptions): SessionClientOptions {
-  return { server: serverText(server), host, mountpoint: name, retryMs, isAlone, isRepeatable };
+  return { server: formatServers(server), host, mountpoint: name, retryMs, isAlone, isRepeatable };
 }
 
 /** A worker that takes over in a new pod has no certificate yet. It waits as for its session. */

@@ -4,8 +4,7 @@
  */
 import { hostname } from "node:os";
 import { enrol } from "@cfs/api";
-import { CfsError, SteadyClock, systemClock } from "@cfs/core";
-import { addressText } from "@cfs/rpc";
+import { CfsError, formatAddress, SteadyClock, systemClock } from "@cfs/core";
 import type { Address } from "@cfs/rpc";
 import { CredentialStore, isGrant } from "@cfs/trust";
 import type { JoinToken } from "@cfs/trust";
@@ -38,7 +37,7 @@ export async function enrolMachine({ token, servers, home, signal }: EnrolmentPl
         { name: hostname(), id: null },
         { timeoutMs, signal },
       );
-      const all = [...new Set([addressText(server), ...addresses])];
+      const all = [...new Set([formatAddress(server), ...addresses])];
       new CredentialStore(home).save({ clusterId, id, grants: grants.filter(isGrant), addresses: all, authorities, key, certificate });
       return server;
     } catch (reason) {

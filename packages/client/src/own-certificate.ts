@@ -7,9 +7,9 @@
  */
 import { datesOf, renew, trustService } from "@cfs/api";
 import type { EnrolOptions } from "@cfs/api";
-import { CfsError, idsOfGrants, Periodic, tenantIdOf } from "@cfs/core";
+import { CfsError, formatAddress, idsOfGrants, Periodic, tenantIdOf } from "@cfs/core";
 import type { Clock, IdRange, Logger } from "@cfs/core";
-import { addressOf, addressText, clusterSecurity, UnaryClient } from "@cfs/rpc";
+import { addressOf, clusterSecurity, UnaryClient } from "@cfs/rpc";
 import type { Address, ClientSecurity, ServerAddress } from "@cfs/rpc";
 import { CredentialStore, isGrant, isLoopback, keyringLabel, limitedRoleOf } from "@cfs/trust";
 import type { ClientCredentials } from "@cfs/trust";
@@ -221,12 +221,15 @@ export class OwnCertificate {
    */
   get cluster(): ServerAddress {
     if (isLoopback(this.#server.host)) return this.#server;
-    const named = new Set(this.#server.others?.map(addressText));
-    return { ...this.#server, others: this.#servers.slice(1).filter((other) => named.has(addressText(other)) || !isLoopback(other.host)) };
+    const named = new Set(this.#server.others?.map(formatAddress));
+    return {
+      ...this.#server,
+      others: this.#servers.slice(1).filter((other) => named.has(formatAddress(other)) || !isLoopback(other.host)),
+    };
   }
 
   get #servers(): Address[] {
-    const named = [this.#server, ...(this.#server.others ?? [])].map(addressText);
+    const named = [this.#server, ...(this.#server.others ?? [])].map(formatAddress);
     return [...new Set([...named, ...this.#credentials.addresses])].map(addressOf);
   }
 

@@ -8,9 +8,9 @@
 import { hostname } from "node:os";
 import { firstAnswer, trustService } from "@cfs/api";
 import type { EnrolOptions } from "@cfs/api";
-import { CfsError, readConfigText, shownText } from "@cfs/core";
+import { CfsError, formatAddress, readConfigText, shownText } from "@cfs/core";
 import type { Clock } from "@cfs/core";
-import { addressText, clusterSecurity, tokenSecurity, UnaryClient } from "@cfs/rpc";
+import { clusterSecurity, tokenSecurity, UnaryClient } from "@cfs/rpc";
 import type { Address, ClientSecurity } from "@cfs/rpc";
 import { createRequest, fingerprintOf, identityTokenCharsMax, isGrant } from "@cfs/trust";
 import type { ClientCredentials } from "@cfs/trust";
@@ -92,7 +92,7 @@ export async function tradeIdentity(
     const { clusterId, id, grants, authorities, certificate } = issued;
     if (!/^[0-9a-f]{32}$/.test(clusterId)) throw new CfsError("CORRUPT", `${client.peer} has sent a malformed id of its cluster`);
     // Pods change their addresses, so the oldest ones go.
-    const addresses = [...new Set([addressText(servers[0] ?? server), ...issued.addresses, ...servers.map(addressText)])].slice(
+    const addresses = [...new Set([formatAddress(servers[0] ?? server), ...issued.addresses, ...servers.map(formatAddress)])].slice(
       0,
       addressesMax,
     );

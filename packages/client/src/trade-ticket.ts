@@ -8,10 +8,10 @@ import type { X509Certificate } from "node:crypto";
 import { hostname } from "node:os";
 import { trustService } from "@cfs/api";
 import type { EnrolOptions } from "@cfs/api";
-import { CfsError, SteadyClock, systemClock } from "@cfs/core";
+import { CfsError, formatAddress, SteadyClock, systemClock } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { GssError, offerTicket } from "@cfs/native";
-import { addressText, UnaryClient } from "@cfs/rpc";
+import { UnaryClient } from "@cfs/rpc";
 import type { Address } from "@cfs/rpc";
 import { createRequest, CredentialStore, isGrant, kerberosService, ticketBinding } from "@cfs/trust";
 import type { ClientCredentials } from "@cfs/trust";
@@ -111,6 +111,6 @@ async function tradeAt(
   if (issued === null || !/^[0-9a-f]{32}$/.test(issued.clusterId) || !isOfServer(issued))
     throw new CfsError("CORRUPT", `${client.peer} has sent no certificate of its own cluster`);
   const { clusterId, id, grants, authorities, certificate } = issued;
-  const addresses = [...new Set([addressText(server), ...(last?.addresses ?? []), ...issued.addresses])];
+  const addresses = [...new Set([formatAddress(server), ...(last?.addresses ?? []), ...issued.addresses])];
   return { clusterId, id, grants: grants.filter(isGrant), addresses, authorities, key, certificate, kerberosHosts: hosts };
 }

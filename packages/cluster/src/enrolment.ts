@@ -6,9 +6,9 @@
  * its number is there; before that the cluster gives it a new one.
  */
 import { adminService } from "@cfs/api";
-import { CfsError } from "@cfs/core";
+import { CfsError, formatAddress } from "@cfs/core";
 import type { Clock, ClusterId, Logger, NodeId } from "@cfs/core";
-import { addressText, UnaryClient } from "@cfs/rpc";
+import { UnaryClient } from "@cfs/rpc";
 import type { Address, ClientSecurity } from "@cfs/rpc";
 import type { JoinToken } from "@cfs/trust";
 
@@ -61,12 +61,12 @@ export async function enter(
         { ...newcomer, driveIds: [] },
         { timeoutMs: callTimeoutMs },
       );
-      logger.info("the cluster takes this node in", { clusterId, node: number, by: addressText(seed) });
+      logger.info("the cluster takes this node in", { clusterId, node: number, by: formatAddress(seed) });
       return { clusterId: clusterId as ClusterId, nodeId: newcomer.nodeId as NodeId, node: number, shardCount: shards };
     } catch (reason) {
       failure = CfsError.from(reason);
       if (failure.code === "NO_KEY") throw failure;
-      logger.warn("a seed did not help", { seed: addressText(seed), reason: failure.message });
+      logger.warn("a seed did not help", { seed: formatAddress(seed), reason: failure.message });
     }
   }
   throw new CfsError(failure?.code ?? "INVALID", `this node could not join: ${failure?.text ?? "no seed was given"}`, {

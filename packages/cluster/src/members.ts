@@ -8,10 +8,10 @@
 import { createHash } from "node:crypto";
 import { lookup } from "node:dns/promises";
 import { isIP, isIPv4 } from "node:net";
-import { CfsError, Periodic, waitAtMost } from "@cfs/core";
+import { CfsError, formatAddress, Periodic, waitAtMost } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import { nodeAead, nodeHash, noMetadata, SwimAgent } from "@cfs/membership";
-import { addressOf, addressText } from "@cfs/rpc";
+import { addressOf } from "@cfs/rpc";
 import type { Address } from "@cfs/rpc";
 import { CheckedDeaths } from "./checked-deaths.ts";
 import type { CheckedDeathsParts } from "./checked-deaths.ts";
@@ -109,7 +109,7 @@ export class Members {
     const family = isIPv4(this.#options.listen.host) ? 4 : 0;
     const { resolve = async (name) => (await lookup(name, { all: true, family })).map((one) => one.address) } = this.#parts;
     try {
-      return (isIP(host) === 0 ? await resolve(host) : [host]).map((one) => addressText({ host: one, port }));
+      return (isIP(host) === 0 ? await resolve(host) : [host]).map((one) => formatAddress({ host: one, port }));
     } catch (reason) {
       this.#parts.logger.debug("the name of a node has no address", { host, reason: CfsError.from(reason).message });
       return [];

@@ -77,7 +77,7 @@ export function parseServers(text: string): ServerAddress {
   return { ...parseAddress(first), others: others.map(parseAddress) };
 }
 
-export function formatServers({ others, ...first }: ServerAddress): string {
+export function formatServers({ others = [], ...first }: Address & Partial<ServerAddress>): string {
   return [first, ...others].map(formatAddress).join(",");
 }
 

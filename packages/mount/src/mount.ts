@@ -13,10 +13,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { openChangesFile } from "@cfs/client";
 import type { CacheOptions, GatewayCard } from "@cfs/client";
-import { CfsError, isInside, listMounts, mountAt, placeOf, shellWord, SteadyClock, systemClock } from "@cfs/core";
+import { CfsError, formatServers, isInside, listMounts, mountAt, placeOf, shellWord, SteadyClock, systemClock } from "@cfs/core";
 import type { Address, LogLevel, MountEntry } from "@cfs/core";
 import { fuseMount, fuseUnmount, supervisorPath } from "@cfs/native";
-import { serverText } from "@cfs/rpc";
 import type { ServerAddress, TransportOptions } from "@cfs/rpc";
 import type { TraceOptions } from "@cfs/traces";
 import { holdMount, queryMount, serveControl, startingStatus } from "./control-socket.ts";
@@ -223,7 +222,7 @@ function openLog(path: string, mountpoint: string): number {
 
 async function mountAndServe(options: MountOptions, log: number | null, isForeground: boolean, signal: AbortSignal): Promise<Mounted> {
   const { mountpoint, cacheMode, readOnly, flags } = options;
-  const starting = { mountpoint, server: serverText(options.server), cacheMode, readOnly, flags };
+  const starting = { mountpoint, server: formatServers(options.server), cacheMode, readOnly, flags };
   const control = await serveControl(mountpoint, "starting", () => startingStatus(starting));
   try {
     return await mountThenServe(options, log, isForeground, signal);
@@ -235,7 +234,7 @@ async function mountAndServe(options: MountOptions, log: number | null, isForegr
 /** Returns the descriptor of the device. */
 export function mountInKernel(options: MountOptions): Promise<number> {
   return fuseMount({
-    source: serverText(options.server) + ((options.subdir ?? "/") === "/" ? "" : `:${options.subdir}`),
+    source: formatServers(options.server) + ((options.subdir ?? "/") === "/" ? "" : `:${options.subdir}`),
     mountpoint: options.mountpoint,
     readOnly: options.readOnly,
     allowOther: options.allowOther,

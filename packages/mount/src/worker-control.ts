@@ -1,9 +1,8 @@
 /** What a worker says and does on the control socket, from its start to its end. */
 import { readFileSync } from "node:fs";
-import { CfsError } from "@cfs/core";
+import { CfsError, formatServers } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { deviceOfMount } from "@cfs/fuse";
-import { serverText } from "@cfs/rpc";
 import type { Order } from "./control-orders.ts";
 import { serveControl, startingStatus } from "./control-socket.ts";
 import type { Control, MountStatus } from "./control-socket.ts";
@@ -74,7 +73,7 @@ export class WorkerControl {
   #status(): MountStatus {
     const { supervision, clock } = this.#parts;
     const status = this.#serving?.status() ?? {
-      ...startingStatus({ ...this.#config, server: serverText(this.#config.server) }),
+      ...startingStatus({ ...this.#config, server: formatServers(this.#config.server) }),
       undurableCommands: this.#inheritedCount,
       ...(this.#waitsFor !== "" && { state: "waiting" as const, reason: this.#waitsFor, waitingSeconds: clock.monotonicMs() / 1000 }),
     };

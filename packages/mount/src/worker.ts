@@ -4,12 +4,11 @@
  */
 import { connectVfs, troublesOf } from "@cfs/client";
 import type { ConnectedVfs } from "@cfs/client";
-import { CfsError, jsonLogger, kernelPageBytes, SteadyClock, systemClock } from "@cfs/core";
+import { CfsError, formatServers, jsonLogger, kernelPageBytes, SteadyClock, systemClock } from "@cfs/core";
 import type { ErrorCode, InodeNumber, Logger } from "@cfs/core";
 import { FuseSession, setReadAhead } from "@cfs/fuse";
 import type { SessionOptions } from "@cfs/fuse";
 import { fileTime, FuseDevice } from "@cfs/native";
-import { serverText } from "@cfs/rpc";
 import { startTraces } from "@cfs/traces";
 import { BrowsingVfs, SnapshotFiles, subtreeVfs, tracedVfs } from "@cfs/vfs";
 import type { CachedVfsSettings, HandOver, Vfs } from "@cfs/vfs";
@@ -104,7 +103,7 @@ export async function startWorker(
     () => mountStatus(config, connected, isEvicted() ? evictedReason : session.isShutDown ? shutDownReason : null),
     async (words) => takeOver?.leaveTo(words, connected),
   );
-  logger.info("mounted", { mountpoint: config.mountpoint, server: serverText(config.server) });
+  logger.info("mounted", { mountpoint: config.mountpoint, server: formatServers(config.server) });
   const ended = session.ended.then(async () => {
     supervision?.wish("end");
     for (const watcher of [guard, notice]) watcher?.close();
@@ -235,7 +234,7 @@ function mountStatus(config: WorkerConfig, connected: ConnectedVfs, whyShutDown:
   const { remote, reader, writer, vfs } = connected;
   const { state } = remote;
   return {
-    ...startingStatus({ ...config, server: serverText(config.server) }),
+    ...startingStatus({ ...config, server: formatServers(config.server) }),
     state: whyShutDown !== null ? "closing" : ({ connected: "connected", connecting: "waiting", closed: "closing" } as const)[state.kind],
     reason: whyShutDown ?? (state.kind === "connecting" ? state.lastError : ""),
     waitingSeconds: connected.waitingMs() / 1000,

@@ -7,7 +7,7 @@
  * use the sockets of security.ts.
  * Source: RFC 9113; network-transport.bench.ts for the sizes.
  */
-import { assert, CfsError, patient } from "@cfs/core";
+import { assert, CfsError, formatAddress, patient } from "@cfs/core";
 import { connect as connectHttp2, constants } from "node:http2";
 import type { ClientHttp2Session, Settings } from "node:http2";
 import { connect as connectSocket } from "node:net";
@@ -18,7 +18,6 @@ import { limits } from "./limits.ts";
 import { fromNodeError } from "./node-error.ts";
 import { connectSecurely } from "./security.ts";
 import type { ClientSecurity } from "./security.ts";
-import { addressText } from "./transport.ts";
 import type { Address, ConnectOptions, StreamService } from "./transport.ts";
 
 /** The method that opens a hot stream of the service. */
@@ -100,7 +99,7 @@ export async function withDeadline<T>(
 
 /** Connects and starts HTTP/2. Without `mustHear`, the server's settings may still be under way. */
 export async function openSession(parts: SessionParts, address: Address, options: SessionOptions): Promise<OpenSession> {
-  const peer = addressText(address);
+  const peer = formatAddress(address);
   const doing = `cannot connect to ${peer}`;
   const socket = await withDeadline(parts.clock, options, doing, (onCancel) => openSocket(parts, address, doing, onCancel));
   let failure: CfsError | null = null;

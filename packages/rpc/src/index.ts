@@ -12,7 +12,7 @@ export type { Endpoint } from "./control-socket.ts";
 export { limits } from "./limits.ts";
 export { RpcServer } from "./rpc-server.ts";
 export type { Route } from "./rpc-server.ts";
-export { addressOf, addressText, serverText, streamServices } from "./transport.ts";
+export { addressOf, streamServices } from "./transport.ts";
 export type {
   Address,
   Connection,

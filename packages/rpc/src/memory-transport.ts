@@ -8,9 +8,9 @@
  * what is under way and ends both sides with UNREACHABLE, as a pulled cable would; `heal` lets new
  * connections in again.
  */
-import { assert, CfsError } from "@cfs/core";
+import { assert, CfsError, formatAddress } from "@cfs/core";
 import { limits } from "./limits.ts";
-import { addressText, plainPayloadPool } from "./transport.ts";
+import { plainPayloadPool } from "./transport.ts";
 import type {
   Address,
   Connection,
@@ -46,7 +46,7 @@ export class MemoryTransport implements Transport {
   }
 
   async connect(address: Address, options: ConnectOptions): Promise<Connection> {
-    const name = addressText(address);
+    const name = formatAddress(address);
     assert(options.timeoutMs >= 1, "a deadline lies in the future");
     options.signal?.throwIfAborted();
     if (this.#cut.has(name)) throw new CfsError("UNREACHABLE", `cannot connect to ${name}: it is cut off`);
@@ -54,7 +54,7 @@ export class MemoryTransport implements Transport {
     if (listener === undefined) throw new CfsError("UNREACHABLE", `cannot connect to ${name}: nothing listens there`);
     const parts = { schedule: this.#schedule, pool: this.#pool };
     const client = new MemoryConnection(name, parts);
-    const server = new MemoryConnection(addressText({ host: address.host, port: this.#nextPort++ }), parts);
+    const server = new MemoryConnection(formatAddress({ host: address.host, port: this.#nextPort++ }), parts);
     client.join(server);
     server.join(client);
     listener.accept(server, options.service ?? "Session");
@@ -63,7 +63,7 @@ export class MemoryTransport implements Transport {
 
   async listen(address: Address, onConnection: OnConnection): Promise<Listener> {
     const bound = { host: address.host, port: address.port === 0 ? this.#nextPort++ : address.port };
-    const name = addressText(bound);
+    const name = formatAddress(bound);
     if (this.#listeners.has(name)) throw new CfsError("ADDRESS_IN_USE", `cannot listen on ${name}: another listener has it`);
     const listener = new MemoryListener(bound, onConnection, () => this.#listeners.delete(name));
     this.#listeners.set(name, listener);
@@ -75,13 +75,13 @@ export class MemoryTransport implements Transport {
    * until `heal`.
    */
   cut(address: Address): void {
-    const name = addressText(address);
+    const name = formatAddress(address);
     this.#cut.add(name);
     this.#listeners.get(name)?.cut();
   }
 
   heal(address: Address): void {
-    this.#cut.delete(addressText(address));
+    this.#cut.delete(formatAddress(address));
   }
 }
 

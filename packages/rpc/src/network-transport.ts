@@ -7,7 +7,7 @@
  * losses, and admin calls must not wait behind bulk. A stock gRPC client can call the same method
  * (grpc-interop.test.ts).
  */
-import { CfsError, patient } from "@cfs/core";
+import { CfsError, formatAddress, patient } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { localConnect } from "@cfs/native";
 import { closeSync } from "node:fs";
@@ -23,7 +23,7 @@ import { askLineage, lineageHeader } from "./shown-lineage.ts";
 import type { LineageJudge } from "./shown-lineage.ts";
 import { StreamConnection } from "./stream-connection.ts";
 import { helloHeader, TransportChoice } from "./transport-choice.ts";
-import { addressText, plainPayloadPool } from "./transport.ts";
+import { plainPayloadPool } from "./transport.ts";
 import type { Address, Connection, ConnectOptions, Listener, OnConnection, PayloadPool, StreamService, Transport } from "./transport.ts";
 import { decodeVerdict, socketPair, TunnelEnd } from "./tunnel.ts";
 
@@ -94,7 +94,7 @@ export class NetworkTransport implements Transport {
     const security = this.#security();
     const local = await this.#connectLocally(address, options, security !== null);
     if (local !== null) return local;
-    const peer = addressText(address);
+    const peer = formatAddress(address);
     const doing = `cannot connect to ${peer}`;
     return await withDeadline(this.#clock, options, doing, async (onCancel) => {
       const socket = await openSocket({ clock: this.#clock }, address, doing, onCancel);
@@ -107,8 +107,8 @@ export class NetworkTransport implements Transport {
    * error has the address in its detail `unreached`.
    */
   async connectThrough(relay: Address, address: Address, options: ConnectOptions): Promise<RelayedConnection> {
-    const peer = addressText(address);
-    const doing = `cannot connect to ${peer} through ${addressText(relay)}`;
+    const peer = formatAddress(address);
+    const doing = `cannot connect to ${peer} through ${formatAddress(relay)}`;
     const beginMs = this.#clock.monotonicMs();
     const stream = await this.connect(relay, { ...options, service: "Relay" }).catch((cause: unknown) => {
       options.signal?.throwIfAborted();
@@ -159,7 +159,7 @@ export class NetworkTransport implements Transport {
       closeSync(fd);
       return null;
     }
-    const peer = addressText(address);
+    const peer = formatAddress(address);
     const after = (delayMs: number, call: () => void): (() => void) => patient(this.#clock).after(delayMs, call);
     const end = new LocalEnd({ fd, peer, clock: this.#clock, service: options.service ?? "Session" }, { keepAliveMs: this.#keepAliveMs });
     const connection = new StreamConnection({ end, pool: this.#pool, peer, after }, { closeTimeoutMs: this.#closeTimeoutMs });

@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { createServer } from "node:net";
 import { setImmediate } from "node:timers/promises";
-import { CfsError } from "@cfs/core";
+import { CfsError, formatAddress } from "@cfs/core";
 import { afterEach, beforeAll, beforeEach, expect, test, vi } from "vitest";
 import { discardConnection } from "./first-to-connect.ts";
 import { NetworkTransport } from "./network-transport.ts";
@@ -12,7 +12,7 @@ import { RpcServer } from "./rpc-server.ts";
 import type { ClientSecurity } from "./security.ts";
 import { machineClock as clock } from "./testing/clock.ts";
 import { SecureParts } from "./testing/secure-parts.ts";
-import { addressText, plainPayloadPool } from "./transport.ts";
+import { plainPayloadPool } from "./transport.ts";
 import type { Connection, OnConnection, StreamService } from "./transport.ts";
 
 const patience = { timeout: 10_000 };
@@ -63,7 +63,7 @@ beforeEach(async () => {
   accepted = [];
   cluster.revoked.clear();
   target = await listen(echo);
-  const nodeAt = (address: string): number | null => (address === addressText(target.address) ? 3 : null);
+  const nodeAt = (address: string): number | null => (address === formatAddress(target.address) ? 3 : null);
   relay = new Relay({ clock, pool: plainPayloadPool, nodeAt }, { tunnelsMax: 4 });
   middle = await listen((connection) => relay.accept(connection));
 });
@@ -106,7 +106,7 @@ test("the relay connects only to nodes that it knows", async () => {
 
 test("the client learns that the target is down", async () => {
   await target.close();
-  await expect(through()).rejects.toMatchObject({ code: "UNREACHABLE", details: { unreached: addressText(target.address) } });
+  await expect(through()).rejects.toMatchObject({ code: "UNREACHABLE", details: { unreached: formatAddress(target.address) } });
 });
 
 test("a machine has a share of the tunnels, and all together have a maximum", async () => {
@@ -121,7 +121,7 @@ test("a machine has a share of the tunnels, and all together have a maximum", as
 
 test("a stream that sends data before it has a target is closed", async () => {
   const stream = await transportOf(client).connect(middle.address, { timeoutMs: 10_000, service: "Relay" });
-  stream.send({ head: Buffer.from(addressText(target.address)), payload: [Uint8Array.of(1)] });
+  stream.send({ head: Buffer.from(formatAddress(target.address)), payload: [Uint8Array.of(1)] });
   await endOf(stream);
   expect(accepted).toEqual([]);
 });

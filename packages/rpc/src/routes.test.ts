@@ -1,12 +1,12 @@
 /** When a client takes a relay and when it leaves it, on a network of pretended connections. */
 import { setImmediate } from "node:timers/promises";
-import { CfsError, silentLogger } from "@cfs/core";
+import { CfsError, formatAddress, silentLogger } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import { expect, test } from "vitest";
 import { withDeadline } from "./http2-session.ts";
 import type { RelayedConnection } from "./network-transport.ts";
 import { Routes } from "./routes.ts";
-import { addressOf, addressText } from "./transport.ts";
+import { addressOf } from "./transport.ts";
 import type { Connection, ConnectOptions } from "./transport.ts";
 
 /** "dead" and "off" hold for relays too. A server that is off drops all packets. */
@@ -29,8 +29,8 @@ class Bed {
       random: { next: () => 0 },
       servers: () => ["a:1", "b:1", "c:1"],
       transport: {
-        connect: (address, options) => this.#reach(addressText(address), options).then(() => this.#connection("direct")),
-        connectThrough: (relay, address, options) => this.#through(addressText(relay), addressText(address), options),
+        connect: (address, options) => this.#reach(formatAddress(address), options).then(() => this.#connection("direct")),
+        connectThrough: (relay, address, options) => this.#through(formatAddress(relay), formatAddress(address), options),
       },
     });
   }

@@ -5,12 +5,11 @@
  * Invariant: an attempt never waits for the search for a relay. It fails as soon as it would have
  * failed without relays, and the next attempt uses what the search has found.
  */
-import { CfsError, Periodic } from "@cfs/core";
+import { CfsError, formatAddress, Periodic } from "@cfs/core";
 import type { Random } from "@cfs/core";
 import { discardConnection } from "./first-to-connect.ts";
 import { headStartMs, Route } from "./route.ts";
 import type { Detour, RouteParts } from "./route.ts";
-import { addressText } from "./transport.ts";
 import type { Address, Connection, ConnectOptions } from "./transport.ts";
 
 export interface RoutesParts extends Omit<RouteParts, "relaysTo"> {
@@ -43,7 +42,7 @@ export class Routes {
 
   connect(address: Address, options: ConnectOptions): Promise<Connection> {
     const { clock } = this.#parts;
-    const route = this.#routeTo(addressText(address));
+    const route = this.#routeTo(formatAddress(address));
     const { promise, resolve, reject } = Promise.withResolvers<Connection>();
     const over = new AbortController();
     const signal = options.signal === undefined ? over.signal : AbortSignal.any([options.signal, over.signal]);

@@ -7,7 +7,7 @@
  * tells peers to go (GOAWAY), and cuts what is left after `closeTimeoutMs`.
  * Invariant: after `close` resolves no socket, stream or timer of this server is left.
  */
-import { assert, CfsError, patient } from "@cfs/core";
+import { assert, CfsError, formatAddress, patient } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { PeerIdentity } from "@cfs/trust";
 import { createServer } from "node:net";
@@ -27,7 +27,7 @@ import { lineageHeader, lineageSocketName, showLineage } from "./shown-lineage.t
 import { StreamConnection } from "./stream-connection.ts";
 import { helloHeader, TransportChoice } from "./transport-choice.ts";
 import type { TransportUse } from "./transport-choice.ts";
-import { addressText, plainPayloadPool, streamServices } from "./transport.ts";
+import { plainPayloadPool, streamServices } from "./transport.ts";
 import type { Address, Listener, OnConnection, PayloadPool, StreamService } from "./transport.ts";
 
 export interface RpcServerParts {
@@ -140,7 +140,7 @@ export class RpcServer implements Listener {
 
   async #listen(address: Address): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const fail = (error: Error): void => reject(fromNodeError(error, `cannot listen on ${addressText(address)}`));
+    const fail = (error: Error): void => reject(fromNodeError(error, `cannot listen on ${formatAddress(address)}`));
     this.#server.once("error", fail);
     this.#server.listen({ host: address.host, port: address.port }, resolve);
     await promise;
@@ -179,7 +179,7 @@ export class RpcServer implements Listener {
     const cancelCut = this.#clock.after(this.#closeTimeoutMs, () => {
       for (const session of this.#sessions.keys()) session.cut();
     });
-    this.#closing.abort(new CfsError("UNREACHABLE", `the server at ${addressText(this.#address)} is closing`));
+    this.#closing.abort(new CfsError("UNREACHABLE", `the server at ${formatAddress(this.#address)} is closing`));
     await Promise.all([...this.#connections].map((stream) => (this.#choice.accepted.get(stream)?.connection ?? stream).close()));
     await Promise.all(this.#calls);
     for (const session of this.#sessions.keys()) session.goAway();
@@ -326,7 +326,7 @@ export class RpcServer implements Listener {
 }
 
 function remoteOf({ remoteAddress, remotePort }: Socket): string | null {
-  return remoteAddress === undefined ? null : addressText({ host: remoteAddress, port: remotePort ?? 0 });
+  return remoteAddress === undefined ? null : formatAddress({ host: remoteAddress, port: remotePort ?? 0 });
 }
 
 /** Answers with a status and nothing else. */

@@ -153,20 +153,10 @@ export interface Transport {
   listen(address: Address, onConnection: OnConnection): Promise<Listener>;
 }
 
-/** All addresses, with commas between them. */
-export function serverText(server: ServerAddress): string {
-  return [server, ...(server.others ?? [])].map(addressText).join(",");
-}
-
-/** What `addressText` gave. */
+/** What `formatAddress` gave. */
 export function addressOf(text: string): Address {
   const at = text.lastIndexOf(":");
   const port = Number(text.slice(at + 1));
   if (at < 1 || !Number.isSafeInteger(port)) throw new CfsError("INVALID", `"${text}" is not an address, HOST:PORT`);
   return { host: text.slice(0, at).replace(/^\[(.*)\]$/, "$1"), port };
-}
-
-/** HOST:PORT, with brackets around an IPv6 address. */
-export function addressText(address: Address): string {
-  return address.host.includes(":") ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`;
 }

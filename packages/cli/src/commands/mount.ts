@@ -2,7 +2,7 @@
 import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { checkCacheDirectory } from "@cfs/client";
-import { listCfsMounts, type LogLevel, placeOf, shownText } from "@cfs/core";
+import { formatServers, listCfsMounts, placeOf, shownText, type LogLevel } from "@cfs/core";
 import {
   type CacheMode,
   cacheModes,
@@ -13,7 +13,6 @@ import {
   type MountOptions,
   upgradeMount,
 } from "@cfs/mount";
-import { serverText } from "@cfs/rpc";
 import type { TraceOptions } from "@cfs/traces";
 import { type Command, Option } from "commander";
 import { serverOption } from "../admin/admin-client.ts";
@@ -108,7 +107,7 @@ async function untilUnmounted(mounted: Mounted, signal: AbortSignal): Promise<nu
 
 export async function runMount(options: MountOptions, isForeground: boolean, ui: Ui): Promise<number> {
   const mounted = await mountCfs(options, isForeground, ui.signal);
-  const server = serverText(options.server);
+  const server = formatServers(options.server);
   ui.result({ mountpoint: mounted.mountpoint, server, pid: mounted.pid }, () => {
     ui.print(`${server} is mounted at ${shownText(mounted.mountpoint)} (process ${mounted.pid})`);
   });

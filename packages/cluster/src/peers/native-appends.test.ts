@@ -5,12 +5,12 @@
 import { execFileSync } from "node:child_process";
 import { closeSync, cpSync, mkdirSync, mkdtempSync, openSync, readSync, rmSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { assert, CfsError, silentLogger, systemClock, systemRandom } from "@cfs/core";
+import { assert, CfsError, formatAddress, silentLogger, systemClock, systemRandom } from "@cfs/core";
 import { MemoryKv } from "@cfs/namespace";
 import { crc32c, NativeAppends } from "@cfs/native";
 import { encodeEnvelope, FileGroupLog, MultiRaft } from "@cfs/replication";
 import type { AppliedCommand, PeerItem } from "@cfs/replication";
-import { addressText, NetworkTransport } from "@cfs/rpc";
+import { NetworkTransport } from "@cfs/rpc";
 import { RingIo, seededRandom } from "@cfs/storage";
 import type { OpenOptions } from "@cfs/storage";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
@@ -53,7 +53,7 @@ async function openLinks(number: number, rulesVersion: number, appends?: NativeA
     address,
   }));
   const listener = await transport.listen({ host: "127.0.0.1", port: 0 }, (connection) => links.accept(connection));
-  const address: string = addressText(listener.address);
+  const address: string = formatAddress(listener.address);
   onTestFinished(() => links.close().then(() => listener.close()));
   return { links, address };
 }

@@ -5,10 +5,10 @@
 import { createSocket } from "node:dgram";
 import type { RemoteInfo, Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
-import { CfsError } from "@cfs/core";
+import { CfsError, formatAddress } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import type { PacketNetwork } from "@cfs/membership";
-import { addressOf, addressText } from "@cfs/rpc";
+import { addressOf } from "@cfs/rpc";
 import type { Address } from "@cfs/rpc";
 
 export class UdpNetwork implements PacketNetwork {
@@ -28,7 +28,7 @@ export class UdpNetwork implements PacketNetwork {
       await promise;
     } catch (cause) {
       socket.close();
-      throw new CfsError("ADDRESS_IN_USE", `the server cannot use UDP on ${addressText(listen)}`, { cause });
+      throw new CfsError("ADDRESS_IN_USE", `the server cannot use UDP on ${formatAddress(listen)}`, { cause });
     }
     socket.off("error", reject);
     socket.unref();
@@ -41,7 +41,7 @@ export class UdpNetwork implements PacketNetwork {
   }
 
   onPacket(receive: (packet: Uint8Array, from: string) => void): () => void {
-    const heard = (packet: Uint8Array, { address, port }: RemoteInfo): void => receive(packet, addressText({ host: address, port }));
+    const heard = (packet: Uint8Array, { address, port }: RemoteInfo): void => receive(packet, formatAddress({ host: address, port }));
     this.#socket.on("message", heard);
     return () => void this.#socket.off("message", heard);
   }

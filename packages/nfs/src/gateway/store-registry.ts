@@ -10,9 +10,8 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { connectVfs, troublesOf } from "@cfs/client";
 import type { ConnectedVfs, SessionTroubles } from "@cfs/client";
-import { CfsError, formatAddress, gatewayFolders, rootInode, unless } from "@cfs/core";
+import { CfsError, formatAddress, formatServers, gatewayFolders, rootInode, unless } from "@cfs/core";
 import type { Clock, Logger, Name } from "@cfs/core";
-import { serverText } from "@cfs/rpc";
 import type { ServerAddress } from "@cfs/rpc";
 import { CachedVfs, SnapshotFiles, tracedVfs } from "@cfs/vfs";
 import type { Remote, RemoteListener, Vfs } from "@cfs/vfs";
@@ -145,7 +144,7 @@ export class StoreRegistry {
       const next = "get a token with the grant: cfs admin token create --client --grant root";
       throw new CfsError("NOT_PERMITTED", `only root may use ${purpose}`, { details: { next } });
     }
-    const files = new ClusterFiles(vfs, serverText(server), () => remote.checkLeases(), topName);
+    const files = new ClusterFiles(vfs, formatServers(server), () => remote.checkLeases(), topName);
     hearLosses(remote, {
       onRejected: () => undefined,
       onLockTaken: () => void files.lockLossCount++,

@@ -8,9 +8,9 @@
 import { hostname } from "node:os";
 import { dashboardService } from "@cfs/api";
 import type { DashboardLinkReply, DashboardLinkRequest, DashboardService, Node } from "@cfs/api";
-import { CfsError } from "@cfs/core";
+import { CfsError, formatAddress } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { addressOf, addressText, UnaryClient } from "@cfs/rpc";
+import { addressOf, UnaryClient } from "@cfs/rpc";
 import type { Address, Handlers } from "@cfs/rpc";
 import { fingerprintOf, isGrant, isLoopback } from "@cfs/trust";
 import type { PeerIdentity } from "@cfs/trust";
@@ -43,7 +43,7 @@ const spareTimeoutMs = 2_000;
 /** Null where no browser can come: without certificates, only loopback is served. */
 export function originOf({ host, port }: Address, advertise: readonly Address[], hasTls: boolean): string | null {
   const isEverywhere = host === "0.0.0.0" || host === "::";
-  if (isLoopback(host)) return `http://${addressText({ host, port })}`;
+  if (isLoopback(host)) return `http://${formatAddress({ host, port })}`;
   if (!hasTls) return isEverywhere ? `http://127.0.0.1:${port}` : null;
   const names = isEverywhere ? advertise.map((address) => ({ ...address, port })) : [];
   return `https://${ownAddress({ host, port }, names)}`;

@@ -7,8 +7,7 @@
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { AdminService } from "@cfs/api";
-import { CfsError, withoutCallNames } from "@cfs/core";
-import { addressText } from "@cfs/rpc";
+import { CfsError, formatAddress, withoutCallNames } from "@cfs/core";
 import type { CallContext, Handlers } from "@cfs/rpc";
 import { identityOfLogin } from "../trust/login/login-standing.ts";
 import { peerName } from "../trust/cluster-trust.ts";
@@ -87,7 +86,7 @@ export class DashboardSite {
       return sendText(response, 403, "this server has no certificates, so its dashboard is only at 127.0.0.1; see: cfs admin dashboard");
     }
     if (!path.startsWith(base)) return void response.writeHead(302, { location: base }).end();
-    const visit = { request, response, isSecure, peer: addressText({ host: remoteAddress, port: remotePort }) };
+    const visit = { request, response, isSecure, peer: formatAddress({ host: remoteAddress, port: remotePort }) };
     if (!path.startsWith(api)) return this.#sendFile(visit, path.slice(base.length));
     if (request.method !== "POST") return void response.writeHead(405, { allow: "POST" }).end();
     try {

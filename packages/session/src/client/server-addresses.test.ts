@@ -1,7 +1,6 @@
 /** Which server a mount tries, while servers come and go. */
-import { CfsError } from "@cfs/core";
+import { CfsError, formatAddress } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
-import { addressText } from "@cfs/rpc";
 import type { Address, Connection } from "@cfs/rpc";
 import { expect, test } from "vitest";
 import { ServerAddresses } from "./server-addresses.ts";
@@ -14,7 +13,7 @@ async function tried(servers: ServerAddresses, ...up: readonly number[]): Promis
   const connect = async (address: Address): Promise<Connection> => {
     ports.push(address.port);
     if (up.includes(address.port)) return {} as Connection;
-    throw new CfsError("UNREACHABLE", addressText(address));
+    throw new CfsError("UNREACHABLE", formatAddress(address));
   };
   const end = await servers.connect(connect).then(
     () => "",

@@ -2,9 +2,9 @@
  * The servers of a cluster, as a mount knows them: it goes to the coordinator, and tries the
  * others when that is lost.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, formatAddress } from "@cfs/core";
 import type { Clock } from "@cfs/core";
-import { addressOf, addressText, discardConnection, firstToConnect } from "@cfs/rpc";
+import { addressOf, discardConnection, firstToConnect } from "@cfs/rpc";
 import type { Address, Connection } from "@cfs/rpc";
 
 /**
@@ -22,7 +22,7 @@ export function servedElsewhere(serving: string): CfsError {
 const headStartMs = 250;
 
 function byText(addresses: readonly Address[]): Map<string, Address> {
-  return new Map(addresses.map((address) => [addressText(address), address]));
+  return new Map(addresses.map((address) => [formatAddress(address), address]));
 }
 
 export class ServerAddresses {
@@ -42,7 +42,7 @@ export class ServerAddresses {
     this.#clock = clock;
     this.#told = told;
     this.#all = byText([...told, ...remembered]);
-    this.#next = told.map(addressText)[0] ?? "";
+    this.#next = told.map(formatAddress)[0] ?? "";
   }
 
   /** A server says who serves, empty where it does not know, and where all are. */
@@ -75,7 +75,7 @@ export class ServerAddresses {
       connect: async (way) => ({ address: way, connection: await connectTo(way) }),
       discard: (surplus) => discardConnection(surplus.connection),
     });
-    this.#next = addressText(address);
+    this.#next = formatAddress(address);
     return connection;
   }
 }

@@ -1,10 +1,9 @@
 /** Opens the volumes of a cluster, of a directory, of a bucket or in memory. */
 import { connectGateway } from "@cfs/client";
 import type { ConnectedVfs, GatewayCard } from "@cfs/client";
-import { CfsError, systemClock, systemRandom } from "@cfs/core";
+import { CfsError, formatServers, systemClock, systemRandom } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { S3Store } from "@cfs/object-store";
-import { serverText } from "@cfs/rpc";
 import type { ServerAddress } from "@cfs/rpc";
 import { lockDrive, RingIo } from "@cfs/storage/device";
 import { tracedVfs } from "@cfs/vfs";
@@ -58,7 +57,7 @@ async function openCluster(stack: AsyncDisposableStack, logger: Logger, choice: 
     checkLeases: () => remote.checkLeases(),
     random: systemRandom(),
   };
-  return ClusterBackend.open(parts, `the cluster at ${serverText(choice.server)}`);
+  return ClusterBackend.open(parts, `the cluster at ${formatServers(choice.server)}`);
 }
 
 async function openDirectory(stack: AsyncDisposableStack, logger: Logger, choice: DirectoryChoice): Promise<Backend> {

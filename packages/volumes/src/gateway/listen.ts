@@ -3,15 +3,15 @@
  */
 import type { Server } from "node:net";
 import { hostname } from "node:os";
-import { CfsError } from "@cfs/core";
+import { CfsError, formatAddress } from "@cfs/core";
 import type { Logger } from "@cfs/core";
-import { addressText, listenOn } from "@cfs/rpc";
+import { listenOn } from "@cfs/rpc";
 import type { Endpoint } from "@cfs/rpc";
 
 export type { Endpoint };
 
 export function endpointText(endpoint: Endpoint): string {
-  return "path" in endpoint ? endpoint.path : addressText(endpoint);
+  return "path" in endpoint ? endpoint.path : formatAddress(endpoint);
 }
 
 export async function listen(server: Server, endpoint: Endpoint, logger: Logger): Promise<void> {
@@ -29,5 +29,5 @@ export async function listen(server: Server, endpoint: Endpoint, logger: Logger)
 export function nbdUri(endpoint: Endpoint, exportName: string, hasTls = false): string {
   if ("path" in endpoint) return `nbd+unix:///${exportName}?socket=${encodeURIComponent(endpoint.path).replaceAll("%2F", "/")}`;
   const host = ["0.0.0.0", "::"].includes(endpoint.host) ? hostname() : endpoint.host;
-  return `${hasTls ? "nbds" : "nbd"}://${addressText({ host, port: endpoint.port })}/${exportName}`;
+  return `${hasTls ? "nbds" : "nbd"}://${formatAddress({ host, port: endpoint.port })}/${exportName}`;
 }

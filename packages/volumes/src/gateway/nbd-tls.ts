@@ -11,8 +11,8 @@ import { createSecureContext } from "node:tls";
 import { datesOf, trustService } from "@cfs/api";
 import type { EnrolmentRecord } from "@cfs/api";
 import { OwnCertificate } from "@cfs/client";
-import { CfsError, silentLogger, systemClock, tenantIdOf } from "@cfs/core";
-import { clusterSecurity, serverText, UnaryClient } from "@cfs/rpc";
+import { CfsError, formatServers, silentLogger, systemClock, tenantIdOf } from "@cfs/core";
+import { clusterSecurity, UnaryClient } from "@cfs/rpc";
 import type { ServerAddress } from "@cfs/rpc";
 import type { KeySource } from "@cfs/storage";
 import { decodeNodeSecrets, parseIdentityUri, secretsName } from "@cfs/trust";
@@ -79,7 +79,7 @@ export async function writeClientFiles(directory: string, home: string, server: 
   const own = await OwnCertificate.open({ clock: systemClock(), logger: silentLogger }, home, server, patience);
   const credentials = own?.security.credentials;
   if (!credentials) {
-    throw new CfsError("NOT_FOUND", `this machine has no certificate for ${serverText(server)}`, {
+    throw new CfsError("NOT_FOUND", `this machine has no certificate for ${formatServers(server)}`, {
       details: { next: "pass a token with --token; make it with: cfs admin token create --client --grant root" },
     });
   }
