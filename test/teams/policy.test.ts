@@ -21,6 +21,7 @@ test.skipIf(why !== null)("settings take effect, and come back from their export
     await cfs("policy", "set", join(mnt, "a"), "trash=7d", "quota.bytes=1M", "dedupe=on");
     await writeFile(join(mnt, "a/src/f"), "kept");
     expect(await cfs("policy", "show", "/a/src/f")).toMatch(/quota.bytes +1M +\/a\n[^]*trash +7d +\/a\n/);
+    await expect(cfs("policy", "show", join(mnt, "a/.snapshots"))).rejects.toThrow("name the directory itself");
     await rm(join(mnt, "a/src/f"));
     await cfs("trash", "restore", "/a/src/f");
     await cfs("clone", "/a/src/f", "/a/copy");

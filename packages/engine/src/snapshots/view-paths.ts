@@ -31,7 +31,10 @@ export async function directoryAt(views: Pick<Views, "dirent">, cut: number, tex
     const dirent = name.length > nameBytesMax ? null : await views.dirent(cut, root, name as Name);
     path += `/${name}`;
     if (dirent === null) {
-      const next = "give a path from the root of the file system, or one inside a mount of this machine";
+      const next =
+        name === ".snapshots"
+          ? "name the directory itself, and not a snapshot of it"
+          : "give a path from the root of the file system, or one inside a mount of this machine";
       throw new CfsError("NOT_FOUND", `the file system has no ${shownName(path)}`, { details: { next } });
     }
     if (dirent.kind !== "directory") {
