@@ -43,5 +43,17 @@ test.skipIf(why !== null)("a directory is the root of a mount, for programs and 
     await mkdir(wrong);
     await expect(cluster.cfsMust(["mount", "--server", cluster.address, "--subdir", "/outside", wrong])).rejects.toThrow(/no directory/);
     expect(await readdir(wrong)).toEqual([]);
+
+    const lock = ["policy", "set", path, "retention=1h"];
+    await rename(join(whole, "projects"), join(whole, "archive"));
+    await expect(cluster.cfsMust(lock)).rejects.toThrow("was moved");
+    await mkdir(team, { recursive: true });
+    await writeFile(join(team, "file"), "of another team");
+    for (const words of [lock, ["admin", "discard", path, "--yes"], ["clone", join(path, "file"), join(path, "second")]])
+      await expect(cluster.cfsMust(words)).rejects.toThrow("was moved");
+    expect(await readdir(team)).toEqual(["file"]);
+    await rename(join(whole, "projects"), join(whole, "other"));
+    await rename(join(whole, "archive"), join(whole, "projects"));
+    expect((await cluster.cfsMust(lock)).stdout).toContain("/projects/a, b: retention=1h");
   }),
 );

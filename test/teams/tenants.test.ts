@@ -161,6 +161,24 @@ async function useQuota(path: string, cfs: (line: string) => Promise<string>): P
   for (const one of ["fits", "more", "no-room"]) await rm(join(path, one), { force: true });
 }
 
+async function expectNoWrongPlace(whole: string, team: string, cfs: (line: string) => Promise<string>): Promise<void> {
+  const bound = `${team}-bound`;
+  await using top = await open(whole);
+  await using stack = new AsyncDisposableStack();
+  await mkdir(bound);
+  expect(await run("mount", ["--bind", join(team, "old"), bound], { timeoutMs: 60_000 })).toMatchObject({ code: 0 });
+  stack.defer(async () => void (await run("umount", ["--lazy", bound], { timeoutMs: 60_000 })));
+  expect(await cfs(`policy show ${bound} --json`)).toContain('"/a/old"');
+  await rename(join(whole, "a"), join(whole, "moved"));
+  await mkdir(join(whole, "a/old"), { recursive: true });
+  await top.sync();
+  for (const path of [team, bound]) expect(await cfs(`policy set ${path} retention=1h`)).toContain("was moved");
+  expect(await cfs(`quota ${team}`)).toContain("9.00 MiB");
+  await rename(join(whole, "a"), join(whole, "other"));
+  await rename(join(whole, "moved"), join(whole, "a"));
+  await top.sync();
+}
+
 /** Only a cluster with certificates has an audit log. */
 async function expectLocksAudited(
   admin: (line: string) => Promise<string>,
@@ -275,6 +293,7 @@ test.skipIf(why !== null)("a tenant reaches its directory only, until it is remo
     await cfs(`umount ${team}`);
     expect(await cfs(`mount --server ${node.address} ${team}`, teamHome)).toContain("is mounted");
     expect(await json(`quota set --path ${team} --bytes 9M`)).toMatchObject({ quota: { path: "/a" } });
+    await expectNoWrongPlace(whole, team, cfs);
 
     await json("tenant remove a");
     expect(await json("tenant create a --path /a")).toMatchObject({ tenant: { machineCount: 0 } });

@@ -52,6 +52,7 @@ export { sparingLogger } from "./sparing-logger.ts";
 export { SteadyClock } from "./steady-clock.ts";
 export { countedMs, SteadyTime } from "./steady-time.ts";
 export type { CountedMs } from "./steady-time.ts";
+export { shownName } from "./shown-name.ts";
 export { syncPath } from "./sync-path.ts";
 export { jsonLogger, logLevels, systemClock, systemRandom, writeToStderr } from "./system.ts";
 export type { LogLevel } from "./system.ts";

@@ -20,13 +20,43 @@ export interface ClusterPath {
 
 export const clusterPathHelp = "a path inside a cfs mount of this machine, or one from the root of the file system";
 
-const prefixTimeoutMs = 30_000;
+const answerTimeoutMs = 30_000;
 
-/** A bind mount shows a directory below the root (proc_pid_mountinfo(5), fields 4 and 5). */
-function rootOf({ mountpoint, subdir = "/" }: MountEntry): string {
+/**
+ * A bind mount shows a directory of an earlier mount of its device, and only that one takes calls
+ * (proc_pid_mountinfo(5), fields 3 to 5).
+ */
+function bindingOf(mount: MountEntry): { readonly origin: MountEntry; readonly directory: string } {
   const lines = readFileSync("/proc/self/mountinfo", "utf8").split("\n");
-  const bound = lines.map((line) => line.split(" ").map(unescapeOctal)).findLast((fields) => fields[4] === mountpoint)?.[3] ?? "/";
-  return resolve(subdir, `.${bound}`);
+  const all = lines.map((line) => line.split(" ").map(unescapeOctal));
+  const [, , device, directory = "/"] = all.findLast((fields) => fields[4] === mount.mountpoint) ?? [];
+  const first = all.find((fields) => fields[2] === device && fields[3] === "/")?.[4];
+  const isOnTop = all.findLast((fields) => fields[4] === first)?.[2] === device;
+  return { origin: first !== undefined && isOnTop ? { ...mount, mountpoint: first } : mount, directory };
+}
+
+function rootOf(mount: MountEntry): string {
+  return resolve(mount.subdir ?? "/", `.${bindingOf(mount).directory}`);
+}
+
+/** Without an answer the command fails, because it might lock or delete the wrong place. */
+async function askMount<Answer>(mount: MountEntry, method: string): Promise<Answer | null> {
+  try {
+    return await callMount<Answer>(bindingOf(mount).origin, { method, args: {} }, { signal: AbortSignal.timeout(answerTimeoutMs) });
+  } catch (cause) {
+    // A mount of an older release, of another user, or from outside a container.
+    if (cause instanceof CfsError && ["NOT_SUPPORTED", "ACCESS_DENIED"].includes(cause.code)) return null;
+    const details = { next: "give the path from the root of the file system" };
+    throw new CfsError("IO", `the mount at ${mount.mountpoint} does not say which directory it shows`, { cause, details });
+  }
+}
+
+async function isSubdirMoved(mount: MountEntry): Promise<boolean> {
+  return mount.subdir !== undefined && (await askMount<{ isMoved: boolean }>(mount, "isSubdirMoved"))?.isMoved === true;
+}
+
+function moved({ mountpoint }: MountEntry, next: string): CfsError {
+  return new CfsError("NOT_FOUND", `the directory that is mounted at ${mountpoint} was moved or deleted`, { details: { next } });
 }
 
 /** Gives a path from the root of the file system the form that it has on this machine. */
@@ -42,23 +72,13 @@ export async function pathInMount(local: string): Promise<{ readonly path: strin
   // The server says what is missing.
   const { path, mount } = placeOf(await realpath(named.path).catch(() => named.path));
   if (mount === null) throw new UsageError(`${local} leads out of its cfs mount, to ${path}`);
+  if (await isSubdirMoved(mount)) throw moved(mount, "mount it again with its present path");
   return { path: join(rootOf(mount), relative(mount.mountpoint, path)), mount };
 }
 
-/**
- * The mount table does not show that a tenant's mount begins at its directory. Without an answer
- * the command fails, because it might lock or limit the wrong place.
- */
+/** The mount table does not show that a tenant's mount begins at its directory. */
 async function prefixOf(mount: MountEntry): Promise<string> {
-  const signal = AbortSignal.timeout(prefixTimeoutMs);
-  try {
-    return (await callMount<{ path: string }>(mount, { method: "prefix", args: {} }, { signal })).path;
-  } catch (cause) {
-    // A mount of release 0.1.0, a bind mount, or one of another user.
-    if (cause instanceof CfsError && ["NOT_SUPPORTED", "ACCESS_DENIED"].includes(cause.code)) return "/";
-    const details = { next: "give the path from the root of the file system" };
-    throw new CfsError("IO", `the mount at ${mount.mountpoint} does not say which directory it shows`, { cause, details });
-  }
+  return (await askMount<{ path: string }>(mount, "prefix"))?.path ?? "/";
 }
 
 /** A path inside a mount goes to its servers, and any other to `server`. No path is the root. */
@@ -66,6 +86,8 @@ export async function clusterPath(text: string | undefined, server: ServerAddres
   if (text === undefined) return { server, path: "/" };
   const inMount = await pathInMount(parsePath(text));
   if (inMount !== null) {
+    if ((await askMount<{ isMoved: boolean }>(inMount.mount, "isTenantMoved"))?.isMoved)
+      throw moved(inMount.mount, "give the present path from the root of the file system");
     const [servers, prefix] = await Promise.all([serversOfMount(inMount.mount), prefixOf(inMount.mount)]);
     return { server: servers, path: resolve(prefix, `.${inMount.path}`) };
   }
@@ -95,7 +117,7 @@ export async function localPath(text: string, server: ServerAddress): Promise<st
     const [first = ""] = below.split("/");
     // /tmp/a means this machine, unless the file system has a /tmp too.
     const isOnlyHere = (): boolean => existsSync(join(top, first)) && !existsSync(join(mount.mountpoint, first));
-    if (first !== ".." && !isOnlyHere()) return join(mount.mountpoint, below);
+    if (first !== ".." && !isOnlyHere() && !(await isSubdirMoved(mount))) return join(mount.mountpoint, below);
   }
   return path;
 }

@@ -4,7 +4,7 @@
  * Pass 1 finds the names of the wanted inodes, and by the parent that every directory knows, all directories above them; pass 2 finds the names
  * of those. Memory is bounded by what is wanted: one path for each inode (a hard link is named by the first of its names), `inodesMax` of them.
  */
-import { rootInode } from "@cfs/core";
+import { rootInode, shownName } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { listAllDirents, parentOf, shardOf } from "@cfs/namespace";
 import type { ShardReader, PlacedDirent } from "@cfs/namespace";
@@ -14,19 +14,7 @@ const pageEntries = 2_000;
 /** Deeper than any path can be (4,095 bytes). */
 const depthMax = 2_048;
 
-/** Names are bytes; what is no UTF-8 is shown as `\xNN`. */
-export function shownName(name: string): string {
-  const bytes = Buffer.from(name, "latin1");
-  const text = bytes.toString("utf8");
-  // oxlint-disable-next-line no-control-regex
-  if (Buffer.compare(Buffer.from(text, "utf8"), bytes) === 0) return text.replace(/[\0-\x1f\x7f]/g, escaped);
-  // oxlint-disable-next-line no-control-regex
-  return name.replace(/[\0-\x1f\x7f-\xff]/g, escaped);
-}
-
-function escaped(character: string): string {
-  return `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`;
-}
+export { shownName };
 
 /** `shards`: all of the file system, by number. Paths from the root of the file system; an inode without a name (removed, or still open) is missing in the result. */
 export async function findPaths(

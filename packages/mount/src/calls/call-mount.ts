@@ -40,6 +40,8 @@ const repeatableMethods: ReadonlySet<string> = new Set([
   "directoryPrepare",
   "directorySpace",
   "imageSpace",
+  "isSubdirMoved",
+  "isTenantMoved",
   "prefix",
   "quota",
   "servers",

@@ -14,6 +14,7 @@ import type { CallServer } from "./call-server.ts";
 import { directoryMethods } from "./directory-methods.ts";
 import { listTreesMethod } from "./list-trees-method.ts";
 import type { CallMethods } from "./mount-call.ts";
+import { movedMethods } from "./moved-methods.ts";
 import { quotaMethod } from "./quota-method.ts";
 import { usageMethod } from "./usage-method.ts";
 
@@ -54,6 +55,7 @@ export async function serveMountCalls(
   const methods = {
     ...mountMethods(connected, mount.readOnly, mount.subdir),
     ...cacheMethods(connected, mount),
+    ...movedMethods(connected, mount),
     ...(showsStoredIds && !mount.readOnly && { addFiles: addFilesMethod(connected, depth) }),
     ...(showsStoredIds && { listTrees: listTreesMethod(connected, depth) }),
     ...(mount.isHeld === true && directoryMethods(connected)),

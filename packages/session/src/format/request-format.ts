@@ -46,8 +46,8 @@ export type Request =
   /** Where a range is stored (plan-format.ts). The server sets `isRestricted` itself. */
   | (PlanRequest & { readonly kind: "plan" })
   | { readonly kind: "seek"; readonly ino: InodeNumber; readonly offsetBytes: number; readonly whence: number }
-  /** For a report. The server sets `isRestricted` itself: then only a public path is given. */
-  | { readonly kind: "path"; readonly ino: InodeNumber; readonly isRestricted?: boolean }
+  /** The server itself sets which paths it may give: public ones, or `only` this one (bytes). */
+  | { readonly kind: "path"; readonly ino: InodeNumber; readonly isRestricted?: boolean; readonly only?: string }
   /** The server sets `within` itself: only this tree counts as used. */
   | { readonly kind: "statistics"; readonly within?: InodeNumber }
   /** See view-format.ts. */

@@ -15,6 +15,8 @@ import type { Request } from "../format/session-format.ts";
 export interface ConfinementParts {
   /** The directory of the tenant. */
   readonly root: InodeNumber;
+  /** Its path as the mounts of the tenant know it. Bytes. */
+  readonly path: string;
   /** Whether the inode is in the tree of the tenant at the cut. Null if there is no such inode. */
   readonly isInTree: (ino: InodeNumber, cut: number) => boolean | null;
   /** The tree lies inside the directory of the tenant, or around it. */
@@ -144,6 +146,9 @@ export class Confinement {
         // link-rules.ts asks for each file whether it may be read.
         throw unlisted(request);
       case "path":
+        if (cut !== live || request.ino !== this.#parts.root) throw unlisted(request);
+        // The tenant learns whether its directory has moved, but not where to.
+        return { ...request, only: this.#parts.path };
       case "trash":
       case "watch":
         // Their answers have names from the whole file system.

@@ -77,6 +77,7 @@ export class LinkRules {
     this.tenant = tenant;
     const parts: ConfinementParts = {
       root: tenant.root,
+      path: tenant.path,
       isInTree: (ino, cut) => {
         const log = findLog(shards, ino);
         const inode = log === null ? this.#copies.get(ino) : log.state.at(cut).inode(ino);

@@ -2,7 +2,7 @@
  * Answers the requests of a session: reads of metadata and data. Each looks at the state in the
  * turn in which it is called.
  */
-import { assert, CfsError, isLeaseToWrite, pause } from "@cfs/core";
+import { assert, CfsError, isLeaseToWrite, pause, shownName } from "@cfs/core";
 import type { ClientId, Clock, GrantedLease, InodeNumber, Random, RecordLease } from "@cfs/core";
 import { cacheName, listDirectory, nameCookie, noAmount, promisedBytes, seek } from "@cfs/namespace";
 import { encodeBlockNames } from "../format/block-names-format.ts";
@@ -397,9 +397,11 @@ export class RequestHandler {
   }
 
   /** Empty if it is not found. */
-  async #path({ ino, isRestricted }: Request & { kind: "path" }): Promise<ReplyBody> {
+  async #path({ ino, isRestricted, only }: Request & { kind: "path" }): Promise<ReplyBody> {
     const found = await this.#parts.findPath?.(ino);
-    return { errno: 0, body: found && (found.isPublic || isRestricted !== true) ? Buffer.from(found.path) : nothing };
+    if (!found) return { errno: 0, body: nothing };
+    const isGiven = only === undefined ? found.isPublic || isRestricted !== true : found.path === shownName(only);
+    return { errno: 0, body: isGiven ? Buffer.from(found.path) : nothing };
   }
 
   async #statistics({ within }: Request & { kind: "statistics" }): Promise<ReplyBody> {
