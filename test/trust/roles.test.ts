@@ -121,6 +121,7 @@ describe.skipIf(whyNot !== null)("the roles of a cluster", () => {
       const ask = (path: string): Promise<string> => viewer.hear(name, { path, target: { kind: "directory", path } });
       expect.soft(await ask("/missing"), name).toMatch(/^[[{]|need the role operator/);
     }
+    await expect(cfs(viewer, "policy export")).rejects.toThrow("a viewer sees no paths");
     for (const line of ["admin status", "admin events", "admin client list", "admin snapshot list", "policy list"])
       expect.soft(await cfs(viewer, line).catch(String), line).not.toMatch(/canary|ended with [^3]/);
   });
@@ -277,6 +278,12 @@ describe.skipIf(whyNot !== null)("the administrator of a tenant", () => {
     for (let count = 1; count < 100; count++) await tenant.call("keyCreate");
     expect(await tenant.hear("keyCreate")).toContain("100 access keys");
     for (let count = 1; count <= 16; count++) await mkdir(at(`ab/${count}`));
+    const plan = (wishes: object[]) => tenant.hear("policyPlan", { wishes });
+    const trashes = Array.from({ length: 16 }, (_, index) => setting(`/ab/${index + 1}`, "trash=1d"));
+    expect(await plan(trashes)).toMatch(/\/ab\/16: .*16 directories with a trash/);
+    expect(await plan([...trashes, { path: "/ab", unset: ["trash"] }])).toContain('"steps"');
+    const schedules = ["/ab", "/ab/1", "/ab/2"].map((path) => setting(path, "snapshots.every=1d snapshots.keep=90"));
+    expect(await plan(schedules)).toMatch(/\/ab\/2: .*200 snapshots/);
     for (let count = 1; count < 16; count++) await tenant.call("trashSet", { path: `/ab/${count}`, keepMs: dayMs });
     expect(await tenant.hear("trashSet", { path: "/ab/16", keepMs: dayMs })).toContain("16 directories with a trash");
   });

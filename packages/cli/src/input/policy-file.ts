@@ -5,7 +5,7 @@
  */
 import { normalize } from "node:path";
 import type { PolicyDirectory, PolicyWish } from "@cfs/api";
-import { jsonText, parseSettings, UsageError } from "@cfs/core";
+import { CfsError, jsonText, parseSettings, UsageError } from "@cfs/core";
 import { configText, parseYaml } from "./config-file.ts";
 
 const directoriesMax = 10_000;
@@ -13,6 +13,8 @@ const directoriesMax = 10_000;
 const plainKeyCharsMax = 1_000;
 
 export function policyLines(directories: readonly PolicyDirectory[]): string[] {
+  if (directories.some(({ path }) => !path.startsWith("/")))
+    throw new CfsError("NOT_PERMITTED", "a viewer sees no paths, and an export needs them", { details: { next: "ask an operator" } });
   const lines = directories.flatMap(({ path, settings, isDeleted }) => {
     const key = /^[\w./-]+$/.test(path) ? path : jsonText(path);
     const head = key.length > plainKeyCharsMax ? [`? ${key}`, ":"] : [`${key}:`];

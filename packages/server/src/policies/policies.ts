@@ -14,7 +14,7 @@ import { callingGrants, limitedRoleOf } from "@cfs/trust";
 import type { Caller } from "@cfs/trust";
 import { TenantRealm } from "./tenant-realm.ts";
 import { lineOf, parentPath, pathOfSpelling, spelledPath } from "./policy-paths.ts";
-import { changesOf, PolicyPlan } from "./policy-plan.ts";
+import { changesOf, errorAbout, PolicyPlan } from "./policy-plan.ts";
 import type { Step } from "./policy-plan.ts";
 import { mustHaveRoom, policyStores, readRecords } from "./policy-stores.ts";
 import { mustHaveRight } from "./setting-rights.ts";
@@ -85,8 +85,12 @@ export class Policies {
     await this.#engine.snapshots.flushMounts();
     const steps = await PolicyPlan.stepsFor(this.#engine, wishes, { mayShorten });
     const losses = new Map<Step, Loss>();
+    const earlier: Step[] = [];
     for (const step of steps) {
-      await mustHaveRight(this.#engine, this.#caller, step);
+      await mustHaveRight(this.#engine, this.#caller, step, earlier).catch((reason: unknown) => {
+        throw wishes.length > 1 ? errorAbout(spelledPath(step.directory.path), reason) : reason;
+      });
+      earlier.push(step);
       if (step.policy !== "schedule" || step.after === null) continue;
       const { "snapshots.every": everyMs = 1, "snapshots.keep": keepCount = 1, "snapshots.keep-daily": keepDailyCount = 0 } = step.after;
       const schedule = { ...step.directory, everyMs, keepCount, keepDailyCount };

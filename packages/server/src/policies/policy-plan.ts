@@ -62,12 +62,16 @@ function rankOf(step: Step): number {
 }
 
 /** A file has many directories, so an error says which one is meant. */
+export function errorAbout(path: string, reason: unknown): unknown {
+  if (reason instanceof UsageError) return new CfsError("INVALID", `${path}: ${reason.message}`);
+  return reason instanceof CfsError ? new CfsError(reason.code, `${path}: ${reason.text}`, { details: reason.details }) : reason;
+}
+
 function about<Result>(path: string, work: () => Result): Result {
   try {
     return work();
   } catch (reason) {
-    if (reason instanceof UsageError) throw new CfsError("INVALID", `${path}: ${reason.message}`);
-    throw reason instanceof CfsError ? new CfsError(reason.code, `${path}: ${reason.text}`, { details: reason.details }) : reason;
+    throw errorAbout(path, reason);
   }
 }
 
@@ -157,7 +161,7 @@ export class PolicyPlan {
       const byDefault = given[setting.name] ? "" : settingText(setting, after ?? {});
       const next = byDefault
         ? `the default is ${byDefault}, so add "${setting.name}: ${settingText(setting, held)}" to this directory in the file`
-        : "correct the file; if you mean it, use cfs policy set or unset";
+        : "if you mean it, use cfs policy set or unset, with the role admin";
       throw new CfsError("NOT_PERMITTED", `${has}, and apply never ${setting.applyNever} or removes that${how}`, { details: { next } });
     }
   }

@@ -60,21 +60,25 @@ async function lossOf(engine: Engine, { policy, directory, before, after }: Step
   return left.length > 0 && "set a schedule that will delete the snapshots of an earlier one";
 }
 
-async function mustFitTenant(engine: Engine, realm: TenantRealm, { policy, directory, before, after }: Step): Promise<void> {
+async function mustFitTenant(engine: Engine, realm: TenantRealm, step: Step, earlier: readonly Step[]): Promise<void> {
+  const { policy, directory, before, after } = step;
+  const planned = (sizeOf: typeof keptBy): number =>
+    earlier.filter((one) => one.policy === policy).reduce((sum, one) => sum + sizeOf(one.after) - sizeOf(one.before), 0);
   if (!(await realm.holds(directory))) throw realm.refusal("the directory with this setting");
   if (policy === "quota" && directory.root === realm.tenant.root)
     throw needsRole("operator", "change the quota of a tenant", "tenant-admin");
-  if (keptBy(after) > keptBy(before)) await realm.mustHaveRoomForSnapshots(keptBy(after), directory.root);
+  if (keptBy(after) > keptBy(before)) await realm.mustHaveRoomForSnapshots(keptBy(after) + planned(keptBy), directory.root);
   if (before !== null || after === null) return;
   const max = tenantShares[policy === "trash" || policy === "cache" ? policy : "settings"];
   const { trees } = engine.shards.first.state;
-  let count = 0;
+  let count = planned((settings) => Number(settings !== null));
   for (const record of (await readRecords(engine, policy)).values())
     if (trees.isWithin(record.root, realm.tenant.root) || (await realm.holds(record))) count++;
   if (count >= max) throw shareUsedUp(realm.tenant.name, max, `directories with a ${policyTable[policy].title}`);
 }
 
-export async function mustHaveRight(engine: Engine, caller: Caller, step: Step): Promise<void> {
+/** `earlier`: the steps before it in a plan, which are not stored yet. */
+export async function mustHaveRight(engine: Engine, caller: Caller, step: Step, earlier: readonly Step[] = []): Promise<void> {
   const held = limitedRoleOf(callingGrants(caller));
   if (held === null) return;
   for (const { name } of changesOf(step)) {
@@ -82,7 +86,7 @@ export async function mustHaveRight(engine: Engine, caller: Caller, step: Step):
     if (needed !== "tenant-admin" && needed !== held) throw needsRole(needed, `change the setting ${name}`, held);
   }
   const realm = await TenantRealm.of(engine, caller);
-  if (realm !== null) return mustFitTenant(engine, realm, step);
+  if (realm !== null) return mustFitTenant(engine, realm, step, earlier);
   const loss = await lossOf(engine, step);
   if (loss !== false) throw needsRole("admin", loss, held);
 }
