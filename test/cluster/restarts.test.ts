@@ -1,6 +1,9 @@
 /**
  * Nine servers restart one after the other under four mounts, NFS and S3. No call fails, and the
  * mounts keep their connections to the other servers. Needs root and /dev/fuse.
+ *
+ * The coordinator must get enough CPU time to renew the licences. Otherwise all lanes end by design
+ * (docs/internals/fail-over.md), and the logs say "silent".
  */
 import { readFileSync } from "node:fs";
 import { mkdir, readFile, writeFile } from "node:fs/promises";

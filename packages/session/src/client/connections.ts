@@ -210,6 +210,7 @@ export class Connections {
   endLane(lane: Lane, reason: CfsError): void {
     if (lane.isEnded) return;
     if (this.routes === null || this.#events.isFixed() || reason.code === "NOT_FOUND") return this.end(reason);
+    if (reason.code === "TIMED_OUT") this.#parts.logger.info("closing the connection to a silent server", { reason: reason.text });
     this.#closeLane(lane, reason);
     this.routes.ended(lane);
   }
