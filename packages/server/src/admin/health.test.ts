@@ -45,6 +45,13 @@ test("segments that are coded again are a note: nothing has to be done", () => {
   expect(notes).toEqual(["12 segments wait to be re-encoded to full redundancy"]);
 });
 
+test("the notes after a restart do not push that of plain data off the short status", () => {
+  const passing = { layout: { k: 2, m: 1 }, isShortOfSpace: true, drives: well.drives.map((drive) => ({ ...drive, isSlow: true })) };
+  const { notes } = judgeHealth({ ...well, ...passing, encryption: [{ state: "converting", keyIds: ["a"] }] });
+  expect(notes).toHaveLength(4);
+  expect(notes[0]).toContain("plain data is left");
+});
+
 test("fragments without a drive need no new drive while a server is only down", () => {
   const noPlace = (facts: Partial<HealthFacts>) =>
     judgeHealth({ ...well, unplacedFragments: 1, ...facts }).reasons.find(({ code }) => code === "no-place");

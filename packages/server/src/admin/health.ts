@@ -266,8 +266,9 @@ function notesOf(facts: HealthFacts): Reason[] {
   }
   const { encryption = [] } = facts;
   const plainCount = encryption.filter(({ state }) => state === "plain" || state === "converting").length;
+  // The short status has only the first notes, and this one lasts until an operator acts.
   if (plainCount > 0 && encryption.some(({ keyIds }) => keyIds.length > 0))
-    found.push(
+    found.unshift(
       reason("partly-encrypted", `plain data is left on ${plainCount} of ${counted(encryption.length, "drive")}`, {
         advice: "see: cfs admin encryption status",
       }),
