@@ -3,7 +3,7 @@
  * mounts keep their connections to the other servers. Needs root and /dev/fuse.
  *
  * The coordinator must get enough CPU time to renew the licences. Otherwise all lanes end by design
- * (docs/internals/fail-over.md), and the logs say "silent".
+ * (docs/internals/fail-over.md), and the logs tell of a gap.
  */
 import { readFileSync } from "node:fs";
 import { mkdir, readFile, writeFile } from "node:fs/promises";

@@ -194,7 +194,10 @@ export class Front implements TenureListener {
 
   #distrust(): void {
     this.#hadGap = this.isCoordinator;
-    if (!this.isCoordinator) this.sessions.distrust();
+    if (this.isCoordinator) return;
+    if (this.sessions.sessions.some(({ isConnected }) => isConnected))
+      this.#logger.info("the licence of this server had a gap, so its mounts must connect again");
+    this.sessions.distrust();
   }
 
   lose(tenures: readonly Tenure[]): Legacy[] {

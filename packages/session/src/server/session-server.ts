@@ -120,7 +120,6 @@ export class SessionServer {
 
   /** Any session may have been suspended or evicted without this node. */
   distrust(): void {
-    if (this.#links.size > 0) this.#parts.logger.info("the coordinator was silent for too long, so mounts must connect again");
     for (const { clientId } of this.#table.all) this.#table.fence(clientId, true);
     for (const link of this.#links) link.end();
   }
