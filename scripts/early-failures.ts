@@ -4,7 +4,7 @@ import type { Reporter, TestCase } from "vitest/node";
 export class EarlyFailures implements Reporter {
   onTestCaseResult(test: TestCase): void {
     const result = test.result();
-    for (const { stack, message } of result.state === "failed" ? result.errors : [])
-      console.error(`failed: ${test.module.relativeModuleId} > ${test.fullName}\n${stack ?? message}`);
+    for (const { stack, message, diff, cause } of result.state === "failed" ? result.errors : [])
+      console.error(`failed: ${test.module.relativeModuleId} > ${test.fullName}\n${diff ?? cause?.diff ?? ""}\n${stack ?? message}`);
   }
 }
