@@ -102,6 +102,23 @@ describe.skipIf(whyNot !== null)("the client of Linux", () => {
     expect((await Promise.all(runs)).flat()).toEqual([]);
   });
 
+  test("starts a set-id program without its rights after another user has written to it", async () => {
+    const asUser = "setpriv --reuid 7 --regid 7 --clear-groups";
+    const writers = [
+      "dd status=none conv=notrunc if=cat of=program",
+      "dd status=none conv=notrunc,sync bs=4k oflag=direct if=cat of=program",
+      `/usr/bin/python3 -Sc 'import os; os.copy_file_range(0, 1, 4096)' <cat 1<>program`,
+    ];
+    const printUid = `${asUser} ./program /proc/self/status | grep Uid | cut -f3`;
+    const steps = writers.map(
+      (writer) => `cp cat program; chgrp 7 program; chmod 4775 program; ${printUid}; ${asUser} sh -c "${writer}"; ${printUid}`,
+    );
+    for (const share of shares) {
+      const uids = await guests[4.2].must(`mkdir -m 755 /mnt/${share}/set-id; cd $_; cp /bin/cat .; ${steps.join("\n")}`);
+      expect(uids, share).toBe("0\n7\n".repeat(writers.length));
+    }
+  });
+
   test("counts together with another client under a lock", async () => {
     const count = "for s in /mnt/*; do for i in {1..10}; do { flock 9; echo $(($(<$s/count) + 1)) >$s/count; } 9>>$s/count; done; done";
     await Promise.all(Object.values(guests).map((guest) => guest.must(count)));

@@ -20,6 +20,7 @@ const limits: readonly (readonly [cases: RegExp, reason: string, onlyVersion?: s
   [/before-1970|beyond-what-can-be-held/, "times have 32 bits without a sign", "3"],
   [/^open\/trunc-clears-set-id|after-truncate-to-the-same/, "the client does not send a size that stays the same"],
   [/^open\/trunc-needs-write/, "the client sends nothing to truncate an empty file that it opens for reading", "4.2"],
+  [/program-replaced-by-(write|direct-write|copy-file-range)-has/, "an exec that overlaps a write uses the mode from before it", "4.2"],
   [/agree-on-one-clock/, "files get the time of the server, and the client has another clock"],
   [/^direct\/append/, "the client rejects O_DIRECT with O_APPEND"],
   [/chown-that-keeps-both-owners/, "the client sends nothing for this chown"],
