@@ -142,7 +142,7 @@ test("a refusal names the line that a file lacks, if its default would weaken a 
   const next = 'the default is 10m, so add "retention.after: 1s" to this directory in the file';
   await expect(plan("/soon/in retention=2h")).rejects.toMatchObject({ details: { next } });
   await expect(plan("/soon retention.after")).rejects.toMatchObject({ details: { next } });
-  await expect(plan("/soon retention.after=10m")).rejects.toHaveProperty("details.next", expect.stringContaining("correct the file"));
+  await expect(plan("/soon retention.after=10m")).rejects.toHaveProperty("details.next", expect.stringContaining("with the role admin"));
   expect(await plan("/soon/in retention=2h retention.after=1s")).toHaveLength(1);
 });
 
