@@ -1,7 +1,7 @@
 /** The admin calls about tenants, on the coordinator. */
 import type { Tenant as TenantRecord } from "@cfs/api";
 import type { ServingCalls } from "@cfs/cluster";
-import { CfsError, rootInode, Serial, shownText, tenantIdOf } from "@cfs/core";
+import { CfsError, rootInode, Serial, shownText, tenantBehind } from "@cfs/core";
 import type { Clock, Random } from "@cfs/core";
 import { shownName } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
@@ -26,7 +26,7 @@ export function tenantNamed({ tenants }: TrustBook, name: string): Tenant {
 }
 
 function recordsOf({ enrolments }: TrustBook, tenants: readonly Tenant[]): TenantRecord[] {
-  const machines = Map.groupBy(enrolments.values(), ({ grants, revokedSec }) => (revokedSec === null ? tenantIdOf(grants) : ""));
+  const machines = Map.groupBy(enrolments.values(), ({ grants, revokedSec }) => (revokedSec === null ? tenantBehind(grants) : ""));
   return tenants.map(({ id, name, root, path, createdSec, bytesPerSec, opsPerSec, weight, latencyMs }) => {
     const limits = { bytesPerSec, opsPerSec, weight, latencyMs };
     return { id, name, path: shownName(path), createdSec, limits, machineCount: machines.get(id)?.length ?? 0, inode: root };
