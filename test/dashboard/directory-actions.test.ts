@@ -156,6 +156,10 @@ async function tenantAdmin({ browser, page, cfs, paste }: Desk): Promise<void> {
   await dialog.submit("Run this");
   await paste(await dialog.command(), "team");
   await dialog.close();
+  // The table is older than this machine.
+  dialog = await Dialog.open(page, "Remove the tenant a");
+  await dialog.says("the access of 1 machine and");
+  await dialog.close();
   const { page: other } = await openTab(browser, (await cfs<{ url: string }>("admin dashboard", "team")).url);
   await visit(other, "Snapshots");
   dialog = await Dialog.open(other, "Create a snapshot", { Directory: "/", Name: "own" });

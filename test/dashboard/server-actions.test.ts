@@ -14,12 +14,14 @@ import { Dialog } from "./dialog.ts";
 async function drives({ cluster, first, page, cfs, paste }: Desk): Promise<void> {
   const [fresh = "", added = "", last = ""] = ["it's  <b>$new", "added", "la'st"].map((name) => join(cluster.base, name));
   await Promise.all([fresh, added, last].map((path) => mkdir(path)));
-  await rename(first.data[1] ?? "", join(cluster.base, "gone"));
+  await visit(page, "Servers");
   let dialog = await Dialog.open(page, /^Replace the drive .*n1d2/, { "Directory of the new drive": `${fresh}/` });
+  await dialog.says("are moved");
+  // An open dialog must learn that its drive has died.
+  await rename(first.data[1] ?? "", join(cluster.base, "gone"));
   await dialog.says("MiB are rebuilt");
   await inspect(page, "replace");
   await dialog.finish("The drive is replaced");
-  await visit(page, "Servers");
   dialog = await Dialog.open(page, /^Remove the drive .*n1d1/);
   await dialog.refuses("only 1 would remain");
   await dialog.close();

@@ -20,6 +20,11 @@ const nameOf = (drive: Drive): string => `the drive ${shown(drive.path) || short
 const isLost = ({ state }: Drive): boolean => state === "DRIVE_FAILED" || state === "DRIVE_MISSING";
 const hintOf = (node: number): string => `An empty directory on the machine of server ${node}, where the new disk is mounted`;
 
+/** A drive can fail while its dialog is open. After the change, the status no longer has it. */
+function useDriveNow({ drive }: DriveProps): Drive {
+  return useStatus().data?.drives.find(({ driveId }) => driveId === drive.driveId) ?? drive;
+}
+
 function useIsDrive(node: number, path: string | undefined): boolean {
   return useStatus().data?.drives.some((one) => one.node === node && one.path === path && !isLost(one)) ?? false;
 }
@@ -49,7 +54,8 @@ function AddForm({ node }: { readonly node: number }): JSX.Element {
   );
 }
 
-function ReplaceForm({ drive }: DriveProps): JSX.Element {
+function ReplaceForm(props: DriveProps): JSX.Element {
+  const drive = useDriveNow(props);
   const path = useTyped("", absolutePath);
   const isDrive = useIsDrive(drive.node, path.value);
   const isItself = isDrive && path.value === drive.path;
@@ -89,7 +95,8 @@ function ReplaceForm({ drive }: DriveProps): JSX.Element {
   );
 }
 
-function RemoveForm({ drive }: DriveProps): JSX.Element {
+function RemoveForm(props: DriveProps): JSX.Element {
+  const drive = useDriveNow(props);
   const answer = usePreview("preview", { change: "remove-drive", name: drive.driveId });
   const safety = isLost(drive) ? "If too few drives remain, data has less redundancy until you add one." : "The data keeps its redundancy.";
   const effect = (

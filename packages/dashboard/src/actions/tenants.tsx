@@ -103,15 +103,16 @@ function LimitsForm({ tenant: { name, limits: old } }: TenantProps): JSX.Element
   );
 }
 
-function RemoveForm({ tenant: { id, name, path, machineCount } }: TenantProps): JSX.Element {
+function RemoveForm({ tenant: { id, name, path } }: TenantProps): JSX.Element {
   const answer = usePreview("clientList", {});
+  const machineCount = usePreview("tenantList", {}).data?.tenants.find((one) => one.id === id)?.machineCount;
   const keys = usePreview("keyList", {}).data?.keys.filter(({ tenant }) => tenant === name);
   const mounts = answer.data?.clients.filter(({ tenantId }) => tenantId === id) ?? [];
   const effect = (): JSX.Element => (
     <>
       <p>
-        This ends the access of {counted(machineCount, "machine")} and {keys === undefined ? "its S3 keys" : counted(keys.length, "S3 key")}
-        . The files in {shown(path)} stay.
+        This ends the access of {machineCount === undefined ? "its machines" : counted(machineCount, "machine")} and{" "}
+        {keys === undefined ? "its S3 keys" : counted(keys.length, "S3 key")}. The files in {shown(path)} stay.
       </p>
       <p>
         {mounts.length === 0
