@@ -32,3 +32,22 @@ test("it ends the term of a leader that counts its dropped entries", () => {
   raft.step({ type: "heartbeat", from: 1, to: 2, term: 1, commit: 3, round: 1, quiesce: false });
   expect(raft.status()).toMatchObject({ term: 2, commit: 0 });
 });
+
+test("a leader does not count a late answer from before the removal of a member", () => {
+  const cluster = Cluster.of([1, 2, 3]);
+  const leader = cluster.raft(1);
+  leader.campaign();
+  cluster.stabilize();
+  const { term, lastIndex: index } = leader.status();
+  cluster.isolate(2);
+  for (const type of ["remove", "addVoter"] as const) {
+    leader.proposeConfiguration({ type: "change", steps: [{ type, node: 2 }], transition: "auto" });
+    cluster.stabilize();
+  }
+  const match = (): number | undefined => leader.status().progress.find(({ node }) => node === 2)?.match;
+  leader.step({ type: "appendReply", from: 2, to: 1, term, index, rejected: false, hintIndex: 0, hintTerm: 0 });
+  expect(match()).toBe(0);
+  cluster.healAll();
+  cluster.tickAll(5);
+  expect([match(), leader.status().term]).toEqual([index + 2, term]);
+});

@@ -112,6 +112,9 @@ export function handleAppendReply(core: Core, message: AppendReplyMessage): void
     return;
   }
   assert(message.index <= core.log.lastIndex, "nobody holds more than the leader of its term");
+  // No answer to a probe is this low. It is from before the member was removed and added again,
+  // and the member may have dropped its log between the two.
+  if (progress.state === "probe" && progress.match === 0 && message.index < progress.next - 1) return;
   const isNews = progress.matched(message.index);
   progress.inflights.freeTo(message.index);
   if (progress.state === "probe") progress.becomeReplicate();
