@@ -2,11 +2,12 @@
 import { silentLogger } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
+import { crc32c } from "@cfs/native";
 import type { GroupUpdate } from "../group-log.ts";
 import { noUpdate } from "../group-log.ts";
 
 import type { Io, JournalDrive } from "@cfs/storage";
-import { crc32cTable, seededRandom } from "@cfs/storage";
+import { seededRandom } from "@cfs/storage";
 import { FileGroupLog } from "../group-log/group-log.ts";
 import type { GroupLogOptions } from "../group-log/group-log-options.ts";
 
@@ -37,7 +38,7 @@ export async function openLog(
   const all = { ...small, ...options };
   for (const { path } of all.drives) await io.makeDirectory(path);
   await io.syncDirectory("/");
-  const parts = { io, crc32c: crc32cTable, clock, random: seededRandom(seed++), logger: silentLogger };
+  const parts = { io, crc32c, clock, random: seededRandom(seed++), logger: silentLogger };
   return FileGroupLog.open(parts, all);
 }
 

@@ -1,8 +1,8 @@
 /** Torn writes at every sector, flipped bits everywhere, and nonsense: found, cut, repaired or reported, and never taken for a record. */
+import { crc32c } from "@cfs/native";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 
-import { crc32cTable } from "./crc32c.ts";
 import {
   blockBytes,
   decodeHeader,
@@ -34,16 +34,16 @@ function record(index: number, headBytes: number, payloadBytes: number, offsetBy
       head: headOf(index, headBytes),
       payload: [payloadOf(index, payloadBytes)],
     },
-    crc32cTable,
+    crc32c,
   );
   return bytes;
 }
 
 function isWhole(bytes: Buffer, offsetBytes: number): boolean {
-  const info = decodeRecord(bytes, 0, identity, offsetBytes, crc32cTable);
+  const info = decodeRecord(bytes, 0, identity, offsetBytes, crc32c);
   if (info === null) return false;
   const payloadAt = recordHeaderBytes + info.headBytes;
-  return payloadIsWhole(info, bytes.subarray(payloadAt, payloadAt + info.payloadBytes), crc32cTable);
+  return payloadIsWhole(info, bytes.subarray(payloadAt, payloadAt + info.payloadBytes), crc32c);
 }
 
 describe("a record", () => {
@@ -76,8 +76,8 @@ describe("a record", () => {
   it("of another place, file or use of a file is none", () => {
     const bytes = record(3, 10, 10, 8192);
     expect(isWhole(bytes, 12_288)).toBe(false);
-    expect(decodeRecord(bytes, 0, { ...identity, fileId: 8 }, 8192, crc32cTable)).toBeNull();
-    expect(decodeRecord(bytes, 0, { ...identity, nonce: Buffer.from("nonce 13") }, 8192, crc32cTable)).toBeNull();
+    expect(decodeRecord(bytes, 0, { ...identity, fileId: 8 }, 8192, crc32c)).toBeNull();
+    expect(decodeRecord(bytes, 0, { ...identity, nonce: Buffer.from("nonce 13") }, 8192, crc32c)).toBeNull();
   });
 
   it("is not found in nonsense, and decoding never throws or reads outside", () => {
@@ -85,8 +85,8 @@ describe("a record", () => {
       fc.property(fc.uint8Array({ maxLength: 300 }), fc.nat(400), fc.boolean(), (input, at, hasMagic) => {
         const bytes = Buffer.from(input);
         if (hasMagic && at + 4 <= bytes.length) bytes.writeUInt32LE(0x4352_4a31, at);
-        expect(decodeRecord(bytes, at, identity, at, crc32cTable)).toBeNull();
-        expect(decodeHeader(bytes, crc32cTable)).toBeNull();
+        expect(decodeRecord(bytes, at, identity, at, crc32c)).toBeNull();
+        expect(decodeHeader(bytes, crc32c)).toBeNull();
       }),
       { numRuns: 20_000 },
     );
@@ -103,14 +103,8 @@ describe("a record", () => {
         (index, blocks, head, payload) => {
           const offsetBytes = blockBytes * (1 + blocks);
           const target = Buffer.alloc(4096, 0xaa);
-          const span = encodeRecord(
-            target,
-            8,
-            identity,
-            { index, durableIndex: 0, beginIndex: 0, offsetBytes, head, payload },
-            crc32cTable,
-          );
-          const info = decodeRecord(target, 8, identity, offsetBytes, crc32cTable);
+          const span = encodeRecord(target, 8, identity, { index, durableIndex: 0, beginIndex: 0, offsetBytes, head, payload }, crc32c);
+          const info = decodeRecord(target, 8, identity, offsetBytes, crc32c);
           expect(info).toMatchObject({ index, offsetBytes, headBytes: head.length, durableIndex: 0 });
           const content = Buffer.concat(payload);
           expect(span).toBe(recordSpanBytes(head.length, content.length));
@@ -137,20 +131,20 @@ describe("a header", () => {
   };
 
   it("is read as it was written, and with any bit flipped not at all", () => {
-    const block = encodeHeader(header, crc32cTable);
-    expect(decodeHeader(block, crc32cTable)).toEqual(header);
+    const block = encodeHeader(header, crc32c);
+    expect(decodeHeader(block, crc32c)).toEqual(header);
     for (let bit = 0; bit < headerBytes * 8; bit++) {
       block[bit >> 3] = (block[bit >> 3] as number) ^ (1 << (bit & 7));
-      expect(decodeHeader(block, crc32cTable)).toBeNull();
+      expect(decodeHeader(block, crc32c)).toBeNull();
       block[bit >> 3] = (block[bit >> 3] as number) ^ (1 << (bit & 7));
     }
   });
 
   it("of a newer cfs is refused, not taken for damage", () => {
-    const block = encodeHeader(header, crc32cTable);
+    const block = encodeHeader(header, crc32c);
     block.writeUInt32LE(3, 12);
-    block.writeUInt32LE(crc32cTable(block.subarray(12, headerBytes)), 8);
-    expect(() => decodeHeader(block, crc32cTable)).toThrow(/NOT_SUPPORTED.*format 3/);
+    block.writeUInt32LE(crc32c(block.subarray(12, headerBytes)), 8);
+    expect(() => decodeHeader(block, crc32c)).toThrow(/NOT_SUPPORTED.*format 3/);
   });
 });
 

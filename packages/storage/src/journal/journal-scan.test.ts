@@ -1,8 +1,8 @@
 /** A scan reads a file in windows, and must find each record wherever a window ends. */
+import { crc32c } from "@cfs/native";
 import { expect, test } from "vitest";
 
 import { openPlain } from "../device/io.ts";
-import { crc32cTable as crc32c } from "./crc32c.ts";
 import { logName } from "./journal-drives.ts";
 import { readFully, withPages } from "./journal-file.ts";
 import { blockBytes, decodeHeader } from "./journal-format.ts";

@@ -12,14 +12,11 @@ import { join } from "node:path";
 
 import { silentLogger } from "@cfs/core";
 import { scriptClock as clock } from "@cfs/core/testing";
-import { loadAddon } from "@cfs/native";
+import { crc32c } from "@cfs/native";
 
 import { RingIo } from "../device/ring-io.ts";
-import { crc32cTable } from "./crc32c.ts";
-import type { Crc32c } from "./journal-format.ts";
 import { Journal } from "./journal.ts";
 
-const crc32c: Crc32c = (loadAddon() as { crc32c?: Crc32c }).crc32c ?? crc32cTable;
 const copies = Number(process.argv[3] ?? 3);
 
 function cpuMs(): number {
@@ -104,7 +101,7 @@ async function run(root: string, sizeBytes: number, inFlight: number, count: num
 
 const root = process.argv[2] ?? (await mkdtemp(join(tmpdir(), "cfs-journal-bench-")));
 await mkdir(root, { recursive: true });
-console.log(`${copies} copies on ${root}, crc32c ${crc32c === crc32cTable ? "in TypeScript" : "native"}`);
+console.log(`${copies} copies on ${root}`);
 for (const depth of [2, 4]) {
   await run(root, 300, 1, 8000, depth);
   await run(root, 300, 16, 60_000, depth);

@@ -11,9 +11,9 @@
  * may have had a later term than the other one.
  */
 import { ByteReader, ByteWriter } from "@cfs/core";
+import { crc32c } from "@cfs/native";
 import { openPlain } from "../device/io.ts";
 import type { Io, IoFile } from "../device/io.ts";
-import { crc32cTable } from "../journal/crc32c.ts";
 
 export interface ServingTerm {
   readonly term: number;
@@ -44,7 +44,7 @@ async function readBlock(io: Io, file: IoFile, block: 0 | 1): Promise<ServingTer
   const bytes = Buffer.alloc(recordBytes);
   await io.read(file, bytes, block * blockBytes);
   const reader = new ByteReader(bytes, "the serving term of a drive");
-  if (crc32cTable(bytes.subarray(0, fieldBytes)) !== bytes.readUInt32LE(fieldBytes)) return noTerm;
+  if (crc32c(bytes.subarray(0, fieldBytes)) !== bytes.readUInt32LE(fieldBytes)) return noTerm;
   return { term: reader.i64(), firstContainer: reader.i64(), block };
 }
 
@@ -56,7 +56,7 @@ export async function writeServingTerm(
   isFirst: boolean,
 ): Promise<void> {
   const fields = new ByteWriter(recordBytes).i64(term).i64(firstContainer).take();
-  const record = new ByteWriter(recordBytes).raw(fields).u32(crc32cTable(fields)).take();
+  const record = new ByteWriter(recordBytes).raw(fields).u32(crc32c(fields)).take();
   const file = await io.open(`${directory}/term`, { ...openPlain, create: true });
   try {
     for (const at of isFirst ? [0, 1] : [block]) await io.write(file, [record], at * blockBytes);

@@ -4,9 +4,10 @@
 import { assert, CfsError, silentLogger } from "@cfs/core";
 import type { Clock, Random } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
+import { crc32c } from "@cfs/native";
 import { FileGroupLog, MultiRaft, multiRaftDefaults } from "@cfs/replication";
 import type { DriverRules, GroupLogOptions, MultiRaftListener, MultiRaftOptions, PeerItem, StateMachine } from "@cfs/replication";
-import { crc32cTable, MemoryIo, seededRandom } from "@cfs/storage";
+import { MemoryIo, seededRandom } from "@cfs/storage";
 import type { Io } from "@cfs/storage";
 import type { Configuration } from "raft-ts";
 import { MachineDisk, TestMachine } from "./test-machine.ts";
@@ -153,7 +154,7 @@ export class ShardBed {
     await io.makeDirectory("/drive");
     await io.syncDirectory("/");
     const log = await FileGroupLog.open(
-      { io, crc32c: crc32cTable, clock: this.#clockOf(number, isAlive), random: this.random, logger: silentLogger },
+      { io, crc32c, clock: this.#clockOf(number, isAlive), random: this.random, logger: silentLogger },
       {
         drives: [{ driveId: "d".repeat(32), path: "/drive" }],
         clusterId: "c0".repeat(16),
@@ -188,7 +189,7 @@ export class ShardBed {
         clock: this.#clockOf(number, isAlive),
         random: this.random,
         logger: silentLogger,
-        crc32c: crc32cTable,
+        crc32c,
         ...(rules === undefined ? {} : { rules }),
       },
       { ...multiRaftDefaults, ...this.#options.driver },

@@ -2,6 +2,7 @@
 import { silentLogger } from "@cfs/core";
 
 import { ManualClock } from "@cfs/core/testing";
+import { crc32c } from "@cfs/native";
 import { FaultyIo } from "../../device/faulty-io.ts";
 import type { Io } from "../../device/io.ts";
 import { MemoryIo } from "../../device/memory-io.ts";
@@ -9,7 +10,6 @@ import { seededRandom } from "../../device/seeded-random.ts";
 import { DriveCipher } from "../../encryption/drive-cipher.ts";
 import { EncryptedDrive } from "../../encryption/encrypted-drive.ts";
 import { EncryptedIo } from "../../encryption/encrypted-io.ts";
-import { crc32cTable } from "../crc32c.ts";
 import type { JournalDrive } from "../journal-drives.ts";
 import type { JournalOptions } from "../journal-options.ts";
 import type { ReplayRecord } from "../journal-start.ts";
@@ -97,7 +97,7 @@ export async function openOn(
 ): Promise<Journal> {
   const parts = {
     io,
-    crc32c: crc32cTable,
+    crc32c,
     clock: bed.clock,
     random: seededRandom(seed++),
     log: { ...silentLogger, error: (message: string) => void bed.errors.push(message) },

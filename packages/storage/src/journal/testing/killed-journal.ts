@@ -9,8 +9,8 @@ import { writeSync } from "node:fs";
 import { silentLogger } from "@cfs/core";
 
 import { scriptClock as clock } from "@cfs/core/testing";
+import { crc32c } from "@cfs/native";
 import { RingIo } from "../../device/ring-io.ts";
-import { crc32cTable } from "../crc32c.ts";
 import { Journal } from "../journal.ts";
 
 const [, , root, copies, applied] = process.argv as [string, string, string, string, string];
@@ -32,7 +32,7 @@ const listener = {
   onDriveFailed: (drive: { path: string }, error: Error) => say(`wrong ${drive.path} ${error.message}`),
   onBroken: (error: Error) => say(`wrong ${error.message}`),
 };
-const journal = await Journal.open({ io, crc32c: crc32cTable, clock, random, log: silentLogger }, drives, listener, {
+const journal = await Journal.open({ io, crc32c, clock, random, log: silentLogger }, drives, listener, {
   clusterId: "c".repeat(32),
   nodeId: "a".repeat(32),
   appliedIndex: Number(applied),

@@ -5,9 +5,9 @@
  * damaged must open; one that was read with a flipped bit may refuse, and is opened again.
  */
 import { AssertionError, CfsError, silentLogger } from "@cfs/core";
+import { crc32c } from "@cfs/native";
 import { FileGroupLog, MultiRaft } from "@cfs/replication";
 import type { DriverRules, PeerItem } from "@cfs/replication";
-import { crc32cTable } from "@cfs/storage";
 import type { FaultRule } from "@cfs/storage";
 import type { Configuration } from "raft-ts";
 
@@ -129,7 +129,7 @@ export class ShardNode implements Machine {
     await io.makeDirectory("/drive");
     await io.syncDirectory("/");
     const log = await FileGroupLog.open(
-      { io, crc32c: crc32cTable, clock: this.clock, random: own, logger: silentLogger },
+      { io, crc32c, clock: this.clock, random: own, logger: silentLogger },
       {
         drives: [{ driveId: "d".repeat(32), path: "/drive" }],
         clusterId: "c0".repeat(16),
@@ -167,7 +167,7 @@ export class ShardNode implements Machine {
       clock: this.clock,
       random,
       logger: silentLogger,
-      crc32c: crc32cTable,
+      crc32c,
       makeRaft: (...[raftParts, options]: [WatchedParts, WatchedOptions]): WatchedRaft =>
         new WatchedRaft(raftParts, options, checkers.get(asked) as RaftChecker),
     };

@@ -4,9 +4,9 @@
  */
 import { CfsError, silentLogger } from "@cfs/core";
 import type { Outcome } from "@cfs/namespace";
+import { crc32c } from "@cfs/native";
 import { FileGroupLog, MultiRaft, NamespaceMachine, ProposalWindow, Shard, Transactions } from "@cfs/replication";
 import type { AppliedCommand, PeerItem, ShardAccess, StateMachine } from "@cfs/replication";
-import { crc32cTable } from "@cfs/storage";
 
 import { SimClock } from "../engine/sim-clock.ts";
 import { SimDisk } from "../engine/sim-disk.ts";
@@ -117,7 +117,7 @@ export class TransactionNode implements Machine {
     await io.makeDirectory("/drive");
     await io.syncDirectory("/");
     const log = await FileGroupLog.open(
-      { io, crc32c: crc32cTable, clock, random: own, logger: silentLogger },
+      { io, crc32c, clock, random: own, logger: silentLogger },
       {
         drives: [{ driveId: "d".repeat(32), path: "/drive" }],
         clusterId: "c0".repeat(16),
@@ -135,7 +135,7 @@ export class TransactionNode implements Machine {
         clock,
         random: own,
         logger: silentLogger,
-        crc32c: crc32cTable,
+        crc32c,
         peers: { send: (to, batch) => network.send(this.id, to, batch) },
         placement: { self: () => this.id, peerOf: (_group, replica) => replica },
         openMachine: async (group, snapshotIndex) => {
