@@ -84,6 +84,7 @@ export {
   listTruncations,
   listZombies,
 } from "./state/state-scans.ts";
+export { blankInode } from "./state/new-inode.ts";
 export { listAllRecords } from "./state/all-records.ts";
 export { directoriesOf, nameIn } from "./names/name-search.ts";
 export type { SearchBudget } from "./names/name-search.ts";

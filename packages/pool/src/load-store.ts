@@ -7,11 +7,11 @@
 import { randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
 import { type Clock, type Logger, rootInode } from "@cfs/core";
+import { blankInode } from "@cfs/namespace";
 import { Catalog, type DriveRecord } from "./catalog/catalog.ts";
 import { ContentFile } from "./catalog/content-file.ts";
 import { ContentFiles } from "./catalog/content-files.ts";
 import { RecordReader } from "./catalog/records.ts";
-import { blankInode } from "./catalog/tree.ts";
 import { type Config, contentPaths, parityName } from "./config.ts";
 import { labelPathOf } from "./drives/drive.ts";
 import { Drives } from "./drives/drives.ts";

@@ -14,47 +14,15 @@ import { nameCame } from "../effects.ts";
 import { cacheName, isCached, markValue } from "../keep/cache-marks.ts";
 import { nameError, targetBytesMax } from "../names/names.ts";
 import { done, fail } from "../outcome.ts";
+import { newInode, type NewInode, noNames } from "../state/new-inode.ts";
 import type { Inode } from "../state/records.ts";
 import type { ApplyContext, ContentState, Outcome, State } from "../state/state.ts";
 
 /** Far above what any program needs, and it fits the 32 bits of the FUSE protocol. */
 export const linkCountMax = 0x7fff_ffff;
-const noNames: readonly string[] = Object.freeze([]);
-
-type NewInode = Readonly<Pick<Inode, "ino" | "kind" | "mode" | "flags" | "uid" | "gid" | "nlink" | "rdev" | "parent" | "target">>;
-
 /** Adds an inode, born now, and counts it. */
-export function addInode(state: State, node: NewInode, time: Moment, xattrNames: readonly string[] = noNames): Inode {
-  const { sec, nsec } = time;
-  const inode: Inode = {
-    ino: node.ino,
-    generation: 1,
-    kind: node.kind,
-    mode: node.mode,
-    flags: node.flags,
-    uid: node.uid,
-    gid: node.gid,
-    nlink: node.nlink,
-    rdev: node.rdev,
-    sizeBytes: node.target === null ? 0 : node.target.length,
-    allocatedBytes: 0,
-    isAllocatedStale: false,
-    atimeSec: sec,
-    atimeNsec: nsec,
-    mtimeSec: sec,
-    mtimeNsec: nsec,
-    ctimeSec: sec,
-    ctimeNsec: nsec,
-    birthSec: sec,
-    birthNsec: nsec,
-    parent: node.parent,
-    entryCount: 0,
-    target: node.target,
-    inlineBytes: 0,
-    inline: null,
-    hasExtents: false,
-    xattrNames,
-  };
+export function addInode(state: State, node: NewInode, time: Moment, xattrNames?: readonly string[]): Inode {
+  const inode = newInode(node, time, xattrNames);
   state.addInode(inode);
   const content = state.contentOf(node.ino);
   if (content !== null) {

@@ -11,10 +11,10 @@
  *   7 stripe     | index v | stripe-format.ts, or nothing |
  */
 import { assert, ByteReader, ByteWriter, CfsError, inodeNumber, type Name, rootInode, shownInode } from "@cfs/core";
-import { readKind, writeKind } from "@cfs/namespace";
+import { blankInode, readKind, writeKind } from "@cfs/namespace";
 import { Body } from "./body.ts";
 import type { Catalog, Header } from "./catalog.ts";
-import { blankInode, Item } from "./tree.ts";
+import { Item } from "./tree.ts";
 
 const tag = { header: 1, counters: 2, item: 3, noItem: 4, body: 5, noBody: 6, stripe: 7 } as const;
 const flag = { absent: 1, ownsNames: 2, damaged: 4 } as const;

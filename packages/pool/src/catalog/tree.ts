@@ -3,7 +3,7 @@
  * so a pool has the same rules as a cluster. It answers also when drives sleep or are missing.
  */
 import { type InodeNumber, type Name, rootInode, shownInode } from "@cfs/core";
-import type { Dirent, FileKind, Inode, State } from "@cfs/namespace";
+import type { Dirent, Inode, State } from "@cfs/namespace";
 import { quickError } from "@cfs/vfs/rules";
 import { childPath, shownPath } from "../paths.ts";
 import type { Body } from "./body.ts";
@@ -39,39 +39,6 @@ export class Item {
   get mtimeNs(): bigint {
     return BigInt(this.inode.mtimeSec) * 1_000_000_000n + BigInt(this.inode.mtimeNsec);
   }
-}
-
-/** An inode without links whose other fields are zero. */
-export function blankInode(ino: InodeNumber, kind: FileKind, rdev = 0, target: Uint8Array | null = null): Inode {
-  return {
-    ino,
-    generation: 1,
-    kind,
-    mode: 0,
-    flags: 0,
-    uid: 0,
-    gid: 0,
-    nlink: 0,
-    rdev,
-    sizeBytes: 0,
-    allocatedBytes: 0,
-    isAllocatedStale: false,
-    atimeSec: 0,
-    atimeNsec: 0,
-    mtimeSec: 0,
-    mtimeNsec: 0,
-    ctimeSec: 0,
-    ctimeNsec: 0,
-    birthSec: 0,
-    birthNsec: 0,
-    parent: 0,
-    entryCount: 0,
-    target,
-    inlineBytes: 0,
-    inline: null,
-    hasExtents: false,
-    xattrNames: none,
-  };
 }
 
 export class Tree implements State {
