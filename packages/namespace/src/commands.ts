@@ -106,6 +106,19 @@ export interface SetAttributes extends Change {
   readonly killSetId: boolean;
 }
 
+export const noAttributeChange: Omit<SetAttributes, "ino" | "caller" | "time"> = {
+  type: "setAttributes",
+  mode: null,
+  uid: null,
+  gid: null,
+  sizeBytes: null,
+  atime: null,
+  mtime: null,
+  ctime: null,
+  isTouch: false,
+  killSetId: false,
+};
+
 /** Replaces the flags of an inode (inode-flags.ts). */
 export interface SetFlags extends Change {
   readonly type: "setFlags";
@@ -373,6 +386,20 @@ export interface Forget {
 
 /** What a client may send. */
 export type ClientCommand = MakeNode | Link | Unlink | Rename | SetAttributes | SetXattr | SetFlags | Write | Allocate | CopyRange | Reap;
+
+export const clientCommandTypes: ReadonlySet<string> = new Set<ClientCommand["type"]>([
+  "makeNode",
+  "link",
+  "unlink",
+  "rename",
+  "setAttributes",
+  "setXattr",
+  "setFlags",
+  "write",
+  "allocate",
+  "copyRange",
+  "reap",
+]);
 
 export type Command =
   | ClientCommand

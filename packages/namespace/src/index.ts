@@ -14,6 +14,7 @@ export type { CheckedShard, Problem, ShardReader } from "./check/check.ts";
 export { isHeavy, stepsOf, truncateOnly } from "./operations/bounded-steps.ts";
 export { decodeCommand, decodeCommands, encodeCommand, encodeCommands, readCommand, writeCommand } from "./format/command-format.ts";
 export type * from "./commands.ts";
+export { clientCommandTypes, noAttributeChange } from "./commands.ts";
 export { decodeRegion, decodeSegment, encodeSegment } from "./format/content-format.ts";
 export { readList } from "./format/record-codec.ts";
 export { isSourceAt, reservedSource } from "./content/extents.ts";

@@ -4,7 +4,7 @@
  * that comes back and sends its truncate again finds it done.
  */
 import type { Clock, Logger } from "@cfs/core";
-import { listLimitMax, listTruncations, stepsOf } from "@cfs/namespace";
+import { listLimitMax, listTruncations, noAttributeChange, stepsOf } from "@cfs/namespace";
 import type { SetAttributes } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 
@@ -29,18 +29,7 @@ export async function endTruncations(parts: TruncationsParts): Promise<void> {
   }
 }
 
-const sizeOnly = {
-  type: "setAttributes",
-  mode: null,
-  uid: null,
-  gid: null,
-  atime: null,
-  mtime: null,
-  ctime: null,
-  isTouch: false,
-  killSetId: false,
-  caller: { uid: 0, gid: 0, groups: null },
-} as const;
+const sizeOnly: Omit<SetAttributes, "ino" | "time"> = { ...noAttributeChange, caller: { uid: 0, gid: 0, groups: null } };
 
 async function truncate(parts: TruncationsParts, command: SetAttributes): Promise<void> {
   const steps = stepsOf(parts.shard.state, command);

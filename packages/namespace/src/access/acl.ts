@@ -18,11 +18,11 @@ const entryBytes = 8;
 const undefinedId = 0xffff_ffff;
 
 const tagUserOwner = 0x01;
-const tagUser = 0x02;
-const tagGroupOwner = 0x04;
-const tagGroup = 0x08;
-const tagMask = 0x10;
-const tagOther = 0x20;
+export const tagUser = 0x02;
+export const tagGroupOwner = 0x04;
+export const tagGroup = 0x08;
+export const tagMask = 0x10;
+export const tagOther = 0x20;
 
 interface AclEntry {
   readonly tag: number;

@@ -4,6 +4,7 @@
  */
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
+import { noAttributeChange } from "../commands.ts";
 import type { Caller, Link, MakeNode, Moment, Reap, Rename, SetAttributes, Unlink } from "../commands.ts";
 import { fileKinds } from "../state/records.ts";
 import type { FileKind } from "../state/records.ts";
@@ -70,21 +71,7 @@ export class DrawnCommands {
   }
 
   #attributes(ino: InodeNumber, caller: Caller): SetAttributes {
-    return {
-      type: "setAttributes",
-      ino,
-      mode: null,
-      uid: null,
-      gid: null,
-      sizeBytes: null,
-      atime: null,
-      mtime: null,
-      ctime: null,
-      isTouch: false,
-      killSetId: false,
-      caller,
-      time: this.#from.time(),
-    };
+    return { ...noAttributeChange, ino, caller, time: this.#from.time() };
   }
 
   /** The errno that the command has to end with; the naive tree follows. */

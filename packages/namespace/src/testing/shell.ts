@@ -1,6 +1,7 @@
 /** Short ways to give commands in tests, as a shell would: every call is one command on a World. */
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
+import { noAttributeChange } from "../commands.ts";
 import type { Caller, Command, SetAttributes, Write } from "../commands.ts";
 import type { FileKind } from "../state/records.ts";
 import { root, World } from "./world.ts";
@@ -94,18 +95,7 @@ export class Shell {
   }
 
   set(ino: InodeNumber, change: Partial<SetAttributes>): number {
-    const nothing = {
-      mode: null,
-      uid: null,
-      gid: null,
-      sizeBytes: null,
-      atime: null,
-      mtime: null,
-      ctime: null,
-      isTouch: false,
-      killSetId: false,
-    };
-    return this.run({ type: "setAttributes", ino, ...nothing, caller: this.caller, time: this.world.time(), ...change });
+    return this.run({ ...noAttributeChange, ino, caller: this.caller, time: this.world.time(), ...change });
   }
 
   setFlags(ino: InodeNumber, flags: number): number {

@@ -10,6 +10,7 @@ import type { ClientId, InodeNumber } from "@cfs/core";
 import { expect } from "vitest";
 import { applyCommand } from "../apply.ts";
 import { checkState } from "../check/check.ts";
+import { clientCommandTypes } from "../commands.ts";
 import type { Command, Moment } from "../commands.ts";
 import { decodeCommand, encodeCommand } from "../format/command-format.ts";
 import { MemoryKv } from "../kv/memory-kv.ts";
@@ -25,21 +26,6 @@ import { PartialState } from "./partial-state.ts";
 export const clientId = "000102030405060708090a0b0c0d0e0f" as ClientId;
 /** So small that nearly every read goes to the store, and two runs make bitmaps. */
 export const tinyCaches: Partial<KvStateOptions> = { inodes: 2, dirents: 2, regions: 2, segments: 2, xattrs: 2, others: 2, runsMax: 1 };
-
-/** Types of commands that a client sends, and so runs itself. */
-const clientTypes: ReadonlySet<string> = new Set([
-  "makeNode",
-  "link",
-  "unlink",
-  "rename",
-  "setAttributes",
-  "setXattr",
-  "setFlags",
-  "write",
-  "allocate",
-  "copyRange",
-  "reap",
-]);
 
 export class World {
   readonly kv: MemoryKv = new MemoryKv();
@@ -91,7 +77,7 @@ export class World {
   /** The errno; the same on both sides. */
   run(command: Command, payloadIndex: number | null = null): number {
     const fromLog = decodeCommand(encodeCommand(command));
-    const isClients = clientTypes.has(command.type);
+    const isClients = clientCommandTypes.has(command.type);
     const expected = isClients ? this.#runOnClient(command) : null;
     const { errno } = applyCommand(this.server, fromLog, { clientId: isClients ? clientId : null, payloadIndex });
     if (expected !== null) expect(errno, `outcome on the client and the server of ${JSON.stringify(command)}`).toBe(expected);

@@ -10,7 +10,7 @@
  */
 import { mayActAs } from "@cfs/core";
 import type { ClientId, IdRange, InodeNumber, Name } from "@cfs/core";
-import { accessAclName, defaultAclName, parseAcl } from "../access/acl.ts";
+import { accessAclName, defaultAclName, parseAcl, tagGroup, tagGroupOwner, tagMask, tagOther, tagUser } from "../access/acl.ts";
 import { mayExecute, mayRead, mayWrite, sticky } from "../access/permission.ts";
 import type { ClientCommand, CopyRange, SetAttributes, SetFlags, SetXattr } from "../commands.ts";
 import { makesLostFound } from "../operations/lost-found.ts";
@@ -29,11 +29,6 @@ export interface WithoutRootParts {
 }
 
 const sealing: number = inodeFlag.immutable | inodeFlag.appendOnly;
-const tagUser = 0x02;
-const tagGroupOwner = 0x04;
-const tagGroup = 0x08;
-const tagMask = 0x10;
-const tagOther = 0x20;
 
 /** Some user of `ids`, in any of these groups, has all rights of `mask`. */
 export function isOpenToOthers(state: Pick<State, "xattr">, inode: Inode, mask: number, ids: IdRange): boolean {

@@ -1,27 +1,12 @@
 /** What a command must be, so that a server takes it from a client. */
 import { CfsError } from "@cfs/core";
-import { homeShardOf, makesDraftOfFile, rulesWithSnapshots } from "@cfs/namespace";
+import { clientCommandTypes, homeShardOf, makesDraftOfFile, rulesWithSnapshots } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import type { ShardLogs } from "./ports.ts";
 import { logAt } from "./shard-logs.ts";
 
-/** What a client may send: everything else is the server's own. */
-const clientCommands: ReadonlySet<string> = new Set([
-  "makeNode",
-  "link",
-  "unlink",
-  "rename",
-  "setAttributes",
-  "setXattr",
-  "setFlags",
-  "write",
-  "allocate",
-  "copyRange",
-  "reap",
-]);
-
 export function mustBeOfClient({ type }: ClientCommand): void {
-  if (!clientCommands.has(type)) throw new CfsError("NOT_PERMITTED", `a client may not send ${type}`);
+  if (!clientCommandTypes.has(type)) throw new CfsError("NOT_PERMITTED", `a client may not send ${type}`);
 }
 
 /** A mount of an earlier release does not refuse this by itself. Its session goes on. */
