@@ -33,6 +33,14 @@ export class EventQueue {
     return event;
   }
 
+  /** Until the simulation ends. */
+  every(periodUs: number, run: () => void): void {
+    this.schedule(periodUs, () => {
+      this.every(periodUs, run);
+      run();
+    });
+  }
+
   cancel(event: SimEvent): void {
     event.run = null;
   }

@@ -56,8 +56,8 @@ export class BareCluster implements Patient {
     const voters = Array.from({ length: options.nodeCount }, (_, at) => at + 1);
     const founding = { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
     for (const _voter of voters) this.#wanted.add(this.#addMachine(founding));
-    this.#operate();
-    if (options.quiesces) this.#detect();
+    sim.queue.every(operatorPeriodUs, () => this.#operate());
+    if (options.quiesces) sim.queue.every(detectorPeriodUs, () => this.#detect());
   }
 
   machines(): readonly Machine[] {
@@ -205,22 +205,19 @@ export class BareCluster implements Patient {
   }
 
   #operate(): void {
-    this.#sim.queue.schedule(operatorPeriodUs, () => {
-      this.#operate();
-      for (const group of this.checkers.keys()) {
-        const leader = this.#leader(group);
-        if (leader === null) continue;
-        const status = leader.raft.status();
-        if (isSettled(status, this.#wanted)) {
-          this.#retire(group);
-          continue;
-        }
-        const change = nextChange(status.configuration, this.#wanted, this.#random);
-        if (change !== null && leader.change(change)) this.#sim.note(0, `group ${group}: ${JSON.stringify(change)}`);
+    for (const group of this.checkers.keys()) {
+      const leader = this.#leader(group);
+      if (leader === null) continue;
+      const status = leader.raft.status();
+      if (isSettled(status, this.#wanted)) {
+        this.#retire(group);
+        continue;
       }
-      const idle = this.#machines.find((machine) => !this.#wanted.has(machine.id) && machine.replicas.size === 0 && machine.process.isUp);
-      if (idle !== undefined) this.#lose(idle, "is switched off");
-    });
+      const change = nextChange(status.configuration, this.#wanted, this.#random);
+      if (change !== null && leader.change(change)) this.#sim.note(0, `group ${group}: ${JSON.stringify(change)}`);
+    }
+    const idle = this.#machines.find((machine) => !this.#wanted.has(machine.id) && machine.replicas.size === 0 && machine.process.isUp);
+    if (idle !== undefined) this.#lose(idle, "is switched off");
   }
 
   /**
@@ -236,16 +233,13 @@ export class BareCluster implements Patient {
   }
 
   #detect(): void {
-    this.#sim.queue.schedule(detectorPeriodUs, () => {
-      this.#detect();
-      for (const node of this.#machines) {
-        if (!node.process.isUp) continue;
-        for (const other of this.#machines) {
-          const isAbsent = !other.process.isUp || this.links.isCut(other.id, node.id);
-          if (other !== node && isAbsent !== node.absent.has(other.id)) node.changeAbsent(other.id, isAbsent);
-        }
-        for (const id of node.absent) if (this.#machines.every((other) => other.id !== id)) node.absent.delete(id);
+    for (const node of this.#machines) {
+      if (!node.process.isUp) continue;
+      for (const other of this.#machines) {
+        const isAbsent = !other.process.isUp || this.links.isCut(other.id, node.id);
+        if (other !== node && isAbsent !== node.absent.has(other.id)) node.changeAbsent(other.id, isAbsent);
       }
-    });
+      for (const id of node.absent) if (this.#machines.every((other) => other.id !== id)) node.absent.delete(id);
+    }
   }
 }

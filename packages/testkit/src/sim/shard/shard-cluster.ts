@@ -56,8 +56,8 @@ export class ShardCluster implements Patient {
     for (let group = 1; group <= plan.groupCount; group++) this.checkers.set(group, new RaftChecker(group));
     const voters = Array.from({ length: plan.nodeCount }, (_, at) => at + 1);
     for (const _voter of voters) this.#addMachine({ ...nobodyYet, voters });
-    this.#operate();
-    this.#detect();
+    sim.queue.every(operatorPeriodUs, () => this.#operate());
+    sim.queue.every(detectorPeriodUs, () => this.#detect());
   }
 
   machines(): readonly Machine[] {
@@ -230,31 +230,25 @@ export class ShardCluster implements Patient {
   }
 
   #operate(): void {
-    this.#sim.queue.schedule(operatorPeriodUs, () => {
-      this.#operate();
-      for (const group of this.checkers.keys()) {
-        const leader = this.#leader(group);
-        if (leader === null || isSettled(leader.status, this.#wanted)) continue;
-        const change = nextChange(leader.status.configuration, this.#wanted, this.#random);
-        if (change === null) continue;
-        this.#sim.note(0, `group ${group}: ${JSON.stringify(change)}`);
-        leader.node.driver?.changeConfiguration(group, change).catch((reason: unknown) => {
-          if (!(reason instanceof CfsError)) this.#sim.fail(reason);
-        });
-      }
-    });
+    for (const group of this.checkers.keys()) {
+      const leader = this.#leader(group);
+      if (leader === null || isSettled(leader.status, this.#wanted)) continue;
+      const change = nextChange(leader.status.configuration, this.#wanted, this.#random);
+      if (change === null) continue;
+      this.#sim.note(0, `group ${group}: ${JSON.stringify(change)}`);
+      leader.node.driver?.changeConfiguration(group, change).catch((reason: unknown) => {
+        if (!(reason instanceof CfsError)) this.#sim.fail(reason);
+      });
+    }
   }
 
   /** What SWIM would tell after a while: who is down, who is up. */
   #detect(): void {
-    this.#sim.queue.schedule(detectorPeriodUs, () => {
-      this.#detect();
-      for (const node of this.#machines) {
-        if (!node.process.isUp || node.driver === null) continue;
-        for (const other of this.#machines) {
-          if (other !== node) node.driver.setPeerUp(other.id, other.process.isUp && !this.links.isCut(other.id, node.id));
-        }
+    for (const node of this.#machines) {
+      if (!node.process.isUp || node.driver === null) continue;
+      for (const other of this.#machines) {
+        if (other !== node) node.driver.setPeerUp(other.id, other.process.isUp && !this.links.isCut(other.id, node.id));
       }
-    });
+    }
   }
 }
