@@ -98,7 +98,7 @@ export {
   scrubPeriodText,
   scrubRate,
 } from "./scrub-plan.ts";
-export { mustNotAbandon, readConfigText, readSmallFile, typedPath } from "./typed-paths.ts";
+export { decodeText, mustNotAbandon, readConfigText, readSmallFile, typedPath } from "./typed-paths.ts";
 export { parseDuration, parsePeriod } from "./typed-durations.ts";
 export { parseMoment, parseMomentOrAge } from "./typed-moments.ts";
 export { countBetween, numberBetween, parseCount, parseHexId, parseOwnerId, parseRate, parseSize } from "./typed-numbers.ts";

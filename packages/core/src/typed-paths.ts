@@ -60,11 +60,14 @@ export function readSmallFile(path: string, what: string): Buffer {
   return bytes.subarray(0, length);
 }
 
-/** Reads UTF-8, or UTF-16 with a byte order mark. */
 export function readConfigText(path: string, what = "a configuration file"): string {
-  const bytes = readSmallFile(path, what);
+  return decodeText(readSmallFile(path, what), path);
+}
+
+/** Reads UTF-8, or UTF-16 with a byte order mark, as editors and shells of Windows write it. */
+export function decodeText(bytes: Buffer, source: string): string {
   const encoding = { fffe: "utf-16le", feff: "utf-16be" }[bytes.toString("hex", 0, 2)] ?? "utf-8";
   const text = new TextDecoder(encoding).decode(bytes);
-  if (text.includes("\0")) throw new UsageError(`${path} contains NUL bytes, so it is no text or it is UTF-16`, "save it as UTF-8");
+  if (text.includes("\0")) throw new UsageError(`${source} contains NUL bytes, so it is no text or it is UTF-16`, "save it as UTF-8");
   return text.includes("\n") ? text : text.replaceAll("\r", "\n");
 }

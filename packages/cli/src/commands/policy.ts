@@ -220,13 +220,13 @@ export function policyCommand(ui: Ui): Command {
     });
   const dryExample = ["cfs policy apply policies.yaml --dry-run", "shows what would change"] as const;
   verb("apply", "check a whole file of settings, and then set them; it never shortens a retention", dryExample)
-    .argument("<file>", "YAML of up to 1 MiB, with paths from the root of the file system", flag(parsePath))
+    .argument("<file>", "YAML of up to 1 MiB, with paths from the root of the file system; - is stdin", flag(parsePath))
     .option("--dry-run", "check the file, and change nothing")
     .option("--prune", "also remove each setting that the file lacks, in the whole file system")
     .addHelpText("after", "\nA file:\n  /projects/a:\n    trash: 7d\n    quota.bytes: 10T")
     .action(async (file: string, flags: ApplyFlags) => {
       const { readPolicyFile } = await import("../input/policy-file.ts");
-      const wishes = readPolicyFile(file);
+      const wishes = await readPolicyFile(file, ui.signal);
       await withAdmin(flags.server, ui, (admin) => apply(admin, wishes, flags, ui));
     });
   return group;

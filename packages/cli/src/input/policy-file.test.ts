@@ -1,14 +1,13 @@
-import { mkdtempDisposableSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { Readable } from "node:stream";
 import { shownText } from "@cfs/core";
-import { expect, test } from "vitest";
-import { policyLines, readPolicyFile } from "./policy-file.ts";
+import { expect, test, vi } from "vitest";
+import { parsePolicies, policyLines, readPolicyFile } from "./policy-file.ts";
 
-function read(text: string): unknown {
-  using folder = mkdtempDisposableSync(join(tmpdir(), "cfs-policy-"));
-  writeFileSync(join(folder.path, "p.yaml"), text);
-  return readPolicyFile(join(folder.path, "p.yaml"));
+const read = (text: string) => parsePolicies(text, "p.yaml");
+
+async function piped(bytes: Buffer) {
+  using _stdin = vi.spyOn(process, "stdin", "get").mockReturnValue(Readable.from([bytes]) as typeof process.stdin);
+  return await readPolicyFile("-", new AbortController().signal);
 }
 
 const settings = [{ name: "dedupe", value: "on" }];
@@ -37,4 +36,16 @@ test.each([
   ["/a: {}\n/a: {}", /:2: .*unique/],
 ])("%j is refused", (text, message) => {
   expect(() => read(text)).toThrow(message);
+});
+
+test("stdin has the spellings and the limit of a file", async () => {
+  const wishes = [{ path: "/é", set: ["trash=7d"], unset: [] }];
+  expect(await piped(Buffer.from("\uFEFF/é:\r  trash: 7d\r", "utf16le"))).toEqual(wishes);
+  const padded = (sizeBytes: number) => Buffer.concat([Buffer.from("/é: { trash: 7d }\n"), Buffer.alloc(sizeBytes, "#")], sizeBytes);
+  expect(await piped(padded(1 << 20))).toEqual(wishes);
+  await expect(piped(padded((1 << 20) + 1))).rejects.toThrow("more than 1024 KiB");
+});
+
+test("the empty output of a failed command is refused, so --prune removes nothing", async () => {
+  await expect(piped(Buffer.alloc(0))).rejects.toThrow("stdin:1: expected directories");
 });

@@ -7,6 +7,7 @@ import { normalize } from "node:path";
 import type { PolicyDirectory, PolicyWish } from "@cfs/api";
 import { CfsError, jsonText, parseSettings, UsageError } from "@cfs/core";
 import { configText, parseYaml } from "./config-file.ts";
+import { stdinText } from "./token-input.ts";
 
 const directoriesMax = 10_000;
 /** YAML needs a question mark before a key of more than 1,024 characters. */
@@ -28,9 +29,14 @@ function entriesOf(value: unknown): [string, unknown][] | null {
   return typeof value === "object" && value !== null && !Array.isArray(value) ? Object.entries(value) : null;
 }
 
-export function readPolicyFile(file: string): PolicyWish[] {
+/** The file "-" is stdin. */
+export async function readPolicyFile(file: string, signal: AbortSignal): Promise<PolicyWish[]> {
+  return file === "-" ? parsePolicies(await stdinText("file of settings", signal, 1024), "stdin") : parsePolicies(configText(file), file);
+}
+
+export function parsePolicies(yaml: string, file: string): PolicyWish[] {
   // All values stay text, so that 1.000 and "on" mean what they mean on the command line.
-  const { value, complain } = parseYaml(configText(file), file, "see: cfs policy apply --help", { schema: "failsafe" });
+  const { value, complain } = parseYaml(yaml, file, "see: cfs policy apply --help", { schema: "failsafe" });
   const directories = entriesOf(value) ?? complain([], "expected directories with their settings, such as /data: { trash: 7d }");
   if (directories.length > directoriesMax) complain([], `a file has ${directoriesMax} directories at most; split it`);
   return directories.map(([path, settings]) => {
