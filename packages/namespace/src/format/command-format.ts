@@ -269,13 +269,8 @@ export function readCommand(reader: ByteReader): Command {
 }
 
 export function encodeCommand(command: Command): Uint8Array {
-  try {
-    writeCommand(shared, command);
-    return shared.take();
-  } catch (reason) {
-    shared.take();
-    throw reason;
-  }
+  writeCommand(shared.begin(), command);
+  return shared.take();
 }
 
 export function decodeCommand(bytes: Uint8Array): Command {

@@ -79,7 +79,7 @@ export function readSource(reader: ByteReader): ExtentSource {
 }
 
 export function encodeRegion(region: Region): Uint8Array {
-  shared.u8(version).varint(region.extents.length);
+  shared.begin().u8(version).varint(region.extents.length);
   let end = 0;
   for (const extent of region.extents) {
     shared.varint(extent.offsetBytes - end).varint(extent.lengthBytes);
@@ -106,7 +106,7 @@ export function decodeRegion(bytes: Uint8Array): Region {
 
 export function encodeRuns(record: RegionList): Uint8Array {
   if (record === "bitmaps") return Uint8Array.of(bitmapsVersion);
-  shared.u8(version).varint(record.runs.length);
+  shared.begin().u8(version).varint(record.runs.length);
   let last = 0;
   for (const run of record.runs) {
     shared.varint(run.begin - last).varint(run.end - run.begin);
@@ -195,6 +195,7 @@ export function readFingerprint(reader: ByteReader): Fingerprint {
 export function encodeSegment(segment: Segment): Uint8Array {
   const isTiered = segment.copy !== undefined || segment.places.length === 0;
   shared
+    .begin()
     .u8(isTiered ? tieredVersion : segmentVersion)
     .varint(segment.id)
     .varint(segment.generation)

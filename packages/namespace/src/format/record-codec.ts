@@ -15,7 +15,7 @@ export function recordCodec<Value>(
 ): RecordCodec<Value> {
   return {
     encode(value) {
-      write(shared.u8(recordVersion), value);
+      write(shared.begin().u8(recordVersion), value);
       return shared.take();
     },
     decode(bytes) {

@@ -99,7 +99,7 @@ export function writeInode(writer: ByteWriter, inode: Inode, withInline: boolean
 
 /** For the store, which keeps inline data under a key of its own. */
 export function encodeInode(inode: Inode): Uint8Array {
-  writeInode(shared, inode, false);
+  writeInode(shared.begin(), inode, false);
   const { born = 0, home, tree, nameCount } = inode;
   const hasCharges = tree !== undefined || inode.isOwnerCharged === true || nameCount !== undefined;
   if (born > 0 || home !== undefined || hasCharges)
@@ -199,7 +199,7 @@ export function decodeInode(bytes: Uint8Array): Inode {
 }
 
 export function encodeDirent(dirent: Dirent): Uint8Array {
-  writeKind(shared, dirent.kind);
+  writeKind(shared.begin(), dirent.kind);
   return shared.varint(dirent.ino).take();
 }
 
@@ -218,7 +218,7 @@ export function readClientId(reader: ByteReader): ClientId {
 }
 
 export function encodeOrphan(owner: ClientId): Uint8Array {
-  return shared.latin1(owner).take();
+  return shared.begin().latin1(owner).take();
 }
 
 export function decodeOrphan(bytes: Uint8Array): ClientId {

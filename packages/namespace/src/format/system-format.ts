@@ -47,7 +47,7 @@ function begin(bytes: Uint8Array, what: string, versionMax: number = version): {
 
 export function encodeSession(session: Session): Uint8Array {
   const { suspension } = session;
-  shared.u8(suspension === undefined ? versionWithMore : versionWithSuspension);
+  shared.begin().u8(suspension === undefined ? versionWithMore : versionWithSuspension);
   shared.latin1(session.clientId).varint(session.seq).varint(session.grants.length);
   for (const grant of session.grants) shared.varint(grant.begin).varint(grant.end);
   shared.varint(session.failures.length);
@@ -125,6 +125,7 @@ export function readNode(reader: ByteReader): NodeRecord {
 
 export function encodeSuperblock(superblock: Superblock): Uint8Array {
   shared
+    .begin()
     .u8(versionWithRules + (superblock.isAuto ? autoFlag : 0) + (superblock.areHoldersRecorded ? holdersFlag : 0))
     .varint(superblock.formatVersion)
     .utf8(superblock.clusterId)
@@ -164,7 +165,13 @@ export function decodeSuperblock(bytes: Uint8Array): Superblock {
 }
 
 export function encodeUsage(usage: Usage): Uint8Array {
-  shared.u8(version).varint(usage.inodes).varint(usage.allocatedBytes).varint(usage.segmentLiveBytes).varint(usage.segmentStoredBytes);
+  shared
+    .begin()
+    .u8(version)
+    .varint(usage.inodes)
+    .varint(usage.allocatedBytes)
+    .varint(usage.segmentLiveBytes)
+    .varint(usage.segmentStoredBytes);
   return shared.varint(usage.fragmentBytes).varint(usage.segments).varint(usage.journalLiveBytes).varint(usage.reservedBytes).take();
 }
 

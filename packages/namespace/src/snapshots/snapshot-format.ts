@@ -90,7 +90,7 @@ export const scheduleCodec: RecordCodec<Schedule> = recordCodec("the record of a
 
 export function encodeVersion(version: Version): Uint8Array {
   if (typeof version === "string") return Uint8Array.of(version === "absent" ? 0 : 2);
-  return shared.u8(1).raw(version).take();
+  return shared.begin().u8(1).raw(version).take();
 }
 
 /** Returns a copy, because a value from the store may share its memory with many others. */
