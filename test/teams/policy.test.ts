@@ -50,6 +50,8 @@ test.skipIf(why !== null)("settings take effect, and come back from their export
 
     expect(await cfs("policy", "set", "/\\xff", "snapshots.keep=2")).toContain("(was 3): older scheduled snapshots will be deleted");
     await expect(apply(`${mnt}/a: { trash: 1d }`)).rejects.toThrow("leave out the mount point");
+    await writeFile(file, "/é: { trash: 1d }", "latin1");
+    await expect(cfs("policy", "apply", file)).rejects.toThrow("save the file as UTF-8");
 
     const setAge = async (): Promise<string> => (await cluster.cfsMust(["policy", "set", "/a/src", "compress.after=1h", ...server])).stderr;
     expect(await setAge()).toContain("also set compress=zstd");

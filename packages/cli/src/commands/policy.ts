@@ -156,6 +156,7 @@ function failApply(cause: unknown): never {
   const advised = (text: string, next: string): CfsError => new CfsError(cause.code, text, { cause, details: { next } });
   if (cause.code === "UNREACHABLE") throw advised("the connection to a server was lost", "when it is back, run the same command again");
   if (cause.code !== "NOT_FOUND") throw cause;
+  if (cause.text.includes("\uFFFD")) throw advised(cause.text, "this path is not UTF-8; save the file as UTF-8");
   throw advised(cause.text, "a path in the file must exist, and begins at the root of the file system; leave out the mount point");
 }
 

@@ -27,7 +27,8 @@ test("directories can share settings by an anchor", () => {
 });
 
 test.each([
-  ["", /:1: expected directories/],
+  ["# nothing", /:1: expected directories/],
+  ['{ "directories": [] }', /without --json/],
   ["/a:\n", /expected settings below it/],
   ["a:\n  trash: 1d", /expected a path from the root/],
   ["/a:\n  trash: 1d\n  trsh: 1d", /:3: .*is not a setting/],
@@ -43,9 +44,9 @@ test("stdin has the spellings and the limit of a file", async () => {
   expect(await piped(Buffer.from("\uFEFF/é:\r  trash: 7d\r", "utf16le"))).toEqual(wishes);
   const padded = (sizeBytes: number) => Buffer.concat([Buffer.from("/é: { trash: 7d }\n"), Buffer.alloc(sizeBytes, "#")], sizeBytes);
   expect(await piped(padded(1 << 20))).toEqual(wishes);
-  await expect(piped(padded((1 << 20) + 1))).rejects.toThrow("more than 1024 KiB");
+  await expect(piped(padded((1 << 20) + 1))).rejects.toThrow("more than 1 MiB");
 });
 
 test("the empty output of a failed command is refused, so --prune removes nothing", async () => {
-  await expect(piped(Buffer.alloc(0))).rejects.toThrow("stdin:1: expected directories");
+  await expect(piped(Buffer.alloc(0))).rejects.toThrow("stdin is empty");
 });

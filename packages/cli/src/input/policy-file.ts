@@ -35,11 +35,13 @@ export async function readPolicyFile(file: string, signal: AbortSignal): Promise
 }
 
 export function parsePolicies(yaml: string, file: string): PolicyWish[] {
+  if (yaml.trim() === "") throw new UsageError(`${file} is empty`, "check the command that wrote it; for no settings, write {}");
   // All values stay text, so that 1.000 and "on" mean what they mean on the command line.
   const { value, complain } = parseYaml(yaml, file, "see: cfs policy apply --help", { schema: "failsafe" });
   const directories = entriesOf(value) ?? complain([], "expected directories with their settings, such as /data: { trash: 7d }");
   if (directories.length > directoriesMax) complain([], `a file has ${directoriesMax} directories at most; split it`);
   return directories.map(([path, settings]) => {
+    if (path === "directories") complain([], "this is the JSON of a list; export it without --json");
     if (!path.startsWith("/")) complain([path], "expected a path from the root of the file system; indent the settings below it");
     const set: string[] = [];
     for (const [name, text] of entriesOf(settings) ?? complain([path], "expected settings below it, such as trash: 7d")) {

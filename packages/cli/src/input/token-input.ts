@@ -3,11 +3,12 @@ import { addAbortSignal, type Readable } from "node:stream";
 import { decodeText, UsageError } from "@cfs/core";
 
 async function limitedText(input: Readable, what: string, kibMax: number): Promise<string> {
+  const limit = kibMax < 1024 ? `${kibMax} KiB` : `${kibMax / 1024} MiB`;
   let bytes = Buffer.alloc(0);
   for await (const piece of input) {
     bytes = Buffer.concat([bytes, piece as Buffer]);
     if (bytes.length > kibMax << 10)
-      throw new UsageError(`stdin has more than ${kibMax} KiB, so it is no ${what}`, `give it only the ${what}`);
+      throw new UsageError(`stdin has more than ${limit}, the limit of a ${what}`, `give it only the ${what}`);
   }
   return decodeText(bytes, "stdin");
 }
