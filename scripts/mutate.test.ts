@@ -49,3 +49,10 @@ test("each pattern of an area has files", () => {
   const patterns = Object.values(areas).flatMap(({ rules, tests }) => [...rules, ...tests]);
   expect(patterns.filter((pattern) => globSync(pattern).length === 0)).toEqual([]);
 });
+
+test("the tests of each area need no more of vitest than the child offers", () => {
+  const offered = new Set(["describe", "expect", "onTestFinished", "test", "vi"]);
+  const namesIn = (path: string) => /import \{ (.*) \} from "vitest"/.exec(readFileSync(path, "utf8"))?.[1]?.split(", ") ?? [];
+  const paths = globSync(Object.values(areas).flatMap(({ tests }) => tests));
+  expect(paths.filter((path) => namesIn(path).some((name) => !offered.has(name)))).toEqual([]);
+});

@@ -24,11 +24,17 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   quotas: {
     rules: [`${namespace}/quotas/*.ts`, `${engine}/quotas/quota-{ledger,credits}.ts`],
-    tests: [olderRules, `{${namespace},${engine}}/{quotas,trees}/*.test.ts`, "packages/testkit/src/vfs/quotas.test.ts"],
+    // The engine's quotas.test.ts shares one engine, which would keep the damage of a mutant.
+    tests: [
+      olderRules,
+      `${namespace}/{quotas,trees}/*.test.ts`,
+      `${engine}/{quotas,trees}/!(quotas).test.ts`,
+      "packages/testkit/src/vfs/quotas.test.ts",
+    ],
   },
   retention: {
     rules: [`${namespace}/keep/*.ts`],
-    tests: [olderRules, `{${namespace},${engine}}/{keep,drafts}/*.test.ts`],
+    tests: [olderRules, `${namespace}/effects.test.ts`, `{${namespace},${engine}}/{keep,drafts}/*.test.ts`],
   },
   trash: {
     rules: [`${namespace}/trash/*.ts`, `${engine}/trash/trash-purger.ts`],
