@@ -1,10 +1,11 @@
 /** Equal hashes are not enough: bytes, tenant and parity decide what may be shared. */
 import { randomBytes } from "node:crypto";
-import { rootInode } from "@cfs/core";
+import { CfsError, rootInode, silentLogger } from "@cfs/core";
 import { locate } from "@cfs/namespace";
 import { expect, test, vi } from "vitest";
 import { EngineBed } from "../testing/engine-bed.ts";
 import type { ChunkSource } from "../reclaim/moves.ts";
+import { ChunkFinder } from "./chunk-finder.ts";
 import type { FoundChunk } from "./chunk-finder.ts";
 
 test("a stored chunk replaces only the same bytes of the same tenant, and costs them no parity", async () => {
@@ -44,4 +45,23 @@ test("a stored chunk replaces only the same bytes of the same tenant, and costs 
     expect(await deduper.finder.storedCopy(state, same)).toBeNull();
   }
   expect(reads).not.toHaveBeenCalled();
+});
+
+test.each([
+  ["CORRUPT", false, { chunks: [], rest: { beginBytes: 100 } }],
+  ["IO", false, { chunks: [], rest: { beginBytes: 100 } }],
+  ["IO", true, { code: "IO" }],
+  ["UNREACHABLE", false, { code: "UNREACHABLE" }],
+] as const)("bytes that give %s become no chunk; the cluster is in trouble: %s", async (code, isTroubled, outcome) => {
+  const finder = new ChunkFinder({
+    reads: { readChunks: () => Promise.reject(new CfsError(code, "no bytes")) },
+    goals: { parityOf: () => 0 },
+    packer: { survey: () => expect.unreachable() },
+    isTroubled: () => isTroubled,
+    logger: silentLogger,
+  });
+  const file = { ino: rootInode, arrival: 1, beginBytes: 0, endBytes: 100 };
+  const stretches = [{ ino: rootInode, offsetBytes: 0, lengthBytes: 100, references: [] }];
+  const cut = finder.cut({ file, tenant: 0, stretches, sizeBytes: 100, extentCount: 1, endBytes: 100 });
+  expect(await cut.catch((reason: unknown) => reason)).toMatchObject(outcome);
 });

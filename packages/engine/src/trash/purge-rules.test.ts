@@ -105,3 +105,14 @@ test("a user's draft directory in another shard takes no file of another user pa
   for (const shard of [0, 1]) await discard(String(shard), { shard, parent: ino });
   expect(await leftAt(10)).toBe("0 1");
 });
+
+test.each([[[]], [[{ root: rootInode, path: "/", keepMs: 1_000 }]]])(
+  "an entry keeps its time if the settings become %j at once",
+  async (roots) => {
+    await using bed = await EngineBed.start();
+    const { discard, leftAt } = await withTrash(bed);
+    await discard("a");
+    await bed.engine.trash.change(() => roots);
+    expect([await leftAt(10), await leftAt(110), await leftAt(111)]).toEqual(["a", "a", ""]);
+  },
+);

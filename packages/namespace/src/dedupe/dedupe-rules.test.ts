@@ -116,3 +116,39 @@ test("a segment knows the region of a snapshot that uses it, until the snapshot 
   await cuts.dropAll();
   expect(await users()).toEqual([]);
 });
+
+test("a chunk whose bytes have shifted in their copy loses its fingerprint", () => {
+  const bed = new Bed();
+  const ino = bed.file();
+  bed.store([swapOf(ino)]);
+  bed.world.must({
+    type: "publish",
+    segment: segmentOf(2),
+    swaps: [{ ...swapOf(ino, inChunk(0, 2, 10)), lengthBytes: 90, from: inChunk(0) }],
+  });
+  expect(bed.sourceOf(ino)).toEqual(inChunk(0, 2, 10));
+  expect(bed.world.server.dedupe.lookUp({ tenant: bed.ours, hash: 1 })).toEqual({ segment: 1, chunkIndex: 0 });
+});
+
+test("a repair spares a sound entry, and removes one that leads to another tenant", () => {
+  const bed = new Bed();
+  const fingerprints = [bed.ours, bed.tenant(true)].map((tenant) => ({ tenant, hash: 1 }));
+  bed.store([swapOf(bed.file())]);
+  const [{ dedupe }, entry] = [bed.world.server, { segment: 1 as SegmentId, chunkIndex: 0 }];
+  for (const one of fingerprints) dedupe.setIndexEntry(one, entry);
+  bed.world.must({ type: "mend", items: [...fingerprints, ...fingerprints].map((one) => ({ kind: "indexEntry", ...one })) });
+  expect(fingerprints.map((one) => dedupe.lookUp(one))).toEqual([entry, null]);
+});
+
+test("a repair counts the users of each segment apart, and a list gives them page by page", async () => {
+  const bed = new Bed();
+  const inos = [bed.file(), bed.file()];
+  bed.store(inos.map((ino) => swapOf(ino)));
+  bed.store([], 2);
+  const { dedupe } = bed.world.server;
+  const references = [1, 2].flatMap((segment) => inos.map((ino) => ({ segment: segment as SegmentId, ino, index: 0 })));
+  for (const one of references) dedupe.setExtentCount(one, 7);
+  bed.world.must({ type: "mend", items: references.map((one) => ({ kind: "backReference", ...one })) });
+  expect(references.map((one) => dedupe.extentCount(one))).toEqual([1, 1, 0, 0]);
+  expect(await dedupe.listBackReferences(1 as SegmentId, references[0] ?? null, 9)).toEqual([references[1]]);
+});

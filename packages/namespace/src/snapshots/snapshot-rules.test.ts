@@ -1,5 +1,5 @@
 /** Late commands harm no snapshot, and a program that copies by changes or holes misses nothing. */
-import { errnoByCode, rootInode } from "@cfs/core";
+import { draftName, errnoByCode, rootInode } from "@cfs/core";
 import type { Name, SegmentId } from "@cfs/core";
 import { expect, test } from "vitest";
 import { locate, seekData } from "../state/queries.ts";
@@ -8,7 +8,7 @@ import { Shell } from "../testing/shell.ts";
 import { isModified, listChangedRecords } from "./changed-records.ts";
 import { historyPage, listChangedSpans } from "./history.ts";
 import type { FileSpan, HistoryPosition } from "./history.ts";
-import { allExtents } from "./region-versions.ts";
+import { allExtents, extentsNotIn } from "./region-versions.ts";
 import { live } from "./snapshot-records.ts";
 import type { SnapshotChange } from "./snapshot-records.ts";
 import { listDirectoryAt, listSchedules, listSnapshots, listVersions, seekAt } from "./snapshot-scans.ts";
@@ -230,4 +230,51 @@ test("a schedule is stored until it is ended", async () => {
   expect(await listSchedules(bed.world.server)).toEqual([schedule]);
   bed.change({ kind: "unschedule", root: rootInode });
   expect(await listSchedules(bed.world.server)).toEqual([]);
+});
+
+test("what only one region has includes the bytes before a shared part", () => {
+  const part = (offsetBytes: number, lengthBytes: number) =>
+    ({ offsetBytes, lengthBytes, source: { kind: "log", entryIndex: 1, payloadOffsetBytes: offsetBytes } }) as const;
+  expect(extentsNotIn([part(0, 100)], { extents: [part(20, 10), part(60, 10)] })).toEqual([part(0, 20), part(30, 30), part(70, 30)]);
+});
+
+test("a file with new access and change times is not modified, and a directory only by its mtime", async () => {
+  const bed = new Bed();
+  bed.set(rootInode, { mtime: { sec: 1, nsec: 1 } });
+  bed.keep(1);
+  bed.set(bed.ino, { atime: { sec: 5, nsec: 0 } });
+  expect(await isModified(bed.world.server, bed.ino, sinceFirst)).toBe(false);
+  for (const [sec = 0, nsec = 0] of [
+    [2, 1],
+    [1, 2],
+    [1, 1],
+  ]) {
+    bed.set(rootInode, { mtime: { sec, nsec } });
+    expect(await isModified(bed.world.server, rootInode, { ...sinceFirst, withDirectoryTimes: true })).toBe(sec !== nsec);
+  }
+});
+
+test("a view lists each name that has gone, also if the first pages have only newer ones", async () => {
+  const bed = new Bed();
+  const names = Array.from({ length: 9 }, (_, index) => `old${index}`);
+  for (const name of names) bed.link(bed.ino, name);
+  bed.keep(1);
+  for (let index = 0; index < 600; index++) bed.link(bed.ino, `new${index}`);
+  for (const name of names) bed.unlink(name);
+  const pages = [await listDirectoryAt(bed.world.server, 1, rootInode, 0, 1)];
+  for (const { isEnd, entries } of pages)
+    if (!isEnd) pages.push(await listDirectoryAt(bed.world.server, 1, rootInode, entries.at(-1)?.cookie ?? expect.unreachable(), 1));
+  expect(pages.flatMap(({ entries }) => entries.map(({ name }) => name)).sort()).toEqual(["f", ...names]);
+  expect(pages.filter(({ entries }) => entries.length > 1)).toEqual([]);
+});
+
+test("a view and its history show no unfinished copy", async () => {
+  const bed = new Bed();
+  const name = draftName("sync", "1");
+  bed.keep(1);
+  for (const link of [name, "finished"]) expect(bed.link(bed.ino, link)).toBe(0);
+  bed.keep(2);
+  const { records } = await listChangedRecords(bed.world.server, { older: 1, newer: 2 }, null, 9);
+  expect(records.filter(({ kind }) => kind === "name")).toMatchObject([{ name: "finished" }]);
+  expect(bed.world.server.at(2).dirent(rootInode, name)).toBeNull();
 });

@@ -2,7 +2,7 @@
 import { CfsError } from "@cfs/core";
 import { script, SiteBed } from "@cfs/testkit/sim";
 import { expect, test, vi } from "vitest";
-import { superuser } from "./edit.ts";
+import { Edit, superuser } from "./edit.ts";
 
 const sides = ["a", "b"] as const;
 const lines = (...groups: string[]): string[] => groups.flatMap((group) => group.split(", "));
@@ -95,4 +95,51 @@ test("a decision replaces no other file, and its conflict stays until it is dura
   watch.mockReturnValue(() => Promise.reject(new CfsError("IO", "a change was lost")));
   await expect(bed.decide(a, "mine")).rejects.toThrow("a change was lost");
   expect(await bed.conflicts(a)).toHaveLength(1);
+});
+
+test("half a version is undone, also where the old one has a hole", async () => {
+  const bed = await SiteBed.with("write f head");
+  await bed.change(bed.a, bed.fill("f", 50_000, 100));
+  const shown = async () => (await bed.read(bed.b)).find(({ path }) => path === "/f")?.line ?? expect.unreachable();
+  const [files, line, { finish }] = [await bed.files(), await shown(), Edit.prototype];
+  using failing = vi.spyOn(Edit.prototype, "finish").mockImplementation(function (this: Edit, node, time) {
+    return node.sizeBytes === 50_100 ? Promise.reject(new CfsError("QUOTA", "it is used up")) : finish.call(this, node, time);
+  });
+  await bed.on(bed.a, bed.fill("f", 20_000, 100));
+  await bed.until(() => bed.a.replica?.status().peerProblem?.code === "QUOTA", "the refusal");
+  bed.isCut = true;
+  await bed.pass(2);
+  expect([await bed.files(), await shown()]).toEqual([files, line]);
+  failing.mockRestore();
+  await bed.change(bed.a, script());
+  expect(await bed.files()).not.toEqual(files);
+  expect(await bed.listed(bed.a)).toEqual([]);
+});
+
+test.each(sides)("a write stays if one site replaces a link of its file, and the other removes the second: %s", async (side) => {
+  const bed = await SiteBed.with("write f old", "link f g", "write h old", "link h i");
+  await bed.apart(bed[side], lines("write f A, write t B, rename t g, write i C, write t D, rename t h"), lines("remove f, remove i"));
+  const all = [...Object.values(await bed.files()), ...(await bed.listed(bed.a))].join(" ").split(" ");
+  expect(all).toEqual(expect.arrayContaining(["A", "B", "C", "D"]));
+});
+
+test("a one-way copy keeps what it wrote, whenever its source replaces the file", async () => {
+  const bed = await SiteBed.booted();
+  const names = Array.from({ length: 30 }, (_, index) => `f${index}`);
+  bed.connect(true);
+  await bed.change(bed.a, script(...names.map((name) => `write ${name} old`)));
+  await bed.on(bed.b, script(...names.map((name) => `write ${name} own`)));
+  for (const name of names) {
+    await bed.on(bed.a, script("write t new", `rename t ${name}`));
+    await bed.pass(0.1);
+  }
+  await bed.change(bed.a, script());
+  expect(await bed.listed(bed.b)).toEqual(names.map((name) => `one-way /${name} theirs own`).sort());
+});
+
+test("a decision for the loser replaces no directory", async () => {
+  const bed = await SiteBed.with();
+  await bed.apart(bed.a, ["write x A"], ["mkdir x", "write x/f B"]);
+  await expect(bed.decide(bed.a, "mine")).rejects.toThrow("a directory has its name");
+  expect([await bed.files(bed.a), await bed.listed(bed.a)]).toEqual([{ "p/x/f": "B" }, ["name /x theirs A"]]);
 });

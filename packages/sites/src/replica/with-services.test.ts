@@ -320,3 +320,24 @@ test.each(ways)("%s: the pair goes on with a restored directory, and loses no ne
   expect(await bed.files(b)).toEqual({ "p/old": "1", "p/new": "3", ...(!isKept && { "p/newer": "2" }) });
   expect(await bed.listed(b)).toEqual(isKept ? ["one-way /newer theirs 2"] : []);
 });
+
+test.each(ways)("%s: a cache keeps its files when the other site removes its directory", async (way) => {
+  const bed = await paired(way, "mkdir kv");
+  const { a, b } = bed;
+  await bed.finish(b.engine.keep.directories.setCache({ root: await inoOf(bed, b, "p/kv"), path: "/p/kv", ttlSec: 3_600, sizeBytes: 0 }));
+  await bed.on(b, script("write kv/own 1"));
+  await bed.on(a, script("remove kv", "write later 2"));
+  await (way === "one way" ? untilRefused(bed, "it is a cache") : bed.settle());
+  expect(await bed.files(b)).toEqual({ "p/kv/own": "1", "p/later": "2" });
+});
+
+test("an append-only directory of a copy keeps its files until the flag ends", async () => {
+  const bed = await paired("one way", "mkdir d", "write d/f 1");
+  await setFlags(bed, "p/d", inodeFlag.appendOnly);
+  await bed.on(bed.a, script("remove d/f"));
+  await untilRefused(bed, "/d/f", "its directory is immutable or append-only");
+  expect(await bed.files()).toMatchObject({ "p/d/f": "1" });
+  await setFlags(bed, "p/d", 0);
+  await endsWell(bed);
+  expect(await bed.files()).toEqual({ "p/d/": "" });
+});
