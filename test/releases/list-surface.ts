@@ -10,6 +10,7 @@ import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { commandsOf, exportsOf, grpcOf } from "./declared-surface.ts";
 
 const checkout = resolve(process.argv[2] ?? ".");
@@ -55,6 +56,14 @@ async function json(command: string, args = ""): Promise<void> {
   const { code, text } = await cfs(`${command} ${args} --json`.replaceAll("  ", " "));
   if (code !== 0 && code !== 3) throw new Error(`cfs ${command} ended with ${code}: ${text}`);
   addFields(`json cfs ${command} `, JSON.parse(text));
+}
+
+/** A mount reports its cache with its pings, and the first one leaves after a second. */
+async function untilCacheIsReported(): Promise<void> {
+  for (let tries = 0; !(await cfs("admin status --json")).text.includes('"pinnedBytes"'); tries++) {
+    if (tries === 300) throw new Error("the status of the server does not show the cache of the mount");
+    await sleep(100);
+  }
 }
 
 function jsonOfProcess(command: string, args: string): void {
@@ -117,6 +126,7 @@ async function server(): Promise<void> {
     writeFileSync("mnt/file", "data", { flush: true });
     if (hasCache) writeFileSync("mnt/large", Buffer.alloc(1 << 20, "data"), { flush: true });
     for (const flags of hasCache ? ["--local --pin", "--pins", "--unpin"] : []) await json("warmup", `mnt ${flags}`);
+    if (hasCache) await untilCacheIsReported();
     for (const command of ["version", "status", "fsck"]) await json(command);
     // Nothing listens there, so the report has the fields of an error.
     await json("status", "--server 127.0.0.1:9499");
