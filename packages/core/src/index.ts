@@ -71,6 +71,8 @@ export type {
 } from "./lease.ts";
 export type { NamesMark, NewNamesAnswer } from "./new-names.ts";
 export { pause, stopStep, waitAtMost } from "./waits.ts";
+export { boundsOf, earliestMs, isTimeInDoubt, latestMs } from "./time-bounds.ts";
+export type { TimeBounds } from "./ports.ts";
 export { msOf, wallMs } from "./wall-ms.ts";
 export { firstNotBefore } from "./binary-search.ts";
 export { BackOff } from "./back-off.ts";

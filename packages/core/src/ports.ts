@@ -21,6 +21,14 @@ export interface Clock {
   after(delayMs: number, callback: () => void, pace?: "loose"): () => void;
   /** Only the steady clock of a server has it. Without it, time limits are fixed. */
   readonly patience?: Patience | undefined;
+  /** Only the clock of a cluster has it. Without it, the wall time counts as right. */
+  bounds?(): TimeBounds;
+}
+
+/** The true time lies between these, in whole milliseconds since 1970. They are equal as a rule. */
+export interface TimeBounds {
+  readonly earliestMs: number;
+  readonly latestMs: number;
 }
 
 export interface Random {

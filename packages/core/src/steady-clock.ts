@@ -11,8 +11,9 @@
  * not, so they need the clock below.
  */
 import { Patience } from "./patience.ts";
-import type { Clock } from "./ports.ts";
+import type { Clock, TimeBounds } from "./ports.ts";
 import { SteadyTime } from "./steady-time.ts";
+import { boundsOf } from "./time-bounds.ts";
 
 const beatMs = 250;
 /** The longest time between two looks that counts as running. */
@@ -50,6 +51,10 @@ export class SteadyClock implements Clock, Disposable {
 
   wallTime(): { readonly sec: number; readonly nsec: number } {
     return this.#clock.wallTime();
+  }
+
+  bounds(): TimeBounds {
+    return boundsOf(this.#clock);
   }
 
   monotonicMs(): number {
