@@ -16,6 +16,8 @@ test.each([
   ["quotaSet", "answered"],
   ["policySet", "answered"],
   ["nodeRemove", "answered"],
+  ["driveReplace", "answered"],
+  ["driveRemove", "answered"],
   ["keyCreate", "TIMED_OUT"],
 ] as const)("%s at the end of an epoch: %s", async (name, outcome) => {
   let serving: object = {
@@ -28,4 +30,18 @@ test.each([
   const parts = { replicas: { leader: 1, self: 1 }, clock: systemClock(), problem: () => "", onBusy: () => {}, serving: () => serving };
   const call = callsOfNode(parts as never, {} as never)[name]({} as never, { signal: new AbortController().signal } as never);
   expect(await Promise.resolve(call).catch((reason: unknown) => CfsError.from(reason).code)).toBe(outcome);
+});
+
+test("a former coordinator gives a job back to the asked node", async () => {
+  const replicas = { leader: 1, self: 1 };
+  const own = { nodeRemove: () => ((replicas.leader = 2), Promise.reject(new CfsError("INTERRUPTED", "closed"))) };
+  const parts = {
+    replicas,
+    clock: systemClock(),
+    problem: () => "",
+    onBusy: () => {},
+    serving: () => (replicas.leader === 1 ? own : null),
+  };
+  const context = { signal: new AbortController().signal, isForwarded: true };
+  await expect(callsOfNode(parts as never, {} as never).nodeRemove({} as never, context as never)).rejects.toMatchObject({ code: "AGAIN" });
 });

@@ -4,13 +4,13 @@
  */
 import { adminCallNames, adminCalls, adminService, nodeCalls } from "@cfs/api";
 import type { AdminService } from "@cfs/api";
-import { CfsError, isDefect, pause } from "@cfs/core";
+import { CfsError, isDefect, pause, stretchOf } from "@cfs/core";
 import type { NodeCallsParts } from "@cfs/drives";
 import type { Replicas } from "@cfs/engine";
 import { isPassing } from "@cfs/engine";
 import { addressOf, UnaryClient } from "@cfs/rpc";
 import type { CallContext, Handlers, ServerStreamMethod, UnaryMethod } from "@cfs/rpc";
-import { lastingScrub } from "./lasting-scrub.ts";
+import { Interruption, lastingJob } from "./lasting-job.ts";
 import type { NodeCard } from "./node-book.ts";
 import type { PeerLinks } from "./peers/peer-links.ts";
 
@@ -44,7 +44,7 @@ const noticeMs = 1_000;
 type AnyCall = (request: unknown, context: CallContext) => Promise<unknown> | AsyncIterable<unknown>;
 
 /** Where a call goes: to the handlers of this node, or to another node. */
-type Target = { readonly own: ServingCalls } | { readonly client: UnaryClient };
+type Target = { readonly own: ServingCalls } | { readonly client: UnaryClient; readonly leader: number };
 
 /**
  * Who took the last one for the coordinator looks again: it may be lost, and another one about
@@ -66,6 +66,7 @@ async function targetOf(
     try {
       if (address !== null)
         return {
+          leader,
           client: await UnaryClient.open({ clock, security: security() }, addressOf(address), { timeoutMs: connectTimeoutMs, signal }),
         };
     } catch (reason) {
@@ -100,6 +101,33 @@ async function* passOn<Request, Reply>(
   const options = { timeoutMs: callTimeoutMs, signal, isForwarded: true, forwardedGrants: identity?.grants ?? [] };
   if (method.kind === "unary") yield await client.call(method, request, options);
   else yield* client.stream(method, request, { ...options, timeoutMs: Number.POSITIVE_INFINITY });
+}
+
+/** A coordinator that is frozen or cut off would never end the call that it was passed. */
+async function* whileItLeads(
+  { replicas, clock }: ServingCallsParts,
+  leader: number,
+  signal: AbortSignal,
+  call: (signal: AbortSignal) => AsyncIterable<unknown>,
+): AsyncGenerator<unknown, void, void> {
+  const replaced = new AbortController();
+  const look = (): void => {
+    if (replicas.leader !== leader && replicas.leader !== 0) replaced.abort();
+    else cancel = clock.after(noticeMs, look);
+  };
+  let cancel = clock.after(noticeMs, look);
+  try {
+    yield* call(AbortSignal.any([signal, replaced.signal]));
+  } catch (reason) {
+    const isBroken = reason instanceof CfsError && reason.code === "UNREACHABLE";
+    const untilMs = clock.monotonicMs() + (isBroken ? 2 * patienceMs * stretchOf(clock) : isPassing(reason) ? noticeMs : 0);
+    while (!signal.aborted && replicas.leader === leader && clock.monotonicMs() < untilMs) await pause(clock, lookMs);
+    // UNREACHABLE may also be its answer about a third server, so only an election proves the loss.
+    const isLost = !isDefect(reason) && (replicas.leader !== leader || replaced.signal.aborted);
+    throw isLost ? new Interruption(reason) : reason;
+  } finally {
+    cancel();
+  }
 }
 
 /**
@@ -138,7 +166,7 @@ export function callsOfNode(parts: ServingCallsParts, own: OwnCalls): Handlers<A
   const routed = adminCallNames.map((name) => {
     if (name in nodeCalls) return [name, own[name as keyof OwnCalls]];
     const method: UnaryMethod<unknown, unknown> | ServerStreamMethod<unknown, unknown> = adminService[name];
-    const { isPolled = false, isRepeatable = false, isResumable = false } = adminCalls[name];
+    const { isPolled = false, isRepeatable = false, isResumable = false, isJob = false } = adminCalls[name];
     const answers = async function* (request: unknown, context: CallContext): AsyncGenerator<unknown, void, void> {
       let failure: unknown = null;
       for (let attempt = 1; ; attempt++) {
@@ -147,7 +175,11 @@ export function callsOfNode(parts: ServingCallsParts, own: OwnCalls): Handlers<A
           await target.client[Symbol.asyncDispose]();
           throw failure;
         }
-        if ("client" in target) return yield* passOn(target.client, method, request, context);
+        if ("client" in target) {
+          const passed = (signal: AbortSignal): AsyncIterable<unknown, void> =>
+            passOn(target.client, method, request, { ...context, signal });
+          return yield* isJob ? whileItLeads(parts, target.leader, context.signal, passed) : passed(context.signal);
+        }
         const change = isPolled ? 0 : 1;
         parts.onBusy(change);
         try {
@@ -156,6 +188,7 @@ export function callsOfNode(parts: ServingCallsParts, own: OwnCalls): Handlers<A
           else yield* answer as AsyncIterable<unknown>;
           return;
         } catch (reason) {
+          if (isJob && (await isInterrupted(parts, target.own, reason))) throw new Interruption(reason);
           if (!(isRepeatable || isResumable) || attempt === attemptsMax || !(await isInterrupted(parts, target.own, reason))) throw reason;
           failure = reason;
         } finally {
@@ -163,12 +196,17 @@ export function callsOfNode(parts: ServingCallsParts, own: OwnCalls): Handlers<A
         }
       }
     };
+    const lasting = (request: unknown, context: CallContext): AsyncIterable<unknown> => {
+      if (!isJob) return answers(request, context);
+      // A call is forwarded only once, so a former coordinator gives it back to the asked node.
+      const mayGoOn = (): boolean => !context.signal.aborted && (!context.isForwarded || parts.replicas.leader === parts.replicas.self);
+      return lastingJob({ clock: parts.clock, mayGoOn }, request as object, (resumed) => answers(resumed, context));
+    };
     const unary = async (request: unknown, context: CallContext): Promise<unknown> => {
-      for await (const reply of answers(request, context)) return reply;
+      for await (const reply of lasting(request, context)) return reply;
       throw new CfsError("UNREACHABLE", `${name} ended without a reply`);
     };
-    return [name, method.kind === "unary" ? unary : answers];
+    return [name, method.kind === "unary" ? unary : lasting];
   });
-  const calls = Object.fromEntries(routed) as Handlers<AdminService>;
-  return { ...calls, scrub: lastingScrub(parts.clock, calls.scrub) };
+  return Object.fromEntries(routed) as Handlers<AdminService>;
 }

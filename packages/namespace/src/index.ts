@@ -37,6 +37,7 @@ export {
   rulesWithTier,
   rulesWithTraces,
   rulesWithRestoreJobs,
+  rulesWithShrink,
   rulesWithTrashShrink,
 } from "./rules-version.ts";
 export {

@@ -86,6 +86,9 @@ export const rulesWithStamps: number = 10;
 /** The first version with the list of the restores that servers run. */
 export const rulesWithRestoreJobs: number = 10;
 
+/** The first version in which a cluster can shrink to one voter. */
+export const rulesWithShrink: number = 11;
+
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {
   if (version <= rulesVersionMax) return;

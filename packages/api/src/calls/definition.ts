@@ -26,6 +26,11 @@ interface Conduct {
   readonly isRepeatable?: true;
   /** The same, but only on the same coordinator, whose handler knows how far it came. */
   readonly isResumable?: true;
+  /**
+   * It may be repeated, and outlives the coordinator too. If its replies have a `cursor`, the next
+   * attempt gets the last one in its request.
+   */
+  readonly isJob?: true;
   /** Dashboards and gateways repeat it all the time, so it must not hold up a new epoch. */
   readonly isPolled?: true;
   /** It needs only the first shard, or changes nothing and fails where it meets a dark one. */

@@ -38,14 +38,14 @@ export const tierCalls: CallsAbout<"tier" | "warmup" | "drill"> = {
     timeoutMs: quickMs,
   },
   tierSet: { role: "admin", audit: "set tier", event: tierText },
-  tierFlush: { role: "operator", isRepeatable: true, audit: null },
+  tierFlush: { role: "operator", isJob: true, audit: null },
   tierRemove: {
     role: "admin",
-    isRepeatable: true,
+    isJob: true,
     audit: "remove tier",
     event: (_, reply) =>
       reply?.findings.length ? "tried to remove the S3 tier, but some data could not be fetched" : "removed the S3 tier",
   },
-  warmup: { role: "operator", isRepeatable: true, audit: null },
-  drill: { role: "operator", isRepeatable: true, audit: null },
+  warmup: { role: "operator", isJob: true, audit: null },
+  drill: { role: "operator", isJob: true, audit: null },
 };

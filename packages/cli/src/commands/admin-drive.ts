@@ -3,10 +3,12 @@
  * the command follows with a progress bar until everything that lay on the drive is elsewhere.
  */
 import { resolve } from "node:path";
-import type { Drive } from "@cfs/api";
+import type { Drive, StatusReply } from "@cfs/api";
 import { CfsError, formatCount, parseDriveClass, shownText } from "@cfs/core";
 import type { Command } from "commander";
 import { type ServerFlags, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
+import { runJob } from "../admin/run-job.ts";
+import { insistOnRepeatable } from "../admin/insist.ts";
 import { detailsOf, driveWord, printDrives, shortId } from "../admin/server-status.ts";
 import { flag, numberBetween, parseHexId, parsePath } from "../input/parse.ts";
 import { followWork } from "../output/follow-work.ts";
@@ -47,16 +49,29 @@ interface RemoveFlags extends WaitFlags {
 }
 
 export async function runDriveAdd(path: string, { server, node = 0 }: AddFlags, ui: Ui): Promise<void> {
-  const drive = driveIn(await withAdmin(server, ui, (admin) => admin.driveAdd({ node, path: resolve(path) })), "drive add");
+  const drive = driveIn(await runJob(server, ui, (admin) => admin.driveAdd({ node, path: resolve(path) })), "drive add");
   ui.result({ drive }, () => {
     ui.print(`drive ${shortId(drive.driveId)} (${drive.path}) is ${driveWord(drive.state)}; new data goes there from now on`);
   });
 }
 
+/** A drive that has left has no path any more. Its id lets the server know a repeated call. */
+function wholeIdOf(drives: readonly Drive[], name: string): { readonly wholeId?: string } {
+  const [only, second] = drives.filter(({ driveId, path }) => path === name || driveId.startsWith(name));
+  return only === undefined || second !== undefined ? {} : { wholeId: only.driveId };
+}
+
 export async function runDriveRemove(name: string, flags: RemoveFlags, ui: Ui): Promise<boolean> {
-  return withAdmin(flags.server, ui, async (admin) => {
-    const drive = driveIn(await admin.driveRemove({ driveId: name, force: flags.force ?? false }), "drive remove");
-    const isMoved = flags.wait ? await follow(flags, { label: `moving off ${shortId(drive.driveId)}`, driveId: drive.driveId }, ui) : true;
+  let drives: readonly Drive[] | undefined;
+  return runJob(flags.server, ui, async (admin, server) => {
+    drives ??= (await admin.driveList()).drives;
+    const drive = driveIn(
+      await admin.driveRemove({ driveId: name, force: flags.force ?? false, ...wholeIdOf(drives, name) }),
+      "drive remove",
+    );
+    const isMoved = flags.wait
+      ? await follow({ server }, { label: `moving off ${shortId(drive.driveId)}`, driveId: drive.driveId }, ui)
+      : true;
     ui.result({ drive, isDone: flags.wait && isMoved }, () => {
       if (!flags.wait) ui.print(`drive ${shortId(drive.driveId)} (${drive.path}) gives its data to the others; see: cfs admin status`);
       else if (isMoved) ui.print(`drive ${shortId(drive.driveId)} (${drive.path}) is empty now; you can remove it`);
@@ -67,11 +82,13 @@ export async function runDriveRemove(name: string, flags: RemoveFlags, ui: Ui): 
 }
 
 export async function runDriveReplace(name: string, newPath: string, flags: WaitFlags, ui: Ui): Promise<boolean> {
-  return withAdmin(flags.server, ui, async (admin) => {
-    const before = await admin.status();
+  let first: StatusReply | undefined;
+  return runJob(flags.server, ui, async (admin, server) => {
+    const before = (first ??= await admin.status());
     const movesBefore = new Set(detailsOf(before).repair.moves.map(({ driveId }) => driveId));
-    const drive = driveIn(await admin.driveReplace({ oldDriveId: name, newPath: resolve(newPath) }), "drive replace");
-    const { moves } = detailsOf(await admin.status()).repair;
+    const request = { oldDriveId: name, newPath: resolve(newPath), ...wholeIdOf(before.drives, name) };
+    const drive = driveIn(await admin.driveReplace(request), "drive replace");
+    const { moves } = detailsOf(await insistOnRepeatable(() => admin.status())).repair;
     // None where the drive itself came back, or where everything was moved in the meantime.
     const begun = moves.find(({ driveId, kind }) => kind === "replace" && !movesBefore.has(driveId));
     // A command that is given again follows the move that the first one began.
@@ -82,7 +99,7 @@ export async function runDriveReplace(name: string, newPath: string, flags: Wait
     const fragments = old?.totalFragments ?? 0;
     const isDone =
       flags.wait && old !== undefined
-        ? await follow(flags, { label: `rebuilding onto ${shortId(drive.driveId)}`, driveId: old.driveId }, ui)
+        ? await follow({ server }, { label: `rebuilding onto ${shortId(drive.driveId)}`, driveId: old.driveId }, ui)
         : true;
     ui.result({ drive, fragments, isBack, isDone: flags.wait && isDone }, () => {
       ui.print(`drive ${shortId(drive.driveId)} (${shownText(drive.path)}) ${replaceEnd({ isBack, isDone, fragments, wait: flags.wait })}`);

@@ -3,6 +3,7 @@ import type { DriveEncryption, EncryptionConvertProgress, EncryptionStatusReply 
 import { formatBytes } from "@cfs/core";
 import type { Command } from "commander";
 import { withAdmin } from "../admin/admin-client.ts";
+import { runJob } from "../admin/run-job.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { flag, orNoLimit, parseRate } from "../input/parse.ts";
@@ -63,12 +64,10 @@ async function runRotate({ server }: ServerFlags, ui: Ui): Promise<boolean> {
 /** True when no plain data is left. */
 async function runConvert({ server, rate = 0 }: ConvertFlags, ui: Ui): Promise<boolean> {
   let last: EncryptionConvertProgress = { doneBytes: 0, totalBytes: 0, problems: [] };
-  await insist(() =>
-    withAdmin(server, ui, async (admin) => {
-      using progress = new Progress(ui, { label: "encrypting", unit: "bytes", total: null });
-      for await (last of admin.encryptionConvert({ bytesPerSecond: rate })) progress.update(last.doneBytes, last.totalBytes);
-    }),
-  );
+  await runJob(server, ui, async (admin) => {
+    using progress = new Progress(ui, { label: "encrypting", unit: "bytes", total: null });
+    for await (last of admin.encryptionConvert({ bytesPerSecond: rate })) progress.update(last.doneBytes, last.totalBytes);
+  });
   const { doneBytes, problems } = last;
   ui.result(last, () => {
     printProblems(problems, ui);

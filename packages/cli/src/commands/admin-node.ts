@@ -6,6 +6,7 @@ import { CfsError } from "@cfs/core";
 import type { NodeDetails } from "@cfs/server";
 import type { Command } from "commander";
 import { type ServerFlags, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
+import { runJob } from "../admin/run-job.ts";
 import { chooseServers, parseTarget, type Target } from "../admin/hosts.ts";
 import { nodesWithReleases } from "../admin/old-servers.ts";
 import { printNodes, spareText } from "../admin/server-status.ts";
@@ -13,6 +14,7 @@ import { flag, parseAddress, type ServerAddress } from "../input/parse.ts";
 import { followWork } from "../output/follow-work.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
+import { shrinkCommand } from "./admin-node-shrink.ts";
 import { exitByHealth, newCommand } from "./command.ts";
 
 export async function runNodeList({ server }: ServerFlags, ui: Ui): Promise<void> {
@@ -23,17 +25,17 @@ export async function runNodeList({ server }: ServerFlags, ui: Ui): Promise<void
 /** True only when the server can be switched off. */
 export async function runNodeDrain(target: Target, { server, wait }: WaitFlags, ui: Ui): Promise<boolean> {
   const { numbers, name } = await withAdmin(server, ui, (admin) => chooseServers(admin, target));
-  // The first call drains all, unless the coordinator runs 0.2.0.
-  for (const number of numbers) {
-    const others = numbers.filter((other) => other > number);
-    await withAdmin(server, ui, (admin) => admin.nodeDrain({ number, others, undo: false }));
-  }
+  const servers = await runJob(server, ui, async (admin, all) => {
+    // The first call drains all, unless the coordinator runs 0.2.0.
+    for (const number of numbers) await admin.nodeDrain({ number, others: numbers.filter((other) => other > number), undo: false });
+    return all;
+  });
   const isSafeBy = ({ drains }: NodeDetails): boolean => {
     const own = drains.filter(({ node }) => numbers.includes(node));
     if (own.length < numbers.length) throw new CfsError("INVALID", `somebody has ended the drain of ${name}; see: cfs admin node list`);
     return own.every(({ isSafe }) => isSafe);
   };
-  const { details } = await followWork(server, { label: `draining ${name}`, isDone: (now) => !wait || isSafeBy(now) }, ui);
+  const { details } = await followWork(servers, { label: `draining ${name}`, isDone: (now) => !wait || isSafeBy(now) }, ui);
   const isSafe = isSafeBy(details);
   ui.result({ node: numbers[0], nodes: numbers, isSafe }, () => {
     if (isSafe) ui.print(`${name} is drained, and you can switch it off; of the others these may fail: ${spareText(details)}`);
@@ -44,7 +46,7 @@ export async function runNodeDrain(target: Target, { server, wait }: WaitFlags, 
 
 export async function runNodeUndrain(target: Target, { server }: ServerFlags, ui: Ui): Promise<void> {
   const { numbers, name } = await withAdmin(server, ui, (admin) => chooseServers(admin, target));
-  for (const number of numbers) await withAdmin(server, ui, (admin) => admin.nodeDrain({ number, others: [], undo: true }));
+  for (const number of numbers) await runJob(server, ui, (admin) => admin.nodeDrain({ number, others: [], undo: true }));
   ui.result({ node: numbers[0], nodes: numbers }, () =>
     ui.print(`${name} takes data again; to give it its full share: cfs admin rebalance`),
   );
@@ -61,10 +63,10 @@ export async function runNodeRemove(target: Target, { server, wait, force }: Rem
   // The server that is removed loses its access, so it cannot pass the calls on.
   const isAsked = nodes.some((node) => numbers.includes(node.number) && node.isSelf);
   const [first = server, ...others] = nodes.filter((node) => !numbers.includes(node.number)).map(({ address }) => parseAddress(address));
-  const by: ServerAddress = isAsked ? { ...first, others } : server;
+  const by: ServerAddress = isAsked ? { ...first, others } : { ...server, others: [...server.others, first, ...others] };
   for (const number of numbers) {
     const request = { number, others: numbers.filter((other) => other > number), force: force ?? false };
-    await withAdmin(by, ui, (admin) => admin.nodeRemove(request));
+    await runJob(by, ui, (admin) => admin.nodeRemove(request));
   }
   const isDone = ({ protection, repair }: NodeDetails): boolean =>
     protection.isCurrent && repair.moves.every(({ node }) => !numbers.includes(node));
@@ -125,5 +127,6 @@ export function adminNodeCommand(ui: Ui, ended: Ended): Command {
     .addCommand(list)
     .addCommand(drain)
     .addCommand(undrain)
-    .addCommand(remove);
+    .addCommand(remove)
+    .addCommand(shrinkCommand(ui, ended));
 }

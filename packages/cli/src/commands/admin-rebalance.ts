@@ -1,7 +1,8 @@
 /** `cfs admin rebalance`: spreads the data over all drives, in proportion to their sizes. */
 import { formatBytes } from "@cfs/core";
 import type { Command } from "commander";
-import { type AdminClient, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
+import type { AdminClient, WaitFlags } from "../admin/admin-client.ts";
+import { runJob } from "../admin/run-job.ts";
 import { followWork } from "../output/follow-work.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
@@ -9,7 +10,7 @@ import { exitByHealth, newCommand } from "./command.ts";
 
 /** False when some data could not be moved. */
 export async function runRebalance({ server, wait }: WaitFlags, ui: Ui): Promise<boolean> {
-  const { remainingBytes: bytes } = await withAdmin(server, ui, (admin) => admin.rebalance());
+  const { remainingBytes: bytes } = await runJob(server, ui, (admin) => admin.rebalance());
   // A server that has taken over meanwhile knows nothing of the request, so it is repeated.
   const isEven = async ({ healing }: { readonly healing: unknown }, admin: AdminClient): Promise<boolean> =>
     healing === null && (await admin.rebalance()).remainingBytes === 0;

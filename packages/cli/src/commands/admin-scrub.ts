@@ -5,7 +5,8 @@
 import type { ScrubProgress } from "@cfs/api";
 import { counted, formatBytes, formatCount, shownText } from "@cfs/core";
 import type { Command } from "commander";
-import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
+import type { ServerFlags } from "../admin/admin-client.ts";
+import { runJob } from "../admin/run-job.ts";
 import { flag, orNoLimit, parseHexId, parseRate } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
@@ -44,12 +45,16 @@ function printComparison({ shardsCompared, shardsIncomplete, differingReplicas }
 
 /** True when everything is right now: nothing was wrong, or all of it is repaired. */
 export async function runScrub({ server, drive, rate }: ScrubFlags, ui: Ui): Promise<boolean> {
-  return withAdmin(server, ui, async (admin) => {
-    const findings: string[] = [];
-    let last: ScrubProgress | null = null;
+  const findings: string[] = [];
+  let last: ScrubProgress | null = null;
+  return runJob(server, ui, async (admin) => {
     let progress: Progress | null = null;
     try {
-      for await (const step of admin.scrub({ driveId: drive ?? "", bytesPerSecondMax: rate ?? 0 })) {
+      for await (const step of admin.scrub({
+        driveId: drive ?? "",
+        bytesPerSecondMax: rate ?? 0,
+        ...(last?.cursor && { cursor: last.cursor }),
+      })) {
         last = step;
         progress ??= new Progress(ui, { label: "scrub", unit: "bytes", total: step.bytesTotal });
         progress.update(step.bytesChecked);

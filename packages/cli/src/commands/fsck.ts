@@ -5,7 +5,8 @@
 import type { FsckProgress } from "@cfs/api";
 import { counted, formatCount, shownText } from "@cfs/core";
 import type { Command } from "commander";
-import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { type ServerFlags, serverOption } from "../admin/admin-client.ts";
+import { runJob } from "../admin/run-job.ts";
 import type { Ui } from "../output/output.ts";
 import { PhaseBars } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
@@ -17,20 +18,23 @@ interface FsckFlags extends ServerFlags {
 
 /** True when everything agrees, or was made to. */
 export async function runFsck({ server, repair }: FsckFlags, ui: Ui): Promise<boolean> {
-  return withAdmin(server, ui, async (admin) => {
-    const findings: string[] = [];
-    let last: FsckProgress | null = null;
+  const findings = new Set<string>();
+  let last: FsckProgress | null = null;
+  return runJob(server, ui, async (admin) => {
     using bars = new PhaseBars(ui);
-    for await (const step of admin.fsck({ repair: repair ?? false })) {
+    for await (const step of admin.fsck({ repair: repair ?? false, ...(last?.cursor && { cursor: last.cursor }) })) {
       last = step;
       bars.update({ phase: step.phase, doneCount: step.itemsChecked, totalCount: step.itemsTotal || null });
       if (step.findings.length > 0) bars.clear();
-      for (const finding of step.findings) ui.print(`${ui.paint("yellow", "!")} ${shownText(finding)}`);
-      findings.push(...step.findings);
+      // After a fail-over, the check finds the same problems again.
+      for (const finding of step.findings.filter((one) => !findings.has(one))) {
+        ui.print(`${ui.paint("yellow", "!")} ${shownText(finding)}`);
+        findings.add(finding);
+      }
     }
     bars.clear();
     const { problemsFound, problemsRepaired } = last ?? { problemsFound: 0, problemsRepaired: 0 };
-    ui.result({ problemsFound, problemsRepaired, findings, isClean: problemsFound === problemsRepaired }, () => {
+    ui.result({ problemsFound, problemsRepaired, findings: [...findings], isClean: problemsFound === problemsRepaired }, () => {
       if (problemsFound === 0) ui.print("clean: all names, records and counters agree; only cfs admin scrub reads the file data");
       else ui.print(`${counted(problemsFound, "problem")}, ${formatCount(problemsRepaired)} repaired`);
     });

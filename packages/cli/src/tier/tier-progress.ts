@@ -1,8 +1,8 @@
 /** Shows long work of the S3 tier: one bar for each phase, and its findings. */
 import type { TierProgress } from "@cfs/api";
 import { shownText } from "@cfs/core";
-import { withAdmin } from "../admin/admin-client.ts";
 import type { AdminClient } from "../admin/admin-client.ts";
+import { runJob } from "../admin/run-job.ts";
 import { exitCodes } from "../exit.ts";
 import type { ServerAddress } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
@@ -18,7 +18,7 @@ export interface TierWork {
 /** Findings make the exit code 3. */
 export async function runTierWork(server: ServerAddress, { steps, summary }: TierWork, ui: Ui, ended: Ended): Promise<void> {
   let last: TierProgress = { phase: "", doneBytes: 0, totalBytes: 0, fileCount: 0, findings: [] };
-  await withAdmin(server, ui, async (admin) => {
+  await runJob(server, ui, async (admin) => {
     using bars = new PhaseBars(ui);
     for await (const step of steps(admin)) {
       last = { ...step, findings: [...last.findings, ...step.findings] };

@@ -216,12 +216,23 @@ export class ClusterDrives {
    * Empties the drive and forgets it. With `force`, or when the drive is lost, forgets it at once
    * and rebuilds what it held. The work goes on in the background.
    */
-  remove(word: string, force: boolean): Promise<Member> {
+  remove(word: string, force: boolean, wholeId: string = word): Promise<Member> {
     return this.#parts.turns.run(async () => {
+      const gone = await this.#goneAlready(wholeId);
+      if (gone !== undefined) return this.#member(gone);
       const { member, isHere } = await this.checkRemoval(word, force);
       await this.#leave(member, "remove", force || !isHere);
       return this.members.find(({ index }) => index === member.index) ?? member;
     });
+  }
+
+  /** The record of a drive that an interrupted attempt of the same call has removed. */
+  async #goneAlready(wholeId: string): Promise<DriveRecord | undefined> {
+    const { engine, reports } = this.#parts;
+    // A new coordinator knows neither the paths of the drives nor their moves yet.
+    await Promise.all(reports.nodes.filter((node) => !reports.of(node)).map((node) => reports.ask(node)));
+    this.#findMoves();
+    return engine.table.records.find(({ id, state }) => id === wholeId && state === "removed");
   }
 
   /** Throws if the drive may not go. */
@@ -251,9 +262,12 @@ export class ClusterDrives {
    * Puts a new drive of the same node in the place of another. If the directory holds the very
    * drive that is to be replaced, that drive is back, and nothing moves.
    */
-  replace(word: string, path: string): Promise<Member> {
+  replace(word: string, path: string, wholeId: string = word): Promise<Member> {
     const { engine, turns } = this.#parts;
     return turns.run(async () => {
+      const gone = await this.#goneAlready(wholeId);
+      const heir = this.members.find((one) => one.node === gone?.node && one.path === path);
+      if (heir !== undefined) return heir;
       const member = memberNamed(this.members, word);
       if (takesData(member) && member.path === path)
         throw new CfsError("INVALID", `${path} is already in use as drive ${member.driveId}; choose another directory`);
@@ -263,6 +277,7 @@ export class ClusterDrives {
       if (this.#moves.has(member.index))
         throw new CfsError("BUSY", `drive ${member.driveId} is already being moved or rebuilt; see: cfs admin status`);
       if (present !== undefined && takesData(member)) {
+        await this.#add(member.node, path);
         const facts = { table: engine.segments.table, census: await engine.overview.current(), spaces: engine.capacity.report.drives };
         const why = whyNeeded(facts, ({ index }) => index === member.index);
         if (why !== null) throw new CfsError("INVALID", `${path} is already a drive, and ${why}; choose an empty directory`);

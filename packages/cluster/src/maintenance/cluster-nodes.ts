@@ -9,10 +9,12 @@
 import { CfsError, pause, Periodic } from "@cfs/core";
 import type { Engine, Replicas } from "@cfs/engine";
 import { failureDomains, firstGroup, hostsInRacks } from "@cfs/engine";
+import { rulesWithShrink } from "@cfs/namespace";
 import type { ReplicaOverview } from "../replicas/replica-overview.ts";
 import type { ClusterDrivesParts } from "./cluster-drives.ts";
 import { mustBeReadable, whyNeeded } from "./drive-removal.ts";
 import type { NodeReports } from "./node-reports.ts";
+import { whyNotAlone } from "./shrink-check.ts";
 import { named, spareUnitsOf } from "./stop-risk.ts";
 
 export interface DrainDetails {
@@ -95,17 +97,42 @@ export class ClusterNodes {
 
   /** Begins the drain of all these nodes, if the other nodes can keep the redundancy. */
   drain(...numbers: readonly number[]): Promise<void> {
+    return this.#drain(numbers, () => this.checkDrain(numbers));
+  }
+
+  /** Begins the drain of all nodes but one, if that one has the space. */
+  shrink(...numbers: readonly number[]): Promise<void> {
+    return this.#drain(numbers, () => this.checkShrink(numbers));
+  }
+
+  #drain(numbers: readonly number[], check: () => Promise<void>): Promise<void> {
     const { engine, book, turns } = this.#parts;
     return turns.run(async () => {
       if (numbers.map((number) => book.node(number)).every(({ state }) => state === "draining")) return;
-      await this.checkDrain(numbers);
+      await check();
       for (const number of numbers) await book.setNodeState(number, "draining");
       await engine.table.follow();
     });
   }
 
-  /** Throws if the others cannot do without these nodes. */
-  async checkDrain(numbers: readonly number[]): Promise<void> {
+  /** Throws unless these nodes leave exactly one, which can do without them. */
+  async checkShrink(numbers: readonly number[]): Promise<void> {
+    const { engine, isUp } = this.#parts;
+    if ((engine.shards.map?.rulesVersion ?? 1) < rulesWithShrink)
+      throw new CfsError("NOT_SUPPORTED", "a cluster cannot shrink while a server runs an earlier release; upgrade all servers first");
+    const [kept, ...more] = engine.table.nodes.filter(({ number, state }) => state !== "removed" && !numbers.includes(number));
+    if (kept?.state !== "ok" || more.length > 0 || !isUp(kept.number) || kept.maintenanceUntilSec !== undefined)
+      throw new CfsError("INVALID", "one server must stay that is up, and neither drained nor in maintenance; see: cfs admin node list");
+    this.#mustLeaveIssuer(numbers);
+    const facts = { census: await engine.overview.current(), table: engine.segments.table, spaces: engine.capacity.report.drives };
+    const why = whyNotAlone(facts, kept.number);
+    if (why === null) return;
+    throw new CfsError("INVALID", `server ${kept.number} cannot do without the others: ${why}`, {
+      details: { next: `see cfs admin status; to give it more drives: cfs admin drive add --node ${kept.number} DIR` },
+    });
+  }
+
+  #mustLeaveIssuer(numbers: readonly number[]): void {
     const { engine } = this.#parts;
     const issuers = this.#parts.reports.issuers.filter((node) => engine.table.nodes[node - 1]?.state === "ok");
     if (issuers.length > 0 && issuers.every((node) => numbers.includes(node)) && this.#parts.reports.nodes.length > 1) {
@@ -113,11 +140,19 @@ export class ClusterNodes {
         details: { next: "copy ~/.cfs/CLUSTER/authority.secret to another server, and restart that one" },
       });
     }
+  }
+
+  /** Throws if the others cannot do without these nodes. */
+  async checkDrain(numbers: readonly number[]): Promise<void> {
+    const { engine } = this.#parts;
+    this.#mustLeaveIssuer(numbers);
     const facts = { census: await engine.overview.current(), table: engine.segments.table, spaces: engine.capacity.report.drives };
     const why = this.#whyVoteNeeded(numbers) ?? whyNeeded(facts, ({ node }) => numbers.includes(node));
     if (why !== null) {
       throw new CfsError("INVALID", `${named(numbers)} cannot be drained: ${why}`, {
-        details: { next: "add a server first: cfs setup join --help, or cfs server join --help; a restart needs no drain" },
+        details: {
+          next: "add a server first: cfs setup join --help, or cfs server join --help; a restart needs no drain; to keep only one server: cfs admin node shrink --help",
+        },
       });
     }
   }

@@ -80,6 +80,9 @@ export function chooseVoters(
 ): readonly number[] {
   const isFit = ({ number, state }: NodeRecord): boolean => state === "ok" && !isLost(number) && wanted?.has(number) !== false;
   const candidates = new Set(nodes.filter((node) => voters.includes(node.number) || (isFit(node) && isUp(node.number))));
+  // Only a confirmed shrink drains all nodes but one.
+  const [only, second] = nodes.filter(({ state }) => state === "ok");
+  if (only !== undefined && second === undefined && isUp(only.number)) return [only.number];
   // Two voters are worse than one, because each needs the other.
   if (candidates.size < 3) return voters;
   const okCount = [...candidates].filter(({ state }) => state === "ok").length;

@@ -4,7 +4,7 @@
  */
 import { CfsError, rootInode, silentLogger, systemClock } from "@cfs/core";
 import type { Name } from "@cfs/core";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { EngineBed } from "../testing/engine-bed.ts";
 import { fsck } from "./fsck.ts";
 import { scrub } from "./scrub.ts";
@@ -144,4 +144,20 @@ test("a scrub counts the fragments of a server that does not answer, unless it i
   expect(steps.flatMap(({ findings }) => findings)).toEqual([expect.stringMatching(/does not answer, with 1 fragment; start its server$/)]);
   failuresLeft = 1;
   expect((await run()).at(-1)).toMatchObject({ fragmentsBad: 0, fragmentsUnreachable: 0, fragmentsRepaired: 0 });
+});
+
+test("a check that goes on from a cursor skips the segments before it, and finds each problem again", async () => {
+  await using bed = await EngineBed.start();
+  const parts = { engine: bed.engine, drives: { members: [] }, clock, logger: silentLogger };
+  for (let count = 0; count < 40; count++) {
+    await bed.write({ ino: await bed.create(), offsetBytes: 0, lengthBytes: 600_000 });
+    await bed.segments();
+  }
+  const segments = await bed.segments();
+  await bed.damage(segments.at(-3)?.places[0] ?? expect.unreachable());
+  const { cursor = expect.unreachable() } = (await Array.fromAsync(fsck(parts, { repair: false }, never))).at(-1) ?? {};
+  const reads = vi.spyOn(bed.engine.segments, "checkHeader");
+  const last = (await Array.fromAsync(fsck(parts, { repair: false, cursor }, never))).at(-1);
+  expect(last).toMatchObject({ problemsFound: 1, itemsChecked: segments.length });
+  expect(reads.mock.calls.map(([{ id }]) => id)).not.toContain(segments[0]?.id);
 });

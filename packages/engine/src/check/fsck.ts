@@ -7,8 +7,10 @@
  * place. Of a fragment it reads the header, and all bytes if a repair of it has failed.
  * Reads only; `repair` rebuilds fragments and mends what the check can prove (fsck-mend.ts),
  * everything else is only told, with the names of the files concerned.
+ *
+ * The cursor stops at the first problem. So a check that goes on from it finds all problems itself.
  */
-import type { FsckProgress, FsckRequest } from "@cfs/api";
+import type { FsckCursor, FsckProgress, FsckRequest } from "@cfs/api";
 import { CfsError } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, SegmentId } from "@cfs/core";
 import { nameOfMember } from "@cfs/drives";
@@ -42,9 +44,14 @@ interface Missing {
   readonly fragment: number;
 }
 
+type Cursor = { -readonly [Name in keyof FsckCursor]: number };
+
+const beginning: FsckCursor = { linkPassCount: 0, linkPassesDone: 0, shardsDone: 0, segment: 0, segmentsDone: 0 };
+
 class FsckRun {
   readonly #parts: FsckParts;
   readonly #isRepair: boolean;
+  readonly #cursor: Cursor;
   readonly #missing: Missing[] = [];
   readonly #absent = new AbsentDrives();
   /** Of this run, until the files that lie there are known. */
@@ -61,9 +68,10 @@ class FsckRun {
   #listed = 0;
   #repaired = 0;
 
-  constructor(parts: FsckParts, isRepair: boolean) {
+  constructor(parts: FsckParts, { repair, cursor }: FsckRequest) {
     this.#parts = parts;
-    this.#isRepair = isRepair;
+    this.#isRepair = repair;
+    this.#cursor = { ...(cursor ?? beginning) };
   }
 
   report(isDone: boolean): FsckProgress {
@@ -77,6 +85,7 @@ class FsckRun {
       problemsRepaired: this.#repaired,
       findings,
       isDone,
+      cursor: { ...this.#cursor },
     };
   }
 
@@ -95,8 +104,11 @@ class FsckRun {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const problems = await this.#checkNamespace(signal);
-    if (problems.length === 0) await this.#parts.engine.allShards.forgetDamage();
+    const isWhole = this.#cursor.linkPassesDone + this.#cursor.shardsDone === 0;
+    let problems = await this.#checkNamespace(signal, this.#cursor);
+    if (problems.length === 0 && isWhole) await this.#parts.engine.allShards.forgetDamage();
+    // What is garbage depends on the names in all shards, so a repair needs all at one moment.
+    if (problems.length > 0 && !isWhole && this.#isRepair) problems = await this.#checkNamespace(signal);
     for (const line of await this.#described(problems, signal)) this.#tell(line);
     await this.#checkFragments(signal);
     if (this.#isRepair) {
@@ -106,11 +118,11 @@ class FsckRun {
     this.#parts.logger.info("the check of the file system has finished", { problems: this.#found, repaired: this.#repaired });
   }
 
-  async #checkNamespace(signal: AbortSignal): Promise<Problem[]> {
+  async #checkNamespace(signal: AbortSignal, cursor?: Cursor): Promise<Problem[]> {
     const { inspection, overview } = this.#parts.engine;
     this.#readBefore = overview.counts.recordsRead;
     try {
-      return await inspection.with(signal, checkShards);
+      return await inspection.with(signal, (shards) => checkShards(shards, undefined, cursor));
     } finally {
       this.#readBefore = null;
     }
@@ -159,20 +171,24 @@ class FsckRun {
   async #checkFragments(signal: AbortSignal): Promise<void> {
     const { engine } = this.#parts;
     this.#phase = "fragments";
-    this.#itemsChecked = 0;
+    this.#itemsChecked = this.#cursor.segmentsDone;
     this.#itemsTotal = engine.overview.usage.segments;
     for (const { problems } of engine.overview.summaries)
       for (const { segment, fragment } of problems) this.#unrepaired.add(`${segment}/${fragment}`);
-    const working = new Set<Promise<unknown>>();
-    for await (const segment of engine.allShards.segments()) {
+    // In their order, each with the cursor in front of its segment.
+    const working = new Map<Promise<unknown>, Pick<Cursor, "segment" | "segmentsDone">>();
+    let reached = { segment: this.#cursor.segment, segmentsDone: this.#cursor.segmentsDone };
+    for await (const segment of engine.allShards.segments(reached.segment as SegmentId)) {
       signal.throwIfAborted();
       const work: Promise<unknown> = this.#checkSegment(segment).then(() => working.delete(work));
       // One that fails stays in the set, and ends the run.
       work.catch(() => undefined);
-      working.add(work);
-      if (working.size >= inParallel) await Promise.race(working);
+      working.set(work, reached);
+      reached = { segment: segment.id, segmentsDone: reached.segmentsDone + 1 };
+      if (this.#found === 0) Object.assign(this.#cursor, working.values().next().value);
+      if (working.size >= inParallel) await Promise.race(working.keys());
     }
-    await Promise.all(working);
+    await Promise.all(working.keys());
     await this.#nameFiles(signal);
     this.#findings.push(...this.#absent.lines((drive) => this.#nameOf(drive)));
   }
@@ -255,7 +271,7 @@ function inodeOf({ what, id }: Problem): InodeNumber[] {
 }
 
 export function fsck(parts: FsckParts, request: FsckRequest, signal: AbortSignal): AsyncGenerator<FsckProgress, void, void> {
-  const run = new FsckRun(parts, request.repair);
+  const run = new FsckRun(parts, request);
   return reportWhile(
     parts.clock,
     signal,

@@ -64,16 +64,13 @@ function linkMends(inode: Inode, count: number): ProblemMend[] {
   return [inodeMend(inode.ino, { nlinkDelta: count - inode.nlink }), { kind: "marks", ino: inode.ino }];
 }
 
-/** A name and its inode may be in different shards, so this looks at all of them together. */
-export async function checkLinks(runs: readonly LinkRun[], inodes: number): Promise<void> {
-  const passes = Math.max(1, Math.ceil(inodes / (runs[0]?.limits.inodesPerPass ?? 1)));
-  for (let pass = 0; pass < passes; pass++) {
-    const isMine = (ino: number): boolean => Math.floor(ino / shardKeyCount) % passes === pass;
-    const names = new Map<number, Names>();
-    for (const run of runs) for await (const page of pagesOf(run.kv, "D")) for (const entry of page) addName(run, names, entry, isMine);
-    for (const run of runs) await compareInodes(run, names, isMine);
-    if (names.size > 0) for (const run of runs) await reportDangling(run, names);
-  }
+/** A name and its inode may be in different shards, so each pass looks at all of them together. */
+export async function checkLinks(runs: readonly LinkRun[], pass: number, passes: number): Promise<void> {
+  const isMine = (ino: number): boolean => Math.floor(ino / shardKeyCount) % passes === pass;
+  const names = new Map<number, Names>();
+  for (const run of runs) for await (const page of pagesOf(run.kv, "D")) for (const entry of page) addName(run, names, entry, isMine);
+  for (const run of runs) await compareInodes(run, names, isMine);
+  if (names.size > 0) for (const run of runs) await reportDangling(run, names);
 }
 
 /** What is left of `names` has no inode. */

@@ -12,7 +12,7 @@ import { nameHash } from "../names/cookie.ts";
 import { nameOfLost } from "../operations/mend.ts";
 import { ShardedWorld } from "../testing/sharded-world.ts";
 import { clientId, root } from "../testing/world.ts";
-import { checkState } from "./check.ts";
+import { checkedShard, checkShards, checkState } from "./check.ts";
 
 const time = { sec: 1000, nsec: 0 };
 
@@ -91,4 +91,22 @@ test("a lost inode gets a name in the root directory of another shard again", as
         });
   expect(await problemsOf(world)).toEqual([]);
   expect(first?.state.dirent(rootInode, nameOfLost(command.ino))).toEqual({ ino: command.ino, kind: "directory" });
+});
+
+test("a check goes on behind its cursor, which never passes a problem", async () => {
+  const world = new ShardedWorld(3, [clientId], time);
+  const command = makeDirectory(world);
+  world.begin({ shard: 0, clientId, seq: 1, seqCount: 1, command }).finish();
+  await problemsOf(world);
+  const lost = () => Promise.reject(new Error("the node is lost"));
+  const shards = (broken: number) =>
+    world.shards.map(({ kv }, shard) => ({ ...checkedShard(kv, shard, 3), ...(shard === broken && { checkRest: lost }) }));
+  const cursor = { linkPassCount: 0, linkPassesDone: 0, shardsDone: 0 };
+  await expect(checkShards(shards(1), undefined, cursor)).rejects.toThrow("is lost");
+  expect(cursor).toEqual({ linkPassCount: 1, linkPassesDone: 1, shardsDone: 1 });
+  expect(await checkShards(shards(0), undefined, { ...cursor })).toEqual([]);
+
+  world.shards[1]?.kv.write([{ key: inodeKey(command.ino), value: null }]);
+  expect(await checkShards(shards(0), undefined, cursor)).not.toEqual([]);
+  expect(cursor.shardsDone).toBe(1);
 });

@@ -145,8 +145,20 @@ export function checkState(shards: readonly KvReader[], limits: Partial<CheckLim
   );
 }
 
-/** As `checkState`, for shards on several nodes. */
-export async function checkShards(shards: readonly CheckedShard[], limits: CheckLimits = checkDefaults): Promise<Problem[]> {
+/** The steps that have found no problem. Each step is a proof by itself, at any one moment. */
+export interface CheckCursor {
+  /** 0 until the inodes are counted. */
+  linkPassCount: number;
+  linkPassesDone: number;
+  shardsDone: number;
+}
+
+/** As `checkState`, for shards on several nodes. It begins at `cursor`, and moves it on. */
+export async function checkShards(
+  shards: readonly CheckedShard[],
+  limits: CheckLimits = checkDefaults,
+  cursor: CheckCursor = { linkPassCount: 0, linkPassesDone: 0, shardsDone: 0 },
+): Promise<Problem[]> {
   const all: Findings = { problems: [], unlistedCount: 0 };
   const add = ({ problems, unlistedCount }: Findings): void => {
     for (const problem of problems) note(all, problem, limits);
@@ -154,7 +166,7 @@ export async function checkShards(shards: readonly CheckedShard[], limits: Check
   };
   let inodeCount = 0;
   const unusable: Problem[] = [];
-  for (const shard of shards) {
+  for (const shard of shards.slice(cursor.shardsDone)) {
     const found = await shard.checkTree();
     if (found.inodeCount === null) unusable.push(...found.problems);
     else inodeCount += found.inodeCount;
@@ -163,11 +175,16 @@ export async function checkShards(shards: readonly CheckedShard[], limits: Check
   if (unusable.length > 0) return unusable;
   const missing = new Set<number>();
   const runs = shards.map((kv, shard) => ({ kv, shards, limits, missing, report: reporter(all, shard, limits) }));
-  await checkLinks(runs, inodeCount);
+  cursor.linkPassCount ||= Math.max(1, Math.ceil(inodeCount / limits.inodesPerPass));
+  for (let pass = cursor.linkPassesDone; pass < cursor.linkPassCount; pass++) {
+    await checkLinks(runs, pass, cursor.linkPassCount);
+    if (all.problems.length === 0) cursor.linkPassesDone++;
+  }
   await checkSnapshots(runs);
-  for (const run of runs) {
+  for (const run of runs.slice(cursor.shardsDone)) {
     await checkRooted(run);
     add(await run.kv.checkRest([...missing]));
+    if (all.problems.length === 0) cursor.shardsDone++;
   }
   const { problems, unlistedCount } = all;
   if (unlistedCount > 0)

@@ -92,9 +92,9 @@ function exactHandlers(parts: AdminParts): ReturnType<typeof adminHandlers> {
     },
     driveList: () => status.askNodes().then(() => ({ drives: drives.members })),
     driveAdd: async ({ node, path }) => ({ drive: await drives.add(node, path) }),
-    driveRemove: async ({ driveId, force }) => ({ drive: await drives.remove(driveId, force) }),
+    driveRemove: async ({ driveId, force, wholeId }) => ({ drive: await drives.remove(driveId, force, wholeId) }),
     driveSet: async (request) => ({ drives: await drives.setClass(request.drives, request.driveClass) }),
-    driveReplace: async ({ oldDriveId, newPath }) => ({ drive: await drives.replace(oldDriveId, newPath) }),
+    driveReplace: async ({ oldDriveId, newPath, wholeId }) => ({ drive: await drives.replace(oldDriveId, newPath, wholeId) }),
     scrub: (request, { signal }): AsyncIterable<ScrubProgress> => {
       const drive = request.driveId === "" ? null : memberNamed(drives.members, request.driveId).index;
       return scrubs.run(() => scrub(parts, request, drive, signal));
@@ -112,7 +112,8 @@ function exactHandlers(parts: AdminParts): ReturnType<typeof adminHandlers> {
       return { client };
     },
     nodeJoin: (request) => nodeJoin(parts, request),
-    nodeDrain: ({ number, others, undo }) => nodes[undo ? "undrain" : "drain"](number, ...others).then(() => ({})),
+    nodeDrain: ({ number, others, undo, leavesOne }) =>
+      nodes[undo ? "undrain" : leavesOne === true ? "shrink" : "drain"](number, ...others).then(() => ({})),
     nodeRemove: ({ number, others, force }) => nodes.remove(number, force, others).then(() => ({})),
     rebalance: async () => {
       // The data would move again when the server is back.

@@ -321,10 +321,11 @@ export class NodeStatus {
     // Nobody knows what the data of a dark shard survives.
     const { isWhole } = engine.shards.team;
     const data = isWhole ? engine.outlook.toleranceOf(census) : { drives: 0, nodes: 0, domains: 0 };
-    const exposedLogBytes = engine.table.nodes.length > 1 && keeper.hasExposedPayloads ? engine.overview.usage.journalLiveBytes : 0;
+    const isAlone = engine.table.nodes.filter(({ state }) => state !== "removed").length === 1;
+    const exposedLogBytes = !isAlone && keeper.hasExposedPayloads ? engine.overview.usage.journalLiveBytes : 0;
     const log = exposedLogBytes > 0 ? { nodes: 0, domains: 0 } : nodes.spareVoters;
     // In other clusters the figure is that of the fragments, and the servers have their own.
-    const countsCopies = engine.table.nodes.length === 1 || data.drives > 2 || census.planner.targets.classes.length > 1;
+    const countsCopies = isAlone || data.drives > 2 || census.planner.targets.classes.length > 1;
     const present = engine.table.nodes.filter(({ state }) => state !== "removed");
     const isOneHost = present.length > 1 && hostCountOf(present) === 1 && domainLabelOf(engine) === null;
     return {

@@ -25,6 +25,7 @@ async function check(parts: PreviewParts, { change, servers, name, path }: Previ
   for (const number of servers) parts.book.node(number);
   if (change === "maintenance") await checkMaintenance(parts, servers, { durationSec: 1, force: false });
   else if (change === "drain") await parts.nodes.checkDrain(servers);
+  else if (change === "shrink") await parts.nodes.checkShrink(servers);
   else await parts.nodes.checkRemoval(servers, false);
   return ({ node }) => servers.includes(node);
 }
