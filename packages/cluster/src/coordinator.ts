@@ -30,6 +30,7 @@ import { mayGoByShard, reviewRoster } from "./roster-review.ts";
 import type { Round } from "./roster-review.ts";
 import { lostMajority } from "./serving-calls.ts";
 import { Licences } from "./licences.ts";
+import type { ClusterTime } from "./time/cluster-time.ts";
 
 export interface CoordinatorParts {
   readonly replicas: Replicas;
@@ -46,6 +47,7 @@ export interface CoordinatorParts {
   readonly onEpoch?: (change: EpochChange) => void;
   /** Stands still while this process does. */
   readonly clock: Clock;
+  readonly time: ClusterTime;
   readonly logger: Logger;
 }
 
@@ -144,6 +146,7 @@ export class Coordinator {
     const epoch = this.#nextEpoch();
     if (this.#licences?.term !== replicas.term) this.#licences = new Licences(replicas, clock);
     const offers = await this.#offers(epoch);
+    this.#parts.time.decide(replicas.self, this.#up, offers.values());
     if (this.#isClosed) throw new CfsError("AGAIN", "this node stops");
     this.#lostMajority = "";
     const dark = this.#darkness(offers);
@@ -232,8 +235,9 @@ export class Coordinator {
     name: Name,
     ...args: Parameters<EpochCalls[Name]>
   ): Promise<Awaited<ReturnType<EpochCalls[Name]>>> {
-    const licences = this.#licences;
+    const [licences, sentMs] = [this.#licences, this.#parts.time.monotonicMs()];
     return this.#parts.streams.call(node, epoch, name, args).then((answer) => {
+      this.#parts.time.note(node, answer ?? {}, sentMs);
       const stamp = (answer as Standing | undefined)?.stamp;
       // A late answer without a stamp could void a licence that was given since.
       if (name !== "serve" && epoch === this.#epoch) licences?.note(node, stamp);
@@ -311,7 +315,7 @@ export class Coordinator {
   }
 
   async #open(round: Round, offers: ReadonlyMap<number, Offer>): Promise<void> {
-    const { replicas, clock } = this.#parts;
+    const { replicas, clock, time } = this.#parts;
     const { epoch, owners } = round;
     const nodes = servingNodes(owners);
     const late = new Set(nodes);
@@ -341,7 +345,7 @@ export class Coordinator {
     if (this.#round !== round) throw new CfsError("AGAIN", "the epoch has ended");
     const heirs = Map.groupBy(legacies, ({ shard }) => owners[shard]);
     await this.#each(round, (node) =>
-      this.#call(node, epoch, "serve", clientIds, replicas.map?.mapEpoch ?? 0, heirs.get(node), this.#licences?.give(node)),
+      this.#call(node, epoch, "serve", clientIds, replicas.map?.mapEpoch ?? 0, heirs.get(node), this.#licences?.give(node), time.encoded),
     );
   }
 
@@ -384,6 +388,7 @@ export class Coordinator {
   #beat(): void | "done" {
     const round = this.#round;
     if (round === null) return "done";
+    this.#parts.time.decide(this.#parts.replicas.self, this.#up);
     // A node that is alone has nothing to change.
     if ((this.#parts.replicas.map?.nodes.length ?? 0) < 2) return;
     const nodes = new Set([...this.#up, ...servingNodes(round.owners)]);
@@ -406,7 +411,7 @@ export class Coordinator {
   }
 
   async #ask(round: Round, node: number, beat: Beat | null, text: string): Promise<void> {
-    const { clock, streams } = this.#parts;
+    const { clock, streams, time } = this.#parts;
     const cancel = patient(clock).after(silenceMs * Math.max(1, this.#failureCount), () => {
       if (round === this.#round) streams.reset(node);
     });
@@ -415,7 +420,8 @@ export class Coordinator {
       const releases = round.overview.releasesOf(node, round.pulses.get(node)?.held ?? []);
       const [sentMs, delayMs] = [clock.monotonicMs(), Math.round(clock.patience?.delayMs ?? 0)];
       const licence = round.owners.includes(node) ? this.#licences?.give(node) : undefined;
-      const pulse = await this.#call(node, round.epoch, "beat", round.told.get(node) === text ? null : beat, releases, delayMs, licence);
+      const news = round.told.get(node) === text ? null : beat;
+      const pulse = await this.#call(node, round.epoch, "beat", news, releases, delayMs, licence, time.encoded);
       if (round.owners.includes(node)) clock.patience?.noteRoundTrip(clock.monotonicMs() - sentMs);
       round.told.set(node, text);
       round.pulses.set(node, pulse);

@@ -2,6 +2,7 @@
 import type { ClientId } from "@cfs/core";
 import type { LogPosition } from "@cfs/replication";
 import type { Legacy, Stamp } from "@cfs/engine";
+import type { ClockReading } from "./time/cluster-time.ts";
 
 /** A replica as its node sees it. */
 export interface ReplicaView {
@@ -25,7 +26,7 @@ export interface Leading extends Standing {
   readonly legacies: readonly Legacy[];
 }
 
-export interface Offer extends Standing {
+export interface Offer extends Standing, ClockReading {
   /** By shard; null for an empty replica. */
   readonly replicas: readonly (ReplicaView | null)[];
   readonly isResting: boolean;
@@ -71,7 +72,7 @@ export interface ReplicaReport {
   readonly hasExposedPayloads: boolean;
 }
 
-export interface Pulse extends Standing {
+export interface Pulse extends Standing, ClockReading {
   /** The node does not take part in this epoch any more. */
   readonly hasLeft: boolean;
   /** It should serve no shard: it is slow, or about to stop. */
@@ -93,12 +94,12 @@ export interface EpochCalls {
    */
   lead(owners: readonly number[], isByShard?: boolean, givers?: readonly number[]): Promise<Leading | undefined>;
   /** All nodes lead. Resolves when this one takes mounts. */
-  serve(clientIds: readonly ClientId[], mapEpoch: number, legacies?: readonly Legacy[], licence?: Stamp): Promise<void>;
+  serve(clientIds: readonly ClientId[], mapEpoch: number, legacies?: readonly Legacy[], licence?: Stamp, time?: Uint8Array): Promise<void>;
   /**
    * `beat` is null until all nodes serve, and when the node has it already. `delayMs`: what the
    * time limits of the coordinator follow.
    */
-  beat(beat: Beat | null, releases: readonly Release[], delayMs?: number, licence?: Stamp): Pulse;
+  beat(beat: Beat | null, releases: readonly Release[], delayMs?: number, licence?: Stamp, time?: Uint8Array): Pulse;
 }
 
 export function basisOf(mapEpoch: number, { up, lost, voters, voterCountMax }: Omit<Beat, "shares">): string {

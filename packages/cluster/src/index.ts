@@ -34,3 +34,4 @@ export { packetVersion as gossipFormat } from "@cfs/membership";
 export { copiesFor } from "./maintenance/copy-need.ts";
 export { voterCountMax } from "./replicas/voter-count.ts";
 export type { Holders } from "./duty.ts";
+export { ClusterTime } from "./time/cluster-time.ts";

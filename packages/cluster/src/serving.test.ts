@@ -4,6 +4,7 @@ import { ManualClock } from "@cfs/core/testing";
 import { expect, test, vi } from "vitest";
 import { Serving } from "./serving.ts";
 import type { ServingParts } from "./serving.ts";
+import { ClusterTime } from "./time/cluster-time.ts";
 
 /** The first shard has the voters 1, 2 and 3, and of all servers only these answer. */
 function nodeOf(self: number, votersOfSecond: readonly number[], clock: ManualClock): Serving<never> {
@@ -13,7 +14,8 @@ function nodeOf(self: number, votersOfSecond: readonly number[], clock: ManualCl
   };
   const map = { nodes: [1, 2, 3, 4, 5].map((number) => ({ number, state: "active" })) };
   const replicas = { self, leader: 1, term: 1, groups: [1, 2], map, driver: { status }, machineClock: clock };
-  return new Serving({ replicas, clock, logger: silentLogger, isUp: (node: number) => node <= 3 } as unknown as ServingParts<never>);
+  const time = new ClusterTime(clock, silentLogger);
+  return new Serving({ replicas, clock, time, logger: silentLogger, isUp: (node: number) => node <= 3 } as unknown as ServingParts<never>);
 }
 
 test.each([

@@ -32,7 +32,7 @@ import { Rest } from "./rest.ts";
 export interface ServingParts<Service extends Served>
   extends
     Omit<DutyParts<Service>, "team" | "tenures" | "areOthersMoving" | "onSlow" | "open">,
-    Pick<CoordinatorParts, "onEpoch">,
+    Pick<CoordinatorParts, "onEpoch" | "time">,
     Pick<CallStreamsParts, "clusterId" | "connect"> {
   /** `overview` is null unless this node coordinates. */
   readonly open: (shards: Shards, holders: Holders, overview: ReplicaOverview | null) => Promise<Service>;
@@ -108,11 +108,13 @@ export class Serving<Service extends Served> {
       ...this.#hashes.calls,
       offer: (lostMajority, licence) => this.#offer(lostMajority, licence),
       lead: (owners, isByShard = false, givers = []) => this.#lead(owners, isByShard, givers),
-      serve: (clientIds, mapEpoch, legacies, licence) => {
+      serve: (clientIds, mapEpoch, legacies, licence, time) => {
+        parts.time.follow(time);
         this.#tenures?.licence.renew(licence);
         return this.#serve({ clientIds, legacies: legacies ?? [] }, mapEpoch);
       },
-      beat: (beat, releases, delayMs = 0, licence?) => {
+      beat: (beat, releases, delayMs = 0, licence?, time?) => {
+        parts.time.follow(time);
         this.#tenures?.licence.renew(licence);
         parts.clock.patience?.noteRoundTrip(delayMs);
         return this.#beat(beat, releases);
@@ -242,7 +244,8 @@ export class Serving<Service extends Served> {
         isLeader: role === "leader",
       };
     });
-    return { ...this.#standing, replicas, isResting: this.#isResting };
+    const { clockMs, encoded: time } = this.#parts.time;
+    return { ...this.#standing, clockMs, time, replicas, isResting: this.#isResting };
   }
 
   async #lead(owners: readonly number[], isByShard: boolean, givers: readonly number[]): Promise<Leading> {
@@ -325,6 +328,7 @@ export class Serving<Service extends Served> {
     const unreached = beat?.up.filter((node) => downMs(node) > unreachedMs * stretchOf(clock)) ?? [];
     return {
       ...this.#standing,
+      clockMs: this.#parts.time.clockMs,
       hasLeft: duty === null,
       isResting: this.#isResting,
       unreached,

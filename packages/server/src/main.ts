@@ -4,6 +4,7 @@
  * service.ts.
  */
 import { trustService } from "@cfs/api";
+import { ClusterTime } from "@cfs/cluster";
 import type { JoinOptions } from "@cfs/cluster";
 import {
   CfsError,
@@ -130,11 +131,11 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const options = withSafeAddress(asked, logger);
   const [machineClock, random] = [systemClock(fileTime), systemRandom()];
   const [ended, failedEarly] = [Promise.withResolvers<void>(), new AbortController()];
-  const times = new StartTimes(machineClock);
+  const [times, time] = [new StartTimes(machineClock), new ClusterTime(machineClock, logger)];
   await using stack = new AsyncDisposableStack();
   // Deadlines count time in which this process ran; those of drives only time in which one of them
   // answered.
-  const clock = stack.use(new SteadyClock(machineClock, { isPatient: true }));
+  const clock = stack.use(new SteadyClock(time, { isPatient: true }));
   const driveClock = stack.use(new SteadyClock(machineClock));
   const startedMs = clock.monotonicMs();
 
@@ -159,7 +160,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const catalog = openCatalog(stack, { clock, logger }, drives, options);
   const machine = { catalog, io, keys, store, drives, clock, machineClock, driveClock, random, logger, choice, guard, trust: () => trust };
   const loopWatch = stack.use(new LoopWatch({ clock: machineClock, logger, cpuMs: ownCpuMs }));
-  const parts = { ...machine, loopWatch, ...openDirectReads(stack, machine, { ...options, connectionsMax }) };
+  const parts = { ...machine, time, loopWatch, ...openDirectReads(stack, machine, { ...options, connectionsMax }) };
   const spareFiles = spareFilesOfThisProcess(drives.list.length);
   const node = await Node.open(parts, { ...options, shardCount, startedMs, connectionsMax, spareFiles }, (reason) => onFailed(reason));
   atStop("this node", () => node.close());
@@ -226,7 +227,7 @@ function openDirectReads(
 /** Null where the server serves this machine alone. */
 async function openTrust(
   node: Node,
-  { drives, keys, machineClock: clock, random, logger, blockThreads }: NodeParts,
+  { drives, keys, time: clock, random, logger, blockThreads }: NodeParts,
   options: ServerOptions,
 ): Promise<NodeTrust | null> {
   const { clusterId, nodeId, list } = drives;

@@ -1,5 +1,6 @@
 /** What the start of a server has opened and decided before its node begins. */
 import type { Catalog } from "@cfs/catalog";
+import type { ClusterTime } from "@cfs/cluster";
 import type { Clock, Logger, Random, SteadyClock } from "@cfs/core";
 import type { BlockThreads, OpenDrives, Tickets } from "@cfs/drives";
 import type { WorkerGuard } from "@cfs/engine";
@@ -14,7 +15,9 @@ export interface NodeParts {
   readonly keys: DriveKeys;
   readonly store: MirroredKv;
   readonly drives: OpenDrives;
+  /** Its wall time is that of `time`. */
   readonly clock: Clock;
+  readonly time: ClusterTime;
   /** The machine's own, which goes on while this process stands still: for leases of leaders. */
   readonly machineClock: Clock;
   /** By which log and state judge their copies. */

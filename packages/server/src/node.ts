@@ -127,6 +127,7 @@ export class Node {
       onEpoch: (change) => this.#insight.onEpoch(change),
       hasFailed: () => this.fatal !== null,
       random: parts.random,
+      time: parts.time,
       clusterId: parts.drives.clusterId,
       isScattered: options.isScattered ?? false,
       connect: (node, signal) => this.#connect(node, signal, "Shards"),
@@ -151,6 +152,7 @@ export class Node {
     const { io, store, drives, clock, machineClock, driveClock, random, logger } = parts;
     const { clusterId, nodeId, node: self, list } = drives;
     mustBeRestored(store);
+    parts.time.open(store);
     await using stack = new AsyncDisposableStack();
     const failures = new Map<string, CfsError>();
     let onDriveFailed = (driveId: string, reason: CfsError): void => void failures.set(driveId, reason);

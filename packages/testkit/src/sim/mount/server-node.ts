@@ -6,7 +6,7 @@
  * Each start is a new incarnation over the same disk and store.
  */
 import assert from "node:assert";
-import { JournalMarks, keepMaintenance, Neighbours, NodeBook, PeerLinks, Serving } from "@cfs/cluster";
+import { ClusterTime, JournalMarks, keepMaintenance, Neighbours, NodeBook, PeerLinks, Serving } from "@cfs/cluster";
 import type { Holders, NodeCard, Served } from "@cfs/cluster";
 import { CfsError, Periodic, SteadyClock, stretchOf } from "@cfs/core";
 import type { Logger } from "@cfs/core";
@@ -75,6 +75,7 @@ export class ServerNode {
   readonly disk: SimDisk;
   serving: Serving<SimService> | null = null;
   replicas: Replicas | null = null;
+  time: ClusterTime | null = null;
   /** What its drive reports, unless the plan gives it a size. */
   freeBytes: number = endlessDriveBytes;
   /** Each engine takes so much longer to open. */
@@ -139,7 +140,8 @@ export class ServerNode {
     const { id, address, driveIds } = this.#card;
     const [self, random, logger] = [process.id, this.#parts.random.fork(`life ${process.life}`), this.#parts.logger(process.id)];
     const machineClock = new SimClock(process, sim.queue);
-    const clock = new SteadyClock(machineClock, { isPatient: true });
+    const time = (this.time = new ClusterTime(machineClock, logger));
+    const clock = new SteadyClock(time, { isPatient: true });
     wires.clocks.set(self, clock);
     const diskIo = this.disk.mount(process);
     const io = this.#parts.filterIo?.(diskIo, id) ?? diskIo;
@@ -154,6 +156,7 @@ export class ServerNode {
     const log = { log: groupLog, fileBytes, figures: new OperationFigures() };
     const transport = { connect: ({ port }: Address) => wires.connect(process, port, "Raft") };
     const store = this.#store.open(process);
+    time.open(store);
     const onFailed = (reason: CfsError): void => sim.fail(reason.cause ?? reason);
     const marks = await JournalMarks.open({ log: groupLog, store, clock, random: random.fork("marks"), logger, onFailed }, { nodeId: id });
     const links = new PeerLinks({ transport, pool: { release: () => undefined }, marks, clock, logger }, () => ({
@@ -170,8 +173,7 @@ export class ServerNode {
       { self, shardCount: plan.placement.shardCount, caches: { ...caches, runsMax: plan.runsMax }, compactBytes: plan.compactBytes },
       onFailed,
     );
-    this.replicas = replicas;
-    this.#own = own;
+    [this.replicas, this.#own] = [replicas, own];
     const parts: NodeParts = {
       ...{ io, log, replicas, drives, own, clock, random, logger },
       stampRandom: plan.hasStamps === true ? random.fork("stamps") : null,
@@ -191,7 +193,7 @@ export class ServerNode {
       self,
       sumAt: (node, request) => this.#call(node, (other) => other.#rebuilder?.sum(request)),
     });
-    const serving = await this.#takePart(parts, links);
+    const serving = await this.#takePart(parts, links, time);
     const blocks = new BlockService({
       containers: own.containers,
       inbox: own.inbox,
@@ -220,7 +222,7 @@ export class ServerNode {
     };
   }
 
-  async #takePart(parts: NodeParts, links: PeerLinks): Promise<Serving<SimService>> {
+  async #takePart(parts: NodeParts, links: PeerLinks, time: ClusterTime): Promise<Serving<SimService>> {
     const { sim, plan, wires } = this.#parts;
     const neighbours = new Neighbours({
       ...parts,
@@ -235,6 +237,7 @@ export class ServerNode {
     const serving: Serving<SimService> = new Serving({
       ...parts,
       clusterId,
+      time,
       addressOf: (node) => (node === 0 ? null : addressOf(node)),
       downMs,
       isScattered: plan.placement.isScattered,

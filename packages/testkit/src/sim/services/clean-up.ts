@@ -33,8 +33,10 @@ export async function checkState({ world }: Scene, site: SimSite): Promise<void>
   await site.servers.check();
 }
 
-function passTime(site: SimSite): void {
+async function passTime({ world }: Scene, site: SimSite): Promise<void> {
   for (const { process } of [...site.servers.list, site.user]) process.drift.wallOffsetMs += 2 * keepSec * 1000;
+  await world.sleep(1_500_000);
+  await world.admin(site, async () => site.servers.list.find(({ service }) => service?.book)?.time?.confirm());
 }
 
 async function deleteAll(scene: Scene, site: SimSite): Promise<void> {
@@ -49,7 +51,7 @@ async function deleteAll(scene: Scene, site: SimSite): Promise<void> {
     if (isLocked) await admin(({ keep }) => keep.retention.file(ino, { kind: "hold", isHeld: false }));
   await world.until("locks end", async () => {
     // A default may have been about to lock one more file.
-    passTime(site);
+    await passTime(scene, site);
     await world.sleep(600_000);
     const { lockedCount } = await admin(({ keep }) => keep.retention.sums());
     return lockedCount === 0 ? null : `${lockedCount} files are locked`;
@@ -63,7 +65,7 @@ async function deleteAll(scene: Scene, site: SimSite): Promise<void> {
     if (!areas.includes(path) && (kind === "directory" || !isExpired(path))) await site.shell.remove(path);
   await site.mounted.vfs.syncAll();
   await admin(({ trash }) => trash.whenJudged());
-  passTime(site);
+  await passTime(scene, site);
 }
 
 export async function cleanUp(scene: Scene, sites: readonly SimSite[]): Promise<void> {
