@@ -92,7 +92,7 @@ describe.skipIf(reason !== null)("the life of a mount", () => {
     await served.exited;
     expect(() => statSync(join(served.mountpoint, "other"))).toThrow(/ENOTCONN|not connected/);
     await expect(fuseUnmount(served.mountpoint)).rejects.toMatchObject({ code: "BUSY" });
-    closeSync(fd);
+    expect(() => closeSync(fd)).toThrow(/ENOTCONN|not connected/);
     await fuseUnmount(served.mountpoint);
     expect(served.isMounted).toBe(false);
   });

@@ -9,6 +9,7 @@ import { Cluster, programArguments } from "@cfs/testkit";
 import type { ClusterMount } from "@cfs/testkit";
 import { status } from "@grpc/grpc-js";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { holdReader } from "../mounts/held-reader.ts";
 import { whySkipped } from "../settings.ts";
 import { childOf, NodeBed } from "./src/node-bed.ts";
 import type { Pod } from "./src/node-bed.ts";
@@ -223,14 +224,13 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
 
   test("frees a killed worker that waits for a page, and leaves none behind after SIGTERM", async () => {
     await writeFile(join(other.path, "k8s/a/unread"), "read late", { flush: true });
-    await using file = await open(at("a/unread"));
+    using reader = await holdReader(at("a/unread"), 9);
     const untilWaiting = (workerCount: number): Promise<void> =>
       expect.poll(() => node.log().split("operations wait").length, patiently).toBeGreaterThan(workerCount);
-    await file.stat();
     process.kill(cluster.serverPid, "SIGSTOP");
-    const reading = file.read(Buffer.alloc(9), 0, 9, 0);
     let stuck: Pod;
     try {
+      await reader.beginRead();
       await node.signal("SIGKILL");
       // Its worker drops the pages of open files, and the read has locked one.
       stuck = node = await bed.startNode();
@@ -247,7 +247,7 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
     expect(await node.ended).toBe(0);
     await stuck.ended;
     node = await bed.startNode();
-    expect((await reading).buffer.toString()).toBe("read late");
+    expect((await reader.bytes).toString()).toBe("read late");
   });
 
   test("replaces the mount after both pods have died", async () => {

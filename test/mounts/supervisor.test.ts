@@ -6,6 +6,7 @@ import { ownVersion } from "@cfs/core";
 import { Cluster, ClusterMount, freePort, programArguments } from "@cfs/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { isLong, whySkipped } from "../settings.ts";
+import { holdReader } from "./held-reader.ts";
 
 interface Status {
   readonly workerPid: number;
@@ -168,9 +169,9 @@ describe.skipIf(whySkipped("the supervisor of a mount") !== null)("a mount whose
   test("waits for a server that is away, also if a thread of the old worker is stuck", async () => {
     await writeFile(join(other.path, "far"), Buffer.alloc(100_000, 1), { flush: true });
     await other.umount();
-    await using file = await open(join(mount.path, "far"));
+    using reader = await holdReader(join(mount.path, "far"), 16_384);
     await cluster.kill9Server();
-    const reading = file.read();
+    await reader.beginRead();
     // The leases end, and the invalidation waits for the pages of the read.
     const tasks = `/proc/${mount.workerPid}/task`;
     const waits = (): string =>
@@ -184,7 +185,7 @@ describe.skipIf(whySkipped("the supervisor of a mount") !== null)("a mount whose
       .catch(() => console.warn("not tested: a stuck thread"));
     process.kill(mount.workerPid, "SIGKILL");
     await cluster.startServer();
-    expect((await reading).buffer.every((byte) => byte === 1)).toBe(true);
+    expect(await reader.bytes).toEqual(Buffer.alloc(16_384, 1));
     await statfs(mount.path);
   });
 });

@@ -11,6 +11,7 @@ import type { Presented } from "./encode.ts";
 import type { PagePool } from "./direntries.ts";
 import type { KernelNames } from "./kernel-names.ts";
 import type { KernelSizes } from "./kernel-sizes.ts";
+import type { ReaderCloses } from "./reader-closes.ts";
 import type { Replies } from "./replies.ts";
 import type { Request } from "./request.ts";
 
@@ -53,6 +54,7 @@ export interface Context {
   /** From now on every call fails with EIO. Null if no program may cause that. */
   readonly shutDown: (() => void) | null;
   readonly directWrites: DirectWrites;
+  readonly readerCloses: ReaderCloses;
   answer<T>(request: Request, result: Awaitable<T>, reply: ReplyWith<T>, undo: Undo<T> | null, wait?: Wait): void;
   /** The same, but `convert` gets the result first, even if the reply has to wait. */
   answerAs<T>(request: Request, result: Awaitable<T>, convert: (value: T) => T, reply: ReplyWith<T>, undo: Undo<T> | null): void;

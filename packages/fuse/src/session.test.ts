@@ -281,11 +281,11 @@ describe("files", () => {
     expect([released, logged.length]).toEqual([1, 1]);
   });
 
-  test("a read-only open needs no FLUSH, unless pages are written back", () => {
+  test("a read-only open gets its FLUSH too, because that ends locks", () => {
     const open = (bench: Started, flags: number): number =>
       bench.call(opcode.open, create(bench, `f${flags}`).nodeid, body([4, flags], [4, 0])).body.readUInt32LE(8);
     const bench = begin();
-    expect(open(bench, 0) & openReply.noFlush).toBe(openReply.noFlush);
+    expect(open(bench, 0) & openReply.noFlush).toBe(0);
     expect(open(bench, 1) & openReply.noFlush).toBe(0);
     expect(open(begin({ writebackCache: true }), 0) & openReply.noFlush).toBe(0);
   });

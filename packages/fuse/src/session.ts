@@ -34,6 +34,7 @@ import { lockOperations } from "./operations/locks.ts";
 import { namespaceOperations } from "./operations/namespace.ts";
 import { completeOptions, type SessionOptions } from "./options.ts";
 import { inHeaderBytes, type InitFlagName, initOutBytes, minorThatJudgesFlags, opcode, unanswered } from "./protocol.ts";
+import { ReaderCloses } from "./reader-closes.ts";
 import { Replies } from "./replies.ts";
 import { keyOf, Request } from "./request.ts";
 import { RequestCallers } from "./request-callers.ts";
@@ -185,6 +186,7 @@ export class FuseSession {
       invalidateAll: () => this.#invalidator.invalidateInodes(this.#vfs.knownToKernel()),
       shutDown: this.#options.mayShutDown ? () => this.shutDown("a program has shut the mount down") : null,
       directWrites: this.#directWrites,
+      readerCloses: new ReaderCloses(this.#clock),
       caller: (request) => callers.callerOf(request),
       changer: (request, ino) => callers.changerOf(request, ino),
       storedUid: (uid) => callers.storedUid(uid),

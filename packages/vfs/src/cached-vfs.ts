@@ -14,6 +14,7 @@ import { setGid, setUid } from "@cfs/namespace";
 import type { TrashId } from "@cfs/namespace";
 import type { CachedVfsHoldings } from "./cached-vfs-parts.ts";
 import type { StoredFile } from "./content-cache.ts";
+import { canWrite } from "./operations/handles.ts";
 import type { Created } from "./operations/open-files.ts";
 import { sortedListing } from "./operations/sorted-listing.ts";
 import type { SortedListing } from "./operations/sorted-listing.ts";
@@ -170,6 +171,8 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   flush(handle: number, lockOwner: string): Awaitable<void> {
     const file = this.openFiles.files.get(handle);
     const unlocked = this.locks.flush(file, lockOwner);
+    // A reader has lost no write, and its fsync reports those of others.
+    if (!canWrite(file)) return unlocked;
     if (unlocked instanceof Promise) return unlocked.then(() => this.openFiles.report(file));
     this.openFiles.report(file);
   }

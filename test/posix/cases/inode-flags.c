@@ -149,6 +149,19 @@ CASE("inode-flags/who-may-set-them") {
   EQ(flags_of("file"), flags | FS_NODUMP_FL);
 }
 
+CASE("inode-flags/move-the-change-time") {
+  make_file("file", 0644);
+  make_dir("directory", 0755);
+  const char *paths[] = {"file", "directory"};
+  for (size_t i = 0; i < 2; i++) {
+    int flags = flags_of(paths[i]);
+    struct stat before = stat_of(paths[i]);
+    tick();
+    OK(set_flags(paths[i], flags | FS_NODUMP_FL));
+    TRUE(compare_times(stat_of(paths[i]).st_ctim, before.st_ctim) > 0);
+  }
+}
+
 CASE("inode-flags/hints-are-inherited") {
   make_dir("directory", 0755);
   OK(set_flags("directory", flags_of("directory") | FS_NODUMP_FL | FS_NOATIME_FL));

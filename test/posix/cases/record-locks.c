@@ -165,6 +165,17 @@ CASE("fcntl/released-by-closing-any-descriptor-of-the-file") {
   expect_seen(F_UNLCK, 0, 10);
 }
 
+CASE("fcntl/read-lock-ends-while-a-copy-of-its-descriptor-stays") {
+  file_of(100);
+  int fd = open_or_fail("file", O_RDONLY);
+  CHILD { OK(lock(fd, F_SETLK, F_RDLCK, 0, 10)); }
+  expect_seen(F_UNLCK, 0, 10);
+  OK(lock(fd, F_SETLK, F_RDLCK, 0, 10));
+  expect_seen(F_RDLCK, 0, 10);
+  OK(close(OK(dup(fd))));
+  expect_seen(F_UNLCK, 0, 10);
+}
+
 CASE("fcntl/released-on-exit") {
   file_of(100);
   CHILD { OK(lock(open_or_fail("file", O_RDWR), F_SETLK, F_WRLCK, 0, 0)); }

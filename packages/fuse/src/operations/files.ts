@@ -20,14 +20,13 @@ import { newNode, replyEmpty } from "./namespace.ts";
 
 type Created = { entry: Entry; file: OpenFile };
 
-function replyFlags(context: Context, file: OpenFile, flags: number): number {
+function replyFlags(context: Context, file: OpenFile, flags: number, threadId: number): number {
   let result = file.keepCache ? openReply.keepCache : 0;
   if (file.backingId !== undefined) result = openReply.passthrough;
   // The Vfs orders writes itself, so the kernel need not.
   if (file.direct || file.mustSeeWrites === true) result |= openReply.directIo | openReply.parallelDirectWrites;
-  // What was never written has nothing to report at close(2): one round trip less.
   const mustSeeClose = (flags & openFlag.accessMode) !== openFlag.readOnly || file.mustSeeClose === true;
-  if (!mustSeeClose && !context.hasWritebackCache) result |= openReply.noFlush;
+  if (!mustSeeClose && !context.hasWritebackCache && context.readerCloses.opened(threadId, file.handle)) result |= openReply.noFlush;
   return result;
 }
 
@@ -52,14 +51,14 @@ const undoOpen: Undo<OpenFile> = (vfs, file) => giveBack(vfs, { kind: "file", ha
 function open(context: Context, request: Request): void {
   const flags = request.u32(0);
   refuseWriting(context, flags);
-  const ino = request.ino;
+  const { ino, pid } = request;
   const caller = (flags & openFlag.truncate) === 0 ? context.caller(request) : context.changer(request, ino);
   const killSetId = (request.u32(4) & openKillSetId) !== 0;
   let file = context.vfs.open(ino, vfsFlags(context, flags), caller);
   if (killSetId) file = killSetIdThen(context, file, ino, caller);
   const reply: ReplyWith<OpenFile> = (replies, low, upper, opened) => {
     if ((flags & openFlag.truncate) !== 0) context.sizes.told(ino, 0);
-    replies.file(low, upper, opened, replyFlags(context, opened, flags), "file");
+    replies.file(low, upper, opened, replyFlags(context, opened, flags, pid), "file");
   };
   // Truncation lasts, so such an open is not given up halfway.
   context.answer(request, file, reply, (flags & openFlag.truncate) !== 0 ? null : undoOpen);
@@ -77,8 +76,8 @@ async function killSetIdThen(context: Context, opening: Awaitable<OpenFile>, ino
   return file;
 }
 
-function replyCreated(context: Context, flags: number): ReplyWith<Created> {
-  return (replies, low, upper, { entry, file }) => replies.created(low, upper, entry, file, replyFlags(context, file, flags));
+function replyCreated(context: Context, flags: number, threadId: number): ReplyWith<Created> {
+  return (replies, low, upper, { entry, file }) => replies.created(low, upper, entry, file, replyFlags(context, file, flags, threadId));
 }
 
 /**
@@ -93,7 +92,7 @@ function create(context: Context, request: Request): void {
   const name = request.name(16);
   const created = context.vfs.create(ino, name, node, vfsFlags(context, flags), caller);
   const named = ({ entry, file }: Created): Created => ({ entry: context.names.present(ino, name, entry, pid), file });
-  context.answerAs(request, created, named, replyCreated(context, flags), null);
+  context.answerAs(request, created, named, replyCreated(context, flags, pid), null);
 }
 
 /** TMPFILE has CREATE's body; its name means nothing. */
@@ -101,7 +100,7 @@ function createUnnamed(context: Context, request: Request): void {
   const flags = request.u32(0);
   const node = newNode("file", request.u32(4), request.u32(8));
   const created = context.vfs.createUnnamed(request.ino, node, vfsFlags(context, flags), context.caller(request));
-  context.answer(request, created, replyCreated(context, flags), null);
+  context.answer(request, created, replyCreated(context, flags, request.pid), null);
 }
 
 const undoRead: Undo<ReadResult> = (_vfs, result) => result.release();
@@ -190,6 +189,7 @@ function flush(context: Context, request: Request): void {
 function release(context: Context, request: Request): void {
   const released = context.vfs.release(request.u64(0));
   context.directWrites.released(request.ino);
+  context.readerCloses.released(request.u64(0));
   context.sizes.released(request.ino);
   context.answer(request, released, replyEmpty, null);
 }

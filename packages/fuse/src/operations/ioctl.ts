@@ -68,9 +68,9 @@ async function changeFlags(context: Context, request: Request, flags: number): P
   // What was written before belongs to the file. The kernel lets nobody write meanwhile.
   if (context.vfs.isOpenForWriting(ino)) await context.invalidate({ kind: "pages", ino, offsetBytes: 0, lengthBytes: 0 });
   await context.vfs.setFlags(ino, flags, caller);
-  // Before the next write(2) the kernel asks for the attributes again, and then whether
-  // capabilities have to go: Vfs.capabilityBytes.
-  if (context.vfs.isOpenForWriting(ino)) await context.invalidate({ kind: "attributes", ino });
+  // The kernel has the old ctime. Before the next write(2) it also asks for the attributes again,
+  // and then whether capabilities have to go: Vfs.capabilityBytes.
+  await context.invalidate({ kind: "attributes", ino });
 }
 
 function extendedFlags(request: Request): number {

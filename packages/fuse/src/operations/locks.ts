@@ -37,6 +37,7 @@ function set(context: Context, request: Request, waits: boolean): void {
   const range = rangeOf(request);
   if (request.u32(32) === lockType.none) return context.answer(request, context.vfs.unlock(handle, range), replyEmpty, null);
   if (range.begin > range.end) throw new CfsError("INVALID", `a lock from ${range.begin} to ${range.end}`);
+  if (range.kind === "range") context.readerCloses.locks(request.pid, handle);
   const wait = new Wait("any signal");
   context.answer(request, context.vfs.lock(handle, range, waits, wait), replyEmpty, null, wait);
 }

@@ -19,8 +19,6 @@ export const knownGaps: Readonly<Record<FileSystemKind, KnownGaps>> = {
     "xattr/value-of-65536-bytes": ext4Value,
   },
   cfs: {
-    "fcntl/released-by-closing-any-descriptor-of-the-file":
-      "close(2) of a file that was opened to read, before anybody locked it, does not ask the mount (FOPEN_NOFLUSH): each close would cost a round trip",
     "ofd/and-posix-locks-conflict": "a FUSE request for a lock does not say whether a process or an open file wants it (struct fuse_lk_in)",
   },
 };
