@@ -58,7 +58,7 @@ export class RpcClient {
 
   call(program: number, version: number, procedure: number, args: XdrWriter): Promise<XdrReader> {
     if (this.#socket.destroyed) return Promise.reject(this.#failure);
-    const xid = ++this.xid;
+    const xid = (this.xid = (this.xid + 1) >>> 0);
     const waiter = Promise.withResolvers<XdrReader>();
     this.#waiting.set(xid, waiter);
     const message = beginCall({ xid, program, version, procedure, credentials: this.credentials }).fixed(args.text());

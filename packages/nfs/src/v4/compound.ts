@@ -100,9 +100,11 @@ export class Compound {
   /** The state of the client that has this id. */
   stateOf({ sequence, other }: StateId): State {
     const state = this.client.states.get(other);
-    if (state === undefined || sequence > state.sequence) throw refusal("BAD_STATEID");
+    // The numbers wrap, and 0 means the present one.
+    const ahead = state === undefined || sequence === 0 ? 0 : (sequence - state.sequence) | 0;
+    if (state === undefined || ahead > 0) throw refusal("BAD_STATEID");
     // Calls for one layout may overtake each other (RFC 8881, section 12.5.3).
-    if (sequence !== 0 && sequence < state.sequence && state.kind !== "layout") throw refusal("OLD_STATEID");
+    if (ahead < 0 && state.kind !== "layout") throw refusal("OLD_STATEID");
     if (state.kind === "lock" && this.parts.locks.isLost(state.owner)) throw refusal("EXPIRED");
     return state;
   }

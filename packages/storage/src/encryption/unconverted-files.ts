@@ -25,7 +25,7 @@ const textPattern = /^(?:audit\.log|history\.log|secrets\.json|stopped-[a-z-]+\.
 const leftoverPattern = /^(?:drill|repair|before-repair|(?:audit\.log|history\.log|secrets\.json)\.tmp)$/;
 /** Spare journal files, and what RocksDB writes past its Env. */
 const needlessPattern = /^journal\/(?!\d+\.log$)|^state\/kv-standby\/|\/(?:LOCK|LOG[^/]*)$/;
-const containerPattern = /^segments\/c(\d{8})\.cfs$/;
+const containerPattern = /^segments\/c(\d{8,15})\.cfs$/;
 const stateMagic = "CFSSTAT1";
 const pieceBytes = 1 << 20;
 

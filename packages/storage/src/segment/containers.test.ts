@@ -30,6 +30,11 @@ test("a drive without room for a whole container gets a smaller one", async () =
   expect(places.map(({ container }) => container)).toEqual([...Array.from({ length: count }, () => 1), 2]);
 });
 
+test("numbers go on behind a container with nine digits", async () => {
+  await io.close(await io.open(`/d/segments/${containerName(1e8)}`, { ...openPlain, create: true }));
+  expect((await (await Containers.open(io, "/d")).allocate(fragmentBytes)).container).toBe(1e8 + 1);
+});
+
 test("a full drive is told as full, is not counted as failed, and leaves no container behind", async () => {
   io.setRules([{ on: "allocate", fail: "NO_SPACE" }]);
   const store = new SegmentStore({ pool: io.pool, codec: nativeCodec, logger: silentLogger, clusterId });

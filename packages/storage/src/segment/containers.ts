@@ -469,7 +469,7 @@ export class Containers {
 async function listContainers(io: Io, directory: string): Promise<number[]> {
   const numbers: number[] = [];
   for (const name of await io.list(directory)) {
-    const match = /^c(\d{8})\.cfs$/.exec(name);
+    const match = /^c(\d{8,15})\.cfs$/.exec(name);
     if (match) numbers.push(Number(match[1]));
   }
   return numbers.sort((a, b) => a - b);

@@ -40,3 +40,10 @@ test("grows to many keys and shrinks to none", () => {
   expect(table.size).toBe(0);
   expect(table.keys()).toEqual([]);
 });
+
+test("a count does not wrap at 32 bits", () => {
+  const table = new CountTable();
+  for (const count of [2 ** 32 - 1, 2]) table.add(7, count);
+  expect(table.subtract(7, 1)).toBeGreaterThan(0);
+  expect(table.subtract(7, 2 ** 32)).toBe(0);
+});

@@ -14,6 +14,8 @@ import { assert } from "@cfs/core";
 const slotsMin = 1024;
 
 const slotBytes = 12;
+/** A kernel counts with 64 bits. A count that wrapped would drop an inode that it still uses. */
+const countMax = 0xffff_ffff;
 
 export interface CountMemory {
   /** The table of a process that has ended. */
@@ -54,7 +56,7 @@ export class CountTable {
     assert(key >= 1 && Number.isSafeInteger(key), "a counted key is a positive safe integer");
     const slot = this.#find(key);
     if (this.#keys[slot] === key) {
-      this.#counts[slot] = (this.#counts[slot] as number) + count;
+      this.#counts[slot] = Math.min((this.#counts[slot] as number) + count, countMax);
       return;
     }
     this.#counts[slot] = count;
