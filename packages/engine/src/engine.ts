@@ -46,6 +46,7 @@ import { SavingsCounts } from "./reduce/savings-counts.ts";
 import { SegmentWork } from "./segment-work.ts";
 import type { EpochPorts, SegmentWorkOptions, SegmentWorkParts, WorkView } from "./segment-work.ts";
 import type { AllShards } from "./shards/all-shards.ts";
+import { InodeLoans } from "./shards/inode-loans.ts";
 import type { Legacy } from "./shards/tenures.ts";
 import type { Shards } from "./shards/shards.ts";
 import { Diffs } from "./snapshots/diffs.ts";
@@ -184,7 +185,7 @@ export class Engine {
     const trashPurger = new TrashPurger({ shards, views, capacity, trash: () => this.trash, clock, logger });
     this.trash = new Trash({ shards, views, purger: trashPurger });
     this.keep = new Keep({ shards, views, sharing, snapshots, usage: () => this.overview.usage, clock });
-    this.trees = new Trees({ shards, views, snapshots, leases: this.keep.leases });
+    this.trees = new Trees({ shards, views, snapshots, leases: this.keep.leases, clock });
     this.quotas = new Quotas({ shards, trees: this.trees, views, snapshots, sharing, sessions, clock, logger });
     this.reduction = new ReduceSettings({ shards, trees: this.trees, views });
     this.goals = work.goals;
@@ -259,6 +260,7 @@ export class Engine {
     const { shards, capacity, segments: store } = this;
     const { directReads } = this.#parts;
     const { writer, pushed, packQueue, defragmenter, reclaimer } = this.#work;
+    const loans = new InodeLoans(shards);
     const snapshotFolders = new SnapshotFolders({ views: this.views, snapshots: this.snapshots });
     return {
       team: shards.team,
@@ -282,6 +284,7 @@ export class Engine {
       },
       onLock: (command, clientId) => this.#parts.onLock?.(command, clientId, this),
       endSession: (clientId) => reclaimer.endSession(clientId),
+      borrowCounts: (shard) => loans.borrow(shard),
       findPath: (ino) => this.paths.ofInode(ino, { entries: pathEntriesMax }),
       findSnapshots: (directory) => snapshotFolders.of(directory),
       findStep: (cut, directory) => snapshotFolders.stepAt(cut, directory),

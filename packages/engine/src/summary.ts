@@ -1,6 +1,7 @@
 /** What the engine of one node reports to the coordinator about its shards. Plain data. */
 import type { DifferingReplica } from "@cfs/api";
 import type { Progress } from "@cfs/core";
+import { inodeCountMax, unusedCount } from "@cfs/namespace";
 import type { KeepSums, TrashSums, Usage } from "@cfs/namespace";
 import type { SessionServer } from "@cfs/session/server";
 import type { ScrubFigures } from "./check/scrubber.ts";
@@ -74,6 +75,8 @@ export interface Summary {
   readonly differingReplicas?: readonly DifferingReplica[];
   /** An older release has no mover. */
   readonly mover?: MoverFigures & { readonly progress: Progress | null };
+  /** An older release does not report it. */
+  readonly usedInodeCounts?: number;
   readonly contradictions: readonly string[];
   /** An older release does not report them. */
   readonly stoppedWorkers?: readonly { readonly node: number; readonly name: string }[];
@@ -107,6 +110,7 @@ export function summaryOf(parts: SummaryParts, countsLeases = true): Summary {
     mover: { ...parts.work.mover.figures, progress: parts.work.mover.progress },
     scrub: scrubber.figures,
     differingReplicas: parts.work.comparer.differing,
+    usedInodeCounts: usedInodeCountsOf(shards),
     contradictions: shards.list.flatMap(({ state }) => [...state.damage]),
     stoppedWorkers: [...parts.guard.stopped.keys()].map((name) => ({ node: shards.team.self, name })),
     heldBytes: parts.heldSpace.totalBytes,
@@ -114,6 +118,11 @@ export function summaryOf(parts: SummaryParts, countsLeases = true): Summary {
       (countsLeases ? sessions.sessions : []).filter(({ leases }) => leases > 0).map(({ clientId, leases }) => [clientId, leases]),
     ),
   };
+}
+
+function usedInodeCountsOf({ list, count }: Shards): number {
+  const superblocks = list.flatMap(({ state }) => state.superblock() ?? []);
+  return superblocks.reduce((sum, superblock) => sum + Math.floor(inodeCountMax / count) - unusedCount(superblock), 0);
 }
 
 function countsOf({ shards, table, work, inspection }: SummaryParts): Counts {

@@ -9,7 +9,7 @@
  */
 import { unreachable } from "@cfs/core";
 import { setFlags } from "./access/inode-flags.ts";
-import type { ClientCommand, Command } from "./commands.ts";
+import type { ClientCommand, Command, CountCommand } from "./commands.ts";
 import { setScrub } from "./content/scrub-progress.ts";
 import { dropSegment, publish, relocate } from "./content/segments.ts";
 import { changeDedupe } from "./dedupe/change-dedupe.ts";
@@ -19,22 +19,13 @@ import { allocate } from "./operations/allocate.ts";
 import { setAttributes } from "./operations/attributes.ts";
 import { copyRange } from "./operations/copy-range.ts";
 import { dropContent } from "./operations/drop-content.ts";
+import { borrowInodes, grantInodes, lendInodes } from "./operations/inode-grants.ts";
 import { link, unlink } from "./operations/link-unlink.ts";
 import { makeNode } from "./operations/make-node.ts";
 import { mend } from "./operations/mend.ts";
 import { handOver, reap } from "./operations/remove-node.ts";
 import { rename } from "./operations/rename.ts";
-import {
-  closeSession,
-  format,
-  grantInodes,
-  openSession,
-  raiseRules,
-  recordHolders,
-  setDrive,
-  setNode,
-  setSuspension,
-} from "./operations/system.ts";
+import { closeSession, format, openSession, raiseRules, recordHolders, setDrive, setNode, setSuspension } from "./operations/system.ts";
 import { intendTruncate } from "./operations/truncate.ts";
 import { writeSegment } from "./operations/write-segment.ts";
 import { write } from "./operations/write.ts";
@@ -73,12 +64,18 @@ export function applyCommand(state: State, command: Command, context: ApplyConte
       return copyRange(state, command);
     case "reap":
       return reap(state, command);
+    case "grantInodes":
+      return grantInodes(state, command);
+    case "lendInodes":
+      return lendInodes(state, command);
+    case "borrowInodes":
+      return borrowInodes(state, command);
     default:
       return applyServerCommand(state, command, context);
   }
 }
 
-function applyServerCommand(state: State, command: Exclude<Command, ClientCommand>, context: ApplyContext): Outcome {
+function applyServerCommand(state: State, command: Exclude<Command, ClientCommand | CountCommand>, context: ApplyContext): Outcome {
   switch (command.type) {
     case "openSession":
       return openSession(state, command.clientId);
@@ -86,8 +83,6 @@ function applyServerCommand(state: State, command: Exclude<Command, ClientComman
       return closeSession(state, command.clientId);
     case "setSuspension":
       return setSuspension(state, command);
-    case "grantInodes":
-      return grantInodes(state, command);
     case "writeSegment":
       return writeSegment(state, command, context);
     case "publish":

@@ -239,6 +239,17 @@ export interface GrantInodes {
   readonly count: number;
 }
 
+/** The shard gives up what is left of these counts of one stripe. Only with `rulesWithLoans`. */
+export interface LendInodes {
+  readonly type: "lendInodes";
+  readonly begin: number;
+  readonly end: number;
+}
+
+/** Another shard has given up these counts. */
+export type BorrowInodes = Omit<LendInodes, "type"> & { readonly type: "borrowInodes" };
+export type CountCommand = GrantInodes | LendInodes | BorrowInodes;
+
 export interface NewSegment {
   readonly id: SegmentId;
   readonly k: number;
@@ -408,7 +419,7 @@ export type Command =
   | OpenSession
   | CloseSession
   | SetSuspension
-  | GrantInodes
+  | CountCommand
   | WriteSegment
   | Publish
   | Relocate

@@ -9,7 +9,6 @@
 import { assert } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import type { Rename } from "./commands.ts";
-import { keepsTree } from "./drafts/discard-rules.ts";
 import { noteChange, noteName, noteRename } from "./feed/note-events.ts";
 import type { Change, ChangeKind } from "./feed/note-events.ts";
 import { noteArrival } from "./keep/note-arrival.ts";
@@ -19,7 +18,7 @@ import type { Inode } from "./state/records.ts";
 import type { State } from "./state/state.ts";
 import { noteRemoval, noteReturn } from "./trash/note-removal.ts";
 import type { Removal } from "./trash/note-removal.ts";
-import { followName } from "./trees/change-trees.ts";
+import { followName, leaveName } from "./trees/change-trees.ts";
 
 /** What is renamed, between which directories, and what stands in its way. */
 export interface Parties {
@@ -36,7 +35,7 @@ export interface Parties {
  */
 export function nameCame(state: State, inode: Inode, directory: Inode, name: Name | null, arrival: Arrival): void {
   if (state.content === null) return;
-  if (!keepsTree(directory, arrival)) followName(state, inode, directory);
+  followName(state, inode, directory, arrival);
   if (name === null) return;
   const { how } = arrival;
   if (how === "made" || how === "linked") {
@@ -65,6 +64,7 @@ export function nameWent(state: State, inode: Inode, removal: Removal): void {
   if (by.type === "unlink") noteName(state, "deleted", by, inode, directory.ino, name);
   noteRemoval(state, inode, removal);
   leaveHome(state, inode, directory.ino, name);
+  leaveName(state, inode, directory);
 }
 
 /**

@@ -132,7 +132,12 @@ export { decodeSuperblock, decodeUsage, encodeUsage } from "./format/system-form
 export type { TierChange } from "./tier/change-tier.ts";
 export { policyName, policyOf } from "./tier/policy.ts";
 export type { TierPolicy } from "./tier/policy.ts";
-export { grantAfter } from "./state/number-ranges.ts";
+export { isUncertain, lacksSighting, linksOf, treesOfLinks } from "./trees/link-trees.ts";
+export type { NameSearchState, SearchEvent, Sighting } from "./trees/tree-records.ts";
+export { rulesWithLinkTrees, rulesWithLoans } from "./rules-version.ts";
+export { cutMax } from "./format/keys.ts";
+export type { CountRange } from "./state/records.ts";
+export { borrowedCount, inodeCountMax, isInFirstStripe, loanFrom, pastLostCounts, stripeOf, unusedCount } from "./state/number-ranges.ts";
 export { lostFoundMode, lostFoundNames, lostFoundOwner, makesLostFound } from "./operations/lost-found.ts";
 export { removeError } from "./operations/link-unlink.ts";
 export { renameExchange } from "./operations/rename.ts";

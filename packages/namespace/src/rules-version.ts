@@ -83,6 +83,11 @@ export const rulesWithLogins: number = 10;
 /** The first version with stamps of segments, and in which all servers name the blocks of files. */
 export const rulesWithStamps: number = 10;
 
+/** The first version in which a file with hard links lists its directories and their trees. */
+export const rulesWithLinkTrees: number = 11;
+/** The first version in which shards lend each other inode counts. */
+export const rulesWithLoans: number = 11;
+
 /** The first version with the list of the restores that servers run. */
 export const rulesWithRestoreJobs: number = 10;
 

@@ -17,7 +17,7 @@ const plainKinds = words(`
   class-full moving move-blocked auto-saves not-checked repair-waits no-place state-copies no-issuer tenant-full tenant-no-quota
   partly-encrypted server-overloaded mixed-releases in-epochs upgrade-unfinished server-maintenance healing server-draining
   server-drained drive-draining drive-slow mount-detour mount-silent one-parity reencoding reencoding-waits votes-in-one-domain slow-io
-  latency-missed quota-full quota-soft lock-overdue scrub fsck server-joined epoch shards-lost stall restore
+  numbers-low latency-missed quota-full quota-soft lock-overdue scrub fsck server-joined epoch shards-lost stall restore
 `);
 
 /** What a viewer reads instead of a text that can have names. */

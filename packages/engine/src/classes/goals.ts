@@ -14,6 +14,7 @@ import type { SegmentStore, Target, Wish } from "@cfs/storage";
 import type { Reference } from "../reclaim/moves.ts";
 import type { Shards } from "../shards/shards.ts";
 import { tableOf } from "../trees/tree-shards.ts";
+import { inodeInSnapshots, mustKeepParity, treesOfNames } from "./name-trees.ts";
 import { SegmentAges } from "./segment-ages.ts";
 
 export interface GoalsParts {
@@ -48,11 +49,8 @@ const ownRestSec = 10;
 const unusedSec = 86_400;
 /** `auto` does not encode all data again to save less than this share. */
 const savingMin = 0.02;
-/** In so many snapshots a deleted file is looked for. */
-const cutsMax = 32;
 
 const costOf = ({ k, m }: Target): number => (k + m) / k;
-const treeOf = (inode: Inode | null): InodeNumber | 0 | null => inode && (inode.tree ?? 0);
 
 export class Goals {
   readonly #parts: GoalsParts;
@@ -123,7 +121,7 @@ export class Goals {
     const trees = new Set(
       state.trees.number === 0
         ? [0 as const]
-        : files.map(({ ino }) => treeOf(state.inode(ino) ?? state.inode(this.#parents.get(ino) ?? ino))),
+        : files.flatMap(({ ino }) => treesOfNames(state.inode(ino) ?? state.inode(this.#parents.get(ino) ?? ino))),
     );
     // Servers of older releases cannot read the record of a segment with an own code.
     const parity = (shards.map?.rulesVersion ?? 1) < rulesWithClasses ? 0 : parityMin;
@@ -133,7 +131,7 @@ export class Goals {
         .reduce((best, one) => (this.#compare(one, best) > 0 ? one : best));
     const settings = Array.from(trees, (tree) => this.settingOf(state, tree ?? 0));
     if (!trees.has(null)) return safestOf(settings);
-    // A direct write can overtake the create of its file, which may lie below any setting.
+    // A direct write can overtake the create of its file. That, or an unlisted link, may lie anywhere.
     const safest = safestOf([...settings, ...this.#table.settings]);
     const cheaper = targets.fresh({ driveClass: safest.driveClass }, safest.m);
     return cheaper.hasOwnCode ? cheaper : safest;
@@ -169,7 +167,7 @@ export class Goals {
     const { targets } = planner;
     if (this.arePlain && !segment.hasOwnCode)
       return { verdict: "stays", target: targets.fresh({}), parityMin: segment.m, isResting: false, dueSec: Infinity };
-    const wishes = Array.from(new Set(files.map(({ ino }) => ino)), (ino) => this.#wishOfFile(segment, ino));
+    const wishes = [...new Set(files.map(({ ino }) => ino))].flatMap((ino) => this.#wishesOfFile(segment, ino));
     const wish = wishes.reduce((best, one) => (this.#compare(targets.ideal(one), targets.ideal(best)) > 0 ? one : best));
     const dueSec = wishes.reduce((first, one) => Math.min(first, one.dueSec), Infinity);
     const [ideal, fresh] = [targets.ideal(wish), targets.fresh(wish)];
@@ -206,18 +204,24 @@ export class Goals {
     return one.m - other.m || targets.lossesOf(one) - targets.lossesOf(other) || other.k - one.k || rankOf(other) - rankOf(one);
   }
 
-  #wishOfFile(segment: Segment, ino: InodeNumber): FileWish {
+  /** One for each tree in which the file has a name. */
+  #wishesOfFile(segment: Segment, ino: InodeNumber): FileWish[] {
+    const { state } = this.#parts.shards.ofSegment(segment.id);
+    const inode = state.inode(ino) ?? inodeInSnapshots(state, ino);
+    return treesOfNames(inode).map((tree) => this.#wishIn(tree, segment, inode));
+  }
+
+  #wishIn(tree: InodeNumber | 0 | null, segment: Segment, inode: Inode | null): FileWish {
     const { shards, store, clock } = this.#parts;
     const { state } = shards.ofSegment(segment.id);
     const { targets } = store.planner;
-    const [live, nowSec, present] = [state.inode(ino), clock.wallTime().sec, store.planner.classOf(segment)];
-    const inode = live ?? inodeInSnapshots(state, ino);
+    const [nowSec, present] = [clock.wallTime().sec, store.planner.classOf(segment)];
     const asItIs = segment.hasOwnCode && { k: segment.k, m: segment.m };
     const hasSettings = this.#table.settings.length > 0;
     const isKnown = this.#table.isCounted && this.#table.number === state.trees.number && (inode !== null || !hasSettings);
     if (!isKnown) return { redundancy: asItIs, driveClass: present, isRested: true, dueSec: Infinity };
 
-    const setting = this.settingOf(state, inode?.tree);
+    const setting = this.settingOf(state, tree ?? inode?.tree);
     const oldSec = Math.max(inode?.atimeSec ?? 0, inode?.ctimeSec ?? 0) + (setting.placement?.old?.afterSec ?? unusedSec);
     // A backup reads everything, and must not bring it all back to the fast class.
     const isOld = nowSec >= oldSec || (present !== undefined && present === this.wishOf(setting, true).driveClass);
@@ -227,12 +231,13 @@ export class Goals {
     const restSec = isMisplaced ? Math.min(ownRestSec, restSecOf(setting)) : restSecOf(setting);
     const restedSec = Math.min(inode?.ctimeSec ?? Infinity, this.ages.writtenBySec(segment.id) ?? nowSec) + restSec;
     const times = { isRested: nowSec >= restedSec, dueSec: Math.min(...[oldSec, restedSec].filter((sec) => sec > nowSec)) };
-    // A deleted file has the tree of its last day, and knows nothing of newer settings.
-    if (hasSettings && (live?.nlink ?? 0) === 0 && ideal.m < segment.m) return { ...wish, ...times, redundancy: asItIs };
-    return { ...(hasSettings && (live?.nlink ?? 0) > 1 ? this.#forLinks(state, wish) : wish), ...times };
+    const asked = hasSettings && tree === null ? this.#forLinks(state, wish) : wish;
+    const isKept =
+      hasSettings && inode !== null && ideal.m < segment.m && targets.ideal(asked).m < segment.m && mustKeepParity(state, inode.ino);
+    return { ...asked, ...times, ...(isKept && { redundancy: asItIs }) };
   }
 
-  /** An inode knows only one of its directories. Its other names may lie below any setting. */
+  /** For names that their inode does not list, which may lie below any setting. */
   #forLinks(state: KvState, wish: Wish): Wish {
     const { targets } = this.#parts.store.planner;
     const all = [this.settingOf(state, rootInode), ...this.#table.settings].map((one) => targets.ideal(this.wishOf(one, true)));
@@ -244,13 +249,4 @@ export class Goals {
 
 function restSecOf({ restSec, redundancy }: StorageSetting): number {
   return restSec ?? (redundancy === "auto" ? autoRestSec : ownRestSec);
-}
-
-function inodeInSnapshots(state: KvState, ino: InodeNumber): Inode | null {
-  const { kept } = state.versions.cuts;
-  for (let at = kept.length - 1; at >= 0; at -= Math.ceil(kept.length / cutsMax)) {
-    const inode = state.at(kept[at] as number).inode(ino);
-    if (inode !== null) return inode;
-  }
-  return null;
 }

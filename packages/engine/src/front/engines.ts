@@ -7,7 +7,7 @@ import type { OtherServers, SessionServerParts } from "@cfs/session/server";
 import type { Team } from "../shards/team.ts";
 import type { TierAdmission } from "../tier-hooks.ts";
 
-type PortName = "planner" | "reader" | "writer" | "mountSegments" | "space" | "onApplied" | "endSession";
+type PortName = "planner" | "reader" | "writer" | "mountSegments" | "space" | "onApplied" | "endSession" | "borrowCounts";
 type FeatureName = "findPath" | "findSnapshots" | "findStep" | "holdView" | "trash" | "onCacheUse" | "quotas" | "watch";
 export type SessionPorts = Required<Pick<SessionServerParts, PortName | FeatureName>>;
 
@@ -142,6 +142,7 @@ export function followingPorts(engines: Engines): Omit<SessionPorts, "reader"> {
     onApplied: (command, entryIndex, clientId) => engines.applied(command, entryIndex, clientId),
     onCacheUse: (ino) => (engines.now.serves(ino) ? engines.now.onCacheUse(ino) : undefined),
     endSession: (clientId) => engines.insist((ports) => ports.endSession(clientId)),
+    borrowCounts: (shard) => engines.insist((ports) => ports.borrowCounts(shard)),
     findPath: (ino) => engines.insist((ports) => ports.findPath(ino)),
     findSnapshots: (directory) => atCoordinator((ports) => ports.findSnapshots(directory)),
     findStep: (cut, directory) => engines.insist((ports) => ports.findStep(cut, directory)),

@@ -7,7 +7,7 @@
  */
 import { CfsError, RecentMap, Serial, waitAtMost, wallMs } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
-import { listSnapshots, live, rulesWithSnapshots, snapshotsMax, treesMax } from "@cfs/namespace";
+import { cutMax, listSnapshots, live, rulesWithSnapshots, snapshotsMax, treesMax } from "@cfs/namespace";
 import type { Snapshot, SnapshotChange } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { NamedMount, SessionServer } from "@cfs/session/server";
@@ -162,6 +162,8 @@ export class Snapshots {
       const { shards, sessions, clock } = this.#parts;
       await this.#mustFit(name);
       const cut = shards.first.state.versions.cuts.lastReserved + 1;
+      if (cut >= cutMax)
+        throw new CfsError("NO_SPACE", "all numbers for snapshots are used", { details: { next: "copy the data to a new cluster" } });
       await changeSnapshotsIn(shards.first, { kind: "reserve", cut });
       const hadVoidCuts = this.#hasVoidCuts;
       this.#hasVoidCuts = true;

@@ -6,15 +6,16 @@
  * any shard, there was none at its start, and every inode has its tree.
  */
 import { allEnded, CfsError, discardsInode, rootInode, Serial } from "@cfs/core";
-import type { InodeNumber, StorageSetting } from "@cfs/core";
+import type { Clock, InodeNumber, StorageSetting } from "@cfs/core";
 import { live, rulesWithSnapshots, treeItemsMax, treesMax } from "@cfs/namespace";
-import type { ReduceSetting, Tree, TreeChange, Amount, TreeUse } from "@cfs/namespace";
+import type { ReduceSetting, Sighting, Tree, TreeChange, Amount, TreeUse } from "@cfs/namespace";
 import type { ServerLeases } from "../keep/server-leases.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Snapshots } from "../snapshots/snapshots.ts";
 import type { Views } from "../snapshots/views.ts";
 import type { Pages } from "../walk/pages.ts";
 import { Walk } from "../walk/walk.ts";
+import { NameSearch } from "./name-search.ts";
 import { changeTreesIn, tableOf, TreeShards } from "./tree-shards.ts";
 import type { WalkPage } from "./tree-shards.ts";
 
@@ -23,6 +24,7 @@ export interface TreesParts {
   readonly views: Pick<Views, "inode">;
   readonly snapshots: Pick<Snapshots, "canRestore">;
   readonly leases: Pick<ServerLeases, "during">;
+  readonly clock: Pick<Clock, "monotonicMs">;
 }
 
 /** Trees in one change of the table. */
@@ -33,6 +35,7 @@ const turnsMax = 64;
 export class Trees {
   readonly #parts: TreesParts;
   readonly #all: TreeShards;
+  readonly #search: NameSearch;
   readonly #turns = new Serial();
   /** That of the first shard. Null until all shards are known to have it. */
   #table: Map<InodeNumber, Tree> | null = null;
@@ -51,6 +54,11 @@ export class Trees {
   constructor(parts: TreesParts) {
     this.#parts = parts;
     this.#all = new TreeShards(parts.shards);
+    this.#search = new NameSearch({
+      ...parts,
+      step: (shard, change) => this.#all.step(this.#turn, shard, change),
+      adopt: (shard, change) => this.#adoptIn(shard, change),
+    });
   }
 
   get wasEverUsed(): boolean {
@@ -215,7 +223,7 @@ export class Trees {
   /** A step of the worker. */
   async round(): Promise<void> {
     if (!this.wasEverUsed) return;
-    await this.#takeTurns(turnsMax);
+    if (await this.#takeTurns(turnsMax)) await this.#inTurn(() => this.#search.step());
     await this.#inTurn((table) => this.#dropIfGone(table));
   }
 
@@ -263,7 +271,7 @@ export class Trees {
    * An older mount can move a directory across the border of a tenant. What lies in it changes its
    * tenant under leases on whole slots, because only these end the leases of all tenants.
    */
-  async #adoptIn(shard: number, change: TreeChange & { readonly kind: "adopt" }): Promise<void> {
+  async #adoptIn(shard: number, change: Sighting): Promise<void> {
     const slots = await this.#all.crossing(shard, change.inos, change.tree);
     await this.#parts.leases.during(slots as InodeNumber[], () => this.#all.step(this.#turn, shard, change));
   }

@@ -58,6 +58,8 @@ const typeNumbers = {
   changeFeed: 66,
   changeTrees: 70,
   changeQuotas: 71,
+  lendInodes: 72,
+  borrowInodes: 73,
   setScrub: 80,
   compareReplicas: 81,
   changeDedupe: 86,
@@ -156,6 +158,9 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
     case "setSuspension":
       writer.latin1(command.clientId).u8(command.suspension === null ? 0 : 1);
       return command.suspension === null ? undefined : writeSuspension(writer, command.suspension);
+    case "lendInodes":
+    case "borrowInodes":
+      return void writer.varint(command.begin).varint(command.end);
     case "grantInodes":
       return void writer.latin1(command.clientId).varint(command.count);
     case "writeSegment":
@@ -240,6 +245,9 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       return { type: "closeSession", clientId: readClientId(reader) };
     case typeNumbers.setSuspension:
       return { type: "setSuspension", clientId: readClientId(reader), suspension: readFlag(reader) ? readSuspension(reader) : null };
+    case typeNumbers.lendInodes:
+    case typeNumbers.borrowInodes:
+      return { type: type === typeNumbers.lendInodes ? "lendInodes" : "borrowInodes", begin: reader.varint(), end: reader.varint() };
     case typeNumbers.grantInodes:
       return { type: "grantInodes", clientId: readClientId(reader), count: reader.varint() };
     case typeNumbers.writeSegment:

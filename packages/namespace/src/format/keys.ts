@@ -21,6 +21,7 @@
  *     W|0, W|1|page8       feed: its head, its items      W|3|id8, W|4   a batch, the newest one
  *     W|2|ino8|number8     a directory before that item   f|0, f|1       its settings, the webhooks
  *     x|0, x|1|ino8        table of trees: head, a tree   x|2|ino8       the walk of a directory
+ *     x|3                  the search for names
  *     h|0, h|1|ino8        dedupe: head, a waiting file   h|2|tenant8|hash8  index of chunks
  *     h|3|segment8|ino8|region4  back reference           h|4            progress of recompression
  *     q|0|kind1|id8        usage of an account            q|1|kind1|id8  its quota
@@ -275,6 +276,7 @@ export function feedBatchKey(id: number): KvKey {
 }
 
 export const treesHeadKey: KvKey = "x\x00";
+export const nameSearchKey: KvKey = "x\x03";
 export const treeRange: { begin: KvKey; end: KvKey } = { begin: "x\x01", end: "x\x02" };
 export const treeWalkRange: { begin: KvKey; end: KvKey } = { begin: "x\x02", end: "x\x03" };
 

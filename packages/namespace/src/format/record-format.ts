@@ -13,6 +13,8 @@
  * The store adds | born v | home's directory v, or 0 | its name | if the inode has either. Mounts never get them.
  * An inode that is charged has these three, and then | counts for its owners 1 | tree v, or 0 |.
  * An inode with a second count of its names has these five, and then | nameCount v |.
+ * An inode that lists its links has these six, with 0 for no second count, and then
+ * | count v | directory v, tree v, names v … | tree of the rest v | the rest is mixed 1 |.
  * Dirent: | kind 1 | ino v |. Orphan: | owner's client id |. The kinds' numbers are positions in `fileKinds`.
  * Invariant: a decoder gives a record whose every field is in range, or throws CORRUPT.
  */
@@ -20,6 +22,8 @@ import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { ClientId, InodeNumber, Name } from "@cfs/core";
 import { fileKinds, inlineBytesMax, inodeFlagsMax } from "../state/records.ts";
 import type { Dirent, FileKind, Inode } from "../state/records.ts";
+import { linkPlacesMax } from "../trees/tree-records.ts";
+import type { LinkPlace, Links } from "../trees/tree-records.ts";
 
 const inodeVersion = 1;
 const flagExtents = 1;
@@ -100,7 +104,7 @@ export function writeInode(writer: ByteWriter, inode: Inode, withInline: boolean
 /** For the store, which keeps inline data under a key of its own. */
 export function encodeInode(inode: Inode): Uint8Array {
   writeInode(shared.begin(), inode, false);
-  const { born = 0, home, tree, nameCount } = inode;
+  const { born = 0, home, tree, links, nameCount = links && 0 } = inode;
   const hasCharges = tree !== undefined || inode.isOwnerCharged === true || nameCount !== undefined;
   if (born > 0 || home !== undefined || hasCharges)
     shared
@@ -109,7 +113,27 @@ export function encodeInode(inode: Inode): Uint8Array {
       .latin1(home?.name ?? "");
   if (hasCharges) shared.u8(inode.isOwnerCharged === true ? 1 : 0).varint(tree ?? 0);
   if (nameCount !== undefined) shared.varint(nameCount);
+  if (links !== undefined) writeLinks(shared, links);
   return shared.take();
+}
+
+function writeLinks(writer: ByteWriter, { places, restTree, isRestMixed }: Links): void {
+  writer.varint(places.length);
+  for (const { directory, tree, nameCount } of places) writer.varint(directory).varint(tree).varint(nameCount);
+  writer.varint(restTree).u8(Number(isRestMixed));
+}
+
+function readLinks(reader: ByteReader): Links {
+  const length = reader.varint();
+  if (length > linkPlacesMax) corrupt("an inode lists too many directories");
+  const readPlace = (): LinkPlace => ({
+    directory: readInodeNumber(reader),
+    tree: reader.varint() as InodeNumber,
+    nameCount: reader.varint(),
+  });
+  const [places, restTree, mixed] = [Array.from({ length }, readPlace), reader.varint() as InodeNumber, reader.u8()];
+  if (mixed > 1 || places.some(({ nameCount }) => nameCount === 0)) corrupt("the list of an inode's links is out of range");
+  return { places, restTree, isRestMixed: mixed === 1 };
 }
 
 function readXattrNames(reader: ByteReader): readonly string[] {
@@ -192,7 +216,9 @@ export function decodeInode(bytes: Uint8Array): Inode {
     if (forOwners > 1) corrupt("an inode has an unknown field");
     if (forOwners === 1) inode.isOwnerCharged = true;
     if (tree !== 0) inode.tree = tree;
-    if (reader.remaining > 0) inode.nameCount = reader.varint();
+    const nameCount = reader.remaining > 0 ? reader.varint() : 0;
+    if (nameCount > 0) inode.nameCount = nameCount;
+    if (reader.remaining > 0) inode.links = readLinks(reader);
   }
   reader.end();
   return inode;

@@ -5,13 +5,13 @@
  * version 2 the superblock has no shards, and the session no failures. Before version 3 there is
  * one node, which is not in the table. Before version 4 the rules version is 1. A suspended session
  * has version 3, and its suspension at the end. `isAuto` adds 1 to the version of a superblock,
- * and `areHoldersRecorded` adds 2.
+ * `areHoldersRecorded` adds 2, and a loan adds 4.
  * v = varint.
  *
  *     session     | clientId | seq v | count v | begin v, end v | … | count v | seq v, errno v | …
  *     suspension  | sinceSec v | host | mountpoint | count + 1 v, or 0 for all files | kind 1: 0 fcntl, 1 flock, ino v | …
  *     superblock  | formatVersion v | clusterId | shard v | shardCount v | nextInodeCount v | nextSegment v | mapEpoch v |
- *                 | node count v | nodes | drive count v | drives | rulesVersion v |
+ *                 | node count v | nodes | drive count v | drives | rulesVersion v | loan: begin v, end v |
  *     node        | number v | id | address | state 1 | label count v | labels |
  *     drive       | index v | id | state 1, + 128 with a class | node v | class |
  *     usage       | inodes | allocatedBytes | segmentLiveBytes | segmentStoredBytes | fragmentBytes | segments | journalLiveBytes | reservedBytes |   all v
@@ -25,7 +25,7 @@ const version = 1;
 const versionWithMore = 2;
 const versionWithNodes = 3;
 const versionWithRules = 4;
-const [autoFlag, holdersFlag] = [1, 2];
+const [autoFlag, holdersFlag, loanFlag] = [1, 2, 4];
 const versionWithSuspension = 3;
 const lockKinds = ["range", "whole"] as const;
 const shared = new ByteWriter(1024);
@@ -126,7 +126,12 @@ export function readNode(reader: ByteReader): NodeRecord {
 export function encodeSuperblock(superblock: Superblock): Uint8Array {
   shared
     .begin()
-    .u8(versionWithRules + (superblock.isAuto ? autoFlag : 0) + (superblock.areHoldersRecorded ? holdersFlag : 0))
+    .u8(
+      versionWithRules +
+        (superblock.isAuto ? autoFlag : 0) +
+        (superblock.areHoldersRecorded ? holdersFlag : 0) +
+        (superblock.loan ? loanFlag : 0),
+    )
     .varint(superblock.formatVersion)
     .utf8(superblock.clusterId)
     .varint(superblock.shard)
@@ -136,11 +141,13 @@ export function encodeSuperblock(superblock: Superblock): Uint8Array {
     .varint(superblock.mapEpoch);
   shared.list(superblock.nodes, writeNode);
   shared.list(superblock.drives, writeDrive);
-  return shared.varint(superblock.rulesVersion).take();
+  shared.varint(superblock.rulesVersion);
+  if (superblock.loan) shared.varint(superblock.loan.begin).varint(superblock.loan.end);
+  return shared.take();
 }
 
 export function decodeSuperblock(bytes: Uint8Array): Superblock {
-  const { reader, found } = begin(bytes, "the superblock", versionWithRules + autoFlag + holdersFlag);
+  const { reader, found } = begin(bytes, "the superblock", versionWithRules + autoFlag + holdersFlag + loanFlag);
   const hasShards = found >= versionWithMore;
   const hasNodes = found >= versionWithNodes;
   const formatVersion = reader.varint();
@@ -154,11 +161,13 @@ export function decodeSuperblock(bytes: Uint8Array): Superblock {
   const nodes = hasNodes ? readList(reader, reader.varint(), readNode) : [];
   const drives = readList(reader, reader.varint(), hasNodes ? readDrive : readLoneDrive);
   const rulesVersion = found >= versionWithRules ? reader.varint() : 1;
+  const flags = Math.max(0, found - versionWithRules);
+  const loan = (flags & loanFlag) !== 0 && { begin: reader.varint(), end: reader.varint() };
   reader.end();
   const superblock = { formatVersion, rulesVersion, clusterId, shard, shardCount, nextInodeCount, nextSegment, mapEpoch, nodes, drives };
-  const flags = Math.max(0, found - versionWithRules);
   return {
     ...superblock,
+    ...(loan && { loan }),
     ...((flags & autoFlag) !== 0 && { isAuto: true }),
     ...((flags & holdersFlag) !== 0 && { areHoldersRecorded: true }),
   };

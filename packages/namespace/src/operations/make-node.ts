@@ -54,7 +54,7 @@ export function isFreshInode(state: State, ino: InodeNumber, context: ApplyConte
 
 function isGranted(content: ContentState, ino: InodeNumber, clientId: NonNullable<ApplyContext["clientId"]>): boolean {
   const count = Math.floor(ino / shardKeyCount);
-  return content.session(clientId)?.grants.some((grant) => count >= grant.begin && count < grant.end) === true;
+  return content.session(clientId)?.grants.findLast((grant) => count >= grant.begin && count < grant.end) !== undefined;
 }
 
 function isWhiteout(command: MakeNode): boolean {

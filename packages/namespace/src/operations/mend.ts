@@ -16,6 +16,8 @@ import { nameCame } from "../effects.ts";
 import { witnessLinks } from "../names/link-witness.ts";
 import { isOwnInode } from "../names/placement.ts";
 import { done, fail } from "../outcome.ts";
+import { rulesWithLoans } from "../rules-version.ts";
+import { ownCountFrom } from "../state/number-ranges.ts";
 import type { Account, Amount } from "../quotas/quota-records.ts";
 import type { Inode, Usage } from "../state/records.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
@@ -223,6 +225,8 @@ function mendCounters(content: ContentState, { nextInodeCount, nextSegment }: It
   if (superblock === null) return;
   content.setSuperblock(superblock);
   superblock.nextInodeCount = Math.max(superblock.nextInodeCount, nextInodeCount);
+  // The highest count in use may be a borrowed one.
+  if (superblock.rulesVersion >= rulesWithLoans) superblock.nextInodeCount = ownCountFrom(superblock, 0);
   superblock.nextSegment = Math.max(superblock.nextSegment, nextSegment);
 }
 

@@ -1,29 +1,20 @@
 /**
- * What only the server decides about itself: format, sessions and their grants of inode numbers,
- * the tables of nodes and drives.
+ * What only the server decides about itself: format, sessions, the tables of nodes and drives.
  *
- * Invariant: inode counts, numbers of nodes and indexes of drives are given out once and never
- * again.
+ * Invariant: numbers of nodes and indexes of drives are given out once and never again.
  */
 import { rootInode } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
-import type { Format, GrantInodes, RaiseRules, RecordHolders, SetDrive, SetNode, SetSuspension } from "../commands.ts";
+import type { Format, RaiseRules, RecordHolders, SetDrive, SetNode, SetSuspension } from "../commands.ts";
 import { firstSegmentOf, shardCountMax, shardOf } from "../names/placement.ts";
 import { done, fail } from "../outcome.ts";
-import { mustKnowRules, rulesWithStamps } from "../rules-version.ts";
-import { firstCount, grantAfter } from "../state/number-ranges.ts";
+import { mustKnowRules, rulesWithLinkTrees, rulesWithStamps } from "../rules-version.ts";
+import { firstCount } from "../state/number-ranges.ts";
 import type { DriveRecord } from "../state/records.ts";
 import type { Outcome, State } from "../state/state.ts";
 import { addInode } from "./make-node.ts";
 
 export const formatVersion = 1;
-/**
- * Counts of one grant: enough for a million creates a second, few enough to lose when a session
- * ends.
- */
-export const grantCountMax = 1_000_000;
-/** Inode counts are numbers of 53 bits less the 16 of the slot. `discardsInode` has the last. */
-const inodeCountMax: number = 2 ** 37 - 1;
 
 function areDrivesInOrder(drives: readonly DriveRecord[]): boolean {
   return drives.every((drive, index) => drive.index === index);
@@ -83,24 +74,6 @@ export function setSuspension(state: State, { clientId, suspension }: SetSuspens
   return done;
 }
 
-export function grantInodes(state: State, command: GrantInodes): Outcome {
-  const { content } = state;
-  if (content === null || command.count < 1 || command.count > grantCountMax) return fail("INVALID");
-  const superblock = content.superblock();
-  const session = content.session(command.clientId);
-  if (superblock === null || session === null) return fail("NOT_FOUND");
-  const { begin, end, next } = grantAfter(superblock, command.count);
-  if (end > inodeCountMax) return fail("NO_SPACE");
-  content.setSuperblock(superblock);
-  superblock.nextInodeCount = next;
-  content.setSession(command.clientId, session);
-  const last = session.grants.at(-1);
-  if (last?.end === begin) last.end = end;
-  else session.grants.push({ begin, end });
-  content.granted(begin, end);
-  return { errno: 0, granted: { begin, end } };
-}
-
 /** Replaces the record at its index, or adds one at the end of the table. */
 export function setDrive(state: State, command: SetDrive): Outcome {
   const superblock = state.content?.superblock() ?? null;
@@ -146,6 +119,8 @@ export function raiseRules(state: State, { version, salt }: RaiseRules): Outcome
   if (state.content === null || superblock === null || version < superblock.rulesVersion) return fail("INVALID");
   mustKnowRules(version);
   if (salt !== undefined && superblock.rulesVersion < rulesWithStamps) state.content.setSalt(salt);
+  if (superblock.rulesVersion < rulesWithLinkTrees && version >= rulesWithLinkTrees && state.content.trees.number > 0)
+    state.content.trees.changeSearch({ isAsked: true, first: "due" });
   state.content.setSuperblock(superblock);
   superblock.rulesVersion = version;
   return done;

@@ -8,6 +8,7 @@
  */
 import type { ClientId, FileLock, InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { Fingerprint } from "../dedupe/dedupe-records.ts";
+import type { Links } from "../trees/tree-records.ts";
 
 /** The numbers are on disk: never changed. */
 export const fileKinds = ["file", "directory", "symlink", "character", "block", "fifo", "socket"] as const;
@@ -74,6 +75,8 @@ export interface Inode {
   nameCount?: number | undefined;
   /** Only on a server: the top directory of the innermost tree (trees/tree-records.ts). */
   tree?: InodeNumber | undefined;
+  /** Only on a server: where it has its names, unless the home says all (trees/link-trees.ts). */
+  links?: Links | undefined;
   /** Only on a server: it counts for its user and its group (quotas/quota-state.ts). */
   isOwnerCharged?: true;
 }
@@ -266,6 +269,12 @@ export interface NodeRecord {
   readonly maintenanceUntilSec?: number;
 }
 
+/** Inode counts [begin, end). */
+export interface CountRange {
+  readonly begin: number;
+  readonly end: number;
+}
+
 export interface Superblock {
   readonly formatVersion: number;
   /** The rules by which this shard applies commands (rules-version.ts). */
@@ -275,6 +284,8 @@ export interface Superblock {
   readonly shard: number;
   readonly shardCount: number;
   nextInodeCount: number;
+  /** What is left of the counts that it has borrowed last. Only with `rulesWithLoans`. */
+  loan?: CountRange;
   nextSegment: number;
   /**
    * Grows with each change of the tables below. Only those of the first shard count. Its high bits

@@ -162,7 +162,7 @@ export interface ApplyContext {
 /** 0 or the positive errno with which the command failed; a failed command changed nothing. */
 export interface Outcome {
   readonly errno: number;
-  /** The inode counts that `grantInodes` gave. */
+  /** The inode counts that `grantInodes` or `lendInodes` gave. */
   readonly granted?: { readonly begin: number; readonly end: number };
   /**
    * The command was not carried out, and its number not used. `elsewhere`: it needs records of other shards. `locked`: a transaction has

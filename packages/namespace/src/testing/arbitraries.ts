@@ -201,7 +201,7 @@ export const sessions: Arbitrary<Session> = fc.record(
   },
   { requiredKeys: ["clientId", "seq", "grants", "failures"] },
 );
-export const superblocks: Arbitrary<Superblock> = fc.record({
+const superblock = {
   formatVersion: safe,
   clusterId: fc.string(),
   shard: fc.nat(7),
@@ -212,7 +212,11 @@ export const superblocks: Arbitrary<Superblock> = fc.record({
   rulesVersion: safe,
   nodes: fc.array(nodes),
   drives: fc.array(drives),
-});
+};
+export const superblocks: Arbitrary<Superblock> = fc.oneof(
+  fc.record(superblock),
+  fc.record({ ...superblock, loan: fc.record({ begin: safe, end: safe }) }),
+);
 
 const callers: Arbitrary<Caller> = fc.record({ uid: id32, gid: id32, groups: fc.option(fc.array(id32, { maxLength: 5 })) });
 const moments: Arbitrary<Moment> = fc.record({ sec, nsec });
@@ -366,6 +370,7 @@ export const commands: Arbitrary<Command> = fc.oneof(
   fc.record({ type: fc.constant("reap" as const), ino: inodeNumbers }),
   fc.record({ type: fc.constantFrom("openSession" as const, "closeSession" as const), clientId: clientIds }),
   fc.record({ type: fc.constant("setSuspension" as const), clientId: clientIds, suspension: fc.option(suspensions) }),
+  fc.record({ type: fc.constantFrom("lendInodes" as const, "borrowInodes" as const), begin: safe, end: safe }),
   fc.record({ type: fc.constant("grantInodes" as const), clientId: clientIds, count: safe }),
   fc.record({ type: fc.constant("writeSegment" as const), segment: newSegments, writes: fc.array(writes, { maxLength: 3 }) }),
   fc.record({

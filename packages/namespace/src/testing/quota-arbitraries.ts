@@ -35,7 +35,8 @@ export const trees: Arbitrary<object> = fc.oneof(
 const treeChanges = fc.oneof(
   fc.record({ kind: fc.constant("table"), number: safe, trees: fc.array(trees), dropped: inos }),
   fc.record({ kind: fc.constant("plant"), directory: inodeNumbers }),
-  fc.record({ kind: fc.constant("adopt"), directory: inodeNumbers, tree: safe, inos }),
+  fc.record({ kind: fc.constant("search"), event: fc.constantFrom("moved", "begun", "ended"), cursor: fc.option(fc.string()) }),
+  fc.record({ kind: fc.constantFrom("adopt", "found"), directory: inodeNumbers, tree: safe, inos }),
   fc.record({ kind: fc.constant("advance"), directory: inodeNumbers, ...walk }),
 );
 const quotaChanges = fc.oneof(

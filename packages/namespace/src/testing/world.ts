@@ -150,6 +150,7 @@ function comparable(inode: Inode | null, known: Inode | null): unknown {
     born: _born,
     home: _home,
     nameCount: _names,
+    links: _links,
     inline,
     target,
     ...rest

@@ -1,5 +1,5 @@
 /**
- * How inodes come into a tree: with a new name, or by a step of a walk.
+ * How inodes come into a tree: with a name that comes or goes, or by a step of a walk.
  *
  * No command is refused for a tree, because mounts run ahead and do not know trees. A directory
  * that crosses a border gets a walk. Invariant: a step judges by itself, because its sender has
@@ -7,31 +7,35 @@
  */
 import { discardsInode } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
+import { keepsTree } from "../drafts/discard-rules.ts";
+import type { Arrival } from "../names/names.ts";
 import { done, fail, postponed } from "../outcome.ts";
-import { rulesWithSnapshots } from "../rules-version.ts";
+import { rulesWithLinkTrees, rulesWithSnapshots } from "../rules-version.ts";
 import type { Inode } from "../state/records.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
 import { isLocked } from "../transaction/transactions.ts";
-import type { ChangeTrees, TableChange, Tree, TreeChange } from "./tree-records.ts";
+import { chargedTree, hasRest, isUncertain, linksOf, mayLeave, treesOfLinks, withName, withoutName, withSighting } from "./link-trees.ts";
+import type { ChangeTrees, Links, Sighting, TableChange, Tree, TreeChange } from "./tree-records.ts";
 import type { TreeState } from "./tree-state.ts";
 
 function startWalk(trees: TreeState, directory: InodeNumber): void {
   trees.setWalk(directory, { round: (trees.walk(directory)?.round ?? 0) + 1, cookie: 0 });
 }
 
-/** A file with several names leaves a tree that has a use only for one that is nested in it. */
-function mayFollow(trees: TreeState, inode: Inode, tree: InodeNumber | undefined): boolean {
-  if (inode.kind === "directory" || inode.nlink <= 1) return true;
-  const [own] = trees.chainOf(inode.tree);
-  return own === undefined || trees.isWithin(tree, own.root);
+/** Null on a mount, on a copy, for a directory, and under older rules. */
+function listingContent(state: State, { ino, kind }: Inode): ContentState | null {
+  const content = kind === "directory" ? null : state.contentOf(ino);
+  return content !== null && (content.superblock()?.rulesVersion ?? 1) >= rulesWithLinkTrees ? content : null;
 }
+
+const isLinked = ({ nlink, links }: Inode): boolean => nlink > 1 || links !== undefined;
 
 /** A top keeps its number. Its walk looks at the tree around it. */
 function setTree(state: State, inode: Inode, tree: InodeNumber | undefined): void {
   const { ino } = inode;
   if (inode.tree === tree) return;
   const content = state.contentOf(ino);
-  if (content === null || !mayFollow(content.trees, inode, tree)) return;
+  if (content === null) return;
   if (inode.tree !== ino) {
     content.quotas.takeOut(inode);
     content.changeHint(inode);
@@ -41,9 +45,39 @@ function setTree(state: State, inode: Inode, tree: InodeNumber | undefined): voi
   if (inode.tree === ino || (inode.kind === "directory" && inode.entryCount > 0)) startWalk(content.trees, ino);
 }
 
-/** The inode has got a name in `directory`, and its link count shows that. */
-export function followName(state: State, inode: Inode, directory: Inode): void {
-  setTree(state, inode, directory.tree);
+/** For an inode that lists no links. */
+function follow(state: State, inode: Inode, tree: InodeNumber | undefined): void {
+  const trees = inode.kind === "directory" || inode.nlink <= 1 ? undefined : state.contentOf(inode.ino)?.trees;
+  if (trees === undefined || mayLeave(trees, inode.tree ?? 0, tree ?? 0)) setTree(state, inode, tree);
+}
+
+function setLinks(state: State, content: ContentState, inode: Inode, links: Links, nameCount: number): void {
+  content.changeHint(inode);
+  inode.links = links;
+  const checked = linksOf(inode, nameCount);
+  const isLost = nameCount === 1 && isUncertain(checked, nameCount);
+  inode.links = nameCount === 0 || (nameCount === 1 && inode.home !== undefined && !isLost) ? undefined : checked;
+  if (isLost) content.trees.changeSearch({ isAsked: true });
+  setTree(state, inode, chargedTree(content.trees, inode.tree ?? 0, treesOfLinks(checked, nameCount)) || undefined);
+}
+
+/** The inode has got a name in `directory`, and its link count shows that. It has its old home. */
+export function followName(state: State, inode: Inode, directory: Inode, arrival: Arrival): void {
+  const tree = keepsTree(directory, arrival) ? inode.tree : directory.tree;
+  // Its only name becomes its home.
+  if (inode.nlink <= 1 && inode.links !== undefined) inode.links = undefined;
+  const content = inode.nlink > 1 ? listingContent(state, inode) : null;
+  if (content === null) return follow(state, inode, tree);
+  const otherCount = inode.nlink - 1;
+  const others = arrival.how === "moved" ? withoutName(linksOf(inode, inode.nlink), arrival.parent) : linksOf(inode, otherCount);
+  setLinks(state, content, inode, withName(others, otherCount, directory.ino, tree ?? 0), inode.nlink);
+}
+
+/** The link count still includes the name, and the home does not. A deleted file keeps its tree. */
+export function leaveName(state: State, inode: Inode, directory: Inode): void {
+  const content = isLinked(inode) ? listingContent(state, inode) : null;
+  if (content !== null)
+    setLinks(state, content, inode, withoutName(linksOf(inode, inode.nlink), directory.ino), Math.max(0, inode.nlink - 1));
 }
 
 /** A discarded directory keeps the tree that it had. */
@@ -52,9 +86,23 @@ function mayBeIn({ ino, kind, nlink, parent, home }: Inode, directory: InodeNumb
   return kind === "directory" ? parent === directory : nlink > 1 || home === undefined || home.parent === directory;
 }
 
-function adopt(state: State, { directory, tree, inos }: TreeChange & { readonly kind: "adopt" }): Outcome {
-  for (const inode of inos.map((ino) => state.inode(ino)))
-    if (inode !== null && mayBeIn(inode, directory)) setTree(state, inode, tree === 0 ? undefined : tree);
+function adopt(state: State, { kind, directory, tree, inos }: Sighting): Outcome {
+  for (const inode of inos.map((ino) => state.inode(ino))) {
+    if (inode === null || !mayBeIn(inode, directory)) continue;
+    const content = isLinked(inode) ? listingContent(state, inode) : null;
+    if (content === null) follow(state, inode, tree || undefined);
+    else if (kind === "found" && inode.nlink === 1 && hasRest(linksOf(inode, 1), 1))
+      setLinks(state, content, inode, withName(linksOf(inode, 1), 0, directory, tree), 1);
+    else setLinks(state, content, inode, withSighting(content.trees, inode, directory, tree), inode.nlink);
+  }
+  return done;
+}
+
+function changeSearch(trees: TreeState, { event, cursor }: TreeChange & { readonly kind: "search" }): Outcome {
+  const first = trees.search?.first ?? "over";
+  if (event === "moved") trees.changeSearch({ cursor });
+  else if (event === "begun") trees.changeSearch({ isAsked: false, first: first === "due" ? "running" : first });
+  else if (first === "running") trees.changeSearch({ first: "over" });
   return done;
 }
 
@@ -75,7 +123,9 @@ function changeTable(content: ContentState, change: TableChange): void {
 
 export function changeTrees(state: State, { change }: ChangeTrees): Outcome {
   const { content } = state;
-  if (content === null || (content.superblock()?.rulesVersion ?? 1) < rulesWithSnapshots) return fail("NOT_SUPPORTED");
+  const rulesNeeded = change.kind === "search" || change.kind === "found" ? rulesWithLinkTrees : rulesWithSnapshots;
+  if (content === null || (content.superblock()?.rulesVersion ?? 1) < rulesNeeded) return fail("NOT_SUPPORTED");
+  if (change.kind === "search") return changeSearch(content.trees, change);
   if (change.kind === "table") {
     changeTable(content, change);
     return done;
@@ -87,9 +137,9 @@ export function changeTrees(state: State, { change }: ChangeTrees): Outcome {
     return done;
   }
   // A prepared transaction relies on the trees of its inodes.
-  const inos = change.kind === "adopt" ? change.inos : [directory];
+  const inos = change.kind === "plant" ? [directory] : change.inos;
   if (inos.some((ino) => isLocked(content.transactions(), ino))) return postponed.locked;
-  if (change.kind === "adopt") return adopt(state, change);
+  if (change.kind !== "plant") return adopt(state, change);
   const top = state.inode(directory);
   if (top === null || top.nlink === 0) return fail("NOT_FOUND");
   if (top.kind !== "directory") return fail("NOT_DIRECTORY");

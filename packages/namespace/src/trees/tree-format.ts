@@ -11,16 +11,21 @@
  *               | afterSec v |   A class that is absent is empty.
  *     command   | kind 1 | directory v | adopt: tree v, count v, ino v … | advance: walk |
  *               | kind 1 | number v | count v | tree … | count v | dropped root v … |
+ *               | kind 1 | event 1 | cursor |   "found" has the form of "adopt".
+ *     search    | version 1 | is asked 1 | first 1 | cursor |
+ *     cursor    | 0 |, or | 1 | key |
  */
 import type { ByteReader, ByteWriter, InodeNumber, StorageSetting } from "@cfs/core";
+import { readFlags } from "../format/command-parts.ts";
 import { readUpTo, recordCodec } from "../format/record-codec.ts";
 import type { RecordCodec } from "../format/record-codec.ts";
 import { corrupt, readInodeNumber } from "../format/record-format.ts";
-import { compressions, treeItemsMax, treeUses } from "./tree-records.ts";
-import type { ChangeTrees, ReduceSetting, Tree, TreeWalk } from "./tree-records.ts";
+import type { KvKey } from "../kv/ordered-kv.ts";
+import { compressions, firstSearchStates, searchEvents, treeItemsMax, treeUses } from "./tree-records.ts";
+import type { ChangeTrees, NameSearchState, ReduceSetting, Tree, TreeWalk } from "./tree-records.ts";
 
 /** The numbers are on disk: never changed. */
-const changeKinds = ["plant", "adopt", "advance", "table"] as const;
+const changeKinds = ["plant", "adopt", "advance", "table", "found", "search"] as const;
 
 function writeSetting(writer: ByteWriter, { dedupe, compress, afterSec = -1 }: ReduceSetting): void {
   writer.u8(dedupe === undefined ? 0 : Number(dedupe) + 1);
@@ -92,15 +97,35 @@ function readWalk(reader: ByteReader): TreeWalk {
 
 export const treeWalkCodec: RecordCodec<TreeWalk> = recordCodec("the walk of a tree", writeWalk, readWalk);
 
+function writeCursor(writer: ByteWriter, cursor: KvKey | null): void {
+  if (cursor === null) writer.u8(0);
+  else writer.u8(1).latin1(cursor);
+}
+
+function readCursor(reader: ByteReader): KvKey | null {
+  return readFlags(reader, 1) === 1 ? reader.latin1() : null;
+}
+
+export const nameSearchCodec: RecordCodec<NameSearchState> = recordCodec<NameSearchState>(
+  "the search for names",
+  (writer, { isAsked, first, cursor }) => writeCursor(writer.u8(Number(isAsked)).u8(firstSearchStates.indexOf(first)), cursor),
+  (reader) => ({
+    isAsked: readFlags(reader, 1) === 1,
+    first: firstSearchStates[reader.u8()] ?? corrupt("the search for names has an unknown state"),
+    cursor: readCursor(reader),
+  }),
+);
+
 export function writeChangeTrees(writer: ByteWriter, { change }: ChangeTrees): void {
   writer.u8(changeKinds.indexOf(change.kind));
   if (change.kind === "table") {
     writer.varint(change.number).list(change.trees, writeTree);
     return void writer.varints(change.dropped);
   }
+  if (change.kind === "search") return writeCursor(writer.u8(searchEvents.indexOf(change.event)), change.cursor);
   writer.varint(change.directory);
   if (change.kind === "advance") writeWalk(writer, change);
-  if (change.kind === "adopt") writer.varint(change.tree).varints(change.inos);
+  if (change.kind === "adopt" || change.kind === "found") writer.varint(change.tree).varints(change.inos);
 }
 
 export function readChangeTrees(reader: ByteReader): ChangeTrees {
@@ -109,6 +134,10 @@ export function readChangeTrees(reader: ByteReader): ChangeTrees {
   if (kind === "table") {
     const [number, trees] = [reader.varint(), readUpTo(reader, treeItemsMax, readTree)];
     return { type, change: { kind, number, trees, dropped: readUpTo(reader, treeItemsMax, readInodeNumber) } };
+  }
+  if (kind === "search") {
+    const event = searchEvents[reader.u8()] ?? corrupt("the search for names has an unknown event");
+    return { type, change: { kind, event, cursor: readCursor(reader) } };
   }
   const directory = readInodeNumber(reader);
   if (kind === "plant") return { type, change: { kind, directory } };

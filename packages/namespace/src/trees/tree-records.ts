@@ -5,6 +5,7 @@
  * tree, or is a top, or is a file with several names, or the directory has a walk.
  */
 import type { InodeNumber, StorageSetting } from "@cfs/core";
+import type { KvKey } from "../kv/ordered-kv.ts";
 
 /** Inodes in one command: they bound the time of a turn. */
 export const treeItemsMax = 256;
@@ -70,12 +71,54 @@ export interface TreeWalk {
   readonly cookie: number;
 }
 
+/** Directories that one inode lists. Each costs it about 15 bytes. */
+export const linkPlacesMax = 32;
+
+export interface LinkPlace {
+  readonly directory: InodeNumber;
+  readonly tree: InodeNumber | 0;
+  /** 1 or more. */
+  readonly nameCount: number;
+}
+
+/** Where a file has its names (link-trees.ts). It is replaced, never changed in place. */
+export interface Links {
+  readonly places: readonly LinkPlace[];
+  /** The tree of the names that `places` lacks. If they are mixed, one that they have had. */
+  readonly restTree: InodeNumber | 0;
+  readonly isRestMixed: boolean;
+}
+
+/** The numbers on disk follow the order of both lists. */
+export const firstSearchStates = ["over", "due", "running"] as const;
+export const searchEvents = ["moved", "begun", "ended"] as const;
+export type SearchEvent = (typeof searchEvents)[number];
+
+/** A shard's part in the search for names that their inodes do not list. */
+export interface NameSearchState {
+  /** One of its files needs a search that has not begun. */
+  readonly isAsked: boolean;
+  /** Until that one is over, any file may have the tree of a link that an earlier release removed. */
+  readonly first: (typeof firstSearchStates)[number];
+  /** Its next name. Empty: the first. Null: none is left. */
+  readonly cursor: KvKey | null;
+}
+
+/** A listing of `directory`, which has `tree`, has shown these inodes. "found": as their only name. */
+export interface Sighting {
+  readonly kind: "adopt" | "found";
+  readonly directory: InodeNumber;
+  readonly tree: InodeNumber | 0;
+  readonly inos: readonly InodeNumber[];
+}
+
 export type TreeChange =
   | ({ readonly kind: "table" } & TableChange)
   /** The directory becomes the top of a tree. */
   | { readonly kind: "plant"; readonly directory: InodeNumber }
-  /** A listing of `directory`, which has `tree`, has shown these inodes. */
-  | { readonly kind: "adopt"; readonly directory: InodeNumber; readonly tree: InodeNumber | 0; readonly inos: readonly InodeNumber[] }
+  | Sighting
+  /** Only with `rulesWithLinkTrees`, as "found". Only "moved" uses the cursor. */
+  | { readonly kind: "search"; readonly event: SearchEvent; readonly cursor: KvKey | null }
   /** The walk has come so far. Cookie 0: it has ended. */
   | ({ readonly kind: "advance"; readonly directory: InodeNumber } & TreeWalk);
 

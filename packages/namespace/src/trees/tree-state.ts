@@ -6,9 +6,9 @@ import type { CacheCapacity } from "../state/generations.ts";
 import { scanCache } from "../state/kv-scan.ts";
 import type { StoreParts } from "../state/kv-scan.ts";
 import { RecordCache } from "../state/record-cache.ts";
-import { treeCodec, treesHeadCodec, treeWalkCodec } from "./tree-format.ts";
+import { nameSearchCodec, treeCodec, treesHeadCodec, treeWalkCodec } from "./tree-format.ts";
 import { reduceDefaults } from "./tree-records.ts";
-import type { ReduceSetting, Reduction, TableChange, Tree, TreeWalk } from "./tree-records.ts";
+import type { NameSearchState, ReduceSetting, Reduction, TableChange, Tree, TreeWalk } from "./tree-records.ts";
 
 /** While a moved top waits for its walk, the table can show a circle. */
 const nestingMax = 256;
@@ -19,13 +19,15 @@ export class TreeState {
   readonly #table: RecordCache<InodeNumber, Tree>;
   readonly caches: readonly Pick<RecordCache<unknown, unknown>, "dirtyCount" | "cleanCount" | "drain">[];
   readonly #walks: RecordCache<InodeNumber, TreeWalk>;
+  readonly #search: RecordCache<KvKey, NameSearchState>;
 
   constructor(parts: StoreParts, capacity: CacheCapacity) {
     this.#parts = parts;
     this.#walks = new RecordCache(parts.kv, { keyOf: keys.treeWalkKey, ...treeWalkCodec }, capacity);
     this.#head = new RecordCache(parts.kv, { keyOf: (key: KvKey) => key, ...treesHeadCodec }, 2);
     this.#table = new RecordCache(parts.kv, { keyOf: keys.treeKey, ...treeCodec }, capacity);
-    this.caches = [this.#head, this.#table, this.#walks];
+    this.#search = new RecordCache(parts.kv, { keyOf: (key: KvKey) => key, ...nameSearchCodec }, 2);
+    this.caches = [this.#head, this.#table, this.#walks, this.#search];
   }
 
   /** Rises with each change of the table. 0: there has never been a tree. */
@@ -83,6 +85,16 @@ export class TreeState {
   async list(after: InodeNumber | 0, limit: number): Promise<Tree[]> {
     const found = await scanCache(this.#parts, this.#table, { ...keys.treeRange, begin: keys.treeKey((after + 1) as InodeNumber), limit });
     return found.map(({ value }) => treeCodec.decode(value));
+  }
+
+  /** Null: this shard neither waits for a search nor takes part in one. */
+  get search(): NameSearchState | null {
+    return this.#search.get(keys.nameSearchKey);
+  }
+
+  changeSearch(change: Partial<NameSearchState>): void {
+    const next: NameSearchState = { isAsked: false, first: "over", cursor: null, ...this.search, ...change };
+    this.#search.set(keys.nameSearchKey, next.isAsked || next.first !== "over" || next.cursor !== null ? next : null);
   }
 
   walk(directory: InodeNumber): TreeWalk | null {

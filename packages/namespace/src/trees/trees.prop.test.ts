@@ -15,6 +15,7 @@ import { runs } from "../testing/runs.ts";
 import { ShardedWorld } from "../testing/sharded-world.ts";
 import { clientId } from "../testing/world.ts";
 import { homeShardOf } from "../transaction/transact.ts";
+import { linksOf, treesOfLinks } from "./link-trees.ts";
 import type { TreeChange } from "./tree-records.ts";
 
 const [time, shardCount] = [{ sec: 1000, nsec: 0 }, 3];
@@ -82,20 +83,21 @@ class Game {
 const number = fc.nat(0xffff);
 const draws = fc.array(fc.tuple(number, number, number, number, number, number), { minLength: 60, maxLength: 200, size: "max" });
 
-test("after the walks each inode has the tree of its directory, and the sums equal a recount", async () => {
+test("after the walks each inode knows the trees of its directories, and the sums equal a recount", async () => {
   let countedBytes = 0;
   const property = fc.asyncProperty(draws, async (moves) => {
     const game = new Game();
-    const linked = new Set<InodeNumber>();
-    for (const move of moves) {
-      await game.play(move);
-      for (const { ino, kind, nlink } of game.inodes) if (kind !== "directory" && nlink > 1) linked.add(ino);
-    }
+    for (const move of moves) await game.play(move);
     while (await game.walk());
     const { inodes, world } = game;
-    const treeOf = (ino: InodeNumber): number | undefined => inodes.find((one) => one.ino === ino)?.tree;
-    const named = inodes.filter(({ ino, tree, nlink }) => nlink > 0 && tree !== ino && ino !== rootInode && !linked.has(ino));
-    expect(named.map(({ tree }) => tree)).toEqual(named.map(({ home }) => treeOf(home?.parent ?? rootInode)));
+    const named = new Map<InodeNumber, Set<number>>();
+    for (const { ino: directory, tree = 0 } of inodes)
+      for (const { ino } of await listDirectory(world.shardOf(directory).state, directory, 0, 1_000))
+        named.set(ino, (named.get(ino) ?? new Set<number>()).add(tree));
+    for (const inode of inodes.filter(({ ino, tree, nlink }) => nlink > 0 && tree !== ino && ino !== rootInode)) {
+      expect(named.get(inode.ino)).toContain(inode.tree ?? 0);
+      expect(new Set(treesOfLinks(linksOf(inode, inode.nlink), inode.nlink))).toEqual(named.get(inode.ino));
+    }
     for (const shard of world.shards.keys()) world.restart(shard);
     for (const tree of game.drawn.used) {
       const own = inodes.filter((inode) => inode.tree === tree);

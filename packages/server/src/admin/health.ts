@@ -52,6 +52,7 @@ export interface HealthFacts extends ClusterFacts, Pick<CauseFacts, "self" | "da
   readonly darkReasons?: readonly Reason[];
   readonly siteReasons?: readonly Reason[];
   readonly storageReasons?: readonly Reason[];
+  readonly numberReasons?: readonly Reason[];
   readonly tierWarnings?: readonly string[];
   readonly stoppedWorkers?: readonly { readonly node: number; readonly name: string }[];
   /** Of each server that serves. */
@@ -221,7 +222,7 @@ function warningsOf(facts: HealthFacts): Reason[] {
     );
   if (facts.repairQueued > 0)
     found.push(reason("repair-waits", `${counted(facts.repairQueued, "fragment waits", "fragments wait")} for repair`));
-  found.push(...scrubReasons(facts));
+  found.push(...scrubReasons(facts), ...(facts.numberReasons ?? []));
   if (facts.unplacedFragments > 0) found.push(noPlaceReason(facts));
   if (facts.stateCopies < facts.stateCopiesWanted)
     found.push(reason("state-copies", `the state has ${facts.stateCopies} of ${facts.stateCopiesWanted} copies`));

@@ -21,6 +21,7 @@ import { epochDetails, epochReasons } from "./epoch-status.ts";
 import { drivesSurvived } from "./file-info.ts";
 import { judgeHealth } from "./health.ts";
 import type { Health } from "./health.ts";
+import { numberReasons, numberShares } from "./number-health.ts";
 import { withOldFields } from "./old-fields.ts";
 import { nodesOf, type OwnCallsParts } from "./own-calls.ts";
 import { latencyWarnings } from "./rate-calls.ts";
@@ -180,6 +181,7 @@ export class NodeStatus {
       epochReasons: epochReasons(this.epochs),
       siteReasons: this.#parts.sites.reasons,
       storageReasons: storageReasons(engine),
+      numberReasons: numberReasons(numberShares(engine)),
       tierWarnings: this.tier?.warnings ?? [],
       stoppedWorkers: summaries.flatMap(({ stoppedWorkers = [] }) => stoppedWorkers),
       scrubs: summaries.flatMap(({ scrub }) => scrub ?? []),

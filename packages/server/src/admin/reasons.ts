@@ -30,7 +30,7 @@ export type ReasonCode =
   | "repair-failed" | "state-damaged" | "no-coordinator" | "server-down" | "server-behind" | "server-silent" | "drive-lost"
   | "drive-suspect" | "drive-full" | "space-low" | "data-degraded" | "data-at-risk" | "no-spare-server" | "no-redundancy"
   | "scrub-overdue" | "domain-down"
-  | "replica-differs"
+  | "replica-differs" | "numbers-low"
   | "setting-unmet" | "class-full" | "moving" | "move-blocked" | "auto-saves"
   | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "tier" | "schedule"
   | "lock-overdue" | "cache-too-large" | "discard-waits" | "tenant-full" | "tenant-no-quota" | "partly-encrypted"
@@ -138,6 +138,7 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "no-redundancy": { level: "warning", page: redundancy, command: add },
   "not-checked": { level: "warning", page: mayFail, command: "cfs admin status" },
   "repair-waits": { level: "warning", page: check, command: "cfs admin workers" },
+  "numbers-low": { level: "warning", page: "limits.md#numbers-that-end", command: "cfs sync --help" },
   "scrub-overdue": { level: "warning", page: "drives.md#the-automatic-scrub", command: scrub, story: lasting("the scrub is not behind any more") },
   "no-place": { level: "warning", page: fails, command: add, story: lasting("all fragments have a place again") },
   "state-copies": { level: "warning", page: fails, command: drives },

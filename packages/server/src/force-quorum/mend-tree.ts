@@ -3,7 +3,7 @@
  *
  * Invariant: no inode that counts a link is dropped. Only names go that lead nowhere.
  */
-import { discardsInode, rootInode, shownInode } from "@cfs/core";
+import { rootInode } from "@cfs/core";
 import { checkState, listSnapshots, live, nameOfLost, shardOf } from "@cfs/namespace";
 import { beginPhase } from "@cfs/tier/recovery";
 import type { Job } from "@cfs/tier/recovery";
@@ -13,10 +13,13 @@ import { shownPath, TreeRemains } from "../remains/tree-remains.ts";
 import type { TreeVisitor } from "../remains/tree-remains.ts";
 import type { LostData } from "./lost-data.ts";
 import type { NewShard } from "./new-shard.ts";
+import type { UsedCounts } from "./used-counts.ts";
 
 export interface MendParts {
   readonly shards: readonly NewShard[];
   readonly data: LostData;
+  /** Gets the inodes of lost names. */
+  readonly used: UsedCounts;
   readonly job: Job;
   readonly report: (finding: Finding) => void;
 }
@@ -25,11 +28,11 @@ const problemsMax = 100_000;
 /** One mend can uncover the next one: a name, then its counts, then their sums. */
 const roundsMax = 8;
 
-/** Returns the number of whole live files, and the highest inode count that a lost name had. */
-export async function mendTree(parts: MendParts): Promise<{ readonly fileCount: number; readonly lostCountMax: number }> {
+/** Returns the number of whole live files. */
+export async function mendTree(parts: MendParts): Promise<{ readonly fileCount: number }> {
   const { shards, data, job, report } = parts;
   const [first, states] = [shards[0] as NewShard, shards.map(({ state }) => state)];
-  const found = { fileCount: 0, lostCountMax: 0 };
+  const found = { fileCount: 0 };
   const visitorOf = (tree: TreeRemains): TreeVisitor => ({
     enter: async (inode, path) => {
       job.signal.throwIfAborted();
@@ -51,7 +54,7 @@ export async function mendTree(parts: MendParts): Promise<{ readonly fileCount: 
     lost: (path, reason, name) => {
       report({ kind: "lost", path: shownPath(path), reason });
       if (name === undefined) return;
-      if (name.ino !== discardsInode) found.lostCountMax = Math.max(found.lostCountMax, shownInode(name.ino));
+      parts.used.note(name.ino);
       if (tree.cut === live) tree.stateOf(name.parent).setDirent(name.parent, name.name, null);
     },
   });

@@ -5,13 +5,13 @@ import {
   appliedKey,
   drawStamp,
   entriesPerRun,
-  grantAfter,
   comparisonKey,
   keyAfter,
   KvState,
   listRegions,
   payloadKey,
   regionBytes,
+  pastLostCounts,
   runOf,
 } from "@cfs/namespace";
 import type { KeySpace, ListedRegion, Segment, SnapshotKv, Superblock, Swap } from "@cfs/namespace";
@@ -23,8 +23,8 @@ import { writesOf } from "./survivor-calls.ts";
 import type { ShardSource } from "./survivor-calls.ts";
 
 const pageSize = 256;
-/** Numbers that lost servers may have given out. Fragments and NFS handles can still have them. */
-const skipped = { segments: 2 ** 30, inodeGrants: 4, inodesEach: 65_536 };
+/** Numbers that lost servers may have given out. Fragments can still have them. */
+const skippedSegments = 2 ** 30;
 
 export class NewShard {
   readonly number: number;
@@ -86,7 +86,7 @@ export class NewShard {
 
   /** Makes records of the payloads that files use, as a restore does. */
   async gatherPayloads(sources: readonly ShardSource[]): Promise<void> {
-    this.state.setSuperblock({ ...this.superblock, nextSegment: this.superblock.nextSegment + skipped.segments });
+    this.state.setSuperblock({ ...this.superblock, nextSegment: this.superblock.nextSegment + skippedSegments });
     if (this.state.usage().journalLiveBytes === 0) return;
     const machine = await NamespaceMachine.open(
       { kv: this.#store, clock: systemClock(), logger: silentLogger, caches: smallCaches },
@@ -145,10 +145,7 @@ export class NewShard {
 
   /** Returns the index behind which its log begins. New inodes get counts above `countMin`. */
   async seal(lastIndex: number, countMin: number): Promise<number> {
-    const superblock = { ...this.superblock };
-    for (let count = 0; count < skipped.inodeGrants; count += Number(superblock.nextInodeCount > countMin))
-      superblock.nextInodeCount = grantAfter(superblock, skipped.inodesEach).next;
-    this.state.setSuperblock(superblock);
+    this.state.setSuperblock(pastLostCounts(this.superblock, countMin));
     await this.save();
     // Extents name payloads by their index, and count them by runs.
     const index = (runOf(lastIndex + 1) + 1) * entriesPerRun - 1;

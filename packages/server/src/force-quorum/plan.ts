@@ -2,7 +2,7 @@
  * Builds the whole state of the repaired cluster in a scratch store, from the newest replica of
  * each shard. So the list of losses describes exactly what a yes puts in place.
  */
-import { CfsError, discardsInode, shownInode } from "@cfs/core";
+import { CfsError } from "@cfs/core";
 import { treeTableOf } from "@cfs/engine";
 import { mustKnowRules, tierKey, tierStampsKey } from "@cfs/namespace";
 import type { SnapshotKv } from "@cfs/namespace";
@@ -21,6 +21,7 @@ import { mendTree } from "./mend-tree.ts";
 import { NewShard } from "./new-shard.ts";
 import type { Found } from "./others.ts";
 import type { Order, ShardSource } from "./survivor-calls.ts";
+import { UsedCounts } from "./used-counts.ts";
 
 /** Plain data: the command prints these fields with `--json`. */
 export interface RepairPlan {
@@ -123,13 +124,13 @@ export async function draftRepair(parts: PlanParts): Promise<Draft> {
   endTransactions(shards.map(({ state }) => state));
   const data = new LostData(new Set(tables.drives.flatMap(({ index, state }) => (state === "ok" ? index : []))));
   if (bucket !== null) await data.useBucket(bucket, shards, shardsFromBucket, job);
-  const { fileCount, lostCountMax } = await mendTree({ ...parts, shards, data });
+  const used = new UsedCounts(shards.map(({ superblock }) => superblock));
+  const { fileCount } = await mendTree({ ...parts, shards, data, used });
   // A new directory must never get the number of a lost one that a tenant or a quota still names.
-  const roots = [...(await treeTableOf(first.state)).keys()].filter((root) => root !== discardsInode);
-  const countMin = roots.reduce((max, root) => Math.max(max, shownInode(root)), lostCountMax);
+  for (const root of (await treeTableOf(first.state)).keys()) used.note(root);
   const indexes: number[] = [];
   for (const shard of shards)
-    indexes.push(await shard.seal(Math.max(0, ...offersFor(shard.number).map(({ facts }) => facts.index)), countMin));
+    indexes.push(await shard.seal(Math.max(0, ...offersFor(shard.number).map(({ facts }) => facts.index)), used.highestOf(shard.number)));
   const numbers = survivors.map(({ greeting }) => greeting.node);
   const lostServers = before.nodes.flatMap(({ number, address, state }) =>
     state === "removed" || numbers.includes(number) ? [] : { number, address },

@@ -12,6 +12,7 @@ import { MetricSet } from "@cfs/metrics";
 import type { Usage } from "@cfs/namespace";
 import type { JournalStatistics } from "@cfs/storage";
 import type { NodeStatus } from "../admin/node-status.ts";
+import { numberShares } from "../admin/number-health.ts";
 import { ratesOf } from "../admin/rate-calls.ts";
 import { tenantFigures } from "../admin/tenant-health.ts";
 import type { TenantFigures } from "../admin/tenant-health.ts";
@@ -183,6 +184,12 @@ export class Metrics {
     const { overview, capacity, cost } = this.#engine;
     const usage = (): Usage => overview.usage;
     this.#set.gauge("cfs_inodes_count", "Inodes: files, directories and others", () => usage().inodes);
+    this.#set.gauge("cfs_inode_numbers_used_ratio", "The share of all inode numbers that is used", () => numberShares(this.#engine).inode);
+    this.#set.gauge(
+      "cfs_snapshot_numbers_used_ratio",
+      "The share of all snapshot numbers that is used",
+      () => numberShares(this.#engine).snapshot,
+    );
     this.#set.gauge("cfs_segments_count", "Segments", () => usage().segments);
     this.#set.gauge("cfs_segment_live_bytes", "Stored data that files use", () => usage().segmentLiveBytes);
     this.#set.gauge("cfs_segment_stored_bytes", "All stored data, also what no file uses any more", () => usage().segmentStoredBytes);

@@ -8,7 +8,17 @@ import type { ClientId } from "@cfs/core";
 import { directoryError, logFileBytes, measureDrives, openDrives } from "@cfs/drives";
 import type { OpenDrives } from "@cfs/drives";
 import { clientsOf, firstGroup, openNodeLog } from "@cfs/engine";
-import { appliedKey, applyCommand, entriesPerRun, grantAfter, KvState, mustKnowRules, runOf, tierKey, tierStampsKey } from "@cfs/namespace";
+import {
+  appliedKey,
+  applyCommand,
+  entriesPerRun,
+  KvState,
+  mustKnowRules,
+  pastLostCounts,
+  runOf,
+  tierKey,
+  tierStampsKey,
+} from "@cfs/namespace";
 import type { DriveRecord, KeySpace } from "@cfs/namespace";
 import { ChangedKeys, RecentTerms, noUpdate, stateSpace } from "@cfs/replication";
 import type { FileGroupLog, GroupUpdate } from "@cfs/replication";
@@ -29,9 +39,6 @@ export interface RestoreMark {
   readonly set: ConsistentSet;
   readonly loadedCount: number;
 }
-
-/** Inode numbers of each shard that the new cluster leaves out. */
-const skipped = { grantCount: 4, inodesEach: 65_536 };
 
 function inUse(path: string): CfsError {
   return new CfsError("NOT_EMPTY", `${path} holds a file system already`, {
@@ -123,8 +130,7 @@ export class RestoredDrives {
       mustKnowRules(superblock.rulesVersion);
       const drives = shard > 0 ? [] : list.map(({ driveId }, index): DriveRecord => ({ index, id: driveId, node: 1, state: "ok" }));
       // A mount of the lost cluster may still have files open that are newer than the set.
-      for (let count = 0; count < skipped.grantCount; count++) superblock.nextInodeCount = grantAfter(superblock, skipped.inodesEach).next;
-      state.setSuperblock({ ...superblock, clusterId, nodes: [], drives });
+      state.setSuperblock({ ...pastLostCounts(superblock, 0), clusterId, nodes: [], drives });
       if (shard === 0) {
         // The first start ends these sessions in the other shards.
         for (const clientId of await clientsOf(state)) state.setSession(clientId, null);

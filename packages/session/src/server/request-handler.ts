@@ -2,7 +2,7 @@
  * Answers the requests of a session: reads of metadata and data. Each looks at the state in the
  * turn in which it is called.
  */
-import { assert, CfsError, isLeaseToWrite, pause, shownName } from "@cfs/core";
+import { CfsError, isLeaseToWrite, pause, shownName } from "@cfs/core";
 import type { ClientId, Clock, GrantedLease, InodeNumber, Random, RecordLease } from "@cfs/core";
 import { cacheName, listDirectory, nameCookie, noAmount, promisedBytes, seek } from "@cfs/namespace";
 import { encodeBlockNames } from "../format/block-names-format.ts";
@@ -27,6 +27,7 @@ import { honorReservations } from "../locks/reserved-locks.ts";
 import { nameBlocks } from "./block-names.ts";
 import { firstPagesOf } from "./first-pages.ts";
 import { answerLock } from "./lock-requests.ts";
+import { grantCounts } from "./inode-grants.ts";
 import { NewNames } from "./new-names.ts";
 import type {
   FilePlanner,
@@ -75,6 +76,8 @@ export interface AnswerPorts {
   readonly findStep?: FindStep;
   /** A client may show this snapshot from its memory for `viewHoldMs`. */
   readonly holdView?: (cut: number) => Promise<void>;
+  /** Gets the shard inode counts of another one, if that has lower ones. True if it has such. */
+  readonly borrowCounts?: (shard: number) => Promise<boolean>;
 }
 
 export interface RequestHandlerParts extends AnswerPorts {
@@ -90,7 +93,7 @@ export interface RequestHandlerParts extends AnswerPorts {
 }
 
 export interface RequestHandlerOptions {
-  /** Inode counts given to a client at once. */
+  /** Inode counts given to a client at once, at most. */
   readonly grantCount: number;
   /** Entries of one directory page at most, whatever was asked for. */
   readonly pageEntriesMax: number;
@@ -446,16 +449,11 @@ export class RequestHandler {
     }
   }
 
-  /**
-   * The counts belong to the client only once the log says so durably: else another could get them
-   * after a crash.
-   */
   async #grant(clientId: ClientId, shard: number, wait: Wait): Promise<ReplyBody> {
-    const command = { type: "grantInodes", clientId, count: this.#options.grantCount } as const;
-    const { shards, sharing } = this.#parts;
+    const { shards, sharing, borrowCounts } = this.#parts;
     const log = logAt(shards, shard);
-    const [, { granted }] = await Promise.all([openSessionIn(log, clientId), log.commit(command, "inode numbers were not granted")]);
-    assert(granted !== undefined, "a grant that succeeded names what was granted");
+    const wish = { clientId, countMax: this.#options.grantCount, borrow: async () => (await borrowCounts?.(shard)) === true };
+    const [, granted] = await Promise.all([openSessionIn(log, clientId), grantCounts(log, wish)]);
     mustBeAwaited(wait);
     const body = encodeNumbersReply([granted.begin, granted.end]);
     return { errno: 0, body, leases: sharing.freshSlots(clientId, shard, shards.list.length) };
