@@ -54,6 +54,8 @@ function firstWord(text: string): [word: string, rest: string] {
   return [word, rest];
 }
 
+const contentFilesMax = 1024;
+
 /** A bare number counts KiB, as in liveraid. */
 function blockBytesOf(text: string): number {
   return /^\d+$/.test(text) ? countBetween(4, 16_384)(text) * 1024 : within(parseSize, "4K", "16M")(text);
@@ -158,6 +160,8 @@ export function parseConfig(path: string, text: string): Config {
     for (const [index, line] of text.split("\n").entries()) {
       place = `${path}, line ${index + 1}`;
       readLine(config, line);
+      if (config.content.length > contentFilesMax) invalid(`a pool has ${contentFilesMax} content files at most`);
+      if (config.data.size > columnsMax) break;
     }
     place = path;
     check(config);

@@ -5,12 +5,10 @@
  * An unknown key is an error, because a misspelt key would be found only when it was needed.
  */
 import { parseSwitch, readConfigText, UsageError } from "@cfs/core";
-import { type Document, isNode, LineCounter, parseDocument, type SchemaOptions } from "yaml";
+import { type Document, isNode, LineCounter, type SchemaOptions } from "yaml";
 import { z } from "zod";
 import { fromNodeError } from "../node-error.ts";
-
-/** Aliases within aliases multiply. */
-export const aliasUsesMax = 10_000;
+import { boundedDocument, valueOf } from "./bounded-yaml.ts";
 
 const noValue = 'it has no value, because YAML reads ~, null and an empty place as "nothing"; for your home, write ~/';
 
@@ -43,18 +41,18 @@ function hintAt(text: string, offset: number): string {
 /** `file` and `next` are for messages. */
 export function parseYaml(text: string, file: string, next: string, options: SchemaOptions = {}): YamlFile {
   const lines = new LineCounter();
-  const document = parseDocument(text, { ...options, lineCounter: lines, prettyErrors: false, merge: true });
   const errorAt = (offset: number, message: string): UsageError =>
     new UsageError(`${file}:${Math.max(1, lines.linePos(offset).line)}: ${message}`, next);
-  const [problem] = document.errors;
-  if (problem !== undefined) throw errorAt(problem.pos[0], problem.message + hintAt(text, problem.pos[0]));
+  const document = boundedDocument(text, options, lines, (offset, message) => {
+    throw errorAt(offset, message + hintAt(text, offset));
+  });
   const complain: Complain = (path, message) => {
     const node = path.map((_, index) => document.getIn(path.slice(0, index + 1), true)).findLast(isNode);
     const key = path.findLast((part) => typeof part === "string");
     throw errorAt(node?.range?.[0] ?? 0, key === undefined ? message : `"${key}": ${message}`);
   };
   try {
-    return { document, value: document.toJS({ maxAliasCount: aliasUsesMax }), errorAt, complain };
+    return { document, value: valueOf(document), errorAt, complain };
   } catch (reason) {
     throw errorAt(0, (reason as Error).message);
   }

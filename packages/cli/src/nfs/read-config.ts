@@ -7,8 +7,9 @@ import type { GatewayConfig, ShareConfig, StoreConfig } from "@cfs/nfs/gateway";
 import type { TraceOptions } from "@cfs/traces";
 import { principalProblem } from "@cfs/trust";
 import { isScalar, visit } from "yaml";
+import { valueOf } from "../input/bounded-yaml.ts";
 import { type CacheFlags, cacheOptionsOf } from "../input/cache-flags.ts";
-import { aliasUsesMax, checked, type Complain, parseYaml } from "../input/config-file.ts";
+import { checked, type Complain, parseYaml } from "../input/config-file.ts";
 import { configSchema } from "./config-schema.ts";
 import type { ConfigFile, ShareEntry, StoreEntry } from "./config-schema.ts";
 import { fromDittoFs } from "./dittofs.ts";
@@ -17,6 +18,9 @@ import type { PeersKeys } from "./peers-config.ts";
 import { defaultStateDirectory, nfsPort, ownMachine } from "./values.ts";
 
 export type NfsConfig = GatewayConfig & TraceOptions;
+
+/** Also of stores. Each share is compared with each other one. */
+const sharesMax = 10_000;
 
 /** Flags that go before the file. */
 export interface Overrides extends Pick<ConfigFile, "listen" | "portmapper" | "metrics" | "state">, CacheFlags, PeersKeys, TraceOptions {
@@ -42,10 +46,13 @@ export function configOfText(text: string, file: string, overrides: Overrides): 
       if (/^\d+\.\d{3}$/.test(node.source ?? "")) node.value = node.source;
     },
   });
-  return configOf(fromDittoFs(document.toJS({ maxAliasCount: aliasUsesMax }), complain), resolve(file, ".."), overrides, complain);
+  return configOf(fromDittoFs(valueOf(document), complain), resolve(file, ".."), overrides, complain);
 }
 
 export function configOf(value: unknown, base: string, overrides: Overrides, complain: Complain): NfsConfig {
+  for (const [key, part] of Object.entries(Object(value) as object))
+    if ((key === "shares" || key === "stores") && Object.keys(Object(part) as object).length > sharesMax)
+      complain([key], `a gateway has ${sharesMax} at most`);
   const file = checked(configSchema, value, complain);
   const stores = new Map(Object.entries(file.stores).map(([name, store]) => [name, storeOf(store, base)]));
   for (const name of stores.keys())
