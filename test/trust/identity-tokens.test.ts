@@ -188,7 +188,9 @@ describe.skipIf(whyNot !== null)("a cluster with an issuer", () => {
     const lists = [(await manager.quotaList(page)).quotas, (await manager.snapshotList({ waitMs: 0 })).snapshots];
     expect(lists.flat().map(({ path }) => path)).toEqual(["/k8s/a", "/k8s/a"]);
     await expect(manager.quotaList({ ...page, target: { kind: "user", id: 5, path: "/k8s/a" } })).rejects.toThrow(/manages only/);
-    await expect(manager.quotaRemove({ target: { kind: "directory", id: 0, path: "/k8s/a" } })).rejects.toThrow(/may not call/);
+    await expect(manager.quotaRemove({ target: { kind: "directory", id: 0, path: "/k8s/a" } })).rejects.toThrow(
+      "may not do this (remove quota)",
+    );
     await expect(manager.snapshotDelete({ name: "k8s-other", below: "/" })).rejects.toThrow(/manages only/);
     await manager.snapshotDelete({ name: "k8s" });
     expect((await manager.treeDiscard({ path: "/k8s/a" })).path).toBe("/k8s/a");

@@ -348,7 +348,7 @@ test.skipIf(whyNot !== null)("a panel with a defect says so", async () => {
 describe.skipIf(whyNot !== null)("all calls", () => {
   test("are open to the roles of the table alone, over gRPC and in the dashboard", async () => {
     expect.soft(Object.values(callsByRole).flat().toSorted()).toEqual([...methods.keys()].toSorted());
-    const refused = /need the role \w+ to call|may not call/;
+    const refused = /need the role \w+ to do this|may not do this/;
     for (const [holder, allowed] of [
       [viewer, [...all, ...ofViewers]],
       [tenant, [...all, ...callsOfTenantAdmins]],
