@@ -59,3 +59,10 @@ test("the manual lists each setting", () => {
   const page = readFileSync(`${import.meta.dirname}/../../../docs/operating/policies.md`, "utf8");
   expect(all.filter(({ name }) => !page.includes(`\`${name}\``))).toEqual([]);
 });
+
+test.each(["trash", "retention", "snapshots.keep"])("%s=unlimited gets the range, and no hint to remove the setting", (name) => {
+  const refusal = (next: string): unknown => expect.objectContaining({ next });
+  expect(() => parseSettings([`${name}=unlimited`])).toThrow(/cannot be "unlimited"; say 1\w* to/);
+  expect(() => parseSettings([`${name}=unlimited`])).toThrow(refusal(""));
+  expect(() => parseSettings([`${name}=off`])).toThrow(refusal(`to remove it: cfs policy unset PATH ${name}`));
+});

@@ -58,6 +58,9 @@ function parseValue({ name, type, isLimit }: NamedSetting, text: string): Value 
     throw new UsageError(`"${text}" is out of range; say ${type.range}`);
   } catch (reason) {
     if (!(reason instanceof UsageError)) throw reason;
+    // Who says "unlimited" wants the most, and a removal would give the least. "never" can be both.
+    if (meansNone && !/^(?:none|off|no|false|-|0)$/i.test(text.trim()))
+      throw new UsageError(`${name}: it cannot be "${text}"; say ${type.range}`);
     throw new UsageError(`${name}: ${reason.message}`, meansNone ? `to remove it: cfs policy unset PATH ${name}` : "");
   }
 }
