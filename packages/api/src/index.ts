@@ -27,3 +27,4 @@ export {
   usedText,
 } from "./space-figures.ts";
 export { mayFailOf, verdictOf } from "./verdict.ts";
+export { viewedWarnings } from "./calls/viewed-health.ts";

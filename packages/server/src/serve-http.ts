@@ -6,6 +6,7 @@ import { linkHandlers, originOf } from "./dashboard/links.ts";
 import { readPageFiles } from "./dashboard/page-files.ts";
 import { SignIns } from "./dashboard/sign-ins.ts";
 import { DashboardSite } from "./dashboard/site.ts";
+import { withHiddenPaths } from "./http/hidden-paths.ts";
 import { HttpServer } from "./http/http-server.ts";
 import type { Node } from "./node.ts";
 import type { NodeParts } from "./node-parts.ts";
@@ -21,7 +22,11 @@ export interface HttpService {
 export async function serveHttp(
   node: Node,
   { clock, machineClock, logger, drives, trust: trustNow }: NodeParts,
-  { http, advertise }: { readonly http: Address | null; readonly advertise: readonly Address[] },
+  {
+    http,
+    advertise,
+    httpHidesPaths,
+  }: { readonly http: Address | null; readonly advertise: readonly Address[]; readonly httpHidesPaths?: boolean | undefined },
   calls: ReturnType<Node["adminCalls"]>,
 ): Promise<HttpService> {
   const trust = trustNow();
@@ -38,7 +43,8 @@ export async function serveHttp(
       address: () => node.address,
     });
     const certificate = trust === null ? undefined : () => trust.cluster.secrets;
-    return HttpServer.listen({ metrics: node.metrics, health: () => node.health, logger, site, certificate }, address);
+    const sources = { metrics: node.metrics, health: () => node.health };
+    return HttpServer.listen({ ...(httpHidesPaths === true ? withHiddenPaths(sources) : sources), logger, site, certificate }, address);
   };
   const server = http === null ? null : await listen(http);
   const address = server?.address ?? null;

@@ -38,6 +38,7 @@ const summaries: ReadonlyMap<string, string> = new Map([
   ["site-skew", "the clocks of two sites differ"],
   ["site-paused", "the replication of a directory is paused"],
   ["snapshot", "a snapshot was made or deleted"],
+  ["trash-purged", "files of the trash were purged before their time"],
   ["conflict", "two changes were in conflict"],
   ["mount-evicted", "a mount has lost its session"],
   ["action", "an administrator has made a change"],
@@ -71,6 +72,12 @@ export function viewedVerdict(verdict: Verdict): Verdict {
   return { ...verdict, reasons: [...distinct.values()] };
 }
 
+const sentenceOf = ({ text, advice }: Reason): string => (advice === "" ? text : `${text}; ${advice}`);
+
+export function viewedWarnings(reasons: readonly Reason[]): string[] {
+  return [...new Set(reasons.filter(({ level }) => level !== "note").map((one) => sentenceOf(viewedReason(one))))];
+}
+
 export function viewedEvent(event: ClusterEvent): ClusterEvent {
   const { id, timeMs, level, kind, phase, node } = event;
   if (plainKinds.has(kind)) return event;
@@ -88,9 +95,7 @@ interface NamingDetails {
 export function viewedStatus(status: StatusReply): StatusReply {
   const verdict = status.verdict && viewedVerdict(status.verdict);
   const lines = (areNotes: boolean): string[] =>
-    (verdict?.reasons ?? [])
-      .filter(({ level }) => (level === "note") === areNotes)
-      .map(({ text, advice }) => (advice === "" ? text : `${text}; ${advice}`));
+    (verdict?.reasons ?? []).filter(({ level }) => (level === "note") === areNotes).map(sentenceOf);
   const { dark, tier, health, repair }: NamingDetails = status.details ?? {};
   const details = status.details && {
     ...Object.fromEntries(Object.entries(status.details).filter(([name]) => plainDetails.has(name))),

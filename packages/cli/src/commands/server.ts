@@ -143,6 +143,7 @@ export async function serverOptions(flags: ServerStartFlags, kind: "init" | "joi
     labels: flags.label ?? file.labels ?? [],
     authoritySecret: flags.authoritySecret ?? (file.authoritySecret === undefined ? null : inFile(file.authoritySecret)),
     keytab: flags.keytab ?? (file.keytab === undefined ? undefined : inFile(file.keytab)),
+    httpHidesPaths: flags.httpHidePaths ?? file.httpHidePaths,
     isAuditStrict: flags.strictAudit ?? file.strictAudit,
     sessionKeepMs: flags.evictAfter ?? file.evictAfter,
     nodeGraceMs: flags.rebuildAfter ?? file.rebuildAfter,
@@ -278,6 +279,7 @@ export function withServerFlags(command: Command, drives: "<dir>" | "<dir...>" =
     .option("--keytab <file>", "let mounts in with Kerberos; the file has the key of cfs/HOST", flag(parsePath))
     .option("--strict-audit", "refuse admin commands and certificates while no drive takes the audit log")
     .option("--http <address>", "the address for the dashboard, /metrics and /healthz (default: off)", flag(parseServerHttp))
+    .option("--http-hide-paths", "show no paths of the file system in /metrics and /healthz")
     .option("--config <file>", "a YAML file with these options as keys, such as data, listen, labels and rebuildAfter", flag(parsePath))
     .option("--log <level>", `how much to log: ${logLevels.join(", ")} (default: info)`, flag(parseLogLevel))
     .option(

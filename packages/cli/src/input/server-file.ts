@@ -22,6 +22,7 @@ export interface ServerFile extends ServerIndexFlags, DriveKeyFlags {
   readonly data?: readonly string[] | undefined;
   readonly listen?: AddressParts | undefined;
   readonly http?: Address | undefined;
+  readonly httpHidePaths?: boolean | undefined;
   readonly log?: LogLevel | undefined;
   readonly degraded?: boolean | undefined;
   readonly shards?: number | undefined;
@@ -45,6 +46,7 @@ const schema: z.ZodType<ServerFile> = keys({
   data: listOf(parsed(parsePath)),
   listen: parsed(splitAddress),
   http: parsed(parseServerHttp),
+  httpHidePaths: parsed(parseSwitch),
   log: parsed(parseLogLevel),
   degraded: parsed(parseSwitch),
   shards: parsed(parseShards),
