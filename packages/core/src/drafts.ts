@@ -9,6 +9,7 @@
  */
 import { assert } from "./assert.ts";
 import type { Name } from "./brand.ts";
+import { bucketFolder } from "./own-folders.ts";
 
 export type DraftKind = "clone" | "discard" | "restore" | "s3" | "site" | "sync";
 
@@ -33,7 +34,7 @@ export function isDraftName(name: string): boolean {
  * `directoryName` is the name of the directory that has the entry.
  */
 export function isDraftIn(directoryName: string | undefined, name: string): boolean {
-  return isDraftName(name) || (name === "uploads" && directoryName === ".cfs-s3");
+  return isDraftName(name) || (name === "uploads" && directoryName === bucketFolder);
 }
 
 /** Whether the path leads to a draft, or through one. */

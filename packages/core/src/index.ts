@@ -116,7 +116,15 @@ export { RecentMap } from "./recent-map.ts";
 export { traceContextBytes, traceIdBytes, traceOf, withoutTrace, withTrace } from "./trace-format.ts";
 export { currentSpan, endWith, spanning, tracing, withinSpan } from "./tracing.ts";
 export type { Span, SpanCounts, SpanFields, Tracer } from "./tracing.ts";
-export { gatewayFolders } from "./gateway-folders.ts";
+export {
+  bucketFolder,
+  gatewayFolders,
+  isReservedName,
+  isServiceFolderName,
+  serviceFolderOn,
+  serviceFolderRefusal,
+  siteFolders,
+} from "./own-folders.ts";
 export { isTenantGrant, shownGrant, tenantBehind, tenantGrant, tenantIdOf } from "./tenant-grant.ts";
 export { policyTable } from "./setting-table.ts";
 export type { PolicyName } from "./setting-table.ts";

@@ -54,6 +54,7 @@ import { HeldSpace } from "./snapshots/held-space.ts";
 import { Schedules } from "./snapshots/schedules.ts";
 import { SnapshotFolders } from "./snapshots/snapshot-folders.ts";
 import { changeSnapshotsIn, Snapshots } from "./snapshots/snapshots.ts";
+import { mustFitTenantQuota } from "./snapshots/tenant-space.ts";
 import { Views } from "./snapshots/views.ts";
 import { summaryOf } from "./summary.ts";
 import type { Summary } from "./summary.ts";
@@ -183,7 +184,7 @@ export class Engine {
     const { snapshots } = this;
     this.heldSpace = new HeldSpace({ shards, views, snapshots, clock });
     const trashPurger = new TrashPurger({ shards, views, capacity, trash: () => this.trash, clock, logger });
-    this.trash = new Trash({ shards, views, purger: trashPurger });
+    this.trash = new Trash({ shards, views, purger: trashPurger, quotas: () => this.quotas, clock });
     this.keep = new Keep({ shards, views, sharing, snapshots, usage: () => this.overview.usage, clock });
     this.trees = new Trees({ shards, views, snapshots, leases: this.keep.leases, clock });
     this.quotas = new Quotas({ shards, trees: this.trees, views, snapshots, sharing, sessions, clock, logger });
@@ -200,7 +201,7 @@ export class Engine {
 
     const { keep, feed, trash, schedules, heldSpace, savings, quotas, trees } = this;
     const summary = (countsLeases?: boolean): Summary =>
-      summaryOf({ shards, table, work, trashPurger, keep, inspection, sessions: sessions(), heldSpace, guard }, countsLeases);
+      summaryOf({ shards, table, work, trash, trashPurger, keep, inspection, sessions: sessions(), heldSpace, guard }, countsLeases);
     this.overview = new Overview({
       table,
       capacity,
@@ -245,6 +246,8 @@ export class Engine {
       views,
       read: () => listSchedules(shards.first.state),
       change: (change) => changeSnapshotsIn(shards.first, change),
+      rulesVersion: () => shards.first.state.superblock()?.rulesVersion ?? 1,
+      mustHaveSpace: (root) => mustFitTenantQuota(this, root),
       clock,
       logger,
     });
@@ -286,7 +289,8 @@ export class Engine {
       endSession: (clientId) => reclaimer.endSession(clientId),
       borrowCounts: (shard) => loans.borrow(shard),
       findPath: (ino) => this.paths.ofInode(ino, { entries: pathEntriesMax }),
-      findSnapshots: (directory) => snapshotFolders.of(directory),
+      findSnapshots: (directory, tenant) =>
+        tenant === undefined ? snapshotFolders.of(directory) : snapshotFolders.ofTenant(directory, tenant, this.shards.first.state),
       findStep: (cut, directory) => snapshotFolders.stepAt(cut, directory),
       holdView: async (cut) => this.snapshots.holds.answered(cut),
 

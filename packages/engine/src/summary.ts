@@ -19,6 +19,7 @@ export interface SummaryParts {
   readonly shards: Shards;
   readonly table: DriveTable;
   readonly work: SegmentWork;
+  readonly trash: { readonly excess: { readonly earlyBytes: number } };
   readonly trashPurger: { readonly earlyBytes: number };
   readonly keep: Pick<Keep, "retention" | "defaults">;
   readonly inspection: { readonly readCount: number };
@@ -104,7 +105,7 @@ export function summaryOf(parts: SummaryParts, countsLeases = true): Summary {
     healing: healer.progress,
     emptyDrives: healer.emptyAmong(drives.filter((drive) => !writable.has(drive))),
     slowDrives: drives.filter((drive) => table.segments.slow.has(drive)),
-    trash: { ...sumOfTrash(shards.list.map(trashSumsOf)), earlyBytes: parts.trashPurger.earlyBytes },
+    trash: { ...sumOfTrash(shards.list.map(trashSumsOf)), earlyBytes: parts.trashPurger.earlyBytes + parts.trash.excess.earlyBytes },
     retention: { ...parts.keep.retention.ownSums, overdueSec: parts.keep.defaults.overdueSec },
     problems: repairer.progress.problems.slice(0, problemsMax),
     mover: { ...parts.work.mover.figures, progress: parts.work.mover.progress },

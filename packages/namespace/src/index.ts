@@ -203,5 +203,7 @@ export { unallocatedBytes } from "./state/queries.ts";
 export { listInodeNumbers } from "./state/state-scans.ts";
 export { groupOfNew } from "./operations/make-node.ts";
 export { trashTimeUs } from "./trash/note-removal.ts";
+export { inheritedBytes, nameGrowthBytes, xattrGrowthBytes } from "./quotas/charges.ts";
+export { rulesWithFullCharges } from "./rules-version.ts";
 export { goesWithWork, isOwnWork, isStash, isVersionRecord, knowsDrafts, makesDraftOfFile, stashName } from "./drafts/draft-rules.ts";
 export { rulesWithClasses, rulesWithDiscards, rulesWithTenures } from "./rules-version.ts";

@@ -87,6 +87,8 @@ export const rulesWithStamps: number = 10;
 export const rulesWithLinkTrees: number = 11;
 /** The first version in which shards lend each other inode counts. */
 export const rulesWithLoans: number = 11;
+/** Quotas count large attributes, many names and the trash. A schedule can have `resumesMs`. */
+export const rulesWithFullCharges: number = 11;
 
 /** The first version with the list of the restores that servers run. */
 export const rulesWithRestoreJobs: number = 10;

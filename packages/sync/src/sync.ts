@@ -4,7 +4,7 @@
  * Invariants: a name is deleted only if a complete listing of the source lacks it. A run may end
  * at any point, and the next one reaches the same result.
  */
-import { CfsError, gatewayFolders, slicesOf } from "@cfs/core";
+import { CfsError, isServiceFolderName, slicesOf } from "@cfs/core";
 import { FileCopies } from "./file-copies.ts";
 import type { Pair } from "./file-copies.ts";
 import { isDirectory, isFile } from "./folder.ts";
@@ -16,7 +16,7 @@ import type { Fork, SyncOptions, SyncResult } from "./run.ts";
 import { SpaceRefusals } from "./space-refusals.ts";
 
 /** What cfs keeps at the top of a file system. It can be the only copy of somebody's data. */
-const ownFolders: readonly string[] = [".cfs-sites", ".cfs-conflicts", "lost+found", ...Object.values(gatewayFolders)];
+const isOwnFolder = (path: string): boolean => path === "lost+found" || isServiceFolderName(path);
 const pageNames = 128;
 const wholeBytesMax: number = 256 << 10;
 const batchBytes: number = 1 << 20;
@@ -72,7 +72,7 @@ class TreeWalk {
     const isFirstVisit = isNew || this.#retried === null;
     if (target !== null && options.deletes && isFirstVisit) {
       const kept = new Set(names);
-      const isExtra = (name: string): boolean => !kept.has(name) && !isAnyDraft(name) && !ownFolders.includes(target.path + name);
+      const isExtra = (name: string): boolean => !kept.has(name) && !isAnyDraft(name) && !isOwnFolder(target.path + name);
       // Freeing comes before growing.
       await this.#remove(target, [...present].filter(isExtra));
     }

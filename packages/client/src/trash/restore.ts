@@ -5,7 +5,7 @@
  * stay: an old lock file or journal would harm the program that owns the tree.
  * Invariant: nothing is replaced, and each step is whole. So the same command goes on after a stop.
  */
-import { CfsError, shownText } from "@cfs/core";
+import { CfsError, serviceFolderOn, shownText } from "@cfs/core";
 import type { ErrorCode, InodeNumber, Name } from "@cfs/core";
 import type { ListedTrash } from "@cfs/session/client";
 import { idOf, pathOf, shownPath } from "./user-trash.ts";
@@ -103,7 +103,7 @@ export class Restore {
     const wanted = pathOf(path);
     for await (const entry of this.#trash.entries({ path: id === null ? wanted : "" })) {
       if (id === null ? entry.path === wanted && wanted !== "" : idOf(entry) === id) newest.version = newer(newest.version, entry);
-      else if (isFillable && entry.path !== "") {
+      else if (isFillable && entry.path !== "" && !(await this.#isOfService(entry))) {
         deletes.add(entry);
         if (entry.isParentLive) newest.inside = newer(newest.inside, entry);
       }
@@ -114,6 +114,12 @@ export class Restore {
     throw new CfsError("NOT_FOUND", `your trash has no ${id === null ? shownPath(path) : `entry ${shownText(id)}`}`, {
       details: { next: "see what it has: cfs trash list; and which directories have a trash: cfs admin trash show" },
     });
+  }
+
+  /** What a service has deleted in its folder does not come back with the files around that. */
+  async #isOfService({ path }: ListedTrash): Promise<boolean> {
+    const folder = await serviceFolderOn(path.split("/").slice(1, -1) as Name[], (top) => this.#trash.isTop(top));
+    return folder !== null && folder.length > this.#request.path.length && (await this.#trash.find(folder)) !== null;
   }
 
   /** The usual case needs no search of the whole trash. */
@@ -187,12 +193,12 @@ export class Restore {
     const result = this.#result;
     for await (const entry of this.#trash.entries({ path })) {
       if (!entry.isParentLive || entry.path === path || entry.parent === previous || secondOf(entry) < this.#sinceSec) continue;
-      await this.#restoreIn((previous = entry.parent));
+      if (!(await this.#isOfService(entry))) await this.#restoreIn((previous = entry.parent));
     }
     // A directory can have had several turns, so what stays is counted anew.
     Object.assign(result, { olderCount: 0, takenCount: 0, refusedCount: 0 });
     for await (const entry of this.#trash.entries({ path })) {
-      if (!entry.isParentLive || entry.path === path) continue;
+      if (!entry.isParentLive || entry.path === path || (await this.#isOfService(entry))) continue;
       if (secondOf(entry) < this.#sinceSec) result.olderCount++;
       else if ((await this.#trash.child({ ino: entry.parent, kind: "directory" }, entry.name)) === null) result.refusedCount++;
       else result.takenCount++;

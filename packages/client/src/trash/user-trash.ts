@@ -5,7 +5,7 @@ import type { ListedTrash, SessionQueries, TrashPage, TrashQuery } from "@cfs/se
 import type { Attributes, CachedVfs, Caller, Entry, Invalidation } from "@cfs/vfs";
 
 export interface UserTrashParts {
-  readonly vfs: Pick<CachedVfs, "lookup" | "forget" | "makeNode" | "restore" | "whenDurable" | "onInvalidate">;
+  readonly vfs: Pick<CachedVfs, "liveTree" | "lookup" | "forget" | "makeNode" | "restore" | "whenDurable" | "onInvalidate">;
   readonly remote: Pick<SessionQueries, "askTrash">;
 }
 
@@ -73,6 +73,12 @@ export class UserTrash {
       at = child ?? (await whenMissing?.(at, name)) ?? null;
     }
     return at;
+  }
+
+  /** Whether services keep their folders in this directory. */
+  async isTop(names: readonly Name[]): Promise<boolean> {
+    const found = await this.find(names);
+    return found !== null && this.#parts.vfs.liveTree.isTop(found.ino);
   }
 
   #uncounted({ attributes }: Entry): Found {

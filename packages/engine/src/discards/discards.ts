@@ -3,15 +3,16 @@
  *
  * Invariant: one rename decides, and no check reads what lies below the directory.
  */
-import { CfsError, discardsInode, gatewayFolders, isDraftPath, rootInode, Serial } from "@cfs/core";
+import { bucketFolder, CfsError, discardsInode, isDraftPath, rootInode, Serial, serviceFolderOn } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { isCached, isKeptTop, isOwnWork, isStash, live, lostFoundNames, rulesWithDiscards } from "@cfs/namespace";
+import { isCached, isKeptTop, isStash, live, lostFoundNames, rulesWithDiscards } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { shownName } from "../check/paths.ts";
 import type { Quotas } from "../quotas/quotas.ts";
 import type { Snapshots } from "../snapshots/snapshots.ts";
 import { directoryAt, isAtOrBelow } from "../snapshots/view-paths.ts";
 import type { Directory } from "../snapshots/view-paths.ts";
+import { isTopAt } from "../trees/tops.ts";
 import { namePages } from "../walk/pages.ts";
 import { discardedName, DiscardSteps, placeOf } from "./discard-steps.ts";
 import type { DiscardStepsParts } from "./discard-steps.ts";
@@ -30,8 +31,6 @@ export interface Discarded {
   /** Where the tree lies until it is deleted. */
   readonly place: string;
 }
-
-const ownFolders: readonly string[] = Object.values(gatewayFolders);
 
 function refuse(code: CfsError["code"], problem: string, next: string): never {
   throw new CfsError(code, problem, { details: { next } });
@@ -94,15 +93,9 @@ export class Discards {
 
   /** The root has them, and so has the directory of each tenant. */
   async #isServiceFolder(names: readonly Name[]): Promise<boolean> {
-    const { shards, views } = this.#parts;
-    const tops = new Set([rootInode, ...[...shards.first.state.trust().tenants.values()].map(({ root }) => root)]);
-    let at: InodeNumber | undefined = rootInode;
-    for (const [level, name] of names.entries()) {
-      if (at === undefined) break;
-      if (tops.has(at) && (ownFolders.includes(name) || (level === names.length - 1 && lostFoundNames.includes(name)))) return true;
-      at = (await views.dirent(live, at, name))?.ino;
-    }
-    return false;
+    const isTop = (path: readonly Name[]): Promise<boolean> => isTopAt(this.#parts, path);
+    if ((await serviceFolderOn(names, isTop)) !== null) return true;
+    return lostFoundNames.includes(names.at(-1) as Name) && isTop(names.slice(0, -1));
   }
 
   async #mustAllow({ root, path }: Directory, inode: Inode): Promise<void> {
@@ -110,7 +103,7 @@ export class Discards {
     const shown = shownName(path);
     if (root === rootInode) refuse("NOT_PERMITTED", "the root of the file system cannot be discarded", "name a directory in it");
     const names = path.split("/").slice(1) as Name[];
-    const isOwn = isOwnWork({ ino: rootInode, uid: 0 }, names[0] as Name) || names.includes(".cfs-s3" as Name);
+    const isOwn = names.includes(bucketFolder as Name);
     if (isOwn || isDraftPath(path) || isStash(inode, names.at(-1) as Name) || (await this.#isServiceFolder(names)))
       refuse("NOT_PERMITTED", `${shown} belongs to cfs itself`, "use the command of the service that has made it");
     if (isCached(inode) && !isKeptTop(inode))

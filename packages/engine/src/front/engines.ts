@@ -144,7 +144,7 @@ export function followingPorts(engines: Engines): Omit<SessionPorts, "reader"> {
     endSession: (clientId) => engines.insist((ports) => ports.endSession(clientId)),
     borrowCounts: (shard) => engines.insist((ports) => ports.borrowCounts(shard)),
     findPath: (ino) => engines.insist((ports) => ports.findPath(ino)),
-    findSnapshots: (directory) => atCoordinator((ports) => ports.findSnapshots(directory)),
+    findSnapshots: (directory, tenant) => atCoordinator((ports) => ports.findSnapshots(directory, tenant)),
     findStep: (cut, directory) => engines.insist((ports) => ports.findStep(cut, directory)),
     holdView: (cut) => engines.insist((ports) => ports.holdView(cut)),
     watch: (query) => atCoordinator((ports) => ports.watch(query)),

@@ -220,6 +220,11 @@ export class Quotas implements QuotaPort {
     return (await this.#all.usages([this.#parts.trees.nestedIn(tree).map((id) => ({ kind: "directory", id }))]))[0] ?? noAmount;
   }
 
+  /** Also without a quota. */
+  async usageOfAccount({ kind, id }: Account): Promise<Amount> {
+    return kind === "directory" ? this.usageOf(id as InodeNumber) : ((await this.#all.usages([[{ kind, id }]]))[0] ?? noAmount);
+  }
+
   tooFullFor(accounts: readonly Account[], bytes: number): Promise<Account | null> {
     return this.#coordinator.quotaTooFull(accounts, bytes);
   }

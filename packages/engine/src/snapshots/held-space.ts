@@ -68,11 +68,11 @@ const restTimes = 19;
 
 const bytesOf = (extents: readonly Extent[]): number => extents.reduce((sum, { lengthBytes }) => sum + lengthBytes, 0);
 
-/** The versions of a region or of inline data that hold bytes. */
+/** The versions of a region, of inline data or of an attribute that hold bytes. */
 function measure(state: KvState, key: KvKey): Measured[] {
   const all = state.versions.marksOf(key).map(({ cut }) => ({ cut, version: state.versions.get({ cut, key }) }));
   const held = all.flatMap(({ cut, version }) => (typeof version === "string" ? [] : [{ cut, version }]));
-  if (key.startsWith("F"))
+  if (!key.startsWith("E"))
     return held.map(({ cut, version: { length } }) => ({ cut, key, lostBytes: length, ownBytes: length, shared: [], quotaBytes: length }));
   const none: Region = { extents: [] };
   const regions = [...held.map(({ version }) => regionOf(version)), state.region(ownerOfKey(key), parseRegionKey(key).index) ?? none];
@@ -196,8 +196,24 @@ export class HeldSpace {
       }
       yield { items, shard, unshown };
     }
+    if (state.trees.number > 0) yield* this.#countXattrs(shard, count, named);
     await this.#addShared(count, chunks, state);
     if (!this.walk.isClosed) this.#counts.set(shard, count);
+  }
+
+  /** Old values of attributes are no file data, so only the quota of a tenant counts them. */
+  async *#countXattrs(shard: Shard, { bytesByTenant }: Count, named: ReadonlyMap<number, Snapshot>): CountedPages {
+    const { state } = shard;
+    const list = (last: KvKey | null): Promise<KvKey[]> => listVersionedKeys(state, last === null ? "X" : keyAfter(last), "Y", keysPerPage);
+    for await (const { items } of pagesOf(keysPerPage, list)) {
+      for (const key of items) {
+        for (const one of measure(state, key)) {
+          const tenant = await this.#tenants.holderOf(state, one, named);
+          if (tenant !== 0) bytesByTenant.set(tenant, (bytesByTenant.get(tenant) ?? 0) + one.quotaBytes);
+        }
+      }
+      yield { items, shard, unshown: [] };
+    }
   }
 
   async #addShared(count: Count, chunks: SharedChunks, state: KvState): Promise<void> {

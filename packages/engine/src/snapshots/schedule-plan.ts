@@ -17,8 +17,22 @@ export function madeBy<One extends Made>({ root }: Schedule, all: readonly One[]
 }
 
 /** Periods count from 1970, so hours and days begin as in UTC. A missed one is not made up for. */
-export function isDue({ everyMs }: Schedule, timesMs: readonly number[], nowMs: number): boolean {
+export function isDue({ everyMs, resumesMs = 0 }: Schedule, timesMs: readonly number[], nowMs: number): boolean {
+  // A moment that is further away comes from a wrong clock, and must not stop the schedule.
+  if (nowMs - (nowMs % everyMs) < resumesMs && resumesMs - nowMs <= everyMs) return false;
   return !timesMs.some((timeMs) => Math.floor(timeMs / everyMs) === Math.floor(nowMs / everyMs));
+}
+
+/**
+ * A longer period can begin at once, and its snapshot would push the oldest one out. So the new
+ * schedule waits until the old one would have been due, and no snapshot goes sooner than before.
+ */
+export function succeeding(old: Schedule | undefined, next: Schedule, all: readonly Made[]): Schedule {
+  const lastMs = madeBy(next, all).at(-1)?.timeMs;
+  if (old === undefined || lastMs === undefined || next.everyMs < old.everyMs) return next;
+  const { everyMs, resumesMs = 0 } = old;
+  if (lastMs < resumesMs) return { ...next, resumesMs };
+  return next.everyMs === everyMs ? next : { ...next, resumesMs: lastMs - (lastMs % everyMs) + everyMs };
 }
 
 /** The newest ones stay, the first one of each of the last days that have one, and locked ones. */

@@ -2,8 +2,9 @@
 import { CfsError, inodeNumber, rootInode, silentLogger } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
-import { snapshotsMax } from "@cfs/namespace";
+import { rulesVersionMax, snapshotsMax } from "@cfs/namespace";
 import type { Inode, Schedule, Snapshot } from "@cfs/namespace";
+import fc from "fast-check";
 import { expect, test } from "vitest";
 import { Schedules } from "./schedules.ts";
 import type { SchedulesParts } from "./schedules.ts";
@@ -20,6 +21,7 @@ class Bed {
   readonly clock = new ManualClock({ startMs: Date.UTC(2027, 0, 1, 0, 30) });
   /** How wrong the wall clock is. */
   skewMs = 0;
+  isOverQuota = false;
   schedules = this.started();
   #cut = 0;
 
@@ -67,6 +69,10 @@ class Bed {
         wallTime: () => ({ sec: Math.floor(this.#nowMs() / 1000), nsec: 0 }),
         monotonicMs: () => this.clock.monotonicMs(),
         after: () => expect.unreachable(),
+      },
+      rulesVersion: () => rulesVersionMax,
+      mustHaveSpace: async () => {
+        if (this.isOverQuota) throw new CfsError("NO_SPACE", "over quota");
       },
       logger: silentLogger,
     });
@@ -186,4 +192,35 @@ test.each([0, hourMs])("the forecast is what a schedule deletes when it is set a
   await bed.schedules.set({ ...schedule, keepCount: 2 });
   await bed.schedules.step();
   expect(before.filter((one) => !bed.all.includes(one))).toHaveLength(count);
+});
+
+test("no series of longer periods makes a snapshot sooner, also across restarts, and the schedule goes on", () =>
+  fc.assert(
+    fc.asyncProperty(fc.array(fc.tuple(fc.nat(600_000), fc.nat(hourMs)), { maxLength: 30, size: "max" }), async (changes) => {
+      const [changed, untouched] = [new Bed(), new Bed()];
+      const schedule = { root: data, path: "/data", everyMs: hourMs, keepCount: 999, keepDailyCount: 0 };
+      for (const bed of [changed, untouched]) await bed.schedules.set({ ...schedule }).then(() => bed.run(0));
+      for (const [moreMs, waitMs] of changes) {
+        schedule.everyMs += moreMs;
+        await changed.schedules.set({ ...schedule });
+        changed.schedules = changed.started();
+        for (const bed of [changed, untouched]) await bed.run(0).then(() => bed.clock.advance(waitMs));
+        expect(changed.all.length).toBeLessThanOrEqual(untouched.all.length);
+      }
+      const count = changed.all.length;
+      changed.clock.advance(2 * schedule.everyMs);
+      expect(await changed.run(0)).toHaveLength(count + 1);
+    }),
+    { seed: 1, numRuns: 200 },
+  ));
+
+test("over its quota a schedule warns and keeps what it has, until a lower count frees space", async () => {
+  const bed = await scheduled();
+  const before = await bed.run(2);
+  bed.isOverQuota = true;
+  expect([await bed.run(9), bed.schedules.warnings]).toEqual([before, [expect.stringContaining("over quota")]]);
+  await bed.schedules.set({ ...hourly, root: data, path: "/data", keepCount: 1, keepDailyCount: 0 });
+  expect(await bed.run(0)).toEqual(before.slice(-1));
+  bed.isOverQuota = false;
+  expect([await bed.run(0.5), bed.schedules.warnings]).toEqual([["01-01-120000"], []]);
 });

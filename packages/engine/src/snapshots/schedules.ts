@@ -4,10 +4,10 @@
  */
 import { CfsError, isDefect, nameByTime, rootInode, Serial } from "@cfs/core";
 import type { Clock, InodeNumber, Logger } from "@cfs/core";
-import { live, snapshotsMax } from "@cfs/namespace";
+import { live, rulesWithFullCharges, snapshotsMax } from "@cfs/namespace";
 import type { Schedule, Snapshot, SnapshotChange } from "@cfs/namespace";
 import { shownName } from "../check/paths.ts";
-import { expiredAtOnce, expiredOf, isDue, madeBy, replacedNext } from "./schedule-plan.ts";
+import { expiredAtOnce, expiredOf, isDue, madeBy, replacedNext, succeeding } from "./schedule-plan.ts";
 import type { Snapshots } from "./snapshots.ts";
 import { successorOf } from "./view-paths.ts";
 import { ViewTree } from "./view-tree.ts";
@@ -19,6 +19,9 @@ export interface SchedulesParts {
   /** The records in the first shard. */
   readonly read: () => Promise<readonly Schedule[]>;
   readonly change: (change: SnapshotChange) => Promise<unknown>;
+  readonly rulesVersion: () => number;
+  /** Throws if the directory may get no further snapshot. Those that it has then stay. */
+  readonly mustHaveSpace: (root: InodeNumber) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -95,15 +98,20 @@ export class Schedules {
   set(schedule: Schedule): Promise<void> {
     return this.#turns.run(async () => {
       const replaced = (await this.list()).filter(({ root, path }) => root !== schedule.root && path === schedule.path);
-      await this.#change(schedule.root, schedule);
+      await this.#change(schedule.root, await this.#succeeding(schedule));
       for (const { root } of replaced) await this.#change(root, null);
     });
+  }
+
+  async #succeeding(schedule: Schedule): Promise<Schedule> {
+    const old = (await this.#all()).find(({ root }) => root === schedule.root);
+    return succeeding(old, schedule, await this.#parts.snapshots.list());
   }
 
   /** How many snapshots `set` would delete. */
   async expiredCountOf(schedule: Schedule): Promise<number> {
     const { snapshots, clock } = this.#parts;
-    return expiredAtOnce(schedule, await snapshots.list(), clock.wallTime().sec * 1000).length;
+    return expiredAtOnce(await this.#succeeding(schedule), await snapshots.list(), clock.wallTime().sec * 1000).length;
   }
 
   /** Its snapshots stay. */
@@ -113,7 +121,9 @@ export class Schedules {
 
   async #change(root: InodeNumber, schedule: Schedule | null): Promise<void> {
     const others = (await this.#all()).filter((one) => one.root !== root);
-    await this.#parts.change(schedule === null ? { kind: "unschedule", root } : { kind: "schedule", schedule });
+    // Servers of older releases cannot read the moment, so beside them it stays in memory.
+    const stored = schedule === null || this.#parts.rulesVersion() >= rulesWithFullCharges ? schedule : { ...schedule, resumesMs: 0 };
+    await this.#parts.change(stored === null ? { kind: "unschedule", root } : { kind: "schedule", schedule: stored });
     this.#known = schedule === null ? others : [...others, schedule];
     this.#failures.delete(root);
     this.#madeMs.delete(root);
@@ -149,8 +159,15 @@ export class Schedules {
     const timesMs = madeBy(schedule, await snapshots.list()).map(({ timeMs }) => timeMs);
     if (isDue(schedule, [...timesMs, this.#madeMs.get(schedule.root) ?? Number.NaN], nowMs)) {
       if (await this.#passOn(schedule)) return;
+      // A lower count must free space also while the schedule gets no further snapshot.
+      await this.#parts.mustHaveSpace(schedule.root).catch((reason: unknown) => this.#expire(schedule).then(() => Promise.reject(reason)));
       await this.#make(schedule, nowMs);
     }
+    await this.#expire(schedule);
+  }
+
+  async #expire(schedule: Schedule): Promise<void> {
+    const { snapshots } = this.#parts;
     for (const { name, cut } of expiredOf(schedule, await snapshots.list())) if (!this.#isClosed) await snapshots.remove(name, cut);
   }
 
@@ -160,7 +177,7 @@ export class Schedules {
     const path = lastPathOf(schedule, await snapshots.list());
     const root = await successorOf(views, { root: schedule.root, path });
     if (root === null) return false;
-    if (!(await this.#all()).some((one) => one.root === root)) await this.#change(root, { ...schedule, root, path });
+    if (!(await this.#all()).some((one) => one.root === root)) await this.#change(root, { ...schedule, root, path, resumesMs: 0 });
     await this.#change(schedule.root, null);
     logger.warn("a schedule goes on with a new directory; the snapshots of the deleted one stay until you delete them", {
       path: shownName(path),

@@ -8,7 +8,7 @@
 import { CfsError, RecentMap, rootInode, unless } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { live } from "@cfs/namespace";
-import type { Snapshot } from "@cfs/namespace";
+import type { KvState, Snapshot } from "@cfs/namespace";
 import type { Snapshots } from "./snapshots.ts";
 import { isDeleted } from "./view-paths.ts";
 import { ViewTree } from "./view-tree.ts";
@@ -47,6 +47,17 @@ export class SnapshotFolders {
     const path = others.length === 0 ? null : await this.#pathOf(directory);
     const byPath = path === null ? [] : await this.#follow(path, await this.#near(path, others));
     return [...same.map((snapshot) => ({ ...snapshot, ino: directory })), ...byPath].sort((one, other) => one.cut - other.cut);
+  }
+
+  /** Only those that the tenant can open. Somebody else may have had its path or its directory. */
+  async ofTenant(directory: InodeNumber, root: InodeNumber, first: Pick<KvState, "trees" | "trust">): Promise<Shown[]> {
+    const sinceMs = ([...first.trust().tenants.values()].find((one) => one.root === root)?.createdSec ?? Infinity) * 1000;
+    const own: Shown[] = [];
+    for (const shown of await this.of(directory)) {
+      const then = shown.timeMs < sinceMs ? null : await unless(["STALE_HANDLE"], () => this.#parts.views.inode(shown.cut, shown.ino));
+      if (first.trees.isWithin(then?.tree, root)) own.push(shown);
+    }
+    return own;
   }
 
   #pathOf(directory: InodeNumber): Promise<string | null> {

@@ -116,3 +116,22 @@ test.each([[[]], [[{ root: rootInode, path: "/", keepMs: 1_000 }]]])(
     expect([await leftAt(10), await leftAt(110), await leftAt(111)]).toEqual(["a", "a", ""]);
   },
 );
+
+test("the trash beyond a quota goes before older entries of others, and both make an event", async () => {
+  await using bed = await EngineBed.start({ shardCount: 4 });
+  const { quotas, trash } = bed.engine;
+  const events: string[] = [];
+  trash.excess.onEarlyPurge = (text) => events.push(text);
+  const parent = await bed.makeDirectory("team");
+  const [account, limit] = [{ kind: "directory", id: parent } as const, { hard: fileBytes, soft: 0, overSinceSec: 0 }];
+  await quotas.set(account, "/team", () => ({ ...account, bytes: limit, inodes: limit, graceSec: 0 }));
+  const { discard, leftAt, capacity } = await withTrash(bed);
+  await discard("other");
+  for (const [at, label] of ["a", "b", "c"].entries()) await discard(label, { parent, shard: 3 - at });
+  expect(await leftAt(10)).toBe("other a b c");
+  Object.assign(capacity, { availableBytes: shortBytes - fileBytes, report: driveWith(170) });
+  expect(await leftAt(11)).toBe("other c");
+  capacity.availableBytes = 0;
+  expect(await leftAt(12)).toBe("");
+  expect(events).toEqual([expect.stringContaining("/team exceed its quota"), expect.stringContaining("space is short")]);
+});

@@ -18,14 +18,16 @@ import type { Views } from "../snapshots/views.ts";
 import { pagesOf } from "../walk/pages.ts";
 import { nearestSetting } from "../walk/upwards.ts";
 import { Walk } from "../walk/walk.ts";
+import { freeingMs } from "./trash-excess.ts";
+import type { Pressure, TrashExcess } from "./trash-excess.ts";
 import { changeTrashIn } from "./trash-shards.ts";
 
 export interface TrashPurgerParts {
-  readonly shards: Pick<Shards, "list">;
+  readonly shards: Pick<Shards, "list" | "count">;
   readonly views: Pick<Views, "inode">;
   readonly capacity: Pick<Capacity, "availableBytes" | "report">;
   /** It is built later. */
-  readonly trash: () => { hasTier(): Promise<boolean>; lastNameOf: LastNameOf };
+  readonly trash: () => { hasTier(): Promise<boolean>; lastNameOf: LastNameOf; readonly excess: TrashExcess };
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -37,8 +39,8 @@ const shortShare = 0.05;
 const shortBytesMin = 64 << 20;
 /** A drive is tight when it has less than this share above its reserve. */
 const tightShare = 0.1;
-/** The reclaimer needs so long to turn purged bytes into free space. */
-const freeingMs = 15_000;
+/** Space is low at so many times these marks. That is before the status warns. */
+const lowTimes = 4;
 
 /** Work gets an entry if it lies below a directory of another shard, or by older rules. */
 async function isWork({ state }: Shard, places: WorkPlaces, { ino, parent, name }: TrashId): Promise<boolean> {
@@ -79,6 +81,7 @@ export class TrashPurger {
       this.#shrinkAtMs = clock.monotonicMs() + 4 * freeingMs;
       this.earlyBytes += bytes;
       logger.warn("a file of another site needs space, so the oldest files of the trash were purged before their time", { bytes });
+      await this.#parts.trash().excess.reportShort();
     });
   }
 
@@ -88,6 +91,7 @@ export class TrashPurger {
       const pages = pagesOf(trashItemsMax, () => this.#listDue(shard));
       await this.walk.run({ pages, step: ({ items }) => this.#workOn(shard, items), pagesMax });
     }
+    await this.#takeExcess();
     if (used.length > 0) await this.#makeRoom(used);
   }
 
@@ -123,32 +127,46 @@ export class TrashPurger {
   }
 
   /** Drives that are away also make space short. That passes, and must not cost the trash. */
-  #lackingBytes(): number {
-    const { shards, capacity, clock } = this.#parts;
+  #lackingBytes(pressure: Pressure): number {
+    const times = pressure === "low" ? lowTimes : 1;
+    const { shards, capacity } = this.#parts;
     const sum = (name: "allocatedBytes" | "reservedBytes"): number =>
       shards.list.reduce((total, { state }) => total + state.usage()[name], 0);
     const { availableBytes, report } = capacity;
-    const isTight = report.drives.some(({ freeBytes, reserveBytes, totalBytes }) => freeBytes - reserveBytes < tightShare * totalBytes);
+    const isTight = report.drives.some(
+      ({ freeBytes, reserveBytes, totalBytes }) => freeBytes - reserveBytes < times * tightShare * totalBytes,
+    );
     if (!isTight && sum("reservedBytes") <= availableBytes) return 0;
-    if (clock.monotonicMs() >= this.#freeing.untilMs) this.#freeing = { bytes: 0, untilMs: clock.monotonicMs() + freeingMs };
     const empty = computeCapacity(report.drives.map((one) => ({ ...one, device: one.drive, freeBytes: one.totalBytes, preparedBytes: 0 })));
     // With clones and compression, files have many more bytes than the drives.
-    const spaceBytes = Math.min(availableBytes + sum("allocatedBytes"), empty.freeBytes);
-    return Math.max(shortBytesMin, shortShare * spaceBytes) - availableBytes - this.#freeing.bytes;
+    // For low space one node speaks for all, so its shards stand for those of the others.
+    const fileBytes = sum("allocatedBytes") * (pressure === "low" ? shards.count / shards.list.length : 1);
+    const spaceBytes = Math.min(availableBytes + fileBytes, empty.freeBytes);
+    return times * Math.max(shortBytesMin, shortShare * spaceBytes) - availableBytes;
+  }
+
+  async #takeExcess(): Promise<void> {
+    const trash = this.#parts.trash();
+    const lackingBytes = trash.excess.isWatching ? this.#lackingBytes("low") : 0;
+    if (lackingBytes > 0 && !(await trash.hasTier())) await trash.excess.takeBack(lackingBytes, "low");
   }
 
   /** Each shard gives its share, from the entries that would expire first. */
   async #makeRoom(shards: readonly Shard[]): Promise<void> {
     const heldBytes = shards.reduce((sum, { state }) => sum + state.trash.sums.heldBytes, 0);
-    const lackingBytes = heldBytes === 0 ? 0 : this.#lackingBytes();
+    const trash = this.#parts.trash();
+    if (this.#parts.clock.monotonicMs() >= this.#freeing.untilMs) this.#freeing.bytes = 0;
+    const shortBytes = heldBytes === 0 ? 0 : this.#lackingBytes("short") - this.#freeing.bytes;
     // A tier makes room by eviction, and a purge of evicted files would free nothing.
-    if (lackingBytes <= 0 || (await this.#parts.trash().hasTier())) return;
+    if (shortBytes <= 0 || (await trash.hasTier())) return;
+    const lackingBytes = shortBytes - (await trash.excess.takeBack(shortBytes, "short"));
     let bytes = 0;
     for (const shard of shards) bytes += await this.#purgeOldest(shard, (lackingBytes * shard.state.trash.sums.heldBytes) / heldBytes);
     if (bytes === 0) return;
     this.#freeing = { bytes: this.#freeing.bytes + bytes, untilMs: this.#parts.clock.monotonicMs() + freeingMs };
     this.earlyBytes += bytes;
     this.#parts.logger.warn("space is short, so the oldest files of the trash were purged before their time", { bytes });
+    await trash.excess.reportShort();
   }
 
   /** Returns the bytes that it has given up. Directories and empty files stay. */

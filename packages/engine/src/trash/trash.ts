@@ -12,14 +12,15 @@ import type { ListedTrash, TrashPage, TrashPort, TrashQuery } from "@cfs/session
 import type { Shards } from "../shards/shards.ts";
 import { successorOf } from "../snapshots/view-paths.ts";
 import type { Views } from "../snapshots/views.ts";
+import { TrashExcess } from "./trash-excess.ts";
+import type { TrashExcessParts } from "./trash-excess.ts";
 import { TrashPaths } from "./trash-paths.ts";
 import type { TrashPurger } from "./trash-purger.ts";
 import { changeTrashIn, TrashShards } from "./trash-shards.ts";
 import type { Scanned } from "./trash-shards.ts";
 
-export interface TrashParts {
+export interface TrashParts extends TrashExcessParts {
   readonly views: Views;
-  readonly shards: Shards;
   readonly purger: Pick<TrashPurger, "round" | "shrink">;
 }
 
@@ -32,6 +33,7 @@ const replacedRoundsMax = 240;
 const lastName = "\xff".repeat(nameBytesMax) as Name;
 
 export class Trash implements TrashPort {
+  readonly excess: TrashExcess;
   readonly #shards: Shards;
   readonly #all: TrashShards;
   readonly #views: Views;
@@ -41,7 +43,9 @@ export class Trash implements TrashPort {
   /** By deleted directory: for how many rounds it has had a successor. */
   #replacedRounds = new Map<InodeNumber, number>();
 
-  constructor({ shards, views, purger }: TrashParts) {
+  constructor(parts: TrashParts) {
+    const { shards, views, purger } = parts;
+    this.excess = new TrashExcess(parts);
     this.#shards = shards;
     this.#views = views;
     this.#all = new TrashShards(shards, purger);
@@ -87,7 +91,9 @@ export class Trash implements TrashPort {
     const { heldBytes } = await this.sums();
     // Nodes of older releases do not know the call.
     const isKnown = (this.#shards.first.state.superblock()?.rulesVersion ?? 1) >= rulesWithTrashShrink;
-    if (isKnown && bytes > 0 && heldBytes >= bytes && !(await this.hasTier())) await this.#all.shrink(bytes / heldBytes);
+    if (!isKnown || bytes <= 0 || heldBytes < bytes || (await this.hasTier())) return;
+    const restBytes = bytes - (await this.excess.takeBack(bytes, "short"));
+    if (restBytes > 0) await this.#all.shrink(restBytes / heldBytes);
   }
 
   /** Afterwards the entries so far do not depend on the settings any more. */

@@ -1,6 +1,7 @@
 /** The usage of each tree, user and group equals a recount, and their records can be read. */
 import * as keys from "../format/keys.ts";
 import { decodeInode } from "../format/record-format.ts";
+import { chargedBytes } from "../quotas/charges.ts";
 import { amountCodec, quotaCodec } from "../quotas/quota-format.ts";
 import { accountName, noAmount } from "../quotas/quota-records.ts";
 import type { Account, Amount } from "../quotas/quota-records.ts";
@@ -21,7 +22,7 @@ async function recount(run: CheckRun): Promise<Counted> {
       if (inode.isOwnerCharged === true) accounts.push({ kind: "user", id: inode.uid }, { kind: "group", id: inode.gid });
       for (const account of accounts) {
         const { bytes, inodes } = counted.get(accountName(account)) ?? noAmount;
-        counted.set(accountName(account), { account, bytes: bytes + inode.allocatedBytes, inodes: inodes + 1 });
+        counted.set(accountName(account), { account, bytes: bytes + chargedBytes(inode), inodes: inodes + 1 });
       }
     }
   }

@@ -5,6 +5,8 @@ import { shardKeyCount } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import * as keys from "../format/keys.ts";
 import { decodeInode } from "../format/record-format.ts";
+import { accountName } from "../quotas/quota-records.ts";
+import type { Account } from "../quotas/quota-records.ts";
 import { restoreJobsCodec, trashEntryCodec, trashHoldCodec, trashSettingsCodec, trashSumsCodec } from "../trash/trash-format.ts";
 import type { TrashHold, TrashSums } from "../trash/trash-records.ts";
 import type { CheckRun } from "./check.ts";
@@ -56,7 +58,34 @@ async function checkHolds(run: CheckRun, isMine: (ino: number) => boolean): Prom
   return heldBytes;
 }
 
+async function checkShares(run: CheckRun): Promise<void> {
+  const none: TrashSums = { entryCount: 0, heldBytes: 0 };
+  const differences = new Map<string, TrashSums>();
+  const add = (account: Account, sums: TrashSums, sign: number): void => {
+    const { entryCount, heldBytes } = differences.get(accountName(account)) ?? none;
+    differences.set(accountName(account), {
+      entryCount: entryCount + sign * sums.entryCount,
+      heldBytes: heldBytes + sign * sums.heldBytes,
+    });
+  };
+  // Another pass reports holds that cannot be read.
+  const quiet = { ...run, report: (): void => undefined };
+  for await (const page of pagesOf(run.kv, "t"))
+    for (const hold of page.flatMap((record) => decodeOr(quiet, record, trashHoldCodec.decode) ?? []))
+      for (const account of hold.accounts ?? []) add(account, hold, -1);
+  for await (const page of pagesIn(run.kv, keys.trashShareRange)) {
+    for (const record of page) {
+      const account = keys.parseQuotaUsageKey(record.key);
+      if (account !== null) add(account, decodeOr(run, record, trashSumsCodec.decode) ?? none, 1);
+    }
+  }
+  for (const [name, { entryCount, heldBytes }] of differences)
+    if (entryCount !== 0 || heldBytes !== 0)
+      run.report("trash", name, `its sums differ from a recount by ${entryCount} entries and ${heldBytes} bytes`);
+}
+
 export async function checkTrash(run: CheckRun): Promise<void> {
+  await checkShares(run);
   recordAt(run, keys.restoreJobsKey, restoreJobsCodec.decode);
   recordAt(run, keys.trashSettingsKey, trashSettingsCodec.decode);
   const counted = { entryCount: await checkExpiries(run), heldBytes: 0 };

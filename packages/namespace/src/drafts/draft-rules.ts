@@ -3,7 +3,7 @@
  *
  * Only names and owners decide. A server knows the name of a directory from its home.
  */
-import { gatewayFolders, isDraftName, isOldDraftName, rootInode } from "@cfs/core";
+import { bucketFolder, gatewayFolders, isDraftName, isOldDraftName, rootInode, siteFolders } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import type { Rename } from "../commands.ts";
 import { rulesWithDrafts } from "../rules-version.ts";
@@ -12,7 +12,7 @@ import type { ContentState } from "../state/state.ts";
 
 const renameExchange = 2;
 const stashPattern = /^\.cfs-restore-\d+$/;
-const stateOfRoot: readonly string[] = [".cfs-sites", ".cfs-conflicts", gatewayFolders.nfsGateways];
+const stateOfRoot: readonly string[] = [siteFolders.state, siteFolders.conflicts, gatewayFolders.nfsGateways];
 /** Beside these lie the versions of objects, which are data of users. */
 const stateOfBucket: readonly string[] = ["uploads", "keys", "locks"];
 
@@ -30,7 +30,7 @@ export function makesDraftOfFile({ name, newName, flags }: Pick<Rename, "name" |
 }
 
 function isBucketFolder({ home, uid }: Pick<Inode, "uid" | "home">): boolean {
-  return home?.name === ".cfs-s3" && uid === 0;
+  return home?.name === bucketFolder && uid === 0;
 }
 
 /** The entry is a draft, or state that a service of cfs keeps changing. So is all below it. */

@@ -288,7 +288,13 @@ test("a stored inode keeps who is charged for it, and the second count of its na
   const place = fc.record({ directory: arbitrary.inodeNumbers, tree: arbitrary.inodeNumbers, nameCount: fc.integer({ min: 1 }) });
   const links = fc.record({ places: fc.array(place), restTree: arbitrary.inodeNumbers, isRestMixed: fc.boolean() });
   const charges = fc.record(
-    { tree: arbitrary.inodeNumbers, isOwnerCharged: fc.constant(true as const), nameCount: fc.integer({ min: 2 }), links },
+    {
+      tree: arbitrary.inodeNumbers,
+      isOwnerCharged: fc.constant(true as const),
+      xattrChargeBytes: fc.nat(),
+      links,
+      nameCount: fc.integer({ min: 2 }),
+    },
     { requiredKeys: [] },
   );
   const property = fc.property(ofSnapshots.storedInodes, charges, (inode, charged) => {

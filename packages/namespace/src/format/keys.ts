@@ -18,6 +18,7 @@
  *                                                         r|ino8         schedule of snapshots
  *     t|ino8               the trash holds the inode      w|0, w|1       its settings, its sums
  *     u|dir8|-time8|-ino8|name  entry of the trash        w|2|end8|time8|key  when it expires
+ *     w|4|kind1|id8        the trash of an account        w|5|kind1|id8|key of w|2  its entries
  *     W|0, W|1|page8       feed: its head, its items      W|3|id8, W|4   a batch, the newest one
  *     W|2|ino8|number8     a directory before that item   f|0, f|1       its settings, the webhooks
  *     x|0, x|1|ino8        table of trees: head, a tree   x|2|ino8       the walk of a directory
@@ -236,6 +237,19 @@ export function parseTrashEntryKey(key: KvKey): TrashId {
 /** Entries that expire together sort from the oldest, because a lack of space takes the first. */
 export function expiryKey(expiresMs: number, id: TrashId): KvKey {
   return `${expiryRange.begin}${big8(expiresMs)}${big8(id.timeUs)}${trashEntryKey(id)}`;
+}
+
+export const trashShareRange: { begin: KvKey; end: KvKey } = { begin: "w\x04", end: "w\x05" };
+
+/** `parseQuotaUsageKey` reads it too. */
+export function trashShareKey(account: Account): KvKey {
+  return `${trashShareRange.begin}${accountPart(account)}`;
+}
+
+/** Each key is `begin` and an `expiryKey`. */
+export function accountExpiryRange(account: Account): { begin: KvKey; end: KvKey } {
+  const begin = `w\x05${accountPart(account)}`;
+  return { begin, end: `${begin}\xff` };
 }
 
 export function parseExpiryKey(key: KvKey): { expiresMs: number; id: TrashId } {

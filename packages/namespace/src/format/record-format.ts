@@ -12,6 +12,7 @@
  * times the inode flags.
  * The store adds | born v | home's directory v, or 0 | its name | if the inode has either. Mounts never get them.
  * An inode that is charged has these three, and then | counts for its owners 1 | tree v, or 0 |.
+ * With 2 added to the first of these, | xattrChargeBytes v | follows the tree.
  * An inode with a second count of its names has these five, and then | nameCount v |.
  * An inode that lists its links has these six, with 0 for no second count, and then
  * | count v | directory v, tree v, names v … | tree of the rest v | the rest is mixed 1 |.
@@ -105,13 +106,15 @@ export function writeInode(writer: ByteWriter, inode: Inode, withInline: boolean
 export function encodeInode(inode: Inode): Uint8Array {
   writeInode(shared.begin(), inode, false);
   const { born = 0, home, tree, links, nameCount = links && 0 } = inode;
-  const hasCharges = tree !== undefined || inode.isOwnerCharged === true || nameCount !== undefined;
+  const charges = (inode.isOwnerCharged === true ? 1 : 0) | (inode.xattrChargeBytes === undefined ? 0 : 2);
+  const hasCharges = tree !== undefined || charges > 0 || nameCount !== undefined;
   if (born > 0 || home !== undefined || hasCharges)
     shared
       .varint(born)
       .varint(home?.parent ?? 0)
       .latin1(home?.name ?? "");
-  if (hasCharges) shared.u8(inode.isOwnerCharged === true ? 1 : 0).varint(tree ?? 0);
+  if (hasCharges) shared.u8(charges).varint(tree ?? 0);
+  if (inode.xattrChargeBytes !== undefined) shared.varint(inode.xattrChargeBytes);
   if (nameCount !== undefined) shared.varint(nameCount);
   if (links !== undefined) writeLinks(shared, links);
   return shared.take();
@@ -212,9 +215,10 @@ export function decodeInode(bytes: Uint8Array): Inode {
     const [born, parent, name] = [reader.varint(), reader.varint() as InodeNumber, reader.latin1() as Name];
     if (born > 0) inode.born = born;
     if (parent > 0) inode.home = { parent, name };
-    const [forOwners, tree] = reader.remaining > 0 ? [reader.u8(), reader.varint() as InodeNumber] : [0, 0 as const];
-    if (forOwners > 1) corrupt("an inode has an unknown field");
-    if (forOwners === 1) inode.isOwnerCharged = true;
+    const [charges, tree] = reader.remaining > 0 ? [reader.u8(), reader.varint() as InodeNumber] : [0, 0 as const];
+    if (charges > 3) corrupt("an inode has an unknown field");
+    if ((charges & 1) !== 0) inode.isOwnerCharged = true;
+    if ((charges & 2) !== 0) inode.xattrChargeBytes = reader.varint();
     if (tree !== 0) inode.tree = tree;
     const nameCount = reader.remaining > 0 ? reader.varint() : 0;
     if (nameCount > 0) inode.nameCount = nameCount;

@@ -7,6 +7,7 @@
  * Only the shard of the inode does this. Invariant: in doubt the higher count wins. That can leave
  * a file without a name, which fsck reconnects.
  */
+import { chargeNames } from "../quotas/charges.ts";
 import { rulesWithLinkWitness } from "../rules-version.ts";
 import type { Inode } from "../state/records.ts";
 import type { ContentState, State } from "../state/state.ts";
@@ -42,6 +43,7 @@ export function confirmLinks(state: State, inode: Inode, leaving: Home | null): 
 
 /** The link count has changed, and the inode has been announced as changing. */
 export function witnessLinks(state: State, inode: Inode): void {
+  chargeNames(state, inode);
   if (inode.nlink >= 2 && witnessingContent(state, inode) !== null) inode.nameCount = inode.nlink;
   else if (inode.nameCount !== undefined) inode.nameCount = undefined;
 }

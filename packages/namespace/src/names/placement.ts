@@ -6,7 +6,7 @@
  * operation needs one shard only. Two levels near the root are spread, and so is one
  * directory in 256 elsewhere: else a large tree would stay in one shard.
  */
-import { gatewayFolders, rootInode, shardKeyOf } from "@cfs/core";
+import { bucketFolder, gatewayFolders, rootInode, shardKeyOf } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { Inode } from "../state/records.ts";
 import type { ContentState } from "../state/state.ts";
@@ -22,7 +22,7 @@ const moveEvery = 256;
 const roundStep = 4_451;
 
 /** A whole gateway or bucket waits while one of these is dark, so they stay with their parent. */
-const unspreadNames: ReadonlySet<string> = new Set([...Object.values(gatewayFolders), ".cfs-s3"]);
+const unspreadNames: ReadonlySet<string> = new Set([...Object.values(gatewayFolders), bucketFolder]);
 
 export interface Placement {
   /** 1 to `shardCountMax`; fixed when the file system is made. */

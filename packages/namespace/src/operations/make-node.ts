@@ -14,6 +14,7 @@ import { nameCame } from "../effects.ts";
 import { cacheName, isCached, markValue } from "../keep/cache-marks.ts";
 import { nameError, targetBytesMax } from "../names/names.ts";
 import { done, fail } from "../outcome.ts";
+import { recountXattrs } from "../quotas/charges.ts";
 import { newInode, type NewInode, noNames } from "../state/new-inode.ts";
 import type { Inode } from "../state/records.ts";
 import type { ApplyContext, ContentState, Outcome, State } from "../state/state.ts";
@@ -142,6 +143,7 @@ export function makeNode(state: State, command: MakeNode, context: ApplyContext)
   if (isCached(parent)) state.setXattr(ino, cacheName, markValue);
   if (access !== null) state.setXattr(ino, accessAclName, access);
   if (defaultAcl !== null && kind === "directory") state.setXattr(ino, defaultAclName, defaultAcl);
+  if (defaultAcl !== null) recountXattrs(state, inode);
   if (name === null) {
     state.setOrphan(ino, context.clientId);
     return done;

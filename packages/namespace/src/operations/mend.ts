@@ -18,6 +18,7 @@ import { isOwnInode } from "../names/placement.ts";
 import { done, fail } from "../outcome.ts";
 import { rulesWithLoans } from "../rules-version.ts";
 import { ownCountFrom } from "../state/number-ranges.ts";
+import { recountXattrs } from "../quotas/charges.ts";
 import type { Account, Amount } from "../quotas/quota-records.ts";
 import type { Inode, Usage } from "../state/records.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
@@ -218,6 +219,7 @@ function mendXattrs(state: State, { ino, names }: Item<"xattrs">): void {
   }
   state.changeInode(inode);
   inode.xattrNames = [...known].sort();
+  recountXattrs(state, inode);
 }
 
 function mendCounters(content: ContentState, { nextInodeCount, nextSegment }: Item<"counters">): void {

@@ -11,6 +11,7 @@ import { dropRegions, lastRegions } from "../content/file-ranges.ts";
 import { nameWent } from "../effects.ts";
 import { confirmLinks, witnessLinks } from "../names/link-witness.ts";
 import { done } from "../outcome.ts";
+import { chargedBytes } from "../quotas/charges.ts";
 import { lessen, sums } from "../state/counters.ts";
 import type { Inode } from "../state/records.ts";
 import type { ApplyContext, ContentState, Outcome, State } from "../state/state.ts";
@@ -43,8 +44,8 @@ export function destroyInode(state: State, inode: Inode): void {
 }
 
 /** For an inode that nobody uses any more. */
-function staysInTrash(state: State, { ino, allocatedBytes }: Inode): boolean {
-  return state.contentOf(ino)?.trash.countHeld(ino, allocatedBytes) === true;
+function staysInTrash(state: State, inode: Inode): boolean {
+  return state.contentOf(inode.ino)?.trash.countHeld(inode.ino, chargedBytes(inode)) === true;
 }
 
 /** One name less. A directory has only one, and with it go the links of "." and of its parent's count (the caller's work). */

@@ -102,6 +102,8 @@ export interface TreePlace {
   readonly border: InodeNumber | 0;
   /** `Reduction.home`, where dedupe is on. */
   readonly dedupeHome?: InodeNumber;
+  /** The directory of its tenant. Servers before 0.4.0 leave it out. */
+  readonly tenant?: InodeNumber;
   /** The directories around it that have a quota. */
   readonly quotas: readonly InodeNumber[];
 }

@@ -14,6 +14,7 @@ import type { StoreParts } from "../state/kv-scan.ts";
 import type { KvState } from "../state/kv-state.ts";
 import { RecordCache } from "../state/record-cache.ts";
 import type { Inode } from "../state/records.ts";
+import { chargedBytes } from "./charges.ts";
 import { amountCodec, ownerCountCodec, quotaCodec, quotasHeadCodec } from "./quota-format.ts";
 import { accountKinds, noAmount } from "./quota-records.ts";
 import type { Account, Amount, OwnerCount, Quota } from "./quota-records.ts";
@@ -76,7 +77,7 @@ export class QuotaState {
   /** What only the trash keeps does not count. */
   #count(inode: Inode | null, sign: 1 | -1): void {
     if (inode === null || (inode.nlink === 0 && this.#parts.state.orphan(inode.ino) === null)) return;
-    const amount = { bytes: sign * inode.allocatedBytes, inodes: sign };
+    const amount = { bytes: sign * chargedBytes(inode), inodes: sign };
     if (inode.tree !== undefined) this.#add("directory", inode.tree, amount);
     if (inode.isOwnerCharged !== true) return;
     this.#add("user", inode.uid, amount);

@@ -72,18 +72,17 @@ function readSnapshot(reader: ByteReader): Snapshot {
 
 export const snapshotCodec: RecordCodec<Snapshot> = recordCodec("the record of a snapshot", writeSnapshot, readSnapshot);
 
-function writeSchedule(writer: ByteWriter, { root, path, everyMs, keepCount, keepDailyCount }: Schedule): ByteWriter {
-  return writer.varint(root).latin1(path).varint(everyMs).varint(keepCount).varint(keepDailyCount);
+/** No period is 0. So a 0 in its place announces `resumesMs`, and the period follows that. */
+function writeSchedule(writer: ByteWriter, { root, path, everyMs, keepCount, keepDailyCount, resumesMs = 0 }: Schedule): ByteWriter {
+  writer.varint(root).latin1(path);
+  if (resumesMs > 0 || everyMs === 0) writer.varint(0).varint(resumesMs);
+  return writer.varint(everyMs).varint(keepCount).varint(keepDailyCount);
 }
 
 function readSchedule(reader: ByteReader): Schedule {
-  return {
-    root: readInodeNumber(reader),
-    path: reader.latin1(),
-    everyMs: reader.varint(),
-    keepCount: reader.varint(),
-    keepDailyCount: reader.varint(),
-  };
+  const [root, path, first] = [readInodeNumber(reader), reader.latin1(), reader.varint()];
+  const [resumesMs, everyMs] = first === 0 ? [reader.varint(), reader.varint()] : [0, first];
+  return { root, path, everyMs, keepCount: reader.varint(), keepDailyCount: reader.varint(), ...(resumesMs > 0 && { resumesMs }) };
 }
 
 export const scheduleCodec: RecordCodec<Schedule> = recordCodec("the record of a schedule", writeSchedule, readSchedule);

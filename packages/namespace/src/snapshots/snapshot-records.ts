@@ -55,6 +55,8 @@ export interface Schedule {
   readonly keepCount: number;
   /** For so many days, one snapshot of each stays too. */
   readonly keepDailyCount: number;
+  /** Only with `rulesWithFullCharges`. A period that begins before this gets no snapshot. */
+  readonly resumesMs?: number;
 }
 
 /**

@@ -79,6 +79,8 @@ export interface Inode {
   links?: Links | undefined;
   /** Only on a server: it counts for its user and its group (quotas/quota-state.ts). */
   isOwnerCharged?: true;
+  /** Only on a server (quotas/charges.ts). With it, even with 0, many names count too. */
+  xattrChargeBytes?: number;
 }
 
 export interface Dirent {

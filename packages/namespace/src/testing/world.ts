@@ -151,6 +151,7 @@ function comparable(inode: Inode | null, known: Inode | null): unknown {
     home: _home,
     nameCount: _names,
     links: _links,
+    xattrChargeBytes: _charge,
     inline,
     target,
     ...rest

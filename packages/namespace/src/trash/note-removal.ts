@@ -10,8 +10,11 @@ import type { Link, Moment, Rename, Unlink } from "../commands.ts";
 import { goesWithWork, isOwnWork, isStash, knowsDrafts } from "../drafts/draft-rules.ts";
 import { isCached } from "../keep/cache-marks.ts";
 import { isOwnInode } from "../names/placement.ts";
+import type { Account } from "../quotas/quota-records.ts";
+import { rulesWithFullCharges } from "../rules-version.ts";
 import type { Inode } from "../state/records.ts";
 import type { ContentState, State } from "../state/state.ts";
+import { trashAccountsMax } from "./trash-records.ts";
 
 export interface Removal extends Pick<Unlink, "name"> {
   readonly by: Unlink | Rename;
@@ -59,6 +62,15 @@ export function trashTimeUs({ sec, nsec }: Moment): number {
   return Math.min(Math.max(sec * 1e6 + Math.floor(nsec / 1e3), 0), Number.MAX_SAFE_INTEGER);
 }
 
+/** Of deeply nested quotas the outer ones count, because a tenant cannot remove these. */
+function accountsOf(content: ContentState, { tree, isOwnerCharged, uid, gid }: Inode): Account[] {
+  if ((content.superblock()?.rulesVersion ?? 1) < rulesWithFullCharges) return [];
+  const limited = content.trees.chainOf(tree).filter(({ uses }) => uses.includes("quota") || uses.includes("tenant"));
+  const accounts = limited.map(({ root }): Account => ({ kind: "directory", id: root }));
+  if (isOwnerCharged === true) accounts.push({ kind: "user", id: uid }, { kind: "group", id: gid });
+  return accounts.slice(-trashAccountsMax);
+}
+
 export function noteRemoval(state: State, inode: Inode, removal: Removal): void {
   const { ino } = inode;
   const content = state.contentOf(ino);
@@ -68,7 +80,7 @@ export function noteRemoval(state: State, inode: Inode, removal: Removal): void 
   if (keepMs === null || (knowsDrafts(content) && isWork(state, content, inode, removal))) return;
   const timeUs = trashTimeUs(by.time);
   const removerUid = by.caller.uid === unnamedUid ? directory.uid : by.caller.uid;
-  content.trash.setEntry({ parent: directory.ino, timeUs, ino, name }, { removerUid, keepMs, expiresMs: 0 });
+  content.trash.setEntry({ parent: directory.ino, timeUs, ino, name }, { removerUid, keepMs, expiresMs: 0 }, accountsOf(content, inode));
 }
 
 /** An inode with a name holds no space of the trash. A restore also ends its entry. */

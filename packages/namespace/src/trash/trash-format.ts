@@ -4,7 +4,7 @@
  *     settings  | version 1 | number v | count v | root v, path, keepMs v | … |
  *     sums      | version 1 | entryCount v | heldBytes v |
  *     entry     | version 1 | removerUid v | keepMs v | expiresMs v |
- *     hold      | version 1 | entryCount v | heldBytes v | name |
+ *     hold      | version 1 | entryCount v | heldBytes v | name | if any: count v, accounts |
  *     jobs      | version 1 | text |
  *     id        | parent v | timeUs v | ino v | name |
  *     command   | 0 | settings |   | 1 | expiresMs v | count v | ids |   | 2 | count v | ids |
@@ -17,7 +17,9 @@ import { readName } from "../format/command-parts.ts";
 import { readUpTo, recordCodec } from "../format/record-codec.ts";
 import type { RecordCodec } from "../format/record-codec.ts";
 import { corrupt, readId, readInodeNumber } from "../format/record-format.ts";
-import { trashItemsMax, trashRootsMax } from "./trash-records.ts";
+import { readAccount, writeAccount } from "../quotas/quota-format.ts";
+import type { Account } from "../quotas/quota-records.ts";
+import { trashAccountsMax, trashItemsMax, trashRootsMax } from "./trash-records.ts";
 import type { ChangeTrash, TrashEntry, TrashHold, TrashId, TrashSettings, TrashSums } from "./trash-records.ts";
 
 /** The numbers are on disk: never changed. */
@@ -48,10 +50,23 @@ export const trashEntryCodec: RecordCodec<TrashEntry> = recordCodec<TrashEntry>(
   (reader) => ({ removerUid: readId(reader), keepMs: reader.varint(), expiresMs: reader.varint() }),
 );
 
+function readAccounts(reader: ByteReader): Account[] {
+  const accounts = readUpTo(reader, trashAccountsMax, readAccount);
+  return accounts.length > 0 ? accounts : corrupt("a hold of the trash has an empty list of accounts");
+}
+
 export const trashHoldCodec: RecordCodec<TrashHold> = recordCodec<TrashHold>(
   "a hold of the trash",
-  (writer, { entryCount, heldBytes, name }) => writer.varint(entryCount).varint(heldBytes).latin1(name),
-  (reader) => ({ entryCount: reader.varint(), heldBytes: reader.varint(), name: readName(reader) }),
+  (writer, { entryCount, heldBytes, name, accounts }) => {
+    writer.varint(entryCount).varint(heldBytes).latin1(name);
+    if (accounts !== undefined) writer.list(accounts, writeAccount);
+  },
+  (reader) => ({
+    entryCount: reader.varint(),
+    heldBytes: reader.varint(),
+    name: readName(reader),
+    ...(reader.remaining > 0 && { accounts: readAccounts(reader) }),
+  }),
 );
 
 export const restoreJobsCodec: RecordCodec<string> = recordCodec<string>(

@@ -5,10 +5,13 @@
  * Invariant: an inode without links stays as long as it has an entry, or a session has it open.
  */
 import type { InodeNumber, Name } from "@cfs/core";
+import type { Account } from "../quotas/quota-records.ts";
 
 export const trashRootsMax = 256;
 /** Entries in one command: they bound the time of a turn. */
 export const trashItemsMax = 256;
+/** Of one inode. Each costs a record for each entry. */
+export const trashAccountsMax = 8;
 
 /** A directory below which deleted files are kept. The nearest one above a file counts. */
 export interface TrashRoot {
@@ -57,6 +60,8 @@ export interface TrashHold {
   readonly heldBytes: number;
   /** The last name that it has lost. It gives a removed directory its path. */
   readonly name: Name;
+  /** For whom its entries count, as of the first one. Only with `rulesWithFullCharges`. */
+  readonly accounts?: readonly Account[];
 }
 
 export type TrashChange =

@@ -3,10 +3,13 @@
  *
  * Invariants: each entry has one record in the order of expiry. The hold of an inode counts its
  * entries, and the sums are those of all holds. While there is no entry, no call reads the store.
+ * Each account of a hold has such sums too, and its own order of the entries that have a time.
  */
 import type { InodeNumber } from "@cfs/core";
 import * as keys from "../format/keys.ts";
+import { corrupt } from "../format/record-format.ts";
 import type { KvEntry, KvKey } from "../kv/ordered-kv.ts";
+import type { Account } from "../quotas/quota-records.ts";
 import type { CacheCapacity } from "../state/generations.ts";
 import { scanCache } from "../state/kv-scan.ts";
 import type { StoreParts } from "../state/kv-scan.ts";
@@ -24,6 +27,7 @@ export class TrashState {
   readonly #parts: StoreParts;
   readonly #settingsRecord: RecordCache<KvKey, TrashSettings>;
   readonly #sumsRecord: RecordCache<KvKey, TrashSums>;
+  readonly #shares: RecordCache<KvKey, TrashSums>;
   readonly #jobsRecord: RecordCache<KvKey, string>;
   readonly #holds: RecordCache<InodeNumber, TrashHold>;
   readonly #entries: RecordCache<KvKey, TrashEntry>;
@@ -39,11 +43,12 @@ export class TrashState {
     this.#parts = parts;
     this.#settingsRecord = new RecordCache(kv, { keyOf, ...trashSettingsCodec }, fewRecords);
     this.#sumsRecord = new RecordCache(kv, { keyOf, ...trashSumsCodec }, fewRecords);
+    this.#shares = new RecordCache(kv, { keyOf, ...trashSumsCodec }, capacity);
     this.#jobsRecord = new RecordCache(kv, { keyOf, ...restoreJobsCodec }, fewRecords);
     this.#holds = new RecordCache(kv, { keyOf: keys.trashHoldKey, ...trashHoldCodec }, capacity);
     this.#entries = new RecordCache(kv, { keyOf, ...trashEntryCodec }, capacity);
     this.#expiries = new RecordCache<KvKey, true>(kv, { keyOf, encode: () => noBytes, decode: () => true }, fewRecords);
-    this.caches = [this.#settingsRecord, this.#sumsRecord, this.#holds, this.#entries, this.#expiries, this.#jobsRecord];
+    this.caches = [this.#settingsRecord, this.#sumsRecord, this.#holds, this.#entries, this.#expiries, this.#jobsRecord, this.#shares];
     this.#sums = this.#sumsRecord.get(keys.trashSumsKey) ?? { entryCount: 0, heldBytes: 0 };
     this.#use(this.#settingsRecord.get(keys.trashSettingsKey) ?? this.#settings);
   }
@@ -84,15 +89,21 @@ export class TrashState {
   }
 
   /** Adds, replaces or, with null, removes. */
-  setEntry(id: TrashId, entry: TrashEntry | null): void {
+  setEntry(id: TrashId, entry: TrashEntry | null, accounts: readonly Account[] = []): void {
     const old = this.entry(id);
-    const hold = this.hold(id.ino) ?? { entryCount: 0, heldBytes: 0, name: id.name };
+    const hold = this.hold(id.ino) ?? { entryCount: 0, heldBytes: 0, name: id.name, ...(accounts.length > 0 && { accounts }) };
     if (old === null && entry === null) return;
-    if (old !== null) this.#expiries.set(keys.expiryKey(old.expiresMs, id), null);
-    if (entry !== null) this.#expiries.set(keys.expiryKey(entry.expiresMs, id), true);
+    if (old !== null) this.#setExpiry(hold, { expiresMs: old.expiresMs, id }, null);
+    if (entry !== null) this.#setExpiry(hold, { expiresMs: entry.expiresMs, id }, true);
     this.#entries.set(keys.trashEntryKey(id), entry);
     if (old === null) this.#setHold(id.ino, { ...hold, entryCount: hold.entryCount + 1, name: id.name });
     else if (entry === null) this.#setHold(id.ino, hold.entryCount > 1 ? { ...hold, entryCount: hold.entryCount - 1 } : null);
+  }
+
+  #setExpiry({ accounts = [] }: TrashHold, { expiresMs, id }: Expiry, value: true | null): void {
+    const key = keys.expiryKey(expiresMs, id);
+    this.#expiries.set(key, value);
+    if (expiresMs > 0) for (const account of accounts) this.#expiries.set(keys.accountExpiryRange(account).begin + key, value);
   }
 
   /** Says how many bytes of the inode only the trash keeps. False when it has no entry. */
@@ -104,10 +115,37 @@ export class TrashState {
 
   #setHold(ino: InodeNumber, hold: TrashHold | null): void {
     const old = this.hold(ino);
-    const sum = (name: keyof TrashSums): number => Math.max(0, this.#sums[name] - (old?.[name] ?? 0)) + (hold?.[name] ?? 0);
+    const changed = (sums: TrashSums): TrashSums => {
+      const sum = (name: keyof TrashSums): number => Math.max(0, sums[name] - (old?.[name] ?? 0)) + (hold?.[name] ?? 0);
+      return { entryCount: sum("entryCount"), heldBytes: Math.min(sum("heldBytes"), Number.MAX_SAFE_INTEGER) };
+    };
+    for (const account of (old ?? hold)?.accounts ?? []) {
+      const share = changed(this.shareOf(account));
+      this.#shares.set(keys.trashShareKey(account), share.entryCount > 0 ? share : null);
+    }
     this.#holds.set(ino, hold);
-    this.#sums = { entryCount: sum("entryCount"), heldBytes: Math.min(sum("heldBytes"), Number.MAX_SAFE_INTEGER) };
+    this.#sums = changed(this.#sums);
     this.#sumsRecord.set(keys.trashSumsKey, this.#sums);
+  }
+
+  shareOf(account: Account): TrashSums {
+    return (this.#sums.entryCount === 0 ? null : this.#shares.get(keys.trashShareKey(account))) ?? { entryCount: 0, heldBytes: 0 };
+  }
+
+  /** The accounts that have entries; fewer than `limit` only at the end. */
+  async listShares(after: Account | null, limit: number): Promise<(Account & TrashSums)[]> {
+    const found = await this.#scan(this.#shares, keys.trashShareRange, after && keys.trashShareKey(after), limit);
+    return found.map(({ key, value }) => ({
+      ...(keys.parseQuotaUsageKey(key) ?? corrupt("a sum of the trash has a damaged key")),
+      ...trashSumsCodec.decode(value),
+    }));
+  }
+
+  /** Those that expire first come first. Those that the worker has not seen are left out. */
+  async listOfAccount(account: Account, after: Expiry | null, limit: number): Promise<Expiry[]> {
+    const range = keys.accountExpiryRange(account);
+    const found = await this.#scan(this.#expiries, range, after && range.begin + keys.expiryKey(after.expiresMs, after.id), limit);
+    return found.map(({ key }) => keys.parseExpiryKey(key.slice(range.begin.length)));
   }
 
   #scan(cache: Cache, { begin, end }: { begin: KvKey; end: KvKey }, after: KvKey | null, limit: number): Promise<KvEntry[]> {

@@ -6,14 +6,14 @@
  * file: the empty part between two slashes is a directory with a name that no key can have.
  */
 import { isUtf8 } from "node:buffer";
-import { isDraftName } from "@cfs/core";
+import { bucketFolder, isDraftName } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import { nameBytesMax } from "@cfs/namespace";
 import { keyBytesMax } from "../http/limits.ts";
 import { S3Error } from "../http/s3-error.ts";
 
 /** Names that begin with it belong to the gateway, in every directory. */
-export const hiddenPrefix = ".cfs-s3";
+export const hiddenPrefix: typeof bucketFolder = bucketFolder;
 
 /** The directory for the empty part of `a//b` or `/a`. */
 export const emptyPartName = `${hiddenPrefix}-slash` as Name;

@@ -11,6 +11,7 @@ import type { Caller } from "@cfs/trust";
 import type { Policies } from "../policies/policies.ts";
 import { recordsAt } from "../policies/policy-paths.ts";
 import { quotaOf, quotaSettings } from "../policies/policy-stores.ts";
+import { mustKeepTrash } from "../policies/setting-rights.ts";
 import { TenantRealm } from "../policies/tenant-realm.ts";
 
 type Target = QuotaTarget | null | undefined;
@@ -81,9 +82,13 @@ async function listed(engine: Engine, { target, after, onlyFullest }: QuotaListR
 
 export function quotaCalls(engine: Engine, policies: Policies): Pick<ServingCalls, "quotaSet" | "quotaList" | "quotaRemove"> {
   return {
-    quotaSet: async (request) => {
+    quotaSet: async (request, context) => {
       const account = await accountOf(engine, request.target);
-      await policies.inTurn(() => engine.quotas.set(account, account.path, (old) => changed(account, old, request)));
+      const { bytes, inodes } = request;
+      await policies.inTurn(async () => {
+        await mustKeepTrash(engine, context, account, { ...(bytes && { bytes: bytes.value }), ...(inodes && { inodes: inodes.value }) });
+        await engine.quotas.set(account, account.path, (old) => changed(account, old, request));
+      });
       // Each mount has then heard of it, and has sent what it had confirmed before.
       await engine.snapshots.flushMounts();
       return { quota: (await engine.quotas.report([account])).map(recordOf)[0] ?? null };

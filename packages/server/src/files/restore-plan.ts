@@ -1,7 +1,8 @@
 /** Finds the source and the target of a restore, and refuses one that cannot or may not run. */
 import type { RestorePlanReply, RestoreRequest } from "@cfs/api";
-import { CfsError, shellWord } from "@cfs/core";
+import { CfsError, isReservedName, serviceFolderOn, serviceFolderRefusal, shellWord } from "@cfs/core";
 import type { Name } from "@cfs/core";
+import { isTopAt } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
 import { isCached, isRetained, live, rulesWithRestoreJobs } from "@cfs/namespace";
 import type { Inode, Snapshot } from "@cfs/namespace";
@@ -95,7 +96,7 @@ async function inTrash(reach: Reach, entryId: string, { path, target, present }:
 
 function mustHavePlace({ path, target, present }: Places): void {
   const names = namesOf(target);
-  const own = [...namesOf(path), ...names].find((name) => name.startsWith(".cfs-"));
+  const own = [...namesOf(path), ...names].find(isReservedName);
   if (own !== undefined || (target !== path && names.at(-1) === ".snapshots"))
     throw new CfsError("NOT_PERMITTED", `the name ${spelled(own ?? ".snapshots")} belongs to cfs itself`, {
       details: { next: "restore the directory above it, or choose another name" },
@@ -110,6 +111,14 @@ function mustHavePlace({ path, target, present }: Places): void {
     throw new CfsError("BUSY", `${spelled(target)} is in a cache, which would delete the restored files`, {
       details: { next: "make it an ordinary directory first: cfs admin cache remove" },
     });
+}
+
+/** A folder that is gone has no service running on it, so it may come back as a whole. */
+async function mustSpareServices(engine: Engine, { path, target, present }: Places): Promise<void> {
+  const names = namesOf(target);
+  const folder = await serviceFolderOn(names, (top) => isTopAt(engine, top));
+  if (folder === null || (folder.length === names.length && target === path && present.end === null)) return;
+  throw serviceFolderRefusal(spelled(`/${folder.join("/")}`));
 }
 
 function mustBeNoCopy(engine: Engine, { present }: Places): void {
@@ -133,6 +142,7 @@ export async function planRestore(engine: Engine, asked: RestoreRequest, caller:
   // Who names a target expects that nothing is replaced.
   if (asked.to !== "" && target === path && places.present.end !== null) throw exists(target);
   mustHavePlace(places);
+  await mustSpareServices(engine, places);
   mustBeNoCopy(engine, places);
   const source = await (snapshot === null ? inTrash(reach, asked.entryId, places) : inSnapshot(reach, snapshot, places));
   const entryId = source.entry === null ? asked.entryId : entryIdOf(source.entry);

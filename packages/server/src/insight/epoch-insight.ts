@@ -68,6 +68,7 @@ export function openEpochInsight({ engine, status, reports, insight, clock, logg
     const text = `the ${isScheduled ? "scheduled " : ""}snapshot ${shownName(name)} of ${shownName(path)} was ${change}`;
     chronicle.record({ kind: "snapshot", level: "note", text });
   };
+  engine.trash.excess.onEarlyPurge = (text) => chronicle.record({ kind: "trash-purged", level: "warning", text });
   engine.sessions.onEvicted = ({ clientId: subject, host, mountpoint, why }) =>
     chronicle.record({
       kind: "mount-evicted",

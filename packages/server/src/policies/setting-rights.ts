@@ -4,7 +4,9 @@
  */
 import { policyTable, settingsOf } from "@cfs/core";
 import type { Settings } from "@cfs/core";
+import { trashBeyond } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
+import type { Account, Amount } from "@cfs/namespace";
 import { callingGrants, limitedRoleOf, needsRole } from "@cfs/trust";
 import type { Caller } from "@cfs/trust";
 import { shareUsedUp, TenantRealm, tenantShares } from "./tenant-realm.ts";
@@ -40,6 +42,19 @@ const roleBySetting: Readonly<Record<keyof Settings, "tenant-admin" | "operator"
 };
 
 const keptBy = (settings: Step["after"]): number => (settings?.["snapshots.keep"] ?? 0) + (settings?.["snapshots.keep-daily"] ?? 0);
+
+/** The trash beyond a quota is the first to go, so a lower limit can cost deleted files. */
+export async function mustKeepTrash(engine: Engine, caller: Caller, account: Account, after: Partial<Amount>): Promise<void> {
+  if (limitedRoleOf(callingGrants(caller)) !== "operator") return;
+  const trash = await engine.trash.excess.shareOf(account);
+  if (trash.entryCount === 0) return;
+  const [old] = await engine.quotas.report([account]);
+  const used = old?.used ?? (await engine.quotas.usageOfAccount(account));
+  const limits = { bytes: old?.bytes.hard ?? 0, inodes: old?.inodes.hard ?? 0 };
+  const [now, then] = [trashBeyond(limits, used, trash), trashBeyond({ ...limits, ...after }, used, trash)];
+  if (then.bytes > now.bytes || then.inodes > now.inodes)
+    throw needsRole("admin", "set a quota below its files and its trash together, which lets that trash go early", "operator");
+}
 
 /** The deed, if the step makes data go sooner. */
 async function lossOf(engine: Engine, { policy, directory, before, after }: Step): Promise<string | false> {
@@ -87,6 +102,8 @@ export async function mustHaveRight(engine: Engine, caller: Caller, step: Step, 
   }
   const realm = await TenantRealm.of(engine, caller);
   if (realm !== null) return mustFitTenant(engine, realm, step, earlier);
+  const { "quota.bytes": bytes = 0, "quota.inodes": inodes = 0 } = step.after ?? {};
+  if (step.policy === "quota") await mustKeepTrash(engine, caller, { kind: "directory", id: step.directory.root }, { bytes, inodes });
   const loss = await lossOf(engine, step);
   if (loss !== false) throw needsRole("admin", loss, held);
 }

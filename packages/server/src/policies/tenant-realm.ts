@@ -4,9 +4,9 @@
  * Invariant: the inode of the tenant's directory decides. Stored paths are old after a rename, and
  * another tenant can have them by now. A realm remembers what it has read, so it serves one check.
  */
-import { CfsError, formatBytes, rootInode } from "@cfs/core";
+import { CfsError, rootInode } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { isDeleted, ViewTree } from "@cfs/engine";
+import { isDeleted, mustFitTenantQuota, ViewTree } from "@cfs/engine";
 import type { Directory, Engine } from "@cfs/engine";
 import { live, snapshotsMax } from "@cfs/namespace";
 import type { Snapshot, Tenant } from "@cfs/namespace";
@@ -93,7 +93,7 @@ export class TenantRealm {
     if (count > tenantShares.snapshots)
       throw shareUsedUp(this.tenant.name, tenantShares.snapshots, "snapshots, with those that its schedules keep,");
     await this.#mustLeaveReserve(moreCount, without);
-    await this.#mustFitQuota();
+    await mustFitTenantQuota(this.#engine, this.tenant.root);
   }
 
   async #mustLeaveReserve(moreCount: number, without?: InodeNumber): Promise<void> {
@@ -104,19 +104,6 @@ export class TenantRealm {
     if (moreCount + keptCount + others.length <= snapshotsMax - reservedSnapshots) return;
     throw new CfsError("NO_SPACE", `the last ${reservedSnapshots} snapshots of the cluster are reserved for its operators`, {
       details: { next: "delete some of yours, let your schedules keep fewer, or ask an operator" },
-    });
-  }
-
-  /** No quota stops what snapshots hold, so they would let a tenant store any amount. */
-  async #mustFitQuota(): Promise<void> {
-    const { root, name } = this.tenant;
-    const [quota] = await this.#engine.quotas.report([{ kind: "directory", id: root }]);
-    if (quota === undefined || quota.bytes.hard === 0) return;
-    const heldBytes = await this.#engine.heldSpace.ofTenant(root);
-    if (heldBytes === 0 || quota.used.bytes + heldBytes <= quota.bytes.hard) return;
-    const use = `${formatBytes(quota.used.bytes)} in files and ${formatBytes(heldBytes)} in snapshots`;
-    throw new CfsError("NO_SPACE", `the tenant ${name} has ${use}, which is more than its quota, so it gets no further snapshot`, {
-      details: { next: "delete old snapshots and wait for the next count, or ask an operator" },
     });
   }
 }

@@ -1,7 +1,7 @@
 /** The stored pairs of a cluster and their directories, on the coordinator of one epoch. */
-import { CfsError, rootInode, Serial, shownText } from "@cfs/core";
-import type { Clock, InodeNumber } from "@cfs/core";
-import { shownName, successorOf, ViewTree } from "@cfs/engine";
+import { CfsError, isReservedName, rootInode, Serial, serviceFolderOn, shownText } from "@cfs/core";
+import type { Clock, InodeNumber, Name } from "@cfs/core";
+import { isTopAt, shownName, successorOf, ViewTree } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
 import { isCached, live, sitesMax } from "@cfs/namespace";
 import { shownId } from "@cfs/sites/protocol";
@@ -58,7 +58,8 @@ export class PairBook {
   /** `path` has bytes, as names do. */
   async mustHaveRoomFor(path: string, replaced?: Pair): Promise<void> {
     const others = this.all.filter(({ id }) => id !== replaced?.id);
-    if (path === "/" || path.startsWith("/.cfs-"))
+    const names = path.split("/").slice(1) as Name[];
+    if (path === "/" || names.some(isReservedName) || (await serviceFolderOn(names, (top) => isTopAt(this.engine, top))) !== null)
       throw new CfsError("INVALID", `${shownName(path)} cannot be shared, because it holds files of cfs itself`, {
         details: { next: "name a directory such as /projects" },
       });

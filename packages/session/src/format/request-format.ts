@@ -52,7 +52,7 @@ export type Request =
   | { readonly kind: "statistics"; readonly within?: InodeNumber }
   /** See view-format.ts. */
   | { readonly kind: "view"; readonly cut: number; readonly request: Request }
-  | { readonly kind: "snapshots"; readonly ino: InodeNumber }
+  | { readonly kind: "snapshots"; readonly ino: InodeNumber; readonly within?: InodeNumber }
   | { readonly kind: "watch"; readonly query: WatchQuery }
   | { readonly kind: "trash"; readonly query: TrashQuery }
   /** Inode counts for new files of a shard. */

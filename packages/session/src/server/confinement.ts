@@ -119,6 +119,8 @@ export class Confinement {
         // A mount must learn that a file is gone, with a lease. So others' files look like that.
         return { ...request, within: this.#parts.root };
       case "snapshots":
+        this.#mustBeInside(request.ino, cut);
+        return { ...request, within: this.#parts.root };
       case "xattr":
       case "read":
       case "seek":

@@ -217,7 +217,7 @@ export interface FilePlanner {
 export type FindPath = (ino: InodeNumber) => Promise<{ readonly path: string; readonly isPublic: boolean } | null>;
 
 /** The snapshots that show a directory, the oldest first. */
-export type FindSnapshots = (directory: InodeNumber) => Promise<readonly SnapshotEntry[]>;
+export type FindSnapshots = (directory: InodeNumber, tenant?: InodeNumber) => Promise<readonly SnapshotEntry[]>;
 
 /** For a directory above that of the snapshot: its only name that the snapshot shows. */
 export type FindStep = (cut: number, directory: InodeNumber) => Promise<Name | null>;

@@ -7,8 +7,8 @@
  */
 import { CfsError, RecentMap } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { accountName, fileSizeMax, groupOfNew, measures, unallocatedBytes } from "@cfs/namespace";
-import type { Account, Allocate, ClientCommand, CopyRange, Inode, KvState, Measure } from "@cfs/namespace";
+import { accountName, fileSizeMax, groupOfNew, measures, nameGrowthBytes, unallocatedBytes, xattrGrowthBytes } from "@cfs/namespace";
+import type { Account, Allocate, ClientCommand, CopyRange, Inode, KvState, Measure, SetXattr } from "@cfs/namespace";
 import type { CommandQueue } from "./command-queue.ts";
 import type { OtherServers, QuotaPort, ShardLogs } from "./ports.ts";
 import { placeOfTree } from "./quota-requests.ts";
@@ -129,7 +129,11 @@ export class QuotaGuard {
         return command.action === "punch" ? null : this.#filling(command.ino, command.offsetBytes, command.lengthBytes);
       case "copyRange":
         return this.#growthOfCopy(command);
+      case "setXattr":
+        return this.#growthOfXattr(command);
       case "link":
+        if (command.restores === undefined && nameGrowthBytes(inodeOf(command.ino) ?? { nlink: 0 }) > 0)
+          return [this.#accounts(inodeOf(command.ino)), ["bytes"]];
         return [command.restores === undefined ? entered(command.ino, command.parent) : this.#trees(inodeOf(command.parent)), measures];
       case "rename":
         return [entered(command.parent, command.newParent), measures];
@@ -152,6 +156,15 @@ export class QuotaGuard {
     if (growth === null || cut !== undefined || this.#known(target)?.nlink !== 0) return growth;
     const counting = this.#accounts(this.#known(source)).map(accountName);
     return [growth[0].filter((account) => !counting.includes(accountName(account))), growth[1]];
+  }
+
+  /** Gateways of older releases meet the bar at the limit, where their records must still change. */
+  #growthOfXattr(command: SetXattr): Growth | null {
+    const state = findLog(this.#parts.shards, command.ino)?.state;
+    if (state === undefined || xattrGrowthBytes(state, state.inode(command.ino), command) === 0) return null;
+    const accounts = this.#accounts(this.#known(command.ino));
+    const isOverdrawn = (account: Account): boolean => this.#parts.quotas?.bars.overdrawn.has(barName(account, "bytes")) === true;
+    return [command.name.startsWith("trusted.cfs.") ? accounts.filter(isOverdrawn) : accounts, ["bytes"]];
   }
 
   #unallocated(ino: InodeNumber, offsetBytes: number, lengthBytes: number): number {

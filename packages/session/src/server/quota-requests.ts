@@ -44,9 +44,9 @@ async function answerOf({ shards, sharing, quotas }: QuotaRequestsParts, request
   const inode = log.state.inode(ino);
   if (inode === null) return null;
   const unallocated = lengthBytes === 0 ? 0 : unallocatedBytes(log.state, inode, offsetBytes, lengthBytes);
-  const { home } = log.state.trees.reductionOf(inode.tree);
+  const { home, tenant } = log.state.trees.reductionOf(inode.tree);
   return {
-    place: { ...placeOfTree(log.state, inode.tree), ...(home !== 0 && { dedupeHome: home }) },
+    place: { ...placeOfTree(log.state, inode.tree), ...(home !== 0 && { dedupeHome: home }), ...(tenant !== 0 && { tenant }) },
     unallocatedBytes: unallocated,
     ...(sharing.heirOf(ino, clientId) !== null && { isOpenElsewhere: true }),
   };

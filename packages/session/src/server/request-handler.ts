@@ -239,8 +239,8 @@ export class RequestHandler {
     );
   }
 
-  async #snapshots({ ino }: Request & { kind: "snapshots" }): Promise<ReplyBody> {
-    return { errno: 0, body: encodeSnapshotsReply((await this.#parts.findSnapshots?.(ino)) ?? []) };
+  async #snapshots({ ino, within }: Request & { kind: "snapshots" }): Promise<ReplyBody> {
+    return { errno: 0, body: encodeSnapshotsReply((await this.#parts.findSnapshots?.(ino, within)) ?? []) };
   }
 
   async #watch({ query }: Request & { kind: "watch" }): Promise<ReplyBody> {

@@ -1,5 +1,5 @@
 /** The shared directory at a cut, or live: what is inside it, and under which name. */
-import { discardsInode, inParallel, RecentMap, rootInode } from "@cfs/core";
+import { discardsInode, inParallel, RecentMap, rootInode, siteFolders } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { live } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
@@ -11,8 +11,8 @@ import type { Place } from "./item-format.ts";
 import type { ReplicaPorts } from "./ports.ts";
 import { isUnfinished } from "./site-drafts.ts";
 
-export const stateFolder = ".cfs-sites" as Name;
-export const conflictsFolder = ".cfs-conflicts" as Name;
+export const stateFolder = siteFolders.state as Name;
+export const conflictsFolder = siteFolders.conflicts as Name;
 
 const straysMax = 500_000;
 /** Damage can close a circle of directories. */

@@ -10,7 +10,7 @@ import { CfsError, draftName, isDraftIn } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { cloneBytesMax, isCached, isKeptTop } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
-import { Clearing, isSpared, linkedFilesMax } from "./clearing.ts";
+import { Clearing, hasServiceFolder, linkedFilesMax } from "./clearing.ts";
 import type { Tops } from "./clearing.ts";
 import { InodeCopies, isUntouched } from "./inode-copies.ts";
 import type { EntryName } from "./live-tree.ts";
@@ -114,7 +114,8 @@ export class Applier {
         for (const entry of entries) {
           const { name, inode } = entry;
           await this.#walk.step();
-          if (this.#isTarget(inode) || isDraftIn(above?.name, name) || isSpared(this.#tops, { parent: to.ino, name })) continue;
+          if (this.#isTarget(inode) || isDraftIn(above?.name, name)) continue;
+          if (this.#tops.isRestore && (await hasServiceFolder(tree, { parent: to.ino, name }))) continue;
           const [path, at, there] = [{ above, name }, { parent: to.ino, name, mayGetLock }, await names.find(entry)];
           if (inode.kind === "directory") await branch(() => this.#walk.entry(path, () => this.#directory(inode, at, there, path)));
           else await this.#walk.entry(path, () => this.#file(inode, at, there, path));

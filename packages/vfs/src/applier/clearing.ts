@@ -6,13 +6,13 @@
  * in a stash. All else is removed under its own name.
  * Invariant: a restore leaves alone what no snapshot shows: drafts, and the files of caches.
  */
-import { CfsError, isDraftIn } from "@cfs/core";
-import type { InodeNumber, Name } from "@cfs/core";
+import { CfsError, isDraftIn, isServiceFolderName } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
 import { isCached, isKeptTop, isRetained } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { isUntouched } from "./inode-copies.ts";
 import type { InodeCopies } from "./inode-copies.ts";
-import type { EntryName } from "./live-tree.ts";
+import type { EntryName, LiveTree } from "./live-tree.ts";
 import { MovedInodes } from "./moved-inodes.ts";
 import type { Stash, Stashes } from "./stashes.ts";
 import { mayCopy, NameCursor, pagesOf } from "./tree-source.ts";
@@ -26,12 +26,11 @@ export interface Tops {
   readonly to: InodeNumber;
   /** The source is an earlier state of the target. */
   readonly isRestore: boolean;
-  /** These names in the top directory stay as they are. */
-  readonly spared?: readonly Name[];
 }
 
-export function isSpared({ to, spared }: Tops, { parent, name }: EntryName): boolean {
-  return parent === to && spared?.includes(name) === true;
+/** A gateway or a site may be running, and its state must not go back in time under it. */
+export async function hasServiceFolder(tree: LiveTree, { parent, name }: EntryName): Promise<boolean> {
+  return isServiceFolderName(name) && (await tree.isTop(parent)) && (await tree.child(parent, name)) !== null;
 }
 
 export class Clearing {
@@ -104,7 +103,8 @@ export class Clearing {
           const { name, inode } = entry;
           const at = { parent: directory.ino, name };
           await this.#walk.step();
-          if (isSpared(this.#tops, at) || (await this.#stashes.isStash(directory.ino, inode.ino))) continue;
+          if (this.#tops.isRestore && (await hasServiceFolder(tree, at))) continue;
+          if (await this.#stashes.isStash(directory.ino, inode.ino)) continue;
           const isDraft = isDraftIn(above?.name, name);
           if (isDraft && from !== null && this.#tops.isRestore && !name.startsWith(".cfs-draft-restore-")) continue;
           const [path, there] = [{ above, name }, isDraft ? null : ((await names?.find(entry)) ?? null)];

@@ -37,7 +37,7 @@ export interface LiveTreeParts {
   readonly leases: Pick<Leases, "tenureOf">;
   readonly references: References;
   readonly tree: Tree;
-  readonly quotas: Pick<QuotaGate, "borderOf" | "isOn">;
+  readonly quotas: Pick<QuotaGate, "borderOf" | "tenantOf" | "isOn">;
   readonly content: FileContent;
   readonly ranges: FileRanges;
   readonly errors: LatchedErrors;
@@ -180,6 +180,11 @@ export class LiveTree implements TreeSource {
   /** The top of the tree that no link or rename of this inode leaves; 0 outside all. */
   async borderOf(ino: InodeNumber): Promise<InodeNumber | 0> {
     return this.#parts.attempts.run(() => this.#parts.quotas.borderOf(ino));
+  }
+
+  /** Whether services keep their folders in this directory (core: own-folders.ts). */
+  async isTop(ino: InodeNumber): Promise<boolean> {
+    return ino === rootInode || (await this.#parts.attempts.run(() => this.#parts.quotas.tenantOf(ino))) === ino;
   }
 
   async link(ino: InodeNumber, at: EntryName, caller: Caller): Promise<void> {

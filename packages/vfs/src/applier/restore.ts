@@ -1,16 +1,14 @@
 /** Makes a directory again what a snapshot has, at the path that it had then. */
-import { CfsError, gatewayFolders, rootInode } from "@cfs/core";
+import { CfsError, rootInode, serviceFolderRefusal } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { Inode } from "@cfs/namespace";
 import { Applier } from "./applier.ts";
+import { hasServiceFolder } from "./clearing.ts";
 import { cloneFile } from "./clone.ts";
 import { InodeCopies } from "./inode-copies.ts";
 import { shownPath, wayTo } from "./tree-paths.ts";
 import { walking } from "./walk.ts";
 import type { ApplyOptions, ApplyResult } from "./walk.ts";
-
-/** A gateway or a site may be running, and its state must not go back in time under it. */
-const serviceFolders = [...Object.values(gatewayFolders), ".cfs-sites", ".cfs-conflicts"] as readonly string[] as readonly Name[];
 
 /**
  * The caller is root. Directories that are missing on the way are made as they were, but empty.
@@ -30,6 +28,7 @@ export function restore(
     let to = rootInode;
     for (const { name, inode: old } of await wayTo(source, from.ino)) {
       path.push(name);
+      if (await hasServiceFolder(tree, { parent: to, name })) throw serviceFolderRefusal(shownPath(path));
       let present = await tree.child(to, name);
       if (present === null) {
         present = await copies.make(old, { parent: to, name });
@@ -50,8 +49,6 @@ export function restore(
       return cloneFile(walk, file, { parent: to, name: fileName }, shown, isTaken);
     }
     await keepPresent(to, path);
-    const spared: Name[] = [];
-    for (const name of to === rootInode ? serviceFolders : []) if ((await tree.child(to, name)) !== null) spared.push(name);
-    await new Applier(walk, { from, to, isRestore: true, spared }).run(null);
+    await new Applier(walk, { from, to, isRestore: true }).run(null);
   });
 }

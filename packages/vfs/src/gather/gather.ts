@@ -4,7 +4,7 @@
  *
  * Invariant: only one batch of files exists twice.
  */
-import { CfsError, gatewayFolders } from "@cfs/core";
+import { CfsError, isReservedName, isServiceFolderName } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { isOwnXattr, isSealed, shardOf } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
@@ -35,7 +35,6 @@ const batchFilesMax = 64;
 const batchBytesMax = 64 << 20;
 /** Names of files whose other names are still to come. */
 const waitingNamesMax = 1 << 20;
-const ownFolders: readonly string[] = Object.values(gatewayFolders);
 const ownReason = "it belongs to a volume, a gateway or a cache, which relies on its inode";
 
 function whyKept(file: Inode, directory: Inode): string | undefined {
@@ -44,7 +43,7 @@ function whyKept(file: Inode, directory: Inode): string | undefined {
 }
 
 function whySpared({ spared }: GatherRequest, names: readonly Name[]): string | undefined {
-  if (names.some((name) => ownFolders.includes(name) || name.startsWith(".cfs-"))) return ownReason;
+  if (names.some((name) => isServiceFolderName(name) || isReservedName(name))) return ownReason;
   const here = `${shownPath(names)}/`;
   return [...spared].find(([path]) => path === "/" || here.startsWith(`${path}/`))?.[1];
 }

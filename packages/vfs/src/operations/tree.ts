@@ -12,6 +12,7 @@ import {
   defaultAclName,
   groupOfNew,
   hasXattrNamespace,
+  inheritedBytes,
   isImmutable,
   isOwnXattr,
   isRetained,
@@ -21,7 +22,9 @@ import {
   mayWrite,
   nameBytesMax,
   nameError,
+  nameGrowthBytes,
   NotCached,
+  xattrGrowthBytes,
 } from "@cfs/namespace";
 import type { Inode, Link, MakeNode, Rename, TrashId } from "@cfs/namespace";
 import type { PartialState } from "../cache/partial-state.ts";
@@ -220,7 +223,7 @@ export class Tree {
       caller,
       time: this.#commands.now(),
     });
-    const charge = this.#quotas.isOn && !this.#isTaken(parent, name) ? this.#checkNew(parent, caller, node.advance) : null;
+    const charge = this.#quotas.isOn && !this.#isTaken(parent, name) ? this.#checkNew(parent, kind, caller, node.advance) : null;
     const beside = node.beside ?? (kind === "file" || kind === "directory" ? this.#quotas.dedupeHomeOf(parent) : undefined);
     const ino = this.#commands.applyNew({ kind, parent, name, beside }, make);
     charge?.();
@@ -234,8 +237,10 @@ export class Tree {
     return name !== null && (nameError(name) !== null || this.#state.dirent(parent, name) !== null);
   }
 
-  #checkNew(parent: InodeNumber, caller: Caller, advance?: QuotaAdvance): Charge {
-    return this.#quotas.checkInode(parent, { uid: caller.uid, gid: groupOfNew(this.inodeOf(parent), caller) }, 0, advance);
+  #checkNew(parent: InodeNumber, kind: Inode["kind"], caller: Caller, advance?: QuotaAdvance): Charge {
+    const directory = this.inodeOf(parent);
+    const bytes = inheritedBytes(this.#state, directory, kind);
+    return this.#quotas.checkInode(parent, { uid: caller.uid, gid: groupOfNew(directory, caller) }, bytes, advance);
   }
 
   link(ino: InodeNumber, parent: InodeNumber, name: Name, caller: Caller): Awaitable<Entry> {
@@ -250,7 +255,14 @@ export class Tree {
     const command = { type: "link", ino, parent, name, caller } as const;
     if (this.#commands.crossesBorders) return this.#cross(ino, { ...command, time: this.#commands.now() });
     this.#quotas.mustShareBorder(ino, parent);
+    const charge = this.#checkGrowth(ino, nameGrowthBytes);
     this.#commands.apply({ ...command, time: this.#commands.now() });
+    charge?.();
+  }
+
+  #checkGrowth(ino: InodeNumber, bytesOf: (inode: Inode) => number): Charge {
+    const inode = this.#quotas.isOn ? this.#state.inode(ino) : null;
+    return inode && this.#quotas.checkContent(inode, bytesOf(inode), null);
   }
 
   /** The servers count the inode, and all below it, for its new place. */
@@ -305,7 +317,7 @@ export class Tree {
         return this.#cross(this.#state.dirent(parent, name)?.ino, { ...common, whiteout: 0, time: this.#commands.now() });
       this.#quotas.mustShareBorder(parent, newParent);
       if ((flags & renameWhiteout) === 0) return this.#commands.apply({ ...common, whiteout: 0, time: this.#commands.now() });
-      const charge = this.#checkNew(parent, caller);
+      const charge = this.#checkNew(parent, "character", caller);
       this.#commands.applyNew({ kind: "character", parent, name }, (whiteout) => ({ ...common, whiteout, time: this.#commands.now() }));
       charge?.();
     });
@@ -337,7 +349,11 @@ export class Tree {
     const own = value === null ? null : new Uint8Array(value);
     if (name === labelName) this.#hasLabels = true;
     return this.#commands.change(() => {
+      // A gateway must change its records also at a full quota, or nobody could delete a volume.
+      const isRecord = caller.pid === 0 && name.startsWith("trusted.cfs.");
+      const charge = isRecord ? null : this.#checkGrowth(ino, (inode) => xattrGrowthBytes(this.#state, inode, { name, value }));
       this.#commands.apply({ type: "setXattr", ino, name, value: own, flags, killSetGid, caller, time: this.#commands.now() });
+      charge?.();
     });
   }
 

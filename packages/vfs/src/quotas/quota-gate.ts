@@ -120,6 +120,10 @@ export class QuotaGate {
     return this.#placeOf(ino).border;
   }
 
+  tenantOf(ino: InodeNumber): InodeNumber | undefined {
+    return this.#placeOf(ino).tenant;
+  }
+
   /** Where dedupe is on: new inodes of the directory belong into the shard of this one. */
   dedupeHomeOf(directory: InodeNumber): InodeNumber | undefined {
     return this.#parts.remote.quotaNews?.hasDedupe === true ? this.#placeOf(directory).dedupeHome : undefined;
