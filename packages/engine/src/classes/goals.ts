@@ -109,6 +109,18 @@ export class Goals {
     return redundancy === undefined ? {} : { redundancy, driveClass: isOld ? largestClass : classes[0] };
   }
 
+  /** Where the data of a file ends up when nobody uses it. */
+  finalOf(state: KvState, ino: InodeNumber): Target {
+    const { targets } = this.#parts.store.planner;
+    const inode = state.inode(ino);
+    return (inode === null ? [0 as const] : treesOfNames(inode))
+      .map((tree) => {
+        const wish = this.wishOf(this.settingOf(state, tree ?? inode?.tree), true);
+        return targets.ideal(tree === null ? this.#forLinks(state, wish) : wish);
+      })
+      .reduce((best, one) => (this.#compare(one, best) > 0 ? one : best));
+  }
+
   expectFile(ino: InodeNumber, parent: InodeNumber): void {
     if (this.#table.settings.length > 0) this.#parents.set(ino, parent);
   }

@@ -38,7 +38,7 @@ async function start() {
     await using _ = bed;
     expect(await bed.check()).toEqual([]);
   };
-  return { bed, data, scratch, link, unlink, seen, beforeUpgrade, whenSearched, [Symbol.asyncDispose]: end };
+  return { bed, ino, data, scratch, link, unlink, seen, beforeUpgrade, whenSearched, [Symbol.asyncDispose]: end };
 }
 
 test("a file has the safest setting of the names that it has now", async () => {
@@ -54,6 +54,7 @@ test("a file has the safest setting of the names that it has now", async () => {
   for (const [step, directory, parity, tree] of steps) {
     await step(directory);
     expect(await t.seen()).toEqual([Math.max(2, parity), parity, tree]);
+    expect(t.bed.engine.goals.finalOf(t.bed.engine.shards.at(1).state, t.ino).m).toBe(parity);
   }
   expect([(await t.bed.engine.trees.usageOf(t.data)).bytes, (await t.bed.engine.trees.usageOf(t.scratch)).bytes]).toEqual([1 << 20, 0]);
 });

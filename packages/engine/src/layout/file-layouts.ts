@@ -117,7 +117,7 @@ export class FileLayouts {
   async #storageOf(ino: InodeNumber, state: KvState, tally: LayoutTally): Promise<FileStorage> {
     const { goals, segments } = this.#parts;
     await goals.refresh();
-    const final = segments.planner.targets.ideal(goals.wishOf(goals.settingOf(state, state.inode(ino)?.tree), true));
+    const final = goals.finalOf(state, ino);
     const toMove = tally.toMove((segment) => goals.of(segment, [{ ino }]));
     return { codes: tally.codes(segments.planner), toMove, restingCode: codeText(final), restingClass: final.driveClass ?? "" };
   }

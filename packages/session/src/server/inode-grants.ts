@@ -5,7 +5,7 @@
  * Invariant: the counts belong to the session only once the log says so durably. Otherwise another
  * could get them after a crash.
  */
-import { assert, CfsError } from "@cfs/core";
+import { CfsError, errnoByCode } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import type { CountRange } from "@cfs/namespace";
 import type { ShardLog } from "./ports.ts";
@@ -21,18 +21,16 @@ export interface GrantWish {
   readonly borrow: () => Promise<boolean>;
 }
 
-export async function grantCounts(log: Pick<ShardLog, "state" | "commit">, { clientId, countMax, borrow }: GrantWish): Promise<CountRange> {
+export async function grantCounts(log: Pick<ShardLog, "state" | "run">, { clientId, countMax, borrow }: GrantWish): Promise<CountRange> {
   const earlierCount = (log.state.session(clientId)?.grants ?? []).reduce((sum, { begin, end }) => sum + end - begin, 0);
   const count = Math.min(countMax, Math.max(firstCount, growth * earlierCount));
   for (;;) {
-    try {
-      const { granted } = await log.commit({ type: "grantInodes", clientId, count }, "inode numbers were not granted");
-      assert(granted !== undefined, "a grant that succeeded names what was granted");
+    const { errno, granted } = await log.run({ type: "grantInodes", clientId, count });
+    if (granted !== undefined) {
       // For the next grant. That asks again if it needs the loan, and gets the error.
       borrow().catch(() => undefined);
       return granted;
-    } catch (reason) {
-      if (!(reason instanceof CfsError) || reason.code !== "NO_SPACE" || !(await borrow())) throw reason;
     }
+    if (errno !== errnoByCode.NO_SPACE || !(await borrow())) throw CfsError.fromErrno(errno, "inode numbers were not granted");
   }
 }
