@@ -9,7 +9,7 @@
  * Invariant: nobody serves in an epoch before all earlier epochs have lost all its shards. It
  * leaves out those that lack a majority. Nothing is stored, and no timeout decides about safety.
  */
-import { CfsError, patient, pause, Periodic, waitAtMost } from "@cfs/core";
+import { CfsError, patient, pause, Periodic, starvationOf, waitAtMost } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { clientsOf, epochsPerTerm, firstGroup, servingNodes, smallClusterNodesMax } from "@cfs/engine";
 import type { Legacy, Replicas } from "@cfs/engine";
@@ -17,6 +17,7 @@ import { rulesWithDarkShards } from "@cfs/namespace";
 import { basisOf } from "./epoch-calls.ts";
 import type { Beat, EpochCalls, Offer, ReplicaView, Standing } from "./epoch-calls.ts";
 import type { EpochChange, EpochChanges } from "./epoch-changes.ts";
+import type { Checkups } from "./half-dead/checkups.ts";
 import type { CallStreams } from "./peers/call-streams.ts";
 import { DarkWatch, newestReplica } from "./replicas/dark-watch.ts";
 import type { Darkness } from "./replicas/dark-watch.ts";
@@ -41,6 +42,7 @@ export interface CoordinatorParts {
   /** A new epoch would interrupt a command of an operator. */
   readonly isBusy: () => boolean;
   readonly changes: EpochChanges;
+  readonly checkups: Pick<Checkups, "note">;
   /** All nodes serve. */
   readonly onServing: () => void;
   /** This node has begun an epoch that follows another one. */
@@ -155,7 +157,8 @@ export class Coordinator {
     );
     const isByShard = mayGoByShard(replicas, offers.values());
     const owners = isByShard ? nextLeaders(wanted, (shard) => this.#keeperOf(shard, offers)) : wanted;
-    const overview = new ReplicaOverview(owners, () => basisOf(replicas.map?.mapEpoch ?? 0, this.#view()), dark);
+    const isStep = owners.some((node, shard) => node !== wanted[shard]);
+    const overview = new ReplicaOverview(owners, () => basisOf(replicas.map?.mapEpoch ?? 0, this.#view()), dark, isStep);
     const found = { text: "", sinceMs: 0, isLogged: false };
     const round: Round = {
       epoch,
@@ -188,11 +191,13 @@ export class Coordinator {
     if (dark.shards.length > 0) logger.error("some shards lack a majority", { shards: dark.shards.join(), missing: dark.missing.join() });
     this.#reportChange(owners, offers);
     this.#parts.onServing();
-    if (owners.every((node, shard) => node === wanted[shard])) this.#beat();
+    if (!isStep) this.#beat();
     else {
       this.#wanted = wanted;
       // Mounts need about as long to follow. Otherwise one program would wait for two rosters.
-      clock.after(Math.min(clock.monotonicMs() - beganMs, stepMsMax), () => round.ended.resolve("more shards get other leaders"));
+      clock.after(Math.min(clock.monotonicMs() - beganMs, stepMsMax * starvationOf(clock)), () =>
+        round.ended.resolve("more shards get other leaders"),
+      );
     }
     return round;
   }
@@ -201,6 +206,7 @@ export class Coordinator {
     if (shard === 0) return this.#parts.replicas.self;
     const leading = [...offers].filter(([, { replicas }]) => replicas[shard]?.isLeader === true);
     const [node, offer] = leading[0] ?? [];
+    if (offer?.isSlow === true) return undefined;
     return leading.length === 1 && node !== undefined && offer?.stamp !== undefined && !this.#restOf(node).isOn ? node : undefined;
   }
 
@@ -241,6 +247,7 @@ export class Coordinator {
       const stamp = (answer as Standing | undefined)?.stamp;
       // A late answer without a stamp could void a licence that was given since.
       if (name !== "serve" && epoch === this.#epoch) licences?.note(node, stamp);
+      if (name === "offer" || name === "beat") this.#parts.checkups.note(node, (answer as Standing).hungMs ?? 0);
       return answer as Awaited<ReturnType<EpochCalls[Name]>>;
     });
   }
@@ -271,7 +278,8 @@ export class Coordinator {
     await waitAtMost(patient(clock), this.problem === "" && this.#wanted.length === 0 ? stragglerMs : silenceMs, all);
     for (const node of asked) if (!offers.has(node)) streams.reset(node);
     if (replicas.leader !== replicas.self) throw new CfsError("AGAIN", "this node does not lead the first shard any more");
-    return offers;
+    // A node may have been excluded since its offer.
+    return new Map([...offers].filter(([node]) => this.#parts.isUp(node)));
   }
 
   /** A node of an older release cannot serve beside a dark shard. */
@@ -320,7 +328,8 @@ export class Coordinator {
     const nodes = servingNodes(owners);
     const late = new Set(nodes);
     const legacies: Legacy[] = [];
-    const givers = this.#up.filter((node) => !late.has(node) && offers.get(node)?.stamp !== undefined);
+    const canGive = ({ stamp, hungMs = 0 }: Standing = {}): boolean => stamp !== undefined && hungMs < silenceMs / 2;
+    const givers = this.#up.filter((node) => !late.has(node) && canGive(offers.get(node)));
     const lead = async (node: number): Promise<void> => {
       const answer = await this.#call(node, epoch, "lead", owners, round.isByShard, givers);
       legacies.push(...(answer?.legacies ?? []));
@@ -333,7 +342,7 @@ export class Coordinator {
         const given = lead(node).catch(() => undefined);
         return givers.includes(node) ? given : [];
       });
-    const leading = Promise.all([this.#each(round, lead), waitAtMost(clock, stragglerMs, Promise.all(giving))]);
+    const leading = Promise.all([this.#each(round, lead), waitAtMost(patient(clock), stragglerMs, Promise.all(giving))]);
     await (replicas.isOnlyVoter ? leading : waitAtMost(patient(clock), leadMs * Math.min(++this.#failureCount, 8), leading));
     for (const node of late) this.#blame(round, node, "has not got its shards in time");
     if (late.size > 0) throw new CfsError("AGAIN", "some shards have no leader");

@@ -4,6 +4,9 @@ import type { LogPosition } from "@cfs/replication";
 import type { Legacy, Stamp } from "@cfs/engine";
 import type { ClockReading } from "./time/cluster-time.ts";
 
+/** Calls with this number belong to no roster. */
+export const noEpoch = 0;
+
 /** A replica as its node sees it. */
 export interface ReplicaView {
   readonly voters: readonly number[];
@@ -14,12 +17,14 @@ export interface ReplicaView {
   readonly isLeader: boolean;
 }
 
-/** In each answer. An older release has neither field. */
+/** In each answer. An older release lacks these fields. */
 export interface Standing {
   /** For its next licence; absent while it serves no mount from roster to roster. */
   readonly stamp?: Stamp | undefined;
   /** It has lately seen a mount that works only in epochs. */
   readonly needsEpochs?: boolean;
+  /** For so long its drives have completed no write. Absent for 0. */
+  readonly hungMs?: number;
 }
 
 export interface Leading extends Standing {
@@ -30,6 +35,8 @@ export interface Offer extends Standing, ClockReading {
   /** By shard; null for an empty replica. */
   readonly replicas: readonly (ReplicaView | null)[];
   readonly isResting: boolean;
+  /** Its journal is slow or full, so no roster should wait for it. */
+  readonly isSlow?: boolean;
 }
 
 /** The cluster as the coordinator sees it. */
@@ -70,6 +77,8 @@ export interface ReplicaReport {
   readonly shards: readonly ShardReport[];
   /** Some payloads may have too few copies on the present voters. */
   readonly hasExposedPayloads: boolean;
+  /** Voters that are up, but behind in one of these shards. Releases before 0.4.0 lack it. */
+  readonly lagging?: readonly number[];
 }
 
 export interface Pulse extends Standing, ClockReading {

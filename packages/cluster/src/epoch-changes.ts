@@ -55,9 +55,12 @@ export class EpochChanges {
   changeTo(owners: readonly number[], standingOf: (node: number) => NodeStanding): EpochChange | null {
     if (this.#served === null) return null;
     const losers = servingNodes(this.#served.owners).filter((node) => !owners.includes(node));
+    const [nowMs, { atMs }] = [this.#clock.monotonicMs(), this.#served];
+    // The steps of a hand-over follow each other without a beat.
+    this.#served = { ...this.#served, owners, atMs: nowMs };
     return {
       losses: losers.map((node) => ({ node, ...this.#causeOf(node, standingOf(node)) })),
-      pausedMs: this.#clock.monotonicMs() - this.#served.atMs,
+      pausedMs: nowMs - atMs,
     };
   }
 

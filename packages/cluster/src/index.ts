@@ -8,6 +8,7 @@ export { ClusterDrives } from "./maintenance/cluster-drives.ts";
 export type { MoveDetails } from "./maintenance/cluster-drives.ts";
 export { ClusterNodes } from "./maintenance/cluster-nodes.ts";
 export type { DrainDetails } from "./maintenance/cluster-nodes.ts";
+export type { Finding } from "./half-dead/exclusions.ts";
 export { checkMaintenance, maintenanceCalls, type MaintenanceParts } from "./maintenance/maintenance-calls.ts";
 export { keepMaintenance } from "./maintenance/maintenance-keeper.ts";
 export { CopyNeed } from "./maintenance/copy-need.ts";

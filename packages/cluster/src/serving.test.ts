@@ -13,9 +13,24 @@ function nodeOf(self: number, votersOfSecond: readonly number[], clock: ManualCl
     return { configuration: { voters, votersOutgoing: [] }, lastTerm: 1, stableIndex: voters.length, role: "follower" };
   };
   const map = { nodes: [1, 2, 3, 4, 5].map((number) => ({ number, state: "active" })) };
-  const replicas = { self, leader: 1, term: 1, groups: [1, 2], map, driver: { status }, machineClock: clock };
+  const replicas = {
+    self,
+    leader: 1,
+    term: 1,
+    groups: [1, 2],
+    map,
+    driver: { status, writes: { begunCount: 0, endedCount: 0 } },
+    machineClock: clock,
+  };
   const time = new ClusterTime(clock, silentLogger);
-  return new Serving({ replicas, clock, time, logger: silentLogger, isUp: (node: number) => node <= 3 } as unknown as ServingParts<never>);
+  return new Serving({
+    replicas,
+    clock,
+    time,
+    logger: silentLogger,
+    drivesProgress: () => null,
+    isUp: (node: number) => node <= 3,
+  } as unknown as ServingParts<never>);
 }
 
 test.each([

@@ -16,9 +16,11 @@ import { Coordinator } from "./coordinator.ts";
 import type { CoordinatorParts } from "./coordinator.ts";
 import { Duty } from "./duty.ts";
 import type { DutyParts, Holders, Served } from "./duty.ts";
+import { noEpoch } from "./epoch-calls.ts";
 import type { Beat, EpochCalls, Leading, Offer, Pulse, Release, Standing } from "./epoch-calls.ts";
 import { EpochChanges } from "./epoch-changes.ts";
-
+import { Checkups } from "./half-dead/checkups.ts";
+import type { Checkup, CheckupsParts } from "./half-dead/checkups.ts";
 import { LeadChecks } from "./lead-checks.ts";
 import { Lobby } from "./lobby.ts";
 import { CallStreams } from "./peers/call-streams.ts";
@@ -33,6 +35,7 @@ export interface ServingParts<Service extends Served>
   extends
     Omit<DutyParts<Service>, "team" | "tenures" | "areOthersMoving" | "onSlow" | "open">,
     Pick<CoordinatorParts, "onEpoch" | "time">,
+    Pick<CheckupsParts, "drivesProgress" | "isReachable" | "onExcluded">,
     Pick<CallStreamsParts, "clusterId" | "connect"> {
   /** `overview` is null unless this node coordinates. */
   readonly open: (shards: Shards, holders: Holders, overview: ReplicaOverview | null) => Promise<Service>;
@@ -55,8 +58,6 @@ const slowRestMs = 30_000;
 const [retireMs, retireLookMs] = [3_000, 20];
 /** The cluster stays in epochs for so long after the last mount that needs them. */
 const epochsStayMs = 30_000;
-/** Calls with this number belong to no roster. */
-const noEpoch = 0;
 
 export class Serving<Service extends Served> {
   readonly #parts: ServingParts<Service>;
@@ -78,6 +79,7 @@ export class Serving<Service extends Served> {
   readonly #closing = new Set<Promise<void>>();
   readonly streams: CallStreams;
   readonly coordinator: Coordinator;
+  readonly checkups: Checkups;
   #epoch = 0;
   /** The nodes of its shards. */
   #owners: readonly number[] = [];
@@ -92,6 +94,7 @@ export class Serving<Service extends Served> {
   #servers: readonly string[] = [];
   #cancelForsaken: () => void = () => undefined;
   #isStarted = false;
+  #isRetiring = false;
   #isClosed = false;
   /** As the coordinator has reported them last. */
   shares: Beat["shares"] = {};
@@ -115,16 +118,20 @@ export class Serving<Service extends Served> {
       },
       beat: (beat, releases, delayMs = 0, licence?, time?) => {
         parts.time.follow(time);
-        this.#tenures?.licence.renew(licence);
+        this.#tenures?.licence.renew(licence, this.current?.engine.shards.team.isCoordinator === false ? this.#epoch : null);
         parts.clock.patience?.noteRoundTrip(delayMs);
         return this.#beat(beat, releases);
       },
     };
-    this.streams = new CallStreams({ ...parts, self: parts.replicas.self, answer: (...call) => this.#answer(...call) });
+    const calling: CallStreamsParts = { ...parts, self: parts.replicas.self, answer: (...call) => this.#answer(...call) };
+    this.streams = new CallStreams(calling);
+    const ways = { streams: this.streams, largeStreams: new CallStreams(calling) };
+    this.checkups = new Checkups({ ...parts, ...ways, onExcluded: (node, why) => this.#excluded(node, why) });
     this.coordinator = new Coordinator({
       ...parts,
       streams: this.streams,
       changes: this.#changes,
+      checkups: this.checkups,
       onServing: () => this.#recordHolders(),
       isLost: (number) => this.current?.engine.others.isGivenUp(number) === true,
       isBusy: () => this.current?.isBusy === true,
@@ -166,7 +173,20 @@ export class Serving<Service extends Served> {
     Front.serving(this.#tenures)?.table.others.doubt(node);
   }
 
+  #excluded(node: number, why: string | null): void {
+    const isSelf = node === this.#parts.replicas.self;
+    if (why !== null && isSelf) {
+      this.#leave();
+      this.#closeTenures();
+    } else if (why !== null) {
+      this.#changes.noteFault(node, why);
+      (Front.serving(this.#tenures)?.table ?? this.#duty?.service?.engine)?.others.drop(node, why);
+    }
+    if (!isSelf) this.#parts.onExcluded(node, why);
+  }
+
   async #answer(epoch: number, name: string, args: readonly unknown[]): Promise<unknown> {
+    if (name === "checkup") return this.checkups.answer(args[0] as Checkup);
     const calls = epoch === noEpoch ? this.#tenures?.calls : null;
     if (calls) return calls.answer(name, args);
     if (this.#isClosed || epoch < this.#epoch) throw new CfsError("AGAIN", `server ${this.#parts.replicas.self} has left epoch ${epoch}`);
@@ -194,7 +214,8 @@ export class Serving<Service extends Served> {
   get #standing(): Standing {
     const nowMs = this.#parts.replicas.machineClock.monotonicMs();
     this.#noteOldMounts();
-    return { stamp: this.#tenures?.licence.stamp, needsEpochs: nowMs < this.#epochsUntilMs };
+    const hungMs = this.checkups.hangs.look();
+    return { ...(hungMs > 0 && { hungMs }), stamp: this.#tenures?.licence.stamp, needsEpochs: nowMs < this.#epochsUntilMs };
   }
 
   #noteOldMounts(hasOne = this.#duty?.service?.engine.sessions.needsEpochs === true): void {
@@ -245,7 +266,7 @@ export class Serving<Service extends Served> {
       };
     });
     const { clockMs, encoded: time } = this.#parts.time;
-    return { ...this.#standing, clockMs, time, replicas, isResting: this.#isResting };
+    return { ...this.#standing, clockMs, time, replicas, isResting: this.#isResting, isSlow: this.#rest.isOn && !this.#isRetiring };
   }
 
   async #lead(owners: readonly number[], isByShard: boolean, givers: readonly number[]): Promise<Leading> {
@@ -425,6 +446,7 @@ export class Serving<Service extends Served> {
     const heirs = (): number[] => replicas.voters.filter((node) => node !== replicas.self && isUp(node));
     const hasWork = (): boolean => this.#tenures !== null && 2 * heirs().length > replicas.voters.length;
     if (!hasWork()) return;
+    this.#isRetiring = true;
     this.#rest.begin();
     if (replicas.leader === replicas.self) await replicas.handOver(heirs());
     else this.#duty?.team.end();
@@ -436,7 +458,7 @@ export class Serving<Service extends Served> {
   async close(): Promise<void> {
     const { current } = this;
     this.#isClosed = true;
-    const coordinating = this.coordinator.close();
+    const coordinating = Promise.all([this.coordinator.close(), this.checkups.close()]);
     try {
       // A node that needs nobody else completes its work first.
       if (this.#parts.replicas.isOnlyVoter) await current?.close();

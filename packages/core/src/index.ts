@@ -44,7 +44,7 @@ export { domainDirectory, domainIdLimits, membershipPath, readMembership } from 
 export type { DomainIds, Membership } from "./membership.ts";
 export { Fifo } from "./fifo.ts";
 export { kernelPageBytes } from "./page-size.ts";
-export { Patience, patient, stretchOf } from "./patience.ts";
+export { Patience, patient, starvationOf, stretchOf } from "./patience.ts";
 export { Periodic } from "./periodic.ts";
 export type { PeriodicWork } from "./periodic.ts";
 export { Serial } from "./serial.ts";

@@ -14,11 +14,14 @@ const usualDelayMs = 250;
 const ownStretchMax = 8;
 const othersStretchMax = 3;
 const halfLifeMs = 10_000;
+/** The plain limits also do for a process that gets only this part of a core. */
+const usualSlowdown = 4;
 
 export class Patience {
   readonly #clock: Pick<Clock, "monotonicMs">;
   #peakMs = 0;
   #peakAtMs = 0;
+  #starved = { factor: 1, atMs: 0 };
 
   constructor(clock: Pick<Clock, "monotonicMs">) {
     this.#clock = clock;
@@ -33,6 +36,19 @@ export class Patience {
 
   get stretch(): number {
     return Math.max(1, this.delayMs / usualDelayMs);
+  }
+
+  /** The part of the stretch that comes from a lack of CPU time. It fades too. */
+  get starvation(): number {
+    const { factor, atMs } = this.#starved;
+    return Math.max(1, factor * 0.5 ** ((this.#clock.monotonicMs() - atMs) / halfLifeMs));
+  }
+
+  /** The work of this process has taken so many times as long, because it waited for a core. */
+  noteSlowdown(times: number): void {
+    const factor = Math.min(1 + times - usualSlowdown, ownStretchMax);
+    if (factor > this.starvation) this.#starved = { factor, atMs: this.#clock.monotonicMs() };
+    this.#note(factor * usualDelayMs);
   }
 
   /** The event loop of this process was late. */
@@ -54,6 +70,11 @@ export class Patience {
 
 export function stretchOf({ patience }: Pick<Clock, "patience">): number {
   return patience?.stretch ?? 1;
+}
+
+/** For limits that a slow drive or a single pause must not stretch. */
+export function starvationOf({ patience }: Pick<Clock, "patience">): number {
+  return patience?.starvation ?? 1;
 }
 
 /** Timers for time limits. Load that begins during the wait counts too. */

@@ -206,4 +206,4 @@ export { trashTimeUs } from "./trash/note-removal.ts";
 export { inheritedBytes, nameGrowthBytes, xattrGrowthBytes } from "./quotas/charges.ts";
 export { rulesWithFullCharges } from "./rules-version.ts";
 export { goesWithWork, isOwnWork, isStash, isVersionRecord, knowsDrafts, makesDraftOfFile, stashName } from "./drafts/draft-rules.ts";
-export { rulesWithClasses, rulesWithDiscards, rulesWithTenures } from "./rules-version.ts";
+export { rulesWithCheckups, rulesWithClasses, rulesWithDiscards, rulesWithTenures } from "./rules-version.ts";

@@ -70,6 +70,8 @@ export const rulesWithFirstPages: number = 8;
 export const rulesWithClasses: number = 8;
 /** The first version in which each shard fails over by itself. */
 export const rulesWithTenures: number = 8;
+/** The first version in which all servers answer checkups, and exclude half-dead ones. */
+export const rulesWithCheckups: number = 11;
 
 /** The first version in which a server may make the folder of discarded trees. */
 export const rulesWithDiscards: number = 9;

@@ -140,6 +140,11 @@ export class MultiRaft<Result> {
     return [...this.#awake].map(({ group }) => group);
   }
 
+  /** Of the log, since the start. */
+  get writes(): Readonly<Turns<Result>["writes"]> {
+    return this.#turns.writes;
+  }
+
   get ranks(): Pick<PeerRanks, "isUp" | "noteLate"> {
     return this.#ranks;
   }

@@ -42,6 +42,7 @@ export class Turns<Result> {
   #isStopped = false;
   /** Ends a write that waits for room on the drive. */
   readonly #patience: AbortController = new AbortController();
+  readonly writes: { begunCount: number; endedCount: number } = { begunCount: 0, endedCount: 0 };
 
   constructor(parts: TurnParts<Result>) {
     this.#parts = parts;
@@ -165,7 +166,9 @@ export class Turns<Result> {
 
   async #append(updates: readonly GroupUpdate[], works: readonly Work<Result>[]): Promise<void> {
     const beginMs = this.#parts.clock.monotonicMs();
+    this.writes.begunCount++;
     await (tracing.tracer === null ? this.#store(updates) : this.#parts.traces.writing(updates, this.#store.bind(this, updates)));
+    this.writes.endedCount++;
     this.#parts.onWritten(updates.length, this.#parts.clock.monotonicMs() - beginMs);
     // Also when it was stopped meanwhile: who waits for what is durable now hears of it. After a failure nobody does.
     this.#complete(works);

@@ -44,6 +44,7 @@ import { noteCluster } from "./cluster-note.ts";
 import { openCatalog, openDriveKeys } from "./encrypted-places.ts";
 import type { EncryptionOptions } from "./encrypted-places.ts";
 import { checkAddress } from "./http/check-address.ts";
+import { watchCpuWait } from "./insight/cpu-wait.ts";
 import { LoopWatch } from "./insight/loop-watch.ts";
 import { mustBeMember, shownLineage, watchRemoval } from "./member-check.ts";
 import { MemoryTrim } from "./memory-trim.ts";
@@ -317,6 +318,7 @@ function watchThisProcess(stack: AsyncDisposableStack, { clock, logger, loopWatc
   const resources = { memoryBytes: usableMemoryBytes(), cores: cgroupCores(), indexBytes: index?.memoryBytes ?? 0 };
   for (const { message, next } of resourceWarnings(resources)) logger.warn(message, { next });
   loopWatch.start();
+  stack.adopt(watchCpuWait({ clock, logger }), (looks) => looks.close());
   stack.use(new MemoryTrim({ clock, logger, residentBytes: process.memoryUsage.rss, trim: trimMemory }));
 }
 

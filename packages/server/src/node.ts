@@ -125,6 +125,9 @@ export class Node {
       onFailed,
       onRoster: (roster) => own.containers.fences.follow(roster),
       onEpoch: (change) => this.#insight.onEpoch(change),
+      drivesProgress: () => own.containers.progress ?? (upkeep.driveSet.silentMs === null ? null : 0),
+      isReachable: (node) => this.#neighbours.isReachable(node),
+      onExcluded: (node, why) => this.#neighbours.note(node, "checkup", why === null),
       hasFailed: () => this.fatal !== null,
       random: parts.random,
       time: parts.time,
@@ -260,13 +263,15 @@ export class Node {
       directReads: { tickets: this.#parts.tickets, addressOf: (node: number) => this.#addressOf(node) },
       replicas: this.#replicas,
       connectDrives,
+      findings: () => this.#serving.checkups.findings,
       hasCalls: () => this.#callCount > 0,
       fatal: () => this.fatal,
     };
     return openService(parts, { ...this.#options, ...holders });
   }
 
-  #connect(node: number, signal: AbortSignal, service: StreamService): Promise<Connection> {
+  async #connect(node: number, signal: AbortSignal, service: StreamService): Promise<Connection> {
+    if (service === "Drives") this.#serving.checkups.mustNotBeExcluded(node);
     const address = this.#addressOf(node);
     if (address === null) return Promise.reject(new CfsError("UNREACHABLE", `the address of node ${node} is not known`));
     if (this.#links.isDisplaced(node)) return Promise.reject(new CfsError("UNREACHABLE", `another node has the address of node ${node}`));

@@ -4,7 +4,7 @@
  */
 import { maintenanceService } from "@cfs/api";
 import { FileScan } from "@cfs/catalog";
-import type { Beat, ReplicaOverview, Served, ServingCalls } from "@cfs/cluster";
+import type { Beat, Finding, ReplicaOverview, Served, ServingCalls } from "@cfs/cluster";
 import { ClusterDrives, ClusterNodes, CopyNeed, keepMaintenance, maintenanceCalls, NodeBook, NodeReports } from "@cfs/cluster";
 import { CfsError, ownVersion, Serial, stopStep } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
@@ -55,6 +55,7 @@ export interface ServiceParts extends Omit<NodeParts, "store" | "machineClock" |
   readonly shards: Shards;
   /** Null unless this node coordinates. */
   readonly keeper: ReplicaOverview | null;
+  readonly findings: () => readonly Finding[];
   readonly shares: () => Beat["shares"];
   readonly releaseOf: (node: number) => string;
   /** An admin call is under way. */
@@ -135,12 +136,11 @@ export async function openService(
   atStop("work on drives", () => drives.close());
   stack.adopt(keepMaintenance({ ...parts, book }), (looks) => looks.close());
   const nodes = new ClusterNodes({ ...parts, engine, keeper, reports, book, turns, revoke: (id) => revoke(parts.trust(), id) });
-  atStop("work on nodes", () => nodes.close());
   const status = new NodeStatus(
     { ...parts, engine, tier, drives, nodes, reports, keeper, open },
     { clusterId, nodeId, version: ownVersion(), startedMs },
   );
-  const insight = openEpochInsight({ ...parts, engine, status, reports });
+  const insight = openEpochInsight({ ...parts, engine, status, reports, keeper });
   atStop("the watch over the load", () => insight.close());
   const webhooks = new Webhooks({ engine, notices: parts.sites.notices, clock, logger });
   atStop("webhooks", () => webhooks.close());

@@ -13,6 +13,7 @@ const words = (text: string): ReadonlySet<string> => new Set(text.trim().split(/
 const plainKinds = words(`
   domain-down
   no-majority drives-silent data-unreadable no-drive space-full reserve-used no-coordinator server-down server-behind server-silent
+  server-loses-packets
   drive-lost drive-suspect drive-full space-low data-degraded data-at-risk no-spare-server no-redundancy scrub-overdue replica-differs
   class-full moving move-blocked auto-saves not-checked repair-waits no-place state-copies no-issuer tenant-full tenant-no-quota
   partly-encrypted server-overloaded mixed-releases in-epochs upgrade-unfinished server-maintenance healing server-draining

@@ -1,7 +1,7 @@
 /** The removal of a drained node, on real tables. */
 import { Serial, silentLogger, systemClock } from "@cfs/core";
 import { EngineBed } from "@cfs/engine/testing";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import { NodeBook } from "../node-book.ts";
 import { ClusterNodes } from "./cluster-nodes.ts";
 
@@ -18,9 +18,7 @@ test("a removal waits for the reports of the leaders, and its repetition finishe
   const keeper = { dutiesOf: () => ({ votes: 0, holdsPayloads: ++looks < 3 }) };
   const overview = { current: () => null, census: { loadOf: () => ({ bytes: 0 }) }, isEmpty: () => true };
   const parts = { engine: { shards, table, overview }, keeper, book, isUp: () => true, revoke: () => null, turns: new Serial() };
-  const replicas = { driver: { status: () => ({ commit: 0 }) } };
-  const nodes = new ClusterNodes({ ...parts, replicas, clock: systemClock(), logger: silentLogger } as never);
-  onTestFinished(() => nodes.close());
+  const nodes = new ClusterNodes({ ...parts, clock: systemClock(), logger: silentLogger } as never);
 
   const commit = shards.first.commit.bind(shards.first);
   vi.spyOn(shards.first, "commit").mockImplementationOnce(commit).mockRejectedValueOnce(new Error("the roster has ended"));

@@ -6,9 +6,9 @@
  * Invariant: a node is reported as safe to switch off only when it has no fragment and no vote, and
  * all file data that was in the log while it voted is in segments.
  */
-import { CfsError, pause, Periodic } from "@cfs/core";
+import { CfsError, pause } from "@cfs/core";
 import type { Engine, Replicas } from "@cfs/engine";
-import { failureDomains, firstGroup, hostsInRacks } from "@cfs/engine";
+import { failureDomains, hostsInRacks } from "@cfs/engine";
 import { rulesWithShrink } from "@cfs/namespace";
 import type { ReplicaOverview } from "../replicas/replica-overview.ts";
 import type { ClusterDrivesParts } from "./cluster-drives.ts";
@@ -28,8 +28,8 @@ export interface DrainDetails {
 
 export interface ClusterNodesParts extends Pick<ClusterDrivesParts, "book" | "isUp" | "turns" | "clock" | "logger"> {
   readonly engine: Pick<Engine, "table" | "segments" | "overview" | "capacity" | "shards">;
-  readonly replicas: Pick<Replicas, "voters" | "driver" | "self">;
-  readonly keeper: Pick<ReplicaOverview, "dutiesOf" | "shards">;
+  readonly replicas: Pick<Replicas, "voters" | "self">;
+  readonly keeper: Pick<ReplicaOverview, "dutiesOf" | "shards" | "lagging" | "isCurrent">;
   readonly reports: Pick<NodeReports, "issuers" | "nodes">;
   /** The certificate of this node counts for nothing from now on. */
   readonly revoke: (nodeId: string) => Promise<void>;
@@ -37,37 +37,37 @@ export interface ClusterNodesParts extends Pick<ClusterDrivesParts, "book" | "is
 
 /** The fewest voters that go on without one of them. */
 const votersMin = 3;
-/** A voter lags when it still lacks what was committed so long ago. */
-const lagMs = 5_000;
 /** After a change of leaders or voters, their reports and the packer need a moment. */
 export const settleMs = 15_000;
 const settleLookMs = 250;
+const [reportsMs, reportsLookMs] = [2_000, 50];
 
 export class ClusterNodes {
   readonly #parts: ClusterNodesParts;
-  readonly #looks: Periodic;
-  /** The commit index of the first shard at the last look, and at the one before. */
-  #commits = { last: 0, due: 0 };
 
   constructor(parts: ClusterNodesParts) {
     this.#parts = parts;
-    this.#looks = new Periodic(parts, { intervalMs: lagMs, failure: "looking at the voters failed" }, async () => {
-      this.#commits = { last: parts.replicas.driver.status(firstGroup).commit, due: this.#commits.last };
-    });
-    this.#looks.start();
   }
 
   get #voterSets(): readonly (readonly number[])[] {
     return [this.#parts.replicas.voters, ...this.#parts.keeper.shards.map(({ voters }) => voters)];
   }
 
-  /** Voters that answer, but do not store what they get. Nothing can count on them. */
+  /** Voters that answer, but are behind in some shard. Nothing can count on them. */
   get lagging(): readonly number[] {
-    const { replicas, isUp } = this.#parts;
-    const behind = replicas.driver.status(firstGroup).progress.filter(({ match }) => match < this.#commits.due);
-    return behind
-      .map(({ node }) => node)
-      .filter((node) => node !== replicas.self && this.#voterSets.some((voters) => voters.includes(node)) && isUp(node));
+    return this.#parts.keeper.lagging.filter(this.#parts.isUp);
+  }
+
+  /** False for a moment after each change of the cluster, until all leaders have reported. */
+  get areVotersKnown(): boolean {
+    return this.#parts.replicas.voters.length === 1 || this.#parts.keeper.isCurrent;
+  }
+
+  /** Waits for that moment, but not for a leader that is silent. */
+  async awaitReports(): Promise<void> {
+    const { clock, engine } = this.#parts;
+    const untilMs = clock.monotonicMs() + reportsMs;
+    while (!this.areVotersKnown && !engine.shards.team.isOver && clock.monotonicMs() < untilMs) await pause(clock, reportsLookMs);
   }
 
   /** How many more nodes and failure domains can be lost while every shard keeps its majority. */
@@ -227,9 +227,5 @@ export class ClusterNodes {
   async #removeDrives(): Promise<void> {
     await this.#parts.book.removeLeftDrives();
     await this.#parts.engine.table.follow();
-  }
-
-  close(): Promise<void> {
-    return this.#looks.close();
   }
 }

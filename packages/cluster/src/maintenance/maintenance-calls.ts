@@ -19,24 +19,32 @@ export interface MaintenanceParts extends Pick<ClusterNodesParts, "book" | "isUp
   readonly engine: Pick<Engine, "table" | "overview" | "outlook" | "others" | "shards">;
   readonly replicas: Pick<Replicas, "inMaintenance" | "map" | "voters">;
   readonly keeper: Pick<ReplicaOverview, "hasExposedPayloads" | "shards">;
-  readonly nodes: Pick<ClusterNodes, "lagging">;
+  readonly nodes: Pick<ClusterNodes, "lagging" | "areVotersKnown" | "awaitReports">;
 }
 
 const durationMaxSec = 7 * 86_400;
 const lookMs = 100;
+/** A server that has missed little has caught up by then. */
+const catchUpMs = 5_000;
 
 export function maintenanceCalls(parts: MaintenanceParts): Pick<ServingCalls, `maintenance${"Start" | "Stop" | "List"}`> {
   const { turns } = parts;
   return {
     maintenanceStart: (request) => turns.run(() => start(parts, request)).then(() => list(parts)),
     maintenanceStop: ({ number }) => stop(parts, number),
-    maintenanceList: async () => list(parts),
+    maintenanceList: async () => {
+      if (parts.replicas.inMaintenance.length === 0) return list(parts);
+      await parts.nodes.awaitReports();
+      const reply = list(parts);
+      return reply.risk !== "" || parts.nodes.areVotersKnown ? reply : { ...reply, risk: "not all servers have reported their shards yet" };
+    },
   };
 }
 
 async function start(parts: MaintenanceParts, { number, others, durationSec, force }: MaintenanceStartRequest): Promise<void> {
   const { book, clock } = parts;
   const numbers = [...new Set([number, ...others])];
+  await parts.nodes.awaitReports();
   await checkMaintenance(parts, numbers, { durationSec, force });
   const untilSec = clock.wallTime().sec + durationSec;
   for (const one of numbers) await book.changeMaintenance(one, () => untilSec);
@@ -79,12 +87,15 @@ async function stop(parts: MaintenanceParts, number: number): Promise<Maintenanc
 async function settledRisk(parts: MaintenanceParts, added: readonly number[]): Promise<string | null> {
   const { engine, replicas, keeper, clock } = parts;
   const isSettled = (): boolean => replicas.voters.length === 1 || !keeper.hasExposedPayloads;
-  for (const untilMs = clock.monotonicMs() + settleMs; !isSettled(); await pause(clock, lookMs)) {
+  const [beganMs, stopping] = [clock.monotonicMs(), [...added, ...replicas.inMaintenance]];
+  const mayCatchUp = (): boolean =>
+    clock.monotonicMs() < beganMs + catchUpMs && parts.nodes.lagging.some((node) => !stopping.includes(node));
+  for (const untilMs = beganMs + settleMs; !isSettled() || mayCatchUp(); await pause(clock, lookMs)) {
     engine.shards.team.mustLast();
     if (clock.monotonicMs() > untilMs) return "the last writes may not have all their copies yet";
   }
   await Promise.all([engine.overview.current(), engine.outlook.refresh()]);
-  return riskOf(parts, [...added, ...replicas.inMaintenance]);
+  return riskOf(parts, stopping);
 }
 
 function riskOf({ engine, replicas, keeper, nodes: { lagging }, isUp }: MaintenanceParts, stopping: readonly number[]): string | null {
@@ -97,7 +108,8 @@ function riskOf({ engine, replicas, keeper, nodes: { lagging }, isUp }: Maintena
     domainOf: (node: number) => domains.get(node),
     hosts: hostsInRacks(engine.table.nodes),
   };
-  return riskOfStopping(facts, stopping.filter(isUp));
+  const [risk, behind] = [riskOfStopping(facts, stopping.filter(isUp)), lagging.filter((node) => !stopping.includes(node))];
+  return risk === null || behind.length === 0 ? risk : `${risk}; ${named(behind)} must catch up first`;
 }
 
 function list(parts: MaintenanceParts): MaintenanceReply {

@@ -33,7 +33,7 @@ export interface NeighboursParts {
   readonly onAddresses: (addresses: readonly string[]) => void;
 }
 
-const whyBySource = { stream: "has lost its connection", membership: "does not answer probes" } as const;
+const whyBySource = { stream: "has lost its connection", membership: "does not answer probes", checkup: "cannot work" } as const;
 const lookMs = 500;
 const looksPerMark = 4;
 
@@ -94,6 +94,13 @@ export class Neighbours {
 
   isUp(peer: PeerId): boolean {
     return peer === this.#parts.replicas.self || this.#down.get(peer)?.size === 0;
+  }
+
+  /** It is up, or only a checkup speaks against that. */
+  isReachable(peer: PeerId): boolean {
+    const reasons = this.#down.get(peer);
+    // The stream to a node that loses packets breaks again and again.
+    return this.isUp(peer) || (reasons?.has("checkup") === true && !reasons.has("membership"));
   }
 
   /** For how long the node has been down; 0 while it is up. */

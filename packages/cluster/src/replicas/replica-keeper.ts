@@ -13,6 +13,7 @@ import type { Superblock } from "@cfs/namespace";
 import type { GroupId, GroupStatus, LogPosition } from "@cfs/replication";
 import { basisOf } from "../epoch-calls.ts";
 import type { Beat, ReplicaReport, ShardReport } from "../epoch-calls.ts";
+import { LagWatch } from "./lag-watch.ts";
 import { usesPayloadsUpTo } from "./old-payloads.ts";
 import { areVotersSpread, chooseVoters, metadataNodes, metadataSeats, nextSteps, nodesToPlan, planGroups } from "./replica-plan.ts";
 import type { GroupGoal } from "./replica-plan.ts";
@@ -43,6 +44,8 @@ function votersOf({ configuration }: GroupStatus): readonly number[] {
 export class ReplicaKeeper {
   readonly #parts: ReplicaKeeperParts;
   readonly #looks: Periodic;
+  readonly #lags: LagWatch;
+  #lagging: readonly number[] = [];
   /**
    * The members of each shard and its voters that were up at the last look, and since which entry.
    */
@@ -55,6 +58,7 @@ export class ReplicaKeeper {
 
   constructor(parts: ReplicaKeeperParts) {
     this.#parts = parts;
+    this.#lags = new LagWatch(parts);
     this.#looks = new Periodic(parts, { intervalMs: lookMs, failure: "changing the replicas of shards failed" }, () => this.#look());
   }
 
@@ -66,7 +70,7 @@ export class ReplicaKeeper {
   get report(): ReplicaReport | null {
     if (this.#report === null) return null;
     const shards = this.#report.shards.map((one) => (this.#exposed.has(one.shard + 1) ? { ...one, floor: null } : one));
-    return { ...this.#report, shards, hasExposedPayloads: this.#exposed.size > 0 };
+    return { ...this.#report, shards, lagging: this.#lagging, hasExposedPayloads: this.#exposed.size > 0 };
   }
 
   readonly #isUp = (node: number): boolean => this.#parts.beat()?.up.includes(node) === true;
@@ -74,6 +78,7 @@ export class ReplicaKeeper {
   async #look(): Promise<void> {
     const [{ map }, beat] = [this.#parts.replicas, this.#parts.beat()];
     if (map === null || beat === null) return;
+    this.#lagging = this.#lags.look(beat.up);
     const basis = basisOf(map.mapEpoch, beat);
     const facts = `${basis}/${map.rulesVersion}/${this.#parts.groups.map((group) => this.#outvotedIn(group)).join(";")}`;
     if (facts !== this.#settledFor) this.#settledFor = (await this.#move(map, beat, basis)) ? facts : "";

@@ -14,12 +14,15 @@ export interface NodeDuties {
 
 export class ReplicaOverview {
   readonly dark: Darkness;
+  /** The next roster follows at once, with more shards of the same hand-over. */
+  readonly isStep: boolean;
   readonly #owners: readonly number[];
   readonly #basis: () => string;
   readonly #reports = new Map<number, ReplicaReport>();
 
   /** `basis`: what a report that is up to date names. */
-  constructor(owners: readonly number[], basis: () => string, dark: Darkness) {
+  constructor(owners: readonly number[], basis: () => string, dark: Darkness, isStep = false) {
+    this.isStep = isStep;
     this.dark = dark;
     this.#owners = owners;
     this.#basis = basis;
@@ -38,6 +41,13 @@ export class ReplicaOverview {
   get isCurrent(): boolean {
     const basis = this.#basis();
     return this.#owners.every((node) => node === 0 || this.#reports.get(node)?.basis === basis);
+  }
+
+  /** Voters that are behind in any shard. An older leader reports only which ones are fit. */
+  get lagging(): readonly number[] {
+    const unfit = ({ voters, fit }: ShardReport): number[] => voters.filter((node) => !fit.includes(node));
+    const all = [...this.#reports.values()].flatMap(({ lagging, shards }) => lagging ?? shards.flatMap(unfit));
+    return [...new Set(all)].toSorted((one, other) => one - other);
   }
 
   get areOthersMoving(): boolean {

@@ -4,7 +4,7 @@
  * Every command waits for the log of the leader, but not for a slow follower. The watch compares
  * nodes with each other, so a load that slows all of them changes nothing.
  */
-import { Periodic } from "@cfs/core";
+import { Periodic, starvationOf } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import type { Replicas } from "@cfs/engine";
 import type { GroupId } from "@cfs/replication";
@@ -34,6 +34,7 @@ export class SlowLeaderWatch {
   readonly #looks: Periodic;
   #leads: readonly Lead[] = [];
   #wasLate: boolean[] = [];
+  #skippedLooks = 0;
 
   constructor(parts: SlowLeaderParts) {
     this.#parts = parts;
@@ -48,6 +49,9 @@ export class SlowLeaderWatch {
     const { replicas, logger } = this.#parts;
     const { driver } = replicas;
     if (replicas.voters.length < 2) return;
+    // A starved process hears late of its writes, however fast its drives are.
+    if (++this.#skippedLooks < Math.round(starvationOf(this.#parts.clock))) return;
+    this.#skippedLooks = 0;
     const lasting = this.#leads.find(({ group, index }) => driver.status(group).stableIndex < index);
     this.#leads = driver.awakeGroups.flatMap((group) => {
       const { progress, stableIndex, configuration } = driver.status(group);

@@ -11,7 +11,7 @@
  * and goes on when the first drive answers. To tell silence from having nothing to say, all drives
  * are written to as soon as somebody's write is stuck.
  */
-import { CfsError, Periodic } from "@cfs/core";
+import { CfsError, Periodic, starvationOf } from "@cfs/core";
 import type { Clock, Logger, SteadyClock } from "@cfs/core";
 import { lacksSpace, probeDrive, readIdentity } from "@cfs/storage";
 import type { Drive, DriveParts } from "@cfs/storage";
@@ -76,7 +76,7 @@ export class DriveWatch {
   get silentMs(): number | null {
     if (!this.#parts.driveClock.isStopped) return null;
     const forMs = this.#parts.clock.monotonicMs() - this.#silentSinceMs;
-    return forMs < toldMs ? null : forMs;
+    return forMs < toldMs * starvationOf(this.#parts.clock) ? null : forMs;
   }
 
   #tick(): void {

@@ -131,6 +131,11 @@ export class NodeLink {
     this.#ask({ kind: "ping" });
   }
 
+  /** The node answers, but would complete no request. */
+  drop(why: string): void {
+    if (this.#connection !== null) this.#lose(this.#connection, this.#unreachable(why));
+  }
+
   #endDoubt(): void {
     this.#cancelDoubt?.();
     this.#cancelDoubt = null;

@@ -70,6 +70,11 @@ export class OtherNodes {
     this.#nodes.get(node)?.link.doubt();
   }
 
+  /** Fails all requests to the node at once. */
+  drop(node: number, why: string): void {
+    this.#nodes.get(node)?.link.drop(why);
+  }
+
   get list(): readonly RemoteNode[] {
     return [...this.#nodes.values()];
   }

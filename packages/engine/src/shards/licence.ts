@@ -19,7 +19,9 @@ export class Licence {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #number: number;
   #untilMs = Number.NEGATIVE_INFINITY;
-  /** It is renewed after a gap. */
+  /** The roster whose beat has renewed it last. */
+  #epoch: number | null = null;
+  /** It is renewed after a gap, in which this node may have missed a fence. */
   onGap: () => void = () => undefined;
 
   constructor(machineClock: Pick<Clock, "monotonicMs">, random: Random) {
@@ -35,10 +37,17 @@ export class Licence {
     return { licence: this.#number, atMs: Math.floor(this.#clock.monotonicMs()) };
   }
 
-  renew(stamp: Stamp | undefined): void {
+  /**
+   * `epoch`: the roster of a beat, in which this node serves. A gap between two of its beats hides
+   * nothing: each fence under that roster waits for this node, and later ones for this renewal.
+   */
+  renew(stamp: Stamp | undefined, epoch: number | null = null): void {
     if (stamp?.licence !== this.#number) return;
     const wasValid = this.isValid;
     this.#untilMs = Math.max(this.#untilMs, stamp.atMs + licenceMs);
-    if (!wasValid && this.isValid) this.onGap();
+    if (!this.isValid) return;
+    const isSameRoster = epoch !== null && epoch === this.#epoch;
+    this.#epoch = epoch;
+    if (!wasValid && !isSameRoster) this.onGap();
   }
 }

@@ -63,6 +63,8 @@ const lookAgainMs = 200;
 const takeOverLookMs = 50;
 /** Without an answer the others elect somebody by themselves. */
 const handOverMs = 1_000;
+/** The election timer of this rank runs out last. */
+const lastRank = 8;
 const nobody: SoftState = { role: "follower", leader: 0, term: 0 };
 
 /**
@@ -93,6 +95,8 @@ export class Replicas {
   #team: Team | null = null;
   #cancelYield: (() => void) | null = null;
   #cancelSuccession: () => void = () => undefined;
+  /** A change of the role is reported only behind the writes of the log, which may hang. */
+  #isAside = false;
   #isClosed = false;
   /** This node does not lead the group any more; null stands for all groups. */
   onLost: (group: GroupId | null) => void = () => undefined;
@@ -187,7 +191,10 @@ export class Replicas {
 
   /** The coordinator; 0 when nobody is known. */
   get leader(): number {
-    return this.#roles.of(firstGroup).leader;
+    const known = this.#roles.of(firstGroup);
+    if (!this.#isAside || this.#isClosed) return known.leader;
+    const { leader } = this.driver.status(firstGroup);
+    return leader === this.self && known.leader !== leader ? 0 : leader;
   }
 
   /** This node can lead without asking anybody. */
@@ -293,6 +300,15 @@ export class Replicas {
     const isLeaseShort = (this.map?.rulesVersion ?? 0) >= rulesWithShortLease;
     this.#cancelSuccession();
     this.#cancelSuccession = beginSuccession({ driver, patience, clock: this.#clock, group: firstGroup, isLeaseShort, order, isBack });
+  }
+
+  /** Meanwhile this node lets others coordinate, and learns who does without its drives. */
+  standAside(isAside: boolean): void {
+    this.#isAside = isAside;
+    this.driver.steer(firstGroup, (raft) => {
+      raft.setRank(isAside ? lastRank : 0);
+      if (isAside) raft.resign();
+    });
   }
 
   /** Gives the leadership to one of these voters. Returns false when none of them follows. */

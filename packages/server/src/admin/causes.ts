@@ -106,6 +106,7 @@ class Causes {
   #parentOf(one: Reason): Reason | undefined {
     switch (one.code) {
       case "server-down":
+        return this.#parentOfDown(one) ?? this.#onServerOf(one, "server-silent", "server-loses-packets");
       case "domain-down":
         return this.#parentOfDown(one);
       case "server-behind":

@@ -3,7 +3,7 @@
  * why, what the cluster does about it, and how long that takes. Pure: facts in, reasons out.
  */
 import type { Reason } from "@cfs/api";
-import type { DrainDetails } from "@cfs/cluster";
+import type { DrainDetails, Finding } from "@cfs/cluster";
 import { formatBytes, formatDuration, paceText, releasesOf, serverReleasesText } from "@cfs/core";
 import type { RelayReport } from "@cfs/rpc";
 import type { NodeDetails } from "./details.ts";
@@ -40,6 +40,10 @@ export interface ClusterFacts extends Pick<NodeDetails, "protection" | "healing"
   readonly issuerCount: number;
   /** Voters that answer, but are behind with the log. */
   readonly lagging: readonly number[];
+  /** False while `lagging` may lack some. */
+  readonly areVotersKnown?: boolean;
+  /** Servers that answer, but cannot work. */
+  readonly findings?: readonly Finding[];
   /** How many more servers and failure domains can be lost while the voters keep a majority. */
   readonly spareVoters: { readonly nodes: number; readonly domains: number };
   /** Segments wait to be re-encoded, and the drives have no space for the copies. */
@@ -66,6 +70,21 @@ function downReason({ number: subject, address, host, graceLeftMs, isGivenUp }: 
   // Nothing tells a replacement at another address from a server that has joined for more space.
   const advice = `${when}if it has lost its drives or was replaced, give it up: ${command}; else start it again`;
   return reason("server-down", text, { subject, advice });
+}
+
+function halfDeadReasons({ node: subject, fault, isExcluded }: Finding): Reason[] {
+  if (fault === "packets") {
+    const text = `large packets to or from server ${subject} are lost, so ${isExcluded ? "it counts as down" : "programs may wait"}`;
+    return [
+      reason("server-loses-packets", text, {
+        subject,
+        advice: "compare the MTU of its network port with that of the switch and of the other servers",
+      }),
+    ];
+  }
+  // Any other server reports its drives itself.
+  const text = `a drive of server ${subject} hangs, so the server counts as down`;
+  return isExcluded ? [reason("server-silent", text, { subject, advice: "look into its kernel log" })] : [];
 }
 
 function lossWarnings({ servers, voters, spareVoters, protection }: ClusterFacts): Reason[] {
@@ -112,6 +131,7 @@ export function clusterWarnings(facts: ClusterFacts): Reason[] {
   const found = servers
     .filter(({ isUp, number, maintenanceLeftSec }) => !isUp && maintenanceLeftSec === undefined && !isDrained(facts, number))
     .map((server) => downReason(server, servers));
+  found.unshift(...(facts.findings ?? []).flatMap(halfDeadReasons));
   for (const subject of facts.lagging) {
     const text = `server ${subject} is behind with the journal and cannot take over`;
     found.push(reason("server-behind", text, { subject, advice: "if this lasts, see its log" }));
@@ -132,6 +152,8 @@ export function clusterWarnings(facts: ClusterFacts): Reason[] {
   if (servers.length < 2) return found;
   if (!protection.isCurrent)
     found.push(reason("not-checked", "the drives have changed, and the server has not checked yet which losses the data survives"));
+  else if (facts.areVotersKnown === false)
+    found.push(reason("not-checked", "the cluster has changed, and not all servers have reported their shards yet"));
   return [...found, ...lossWarnings(facts)];
 }
 

@@ -4,7 +4,7 @@
  */
 import { mayFailOf } from "@cfs/api";
 import type { Client, FileData, SpaceSample, StatusReply, StorageReport, TierStatus, Verdict } from "@cfs/api";
-import type { ClusterDrives, ClusterNodes, NodeReports, ReplicaOverview } from "@cfs/cluster";
+import type { ClusterDrives, ClusterNodes, Finding, NodeReports, ReplicaOverview } from "@cfs/cluster";
 import { CfsError, hostCountOf, hostNameOf, waitAtMost } from "@cfs/core";
 import { explainSpace } from "@cfs/drives";
 import type { DriveSet, MeasuredSpace, OwnReport, SpaceReport } from "@cfs/drives";
@@ -36,6 +36,7 @@ export interface NodeStatusParts extends Omit<OwnCallsParts, "onShutdown"> {
   readonly sites: Pick<Sight, "reasons">;
   readonly drives: ClusterDrives;
   readonly nodes: ClusterNodes;
+  readonly findings: () => readonly Finding[];
   readonly reports: NodeReports;
   readonly keeper: Pick<ReplicaOverview, "hasExposedPayloads" | "dark" | "shards">;
   readonly upkeep: { readonly driveSet: DriveSet; readonly ownReport: OwnReport };
@@ -124,6 +125,7 @@ export class NodeStatus {
   /** It measures nothing, so a dashboard may ask every second. */
   async currentVerdict(isPoll?: boolean): Promise<Verdict> {
     const { engine, clock } = this.#parts;
+    await this.#parts.nodes.awaitReports();
     if (!engine.overview.isCurrent && !isSharedPoll(engine, isPoll))
       await waitAtMost(clock, measureWaitMs, Promise.allSettled([engine.overview.current()]));
     if (!engine.shards.team.isWhole) await waitAtMost(clock, measureWaitMs, this.#dark.search());
@@ -234,6 +236,8 @@ export class NodeStatus {
       voters: replicas.voters,
       issuerCount: this.#parts.reports.issuers.length,
       lagging: nodes.lagging,
+      findings: this.#parts.findings(),
+      areVotersKnown: nodes.areVotersKnown,
       spareVoters: nodes.spareVoters,
       protection: this.protection,
       healing: overview.progress,
@@ -325,7 +329,7 @@ export class NodeStatus {
     const data = isWhole ? engine.outlook.toleranceOf(census) : { drives: 0, nodes: 0, domains: 0 };
     const isAlone = engine.table.nodes.filter(({ state }) => state !== "removed").length === 1;
     const exposedLogBytes = !isAlone && keeper.hasExposedPayloads ? engine.overview.usage.journalLiveBytes : 0;
-    const log = exposedLogBytes > 0 ? { nodes: 0, domains: 0 } : nodes.spareVoters;
+    const log = exposedLogBytes > 0 || !nodes.areVotersKnown ? { nodes: 0, domains: 0 } : nodes.spareVoters;
     // In other clusters the figure is that of the fragments, and the servers have their own.
     const countsCopies = isAlone || data.drives > 2 || census.planner.targets.classes.length > 1;
     const present = engine.table.nodes.filter(({ state }) => state !== "removed");
@@ -445,6 +449,7 @@ export class NodeStatus {
   async refresh(isPoll?: boolean): Promise<void> {
     const { engine, reports, clock } = this.#parts;
     if (isSharedPoll(engine, isPoll)) return void (await this.#refreshes.recent());
+    await this.#parts.nodes.awaitReports();
     const asked = reports.nodes.map((node) => reports.ask(node, true));
     await waitAtMost(
       clock,

@@ -28,6 +28,7 @@ export interface Sight {
 export type ReasonCode =
   | "no-majority" | "shards-dark" | "server-stopped" | "drives-silent" | "data-unreadable" | "no-drive" | "space-full" | "reserve-used"
   | "repair-failed" | "state-damaged" | "no-coordinator" | "server-down" | "server-behind" | "server-silent" | "drive-lost"
+  | "server-loses-packets"
   | "drive-suspect" | "drive-full" | "space-low" | "data-degraded" | "data-at-risk" | "no-spare-server" | "no-redundancy"
   | "scrub-overdue" | "domain-down"
   | "replica-differs" | "numbers-low"
@@ -123,6 +124,7 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "server-down": { level: "warning", page: down, command: nodes, story: sudden(serverEnd) },
   "domain-down": { level: "warning", page: down, command: nodes },
   "server-behind": { level: "warning", page: down, command: nodes },
+  "server-loses-packets": { level: "warning", page: "servers.md#a-server-is-half-dead", command: "ip link", story: unlessDown(sudden("server % does not lose large packets any more")) },
   "server-overloaded": { level: "warning", page: "servers.md#an-overloaded-server", command: "cfs top", story: unlessDown(sudden("server % is not overloaded any more")) },
   "upgrade-unfinished": { level: "warning", page: "upgrade.md#who-runs-which-release", command: nodes },
   "mixed-releases": { level: "note", page: "upgrade.md#who-runs-which-release", command: nodes },

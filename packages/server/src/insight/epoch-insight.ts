@@ -1,6 +1,6 @@
 /** What the coordinator adds in one epoch: the calls Health, Space and Top, and its own events. */
 import type { SpaceReply, SpaceTrend } from "@cfs/api";
-import type { NodeReports, ServingCalls } from "@cfs/cluster";
+import type { NodeReports, ReplicaOverview, ServingCalls } from "@cfs/cluster";
 import { mountName, ownVersion } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { shownName } from "@cfs/engine";
@@ -20,6 +20,7 @@ export interface EpochInsightParts {
   readonly engine: Engine;
   readonly status: NodeStatus;
   readonly reports: NodeReports;
+  readonly keeper: Pick<ReplicaOverview, "isStep">;
   readonly insight: NodeInsight;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -59,10 +60,10 @@ async function space(status: NodeStatus, chronicle: Chronicle, isPoll?: boolean)
   };
 }
 
-export function openEpochInsight({ engine, status, reports, insight, clock, logger }: EpochInsightParts): EpochInsight {
+export function openEpochInsight({ engine, status, reports, keeper, insight, clock, logger }: EpochInsightParts): EpochInsight {
   const { chronicle } = insight;
   const { team } = engine.shards;
-  chronicle.record({ kind: "epoch", level: "note", subject: String(team.epoch), text: epochText(engine) });
+  if (!keeper.isStep) chronicle.record({ kind: "epoch", level: "note", subject: String(team.epoch), text: epochText(engine) });
   engine.snapshots.onChange = (change, { name, path, isScheduled }) => {
     if (isSnapshotOfSite(name)) return;
     const text = `the ${isScheduled ? "scheduled " : ""}snapshot ${shownName(name)} of ${shownName(path)} was ${change}`;

@@ -3,18 +3,33 @@
  *
  * It uses the clock of the machine, which also runs while the process stands still.
  */
+import { Patience } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { leaseMs } from "./connections.ts";
 import type { Lanes } from "./lanes.ts";
 
 export class LeaseClock {
   readonly #clock: Pick<Clock, "monotonicMs">;
+  readonly #patience: Patience;
   #untilMs = 0;
   /** The mount has noticed the end, and uses no lease until `renew` says so. */
   isExpired = false;
 
   constructor(machineClock: Pick<Clock, "monotonicMs">) {
     this.#clock = machineClock;
+    this.#patience = new Patience(machineClock);
+  }
+
+  notePong(sentMs: number): void {
+    this.#patience.noteRoundTrip(this.#clock.monotonicMs() - sentMs);
+  }
+
+  /**
+   * A lane without an answer since then is dead. Slow servers get longer, because a new lane makes
+   * them do its work again. No lease depends on this.
+   */
+  get silentSinceMs(): number {
+    return this.#clock.monotonicMs() - leaseMs * this.#patience.stretch;
   }
 
   get isRunning(): boolean {

@@ -242,6 +242,7 @@ export class SessionClient extends ClusterFacts implements Remote {
         this.#parts.onServers?.(message.serving, message.all, lane.answeredMs !== null);
         return lane.answeredMs === null ? this.#connections?.endLane(lane, servedElsewhere(message.serving)) : undefined;
       case "pong":
+        this.#leaseClock.notePong(message.sentMs);
         this.followRules(message.rulesVersion);
         return this.#lanes !== null && this.#leaseClock.renew(this.#lanes) ? this.#claims.claim() : undefined;
       default:
@@ -291,7 +292,7 @@ export class SessionClient extends ClusterFacts implements Remote {
 
   #ping(): void {
     this.checkLeases();
-    if (this.#lanes !== null) this.#connections?.routes?.tick(this.#parts.machineClock.monotonicMs() - leaseMs);
+    if (this.#lanes !== null) this.#connections?.routes?.tick(this.#leaseClock.silentSinceMs);
     if (this.#lanes !== null) this.#leaseClock.ping(this.#lanes);
     // No server reports the progress of a command that was given up.
     if (this.#lanes?.dark.isEmpty === false) this.#stream.progress(this.#lanes);

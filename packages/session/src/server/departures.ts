@@ -4,7 +4,7 @@
  * Invariant: others get what a session had only when all servers have fenced it, and the log
  * knows.
  */
-import { CfsError, Periodic } from "@cfs/core";
+import { CfsError, Periodic, starvationOf } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import { rulesWithSuspension } from "@cfs/namespace";
 import { sessionVersion, sessionVersionMin } from "../format/session-format.ts";
@@ -120,9 +120,15 @@ export class Departures {
     return this.#parts.endSession(clientId);
   }
 
+  /** Deadlines up to this time have passed. A starved server is itself slow to hear and to admit. */
+  get #judgedMs(): number {
+    const { clock } = this.#parts;
+    return clock.monotonicMs() - (starvationOf(clock) - 1) * leaseMs;
+  }
+
   /** Others go on without a client that has been silent for longer than its lease. */
   #suspendSilent(): void | "done" {
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#judgedMs;
     const all = this.#table.present;
     if (all.length + this.#table.returning.size < 2) return "done";
     // Who came back waits for these: nobody gets anything new before.
@@ -139,7 +145,7 @@ export class Departures {
   /** On the coordinator: some node waits for the client. */
   noteNeeded(clientId: ClientId): void {
     const link = this.#table.get(clientId)?.link ?? null;
-    if (link === null ? this.suspensions.of(clientId) !== null : link.heardMs + patienceOf(link) <= this.#parts.clock.monotonicMs())
+    if (link === null ? this.suspensions.of(clientId) !== null : link.heardMs + patienceOf(link) <= this.#judgedMs)
       this.giveUp(clientId, `this client was silent for ${leaseMs / 1000} s or more`);
   }
 
@@ -259,7 +265,7 @@ export class Departures {
 
   /** Clients from before the start that did not come back in time hold nobody up any more. */
   #suspendLate(): void {
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#judgedMs;
     for (const [clientId, untilMs] of [...this.#table.returning]) {
       if (nowMs >= untilMs) this.#suspend(clientId, "this client did not reach all servers in time");
     }

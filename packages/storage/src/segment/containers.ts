@@ -89,6 +89,8 @@ export class Containers {
   queue: DiskQueue | null = null;
   /** All drives of a node share them. */
   fences: ShardFences = new ShardFences();
+  /** Without those of background work, which may wait for their turn. */
+  readonly stores: { begunCount: number; endedCount: number } = { begunCount: 0, endedCount: 0 };
 
   private constructor(io: Io, directory: string, nextNumber: number, served: ServingTerm, isTermInDoubt: boolean) {
     this.#isTermInDoubt = isTermInDoubt;
@@ -199,6 +201,11 @@ export class Containers {
       run.sizeBytes += fragment.length;
       return run.stored.then(({ container, offsetBytes }) => ({ container, offsetBytes: offsetBytes + atBytes }));
     });
+    if (!isBackground) {
+      const end = (): number => this.stores.endedCount++;
+      this.stores.begunCount++;
+      storing.then(end, end);
+    }
     return spanning(span, this.queue?.use.watch(storing, 0, !isBackground) ?? storing);
   }
 

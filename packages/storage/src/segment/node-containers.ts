@@ -51,6 +51,16 @@ export class NodeContainers {
     return this.#byDrive.get(driveId) ?? null;
   }
 
+  /** Null unless each drive has a fragment under way. It rises when one of them is stored. */
+  get progress(): number | null {
+    let count: number | null = null;
+    for (const { stores } of this.#byDrive.values()) {
+      if (stores.begunCount === stores.endedCount) return null;
+      count = (count ?? 0) + stores.endedCount;
+    }
+    return count;
+  }
+
   get driveIds(): readonly string[] {
     return [...this.#byDrive.keys()];
   }

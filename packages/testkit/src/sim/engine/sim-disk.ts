@@ -36,10 +36,13 @@ export class SimDisk {
   readonly #memory: MemoryIo;
   readonly #faulty: FaultyIo;
   #underWay = 0;
+  /** The requests that wait; null unless the disk hangs. */
+  #held: (() => void)[] | null = null;
 
   constructor(parts: DiskParts, options: DiskOptions = {}) {
     const { queue, random } = parts;
     const schedule = (settle: () => void): void => {
+      if (this.#held !== null) return void this.#held.push(() => schedule(settle));
       this.#underWay++;
       queue.schedule((latencyMinUs + random.exponential(latencyMeanUs)) * this.slowness, () => {
         this.#underWay--;
@@ -48,6 +51,15 @@ export class SimDisk {
     };
     this.#memory = new MemoryIo({ random, schedule }, { poolBytes: options.poolBytes ?? 1 << 20 });
     this.#faulty = new FaultyIo({ io: this.#memory });
+  }
+
+  /** No new request ends until the result is called. */
+  hang(): () => void {
+    const held = (this.#held ??= []);
+    return () => {
+      this.#held = null;
+      for (const begin of held.splice(0)) begin();
+    };
   }
 
   /** Faults from now on; an empty list heals. */
@@ -60,7 +72,7 @@ export class SimDisk {
    * have ended.
    */
   get isIdle(): boolean {
-    return this.#underWay === 0;
+    return this.#underWay === 0 && this.#held === null;
   }
 
   get usedBytes(): number {

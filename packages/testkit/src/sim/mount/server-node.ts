@@ -18,7 +18,7 @@ import type { Entry, Outcome } from "@cfs/namespace";
 import { crc32c, packSegmentSync, surveyChunksSync } from "@cfs/native";
 import { decodeEntries, FileGroupLog, outcomesOf } from "@cfs/replication";
 import type { NamespaceMachine } from "@cfs/replication";
-import type { Address } from "@cfs/rpc";
+import type { Address, Connection } from "@cfs/rpc";
 import { Sharing } from "@cfs/session/server";
 import { NativePacker } from "@cfs/storage";
 import type { Io } from "@cfs/storage";
@@ -184,7 +184,7 @@ export class ServerNode {
         async (...what) => surveyChunksSync(...what),
       ),
       directReads: { tickets: { issue: () => new Uint8Array(0) }, addressOf },
-      connectDrives: (node, signal) => wires.connect(process, node, "Drives", signal),
+      connectDrives: (node, signal) => this.#connectDrives(node, signal),
       rebuildAt: (node, request) => this.#call(node, (other) => other.#rebuilder?.rebuild(request)),
     };
     this.#rebuilder = new Rebuilder({
@@ -203,6 +203,11 @@ export class ServerNode {
     });
     const services = { Session: serving, Raft: links, Drives: own, Shards: serving.streams, Blocks: blocks, Relay: null };
     wires.listen(process, (connection, service) => services[service]?.accept(connection));
+  }
+
+  async #connectDrives(node: number, signal: AbortSignal): Promise<Connection> {
+    this.serving?.checkups.mustNotBeExcluded(node);
+    return this.#parts.wires.connect(this.process, node, "Drives", signal);
   }
 
   #watch(machine: NamespaceMachine, shard: number): void {
@@ -243,6 +248,9 @@ export class ServerNode {
       isScattered: plan.placement.isScattered,
       onRoster: (roster) => parts.own.containers.fences.follow(roster),
       isUp: (node) => neighbours.isUp(node),
+      isReachable: (node) => neighbours.isReachable(node),
+      onExcluded: (node, why) => neighbours.note(node, "checkup", why === null),
+      drivesProgress: () => parts.own.containers.progress,
       connect: (node, signal) => wires.connect(this.process, node, "Shards", signal),
       rulesVersionOf: (node) => links.rulesVersionOf(node),
       open: (shards, holders) => this.#serve({ ...parts, shards, downMs }, holders),

@@ -23,6 +23,7 @@ function soon(work: () => void): void {
   now.then(work);
 }
 const delayMinUs = 30;
+const keepAliveUs = 10e6;
 const connectTimeoutUs = 1_000_000;
 /** A side that closes waits so long for the other one's consent. */
 const closeTimeoutUs = 2_000_000;
@@ -53,6 +54,8 @@ export class SimWires {
   readonly #listening: Map<number, Listening> = new Map();
   /** Whether nothing gets from one process to the other. */
   areApart: (one: number, other: number) => boolean = () => false;
+  /** A message with more bytes stops its connection, until the keep-alive ends that. */
+  bytesMax: ((from: number, to: number) => number) | null = null;
   /** Is notified of each message that leaves. */
   onMessage: (from: number, to: number, frames: readonly ReceivedFrame[], service: StreamService) => void = () => undefined;
   /** Is notified of each attempt to connect, and of each orderly close. */
@@ -237,6 +240,11 @@ class SimEnd implements Connection {
     if (this.#isCut) return;
     const { queue } = this.#wires.sim;
     const other = this.#other;
+    const bytesMax = this.#wires.bytesMax?.(...this.ids);
+    if (bytesMax !== undefined && frames.reduce((sum, { head, payload }) => sum + head.length + payload.length, 0) > bytesMax) {
+      for (const end of [this, other]) end.#lose(new CfsError("TIMED_OUT", "a keep-alive ping got no answer"), keepAliveUs);
+      return;
+    }
     const message = { frames, keptCount: frames.length };
     this.#arrivesAtUs = Math.max(this.#arrivesAtUs, queue.nowUs + this.#wires.delayUs());
     this.#underWay.push(message);

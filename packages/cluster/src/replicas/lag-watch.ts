@@ -1,0 +1,69 @@
+/**
+ * Finds the voters that are behind in any shard that this node leads. A shard would wait for such a
+ * voter if another one stopped.
+ *
+ * Invariant: a voter that has just come back is behind until it has all that was committed before.
+ */
+import { stretchOf } from "@cfs/core";
+import type { Clock } from "@cfs/core";
+import type { Replicas } from "@cfs/engine";
+import type { GroupId } from "@cfs/replication";
+
+export interface LagWatchParts {
+  readonly replicas: Pick<Replicas, "driver">;
+  readonly groups: readonly GroupId[];
+  readonly clock: Clock;
+}
+
+/** A voter must have what was committed between one and two of these times ago. */
+const lagMs = 2_000;
+
+/** Commit indexes of one shard. */
+interface Commits {
+  /** Each voter must have it. */
+  due: number;
+  next: number;
+  nextSinceMs: number;
+  /** At the last look. */
+  last: number;
+}
+
+export class LagWatch {
+  readonly #parts: LagWatchParts;
+  readonly #commits = new Map<GroupId, Commits>();
+  /** Shards in which a voter was behind at the last look. */
+  #open: readonly GroupId[] = [];
+  #upText = "";
+
+  constructor(parts: LagWatchParts) {
+    this.#parts = parts;
+    for (const group of parts.groups) {
+      const { commit } = parts.replicas.driver.status(group);
+      this.#commits.set(group, { due: commit, next: commit, last: commit, nextSinceMs: parts.clock.monotonicMs() });
+    }
+  }
+
+  /** Returns those of the nodes that are behind. */
+  look(up: readonly number[]): number[] {
+    const { replicas, groups, clock } = this.#parts;
+    const [nowMs, isNews, behind, open] = [clock.monotonicMs(), up.join() !== this.#upText, new Set<number>(), [] as GroupId[]];
+    // A shard sleeps only when all replicas that its leader reaches have everything.
+    const reachesAll = up.every((node) => replicas.driver.ranks.isUp(node));
+    for (const group of isNews || !reachesAll ? groups : new Set([...replicas.driver.awakeGroups, ...this.#open])) {
+      const commits = this.#commits.get(group);
+      if (commits === undefined) continue;
+      const { commit, progress, configuration } = replicas.driver.status(group);
+      if (isNews) commits.next = commits.last;
+      if (isNews || nowMs - commits.nextSinceMs >= lagMs * stretchOf(clock))
+        [commits.due, commits.next, commits.nextSinceMs] = [commits.next, commit, nowMs];
+      commits.last = commit;
+      const voters = [...configuration.voters, ...configuration.votersOutgoing].filter((node) => up.includes(node));
+      const late = progress.filter(({ node, state, match }) => voters.includes(node) && (state === "snapshot" || match < commits.due));
+      for (const { node } of late) behind.add(node);
+      if (late.length > 0) open.push(group);
+    }
+    this.#upText = up.join();
+    this.#open = open;
+    return up.filter((node) => behind.has(node));
+  }
+}
