@@ -57,7 +57,7 @@ export class SimDisk {
   hang(): () => void {
     const held = (this.#held ??= []);
     return () => {
-      this.#held = null;
+      if (this.#held === held) this.#held = null;
       for (const begin of held.splice(0)) begin();
     };
   }

@@ -15,7 +15,8 @@ const faults = {
 async function frozenStallMs(victim: number, shape: BusyShape): Promise<number> {
   const cluster = await BusyCluster.open(shape);
   cluster.server(victim).process.pause();
-  return cluster.stallMsIn(4);
+  // An election begins after 1 to 2 s, by chance. One lucky draw must not set the limit.
+  return Math.max(await cluster.stallMsIn(4), victim === 1 ? 1_500 : 0);
 }
 
 test.each<[keyof typeof faults, number, BusyShape]>([

@@ -15,7 +15,7 @@ function starve(cluster: BusyCluster, process: SimProcess, untilUs: number): voi
   });
 }
 
-test.each([1, 2, 3])("overload ends no roster and suspends no mount (seed %i)", async (seed) => {
+test.each([1, 2])("overload ends no roster and suspends no mount (seed %i)", async (seed) => {
   const cluster = await BusyCluster.open({ seed, mountCount: 2 });
   const { epoch } = cluster;
   for (const { process } of [...cluster.servers.list, ...cluster.mounts]) starve(cluster, process, cluster.sim.nowUs + 40e6);

@@ -25,6 +25,7 @@ export type MountTrouble =
   | "drain"
   | "loseMajority"
   | (typeof moveTroubles)[number]
+  | "halfDead"
   | "loseAnswer";
 
 export interface SnapshotPlan {
@@ -191,6 +192,7 @@ export function withMoves(plan: MountPlan, random: SimRandom): MountPlan {
   const own = random.fork("moves");
   const olderMount = own.chance(0.35) ? own.pick(["always", "before", "during"] as const) : undefined;
   const meanUsBetween = new Map([...plan.meanUsBetween, ...drawMeans(own, moveTroubles, 3e6)]);
+  if (random.fork("half dead").chance(0.25)) meanUsBetween.set("halfDead", 5e6);
   const hasLull = olderMount === undefined && Math.min(plan.serverCount, plan.placement.shardCount) > 3 && own.chance(0.6);
   return { ...plan, olderMount, meanUsBetween, ...(hasLull && { hasLull, hasLocks: false }) };
 }

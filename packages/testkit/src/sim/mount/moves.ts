@@ -81,11 +81,22 @@ export class Moves {
     if (kind === "maintain") this.#servers.maintain(server.process.id, this.#random.between(1, 4));
     else if (kind === "slowEngine") server.openDelayUs = this.#random.pick([0, 50_000, 500_000]);
     else if (kind === "loseAnswer") this.#losesAnswer = true;
+    else if (kind === "halfDead") this.#cripple(server);
     else if (kind === "reconnect" && mount.process.isUp) mount.reconnect();
     else if (kind === "resign" && server.process.isUp) {
       const shards = server.service?.engine.shards.list ?? [];
       if (shards.length > 0) server.replicas?.driver.steer(this.#random.pick(shards).id, (raft) => raft.resign());
     }
+  }
+
+  /** For some seconds its disk hangs, or it loses large packets of other servers. */
+  #cripple({ disk, process }: ServerNode): void {
+    const { sim, wires, plan } = this.#parts;
+    if (process.id !== (plan.victim ?? process.id)) return;
+    const forUs = this.#random.between(1e6, 5e6);
+    if (this.#random.chance(0.6)) return void sim.queue.schedule(forUs, disk.hang());
+    wires.bytesMax = (...ends) => (ends.includes(process.id) && Math.max(...ends) <= plan.serverCount ? 1_500 : Infinity);
+    sim.queue.schedule(forUs, () => (wires.bytesMax = null));
   }
 
   /** The shard has decided a transaction. Returns the server that is to die before it answers. */
