@@ -77,6 +77,15 @@ export class ClusterLink {
     return (kind === "block" ? await this.file(path) : await this.find(path)) !== null;
   }
 
+  /** The values of those attributes of a directory whose names are wanted. */
+  async attributesOf(path: string, isWanted: (name: string) => boolean): Promise<string[]> {
+    const [{ vfs }, ino] = [this.connected, await this.find(path)];
+    if (ino === null) return [];
+    const names = (await vfs.listXattr(ino, superuser)).filter(isWanted);
+    const values = await Promise.all(names.map((name) => unless(["NO_DATA"], () => vfs.getXattr(ino, name))));
+    return values.flatMap((value) => (value === null ? [] : Buffer.from(value).toString()));
+  }
+
   /** Finds the directory, or makes it. `beside`: an inode whose shard it goes to. */
   async ensure(parent: InodeNumber, name: string, mode: number, beside?: InodeNumber): Promise<InodeNumber> {
     const { vfs } = this.connected;

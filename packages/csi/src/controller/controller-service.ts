@@ -4,6 +4,7 @@ import type * as csi from "../generated/messages.ts";
 import type { ControllerService, Handler } from "../services.ts";
 import { quoted, refusal, required, statusOf } from "../status.ts";
 import { parseVolumeId, readVolumeId } from "../volume-id.ts";
+import { writerMark } from "../writer-mark.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 import { mustSuitImage } from "./images.ts";
 import type { Layout } from "./layout.ts";
@@ -96,7 +97,7 @@ function volumeCalls(
   };
 }
 
-/** Any number of nodes can use a volume, and Kubernetes keeps to the access mode. */
+/** Kubernetes keeps to the access mode, until it takes a node for lost whose pods still run. */
 function nodeCalls(parts: ControllerParts): Pick<ControllerService, `controller${"Publish" | "Unpublish"}Volume`> {
   const { link, sessions } = parts;
   return {
@@ -107,10 +108,18 @@ function nodeCalls(parts: ControllerParts): Pick<ControllerService, `controller$
       mustBeKind(id.kind, kind, `the volume ${volumeId}`);
       if (!(await link.has(id))) throw refusal("NOT_FOUND", `${id.path} is gone`, "restore it from a snapshot");
       await sessions.mustKnow(nodeId);
+      if (volumeCapability?.accessMode?.mode.startsWith("SINGLE_NODE") === true) {
+        // Somebody may have deleted the last attachment without a detach.
+        const { path, prefix, name } = writerMark(id.path, nodeId);
+        await sessions.fence("", await link.attributesOf(path, (one) => one !== name && one.startsWith(prefix)));
+      }
       return { publishContext: {} };
     },
     async controllerUnpublishVolume({ volumeId, nodeId }) {
-      if (readVolumeId(required(volumeId, "volume id")) !== null) await sessions.fence(nodeId);
+      const id = readVolumeId(required(volumeId, "volume id"));
+      if (id === null) return {};
+      const { path, name } = writerMark(id.path, nodeId);
+      await sessions.fence(nodeId, await link.attributesOf(path, (one) => one === name));
       return {};
     },
   };

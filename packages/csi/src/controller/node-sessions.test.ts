@@ -14,10 +14,10 @@ function bed() {
     Promise.resolve(method === adminService.clientList ? { clients: [state.client] } : state.evicted.push(client));
   const clock = { monotonicMs: () => state.nowMs, after: () => () => undefined };
   const sessions = new NodeSessions({ admin, clock } as never, { warn: () => undefined } as never, 100_000);
-  const detachAfter = (seconds: number, change: object = {}) => {
+  const detachAfter = (seconds: number, change: object = {}, writers: string[] = []) => {
     state.nowMs += seconds * 1000;
     Object.assign(state.client, change);
-    return sessions.fence("n1").then(() => (state.evicted.length > 0 ? "evicted" : "free"), String);
+    return sessions.fence("n1", writers).then(() => (state.evicted.length > 0 ? "evicted" : "free"), String);
   };
   const attach = (nodeId: string, change: object = {}) => {
     Object.assign(state.client, change);
@@ -70,4 +70,13 @@ test("a node is known by the session of its driver, also while that is silent or
 test("no node is called unknown while a session has never shown its name", async () => {
   const { attach } = bed();
   expect([await attach("n1", { host: "" }), await attach("n1", { host: "n1" })]).toEqual(["UNAVAILABLE", "known"]);
+});
+
+test("the writer of a volume holds up a detach while it answers, and is evicted also without a name", async () => {
+  expect(await bed().detachAfter(1, {}, ["a"])).toContain("n1 still has the volume");
+  expect(await bed().detachAfter(1, {}, ["ended"])).toBe("free");
+  expect(await bed().detachAfter(1, { tenantId: "t" }, ["a"])).toBe("free");
+  const { detachAfter } = bed();
+  for (const seconds of [1, 50]) expect(await detachAfter(seconds, { host: "", isConnected: false }, ["a"])).toContain("is silent");
+  expect(await detachAfter(50, {}, ["a"])).toBe("evicted");
 });

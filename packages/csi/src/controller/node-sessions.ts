@@ -70,14 +70,22 @@ export class NodeSessions {
     throw refusal("UNREACHABLE", `${cause}, unless it is one that has not come back since a server started`, next);
   }
 
-  /** Resolves when each session of the node answers or has ended. */
-  async fence(nodeId: string): Promise<void> {
-    if (nodeId === "") return;
+  /**
+   * Resolves when each session of the node answers or has ended, and each of `writers` has ended.
+   * These are the client ids in the writer marks of a volume.
+   */
+  async fence(ofNode: string, writers: readonly string[] = []): Promise<void> {
+    if (ofNode === "" && writers.length === 0) return;
     await this.#look();
-    const silent = [...this.#seen].flatMap(([client, { nodeId: own, silentMs }]) =>
-      own === nodeId && silentMs !== null ? { client, silentMs } : [],
-    );
-    for (const { client, silentMs } of silent) {
+    for (const [client, { nodeId: own, silentMs }] of this.#seen) {
+      const isWriter = writers.includes(client);
+      if (own === "" || (own !== ofNode && !isWriter)) continue;
+      const nodeId = own ?? `of the client ${client}`;
+      if (silentMs === null) {
+        if (!isWriter) continue;
+        const next = `start its kubelet, switch it off, or fail all its volumes: cfs admin client evict ${client}`;
+        throw refusal("BUSY", `the node ${nodeId} still has the volume, and its pods may write to it`, next);
+      }
       if (silentMs < this.#fenceAfterMs) {
         const next = `the volume is free when it answers, or in ${Math.ceil((this.#fenceAfterMs - silentMs) / 1000)} s`;
         throw refusal("UNREACHABLE", `the node ${nodeId} is silent, and may have unsent changes`, next);

@@ -17,6 +17,7 @@ import { blockPrefix, parseVolumeId } from "../volume-id.ts";
 import { isAttached, LoopDevices, sizeBytesOf } from "./loop-devices.ts";
 import type { LoopName } from "./loop-names.ts";
 import type { NodeMounts } from "./node-mounts.ts";
+import { OwnMarks } from "./own-marks.ts";
 import { publishOptions } from "./publish-options.ts";
 import type { Published, Targets } from "./targets.ts";
 
@@ -31,7 +32,7 @@ const clock = systemClock();
 const openPathOnly = 0o1000_0000;
 const sectorBytes = 512;
 const sweepMs = 2_000;
-/** Unpublishing waits so long for the end of a loop device. */
+/** Unpublishing waits so long for the end of a loop device, or of a writer mark. */
 const detachMs = 1_000;
 /** The controller should know a node that registers. But one must register without servers too. */
 const firstMountMs = 10_000;
@@ -67,16 +68,19 @@ export class NodeVolumes {
   readonly #mounts: NodeMounts;
   readonly #targets: Targets;
   readonly #loops: LoopDevices;
+  readonly #marks: OwnMarks;
   readonly #sweeps: Periodic;
   /** An open that waits takes a thread, and unpublishing needs another. */
   readonly #opens = new Serial();
   /** By target. */
   readonly #lastUsage = new Map<string, readonly csi.VolumeUsage[]>();
-  #isClosed = false;
+  readonly #closing = new AbortController();
 
-  constructor(mounts: NodeMounts, targets: Targets, stateFolder: string, logger: Logger) {
+  constructor(mounts: NodeMounts, targets: Targets, nodeId: string, stateFolder: string, logger: Logger) {
     [this.#mounts, this.#targets] = [mounts, targets];
     this.#loops = new LoopDevices({ mounts, targets, logger }, stateFolder);
+    const ask = (args: object, signal = this.#closing.signal): Promise<unknown> => this.#ask("directoryMark", args, publishMs, signal);
+    this.#marks = new OwnMarks({ ask, targets, logger }, nodeId, stateFolder);
     this.#tellNeed();
     this.#sweeps = new Periodic({ clock, logger }, { intervalMs: sweepMs, failure: "the loop devices cannot be examined" }, () =>
       this.#sweep(),
@@ -90,11 +94,11 @@ export class NodeVolumes {
   }
 
   #tellNeed(): void {
-    if (!this.#isClosed) this.#mounts.need(this.isAnyPublished);
+    if (!this.#closing.signal.aborted) this.#mounts.need(this.isAnyPublished);
   }
 
   async #sweep(): Promise<void> {
-    await waitAtMost(clock, detachMs, this.#loops.sweep());
+    await waitAtMost(clock, detachMs, Promise.all([this.#loops.sweep(), this.#marks.sweep()]));
     this.#tellNeed();
   }
 
@@ -141,11 +145,13 @@ export class NodeVolumes {
         closeSync(fd);
       }
     };
-    await this.#opens.run(async () => {
-      signal.throwIfAborted();
-      if (kind === "directory") return show(await openBeneath(this.#mounts.mountpoint, id.names.join("/")), null);
-      return this.#loops.provide({ path, device }, access, (loop) => show(openSync(this.#loops.nodeOf(loop), openPathOnly), loop));
-    });
+    const open = (): Promise<void> =>
+      this.#opens.run(async () => {
+        signal.throwIfAborted();
+        if (kind === "directory") return show(await openBeneath(this.#mounts.mountpoint, id.names.join("/")), null);
+        return this.#loops.provide({ path, device }, access, (loop) => show(openSync(this.#loops.nodeOf(loop), openPathOnly), loop));
+      });
+    await (kind === "directory" && access === "exclusive" ? this.#marks.provide(path, signal, open) : open());
   }
 
   /** Returns its size. */
@@ -221,7 +227,7 @@ export class NodeVolumes {
 
   /** From now on the caller decides whether the keeper is needed. */
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#isClosed = true;
+    this.#closing.abort();
     await this.#sweeps.close();
   }
 

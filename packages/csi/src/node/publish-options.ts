@@ -10,7 +10,7 @@ export interface PublishOptions {
   readonly flags: readonly BindFlag[];
   /** Null leaves the directory as it is. */
   readonly gid: number | null;
-  /** Kubernetes can move a volume while the old node still writes. Only an image is locked. */
+  /** Kubernetes can move a volume while the old node still writes. A lock or a mark stops it. */
   readonly access: LoopAccess;
 }
 

@@ -63,7 +63,7 @@ export async function runNode(options: NodeOptions): Promise<void> {
   if (inherited === null) return;
   const mounts = stack.use(new NodeMounts({ keeper, logger, lockFd, options: mountOptions(options, state.mountpoint) }, inherited));
   const targets = new Targets(state.folder);
-  const volumes = stack.use(new NodeVolumes(mounts, targets, state.folder, logger));
+  const volumes = stack.use(new NodeVolumes(mounts, targets, options.nodeId, state.folder, logger));
   const server = stack.use(await serveCsi({ ...options, services: { node: nodeService(options.nodeId, volumes, mounts.firstMounted) } }));
   server.metrics.gauge("cfs_csi_keeper_holds", "1 if a keeper holds the mount of this node", () => Number(keeper.isHeld));
   options.onReady();

@@ -37,6 +37,7 @@ const repeatableMethods: ReadonlySet<string> = new Set([
   "cacheWarm",
   "caller",
   "clone",
+  "directoryMark",
   "directoryPrepare",
   "directorySpace",
   "imageSpace",
