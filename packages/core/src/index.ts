@@ -46,6 +46,7 @@ export { Fifo } from "./fifo.ts";
 export { kernelPageBytes } from "./page-size.ts";
 export { Patience, patient, starvationOf, stretchOf } from "./patience.ts";
 export { Periodic } from "./periodic.ts";
+export { proxyEnvOf } from "./proxy-env.ts";
 export type { PeriodicWork } from "./periodic.ts";
 export { Serial } from "./serial.ts";
 export { sparingLogger } from "./sparing-logger.ts";

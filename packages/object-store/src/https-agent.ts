@@ -2,19 +2,13 @@
 import { readFileSync } from "node:fs";
 import { Agent } from "node:https";
 import { createSecureContext, getCACertificates } from "node:tls";
-import { CfsError } from "@cfs/core";
+import { CfsError, proxyEnvOf } from "@cfs/core";
 import { agentOptions } from "./request-handler.ts";
 
 /** Null where a plain agent will do. */
 export function httpsAgentOf(env: NodeJS.ProcessEnv): Agent | null {
-  const [bundle, proxy] = [env["AWS_CA_BUNDLE"], env["https_proxy"] || env["HTTPS_PROXY"]];
-  if (!bundle && !proxy) return null;
-  // For other programs a name also covers the names below it. Node needs a dot for that.
-  const direct = (env["no_proxy"] || env["NO_PROXY"] || "").split(/[\s,]+/).flatMap((name) => (name === "" ? [] : [name, `.${name}`]));
-  const proxyEnv = {
-    HTTPS_PROXY: !proxy || proxy.includes("://") ? proxy : `http://${proxy}`,
-    NO_PROXY: ["localhost", "127.0.0.1", "::1", ...direct].join(),
-  };
+  const [bundle, proxyEnv] = [env["AWS_CA_BUNDLE"], proxyEnvOf(env) ?? undefined];
+  if (!bundle && !proxyEnv) return null;
   try {
     const trust = bundle ? { secureContext: createSecureContext({ ca: [...getCACertificates(), readFileSync(bundle, "utf8")] }) } : {};
     return new Agent({ ...agentOptions, proxyEnv, ...trust });

@@ -29,7 +29,7 @@ export { claimedIssuer, identityTokenCharsMax, shownClaim, tokenFaults, TokenRef
 export { checkedIssuer, keysUrlOf, subjectProblem } from "./issuer-settings.ts";
 export { checkedProvider, checkKeyRule, loadOpenId, providerUrlOf } from "./login-settings.ts";
 export type { OpenId } from "./login-settings.ts";
-export { bestMapping, claimsIn, groupsOf, personHash, personName, personOf } from "./person.ts";
+export { bestMapping, claimsIn, groupsOf, hasTooManyGroups, personHash, personName, personOf, whyNoGroups } from "./person.ts";
 export type { Claims } from "./person.ts";
 export { parseKeySet } from "./key-set.ts";
 export type { KeySet } from "./key-set.ts";

@@ -6,7 +6,7 @@
  */
 import { hash } from "node:crypto";
 import { CfsError } from "@cfs/core";
-import { subjectCharsMax } from "./identity-token.ts";
+import { shownClaim, subjectCharsMax } from "./identity-token.ts";
 
 export type Claims = Readonly<Record<string, unknown>>;
 
@@ -19,7 +19,7 @@ const nameCharsMax = 80;
 /** The first one that a person has counts. */
 const roleOrder = ["admin", "operator", "tenant-admin:", "viewer"];
 
-/** Of a token that was verified. */
+/** Of a token that was verified, or that the provider itself has just sent. */
 export async function claimsIn(token: string): Promise<Claims> {
   return (await import("jose")).decodeJwt(token);
 }
@@ -47,8 +47,29 @@ function fieldOf(value: unknown, name: string): unknown {
 
 /** `claim`: a name, or a path such as realm_access.roles. */
 export function groupsOf(claims: Claims, claim: string): string[] {
+  // Google has no groups, so addresses get the roles there. Anybody can state an address.
+  if (claim === "email" && String(claims["email_verified"]) === "false") return [];
   const value = fieldOf(claims, claim) ?? claim.split(".").reduce<unknown>(fieldOf, claims);
   return [value].flat().filter((group) => typeof group === "string");
+}
+
+/** Entra ID then sends only a link to them. */
+export function hasTooManyGroups(claims: Claims, claim: string): boolean {
+  return fieldOf(claims["_claim_names"], claim) !== undefined || (claim === "groups" && claims["hasgroups"] === true);
+}
+
+/** For an account without groups. `why` follows its name. */
+export function whyNoGroups(claims: Claims, claim: string): Readonly<Record<"why" | "next", string>> {
+  if (hasTooManyGroups(claims, claim)) {
+    const next = "an administrator can let it send only the groups that are assigned to cfs, or map app roles: --groups-claim roles";
+    return { why: "is in so many groups that the provider has left them out", next };
+  }
+  const others = ["groups", "roles", "realm_access.roles", "hd", "email"].filter((name) => groupsOf(claims, name).length > 0);
+  const instead = others.length > 0 ? `, or give --groups-claim one that it has: ${others.join(", ")}` : "";
+  return {
+    why: `has no groups in the claim ${shownClaim(claim)}`,
+    next: `ask an administrator to let the provider send that claim${instead}`,
+  };
 }
 
 export function bestMapping<Mapping extends Readonly<Record<"group" | "grant", string>>>(

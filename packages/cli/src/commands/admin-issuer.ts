@@ -61,6 +61,8 @@ async function runSet(name: string, flags: SetFlags, ui: Ui): Promise<void> {
   const { lostCount } = await changing(flags, ui, (admin) => admin.issuerSet(settings));
   ui.result({ name, url, audience, keysUrl, lostCount }, () => {
     ui.print(`${name} is the issuer ${shownText(url)}${lostCount > 0 ? `; ${lostText(lostCount)}` : ""}`);
+    if (flags.keys !== undefined)
+      ui.note("repeat this before the issuer signs with a new key; without --keys, the servers follow by themselves");
     ui.note(`its rules say who gets in: cfs admin issuer allow ${name} SUBJECT`);
   });
 }

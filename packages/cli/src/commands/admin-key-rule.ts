@@ -25,9 +25,8 @@ async function runSet(name: string, flags: SetFlags, ui: Ui): Promise<void> {
   await withAdmin(flags.server, ui, (admin) => admin.keyRuleSet(rule));
   ui.result({ ...rule, roleArn: arnOf(name) }, () => {
     ui.print(`AWS_ROLE_ARN=${arnOf(name)}`);
-    ui.note(
-      "clients also need AWS_WEB_IDENTITY_TOKEN_FILE, and the gateway in AWS_ENDPOINT_URL; without that they send the token to Amazon",
-    );
+    ui.note("clients also need AWS_WEB_IDENTITY_TOKEN_FILE, and the gateway in AWS_ENDPOINT_URL and AWS_ENDPOINT_URL_STS");
+    ui.note("some ignore both, and send the token to Amazon; give those a key from: aws sts assume-role-with-web-identity --endpoint-url");
   });
 }
 

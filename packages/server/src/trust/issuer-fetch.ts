@@ -1,10 +1,12 @@
 /**
- * One request to an issuer or to the login provider. It is limited in time and size, uses no proxy,
- * follows no redirection, and avoids link-local addresses.
+ * One request to an issuer or to the login provider. It is limited in time and size, follows no
+ * redirection, and avoids link-local addresses.
  */
 import { request as httpRequest } from "node:http";
-import { request as httpsRequest } from "node:https";
-import { CfsError } from "@cfs/core";
+import { Agent, request as httpsRequest } from "node:https";
+import { createSecureContext, getCACertificates } from "node:tls";
+import type { SecureContext } from "node:tls";
+import { CfsError, proxyEnvOf } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { allowedLookup, linkLocalRefusal } from "@cfs/rpc";
 
@@ -25,11 +27,49 @@ export interface IssuerAnswer {
 const timeoutMs = 4_000;
 const documentBytesMax = 262_144;
 
-export function fetchFromIssuer(clock: Pick<Clock, "after">, url: URL, { ca, body, ...sent }: IssuerRequest): Promise<IssuerAnswer> {
+interface Way {
+  readonly agent: Agent | false;
+  /** From now on the request may have been sent. */
+  isOpen: boolean;
+}
+
+/** Reading the authorities takes longer than a request. */
+let machineTrust: SecureContext | undefined;
+
+function trustIn(ca: string): SecureContext {
+  if (ca !== "") return createSecureContext({ ca, allowPartialTrustChain: true });
+  // Node by itself knows only the public authorities that it was built with.
+  return (machineTrust ??= createSecureContext({ ca: [...new Set([...getCACertificates(), ...getCACertificates("system")])] }));
+}
+
+/**
+ * It goes by HTTPS_PROXY. A proxy that was set for a bucket may not reach an issuer in the house.
+ */
+export async function fetchFromIssuer(clock: Pick<Clock, "after">, url: URL, request: IssuerRequest): Promise<IssuerAnswer> {
+  const refusal = linkLocalRefusal("an issuer", url.hostname);
+  if (refusal !== null) throw refusal;
+  const direct = (): Promise<IssuerAnswer> => send(clock, url, request, { agent: false, isOpen: false });
+  const proxyEnv = url.protocol === "https:" ? proxyEnvOf(process.env) : null;
+  if (proxyEnv === null) return direct();
+  let way: Way | undefined;
+  try {
+    way = { agent: new Agent({ proxyEnv, timeout: timeoutMs }), isOpen: false };
+    return await send(clock, url, request, way);
+  } catch (reason) {
+    if (way?.isOpen === true) throw reason;
+    // The message of Node would show the password of the proxy.
+    const { code, statusCode } = reason as { readonly code?: string; readonly statusCode?: number };
+    return await direct().catch((cause: unknown) => {
+      const text = `${url.origin} fails by HTTPS_PROXY (${statusCode ?? code}), and without it: ${(cause as Error).message}`;
+      throw new CfsError("UNREACHABLE", text);
+    });
+  }
+}
+
+function send(clock: Pick<Clock, "after">, url: URL, { ca, body, ...sent }: IssuerRequest, way: Way): Promise<IssuerAnswer> {
   return new Promise((resolve, reject) => {
-    const refusal = linkLocalRefusal("an issuer", url.hostname);
-    if (refusal !== null) throw refusal;
-    const options = { ...sent, agent: false, lookup: allowedLookup("an issuer"), ...(ca !== "" && { ca }) };
+    const trust = url.protocol === "https:" && { secureContext: trustIn(ca) };
+    const options = { ...sent, ...trust, agent: way.agent, lookup: allowedLookup("an issuer") };
     const fail = (why: string): void => {
       reject(new CfsError("UNREACHABLE", `${url.origin} ${why}`));
       request.destroy();
@@ -51,6 +91,7 @@ export function fetchFromIssuer(clock: Pick<Clock, "after">, url: URL, { ca, bod
       fail("switches to another protocol");
       socket.destroy();
     });
+    request.on("socket", () => (way.isOpen = true));
     request.on("close", cancel).on("error", reject).end(body);
   });
 }

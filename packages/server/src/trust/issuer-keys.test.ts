@@ -31,7 +31,7 @@ async function bed() {
   return { state, url: own.url, idOf };
 }
 
-test("keys are kept, are fetched again at a limited rate, and outlast an outage for a day", async () => {
+test("keys are kept, are fetched again at a limited rate, and outlast an outage for three days", async () => {
   const { state, url, idOf } = await bed();
   expect([await Promise.all([idOf(), idOf(true)]), state.count]).toEqual([["first", "first"], 1]);
   state.answer = (response) => response.end(new TestIssuer(url, `at ${state.nowMs}`).keys);
@@ -41,7 +41,7 @@ test("keys are kept, are fetched again at a limited rate, and outlast an outage 
   state.nowMs = 610_000;
   expect(await idOf()).toBe("at 610000");
   state.answer = (response) => response.writeHead(503).end();
-  state.nowMs += 86_000_000;
+  state.nowMs += 258_800_000;
   expect(await idOf()).toBe("at 610000");
   state.nowMs += 400_000;
   expect([await idOf(), state.count]).toEqual([expect.stringContaining("status 503"), 5]);
@@ -63,4 +63,27 @@ test("a fetch fails with its reason", async () => {
     Object.assign(state, { answer, nowMs: state.nowMs + 10_000 });
     expect(await idOf(false, { keysUrl: "" })).toContain(why);
   }
+});
+
+test.for<[string, boolean]>([
+  ["https://oidc.eks.eu-west-1.amazonaws.com/id/A", true],
+  ["https://container.googleapis.com/v1/projects/a/locations/b/clusters/c", true],
+  ["https://westus2.oic.prod-aks.azure.com/a/b/", true],
+  ["https://container.googleapis.com.example.org/a", false],
+  ["https://kubernetes.default.svc", false],
+])("whether the stored keys of %s follow a rotation: %s", async ([url, follows]) => {
+  const [old, next, state] = [new TestIssuer(url), new TestIssuer(url, "next"), { count: 0 }];
+  const fetch = async (_: unknown, { pathname }: URL) => {
+    state.count++;
+    return {
+      status: 200,
+      type: "",
+      text: pathname.endsWith("/keys") ? next.keys : JSON.stringify({ issuer: url, jwks_uri: `${url}/keys` }),
+    };
+  };
+  const keys = new IssuerKeys({ clock: { monotonicMs: () => 0, after: () => () => undefined }, logger: silentLogger, fetch });
+  const settings = { name: "a", url, audience: "cfs", keys: old.keys, keysUrl: "", ca: "" };
+  const takes = async (by: TestIssuer) => (await keys.verify(by.token(0, { sub: "node" }), settings, 0).catch(String)) === "node";
+  expect([await takes(old), state.count]).toEqual([true, 0]);
+  expect([await takes(next), await takes(old), state.count]).toEqual([follows, !follows, follows ? 2 : 0]);
 });

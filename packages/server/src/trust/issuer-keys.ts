@@ -14,6 +14,7 @@ import { fetchFromIssuer } from "./issuer-fetch.ts";
 export interface IssuerKeysParts {
   readonly clock: Pick<Clock, "monotonicMs" | "after">;
   readonly logger: Logger;
+  readonly fetch?: typeof fetchFromIssuer;
 }
 
 interface Kept {
@@ -29,8 +30,14 @@ interface Kept {
 const againMs = 10_000;
 /** A key that the issuer has withdrawn counts for so long. */
 const freshMs = 600_000;
-/** While the issuer does not answer, its last keys count for so long. */
-const staleMs = 86_400_000;
+/** While the issuer does not answer, its last keys count as long as the tokens of the charts. */
+const staleMs = 3 * 86_400_000;
+/**
+ * EKS, GKE and AKS replace their keys unasked, so stored ones are only a start. Each of their
+ * clusters has its own URL. Other URLs can be shared, and then only stored keys tell issuers apart.
+ */
+const rotatingIssuers =
+  /^https:\/\/(?:oidc\.eks\.[a-z\d-]+\.amazonaws\.com(?:\.cn)?|container\.googleapis\.com|[a-z\d]+\.oic\.prod-aks\.azure\.com)\//;
 
 export class IssuerKeys {
   readonly #parts: IssuerKeysParts;
@@ -43,13 +50,16 @@ export class IssuerKeys {
 
   /** `isKeyMissing`: a token has named a key that the last answer lacked. */
   async of(issuer: IssuerSettings, isKeyMissing: boolean): Promise<KeySet> {
-    if (issuer.keys !== "") return (JSON.parse(issuer.keys) as { readonly keys: KeySet }).keys;
+    const stored = issuer.keys === "" ? null : (JSON.parse(issuer.keys) as { readonly keys: KeySet }).keys;
+    if (stored !== null && !rotatingIssuers.test(issuer.url)) return stored;
     const [kept, nowMs] = [this.#keptOf(issuer), this.#parts.clock.monotonicMs()];
+    if (stored !== null && kept.keys === null && !isKeyMissing) return stored;
     if (isKeyMissing || nowMs >= kept.fetchedMs + freshMs) {
       if (nowMs >= kept.triedMs + againMs) [kept.triedMs, kept.fetching] = [nowMs, this.#refresh(issuer, kept)];
       await kept.fetching;
     }
     if (kept.keys !== null && nowMs < kept.fetchedMs + staleMs) return kept.keys;
+    if (stored !== null && !isKeyMissing) return stored;
     const next = "check --url, --keys-url and --ca of cfs admin issuer set, or store the keys with --keys";
     throw new TokenRefusal("keys", `the keys of the issuer ${issuer.name} cannot be fetched: ${kept.failure}`, next);
   }
@@ -59,7 +69,7 @@ export class IssuerKeys {
     const attempt = async (isKeyMissing: boolean): Promise<string> =>
       verifyIdentityToken(token, { ...issuer, keys: await this.of(issuer, isKeyMissing), nowSec });
     return attempt(false).catch((reason: unknown) => {
-      if (reason instanceof TokenRefusal && reason.fault === "key" && issuer.keys === "") return attempt(true);
+      if (reason instanceof TokenRefusal && reason.fault === "key") return attempt(true);
       throw reason;
     });
   }
@@ -68,8 +78,8 @@ export class IssuerKeys {
     for (const name of this.#kept.keys()) if (!issuers.has(name)) this.#kept.delete(name);
   }
 
-  #keptOf({ name, url, keysUrl, ca }: IssuerSettings): Kept {
-    const [source, known] = [JSON.stringify([url, keysUrl, ca]), this.#kept.get(name)];
+  #keptOf({ name, url, keys, keysUrl, ca }: IssuerSettings): Kept {
+    const [source, known] = [JSON.stringify([url, keys, keysUrl, ca]), this.#kept.get(name)];
     if (known?.source === source) return known;
     const kept = { source, keys: null, fetchedMs: -Infinity, triedMs: -Infinity, failure: "", fetching: Promise.resolve() };
     this.#kept.set(name, kept);
@@ -106,7 +116,7 @@ export class IssuerKeys {
 
   /** A redirection is a failure. */
   async #get(url: URL, ca: string): Promise<string> {
-    const { status, text } = await fetchFromIssuer(this.#parts.clock, url, { ca });
+    const { status, text } = await (this.#parts.fetch ?? fetchFromIssuer)(this.#parts.clock, url, { ca });
     if (status !== 200) throw new CfsError("UNREACHABLE", `${url.origin} answers with status ${status}`);
     return text;
   }

@@ -9,7 +9,7 @@ import { CfsError, shownText } from "@cfs/core";
 import { loginsMax } from "@cfs/namespace";
 import type { Login, LoginProvider } from "@cfs/namespace";
 import type { CallContext } from "@cfs/rpc";
-import { bestMapping, groupsOf, lifetimes, personName, personOf, providerUrlOf, shownClaim } from "@cfs/trust";
+import { bestMapping, groupsOf, lifetimes, personName, personOf, providerUrlOf, whyNoGroups } from "@cfs/trust";
 import type { Claims } from "@cfs/trust";
 import { replyOf } from "../certificate-reply.ts";
 import { Allowance } from "./allowance.ts";
@@ -156,11 +156,11 @@ export class LoginDesk {
     const groups = groupsOf(claims, provider.groupsClaim);
     const mapping = bestMapping(provider.mappings, groups);
     if (mapping === undefined) {
-      const why =
-        groups.length > 0
-          ? `has only groups without a role: ${shownText(groups.join(", ").slice(0, shownGroupCharsMax))}`
-          : `has no groups in the claim ${shownClaim(provider.groupsClaim)}`;
-      const next = "ask an administrator to give one of your groups a role";
+      const unmapped = {
+        why: `has only groups without a role: ${shownText(groups.join(", ").slice(0, shownGroupCharsMax))}`,
+        next: "ask an administrator to give one of your groups a role",
+      };
+      const { why, next } = groups.length > 0 ? unmapped : whyNoGroups(claims, provider.groupsClaim);
       throw new CfsError("NOT_PERMITTED", `the account ${person.name} ${why}`, { details: { next } });
     }
     const sinceSec = clock.wallTime().sec;

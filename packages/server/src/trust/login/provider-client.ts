@@ -4,12 +4,12 @@
  * Invariants: each request obeys the limits of `fetchFromIssuer`. No error has a token, a code or
  * the client secret in it. The library is loaded when it is first needed.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, shownText } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { LoginProvider } from "@cfs/namespace";
-import { groupsOf, loadOpenId, providerUrlOf, shownClaim } from "@cfs/trust";
+import { claimsIn, groupsOf, hasTooManyGroups, loadOpenId, providerUrlOf, shownClaim } from "@cfs/trust";
 import type { Claims, OpenId } from "@cfs/trust";
-import { fetchFromIssuer } from "../issuer-fetch.ts";
+import { providerFetch } from "./provider-fetch.ts";
 
 export interface CodeChecks {
   readonly redirectUri: string;
@@ -23,42 +23,34 @@ export type DeviceProof = Readonly<Record<string, string>>;
 
 type Tokens = OpenId.TokenEndpointResponse & OpenId.TokenEndpointResponseHelpers;
 
+const descriptionCharsMax = 400;
 const checkSettings = "an administrator can compare the client at the provider with: cfs admin login-provider show";
-
-function limitedFetch(clock: Pick<Clock, "after">, { issuer, ca }: LoginProvider): OpenId.CustomFetch {
-  return async (url, { method, headers, body }) => {
-    const sent = { ca, method, headers, body: body instanceof URLSearchParams ? body.toString() : "" };
-    const target = providerUrlOf(url, issuer);
-    try {
-      const { status, type, text } = await fetchFromIssuer(clock, target, sent);
-      if (status >= 500) throw new CfsError("UNREACHABLE", `${target.origin} answers with status ${status}`);
-      return new Response(text || null, { status, headers: { "content-type": type } });
-    } catch (reason) {
-      const why = reason instanceof CfsError ? reason.text : (reason as Error).message || "no connection";
-      const next = "try again later, or check --issuer and --ca; the link of cfs admin dashboard needs no provider";
-      throw new CfsError("UNREACHABLE", `the login provider does not answer: ${why}`, { details: { next } });
-    }
-  };
-}
 
 /** The library throws a TypeError for some bad answers, which must not count as a defect. */
 function refuse(reason: unknown): never {
-  const { cause, error, message } = reason as Error & { readonly error?: unknown };
+  const { cause, error, error_description: description, message } = reason as Error & Claims;
   if (reason instanceof CfsError) throw reason;
   if (cause instanceof CfsError) throw cause;
+  // Entra ID has few codes, and gives the real cause only here.
+  const said =
+    typeof description === "string"
+      ? `; the provider says: ${shownText(description.slice(0, descriptionCharsMax).replaceAll(/\s+/g, " "))}`
+      : "";
   // The second is the word of Entra ID.
   if (error === "access_denied" || error === "authorization_declined")
-    throw new CfsError("ACCESS_DENIED", "the login was denied at the provider", {
+    throw new CfsError("ACCESS_DENIED", `the login was denied at the provider${said}`, {
       details: { next: "begin again, or ask who runs the provider" },
     });
   if (error === "expired_token" || error === "invalid_grant")
-    throw new CfsError("KEY_EXPIRED", "the code of this login has expired, or was used before", { details: { next: "begin again" } });
+    throw new CfsError("KEY_EXPIRED", `the code of this login has expired, or was used before${said}`, {
+      details: { next: "begin again" },
+    });
   if (error === "invalid_client" || error === "unauthorized_client") {
     const next = "an administrator must check --client-id and --client-secret-file, and that the provider allows this flow";
-    throw new CfsError("KEY_REJECTED", `the login provider refuses the client of cfs: ${error}`, { details: { next } });
+    throw new CfsError("KEY_REJECTED", `the login provider refuses the client of cfs: ${error}${said}`, { details: { next } });
   }
   const why = shownClaim(error ?? (cause instanceof Error ? cause.message : message));
-  throw new CfsError("KEY_REJECTED", `the answer of the login provider is of no use: ${why}`, { details: { next: checkSettings } });
+  throw new CfsError("KEY_REJECTED", `the answer of the login provider is of no use: ${why}${said}`, { details: { next: checkSettings } });
 }
 
 function otherIssuer(issuer: unknown): CfsError {
@@ -93,7 +85,7 @@ export class ProviderClient {
     // `providerUrlOf` allows http only on loopback.
     // oxlint-disable-next-line typescript/no-deprecated -- The library marks it so to make it stand out.
     const execute = [library.allowInsecureRequests, library.enableNonRepudiationChecks];
-    const options = { execute, [library.customFetch]: limitedFetch(clock, provider) };
+    const options = { execute, [library.customFetch]: providerFetch(clock, provider, secret) };
     const metadata = { [library.clockTolerance]: 60 };
     const config = await library
       .discovery(new URL(provider.issuer), provider.clientId, metadata, authenticate, options)
@@ -178,8 +170,16 @@ export class ProviderClient {
     const claims = tokens.claims();
     if (claims === undefined)
       throw new CfsError("KEY_REJECTED", "the login provider gave no ID token", { details: { next: checkSettings } });
-    if (groupsOf(claims, this.#provider.groupsClaim).length > 0 || this.#config.serverMetadata().userinfo_endpoint === undefined)
-      return claims;
-    return { ...claims, ...(await this.#library.fetchUserInfo(this.#config, tokens.access_token, claims.sub).catch(refuse)) };
+    const { groupsClaim, clientId } = this.#provider;
+    const isComplete = (known: Claims): boolean => groupsOf(known, groupsClaim).length > 0 || hasTooManyGroups(known, groupsClaim);
+    let all: Claims = claims;
+    if (!isComplete(all) && this.#config.serverMetadata().userinfo_endpoint !== undefined)
+      all = { ...claims, ...(await this.#library.fetchUserInfo(this.#config, tokens.access_token, claims.sub).catch(refuse)) };
+    if (isComplete(all)) return all;
+    // Keycloak has the roles only here. Like the userinfo, it came straight from the provider.
+    const access = await claimsIn(tokens.access_token).catch((): Claims => ({}));
+    const isOwn = access["iss"] === claims.iss && access["sub"] === claims.sub && access["azp"] === clientId;
+    const groups = isOwn ? groupsOf(access, groupsClaim) : [];
+    return groups.length > 0 ? { ...all, [groupsClaim]: groups } : all;
   }
 }

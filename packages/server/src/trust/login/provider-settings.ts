@@ -92,6 +92,8 @@ export class ProviderSettings {
     if (refusal !== null) throw new CfsError(refusal, "a tenant of a mapping has just gone; see: cfs admin tenant list");
     const warnings: string[] = [];
     if (!client.hasDeviceFlow) warnings.push("the provider has no device flow, so cfs login will not work");
+    if (issuer === "https://accounts.google.com" && groupsClaim === "groups")
+      warnings.push("Google sends no groups, so nobody can sign in; map addresses or domains: --groups-claim email, or hd");
     if (mappings.length === 0) warnings.push("no group has a role, so nobody can sign in; add --map GROUP=ROLE");
     if (sealedSecret === "" && (before?.sealedSecret ?? "") !== "")
       warnings.push("the client has no secret any more; see --client-secret-file");
