@@ -17,6 +17,15 @@ const owner = new AsyncDisposableStack();
 let dc: Machine, files: Machine, desk: Machine;
 let fileCount = 0;
 
+/** A `net` whose nearest controller is read only. That controller can just test an account. */
+const besideReadOnly = `#!/bin/bash
+set -o pipefail
+case "$*" in
+  *"ads lookup --no-pass") net.real "$@" | sed '/Is writable/s/yes/no/; s/dc.corp.test/branch.corp.test/' ;;
+  *"ads testjoin"*) sed -i s/branch.corp/dc.corp/ "$KRB5_CONFIG"; exec net.real "\${@/branch.corp/dc.corp}" ;;
+  *) exec net.real "$@" ;;
+esac`;
+
 const smb = (words: string, input = password): string => `echo '${input}' | cfs gateway smb ${words}`;
 const said = async (machine: Machine, line: string): Promise<string> => (await machine.sh(line)).all;
 const account = (name: string): string => shellWord(`CORP\\${name}`);
@@ -83,6 +92,7 @@ describe.skipIf(isSkipped)("a join", () => {
     ["no such organizational unit", `${join} --ou Missing`],
     ["already has a computer DC", `${join} --computer dc`],
     ["nobody in /etc/passwd has the id 65534", `${join} --id-range 65534-99999`],
+    ["ada in /etc/subuid can act as", `echo ada:951968:65536 >/etc/subuid; ${join}; rm /etc/subuid`],
     ["set both by NTP", `export LD_PRELOAD='/usr/$LIB/faketime/libfaketimeMT.so.1' FAKETIME=+1h; ${join}`],
     ["these lines: group", withFile("/etc/nsswitch.conf", "passwd: files winbind\ngroup: files # winbind")],
     ["apt-get install winbind", `mv /usr/bin/wbinfo /; ${join}; mv /wbinfo /usr/bin`],
@@ -104,6 +114,8 @@ describe.skipIf(isSkipped)("a join", () => {
     expect(await files.must(`stat -c %a ${state}/keytab ${state}/private`)).toBe("600\n700\n");
     expect(await said(files, join)).toContain("already a member");
     expect(await said(files, smb("/team --guest"))).toContain("leave --guest out");
+    // From here on, desk also changes its password and joins again beside that controller.
+    await desk.must(`mv /usr/bin/net /usr/bin/net.real && echo ${btoa(besideReadOnly)} | base64 -d >/usr/bin/net && chmod +x /usr/bin/net`);
     await desk.must(`${join} --user Administrator@corp.test`);
     expect(await said(desk, smb("domain status"))).toContain("winbindd does not run");
     await startGateways();
@@ -127,6 +139,15 @@ describe.skipIf(isSkipped)("a user of the domain", () => {
     await expectAtAllDoors(user, "open", await idsOf(user));
     await desk.sh(`${withPassword("smbcacls", user)} closed --chown ${account(user)}`);
     await expectAtAllDoors(user, "closed", "denied");
+  });
+
+  test("is not a computer that has the name of a group", async () => {
+    await dc.must(`samba-tool computer create project --computerou OU=Servers &&
+      samba-tool user setpassword 'project$' --newpassword '${password}' && samba-tool user enable 'project$'`);
+    expect(await desk.must(`${kinit("project")} && klist -c /tmp/project`)).toContain("project@CORP.TEST");
+    expect(await desk.must(`getent passwd ${account("project")}`)).toMatch(/:(\d+):\1:/);
+    expect([await put("nfs", "project", "project"), await put("nfs", "project")]).toEqual(["denied", "65534:65534"]);
+    await dc.must("samba-tool computer delete project");
   });
 
   test("gains and loses a right by an ACL of SMB", async () => {

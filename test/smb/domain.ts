@@ -64,7 +64,7 @@ export async function startDomain(atEnd: (end: () => Promise<void>) => void): Pr
   const files = await newMachine("files", ["/srv/cfs/d1"]);
   const desk = await newMachine("desk");
   for (const machine of [dc, files, desk]) {
-    await machine.must(String.raw`set -e; cd /etc; rm -rf resolv.conf hosts nsswitch.conf krb5.conf krb5.keytab sssd /var/lib/cfs-domain
+    await machine.must(String.raw`set -e; cd /etc; rm -rf resolv.conf hosts nsswitch.conf krb5.conf krb5.keytab sssd subuid subgid /var/lib/cfs-domain
       echo nameserver ${dc.address} >resolv.conf
       printf '127.0.0.1 localhost\n${machine.address} %s\n' $(hostname) >hosts
       printf 'passwd: files winbind\ngroup: files winbind\nhosts: files dns\n' >nsswitch.conf

@@ -12,3 +12,4 @@ export { joinDomain, leaveDomain, memberHost } from "./domain/join.ts";
 export { rotatePassword } from "./domain/machine-password.ts";
 export { startNameService } from "./domain/name-service.ts";
 export type { Login } from "./domain/net-ads.ts";
+export { localIdWarnings } from "./domain/machine-checks.ts";

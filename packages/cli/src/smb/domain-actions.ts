@@ -8,6 +8,7 @@ import {
   joinDomain,
   keytabPath,
   leaveDomain,
+  localIdWarnings,
   memberHost,
   mustBeMember,
   rotatePassword,
@@ -70,6 +71,7 @@ export async function join(domain: string, flags: JoinFlags, ui: Ui): Promise<vo
     printMembership(joined, ui);
     ui.print("next: systemctl enable --now cfs-domain, and restart the gateways of this machine");
     ui.print(`an NFS gateway needs: --keytab ${keytabPath}`);
+    for (const warning of localIdWarnings(joined.ids)) ui.note(warning);
     if (!joined.isInDns) ui.note(`DNS has refused the name ${memberHost(joined)}; add it there, because Kerberos needs it`);
   });
 }

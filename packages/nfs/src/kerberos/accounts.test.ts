@@ -33,3 +33,12 @@ test("a principal of the domain is a user of the domain, or is refused", async (
   for (const name of ["DESK$", "host/desk", "root\\@other"]) expect(await userOf(name)).toMatchObject({ uid: 65_534 });
   expect([await userOf("SAFE$"), await userOf("bin", "MIT.CORP.TEST")]).toMatchObject([{ uid: 0 }, { uid: 2 }]);
 });
+
+test.for([
+  ["rid", 65_534],
+  ["rfc2307", 5001],
+] as const)("with %s, a name whose uid is its gid is user %d", async ([kind, uid]) => {
+  const domain = { realm: "CORP.TEST", workgroup: "CORP", ids: { kind, first: 5000, last: 5999 } };
+  const accounts = new Accounts({ lookUp: async () => [5001, 5001], domain, clock: { monotonicMs: () => 0 }, logger: silentLogger }, {});
+  expect(await accounts.userOf({ principal: "project@CORP.TEST", localName: "project" })).toEqual({ uid, gid: uid, groups: [] });
+});

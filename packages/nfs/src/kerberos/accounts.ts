@@ -53,6 +53,9 @@ export class Accounts {
     if (/[/\\@]|\$$/.test(name)) return nobody;
     const account = `${workgroup}\\${name}`;
     const [uid = 0, gid = 0, ...groups] = await this.#parts.lookUp("user", account);
+    // The computer NAME$ also gets a ticket as NAME. If that is a group, winbindd makes up a user
+    // with the group's id as uid and gid. By RIDs, no real user has the id of its primary group.
+    if (ids.kind === "rid" && uid === gid && uid !== 0) return nobody;
     if ([uid, gid].every((id) => id >= ids.first && id <= ids.last)) return { uid, gid, groups };
     // A winbindd that is away also answers "no such user". Nobody must not own this user's new
     // files.

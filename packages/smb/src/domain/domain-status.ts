@@ -44,7 +44,7 @@ async function tryNames({ ids, workgroup }: Membership): Promise<string> {
 }
 
 async function tryAccount(membership: Membership): Promise<string> {
-  const { name, clockOffsetSec } = await findController(membership.realm, membership.computer);
+  const { name, clockOffsetSec } = await findController(membership.realm, membership.computer, "read");
   using net = new NetAds(name);
   await net.configure(memberSettings(membership), secretsPath);
   await net.run(["testjoin"], "machine");

@@ -87,7 +87,7 @@ export async function joinDomain(request: JoinRequest, ask: () => Promise<Login>
   }
   await checkMachine();
   checkLocalIds(ids);
-  const { name, workgroup, guid } = await findController(realm, computer);
+  const { name, workgroup, guid } = await findController(realm, computer, "write");
   const membership: Membership = { version: 1, realm, workgroup, guid, computer, ids, passwordAtMs: Date.now() };
   const former = request.mayChangeIds ? null : readMembership(formerPath);
   if (former !== null && idRuleOf(former) !== idRuleOf(membership)) throw otherIdsError("this machine had", idRuleOf(former), membership);
@@ -118,7 +118,7 @@ export async function leaveDomain(ask: (() => Promise<Login>) | null): Promise<M
     throw new CfsError("BUSY", "an SMB gateway or `cfs gateway smb domain run` still uses the membership", { details: { next } });
   }
   if (ask !== null) {
-    const { name } = await findController(membership.realm, membership.computer).catch((cause: unknown) => {
+    const { name } = await findController(membership.realm, membership.computer, "write").catch((cause: unknown) => {
       const { code, text } = CfsError.from(cause);
       throw new CfsError(code, text, {
         cause,

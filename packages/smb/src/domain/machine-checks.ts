@@ -59,13 +59,45 @@ export async function checkMachine(): Promise<void> {
   checkNameSwitch();
 }
 
+/** A user can act as each of its subordinate ids, in a user namespace. Null without an overlap. */
+function subordinateOverlap({ first, last }: DomainIds, read: typeof textOf): string | null {
+  for (const path of ["/etc/subuid", "/etc/subgid"])
+    for (const [, name, start, count] of read(path).matchAll(/^([^#:\n]+):(\d+):(\d+)/gm)) {
+      const [from, to] = [Math.max(first, Number(start)), Math.min(last, Number(start) + Number(count) - 1)];
+      if (from <= to) return `${name} in ${path} can act as the ids ${from}-${to}`;
+    }
+  return null;
+}
+
+/** Overlaps that do no harm yet, or that cfs cannot judge. */
+export function localIdWarnings(ids: DomainIds, read: typeof textOf = textOf): string[] {
+  const [overlap, settings] = [subordinateOverlap(ids, read), read("/etc/login.defs")];
+  const valueOf = (name: string, usual: number): number => Number(new RegExp(`^\\s*${name}\\s+(\\d+)`, "m").exec(settings)?.[1] ?? usual);
+  const mayCome = ["SUB_UID", "SUB_GID"].some(
+    (name) =>
+      valueOf(`${name}_COUNT`, 65_536) > 0 &&
+      valueOf(`${name}_MIN`, 100_000) <= ids.last &&
+      valueOf(`${name}_MAX`, 600_100_000) >= ids.first,
+  );
+  const later =
+    "useradd may give new local users ids of the domain; in /etc/login.defs, put SUB_UID_MIN, SUB_GID_MIN and their _MAX outside";
+  return [
+    ...(overlap === null ? [] : [`${overlap}; give none of them to the domain`]),
+    ...(mayCome ? [`${later} of ${ids.first}-${ids.last}`] : []),
+  ];
+}
+
 /** With rfc2307 a person chooses each id, and may mean the local account. */
-export function checkLocalIds({ kind, first, last }: DomainIds): void {
+export function checkLocalIds(ids: DomainIds, read: typeof textOf = textOf): void {
+  const { kind, first, last } = ids;
   if (kind !== "rid") return;
   for (const path of ["/etc/passwd", "/etc/group"]) {
-    const rows = [...textOf(path).matchAll(/^([^:\n]+):[^:\n]*:(\d+):/gm)];
+    const rows = [...read(path).matchAll(/^([^:\n]+):[^:\n]*:(\d+):/gm)];
     const [, name, id] = rows.find((row) => Number(row[2]) >= first && Number(row[2]) <= last) ?? [];
     if (name === undefined) continue;
     throw new UsageError(`${name} in ${path} has the id ${id}, which the domain would use too`, "choose another --id-range");
   }
+  const overlap = subordinateOverlap(ids, read);
+  const next = `move that entry out of ${first}-${last}; or, before any machine has joined, choose another --id-range`;
+  if (overlap !== null) throw new UsageError(`${overlap}, which the domain would use too`, next);
 }

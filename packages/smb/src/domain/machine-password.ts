@@ -47,7 +47,7 @@ export function isKeytabBehind(): boolean {
 export async function rotatePassword(): Promise<Membership & { readonly hasChanged: boolean }> {
   using _lock = lockAccount();
   const membership = mustBeMember();
-  using net = new NetAds((await findController(membership.realm, membership.computer)).name);
+  using net = new NetAds((await findController(membership.realm, membership.computer, "write")).name);
   await net.configure(memberSettings(membership), secretsPath);
   // The other commands do not say why the domain refuses them.
   await net.run(["testjoin"], "machine");

@@ -31,6 +31,8 @@ type Failure = readonly [sign: RegExp, code: ErrorCode, text: string, next: stri
 
 /** The default of Kerberos. */
 const clockOffsetSecMax = 300;
+/** Of DsGetDcName: without a cache, with LDAP and Kerberos, writable, and by names of DNS. */
+const writableFlags = "40021411";
 const wrongLogin = /LOGON_FAILURE|logon is invalid|Preauthentication failed|Invalid credentials|not found in Kerberos database/i;
 const unreachable: Failure = [
   /No logon servers|NO_LOGON_SERVERS|find the c?ldap server|failed to find DC|Cannot contact any KDC|CLDAP query failed/i,
@@ -114,6 +116,12 @@ export class NetAds {
     }
   }
 
+  /** Looks in the site of this machine first, and then in the whole domain. */
+  async locateWritable(realm: string): Promise<string | null> {
+    const text = await this.#samba.run("net", ["lookup", "dsgetdcname", realm, writableFlags]).catch(() => "");
+    return /dc_unc\s*: '\\*(\w[\w.-]*)'/.exec(text)?.[1] ?? null;
+  }
+
   [Symbol.dispose](): void {
     this.#scratch.remove();
   }
@@ -137,9 +145,14 @@ async function checkDns(realm: string): Promise<void> {
 }
 
 /** Needs no account. Throws unless DNS, the controller and the clock are in order. */
-export async function findController(realm: string, computer: string): Promise<Controller> {
+export async function findController(realm: string, computer: string, use: "read" | "write"): Promise<Controller> {
   await checkDns(realm);
-  using net = new NetAds(null);
+  return askController(realm, computer, use, null);
+}
+
+/** Without `server` the nearest one answers. In a branch office, that is often read only. */
+async function askController(realm: string, computer: string, use: "read" | "write", server: string | null): Promise<Controller> {
+  using net = new NetAds(server);
   await net.configure(realmSettings({ realm, computer, workgroup: "WORKGROUP" }));
   const text = (await net.run(["lookup"], "nobody")) + (await net.run(["info"], "nobody"));
   const field = (name: string): string => {
@@ -148,6 +161,11 @@ export async function findController(realm: string, computer: string): Promise<C
     throw new CfsError("IO", `the controller of ${realm} does not tell its "${name}"`, { details: { next: unreachable[3] } });
   };
   const name = field("Domain Controller");
+  if (use === "write" && /Is writable:\s*no/.test(text)) {
+    const other = server === null ? await net.locateWritable(realm) : null;
+    if (other !== null) return await askController(realm, computer, use, other);
+    throw new CfsError("UNREACHABLE", `${name} is read only, and no writable controller answers`, { details: { next: unreachable[3] } });
+  }
   const clockOffsetSec = Number(field("Server time offset"));
   if (Math.abs(clockOffsetSec) > clockOffsetSecMax) {
     const problem = `the clocks of this machine and of ${name} differ by ${Math.abs(clockOffsetSec)} s`;
