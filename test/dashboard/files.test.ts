@@ -66,6 +66,19 @@ async function undoFinishedRestore(page: Page, operator: Operator): Promise<void
   expect(await readFile(at("newer"), "utf8")).toBe("newer");
 }
 
+async function filterLargeDirectory(page: Page, operator: Operator): Promise<void> {
+  execFileSync("sh", ["-ec", "mkdir many; cd many; seq -f name-%04g 1200 | xargs touch; sync ."], { cwd: operator.mount.path });
+  await page.getByLabel("Go to a name or path").fill("/many");
+  await press(page, "Go");
+  await expectText(page, "Present files", /1,200 entries/);
+  await page.getByLabel("Filter: Entries", { exact: true }).fill("NAME 99");
+  await expectText(page, "Present files", /The search is complete/);
+  expect(await page.getByRole("link", { name: /^name-/ }).count()).toBe(21);
+  await expectAccessible(page);
+  await page.getByLabel("Filter: Entries", { exact: true }).fill("other");
+  await expectText(page, "Present files", /No name in this directory fits/);
+}
+
 test.skipIf(whySkipped("the page Files") !== null)(
   "files come back in a browser, also when the server of a restore dies",
   { timeout: 360_000 },
@@ -88,6 +101,7 @@ test.skipIf(whySkipped("the page Files") !== null)(
       await restoreOldVersion(page);
       expect(await Promise.all(["file", "file-restored"].map((name) => readFile(at(odd, name), "utf8")))).toEqual(["next", "old"]);
 
+      await filterLargeDirectory(page, operator);
       await follow(page, "Snapshots");
       await undoFinishedRestore(page, operator);
       await press(page, "Restore /data from monday");

@@ -11,6 +11,7 @@ import { useMay } from "../me.ts";
 import { Badge } from "../parts/badge.tsx";
 import { FileLink, pathIn, placeLink, sizeText, useListing, usePlace } from "../parts/file-place.tsx";
 import { indexPoll } from "../parts/indexed.tsx";
+import { NameSearch } from "../parts/name-search.tsx";
 import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
@@ -118,9 +119,24 @@ function Listing({ path, facts, entries, next }: BrowseDirectoryReply): JSX.Elem
         Under Versions you find what can come back.
       </Empty>
     );
-  const rows = entries.toSorted(
-    (one, other) =>
-      Number(other.isGone) - Number(one.isGone) || isDirectory(other) - isDirectory(one) || byName.compare(one.name, other.name),
+  const isWhole = after === 0 && next === 0;
+  const tableOf = (listed: readonly BrowsedEntry[]): JSX.Element => {
+    const rows = listed.toSorted(
+      (one, other) =>
+        Number(other.isGone) - Number(one.isGone) || isDirectory(other) - isDirectory(one) || byName.compare(one.name, other.name),
+    );
+    if (rows.length === 0) return <></>;
+    return <Table key={`${path} ${after}`} label="Entries" columns={columnsOf(path, snapshot, sizes)} rows={rows} hasFilter={isWhole} />;
+  };
+  const page = (
+    <>
+      {tableOf(entries)}
+      <div class="file-bar">
+        <small>This page has {formatCount(entries.length)} of them, and sorts only those. The filter searches all names.</small>
+        {after !== 0 && <a href={placeLink({ path, snapshot })}>First page</a>}
+        {next !== 0 && <a href={placeLink({ path, snapshot, after: next })}>Next page</a>}
+      </div>
+    </>
   );
   return (
     <>
@@ -128,15 +144,14 @@ function Listing({ path, facts, entries, next }: BrowseDirectoryReply): JSX.Elem
         <strong>{sizeText(facts)}</strong> owner {userName(facts.uid)}, group {facts.gid}, mode {facts.mode.toString(8)}, modified{" "}
         {moment(facts.modifiedMs)}
       </p>
-      {rows.length > 0 && <Table key={`${path} ${after}`} label="Entries" columns={columnsOf(path, snapshot, sizes)} rows={rows} />}
-      {sizes.size > 0 && <small>The sizes of directories are estimates from the index, which follows changes with a delay.</small>}
-      {(after !== 0 || next !== 0) && (
-        <div class="file-bar">
-          <small>This page has {formatCount(rows.length)} of them, and sorts only those. To find a name, type it above.</small>
-          {after !== 0 && <a href={placeLink({ path, snapshot })}>First page</a>}
-          {next !== 0 && <a href={placeLink({ path, snapshot, after: next })}>Next page</a>}
-        </div>
+      {isWhole ? (
+        tableOf(entries)
+      ) : (
+        <NameSearch key={`${path} ${snapshot}`} path={path} snapshot={snapshot}>
+          {(found) => (found === null ? page : tableOf(found))}
+        </NameSearch>
       )}
+      {sizes.size > 0 && <small>The sizes of directories are estimates from the index, which follows changes with a delay.</small>}
     </>
   );
 }

@@ -23,6 +23,8 @@ interface TableProps<Row> {
   readonly keyOf?: (row: Row) => string;
   /** The rows of one page. */
   readonly rowsAtFirst?: number;
+  /** False if the caller filters, because `rows` is only a part. */
+  readonly hasFilter?: boolean;
 }
 
 const collator = new Intl.Collator("en", { numeric: true });
@@ -51,7 +53,14 @@ function compare(one: number | string, other: number | string): number {
   return typeof one === "number" ? Number(other) - one : collator.compare(one, String(other));
 }
 
-export function Table<Row>({ label, columns, rows: all, keyOf, rowsAtFirst: pageRows = 25 }: TableProps<Row>): JSX.Element {
+export function Table<Row>({
+  label,
+  columns,
+  rows: all,
+  keyOf,
+  rowsAtFirst: pageRows = 25,
+  hasFilter = true,
+}: TableProps<Row>): JSX.Element {
   const [order, setOrder] = useState({ at: -1, sign: 1 });
   const [view, setView] = useState({ filter: "", first: 0 });
   const rows = filtered(all, columns, view.filter);
@@ -66,7 +75,7 @@ export function Table<Row>({ label, columns, rows: all, keyOf, rowsAtFirst: page
   const isDown = (sorted[0] !== undefined && typeof by?.(sorted[0]) === "number") === (order.sign === 1);
   return (
     <>
-      {(all.length > pageRows || view.filter !== "") && (
+      {hasFilter && (all.length > pageRows || view.filter !== "") && (
         <Search label={`Filter: ${label}`} onSearch={(filter) => setView({ filter, first: 0 })} />
       )}
       <div class="scroll" role="group" aria-label={label} tabIndex={0}>

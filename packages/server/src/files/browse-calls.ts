@@ -10,6 +10,7 @@ import type { Engine } from "@cfs/engine";
 import { live } from "@cfs/namespace";
 import type { Inode, NamedDirent } from "@cfs/namespace";
 import { deletedAt, deletedEntry, listDeleted } from "./deleted-entries.ts";
+import { searchNames } from "./name-search.ts";
 import { Reach, spelled, wayTo } from "./reach.ts";
 
 const pageEntries = 200;
@@ -28,14 +29,15 @@ async function listDirectory(reach: Reach, request: BrowseDirectoryRequest): Pro
   const head = { path: spelled(path), top: spelled(reach.path("", snapshot)), facts: end && factsOf(end) };
   if (end?.kind !== "directory") return { ...head, entries: [], next: 0 };
   const cut = snapshot?.cut ?? live;
-  const page = await views.list(cut, end.ino, request.after, request.limit || pageEntries);
+  const step = { ...request, limit: request.limit || pageEntries };
+  const { found, next } = await searchNames(async (after, limit) => views.list(cut, end.ino, after, limit), step);
   const describe = async ({ ino, name }: NamedDirent): Promise<BrowsedEntry[]> => {
     const inode = ino === discardsInode || isDraftName(name) ? null : await views.inode(cut, ino);
     const isGone = snapshot !== null && (present?.kind !== "directory" || (await views.dirent(live, present.ino, name)) === null);
     return inode === null ? [] : [{ name: spelled(name), facts: factsOf(inode), isGone }];
   };
-  const entries = (await Promise.all(page.entries.map(describe))).flat();
-  return { ...head, entries, next: page.isEnd ? 0 : (page.entries.at(-1)?.cookie ?? 0) };
+  const entries = (await Promise.all(found.map(describe))).flat();
+  return { ...head, entries, next };
 }
 
 /** Each change of a file sets its ctime. */
