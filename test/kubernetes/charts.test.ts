@@ -1,5 +1,6 @@
 /** Needs micromamba. What Helm makes of the two charts, without a cluster. */
-import { readFileSync } from "node:fs";
+import { cpSync, mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { programArguments, run } from "@cfs/testkit";
 import type { CommandResult } from "@cfs/testkit";
@@ -14,6 +15,8 @@ interface Container {
   readonly image: string;
   readonly command?: readonly string[];
   readonly args?: readonly string[];
+  readonly env?: readonly { readonly name: string }[];
+  readonly securityContext: { readonly privileged?: boolean };
   readonly volumeMounts: readonly { readonly name: string }[];
 }
 
@@ -29,7 +32,7 @@ interface Rendered {
         readonly nodeSelector: object;
         readonly containers: readonly Container[];
         readonly initContainers?: readonly Container[];
-        readonly volumes: readonly { readonly name: string }[];
+        readonly volumes: readonly { readonly name: string; readonly hostPath?: object }[];
       };
     };
   };
@@ -190,4 +193,63 @@ test("the node gets a cache in a directory of its host", async () => {
   expect(node?.volumeMounts).toContainEqual({ name: "cache", mountPath: "/cache" });
   const volumes = all.flatMap(({ spec }) => spec?.template?.spec.volumes ?? []);
   expect(volumes).toContainEqual({ name: "cache", hostPath: { path: "/nvme/cfs", type: "DirectoryOrCreate" } });
+});
+
+// After --reuse-values, a release of 0.3.0 lacks these.
+const lacking = {
+  servers: { terminationGracePeriodSeconds: null },
+  driver: { tokenSeconds: null, priorityQuota: null, seLinuxType: null, apis: null },
+};
+
+test.for([{}, lacking])("pods are fit for GKE, SELinux, IPv6, upgrades and a control plane that is away, with %j", async (values) => {
+  const all = await render("cfs", { ...gateways, ...values });
+  expect(JSON.stringify(all.find(({ kind }) => kind === "ResourceQuota"))).toContain('["system-node-critical","system-cluster-critical"]');
+  for (const { kind, spec: { template } = {} } of all) {
+    const { containers = [], initContainers = [], volumes = [] } = template?.spec ?? {};
+    for (const { args = [], env = [], securityContext, volumeMounts } of [...containers, ...initContainers]) {
+      const isOnHost = volumeMounts.some(({ name }) => volumes.some((one) => one.name === name && one.hostPath !== undefined));
+      if (isOnHost && securityContext.privileged !== true) expect(securityContext).toMatchObject({ seLinuxOptions: { type: "spc_t" } });
+      if (args.join().includes("0.0.0.0:")) expect(env.map(({ name }) => name)).toContain("CFS_POD_IP");
+    }
+    // The token of a server makes an administrator, and only a join needs it.
+    const lifeSec = /"expirationSeconds":(\d+)/.exec(JSON.stringify(volumes))?.[1];
+    if (lifeSec !== undefined) expect(Number(lifeSec)).toBe(kind === "StatefulSet" ? 3_600 : 3 * 86_400);
+    if (kind === "StatefulSet") expect(template?.spec).toMatchObject({ terminationGracePeriodSeconds: 30 * 86_400 });
+  }
+});
+
+test.for([[[]], [["--service=own"]]])("the NFS gateway has one service, with the further flags %j", async ([extraArgs = []]) => {
+  const flags = containersOf(await render("cfs", { nfs: { ...gateways.nfs, extraArgs } })).flatMap(({ args = [] }) => args);
+  expect(flags.filter((flag) => flag.startsWith("--service"))).toEqual([extraArgs[0] ?? "--service=cfs-nfs"]);
+});
+
+test("without a cluster, values name the APIs, and the output says what is left out", async () => {
+  expect(JSON.stringify(await render("cfs", {}))).toContain("set apis.snapshots");
+  const told = (has: boolean): object => ({ driver: { apis: { snapshots: has, monitors: has } } });
+  expect(await render("cfs", told(true))).toEqual(await render("cfs", {}, ...apis));
+  expect(await render("cfs", told(false), ...apis)).toEqual(await render("cfs", {}));
+});
+
+test("a later chart replaces the sidecars that 0.3.0 had in its values, and keeps those of the user", async () => {
+  using later = mkdtempDisposableSync(join(tmpdir(), "chart-"));
+  cpSync(join(root, "deploy/helm/cfs-csi"), later.path, { recursive: true });
+  const path = join(later.path, "templates/_driver.tpl");
+  writeFileSync(
+    path,
+    readFileSync(path, "utf8").replace(/\$usual :=.*/, (line) => line.replaceAll(/v[\d.]+\d/g, "v99")),
+  );
+  const sidecars = { provisioner: { image: "registry.k8s.io/sig-storage/csi-provisioner:v5.2.0" }, resizer: { image: "mirror/resizer:1" } };
+  const args = ["template", later.path, `--set-json=${JSON.stringify({ ...outside, sidecars })}`];
+  const { stdout } = await run(join(tools, "helm"), args, { timeoutMs, env: { ...process.env, KUBECONFIG: "/dev/null" } });
+  for (const image of ["csi-provisioner:v99", "csi-attacher:v99", "mirror/resizer:1"]) expect(stdout).toContain(image);
+});
+
+test.for([true, false])("the printed set-up stores keys unless the issuer is public: %s", async (isPublic) => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), "notes-"));
+  const { stdout } = await helm(["install", "cfs-csi"], "cfs-csi", outside, "--dry-run=client");
+  const commands = stdout.slice(stdout.indexOf("NOTES:")).match(/(?<=^ {5})\S.*/gm) ?? [];
+  const standIns = `cd "$0"; kubectl() { echo '{"issuer":"https://id.test/"}'; }; cfs() { echo "$@"; }
+    curl() { [[ "$*" = *" https://id.test/.well-known/openid-configuration" ]] && ${isPublic}; }`;
+  const said = await run("bash", ["-ec", [standIns, ...commands].join("\n"), folder.path], { timeoutMs });
+  expect(said.stdout).toContain(`--url https://id.test/ --audience cfs${isPublic ? "" : " --keys=keys.json"}\n`);
 });

@@ -2,6 +2,7 @@
 import type { ChildProcess } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { freePort, whyNoMounts } from "@cfs/testkit";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFailed, test } from "vitest";
@@ -15,6 +16,7 @@ const patiently = { timeout: 150_000, interval: 500 };
 const [configMap, secret] = ["configmaps", "secrets"].map((kind) => `/api/v1/namespaces/test/${kind}/cfs-authority`) as [string, string];
 const network = `127.${randomInt(1, 255)}.${randomInt(1, 255)}`;
 const issuer = new TestIssuer("https://kubernetes.default.svc");
+const hasIpv6 = networkInterfaces()["lo"]?.some(({ address }) => address === "::1") === true;
 const all = [0, 1, 2];
 const children = new Map<number, ChildProcess>();
 let [machines, api, port, probesPort] = [] as unknown as [NamedMachines, SmallApi, number, number];
@@ -32,7 +34,7 @@ function tokenFile(account: string): string {
 }
 
 /** A new pod: it has only its drive. */
-function start(pod: number): void {
+function start(pod: number, more: object = {}, env: object = {}): void {
   const name = `cfs-${pod}`;
   for (const path of [machines.directory(`${name}-home`), machines.logPath(name)]) rmSync(path, { recursive: true, force: true });
   const flags = {
@@ -48,9 +50,13 @@ function start(pod: number): void {
     allow: "system:serviceaccount:test:driver=root,manage:/k8s",
     "account-dir": machines.directory("account"),
     shards: 2,
+    ...more,
   };
   const words = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
-  children.set(pod, machines.spawn({ name, hostName: name, env: api.env }, ["kubernetes", "server", "--no-index", ...words]));
+  children.set(
+    pod,
+    machines.spawn({ name, hostName: name, env: { ...api.env, ...env } }, ["kubernetes", "server", "--no-index", ...words]),
+  );
 }
 
 async function stop(pods: readonly number[], signal: NodeJS.Signals): Promise<unknown[]> {
@@ -85,7 +91,7 @@ describe.skipIf(whyNot !== null)("servers in pods", { timeout: 400_000 }, () => 
   });
 
   test("make one cluster, which trusts the service accounts", async () => {
-    all.forEach(start);
+    for (const pod of all) start(pod);
     await areReady(all);
     const { nodes } = await admin<{ nodes: { labels: string[] }[] }>(2, "node", "list");
     expect(nodes.map(({ labels }) => labels.toSorted().join()).toSorted()).toEqual(all.map((pod) => `host=node${pod},zone=z${pod}`));
@@ -100,7 +106,7 @@ describe.skipIf(whyNot !== null)("servers in pods", { timeout: 400_000 }, () => 
 
   test.for([
     ["s3", "--root=/buckets"],
-    ["nfs", "--path=/", "--name=/cfs", "--squash=root", "--no-portmapper", "--allow=10.0.0.0/8"],
+    ["nfs", "--path=/", "--name=/cfs", "--squash=root", "--no-portmapper", "--service=cfs-nfs", "--allow=10.0.0.0/8"],
   ])("let the gateway %s in, which has the flags of the chart", async ([kind = "", ...flags]) => {
     const [env, listen] = [{ CFS_IDENTITY_TOKEN_FILE: tokenFile("driver"), CFS_AUTHORITY: published()?.authority }, await freePort()];
     const servers = all.map((pod) => `cfs-${pod}.cfs.test:${port}`).join();
@@ -121,6 +127,16 @@ describe.skipIf(whyNot !== null)("servers in pods", { timeout: 400_000 }, () => 
     expect(JSON.stringify(await admin(1, "issuer", "list")), "a start undoes no denial").toContain('"isDenied":true');
   });
 
+  test("do not stop while another one is down", async () => {
+    await stop([0], "SIGKILL");
+    await expect.poll(() => admin(1, "node", "list").then(JSON.stringify), patiently).toContain("NODE_DOWN");
+    const stopped = stop([2], "SIGTERM");
+    await expect.poll(() => logOf(2), patiently).toContain("goes on until the cluster can do without it");
+    start(0);
+    expect(await stopped).toEqual([0]);
+    expect(logOf(2)).toContain("has handed its work over");
+  });
+
   test("make no second cluster when the first has lost its drive, and the ConfigMap is gone", async () => {
     const [before, secretBefore] = [published(), api.objects.get(secret)];
     await stop(all, "SIGKILL");
@@ -128,7 +144,7 @@ describe.skipIf(whyNot !== null)("servers in pods", { timeout: 400_000 }, () => 
     rmSync(driveOf(0), { recursive: true });
     start(0);
     await expect.poll(() => logOf(0), patiently).toContain("does not run or has data");
-    [1, 2].forEach(start);
+    for (const pod of [1, 2]) start(pod);
     await expect.poll(() => logOf(0), patiently).toContain("cfs admin node remove 1");
     expect([published(), api.objects.get(secret)]).toEqual([before, secretBefore]);
     expect(await admin(0, "status")).toMatchObject({ clusterId: before?.clusterId });
@@ -146,5 +162,14 @@ describe.skipIf(whyNot !== null)("servers in pods", { timeout: 400_000 }, () => 
     api.objects.delete(configMap);
     await areReady([0]);
     expect(await stop([0], "SIGTERM")).toEqual([0]);
+  });
+
+  test.skipIf(!hasIpv6)("listen in IPv6 if their pod has such an address", async () => {
+    machines.setName("cfs-0.cfs.test", "::1");
+    start(0, { listen: `0.0.0.0:${port}`, probes: `0.0.0.0:${probesPort}` }, { CFS_POD_IP: "::1" });
+    await expect.poll(async () => (await fetch(`http://[::1]:${probesPort}/ready`)).status, patiently).toBe(200);
+    const env = { CFS_IDENTITY_TOKEN_FILE: tokenFile("driver"), CFS_AUTHORITY: published()?.authority };
+    const { stdout } = await machines.cfs({ name: "six", env }, ["admin", "status", "--json", `--server=cfs-0.cfs.test:${port}`]);
+    expect(JSON.parse(stdout)).toMatchObject({ clusterId: published()?.clusterId });
   });
 });

@@ -10,6 +10,16 @@ authorityConfigMap: ""
 root: /k8s
 # The --root-dir of the kubelets.
 kubeletDir: /var/lib/kubelet
+# The life of the tokens of the driver and the gateways. The kubelet renews them daily, and volumes
+# outlast an outage of the control plane by what is left. A stolen token counts as long.
+tokenSeconds: 259200
+# Make a ResourceQuota for the critical priority classes. It limits nothing, and GKE demands it.
+priorityQuota: true
+# Under SELinux, the type of the containers that use a directory of their node without privileges.
+seLinuxType: spc_t
+# Whether the cluster has the APIs of VolumeSnapshots and of the Prometheus operator: true, false or
+# auto. `helm template` asks no cluster, so auto means false there.
+apis: { snapshots: auto, monitors: auto }
 
 image:
   repository: localhost/cfs
@@ -44,14 +54,15 @@ keeper:
   terminationGracePeriodSeconds: 86400
   resources: { requests: { cpu: 5m, memory: 64Mi } }
 
+# An empty image is the one that suits this chart; `helm template` shows it.
 sidecars:
-  provisioner: { enabled: true, image: "registry.k8s.io/sig-storage/csi-provisioner:v5.2.0" }
+  provisioner: { enabled: true, image: "" }
   # Without it, no lost node is fenced. Kubernetes cannot change `enabled` later.
-  attacher: { enabled: true, image: "registry.k8s.io/sig-storage/csi-attacher:v4.8.1" }
-  resizer: { enabled: true, image: "registry.k8s.io/sig-storage/csi-resizer:v1.13.2" }
+  attacher: { enabled: true, image: "" }
+  resizer: { enabled: true, image: "" }
   # It runs only where the API of VolumeSnapshots exists.
-  snapshotter: { enabled: true, image: "registry.k8s.io/sig-storage/csi-snapshotter:v8.2.1" }
-  registrar: { enabled: true, image: "registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.13.0" }
+  snapshotter: { enabled: true, image: "" }
+  registrar: { enabled: true, image: "" }
   resources: { requests: { cpu: 5m, memory: 32Mi } }
 
 storageClass:

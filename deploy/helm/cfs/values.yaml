@@ -25,6 +25,8 @@ servers:
   zoneLabel: topology.kubernetes.io/zone
   # A server that stops is in maintenance for so long. The others rebuild its data only after that.
   maintenance: 15m
+  # A server that is told to stop goes on while another one is down. After this time it is killed.
+  terminationGracePeriodSeconds: 2592000
   # profile: files/seccomp.json, which allows io_uring; each pod puts it on its node.
   # RuntimeDefault: most runtimes refuse io_uring, and servers use threads. Unconfined: no filter.
   seccomp: profile
@@ -65,5 +67,5 @@ nfs:
   tolerations: []
 
 # The values of the chart cfs-csi, except server, authority, authorityConfigMap and image.
-# The servers also use its kubeletDir, and the servers and gateways its monitors.
+# Servers and gateways also use its kubeletDir, tokenSeconds, seLinuxType, apis and monitors.
 driver: {}

@@ -7,6 +7,7 @@
 import { performance } from "node:perf_hooks";
 import type { WriteStream } from "node:tty";
 import "./no-debugger.ts";
+import { inPodFamily } from "./kubernetes/pod-family.ts";
 import type { Terminal } from "./output/output.ts";
 import type { runCli } from "./program.ts";
 import { setupFailure } from "./setup-failure.ts";
@@ -67,7 +68,7 @@ async function main(): Promise<number> {
   const run = await loadProgram();
   if (run === null) return 1;
   const { writeToStderr } = await import("@cfs/core");
-  return run(process.argv.slice(2), {
+  return run(inPodFamily(process.argv.slice(2), process.env["CFS_POD_IP"]), {
     stdout: terminal(process.stdout),
     stderr: terminal(process.stderr, writeToStderr),
     env: process.env,

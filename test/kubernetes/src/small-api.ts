@@ -16,7 +16,7 @@ export class SmallApi implements AsyncDisposable {
   readonly #server: Server;
 
   private constructor(directory: string) {
-    const [key, cert] = ["api.key", "ca.crt"].map((name) => readFileSync(join(directory, name)));
+    const [key, cert] = ["api.key", "api.crt"].map((name) => readFileSync(join(directory, name)));
     this.#server = createServer({ key, cert }, (request, response) => {
       const { method = "", url = "", headers } = request;
       const answer = (body: unknown): void => {
@@ -30,8 +30,15 @@ export class SmallApi implements AsyncDisposable {
 
   /** `directory` gets the files of a service account of the namespace "test". */
   static async start(directory: string): Promise<SmallApi> {
-    const words = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout api.key -out ca.crt -subj /CN=api";
-    execFileSync("openssl", [...words.split(" "), "-addext", "subjectAltName=IP:127.0.0.1"], { cwd: directory, stdio: "ignore" });
+    // The pods get only the intermediate authority.
+    for (const [name, signer] of [["root"], ["ca", "root"], ["api", "ca"]]) {
+      const words = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout ${name}.key -out ${name}.crt -subj /CN=${name}`;
+      const signed = signer === undefined ? [] : ["-CA", `${signer}.crt`, "-CAkey", `${signer}.key`];
+      execFileSync("openssl", [...words.split(" "), ...signed, "-addext", "subjectAltName=IP:127.0.0.1"], {
+        cwd: directory,
+        stdio: "ignore",
+      });
+    }
     writeFileSync(join(directory, "token"), bearer);
     writeFileSync(join(directory, "namespace"), "test");
     const api = new SmallApi(directory);

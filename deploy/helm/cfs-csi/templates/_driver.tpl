@@ -74,6 +74,31 @@ readOnlyRootFilesystem: true
 capabilities: { drop: [ALL] }
 {{- end }}
 
+{{/* For a container that uses a directory of its node. Takes the values of the driver. */}}
+{{- define "cfs-csi.onHost" -}}
+runAsUser: 0
+{{ include "cfs-csi.confined" . }}
+seLinuxOptions: { type: {{ .seLinuxType | default "spc_t" | quote }} }
+{{- end }}
+
+{{/* If this address is one of IPv6, cfs listens at [::] in the place of 0.0.0.0. */}}
+{{- define "cfs-csi.addressEnv" -}}
+- { name: CFS_POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
+{{- end }}
+
+{{/*
+Takes a list: the values `sidecars`, and a name. The usual images are no values, because
+--reuse-values would keep them for ever. Those that 0.3.0 had as values count as not chosen.
+*/}}
+{{- define "cfs-csi.sidecarImage" -}}
+{{- $usual := dict "provisioner" "v5.2.0" "attacher" "v4.8.1" "resizer" "v1.13.2" "snapshotter" "v8.2.1" "registrar" "v2.13.0" }}
+{{- $former := dict "provisioner" "v5.2.0" "attacher" "v4.8.1" "resizer" "v1.13.2" "snapshotter" "v8.2.1" "registrar" "v2.13.0" }}
+{{- $name := last . }}
+{{- $repository := printf "registry.k8s.io/sig-storage/csi-%s:" (replace "registrar" "node-driver-registrar" $name) }}
+{{- $given := (get (first .) $name).image | default "" }}
+{{- ternary (print $repository (get $usual $name)) $given (has $given (list "" (print $repository (get $former $name)))) | quote }}
+{{- end }}
+
 {{/* With these two, a client of cfs enrols by its service account. */}}
 {{- define "cfs-csi.identityEnv" -}}
 - { name: CFS_IDENTITY_TOKEN_FILE, value: /identity/token }
@@ -84,7 +109,7 @@ capabilities: { drop: [ALL] }
 - name: identity
   projected:
     sources:
-      - serviceAccountToken: { audience: cfs, expirationSeconds: 3600, path: token }
+      - serviceAccountToken: { audience: cfs, expirationSeconds: {{ (.Values.driver | default .Values).tokenSeconds | default 259200 | int }}, path: token }
       - configMap:
           name: {{ include "cfs-csi.authorityConfigMap" . | quote }}
           items: [{ key: authority, path: authority }]
@@ -119,9 +144,21 @@ livenessProbe: { tcpSocket: { port: metrics }, periodSeconds: 20, timeoutSeconds
 readinessProbe: { httpGet: { path: /healthz, port: metrics }, periodSeconds: 10, timeoutSeconds: 10 }
 {{- end }}
 
-{{/* Not empty where snapshots are possible. */}}
+{{/* Takes a list: the scope of a chart, a key of the values `apis`, an API, and a kind of it. */}}
+{{- define "cfs-csi.hasApi" -}}
+{{- $scope := first . }}
+{{- $given := get (($scope.Values.driver | default $scope.Values).apis | default dict) (index . 1) }}
+{{- $known := $scope.Capabilities.APIVersions }}
+{{- if ternary $given ($known.Has (printf "%s/%s" (index . 2) (last .))) (kindIs "bool" $given) }}true{{ end }}
+{{- end }}
+
+{{/* These are not empty where the API exists. */}}
 {{- define "cfs-csi.hasSnapshots" -}}
-{{ if .Capabilities.APIVersions.Has "snapshot.storage.k8s.io/v1/VolumeSnapshotClass" }}true{{ end }}
+{{ include "cfs-csi.hasApi" (list . "snapshots" "snapshot.storage.k8s.io/v1" "VolumeSnapshotClass") }}
+{{- end }}
+
+{{- define "cfs-csi.hasMonitors" -}}
+{{ include "cfs-csi.hasApi" (list . "monitors" "monitoring.coreos.com/v1" "PodMonitor") }}
 {{- end }}
 
 {{/* Takes the values `monitors`, and the job that the alerts of cfs expect. */}}

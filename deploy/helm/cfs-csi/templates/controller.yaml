@@ -43,6 +43,7 @@ spec:
             - --http=0.0.0.0:9500
           env:
             - { name: HOME, value: /var/lib/cfs }
+            {{- include "cfs-csi.addressEnv" . | nindent 12 }}
             {{- include "cfs-csi.identityEnv" . | nindent 12 }}
           {{- include "cfs-csi.probes" . | nindent 10 }}
           resources: {{ toJson .Values.controller.resources }}
@@ -56,7 +57,7 @@ spec:
         {{- range $name, $own := $flags }}
         {{- if (get $sidecars $name).enabled }}
         - name: {{ $name }}
-          image: {{ quote (get $sidecars $name).image }}
+          image: {{ include "cfs-csi.sidecarImage" (list $sidecars $name) }}
           args: {{ concat (list "--csi-address=/csi/csi.sock" "--leader-election" "--timeout=120s") $own | toJson }}
           resources: {{ toJson $sidecars.resources }}
           securityContext:

@@ -2,11 +2,27 @@ apiVersion: storage.k8s.io/v1
 kind: CSIDriver
 metadata:
   name: cfs.csi
+  {{- if not (include "cfs-csi.hasSnapshots" .) }}
+  annotations:
+    cfs.csi/snapshots: "left out, because Helm has not seen their API; if it exists, set apis.snapshots of the driver to true"
+  {{- end }}
 spec:
   attachRequired: {{ .Values.sidecars.attacher.enabled }}
   podInfoOnMount: false
   fsGroupPolicy: File
   volumeLifecycleModes: [Persistent]
+{{- if ne (toString .Values.priorityQuota) "false" }}
+---
+# GKE admits pods of these classes only to a namespace that has a quota for them.
+apiVersion: v1
+kind: ResourceQuota
+metadata:
+  {{- include "cfs-csi.metadata" (list . "critical") | nindent 2 }}
+spec:
+  hard: { pods: 1M }
+  scopeSelector:
+    matchExpressions: [{ scopeName: PriorityClass, operator: In, values: [system-node-critical, system-cluster-critical] }]
+{{- end }}
 {{- if .Values.authority }}
 ---
 apiVersion: v1
@@ -48,7 +64,7 @@ metadata:
 driver: cfs.csi
 deletionPolicy: {{ .Values.snapshotClass.deletionPolicy }}
 {{- end }}
-{{- if and .Values.monitors.enabled (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1/PodMonitor") }}
+{{- if and .Values.monitors.enabled (include "cfs-csi.hasMonitors" .) }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor

@@ -46,6 +46,7 @@ spec:
           env:
             - { name: NODE_NAME, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
             - { name: HOME, value: /var/lib/cfs }
+            {{- include "cfs-csi.addressEnv" . | nindent 12 }}
             {{- include "cfs-csi.identityEnv" . | nindent 12 }}
           {{- include "cfs-csi.probes" . | nindent 10 }}
           resources: {{ toJson .Values.node.resources }}
@@ -64,14 +65,13 @@ spec:
             {{- end }}
         {{- if .Values.sidecars.registrar.enabled }}
         - name: registrar
-          image: {{ quote .Values.sidecars.registrar.image }}
+          image: {{ include "cfs-csi.sidecarImage" (list .Values.sidecars "registrar") }}
           args:
             - --csi-address=/csi/csi.sock
             - {{ printf "--kubelet-registration-path=%s/csi.sock" $sockets | quote }}
           resources: {{ toJson .Values.sidecars.resources }}
           securityContext:
-            runAsUser: 0
-            {{- include "cfs-csi.confined" . | nindent 12 }}
+            {{- include "cfs-csi.onHost" .Values | nindent 12 }}
           volumeMounts:
             - { name: socket, mountPath: /csi }
             - { name: registration, mountPath: /registration }

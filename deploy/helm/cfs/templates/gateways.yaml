@@ -10,6 +10,18 @@
 {{- end }}
 {{- else }}
 {{- $args = list (printf "--path=%s" $gateway.path) "--name=/cfs" (printf "--squash=%s" $gateway.squash) "--no-portmapper" }}
+{{- /* With a service, the cluster has the list of clients, and keeps their locks for the next pod. */}}
+{{- if not (regexMatch "(^| )--service=" (join " " ($gateway.extraArgs | default list))) }}
+{{- $args = append $args (printf "--service=%s-nfs" (include "cfs.name" $)) }}
+{{- end }}
+{{- /* Locks are kept for 120 s. Kubernetes would leave the pod on a lost node for 300 s. */}}
+{{- $tolerations := $gateway.tolerations | default list }}
+{{- range list "node.kubernetes.io/not-ready" "node.kubernetes.io/unreachable" }}
+{{- if not (contains . (toJson $tolerations)) }}
+{{- $tolerations = append $tolerations (dict "key" . "operator" "Exists" "effect" "NoExecute" "tolerationSeconds" 10) }}
+{{- end }}
+{{- end }}
+{{- $gateway = set (deepCopy $gateway) "tolerations" $tolerations }}
 {{- range $gateway.allow }}
 {{- $args = append $args (printf "--allow=%s" .) }}
 {{- else }}
@@ -40,7 +52,9 @@ spec:
   replicas: {{ int $gateway.replicas }}
   {{- else }}
   replicas: 1
-  strategy: { type: Recreate }
+  # The next pod has its image and waits for the service before the old one stops.
+  strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } }
+  minReadySeconds: 5
   {{- end }}
   selector:
     matchLabels:
@@ -73,11 +87,13 @@ spec:
             {{- include "cfs.args" (concat $args ($gateway.extraArgs | default list)) | indent 12 }}
           env:
             - { name: HOME, value: /var/lib/cfs }
+            {{- include "cfs-csi.addressEnv" . | nindent 12 }}
             {{- include "cfs-csi.identityEnv" $ | nindent 12 }}
           ports:
             - { name: {{ $kind }}, containerPort: {{ $port }} }
             - { name: metrics, containerPort: 9500 }
-          readinessProbe: { tcpSocket: { port: {{ $kind }} }, periodSeconds: 5, timeoutSeconds: 10 }
+          {{- /* An NFS gateway that waits has not opened its own port yet. */}}
+          readinessProbe: { tcpSocket: { port: {{ replace "nfs" "metrics" $kind }} }, periodSeconds: 5, timeoutSeconds: 10 }
           resources: {{ toJson $gateway.resources }}
           securityContext:
             {{- include "cfs-csi.confined" $ | nindent 12 }}

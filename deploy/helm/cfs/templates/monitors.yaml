@@ -1,5 +1,5 @@
 {{- $monitors := .Values.driver.monitors }}
-{{- if and $monitors.enabled (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1/PodMonitor") }}
+{{- if and $monitors.enabled (include "cfs-csi.hasMonitors" .) }}
 {{- range $job, $components := dict "servers" (list "server") "frontends" (list "s3" "nfs") }}
 ---
 apiVersion: monitoring.coreos.com/v1

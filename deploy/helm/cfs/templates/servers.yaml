@@ -11,6 +11,15 @@
 {{- if and .Values.driver.storageClass.isDefault (not $servers.drives.storageClassName) }}
 {{- fail "with cfs as the default class, new servers would claim their drives from it; set servers.drives.storageClassName" }}
 {{- end }}
+{{- $graceSeconds := $servers.terminationGracePeriodSeconds | default 2592000 | int }}
+{{- /* The pods of 0.3.0 have 120 s, and then stop even if the cluster needs them. */}}
+{{- if and .Release.IsUpgrade (gt $graceSeconds 120) }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- if and (le (int .spec.template.spec.terminationGracePeriodSeconds) 120) (lt (int (.status).readyReplicas) (int .spec.replicas)) }}
+{{- fail "a server is not ready, and this upgrade would stop another one; bring it back first, or accept an outage: --set servers.terminationGracePeriodSeconds=120" }}
+{{- end }}
+{{- end }}
+{{- end }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -52,7 +61,7 @@ metadata:
 spec:
   serviceName: {{ quote $name }}
   replicas: {{ int $servers.replicas }}
-  # No server gets ready without a majority. An update still replaces one pod at a time.
+  # No server gets ready without a majority. An update then ignores lower pods that are down.
   podManagementPolicy: Parallel
   persistentVolumeClaimRetentionPolicy: { whenDeleted: Retain, whenScaled: Retain }
   selector:
@@ -67,8 +76,8 @@ spec:
     spec:
       serviceAccountName: {{ quote $name }}
       enableServiceLinks: false
-      # The hand-over takes up to 60 s, and the stop up to 30 s.
-      terminationGracePeriodSeconds: 120
+      # A server that is told to stop goes on while the cluster cannot do without it.
+      terminationGracePeriodSeconds: {{ $graceSeconds }}
       {{- include "cfs-csi.placement" $servers | nindent 6 }}
       {{- include "cfs-csi.pullSecrets" . | nindent 6 }}
       affinity:
@@ -110,8 +119,7 @@ spec:
           command: [cp, /profile/{{ $profile }}, /seccomp/{{ $profile }}]
           resources: {{ toJson $servers.resources }}
           securityContext:
-            runAsUser: 0
-            {{- include "cfs-csi.confined" . | nindent 12 }}
+            {{- include "cfs-csi.onHost" .Values.driver | nindent 12 }}
           volumeMounts:
             - { name: profile, mountPath: /profile }
             - { name: seccomp, mountPath: /seccomp }
@@ -145,6 +153,7 @@ spec:
           env:
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: NODE_NAME, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
+            {{- include "cfs-csi.addressEnv" . | nindent 12 }}
             # In memory, so that no drive has the secret of the authority.
             - { name: HOME, value: /run/cfs }
           ports:

@@ -95,7 +95,12 @@ function serverCommand(ui: Ui): Command {
     .addOption(probes.argParser(flag(listenAt(defaultProbes))).default(defaultProbes, "0.0.0.0:9402"))
     .addOption(duration("--maintenance <duration>", "how long the others wait for this pod after a stop, 1s to 168h", parseGrace, "15m"))
     .addOption(
-      duration("--stop-wait <duration>", "how long a stop waits for the hand-over, 1s to 1h", within(parseDuration, "1s", "1h"), "60s"),
+      duration(
+        "--stop-wait <duration>",
+        "how long a stop waits for the hand-over, 1s to 1h; a server that is needed stays longer",
+        within(parseDuration, "1s", "1h"),
+        "60s",
+      ),
     )
     .option("--account-dir <dir>", "the files of the service account", flag(parsePath), "/var/run/secrets/kubernetes.io/serviceaccount")
     .action(async (flags: PodFlags) => runPod(flags, ui));

@@ -7,21 +7,19 @@
  */
 import { CfsError } from "@cfs/core";
 import type { Address } from "@cfs/core";
-import { z } from "zod";
 import { nodeTokenFor } from "./account-trust.ts";
-import type { Pod } from "./pod.ts";
+import { type Pod, wantedPods } from "./pod.ts";
 import { saysEmpty } from "./probes.ts";
 
 export type FirstStart = { readonly kind: "init" } | { readonly kind: "join"; readonly token: string; readonly seeds: readonly Address[] };
 
-const setShape = z.object({ spec: z.object({ replicas: z.int().min(0).max(10_000) }) });
 /** Servers to ask for a token. One that answers is enough. */
 const seedsMax = 8;
 
 async function otherPods({ api, statefulSet, ordinal, addressOf }: Pod): Promise<Address[]> {
-  const found = await api.get(`/apis/apps/v1/namespaces/${api.namespace}/statefulsets/${statefulSet}`, setShape);
-  if (found === null) throw new CfsError("NOT_FOUND", `there is no StatefulSet ${statefulSet}`);
-  return Array.from({ length: found.spec.replicas }, (_, at) => addressOf(at)).toSpliced(ordinal, 1);
+  const count = await wantedPods({ api, statefulSet });
+  if (count === null) throw new CfsError("NOT_FOUND", `there is no StatefulSet ${statefulSet}`);
+  return Array.from({ length: count }, (_, at) => addressOf(at)).toSpliced(ordinal, 1);
 }
 
 /** Throws why the pod has to wait. */

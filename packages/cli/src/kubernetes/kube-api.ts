@@ -54,7 +54,9 @@ export class KubeApi {
       authorization: `Bearer ${this.#read("token")}`,
       "content-type": method === "PATCH" ? "application/merge-patch+json" : "application/json",
     };
-    const options = { ...this.#server, method, path, headers, ca: this.#read("ca.crt"), signal: AbortSignal.timeout(timeoutMs) };
+    // The authority of Kubernetes may be an intermediate one, and the file then lacks the root.
+    const trust = { ca: this.#read("ca.crt"), allowPartialTrustChain: true };
+    const options = { ...this.#server, ...trust, method, path, headers, signal: AbortSignal.timeout(timeoutMs) };
     const pieces: Buffer[] = [];
     let status: number;
     try {
@@ -76,7 +78,10 @@ export class KubeApi {
     const text = Buffer.concat(pieces).toString();
     if (status < 300 || allowed.includes(status)) return { status, text };
     const why = status === 403 ? "the service account needs the roles of the chart" : text.slice(0, 200);
-    throw new CfsError(status === 403 ? "ACCESS_DENIED" : "AGAIN", `Kubernetes has refused ${method} ${path} with ${status}: ${why}`);
+    throw new CfsError(
+      [401, 403].includes(status) ? "ACCESS_DENIED" : "AGAIN",
+      `Kubernetes has refused ${method} ${path} with ${status}: ${why}`,
+    );
   }
 }
 

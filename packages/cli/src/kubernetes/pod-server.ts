@@ -19,7 +19,7 @@ import { Ui } from "../output/output.ts";
 import { trustAccounts } from "./account-trust.ts";
 import { chooseFirstStart } from "./first-start.ts";
 import { keepTrying, type Pod, type RunningPod } from "./pod.ts";
-import { comeBack, handOver, revokeEarlierPods } from "./restarts.ts";
+import { comeBack, prepareStop, revokeEarlierPods } from "./restarts.ts";
 
 export interface Placement {
   readonly nodeName: string;
@@ -103,13 +103,7 @@ async function accompany(pod: RunningPod, home: string, { stopWaitMs }: Placemen
   };
   await Promise.all([keepUp(pod, home, running).catch(untilStop), becomeReady().catch(untilStop)]);
   state.isReady = false;
-  if (ended.aborted) return;
-  const patience = new AbortController();
-  using _limit = setTimeout(() => patience.abort(), stopWaitMs);
-  await handOver(pod, AbortSignal.any([ended, patience.signal])).catch((reason: unknown) => {
-    if (!patience.signal.aborted && !ended.aborted) throw reason;
-    logger.warn("this server stops without a hand-over, so programs may wait", { waitedMs: stopWaitMs });
-  });
+  if (!ended.aborted) await prepareStop(pod, stopWaitMs, ended);
 }
 
 /** Resolves with false if a join has failed for a reason that may pass. */

@@ -2,6 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { CfsError, isDefect } from "@cfs/core";
 import type { Address, Logger, ServerAddress } from "@cfs/core";
+import { z } from "zod";
 import type { ClusterObjects } from "./cluster-objects.ts";
 import type { KubeApi } from "./kube-api.ts";
 import type { PodState } from "./probes.ts";
@@ -37,6 +38,17 @@ export interface RunningPod extends Pod {
 
 const againMs = 1_000;
 const againMaxMs = 5_000;
+
+const setShape = z.object({
+  metadata: z.object({ deletionTimestamp: z.string().nullish() }).optional(),
+  spec: z.object({ replicas: z.int().min(0).max(10_000) }),
+});
+
+/** Null if the StatefulSet is gone, or about to go. */
+export async function wantedPods({ api, statefulSet }: Pick<Pod, "api" | "statefulSet">): Promise<number | null> {
+  const found = await api.get(`/apis/apps/v1/namespaces/${api.namespace}/statefulsets/${statefulSet}`, setShape);
+  return found === null || typeof found.metadata?.deletionTimestamp === "string" ? null : found.spec.replicas;
+}
 
 /** Repeats `attempt` until it succeeds or `signal` aborts. The log has each new reason once. */
 export async function keepTrying<T>(logger: Logger, signal: AbortSignal, waitsFor: string, attempt: () => Promise<T>): Promise<T> {

@@ -3,7 +3,7 @@ import { hostname } from "node:os";
 import type { Verdict } from "@cfs/api";
 import { CfsError } from "@cfs/core";
 import { type AdminClient, withAdmin } from "../admin/admin-client.ts";
-import { keepTrying, type RunningPod } from "./pod.ts";
+import { keepTrying, type RunningPod, wantedPods } from "./pod.ts";
 
 /** A cluster of fewer servers can spare none. */
 const serversForSpare = 3;
@@ -16,6 +16,8 @@ const unsettled: ReadonlySet<string> = new Set([
   "healing",
   "not-checked",
 ]);
+/** A server that was needed stays at least so long, which covers the next question. */
+const neededMs = 30_000;
 
 type Servers = Awaited<ReturnType<AdminClient["nodeList"]>>["nodes"];
 
@@ -59,17 +61,40 @@ export async function revokeEarlierPods(admin: AdminClient, ownId: string): Prom
   for (const { id } of named) if (id !== ownId) await admin.enrolmentRevoke({ id });
 }
 
-/** Hands the work of this server over. Throws if `signal` aborts before that is done. */
-export async function handOver({ logger, local, node, maintenanceMs }: RunningPod, signal: AbortSignal): Promise<void> {
-  const ask = <T>(what: string, work: (admin: AdminClient) => Promise<T>): Promise<T> =>
-    keepTrying(logger, signal, what, () => withAdmin(local, { signal }, work));
+/**
+ * After a refused maintenance: whether a stop would harm a cluster that still serves, and waiting
+ * can change that. An update of a StatefulSet deletes a pod also while a lower one is down.
+ */
+async function isNeeded(pod: RunningPod, admin: AdminClient): Promise<boolean> {
+  const { isServing, reasons } = (await admin.health()).verdict;
+  if (!isServing || !reasons.some(({ code }) => unsettled.has(code))) return false;
+  // All servers are to stop when no pod is wanted. helm uninstall also deletes their account.
+  return wantedPods(pod).then(
+    (count) => (count ?? 0) > 0,
+    (reason: unknown) => CfsError.from(reason).code !== "ACCESS_DENIED",
+  );
+}
+
+/** Repeats `work` until it succeeds. Throws when the wait is over. */
+type Ask = <T>(what: string, work: (admin: AdminClient) => Promise<T>) => Promise<T>;
+
+function askOwnServer({ logger, local }: RunningPod, signal: AbortSignal): Ask {
+  return (what, work) => keepTrying(logger, signal, what, () => withAdmin(local, { signal }, work));
+}
+
+/** `onNeeded` is called again and again while the cluster cannot do without this server. */
+async function handOver(pod: RunningPod, ask: Ask, onNeeded: () => void): Promise<void> {
+  const { logger, node, maintenanceMs } = pod;
   const number = await ask("for maintenance", async (admin) => {
     const { all, own } = await servers(admin, node);
     if (all.length < serversForSpare) return null;
     const durationSec = Math.ceil(maintenanceMs / 1000);
     // An administrator may have asked for longer.
     if (own.maintenanceUntilSec < Date.now() / 1000 + durationSec)
-      await admin.maintenanceStart({ number: own.number, others: [], durationSec, force: false });
+      await admin.maintenanceStart({ number: own.number, others: [], durationSec, force: false }).catch(async (reason: unknown) => {
+        if (await isNeeded(pod, admin)) onNeeded();
+        throw reason;
+      });
     return own.number;
   });
   if (number === null) return;
@@ -78,4 +103,31 @@ export async function handOver({ logger, local, node, maintenanceMs }: RunningPo
     if (isLeading) throw new CfsError("AGAIN", "this server still serves shards");
   });
   logger.info("this server is in maintenance, and has handed its work over");
+}
+
+/** Resolves when the server may stop. While it is needed, only the kubelet ends this wait. */
+export async function prepareStop(
+  pod: RunningPod,
+  waitMs: number,
+  ended: AbortSignal,
+  asker: typeof askOwnServer = askOwnServer,
+): Promise<void> {
+  const patience = new AbortController();
+  let limit = setTimeout(() => patience.abort(), waitMs);
+  let isLogged = false;
+  const stay = (): void => {
+    clearTimeout(limit);
+    limit = setTimeout(() => patience.abort(), Math.max(waitMs, neededMs));
+    const next = "see: cfs admin status; to stop it anyway: kubectl delete pod NAME --grace-period=1";
+    if (!isLogged) pod.logger.warn("this server goes on until the cluster can do without it", { next });
+    isLogged = true;
+  };
+  try {
+    await handOver(pod, asker(pod, AbortSignal.any([ended, patience.signal])), stay);
+  } catch (reason) {
+    if (!patience.signal.aborted && !ended.aborted) throw reason;
+    pod.logger.warn("this server stops without a hand-over, so programs may wait", { waitedMs: waitMs });
+  } finally {
+    clearTimeout(limit);
+  }
 }
