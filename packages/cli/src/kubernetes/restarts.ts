@@ -12,6 +12,8 @@ const unsettled: ReadonlySet<string> = new Set([
   "server-down",
   "server-maintenance",
   "server-behind",
+  "server-silent",
+  "server-loses-packets",
   "data-degraded",
   "healing",
   "not-checked",
