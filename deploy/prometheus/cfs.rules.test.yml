@@ -119,6 +119,10 @@ tests:
       - { series: 'cfs_site_conflicts{cluster="fine-CfsSiteConflicts",path="/a"}', values: 0x70 }
       - { series: 'cfs_site_clock_skew_seconds{cluster="CfsSiteClockSkew",path="/a"}', values: 5x70 }
       - { series: 'cfs_site_clock_skew_seconds{cluster="fine-CfsSiteClockSkew",path="/a"}', values: 1x70 }
+      - { series: 'cfs_time_jump_seconds{cluster="CfsTimeJumped"}', values: 90000x70 }
+      - { series: 'cfs_time_jump_seconds{cluster="fine-CfsTimeJumped"}', values: 1200x70 }
+      - { series: 'cfs_time_wrong_clocks{cluster="CfsClockWrong"}', values: 1x70 }
+      - { series: 'cfs_time_wrong_clocks{cluster="fine-CfsClockWrong"}', values: 0x70 }
       - { series: 'cfs_rate_latency_missed{cluster="CfsLatencyMissed"}', values: 1x70 }
       - { series: 'cfs_rate_latency_missed{cluster="fine-CfsLatencyMissed"}', values: 0x69 1 }
       - { series: 'cfs_retention_overdue_seconds{cluster="CfsLockOverdue"}', values: 4000x70 }
@@ -152,6 +156,8 @@ tests:
           - { labels: '{alertname="CfsSiteLag",cluster="CfsSiteLag"}', value: 1 }
           - { labels: '{alertname="CfsSiteConflicts",cluster="CfsSiteConflicts"}', value: 1 }
           - { labels: '{alertname="CfsSiteClockSkew",cluster="CfsSiteClockSkew"}', value: 1 }
+          - { labels: '{alertname="CfsTimeJumped",cluster="CfsTimeJumped"}', value: 1 }
+          - { labels: '{alertname="CfsClockWrong",cluster="CfsClockWrong"}', value: 1 }
           - { labels: '{alertname="CfsLatencyMissed",cluster="CfsLatencyMissed"}', value: 1 }
           - { labels: '{alertname="CfsScheduleFails",cluster="CfsScheduleFails"}', value: 1 }
           - { labels: '{alertname="CfsLockOverdue",cluster="CfsLockOverdue"}', value: 1 }

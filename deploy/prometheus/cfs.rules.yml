@@ -203,6 +203,20 @@ groups:
         annotations:
           summary: "The clocks of the sites of {{ $labels.path }} of {{ $labels.cluster }} differ."
           runbook_url: file:///usr/share/doc/cfs/operating/sites.md#clocks
+      - alert: CfsTimeJumped
+        expr: max by (cluster) (cfs_time_jump_seconds) > 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Deleting by age waits in {{ $labels.cluster }}, because its time has jumped."
+          runbook_url: file:///usr/share/doc/cfs/operating/time.md#after-a-jump
+      - alert: CfsClockWrong
+        expr: max by (cluster) (cfs_time_wrong_clocks) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A server of {{ $labels.cluster }} has a wrong clock."
+          runbook_url: file:///usr/share/doc/cfs/operating/time.md#one-wrong-clock
       - alert: CfsLockOverdue
         expr: max by (cluster) (cfs_retention_overdue_seconds) > 3600
         labels: { severity: warning }

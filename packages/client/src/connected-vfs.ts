@@ -162,7 +162,7 @@ export async function connectVfs(
   if (options.hasDirectWrites !== false) remote.sender = writer;
   const inherited = tell && { durableSeq: remote.durableSeq, lastSeq: keeping?.kept.lastSeq ?? 0 };
   const { vfs, cache, snapshotOptions } = openVfs(
-    { remote, reader, clock, logger, slabs: keeping?.kept, ids, handOver, inherited },
+    { remote, reader, clock: remote.time.stamping(clock), logger, slabs: keeping?.kept, ids, handOver, inherited },
     options,
   );
   for (const conflict of conflicts) vfs.conflicts.add(conflict);

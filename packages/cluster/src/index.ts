@@ -36,3 +36,4 @@ export { copiesFor } from "./maintenance/copy-need.ts";
 export { voterCountMax } from "./replicas/voter-count.ts";
 export type { Holders } from "./duty.ts";
 export { ClusterTime } from "./time/cluster-time.ts";
+export { stepMsMax } from "./time/time-rules.ts";

@@ -58,3 +58,4 @@ export { licenceMs } from "./shards/licence.ts";
 export type { Stamp } from "./shards/licence.ts";
 export { Tenures } from "./shards/tenures.ts";
 export type { Legacy } from "./shards/tenures.ts";
+export { lockJumpMsMax } from "./keep/retention.ts";

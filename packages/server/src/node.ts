@@ -457,6 +457,7 @@ export class Node {
       ["the replicator", () => this.#sites.close()],
       ["the restores", () => this.#restores.close()],
       ["the service", () => this.#serving.close()],
+      ["the time", async () => this.#parts.time.save()],
       ["the history", () => this.#insight.close()],
       ["the table of nodes", () => this.#neighbours.close()],
       ["streams to other nodes", () => this.#links.close()],

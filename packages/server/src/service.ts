@@ -22,6 +22,7 @@ import type { AdminParts } from "./admin/admin-service.ts";
 import { refusedWhileDark } from "./admin/dark-status.ts";
 import { NodeStatus } from "./admin/node-status.ts";
 import { previewCall } from "./admin/preview-call.ts";
+import { timeCalls } from "./admin/time-calls.ts";
 import { Waits } from "./admin/waits.ts";
 import { Webhooks } from "./feed/webhooks.ts";
 import { browseCalls } from "./files/browse-calls.ts";
@@ -38,7 +39,7 @@ import { AuditedLocks } from "./trust/audited-locks.ts";
 import type { NodeTrust } from "./trust/node-trust.ts";
 import type { Upkeep } from "./upkeep.ts";
 
-export interface ServiceParts extends Omit<NodeParts, "store" | "machineClock" | "driveClock" | "choice" | "loopWatch" | "tickets"> {
+export interface ServiceParts extends Omit<NodeParts, "store" | "driveClock" | "choice" | "loopWatch" | "tickets"> {
   readonly upkeep: Upkeep;
   readonly insight: NodeInsight;
   readonly sites: SiteHost;
@@ -146,7 +147,7 @@ export async function openService(
   atStop("webhooks", () => webhooks.close());
   const cluster = { webhooks, drives, nodes, book, reports, keeper, nodeCalls, turns };
   const calls = openCalls(stack, { ...parts, ...cluster, insight, layouts, engine, tier, status, waits });
-  return built({ status, calls }, new Metrics(engine, { webhooks, drives, status, sites: parts.sites }));
+  return built({ status, calls }, new Metrics(engine, { webhooks, drives, status, sites: parts.sites, time: parts.time }));
 }
 
 type CallsParts = Omit<ServiceParts, "insight" | "drives"> & Omit<AdminParts, "pairs" | "policies"> & { readonly turns: Serial };
@@ -157,7 +158,13 @@ function openCalls(stack: AsyncDisposableStack, given: CallsParts): ServingCalls
   const parts = { ...given, pairs: new PairBook(engine, clock), policies: new Policies(engine) };
   stack.defer(parts.sites.attach(parts.pairs));
   const restores = stack.use(parts.restores.attach(engine, parts.policies));
-  const calls = { ...adminHandlers(parts), ...siteCalls(parts), ...maintenanceCalls(parts), ...previewCall(parts) };
+  const calls = {
+    ...adminHandlers(parts),
+    ...siteCalls(parts),
+    ...maintenanceCalls(parts),
+    ...previewCall(parts),
+    ...timeCalls(parts.time),
+  };
   return refusedWhileDark(engine.shards.team, confinedToTenants(engine, { ...calls, ...browseCalls(engine), ...restores.calls }));
 }
 

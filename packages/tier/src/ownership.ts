@@ -66,7 +66,7 @@ export class Ownership {
         if (await this.#knock.isAnswered(knockWaitMs)) throw this.#cloneError("runs already");
       }
       this.#hasKnocked = true;
-      const beganMs = this.#tier.nowMs;
+      const beganMs = this.#tier.machineMs;
       this.#leaseEndMs = Number.NEGATIVE_INFINITY;
       await this.#readHead();
       this.#leaseEndMs = beganMs + writeLeaseMs;
@@ -75,8 +75,8 @@ export class Ownership {
 
   /** For how long the nodes may begin writes. */
   async leaseMs(): Promise<number> {
-    if (leaseLeftMs(this.#leaseEndMs, this.#tier.nowMs) === 0) await this.check();
-    return leaseLeftMs(this.#leaseEndMs, this.#tier.nowMs);
+    if (leaseLeftMs(this.#leaseEndMs, this.#tier.machineMs) === 0) await this.check();
+    return leaseLeftMs(this.#leaseEndMs, this.#tier.machineMs);
   }
 
   async #readHead(): Promise<Head | null> {

@@ -41,7 +41,7 @@ export class TierContext {
     this.mustOwn = coordinator.tierOwn;
     let leaseEndMs = Number.NEGATIVE_INFINITY;
     bucket.mustOwn = async () => {
-      const askedMs = this.nowMs;
+      const askedMs = this.machineMs;
       if (leaseLeftMs(leaseEndMs, askedMs) === 0) leaseEndMs = askedMs + (await coordinator.tierLease());
     };
   }
@@ -49,6 +49,11 @@ export class TierContext {
   /** Since 1970. */
   get nowMs(): number {
     return wallMs(this.clock);
+  }
+
+  /** For leases: the time of the cluster notices only later that this machine was suspended. */
+  get machineMs(): number {
+    return wallMs(this.host.machineClock ?? this.clock);
   }
 
   /** User data that would fit if the drives were empty. */

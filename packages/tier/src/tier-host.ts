@@ -35,6 +35,8 @@ export interface TierHostParts {
   /** The simulator cannot wait for modules to load, and has a bucket of its own. */
   readonly code?: typeof tierCode;
   readonly clock: Clock;
+  /** Default: `clock`. */
+  readonly machineClock?: Clock;
   readonly random: Random;
   readonly logger: Logger;
 }

@@ -163,7 +163,7 @@ export class TierLead {
     const { isActive, nowMs, settings } = this.node.tier;
     const { drillEveryMs } = settings.options;
     if (!isActive || drillEveryMs === 0 || this.sets.mark === null || this.#problem !== null) return;
-    if (nowMs - (this.sets.drill?.timeMs ?? 0) >= drillEveryMs) await this.drill(this.#newJob(), scheduledSampleCount);
+    if (Math.abs(nowMs - (this.sets.drill?.timeMs ?? 0)) >= drillEveryMs) await this.drill(this.#newJob(), scheduledSampleCount);
   }
 
   drill({ signal, progress }: Job, sampleCount: number): Promise<void> {

@@ -199,6 +199,14 @@ export const adminCalls: AdminCalls = {
     timeoutMs: quickMs,
   },
   preview: { role: "operator", isInDashboard: true, isRepeatable: true, audit: null },
+  timeShow: { role: "viewer", viewed: hasNoNames, ...reading, timeoutMs: quickMs },
+  timeConfirm: {
+    role: "admin",
+    worksWhileDark: true,
+    timeoutMs: quickMs,
+    audit: "confirm time",
+    event: () => "confirmed the time of the cluster",
+  },
   workerStart: {
     role: "operator",
     worksWhileDark: true,

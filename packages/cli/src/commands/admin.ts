@@ -41,6 +41,7 @@ import { adminSnapshotCommand } from "./admin-snapshot.ts";
 import { adminStatusCommand } from "./admin-status.ts";
 import { adminTenantCommand } from "./admin-tenant.ts";
 import { adminDrillCommand, adminTierCommand } from "./admin-tier.ts";
+import { adminTimeCommand } from "./admin-time.ts";
 import { adminTokenCommand } from "./admin-token.ts";
 import { adminTrashCommand } from "./admin-trash.ts";
 import { adminWorkersCommand } from "./admin-workers.ts";
@@ -106,6 +107,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminEncryptionCommand(ui, ended))
     .addCommand(adminPreviewCommand(ui))
     .addCommand(adminRebalanceCommand(ui, ended))
+    .addCommand(adminTimeCommand(ui))
     .addCommand(adminWorkersCommand(ui, ended))
     .addCommand(adminQuotaCommand(ui))
     .addCommand(adminRateCommand(ui))

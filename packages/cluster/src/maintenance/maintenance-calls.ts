@@ -22,7 +22,7 @@ export interface MaintenanceParts extends Pick<ClusterNodesParts, "book" | "isUp
   readonly nodes: Pick<ClusterNodes, "lagging" | "areVotersKnown" | "awaitReports">;
 }
 
-const durationMaxSec = 7 * 86_400;
+export const durationMaxSec: number = 7 * 86_400;
 const lookMs = 100;
 /** A server that has missed little has caught up by then. */
 const catchUpMs = 5_000;

@@ -8,6 +8,7 @@ import { Periodic } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import type { Replicas } from "@cfs/engine";
 import type { NodeBook } from "../node-book.ts";
+import { durationMaxSec } from "./maintenance-calls.ts";
 
 export interface MaintenanceKeeperParts {
   readonly replicas: Pick<Replicas, "driver" | "handOver" | "inMaintenance" | "self" | "voters">;
@@ -25,8 +26,10 @@ export function keepMaintenance(parts: MaintenanceKeeperParts): Periodic {
 }
 
 async function look({ replicas, book, clock }: MaintenanceKeeperParts): Promise<void> {
+  // A date from clocks that were far ahead must not hold a rebuild back for months.
+  const lasts = (leftSec: number): boolean => leftSec > 0 && leftSec <= durationMaxSec + 86_400;
   for (const node of replicas.inMaintenance)
-    await book.changeMaintenance(node, (untilSec) => ((untilSec ?? 0) > clock.wallTime().sec ? untilSec : null));
+    await book.changeMaintenance(node, (untilSec) => (lasts((untilSec ?? 0) - clock.wallTime().sec) ? untilSec : null));
   const { inMaintenance, self, driver } = replicas;
   if (inMaintenance.includes(self))
     await replicas.handOver(replicas.voters.filter((node) => driver.ranks.isUp(node) && !inMaintenance.includes(node)));

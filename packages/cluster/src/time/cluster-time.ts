@@ -5,6 +5,7 @@
  * result with each beat. In between it runs on by monotonic time, so a jump of this machine's clock
  * changes nothing by itself. Each node stores the result beside the shards, under "jtime".
  */
+import type { TimeReply } from "@cfs/api";
 import { CfsError, msOf, wallMs } from "@cfs/core";
 import type { Clock, Logger, TimeBounds } from "@cfs/core";
 import type { SnapshotKv } from "@cfs/namespace";
@@ -18,15 +19,6 @@ export interface ClockReading {
   readonly clockMs?: number;
   /** Only in an offer: the newest decision that it knows. */
   readonly time?: Uint8Array;
-}
-
-export interface TimeReport {
-  readonly nowMs: number;
-  /** The jump that is in doubt; 0 without one. */
-  readonly jumpMs: number;
-  readonly holdLeftMs: number;
-  /** The servers whose clocks the cluster ignores. */
-  readonly wrongClocks: readonly { readonly node: number; readonly aheadMs: number }[];
 }
 
 type Store = Pick<SnapshotKv, "get" | "write" | "flush">;
@@ -145,7 +137,7 @@ export class ClusterTime implements Clock {
   }
 
   /** On the coordinator. */
-  get report(): TimeReport {
+  get report(): TimeReply {
     const state = this.#state;
     const wrongClocks = [...this.#readings]
       .map(([node, { clockMs, atMs }]) => ({ node, aheadMs: Math.round(clockMs - atMs - (state.nowMs - this.#atMs)) }))
@@ -164,11 +156,16 @@ export class ClusterTime implements Clock {
     else if (hasChanged)
       this.#logger.warn("the time has jumped, so deleting by age waits", { jumpMs: Math.round(gapMs), next: "cfs admin time show" });
     this.#stored = { atMs: this.#atMs, gapMs };
-    // Nothing waits for the drives: an older record only makes the next start more careful.
-    this.#save().catch((reason: unknown) => this.#logger.debug("storing the time failed", { reason: CfsError.from(reason).message }));
+    this.save();
   }
 
-  async #save(): Promise<void> {
+  /** Nothing waits for the drives: an older record only makes the next start more careful. */
+  save(): void {
+    if (this.#state.serial > 0)
+      this.#write().catch((reason: unknown) => this.#logger.debug("storing the time failed", { reason: CfsError.from(reason).message }));
+  }
+
+  async #write(): Promise<void> {
     this.#store?.write([{ key, value: this.encoded }]);
     await this.#store?.flush({ sync: true });
   }

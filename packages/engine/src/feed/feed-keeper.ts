@@ -4,7 +4,7 @@
  * Invariants: the first shard is on only while all others are. A batch is logged only after its
  * shards are sealed, and dropped before its pages.
  */
-import { Serial, waitAtMost, wallMs } from "@cfs/core";
+import { earliestMs, latestMs, Serial, waitAtMost, wallMs } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { feedDropBatchesMax } from "@cfs/namespace";
 import type { FeedBatch, FeedSettings, KvState } from "@cfs/namespace";
@@ -90,11 +90,11 @@ export class FeedKeeper {
   }
 
   async #mustBeOn(): Promise<void> {
-    this.#readMs = this.#nowMs;
+    this.#readMs = latestMs(this.#parts.clock);
     if (this.#feed.newestBatch !== null) return;
     await this.#turns.run(async () => {
       if (this.#feed.newestBatch !== null) return;
-      await this.#setSettings({ readMs: this.#nowMs });
+      await this.#setSettings({ readMs: this.#readMs });
       while (await this.#dropBatches(() => true));
       await this.#parts.all.turn(true);
       await changeFeedIn(this.#parts.shards.first, { kind: "on" });
@@ -169,7 +169,7 @@ export class FeedKeeper {
     const slackMs = Math.max(graceMs, keepMs / 8);
     if (this.#readMs > readMs + slackMs) await this.#setSettings({ readMs: this.#readMs });
     if (this.#feed.webhooks.length > 0 || this.#parts.clock.monotonicMs() < this.#beganMs + graceMs) return false;
-    return this.#nowMs > Math.max(this.#readMs, readMs + slackMs) + keepMs;
+    return earliestMs(this.#parts.clock) > Math.max(this.#readMs, readMs + slackMs) + keepMs;
   }
 
   async #cut(): Promise<void> {
@@ -189,7 +189,7 @@ export class FeedKeeper {
         gapMs = Math.min(Math.max((this.#nowMs - timeMs) / cutShare, changedCount * sealGapMs, cutGapMs.min), cutGapMs.max);
         await all.seal();
         const { id: previousId = 0, number = -1 } = newest ?? {};
-        const batch = { id: Math.max(this.#nowMs, previousId + 1), previousId, number: number + 1, counts };
+        const batch = { id: Math.max(latestMs(clock), previousId + 1), previousId, number: number + 1, counts };
         await changeFeedIn(shards.first, { kind: "batch", batch });
       }
       this.#completeUntilMs = timeMs;
@@ -217,7 +217,10 @@ export class FeedKeeper {
   /** A batch is the beginning of the next one, and stays as long as the events of that. */
   async #dropOld(): Promise<void> {
     const { settings, newestBatch } = this.#feed;
-    const [oldMs, oldSum] = [this.#nowMs - settings.keepMs, (newestBatch === null ? 0 : weightOf(newestBatch)) - settings.eventsMax];
+    const [oldMs, oldSum] = [
+      earliestMs(this.#parts.clock) - settings.keepMs,
+      (newestBatch === null ? 0 : weightOf(newestBatch)) - settings.eventsMax,
+    ];
     await this.#dropBatches((next) => next !== undefined && (next.id < oldMs || weightOf(next) < oldSum));
     const [oldest] = await this.#feed.batches(this.#oldestId, 1);
     if (oldest === undefined || newestBatch === null) return;

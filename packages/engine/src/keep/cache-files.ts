@@ -104,9 +104,11 @@ export class CacheFiles {
     const inode = this.#parts.shards.ofInode(ino).state.inode(ino);
     if (inode === null || inode.nlink === 0 || !isCached(inode)) return null;
     const use = this.#uses.get(ino);
-    const changedMs = msOf(inode.ctimeSec, inode.ctimeNsec);
+    const bornMs = msOf(inode.birthSec, inode.birthNsec);
+    // A kernel whose clock is behind sets the ctime, but not the time of birth.
+    const changedMs = Math.max(msOf(inode.ctimeSec, inode.ctimeNsec), bornMs);
     const usedMs = Math.max(changedMs, use === undefined ? msOf(inode.atimeSec, inode.atimeNsec) : msOf(use.sec, use.nsec));
-    return { bytes: Math.ceil(inode.allocatedBytes / inode.nlink), bornMs: msOf(inode.birthSec, inode.birthNsec), changedMs, usedMs };
+    return { bytes: Math.ceil(inode.allocatedBytes / inode.nlink), bornMs, changedMs, usedMs };
   }
 
   #remove(parent: InodeNumber, files: readonly CacheFile[]): Promise<CacheFile[]> {

@@ -4,7 +4,7 @@
  *
  * Invariants: walks take a tenth of the time at most. The list of candidates is bounded.
  */
-import { formatBytes, isDefect, wallMs } from "@cfs/core";
+import { earliestMs, formatBytes, isDefect, wallMs } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { keepItemsMax, live } from "@cfs/namespace";
 import type { CacheDirectory, Usage } from "@cfs/namespace";
@@ -79,7 +79,7 @@ export class Caches {
   }
 
   get #nowMs(): number {
-    return wallMs(this.#parts.clock);
+    return earliestMs(this.#parts.clock);
   }
 
   get reports(): CacheReport[] {
@@ -141,7 +141,7 @@ export class Caches {
     if (cache.isRestored && !found.hasRestored) await directories.endRestore(cache.root);
     const isOver = cache.sizeBytes > 0 && found.bytes > cache.sizeBytes;
     const isCalm = !isOver && !found.hasRestored && figures.expiredCount + figures.evictedCount === removedBefore;
-    Object.assign(figures, { countedMs: this.#nowMs, bytes: found.bytes, fileCount: found.fileCount });
+    Object.assign(figures, { countedMs: wallMs(this.#parts.clock), bytes: found.bytes, fileCount: found.fileCount });
     progress.path = (await directories.placed(cache)).path;
     progress.overSinceMs = isOver ? (progress.overSinceMs ?? this.#nowMs) : null;
     progress.calm = isCalm ? { stamp, untilMs: Math.min(found.nextExpiryMs, this.#nowMs + calmMsMax) } : null;

@@ -2,11 +2,11 @@
  * Locks the files that have come to a directory below a retention default, once they are closed and
  * have stopped changing. It works through the list of waiting files of each shard.
  *
- * Invariant: only the clock of a server measures the wait. The times in a file only show that it
+ * Invariant: only the time of the cluster measures the wait. The times in a file only show that it
  * has changed. Work of cfs gets no lock: it joins the list again when it gets its real name.
  */
 import { isOldDraftName, slicesOf, slotOfKey } from "@cfs/core";
-import type { Clock, InodeNumber } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
 import { isCached, isOpenElsewhere, keepItemsMax, knowsDrafts, live, lockOf, shardOf } from "@cfs/namespace";
 import type { Due, Inode, KvState, RetentionDefault, WaitingFile, WaitingStep } from "@cfs/namespace";
 import { WorkPlaces } from "../drafts/work-places.ts";
@@ -23,8 +23,7 @@ export interface DefaultLocksParts {
   readonly shards: Shards;
   readonly views: Pick<Views, "inode" | "list">;
   readonly leases: ServerLeases;
-  readonly retention: Pick<Retention, "commit" | "walk" | "walkDue">;
-  readonly clock: Clock;
+  readonly retention: Pick<Retention, "commit" | "walk" | "walkDue" | "nowSec" | "beginSec">;
 }
 
 interface ArrivalCalls {
@@ -67,7 +66,7 @@ export class DefaultLocks {
 
   /** For how long an open file of this node has been waiting behind its time; 0 without one. */
   get overdueSec(): number {
-    const nowSec = this.#parts.clock.wallTime().sec;
+    const nowSec = this.#parts.retention.nowSec;
     return nowSec - this.#overdue.seenSec > 2 * retrySec ? 0 : Math.max(0, nowSec - this.#overdue.sinceSec);
   }
 
@@ -89,12 +88,13 @@ export class DefaultLocks {
   /** A step of the worker. */
   async round(): Promise<void> {
     const { shards, retention } = this.#parts;
+    if (retention.beginSec === null) return;
     for (const { id, state } of shards.list) await retention.walkDue(state, "waiting", (due) => this.#workOn(id - 1, state, due));
   }
 
   async #workOn(shard: number, state: KvState, listed: readonly Due[]): Promise<void> {
-    const { shards, leases, clock } = this.#parts;
-    const nowSec = clock.wallTime().sec;
+    const { shards, leases, retention } = this.#parts;
+    const { nowSec } = retention;
     // All rounds are read before any directory, so a step never ends an arrival that it has missed.
     const page = listed.flatMap((due): Waiting[] => {
       const record = state.keep.waiting(due);
@@ -156,7 +156,7 @@ export class DefaultLocks {
 
   /** Null if the file has been unchanged for long enough. */
   #waitOf(inode: Inode, waiting: Waiting, { afterSec }: RetentionDefault): Next {
-    const [stamp, nowSec] = [stampOf(inode), this.#parts.clock.wallTime().sec];
+    const [stamp, nowSec] = [stampOf(inode), this.#parts.retention.nowSec];
     // The clock is rounded down to a second, and no file may be locked early.
     const sinceSec = stamp === waiting.stamp ? waiting.sinceSec : nowSec + 1;
     return sinceSec + afterSec <= nowSec ? null : { stamp, sinceSec, dueSec: sinceSec + afterSec };
@@ -167,14 +167,16 @@ export class DefaultLocks {
     const { ino, stamp, sinceSec } = waiting;
     const inode = state.inode(ino);
     if (inode === null || inode.nlink === 0 || lockOf(state, inode).untilSec > 0) return null;
-    const [next, nowSec] = [this.#waitOf(inode, waiting, rule), this.#parts.clock.wallTime().sec];
+    const [next, nowSec] = [this.#waitOf(inode, waiting, rule), this.#parts.retention.nowSec];
     if (next !== null) return next;
     const lateSec = nowSec - sinceSec - rule.afterSec;
     if (isOpen || isOpenElsewhere(state, inode)) {
       if (ino === this.#overdue.ino || lateSec >= this.overdueSec) this.#overdue = { ino, sinceSec: nowSec - lateSec, seenSec: nowSec };
       return { stamp, sinceSec, dueSec: nowSec + Math.min(retrySec, rule.afterSec) };
     }
-    await this.#parts.retention.commit(ino, { kind: "date", untilSec: nowSec + 1 + rule.keepSec });
+    const { beginSec } = this.#parts.retention;
+    if (beginSec === null) return { stamp, sinceSec, dueSec: nowSec + 1 };
+    await this.#parts.retention.commit(ino, { kind: "date", untilSec: beginSec + 1 + rule.keepSec });
     if (ino === this.#overdue.ino) this.#overdue = { ino: 0, sinceSec: 0, seenSec: 0 };
     return null;
   }

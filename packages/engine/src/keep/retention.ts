@@ -1,10 +1,10 @@
 /**
- * Sets the locks of files and snapshots, and ends them by the clock of this server.
+ * Sets the locks of files and snapshots, and ends them by the time of the cluster.
  *
  * Invariant: a file changes under a lease to write. So its mount has sent all that it had, and each
  * mount reads the new lock before it goes on.
  */
-import { CfsError, slotOfKey } from "@cfs/core";
+import { CfsError, earliestMs, latestMs, slotOfKey, wallMs } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { keepItemsMax, lockOf, noLock, shardOf } from "@cfs/namespace";
 import type { Due, KeepSums, KvState, RetentionLock } from "@cfs/namespace";
@@ -31,6 +31,8 @@ interface RetentionCalls {
   retentionSums(): KeepSums;
 }
 
+/** Few clusters are off for longer, so a larger jump is more likely a wrong clock. */
+export const lockJumpMsMax: number = 30 * 86_400_000;
 /** Of one shard in one round: so other work does not wait for long. */
 const pagesMax = 16;
 const end = { kind: "date", untilSec: 0 } as const;
@@ -57,9 +59,15 @@ export class Retention {
     this.#callsOf = shards.team.offer<RetentionCalls>({ retainFile, retentionSums: () => this.ownSums });
   }
 
-  /** By the clock that ends dates. */
+  /** Where a new period begins. Null while that could make a lock far too long, for good. */
+  get beginSec(): number | null {
+    const { clock } = this.#parts;
+    return wallMs(clock) - earliestMs(clock) > lockJumpMsMax ? null : Math.floor(latestMs(clock) / 1000);
+  }
+
+  /** Dates up to this one are over. */
   get nowSec(): number {
-    return this.#parts.clock.wallTime().sec;
+    return Math.floor(earliestMs(this.#parts.clock) / 1000);
   }
 
   /** Of the shards of this node. */

@@ -8,6 +8,8 @@
 import type { Schedule, Snapshot } from "@cfs/namespace";
 
 const dayMs = 86_400_000;
+/** Between the clocks of two coordinators. */
+const skewMsMax = 60_000;
 
 type Made = Pick<Snapshot, "root" | "timeMs" | "isScheduled" | "lock">;
 
@@ -41,6 +43,16 @@ export function expiredOf<One extends Made>(schedule: Schedule, all: readonly On
   const firsts = [...Map.groupBy(own, ({ timeMs }) => Math.floor(timeMs / dayMs)).values()].map(([first]) => first);
   const kept = new Set([...own.slice(-schedule.keepCount), ...firsts.reverse().slice(0, schedule.keepDailyCount)]);
   return own.filter((one) => !kept.has(one) && one.lock === undefined);
+}
+
+/**
+ * Snapshots from behind a jump of the clocks push out only each other. Otherwise each wrong date
+ * would cost a real day. `earliestMs` has surely come.
+ */
+export function surelyExpired<One extends Made>(schedule: Schedule, all: readonly One[], earliestMs: number): One[] {
+  const isSure = ({ timeMs }: Made): boolean => timeMs <= earliestMs + skewMsMax;
+  const expired = new Set(expiredOf(schedule, all.filter(isSure)));
+  return expiredOf(schedule, all).filter((one) => !isSure(one) || expired.has(one));
 }
 
 /** Those that a schedule deletes as soon as it is set. A snapshot that is due comes first. */

@@ -2,12 +2,12 @@
  * Keeps and runs the schedules of snapshots, on the coordinator. A schedule follows its directory,
  * and if that is deleted, passes to the next one with its path.
  */
-import { CfsError, isDefect, nameByTime, rootInode, Serial } from "@cfs/core";
+import { CfsError, earliestMs, isDefect, latestMs, nameByTime, rootInode, Serial } from "@cfs/core";
 import type { Clock, InodeNumber, Logger } from "@cfs/core";
 import { live, rulesWithFullCharges, snapshotsMax } from "@cfs/namespace";
 import type { Schedule, Snapshot, SnapshotChange } from "@cfs/namespace";
 import { shownName } from "../check/paths.ts";
-import { expiredAtOnce, expiredOf, isDue, madeBy, replacedNext, succeeding } from "./schedule-plan.ts";
+import { expiredAtOnce, isDue, madeBy, replacedNext, succeeding, surelyExpired } from "./schedule-plan.ts";
 import type { Snapshots } from "./snapshots.ts";
 import { successorOf } from "./view-paths.ts";
 import { ViewTree } from "./view-tree.ts";
@@ -155,7 +155,7 @@ export class Schedules {
 
   async #run(schedule: Schedule): Promise<void> {
     const { snapshots, clock } = this.#parts;
-    const nowMs = clock.wallTime().sec * 1000;
+    const nowMs = Math.floor(latestMs(clock) / 1000) * 1000;
     const timesMs = madeBy(schedule, await snapshots.list()).map(({ timeMs }) => timeMs);
     if (isDue(schedule, [...timesMs, this.#madeMs.get(schedule.root) ?? Number.NaN], nowMs)) {
       if (await this.#passOn(schedule)) return;
@@ -167,8 +167,9 @@ export class Schedules {
   }
 
   async #expire(schedule: Schedule): Promise<void> {
-    const { snapshots } = this.#parts;
-    for (const { name, cut } of expiredOf(schedule, await snapshots.list())) if (!this.#isClosed) await snapshots.remove(name, cut);
+    const { snapshots, clock } = this.#parts;
+    for (const { name, cut } of surelyExpired(schedule, await snapshots.list(), earliestMs(clock)))
+      if (!this.#isClosed) await snapshots.remove(name, cut);
   }
 
   /** The snapshots of the deleted directory stay: they may be the only copy of its files. */

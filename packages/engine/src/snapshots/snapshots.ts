@@ -5,7 +5,7 @@
  * a cut only when no snapshot names it. A cut that an epoch has left without a name is void, and
  * the next coordinator has it dropped.
  */
-import { CfsError, RecentMap, Serial, waitAtMost, wallMs } from "@cfs/core";
+import { CfsError, latestMs, RecentMap, Serial, waitAtMost } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
 import { cutMax, listSnapshots, live, rulesWithSnapshots, snapshotsMax, treesMax } from "@cfs/namespace";
 import type { Snapshot, SnapshotChange } from "@cfs/namespace";
@@ -169,7 +169,7 @@ export class Snapshots {
       this.#hasVoidCuts = true;
       let timeMs = 0;
       const unflushed = await sessions().whileFlushed(() => {
-        timeMs = wallMs(clock);
+        timeMs = latestMs(clock);
         return this.#cut(cut);
       }, this.#over.signal);
       const { root, path } = await findRoot(cut, unflushed);

@@ -2,9 +2,9 @@
  * Gives new entries of the trash their time, and purges entries: those outside all trash
  * directories, work of cfs, those that have expired, and the oldest when space is short.
  *
- * Invariant: only the clock of a server decides when an entry expires. A mount's may be wrong.
+ * Invariant: only the time of the cluster decides when an entry expires, and no mount's clock.
  */
-import { isDraftName, Serial } from "@cfs/core";
+import { earliestMs, isDraftName, isTimeInDoubt, Serial } from "@cfs/core";
 import type { Clock, InodeNumber, Logger } from "@cfs/core";
 import { computeCapacity } from "@cfs/drives";
 import type { Capacity } from "@cfs/drives";
@@ -18,6 +18,7 @@ import type { Views } from "../snapshots/views.ts";
 import { pagesOf } from "../walk/pages.ts";
 import { nearestSetting } from "../walk/upwards.ts";
 import { Walk } from "../walk/walk.ts";
+import { dateOf, finalDate, listDoubted, newDate } from "./doubted-dates.ts";
 import { freeingMs } from "./trash-excess.ts";
 import type { Pressure, TrashExcess } from "./trash-excess.ts";
 import { changeTrashIn } from "./trash-shards.ts";
@@ -54,7 +55,7 @@ async function isWork({ state }: Shard, places: WorkPlaces, { ino, parent, name 
 export class TrashPurger {
   readonly #parts: TrashPurgerParts;
   /** Nothing is due in the shard before this moment, unless its log has grown. */
-  readonly #idle = new Map<Shard, { readonly appliedIndex: number; readonly untilMs: number }>();
+  readonly #idle = new Map<Shard, { readonly appliedIndex: number; readonly isInDoubt: boolean; readonly untilMs: number }>();
   readonly #turns = new Serial();
   #freeing = { bytes: 0, untilMs: 0 };
   #shrinkAtMs = 0;
@@ -96,12 +97,15 @@ export class TrashPurger {
   }
 
   async #listDue(shard: Shard): Promise<Expiry[]> {
-    const nowMs = this.#parts.clock.wallTime().sec * 1000;
+    const [nowMs, isInDoubt] = [earliestMs(this.#parts.clock), isTimeInDoubt(this.#parts.clock)];
     const { appliedIndex, state } = shard;
     const idle = this.#idle.get(shard);
-    if (idle?.appliedIndex === appliedIndex && nowMs < idle.untilMs) return [];
+    if (idle?.appliedIndex === appliedIndex && idle.isInDoubt === isInDoubt && nowMs < idle.untilMs) return [];
+    const dueMsOf = ({ expiresMs }: Expiry): number => (isInDoubt ? dateOf(expiresMs) : 0);
+    const doubtedMs = Math.min(...(await listDoubted(shard, 1)).map(dueMsOf));
+    if (doubtedMs <= nowMs) return (await listDoubted(shard)).filter((one) => dueMsOf(one) <= nowMs);
     const [first] = await state.trash.listByExpiry(null, 1);
-    this.#idle.set(shard, { appliedIndex, untilMs: first?.expiresMs ?? Infinity });
+    this.#idle.set(shard, { appliedIndex, isInDoubt, untilMs: Math.min(doubtedMs, first?.expiresMs ?? Infinity) });
     if (first === undefined || first.expiresMs > nowMs) return [];
     return (await state.trash.listByExpiry(null, trashItemsMax)).filter(({ expiresMs }) => expiresMs <= nowMs);
   }
@@ -109,21 +113,22 @@ export class TrashPurger {
   async #workOn(shard: Shard, due: readonly Expiry[]): Promise<void> {
     const { views, clock } = this.#parts;
     const { state } = shard;
-    const nowMs = clock.wallTime().sec * 1000;
-    const byKeepMs = new Map<number, TrashId[]>();
+    // The date 0 purges.
+    const byDate = new Map<number, TrashId[]>();
     const known = new Map<InodeNumber, number | null>();
     // A removed directory inside a trash directory is still there to ask.
     const keepMsIn = async (directory: InodeNumber): Promise<number> =>
       (await nearestSetting(views, directory, (at) => state.trash.keepMsOf.get(at), known)) ?? 0;
     const places = new WorkPlaces(views, (ino) => this.#parts.trash().lastNameOf(ino));
     for (const { id, expiresMs } of due) {
-      const isOver = expiresMs > 0 || (await isWork(shard, places, id));
+      const isDoubted = dateOf(expiresMs) !== expiresMs;
+      const isOver = expiresMs > 0 ? dateOf(expiresMs) <= earliestMs(clock) || !isDoubted : await isWork(shard, places, id);
       const keepMs = isOver ? 0 : (state.trash.entry(id)?.keepMs ?? 0) || (await keepMsIn(id.parent));
-      byKeepMs.set(keepMs, [...(byKeepMs.get(keepMs) ?? []), id]);
+      const dateMs = isDoubted && !isOver ? finalDate(clock, expiresMs, keepMs) : keepMs && newDate(clock, keepMs);
+      byDate.set(dateMs, [...(byDate.get(dateMs) ?? []), id]);
     }
-    // The moment is rounded down to a second, and no entry may go early.
-    for (const [keepMs, ids] of byKeepMs)
-      await changeTrashIn(shard, keepMs === 0 ? { kind: "purge", ids } : { kind: "expire", ids, expiresMs: nowMs + 1000 + keepMs });
+    for (const [expiresMs, ids] of byDate)
+      await changeTrashIn(shard, expiresMs === 0 ? { kind: "purge", ids } : { kind: "expire", ids, expiresMs });
   }
 
   /** Drives that are away also make space short. That passes, and must not cost the trash. */

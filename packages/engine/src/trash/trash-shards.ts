@@ -10,6 +10,7 @@ import type { Shard } from "@cfs/replication";
 import type { ListedTrash } from "@cfs/session/server";
 import type { Shards } from "../shards/shards.ts";
 import type { CallsOf } from "../shards/team.ts";
+import { dateOf } from "./doubted-dates.ts";
 
 export interface DirectoryFacts extends Pick<Inode, "parent" | "home"> {
   readonly isLive: boolean;
@@ -54,7 +55,7 @@ function listed(state: KvState, id: TrashId): ListedTrash | null {
     sizeBytes,
     heldBytes,
     removerUid: entry.removerUid,
-    expiresMs: entry.expiresMs,
+    expiresMs: dateOf(entry.expiresMs),
     path: "",
     isParentLive: false,
   };

@@ -62,11 +62,11 @@ export async function startS3Gateway(config: S3GatewayConfig, logger: Logger): P
   await using owner = new AsyncDisposableStack();
   const metrics = await serveMetrics(owner, config, logger);
   const machineClock = systemClock();
-  const parts = { clock: owner.use(new SteadyClock(machineClock)), random: systemRandom(), logger };
   const { webhooksPath } = config;
   const targets = webhooksPath === null ? null : parseTargets(readConfigText(webhooksPath, "a file of webhooks"), machineClock);
   const connected = await connect(owner, config, logger);
   const { vfs, remote } = connected;
+  const parts = { clock: remote.time.bounded(owner.use(new SteadyClock(machineClock))), random: systemRandom(), logger };
   const keys = await openKeys(owner, connected, machineClock, logger);
   const roots = new BucketRoots(vfs, config.root);
   await roots.below(vfs.root);

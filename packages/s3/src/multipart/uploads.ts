@@ -11,7 +11,7 @@
  * The directory is in the shard of its key, and so are its parts. They can share their extents with
  * the object.
  */
-import { CfsError, inParallel, wallMs } from "@cfs/core";
+import { CfsError, earliestMs, inParallel, latestMs } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, Name, Random } from "@cfs/core";
 import { isSealed } from "@cfs/namespace";
 import type { Attributes, SortedEntry } from "@cfs/vfs";
@@ -115,7 +115,8 @@ export async function sweepUploads(bucket: Bucket, clock: Pick<Clock, "wallTime"
     const page = await bucket.vfs.sorted.page(parent, { from, limit: Math.min(leftCount, filesAtOnce), xattrName: recordName }, superuser);
     for (const { name, attributes } of page.entries) {
       if (!name.startsWith(endedMark)) return;
-      if (attributes.ctime.sec < clock.wallTime().sec - abandonedAfterSec) await removeEnded(bucket, parent, name, attributes.ino);
+      if (attributes.ctime.sec < Math.floor(earliestMs(clock) / 1000) - abandonedAfterSec)
+        await removeEnded(bucket, parent, name, attributes.ino);
     }
     leftCount -= page.entries.length;
     from = page.next;
@@ -136,7 +137,7 @@ export function createUpload(
 ): Promise<string> {
   const { vfs } = bucket;
   const create = async (): Promise<string> => {
-    const record: UploadRecord = { ...wanted, startMs: wallMs(clock) };
+    const record: UploadRecord = { ...wanted, startMs: latestMs(clock) };
     const id = newId(record.startMs, random);
     const parent = await makeHidden(bucket, folder);
     if ((await vfs.getAttributes(parent, false)).attributes.nlink - 2 >= uploadsMax)

@@ -6,7 +6,7 @@
  * two gateways that sweep at once do no harm. One lock only spares them the double work.
  */
 import { hash } from "node:crypto";
-import { inParallel, isDefect, msOf, wallMs } from "@cfs/core";
+import { earliestMs, inParallel, isDefect, msOf } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import type { Operation } from "../http/operation.ts";
 import { S3Error } from "../http/s3-error.ts";
@@ -89,7 +89,7 @@ class Sweep {
     this.#bucket = bucket;
     this.#text = text;
     this.#rules = rules;
-    this.#nowMs = wallMs(parts.clock);
+    this.#nowMs = earliestMs(parts.clock);
   }
 
   async run(): Promise<void> {
@@ -208,7 +208,7 @@ class Sweep {
 export async function sweepBucket(parts: SweepParts, bucket: Bucket): Promise<void> {
   const stored = await lifecycleSetting.read(bucket);
   if (stored === null) return;
-  const stamp = `${Math.floor(wallMs(parts.clock) / dayMs)} ${hash("sha256", stored.text)}`;
+  const stamp = `${Math.floor(earliestMs(parts.clock) / dayMs)} ${hash("sha256", stored.text)}`;
   const isDone = async (): Promise<boolean> => (await readProgress(bucket, "swept")) === stamp;
   if (await isDone()) return;
   await asOnlyRunner(bucket, "lifecycle", async () => {

@@ -64,7 +64,12 @@ export function lacksLockSetting(): S3Error {
 }
 
 /** The lock of a new version. It throws for headers that are not valid in this bucket. */
-export function lockOfNew(headers: ReadonlyMap<string, string>, setting: BucketLock | null, nowMs: number): ObjectLock {
+export function lockOfNew(
+  headers: ReadonlyMap<string, string>,
+  setting: BucketLock | null,
+  nowMs: number,
+  beginMs: number = nowMs,
+): ObjectLock {
   const [mode, until, hold] = lockHeaders.map((name) => headers.get(name));
   const asksForLock = (mode ?? until) !== undefined || (hold ?? "OFF") !== "OFF";
   if (setting === null && asksForLock) throw lacksLockSetting();
@@ -73,7 +78,7 @@ export function lockOfNew(headers: ReadonlyMap<string, string>, setting: BucketL
     return { retention: { mode: modeOf(mode, "InvalidArgument"), untilMs: untilMsOf(until, nowMs) }, isHeld };
   if ((mode ?? until) !== undefined) throw new S3Error("InvalidArgument", "A lock needs both a mode and a retain until date.");
   const byDefault = setting?.byDefault ?? null;
-  return { retention: byDefault && { mode: byDefault.mode, untilMs: nowMs + byDefault.days * dayMs }, isHeld };
+  return { retention: byDefault && { mode: byDefault.mode, untilMs: beginMs + byDefault.days * dayMs }, isHeld };
 }
 
 /** Nobody can end a retention, so no administrator could free the space of that tenant again. */

@@ -1,5 +1,5 @@
 /** The operations for versioning and object lock. */
-import { wallMs } from "@cfs/core";
+import { earliestMs } from "@cfs/core";
 import type { Interceptor, Operation, S3Request, S3Response } from "../http/operation.ts";
 import { S3Error } from "../http/s3-error.ts";
 import { ownBucket, settingOperations } from "../rules/setting-operations.ts";
@@ -71,7 +71,7 @@ async function changeLock({ store, clock }: Parts, request: S3Request, change: L
   await despiteRaces(() => ownVersion(history, request));
   return changeHistory(history, async () => {
     const version = await ownVersion(history, request);
-    const nowMs = wallMs(clock);
+    const nowMs = earliestMs(clock);
     await writeLock(history, version, change(await readLock(bucket, version), bucket, nowMs), nowMs);
     return { headers: { "x-amz-version-id": version.id } };
   });
@@ -148,7 +148,7 @@ export function versionOperations(parts: Parts): Operation[] {
 export function lockInterceptor({ store, clock }: Parts): Interceptor {
   const checked: Interceptor["intercept"] = async (request, next) => {
     const bucket = await store.bucket(request.caller, request.bucket);
-    const lock = lockOfNew(request.headers, (await lockSetting.read(bucket))?.value ?? null, wallMs(clock));
+    const lock = lockOfNew(request.headers, (await lockSetting.read(bucket))?.value ?? null, earliestMs(clock));
     checkLockOfTenant(lock.retention, request.caller.tenant);
     if (request.key.endsWith("/")) throw folderHasNoLock();
     return next(request);

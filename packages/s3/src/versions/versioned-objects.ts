@@ -4,7 +4,7 @@
  * An old version lies outside the directories whose permissions once guarded it. So only the owner
  * of the bucket, and the owner of the version, may read it.
  */
-import { wallMs } from "@cfs/core";
+import { earliestMs, latestMs } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { mayRead } from "@cfs/namespace";
 import { S3Error } from "../http/s3-error.ts";
@@ -98,7 +98,12 @@ export class VersionedObjects {
     const { bucket, key, request } = change;
     const state = await versioningOfKey(bucket, key);
     if (state === "Off") return run();
-    const lock = lockOfNew(request?.headers ?? new Map(), (await lockSetting.read(bucket))?.value ?? null, this.#nowMs());
+    const lock = lockOfNew(
+      request?.headers ?? new Map(),
+      (await lockSetting.read(bucket))?.value ?? null,
+      this.#nowMs(),
+      latestMs(this.#parts.clock),
+    );
     checkLockOfTenant(lock.retention, bucket.tenant);
     const history = new History(bucket, key);
     await using owner = new AsyncDisposableStack();
@@ -180,6 +185,6 @@ export class VersionedObjects {
   }
 
   #nowMs(): number {
-    return wallMs(this.#parts.clock);
+    return earliestMs(this.#parts.clock);
   }
 }

@@ -60,7 +60,7 @@ export interface AdminParts
 
 export function adminHandlers(
   parts: AdminParts,
-): Omit<ServingCalls, `${"site" | "maintenance" | "preview" | "browse" | "restore"}${string}`> {
+): Omit<ServingCalls, `${"site" | "maintenance" | "preview" | "browse" | "restore" | "time"}${string}`> {
   return withSharedPolls(exactHandlers(parts), parts);
 }
 

@@ -50,6 +50,7 @@ export interface HealthFacts extends ClusterFacts, Pick<CauseFacts, "self" | "da
   readonly tenants?: readonly TenantFigures[];
   readonly epochReasons?: readonly Reason[];
   readonly darkReasons?: readonly Reason[];
+  readonly timeReasons?: readonly Reason[];
   readonly siteReasons?: readonly Reason[];
   readonly storageReasons?: readonly Reason[];
   readonly numberReasons?: readonly Reason[];
@@ -299,6 +300,7 @@ export function judgeHealth(facts: HealthFacts): Health {
     ...warningsOf(facts),
     ...releaseReasons(facts),
     ...notesOf(facts),
+    ...(facts.timeReasons ?? []),
     ...siteReasons,
     ...epochReasons,
     ...storageReasons,

@@ -4,7 +4,7 @@
  */
 import { mayFailOf } from "@cfs/api";
 import type { Client, FileData, SpaceSample, StatusReply, StorageReport, TierStatus, Verdict } from "@cfs/api";
-import type { ClusterDrives, ClusterNodes, Finding, NodeReports, ReplicaOverview } from "@cfs/cluster";
+import type { ClusterDrives, ClusterNodes, ClusterTime, Finding, NodeReports, ReplicaOverview } from "@cfs/cluster";
 import { CfsError, hostCountOf, hostNameOf, waitAtMost } from "@cfs/core";
 import { explainSpace } from "@cfs/drives";
 import type { DriveSet, MeasuredSpace, OwnReport, SpaceReport } from "@cfs/drives";
@@ -29,10 +29,12 @@ import type { Sight } from "./reasons.ts";
 import { isSharedPoll, SharedRound } from "./shared-round.ts";
 import { domainLabelOf, rootCodes, storageReasons, storageReport } from "./storage-report.ts";
 import { tenantFigures } from "./tenant-health.ts";
+import { timeReasons } from "./time-calls.ts";
 
 export interface NodeStatusParts extends Omit<OwnCallsParts, "onShutdown"> {
   readonly engine: Engine;
   readonly tier: Pick<TierHost, "lead">;
+  readonly time: Pick<ClusterTime, "report">;
   readonly sites: Pick<Sight, "reasons">;
   readonly drives: ClusterDrives;
   readonly nodes: ClusterNodes;
@@ -181,6 +183,7 @@ export class NodeStatus {
       darkServers: this.#dark.details?.servers ?? [],
       darkReasons: this.#dark.reasons,
       epochReasons: epochReasons(this.epochs),
+      timeReasons: timeReasons(this.#parts.time.report),
       siteReasons: this.#parts.sites.reasons,
       storageReasons: storageReasons(engine),
       numberReasons: numberReasons(numberShares(engine)),

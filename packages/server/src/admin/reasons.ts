@@ -32,6 +32,7 @@ export type ReasonCode =
   | "drive-suspect" | "drive-full" | "space-low" | "data-degraded" | "data-at-risk" | "no-spare-server" | "no-redundancy"
   | "scrub-overdue" | "domain-down"
   | "replica-differs" | "numbers-low"
+  | "time-jumped" | "clock-wrong"
   | "setting-unmet" | "class-full" | "moving" | "move-blocked" | "auto-saves"
   | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "tier" | "schedule"
   | "lock-overdue" | "cache-too-large" | "discard-waits" | "tenant-full" | "tenant-no-quota" | "partly-encrypted"
@@ -161,6 +162,8 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "site-lag": { level: "warning", page: "sites.md#watch-it", command: "cfs admin site status" },
   "site-conflicts": { level: "warning", page: "sites.md#conflicts", command: "cfs admin site conflicts" },
   "site-skew": { level: "warning", page: "sites.md#clocks", command: "cfs doctor", story: lasting("the clocks of the sites of % agree again") },
+  "time-jumped": { level: "note", page: "time.md#after-a-jump", command: "cfs admin time confirm", story: lasting("the time is no longer in doubt") },
+  "clock-wrong": { level: "note", page: "time.md#one-wrong-clock", command: "cfs admin time show", story: unlessDown(lasting("the clock of server % is right again")) },
   "site-paused": { level: "note", page: "sites.md#watch-it", command: "cfs admin site resume" },
   "healing": { level: "note", page: fails, command: "cfs admin workers", story: sudden("no data is being rebuilt or moved any more") },
   "server-maintenance": { level: "note", page: "servers.md#maintenance", command: "", story: sudden("the maintenance of server % has ended") },

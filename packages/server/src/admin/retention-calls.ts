@@ -96,10 +96,15 @@ async function set(engine: Engine, policies: Policies, request: RetentionSetRequ
   const { keepMs, untilMs, afterMs, includesExisting } = request;
   if (keepMs > 0 === untilMs > 0) invalid("a lock needs either a period or a date");
   const target = await targetOf(engine, request);
-  const nowSec = engine.keep.retention.nowSec;
+  const { nowSec, beginSec } = engine.keep.retention;
+  if (beginSec === null && keepMs > 0 && target.kind !== "directory") {
+    const next = "give the lock a date, or see: cfs admin time show";
+    throw new CfsError("BUSY", "the clocks have jumped far ahead, and a period from now could be too long for good", { details: { next } });
+  }
+  const fromSec = (beginSec ?? nowSec) + 1;
   // The clock is rounded down to a second, and no lock may end early.
-  const untilSec = keepMs > 0 ? nowSec + 1 + secondsOf(keepMs) : secondsOf(untilMs);
-  if (untilSec > nowSec + 1 + keepSecMax) invalid("a lock lasts for 100 years at most");
+  const untilSec = keepMs > 0 ? fromSec + secondsOf(keepMs) : secondsOf(untilMs);
+  if (untilSec > fromSec + keepSecMax) invalid("a lock lasts for 100 years at most");
   if (untilSec <= nowSec) invalid(`${shownMoment(untilSec * 1000)} is in the past; the server has ${shownMoment(nowSec * 1000)}`);
   if (target.kind === "directory") return setDefault(engine, policies, target, request).then(() => infoOf(engine, target));
   if (afterMs > 0 || includesExisting) invalid(`--after and --existing are for directories, and ${shownTarget(target)} is none`);

@@ -6,7 +6,7 @@
  * docs/operating/metrics.md.
  */
 import type { Drive, Rate, TierStatus, WebhookInfo } from "@cfs/api";
-import type { ClusterDrives } from "@cfs/cluster";
+import type { ClusterDrives, ClusterTime } from "@cfs/cluster";
 import type { Engine } from "@cfs/engine";
 import { MetricSet } from "@cfs/metrics";
 import type { Usage } from "@cfs/namespace";
@@ -16,6 +16,7 @@ import { numberShares } from "../admin/number-health.ts";
 import { ratesOf } from "../admin/rate-calls.ts";
 import { tenantFigures } from "../admin/tenant-health.ts";
 import type { TenantFigures } from "../admin/tenant-health.ts";
+import { addTimeMetrics } from "../admin/time-calls.ts";
 import type { Webhooks } from "../feed/webhooks.ts";
 import type { SiteHost } from "../sites/site-host.ts";
 import { addSiteMetrics } from "../sites/site-info.ts";
@@ -27,6 +28,7 @@ export interface ClusterParts {
   readonly drives: ClusterDrives;
   readonly status: NodeStatus;
   readonly webhooks: Webhooks;
+  readonly time: Pick<ClusterTime, "report">;
   readonly sites: Pick<SiteHost, "list">;
 }
 
@@ -56,6 +58,7 @@ export class Metrics {
     addKeepMetrics(this.#set, engine, cluster.status);
     this.#addQuotas();
     this.#addFeed(cluster);
+    addTimeMetrics(this.#set, cluster.time);
     addSiteMetrics(this.#set, () => cluster.sites.list);
     this.#addHealth(cluster);
     this.#addCluster(cluster);

@@ -5,7 +5,7 @@
 import { maintenanceService } from "@cfs/api";
 import type { AdminService, MaintenanceService, MountTrafficReply, Reason } from "@cfs/api";
 import type { EpochChange } from "@cfs/cluster";
-import { CfsError, LatencyFigures, Periodic } from "@cfs/core";
+import { CfsError, LatencyFigures, Periodic, wallMs } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import { NodeCalls } from "@cfs/drives";
 import type { BlockMeter, NodeCallsParts } from "@cfs/drives";
@@ -62,7 +62,7 @@ export class NodeInsight {
     this.chronicle = new Chronicle({
       ...parts,
       self,
-      nowMs: Date.now,
+      nowMs: () => wallMs(parts.clock),
       keepers: () => this.#keepers.filter((node) => node !== self && isUp(node)),
       call: (node, request) => this.#call(node, maintenanceService.history, request),
       nodes: () => replicas.map?.nodes ?? [],
@@ -71,7 +71,7 @@ export class NodeInsight {
     });
     this.#traffic = new Traffic({
       clock: parts.clock,
-      nowMs: Date.now,
+      nowMs: () => wallMs(parts.clock),
       sums: () => this.#sums(),
       others: () => this.#nodes.filter((node) => node !== self).map((number) => ({ number, isUp: isUp(number) })),
       fetch: async (node, afterMs, rangeMs) => {

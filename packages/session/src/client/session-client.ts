@@ -30,6 +30,7 @@ import type { KeptChange } from "./kept-changes.ts";
 import { isHeld } from "./lanes.ts";
 import type { Lane } from "./lane.ts";
 import type { Lanes } from "./lanes.ts";
+import { HeardTime } from "./heard-time.ts";
 import { LeaseClock } from "./lease-clock.ts";
 import { MountLocks } from "./mount-locks.ts";
 import { isMisrouted } from "./name-requests.ts";
@@ -80,6 +81,7 @@ export class SessionClient extends ClusterFacts implements Remote {
     isLeased: () => this.#leaseClock.isRunning,
   });
   readonly #pings: Periodic;
+  readonly time: HeardTime;
   readonly #leaseClock: LeaseClock;
   /** Other servers can take over. */
   hasOthers = false;
@@ -97,6 +99,7 @@ export class SessionClient extends ClusterFacts implements Remote {
     super(parts.give);
     this.#parts = parts;
     this.#options = options;
+    this.time = new HeardTime(parts.machineClock);
     this.#leaseClock = new LeaseClock(parts.machineClock);
     this.#pings = new Periodic(parts, { intervalMs: pingMs, failure: "asking the server for a sign of life failed" }, () => this.#ping());
     this.listener = parts.listener ?? null;
@@ -243,6 +246,7 @@ export class SessionClient extends ClusterFacts implements Remote {
         return lane.answeredMs === null ? this.#connections?.endLane(lane, servedElsewhere(message.serving)) : undefined;
       case "pong":
         this.#leaseClock.notePong(message.sentMs);
+        this.time.hear(message.time);
         this.followRules(message.rulesVersion);
         return this.#lanes !== null && this.#leaseClock.renew(this.#lanes) ? this.#claims.claim() : undefined;
       default:

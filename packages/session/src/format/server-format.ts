@@ -7,7 +7,7 @@
  * A client of version 12 ignores the fields that version 13 has added at the end of a message.
  */
 import { ByteReader, ByteWriter, CfsError, unreachable } from "@cfs/core";
-import type { GrantedLease, InodeNumber, Recall } from "@cfs/core";
+import type { GrantedLease, InodeNumber, Recall, TimeBounds } from "@cfs/core";
 import { readList } from "@cfs/namespace";
 import type { Placement, QuotaNews } from "@cfs/namespace";
 import { readLease, readLeases, readLockedFile, writeLease, writeLeases, writeLockedFile } from "./lease-format.ts";
@@ -17,6 +17,12 @@ import type { Routes, ShardMap } from "./map-format.ts";
 
 /** The first version whose mounts take `backlog`. */
 export const sessionVersionWithBacklog = 14;
+
+/** The time of the cluster. */
+export interface PongTime extends TimeBounds {
+  /** One of the two bounds. New files must not look much older. */
+  readonly stampMs: number;
+}
 
 export type ServerMessage =
   /** `seq`: the last command of this client that the server has; 0 for a new session. */
@@ -70,7 +76,7 @@ export type ServerMessage =
       readonly shards?: readonly number[];
     }
   /** Rules can rise after the welcome. Older releases neither send nor read them here. */
-  | { readonly type: "pong"; readonly sentMs: number; readonly rulesVersion?: number }
+  | { readonly type: "pong"; readonly sentMs: number; readonly rulesVersion?: number; readonly time?: PongTime }
   /** The server is about to stop, and waits a moment for what the client has. */
   | { readonly type: "leaving" }
   /** A snapshot is about to be made. With `holds` the mount sends no later change before `goOn`. */
@@ -207,7 +213,7 @@ export function decodeServerMessage(head: Uint8Array): ServerMessage {
     case 5:
       return { type: "recall", lease: readLease(reader) };
     case 6:
-      return { type: "pong", sentMs: reader.varint(), ...(reader.remaining > 0 && { rulesVersion: reader.varint() }) };
+      return readPong(reader);
     case 7:
       return readLeased(reader);
     case 8:
@@ -236,9 +242,23 @@ export function decodeServerMessage(head: Uint8Array): ServerMessage {
   }
 }
 
-function writePong(writer: ByteWriter, { sentMs, rulesVersion }: ServerMessage & { type: "pong" }): ByteWriter {
+function writePong(writer: ByteWriter, { sentMs, rulesVersion, time }: ServerMessage & { type: "pong" }): ByteWriter {
   writer.varint(sentMs);
-  return rulesVersion === undefined ? writer : writer.varint(rulesVersion);
+  if (rulesVersion === undefined) return writer;
+  writer.varint(rulesVersion);
+  if (time === undefined) return writer;
+  return writer
+    .varint(time.earliestMs)
+    .varint(time.latestMs - time.earliestMs)
+    .u8(Number(time.stampMs > time.earliestMs));
+}
+
+function readPong(reader: ByteReader): ServerMessage {
+  const pong = { type: "pong", sentMs: reader.varint(), ...(reader.remaining > 0 && { rulesVersion: reader.varint() }) } as const;
+  if (reader.remaining === 0) return pong;
+  const earliestMs = reader.varint();
+  const latestMs = earliestMs + reader.varint();
+  return { ...pong, time: { earliestMs, latestMs, stampMs: reader.u8() === 1 ? latestMs : earliestMs } };
 }
 
 function readQuotaNews(reader: ByteReader): ServerMessage {

@@ -1,9 +1,9 @@
 /** The flow on one connection: what leaves, whether the server reads, and when it heard last. */
-import { assert, CfsError, Periodic } from "@cfs/core";
+import { assert, CfsError, Periodic, wallMs } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import type { Connection } from "@cfs/rpc";
 import { encodeServerMessage } from "../format/server-format.ts";
-import type { ServerMessage } from "../format/server-format.ts";
+import type { PongTime, ServerMessage } from "../format/server-format.ts";
 import { Pongs } from "./pongs.ts";
 import type { OtherServers, ShardLogs } from "./ports.ts";
 import { rulesVersionOf } from "./shard-logs.ts";
@@ -15,6 +15,15 @@ const repliesPerMessage = 4;
 
 type LinkWireParts = Readonly<{ shards: ShardLogs; clock: Clock; logger: Logger; others?: Pick<OtherServers, "byShard"> }>;
 
+/** Files follow clocks that were set back by less, as after a wrong time zone. */
+const setBackMsMax = 86_400_000;
+
+function timeOf(clock: Clock): { time?: PongTime } {
+  const bounds = clock.bounds?.();
+  if (bounds === undefined || bounds.earliestMs < 0) return {};
+  return { time: { ...bounds, stampMs: bounds.latestMs - wallMs(clock) > setBackMsMax ? bounds.latestMs : bounds.earliestMs } };
+}
+
 export class LinkWire {
   readonly #parts: LinkWireParts;
   readonly #connection: Connection;
@@ -22,7 +31,7 @@ export class LinkWire {
   readonly #pongs: Pongs = new Pongs((sentMs) => {
     // A pong renews all leases of the mount, also those of other nodes.
     if (this.#parts.others?.byShard?.isLicensed !== false)
-      this.send({ type: "pong", sentMs, rulesVersion: rulesVersionOf(this.#parts.shards) });
+      this.send({ type: "pong", sentMs, rulesVersion: rulesVersionOf(this.#parts.shards), ...timeOf(this.#parts.clock) });
   });
   readonly #whilePaused: Periodic;
   #heardMs: number;

@@ -3,7 +3,7 @@
  *
  * A suspended session ends when its mount has been away for too long, or when there are too many.
  */
-import { CfsError, formatDuration, Periodic, Serial } from "@cfs/core";
+import { CfsError, earliestMs, formatDuration, latestMs, Periodic, Serial } from "@cfs/core";
 import type { ClientId, Clock, Logger } from "@cfs/core";
 import type { Suspension } from "@cfs/namespace";
 import { sessionVersionMin, sessionVersionWithDarkShards } from "../format/session-format.ts";
@@ -95,7 +95,7 @@ export class Suspensions {
 
   /** A session that is suspended already keeps its record. */
   async suspend(clientId: ClientId, { host, mountpoint }: Pick<Suspension, "host" | "mountpoint">): Promise<void> {
-    const sinceSec = Math.max(0, this.#parts.clock.wallTime().sec);
+    const sinceSec = Math.max(0, Math.floor(latestMs(this.#parts.clock) / 1000));
     await this.#change(clientId, (before) => before ?? { sinceSec, host, mountpoint, takenLocks: [] });
     if (this.#parts.away().length > suspendedMax) this.#expire();
     this.#expiry.start();
@@ -128,7 +128,7 @@ export class Suspensions {
     if (this.#parts.shards.list[0] === null) return "done";
     // A mount may only be waiting for a dark shard, with changes that nobody else has.
     const keepMs = others.map.dark === undefined ? this.#parts.keepMs : Infinity;
-    const nowSec = clock.wallTime().sec;
+    const nowSec = Math.floor(earliestMs(clock) / 1000);
     const all = away().map(({ clientId, hello }) => ({
       clientId,
       hello,

@@ -21,7 +21,7 @@ export class MovableClock {
   }
 
   setAhead(seconds: number): void {
-    writeFileSync(`${this.#path}.new`, `+${seconds}\n`);
+    writeFileSync(`${this.#path}.new`, `${seconds < 0 ? "" : "+"}${seconds}\n`);
     renameSync(`${this.#path}.new`, this.#path);
   }
 }

@@ -96,6 +96,17 @@ test("sets get sparse with their age, and cover the retention time", () => {
   expect(retained(sets, 100 * endMs, 1)).toEqual(sets.slice(-1));
 });
 
+test("a jump of the clocks ends no set, and sets from the future go in their turn", () => {
+  const setOf = (timeMs: number): ConsistentSet => ({ number: timeMs, timeMs, ...sizes, streams: [] });
+  const [before, jumpMs] = [[0, hourMs, 2 * hourMs].map(setOf), 10_000 * hourMs];
+  let sets = before;
+  for (let timeMs = 3 * hourMs; timeMs <= 20 * hourMs; timeMs += 30_000)
+    sets = retained([...sets, setOf(timeMs + jumpMs)], timeMs, options.retentionMs, timeMs + jumpMs);
+  expect(sets.slice(0, 3)).toEqual(before);
+  expect(sets.length).toBeLessThan(400);
+  expect(retained([...sets, setOf(21 * hourMs)], 46 * hourMs, options.retentionMs)).toEqual([setOf(21 * hourMs)]);
+});
+
 test("an object stays during its quarantine, and while a set may use it", () => {
   const sets = [5, 9].map((number) => ({ number, timeMs: 0, ...sizes, streams: [{ id: `s${number}`, partCount: 1, sizeBytes: 1 }] }));
   const isDue = (unit: string, setNumber: number, nowMs = hourMs): boolean =>

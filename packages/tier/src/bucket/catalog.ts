@@ -82,16 +82,20 @@ const gapShare = 1 / 32;
 
 /**
  * The sets that stay: the newest one, and those that were the newest one within the retention time.
- * Of old sets that are close to each other, only the last one stays.
+ * Of old sets that are close to each other, only the last one stays. `nowMs` has surely come, and
+ * `latestMs` is later only while the time is in doubt.
  */
-export function retained(sets: readonly ConsistentSet[], nowMs: number, retentionMs: number): ConsistentSet[] {
+export function retained(sets: readonly ConsistentSet[], nowMs: number, retentionMs: number, latestMs: number = nowMs): ConsistentSet[] {
   return sets.filter(({ timeMs }, at) => {
     const next = sets[at + 1];
     if (next === undefined) return true;
-    const ageMs = Math.max(1, nowMs - next.timeMs);
+    // A time from a clock that was ahead would keep this set, and all garbage since, until then.
+    const successor = next.timeMs > latestMs ? (sets.find((one, index) => index > at && one.timeMs <= latestMs) ?? next) : next;
+    // The sets behind a jump are thinned out among themselves, so that the head stays small.
+    const ageMs = Math.max(1, (timeMs > nowMs ? latestMs : nowMs) - successor.timeMs);
     // Powers of two nest, so a set that stays for a wide slot has stayed for the narrower ones.
     const slotMs = 2 ** Math.floor(Math.log2(ageMs * gapShare));
-    return ageMs <= retentionMs && Math.floor(timeMs / slotMs) !== Math.floor(next.timeMs / slotMs);
+    return Math.max(1, nowMs - successor.timeMs) <= retentionMs && Math.floor(timeMs / slotMs) !== Math.floor(next.timeMs / slotMs);
   });
 }
 

@@ -6,7 +6,7 @@
  * count, so each listed object that is still needed is known to some node.
  */
 import type { TierStatus } from "@cfs/api";
-import { CfsError, inParallel } from "@cfs/core";
+import { CfsError, earliestMs, inParallel, latestMs } from "@cfs/core";
 import { blobKey } from "../bucket/blob.ts";
 import { dueForDeletion, unitOf } from "../bucket/garbage.ts";
 import type { Condemned } from "../bucket/garbage.ts";
@@ -71,7 +71,8 @@ export class Collector {
   /** Takes the deleted objects out of `sizes`. Returns the bytes that wait in quarantine. */
   async #collect(sizes: Map<string, number>, used: Set<string>): Promise<number> {
     const { tier } = this.#node;
-    const { bucket, host, nowMs } = tier;
+    const { bucket, host, clock } = tier;
+    const nowMs = latestMs(clock);
     const { head } = this.#sets;
     const newest = head?.sets.at(-1);
     if (head === null || newest === undefined) return 0;
@@ -79,7 +80,7 @@ export class Collector {
     const listKey = garbageKey(host.clusterId);
     // Without the list each quarantine only begins again.
     const stored = await bucket.getJson<Condemned[]>(listKey).catch(nullIfDamaged);
-    const known = new Map(stored?.map((one) => [one.unit, one]));
+    const known = new Map(stored?.map((one) => [one.unit, { ...one, timeMs: Math.min(one.timeMs, nowMs) }]));
     const units = Map.groupBy(sizes.keys(), unitOf);
     const condemned = [...units.keys()].flatMap((unit) =>
       unit === null || used.has(unit) ? [] : (known.get(unit) ?? { unit, timeMs: nowMs, setNumber: newest.number }),
@@ -89,7 +90,7 @@ export class Collector {
     if (JSON.stringify(condemned) !== JSON.stringify(stored ?? [])) await bucket.putJson(listKey, condemned);
     const keysOf = ({ unit }: Condemned): string[] => units.get(unit) ?? [];
     await inParallel(
-      condemned.filter((one) => known.has(one.unit) && dueForDeletion(one, head, nowMs)),
+      condemned.filter((one) => known.has(one.unit) && dueForDeletion(one, head, earliestMs(clock))),
       4,
       async (one) => {
         for (const key of keysOf(one)) {

@@ -5,7 +5,7 @@
  * At a cut no transaction is open, and all nodes hold their proposals back. So a set has a change
  * only together with all changes that any mount could have seen before it was sent.
  */
-import { CfsError, Serial } from "@cfs/core";
+import { CfsError, earliestMs, latestMs, Serial } from "@cfs/core";
 import { sumOf } from "@cfs/engine";
 import { isSnapshotDue, retained } from "../bucket/catalog.ts";
 import type { ConsistentSet, DrillResult, Head } from "../bucket/catalog.ts";
@@ -151,7 +151,7 @@ export class SetKeeper {
       await node.tier.engine.inspection.whileQuiet(async () => {
         try {
           await node.callsOf.everywhere((calls) => calls.tierHold(true));
-          timeMs = node.tier.nowMs;
+          timeMs = latestMs(node.tier.clock);
           marks = await node.callsOf.everywhere((calls) => calls.tierCut());
         } finally {
           await node.callsOf.everywhere((calls) => calls.tierHold(false));
@@ -167,8 +167,8 @@ export class SetKeeper {
   }
 
   #retained(sets: readonly ConsistentSet[]): ConsistentSet[] {
-    const { nowMs, settings } = this.#node.tier;
-    return retained(sets, nowMs, settings.options.retentionMs);
+    const { clock, settings } = this.#node.tier;
+    return retained(sets, earliestMs(clock), settings.options.retentionMs, latestMs(clock));
   }
 
   async #writeHead(added: readonly ConsistentSet[]): Promise<void> {

@@ -1,0 +1,47 @@
+/** The time of the cluster as people see it: admin calls, notes of the verdict, and metrics. */
+import type { Reason, TimeReply } from "@cfs/api";
+import { stepMsMax } from "@cfs/cluster";
+import type { ClusterTime, ServingCalls } from "@cfs/cluster";
+import { CfsError, formatDuration, shownMoment } from "@cfs/core";
+import { lockJumpMsMax } from "@cfs/engine";
+import type { MetricSet } from "@cfs/metrics";
+import { reason } from "./reasons.ts";
+
+/** `cfs admin time show` has all of them. */
+const wrongClocksShown = 5;
+
+const span = (ms: number): string => formatDuration(Math.round(Math.abs(ms) / 1000));
+
+export function timeCalls(time: Pick<ClusterTime, "report" | "confirm">): Pick<ServingCalls, "timeShow" | "timeConfirm"> {
+  return {
+    timeShow: async () => time.report,
+    async timeConfirm({ nowMs }) {
+      // The clocks may have jumped again since the administrator has looked.
+      if (!(Math.abs(nowMs - time.report.nowMs) <= stepMsMax)) {
+        throw new CfsError("INVALID", `the cluster has ${shownMoment(time.report.nowMs)}, which is not the time that you confirm`, {
+          details: { next: "look again: cfs admin time show" },
+        });
+      }
+      time.confirm();
+      return time.report;
+    },
+  };
+}
+
+/** Notes, because nothing is at risk, and each start after days without power looks like this. */
+export function timeReasons({ nowMs, jumpMs, holdLeftMs, wrongClocks }: TimeReply): Reason[] {
+  const found = wrongClocks.slice(0, wrongClocksShown).map(({ node, aheadMs }) => {
+    const text = `the clock of server ${node} is ${span(aheadMs)} ${aheadMs > 0 ? "ahead" : "behind"}, so the cluster ignores it`;
+    return reason("clock-wrong", text, { subject: node, advice: "set it by NTP" });
+  });
+  if (jumpMs === 0) return found;
+  const what = jumpMs > 0 ? `${span(jumpMs)} ahead, or the cluster was off for so long` : `${span(jumpMs)} back`;
+  const waits = jumpMs > lockJumpMsMax ? "deleting by age and new default locks wait" : "deleting by age waits";
+  const advice = `it goes on in ${span(holdLeftMs)}; if it is not ${shownMoment(nowMs)} now, set the clocks; if it is: cfs admin time confirm`;
+  return [reason("time-jumped", `${waits}, because the clocks have jumped ${what}`, { advice }), ...found];
+}
+
+export function addTimeMetrics(set: MetricSet, time: Pick<ClusterTime, "report">): void {
+  set.gauge("cfs_time_jump_seconds", "The jump of the clocks for which deleting by age waits", () => Math.abs(time.report.jumpMs) / 1000);
+  set.gauge("cfs_time_wrong_clocks", "Servers whose clocks the cluster ignores", () => time.report.wrongClocks.length);
+}
