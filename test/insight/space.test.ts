@@ -30,7 +30,7 @@ test.skipIf(whySkipped("codes and space") !== null)("all views agree on wide dat
 
     expect(await operator.must("admin space")).toMatch(/8\+2 +\w+ +8.03 MiB +10.\d MiB +1.2\d +2 drives[^]*may fail now: 1 drive/);
     expect(await operator.must("admin status")).toMatch(/ok[^]*new data is stored 4\+2, and at rest 8\+2/);
-    expect(await operator.must("info /scratch/large")).toMatch(/copies:2.*: 2.00 MiB stored, 4.00 MiB raw/);
+    expect(await operator.must("info /scratch/large")).toMatch(/copies:2.*: 2.00 MiB stored, 4.0[1-9] MiB raw/);
     expect(await operator.metrics(operator.node(1))).toMatch(/^cfs_code_stored_bytes\{code="8\+2",class="\w*"\} 8418608$/m);
 
     const { url } = JSON.parse(await operator.must("admin dashboard --json")) as { url: string };

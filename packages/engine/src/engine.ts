@@ -183,7 +183,7 @@ export class Engine {
     this.snapshots = new Snapshots({ shards, views, inspection, sessions, clock });
     const { snapshots } = this;
     this.heldSpace = new HeldSpace({ shards, views, snapshots, clock });
-    const trashPurger = new TrashPurger({ shards, views, capacity, trash: () => this.trash, clock, logger });
+    const trashPurger = new TrashPurger({ shards, views, capacity: work.collector, trash: () => this.trash, clock, logger });
     this.trash = new Trash({ shards, views, purger: trashPurger, quotas: () => this.quotas, clock });
     this.keep = new Keep({ shards, views, sharing, snapshots, usage: () => this.overview.usage, clock });
     this.trees = new Trees({ shards, views, snapshots, leases: this.keep.leases, clock });
@@ -230,6 +230,8 @@ export class Engine {
       rates: this.rates,
       unnamed: this.#front.unnamed,
       availableBytes: () => this.capacity.availableBytes,
+      capacity: this.capacity,
+      canEvict: () => (this.tier?.creditBytes() ?? 0) > 0,
       heirOf: (ino, clientId) => this.sharing.heirOf(ino, clientId),
       isHeld: (segment) => this.tier?.needs(segment) === true,
       healerCount: () => this.overview.healerCount,
@@ -274,7 +276,7 @@ export class Engine {
 
       writer,
       mountSegments: pushed,
-      space: new SessionSpace(capacity, { tier: this.#front.tier, cost: this.cost }),
+      space: new SessionSpace(capacity, { tier: this.#front.tier, cost: this.cost, admission: this.#work.admission }),
       tier: () => this.tier,
       serves: (ino) => shards.team.isOwn(shardOf(ino, shards.count)),
 
@@ -284,6 +286,7 @@ export class Engine {
         // The queue would grow without a limit. The packer finds these writes when it starts again.
         if (!this.#own.packer.isStopped) packQueue.addApplied(shards, command, entryIndex);
         defragmenter.applied(command);
+        if (command.type === "write" && command.source.kind === "payload") this.#work.journal.written(command.lengthBytes);
       },
       onLock: (command, clientId) => this.#parts.onLock?.(command, clientId, this),
       endSession: (clientId) => reclaimer.endSession(clientId),

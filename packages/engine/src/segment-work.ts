@@ -5,6 +5,7 @@
 import type { RebuildRequest } from "@cfs/api";
 import { CfsError } from "@cfs/core";
 import type { InodeNumber, Random, SegmentId } from "@cfs/core";
+import type { Capacity } from "@cfs/drives";
 import { drawStamp, shardOf, shardOfSegment } from "@cfs/namespace";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import { NativePacker } from "@cfs/storage";
@@ -27,6 +28,8 @@ import type { ReadPlannerParts } from "./read/read-planner.ts";
 import { Compactor } from "./reclaim/compactor.ts";
 import { Defragmenter } from "./reclaim/defragmenter.ts";
 import type { DefragmenterOptions } from "./reclaim/defragmenter.ts";
+import { GarbageCollector } from "./reclaim/garbage-collector.ts";
+import { JournalWaste } from "./reclaim/journal-waste.ts";
 import { Reclaimer } from "./reclaim/reclaimer.ts";
 import type { ReclaimerParts } from "./reclaim/reclaimer.ts";
 import { ReferenceWalk } from "./reclaim/reference-walk.ts";
@@ -44,6 +47,7 @@ import type { Worker } from "./workers/worker.ts";
 import { PushedSegments } from "./write/pushed-segments.ts";
 import { SegmentWriter } from "./write/segment-writer.ts";
 import type { UnnamedSegments } from "./write/unnamed-segments.ts";
+import { WriteAdmission } from "./write/write-admission.ts";
 
 /** What the node gives. */
 export interface SegmentWorkParts extends DriveTableParts, Pick<ScrubberParts, "onScrubDamage">, Pick<RemoteCheckParts, "verifyAt"> {
@@ -67,6 +71,8 @@ export interface EpochPorts extends Pick<ReclaimerParts, "heirOf" | "isHeld"> {
   readonly rates: Pick<Rates, "inBackground">;
   readonly unnamed: UnnamedSegments;
   readonly availableBytes: () => number;
+  readonly capacity: Capacity;
+  readonly canEvict: () => boolean;
   readonly healerCount: () => number;
   readonly workers: () => Readonly<Record<"packer" | "repairer" | "compactor" | "defragmenter" | "mover", Worker>>;
 }
@@ -87,6 +93,7 @@ export interface WorkView {
   readonly packQueue: Pick<PackQueue, "bytes" | "length">;
   readonly packer: Pick<Packer, "segmentsPacked" | "hurry">;
   readonly compactor: Pick<Compactor, "segmentsCompacted" | "narrow" | "compact">;
+  readonly admission: Pick<WriteAdmission, "delayedMs">;
   readonly reclaimer: Pick<Reclaimer, "segmentsDropped">;
   readonly repairer: Pick<Repairer, "repaired" | "repairedBytes" | "progress">;
   readonly healer: Pick<Healer, "census">;
@@ -111,6 +118,9 @@ export class SegmentWork implements WorkView {
   readonly packQueue: PackQueue;
   readonly packer: Packer;
   readonly compactor: Compactor;
+  readonly journal: JournalWaste;
+  readonly collector: GarbageCollector;
+  readonly admission: WriteAdmission;
   readonly defragmenter: Defragmenter;
   readonly sweeper: Sweeper;
   readonly versionSweeper: VersionSweeper;
@@ -162,7 +172,7 @@ export class SegmentWork implements WorkView {
       store,
       proof: new SegmentProof({ shards, store, walk, clock, logger }),
       onDropped: (id) => this.sweeper.dropped(id),
-      compact: (segments) => workers().compactor.run(() => compactor.compact(segments)),
+      compact: async (segments) => this.collector.takesThin || workers().compactor.run(() => compactor.compact(segments)),
     });
 
     this.allShards = new AllShards({ shards, segments: store, repairer });
@@ -176,19 +186,14 @@ export class SegmentWork implements WorkView {
     const isTroubled = (): boolean => others.isAnyAway || healer.progress !== null;
     const rewriting = { shards, store, reads, writer, goals, compactor, isTroubled, clock };
     this.defragmenter = new Defragmenter({ ...rewriting, worker: () => workers().defragmenter }, options.defragmenter);
+    const journal = (this.journal = new JournalWaste({ ...parts, queue }));
+    this.collector = new GarbageCollector({ ...parts, ...rewriting, walk, journal, writtenBytes: () => figures.bytesWritten });
+    this.admission = new WriteAdmission({ ...parts, collector: this.collector });
     this.deduper = new Deduper({ ...rewriting, packer, figures, logger });
     this.recompressor = new Recompressor({ ...rewriting, packer, rates, walk, deduper: this.deduper, logger });
     const rate = new RateLimit(clock, () => rebuildBytesPerSecond * moveShare);
     const [hasOwnCodes, isStopped] = [() => healer.census.hasOwnCodes || writer.hasOwnCodes, () => workers().mover.isStopped];
-    this.mover = new Mover({
-      ...rewriting,
-      references: walk,
-      rate,
-
-      hasOwnCodes,
-      isStopped,
-      logger,
-    });
+    this.mover = new Mover({ ...rewriting, references: walk, rate, hasOwnCodes, isStopped, logger });
   }
 
   #newStamp(id: SegmentId): string | undefined {
@@ -223,5 +228,6 @@ export class SegmentWork implements WorkView {
   close(): void {
     this.#rate.close();
     this.mover.close();
+    this.collector.close();
   }
 }

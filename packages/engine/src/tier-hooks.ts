@@ -3,6 +3,7 @@ import type { Capacity } from "@cfs/drives";
 import type { Segment } from "@cfs/namespace";
 import type { FileReader, Space } from "@cfs/session/server";
 import type { DataCost } from "./layout/data-cost.ts";
+import type { WriteAdmission } from "./write/write-admission.ts";
 
 export interface TierHooks extends FileReader {
   /** A set that is being uploaded still uses the segment. */
@@ -21,6 +22,7 @@ export type TierAdmission = Pick<TierHooks, "creditBytes" | "windowBytes" | "whe
 interface SpaceOwner {
   readonly tier: TierAdmission;
   readonly cost: DataCost;
+  readonly admission: WriteAdmission;
 }
 
 /** The free space as mounts see it. */
@@ -59,6 +61,14 @@ export class SessionSpace implements Space {
 
   refresh(): Promise<void> {
     return this.#capacity.refresh();
+  }
+
+  pace(bytes: number): Promise<void> | null {
+    return this.#engine.admission.pace(bytes);
+  }
+
+  awaitSpace(bytes: number): Promise<boolean> {
+    return this.#engine.admission.awaitSpace(Math.ceil(bytes * this.#engine.cost.writeFactor));
   }
 
   spend(bytes: number): void {

@@ -8,6 +8,7 @@
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { SetScrub } from "./content/scrub-progress.ts";
+import type { RelistSegments } from "./content/waste-lists.ts";
 import type { ChangeDedupe } from "./dedupe/dedupe-records.ts";
 import type { ChangeFeed } from "./feed/feed-records.ts";
 import type { CompareReplicas } from "./state/comparison.ts";
@@ -424,6 +425,7 @@ export type Command =
   | Publish
   | Relocate
   | DropSegment
+  | RelistSegments
   | SetScrub
   | CompareReplicas
   | DropContent

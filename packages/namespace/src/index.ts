@@ -18,7 +18,10 @@ export { clientCommandTypes, noAttributeChange } from "./commands.ts";
 export { decodeRegion, decodeSegment, encodeSegment } from "./format/content-format.ts";
 export { readList } from "./format/record-codec.ts";
 export { isSourceAt, reservedSource } from "./content/extents.ts";
+export { gradeCount, smallList, wasteListsOf } from "./content/waste-lists.ts";
+export type { RelistSegments, WasteEntry } from "./content/waste-lists.ts";
 export { drawStamp } from "./content/stamps.ts";
+export { storedBytesOf } from "./content/accounting.ts";
 export { fragmentHeaderBytes } from "./content/segments.ts";
 export { firstNameCookie, nameCookie, nameHash, nameHashMax } from "./names/cookie.ts";
 export {
@@ -36,6 +39,7 @@ export {
   rulesWithTenants,
   rulesWithTier,
   rulesWithTraces,
+  rulesWithWasteLists,
   rulesWithRestoreJobs,
   rulesWithShrink,
   rulesWithTrashShrink,
@@ -84,6 +88,7 @@ export {
   listSegments,
   listSessions,
   listTruncations,
+  listWaste,
   listZombies,
 } from "./state/state-scans.ts";
 export { blankInode } from "./state/new-inode.ts";

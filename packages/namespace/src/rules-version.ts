@@ -19,6 +19,9 @@ export const rulesWithBitmaps: number = 4;
 /** The first version in which the session of a silent mount is suspended, and does not end. */
 export const rulesWithSuspension: number = 5;
 
+/** The first version with lists of waste, and in which writers wait for garbage to be freed. */
+export const rulesWithWasteLists: number = 11;
+
 /** The first version in which a shard keeps the progress of its scrub. */
 export const rulesWithScrub: number = 7;
 /** The first version in which link counts are cross-checked. */

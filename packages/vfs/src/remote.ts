@@ -270,6 +270,8 @@ export interface Remote extends Partial<QuotaRemote> {
    */
   promisedBytes(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Promise<number>;
   statistics(): Promise<FileSystemStatistics>;
+  /** Waits a moment for so much free space. False if it is not there, and will not come. */
+  awaitSpace?(needBytes: number): Promise<boolean>;
 }
 
 /**

@@ -114,6 +114,8 @@ function spaceOf(engines: Engines): SessionPorts["space"] {
       return engines.now.space.isVague;
     },
     refresh: () => engines.now.space.refresh(),
+    pace: (bytes) => engines.now.space.pace?.(bytes) ?? null,
+    awaitSpace: async (bytes) => (await engines.now.space.awaitSpace?.(bytes)) ?? false,
     spend: (bytes) => engines.now.space.spend(bytes),
     whenAcknowledgeable: () => engines.whenAcknowledgeable(),
   };

@@ -13,7 +13,7 @@ test("a look ends at its limit, skips holes for free, and can go on where it end
   const layouts = new FileLayouts(bed.engine, systemClock(), 3);
   const at = (offsetBytes: number): Promise<unknown> => layouts.of({ ino, offsetBytes, cut: null, readable });
   expect(await at(0)).toMatchObject({ beginBytes: 0, endBytes: 9 * MiB, segmentCount: 3, bytes: { drivesBytes: 3 * 8192 } });
-  expect(await at(9 * MiB)).toMatchObject({ endBytes: 12 * MiB + 8192, segmentCount: 2, bytes: { fragmentBytes: 3 * 8192 } });
+  expect(await at(9 * MiB)).toMatchObject({ endBytes: 12 * MiB + 8192, segmentCount: 2, bytes: { fragmentBytes: 2 * 6 * 8192 } });
   expect(await at(Number.MAX_SAFE_INTEGER)).toMatchObject({ beginBytes: 12 * MiB, endBytes: 12 * MiB + 8192 });
 });
 

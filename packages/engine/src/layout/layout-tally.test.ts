@@ -24,7 +24,7 @@ function tallied(drives: readonly number[] | null, isInBucket: boolean): unknown
 }
 
 test("data on the drives is judged by them, also when the bucket has it", () => {
-  const bytes = { drivesBytes: 400, uploadedBytes: 400, compressedBytes: 100, fragmentBytes: 200 };
+  const bytes = { drivesBytes: 400, uploadedBytes: 400, compressedBytes: 100, fragmentBytes: 2 * 8192 };
   expect(tallied([0, 1], true)).toMatchObject({ tolerance: { drives: 1 }, bytes });
 });
 

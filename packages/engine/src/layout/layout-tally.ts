@@ -5,6 +5,7 @@
 import type { BytesToMove, FileBytes, FileCode } from "@cfs/api";
 import { codeText } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
+import { fragmentHeaderBytes } from "@cfs/namespace";
 import type { Extent, Segment } from "@cfs/namespace";
 import type { Planner, Tolerance } from "@cfs/storage";
 import type { Goal } from "../classes/goals.ts";
@@ -91,7 +92,7 @@ export class LayoutTally {
       if (segment.places.length === 0) continue;
       const [code, driveClass, { compressedBytes }] = [codeText(segment), planner.classOf(segment) ?? "", sizesOf(use)];
       const { storedBytes = 0, rawBytes = 0 } = rows.get(`${code} ${driveClass}`) ?? {};
-      const fragmentBytes = segment.places.length * Math.ceil(compressedBytes / segment.k);
+      const fragmentBytes = segment.places.length * shareOfFragment(segment, compressedBytes);
       rows.set(`${code} ${driveClass}`, {
         code,
         driveClass,
@@ -135,17 +136,23 @@ export class LayoutTally {
       if (own.drives >= 0 || !isInBucket) tolerance = lowerOf(tolerance ?? own, own);
       sums.compressedBytes += compressedBytes;
       sums.sharedBytes += sharedBytes;
+      const shareBytes = shareOfFragment(use.segment, compressedBytes);
       const drives = places.map(({ drive, container }) => (container === 0 ? null : drive));
       for (const index of drives.filter((drive) => drive !== null)) {
         const load = loads.get(index) ?? { index, fragments: 0, bytes: 0 };
-        loads.set(index, { index, fragments: load.fragments + 1, bytes: load.bytes + Math.ceil(compressedBytes / k) });
-        sums.fragmentBytes += Math.ceil(compressedBytes / k);
+        loads.set(index, { index, fragments: load.fragments + 1, bytes: load.bytes + shareBytes });
+        sums.fragmentBytes += shareBytes;
       }
       if (places.length > 0) layouts.add(`${k}+${m}`);
       if (segments.length < segmentsShown) segments.push({ id, k, m, offsetBytes: use.offsetBytes, lengthBytes, drives, isInBucket });
     }
     return { bytes: sums, tolerance, drives: [...loads.values()], layouts: [...layouts], segmentCount: this.#uses.size, segments };
   }
+}
+
+/** The files of a segment share its headers, its padding and its garbage by their sizes. */
+function shareOfFragment({ fragmentBytes, liveBytes }: Segment, compressedBytes: number): number {
+  return Math.ceil(((fragmentBytes + fragmentHeaderBytes) * compressedBytes) / Math.max(1, liveBytes, compressedBytes));
 }
 
 function sizesOf({ segment, chunks }: Use): { lengthBytes: number; compressedBytes: number; sharedBytes: number } {

@@ -9,6 +9,7 @@ const options = { quietMs: 1_000, holdBytes: 1_000, logBytes: 5_000, ageMs: 30_0
 const load = (nowMs: number, more: Partial<PackLoad> = {}): PackLoad => ({
   nowMs,
   waitingBytes: 100,
+  waitingCount: 1,
   logBytes: 500,
   availableBytes: 1_000_000,
   ...more,
@@ -38,6 +39,18 @@ it.each([
   const { waitingBytes } = load(0, more);
   expect(pace.goesOn(load(0, { waitingBytes: waitingBytes * 0.6 }))).toBe(true);
   expect(pace.goesOn(load(0, { waitingBytes: waitingBytes * 0.4 }))).toBe(false);
+});
+
+it("lets a trickle gather, until larger writes come", () => {
+  const pace = new PackPace({ ...options, holdBytes: 1 << 20 });
+  const waitMs = (nowMs: number, waitingBytes: number): number => {
+    pace.added(nowMs);
+    const ms = pace.waitMs(load(nowMs, { waitingBytes }));
+    pace.begin(load(nowMs + ms, { waitingBytes }));
+    pace.emptied();
+    return ms;
+  };
+  expect([100, 100, 100, 100, 4096, 100].map((bytes, at) => waitMs(at * 60_000, bytes) / 1000)).toEqual([1, 1, 1, 30, 1, 1]);
 });
 
 it("does not let the oldest wait for ever behind those that keep coming", () => {

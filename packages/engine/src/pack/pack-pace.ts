@@ -8,6 +8,9 @@
  * long (living payloads keep its files), or when the oldest item is `ageMs` old; then half of what
  * waits is packed, so that an item waits for twice `ageMs` at most. Waiting costs no safety: the
  * log has it on as many drives as a segment would survive losing. Pure: times and sizes come in.
+ *
+ * A trickle, such as the lines of a log, is quiet most of the time. It waits for `ageMs`, because
+ * each line would become a segment.
  */
 export interface PackPaceOptions {
   readonly quietMs: number;
@@ -24,9 +27,13 @@ export const packPaceDefaults: PackPaceOptions = { quietMs: 1_000, holdBytes: 25
  */
 const roomShare = 1 / 32;
 
+/** Writes are a trickle once so many packings in a row have found short ones, on average. */
+const [trickleCountMin, trickleBytes] = [3, 4096];
+
 export interface PackLoad {
   readonly nowMs: number;
   readonly waitingBytes: number;
+  readonly waitingCount: number;
   /** Length of one copy of the log. */
   readonly logBytes: number;
   /** User data that still fits the drives. */
@@ -40,6 +47,7 @@ export class PackPace {
   #oldestMs: number | null = null;
   /** Packing in spite of writers ends here. */
   #enoughBytes = 0;
+  #trickleCount = 0;
 
   constructor(options: PackPaceOptions = packPaceDefaults) {
     this.#options = options;
@@ -56,13 +64,15 @@ export class PackPace {
   }
 
   /** How long packing can wait as things are now; 0 or less when it begins. */
-  waitMs({ nowMs, waitingBytes, logBytes, availableBytes }: PackLoad): number {
+  waitMs({ nowMs, waitingBytes, waitingCount, logBytes, availableBytes }: PackLoad): number {
     const { quietMs, holdBytes, logBytes: logBytesMax, ageMs } = this.#options;
     if (waitingBytes >= Math.min(holdBytes, availableBytes * roomShare) || logBytes >= logBytesMax) return 0;
-    return Math.min(this.#lastAddedMs + quietMs, (this.#oldestMs ?? nowMs) + ageMs) - nowMs;
+    const isTrickle = this.#trickleCount >= trickleCountMin && waitingBytes < waitingCount * trickleBytes;
+    return Math.min(isTrickle ? Infinity : this.#lastAddedMs + quietMs, (this.#oldestMs ?? nowMs) + ageMs) - nowMs;
   }
 
-  begin({ nowMs, waitingBytes }: PackLoad): void {
+  begin({ nowMs, waitingBytes, waitingCount }: PackLoad): void {
+    this.#trickleCount = waitingBytes < waitingCount * trickleBytes ? this.#trickleCount + 1 : 0;
     this.#enoughBytes = waitingBytes / 2;
     this.#oldestMs = nowMs;
   }

@@ -18,6 +18,7 @@ import { ByteBudget } from "@cfs/storage";
 import type { Shards } from "../shards/shards.ts";
 import { regionPages } from "../walk/pages.ts";
 import type { Worker } from "../workers/worker.ts";
+import { inFileOrder, writeJoined } from "../write/joined-pieces.ts";
 import { segmentLoads, segmentRawBytesMax } from "../write/segment-writer.ts";
 import type { Piece, SegmentWriter } from "../write/segment-writer.ts";
 import { PackPace } from "./pack-pace.ts";
@@ -154,6 +155,7 @@ export class Packer {
     return {
       nowMs: clock.monotonicMs(),
       waitingBytes: queue.bytes,
+      waitingCount: queue.length,
       logBytes: logBytes(),
       availableBytes: availableBytes(),
     };
@@ -203,7 +205,7 @@ export class Packer {
     this.#packing.set(items, shard.id - 1);
     try {
       const { sources, unreadable } = await gather(shard, items);
-      const sorted = sources.toSorted(({ piece: one }, { piece: other }) => one.ino - other.ino || one.offsetBytes - other.offsetBytes);
+      const sorted = sources.toSorted((one, other) => inFileOrder(one.piece, other.piece));
       const loads = [...segmentLoads({ rawBytesMax: writer.rawBytesMax }, sorted, piecesMax, ({ piece }) => piece.lengthBytes)];
       for (let at = 0; at < loads.length && !this.#isClosed; at += inParallel)
         await allEnded(loads.slice(at, at + inParallel).map((load) => this.#segmentTurns.run(1, () => this.#publish(shard, load))));
@@ -219,9 +221,9 @@ export class Packer {
   }
 
   async #publish(shard: Shard, sources: readonly PackSource[]): Promise<void> {
-    const stored = await this.#parts.writer.write(
+    const stored = await writeJoined(
       sources.map(({ piece }) => piece),
-      { isHashed: true },
+      (joined) => this.#parts.writer.write(joined, { isHashed: true }),
     );
     const swaps = sources.flatMap((source, index) => swapsOf(source, stored.extents[index] ?? []));
     await shard.commit({ type: "publish", segment: stored.segment, swaps }, `the state rejected segment ${stored.segment.id}`);

@@ -1,6 +1,7 @@
 /**
  * Copies what is still needed of segments to new ones, so that the old ones can go: of thin
- * segments, which the reclaimer finds, and of those with too few fragments (narrow-segments.ts).
+ * segments, which the reclaimer finds, of those with too few fragments (narrow-segments.ts), and of
+ * those that the collector chooses (garbage-collector.ts).
  *
  * Who needs it: the segment's own table says for each chunk where it was packed from, and most
  * extents still are there. The chunk's count of bytes (ChunkRecord.extentBytes) says whether those
@@ -30,6 +31,7 @@ import type { MovedPiece, Reference } from "./moves.ts";
 import type { ReferenceWalk } from "./reference-walk.ts";
 import { RestingSegments } from "./resting-segments.ts";
 import { SegmentCopy } from "./segment-copy.ts";
+import { isCheaperAs } from "./waste-rules.ts";
 
 /** Of one call: they bound how long the caller waits. */
 const segmentsMax = 8;
@@ -41,6 +43,8 @@ const freeBytesMin = 256 << 20;
 export const freeShareMin = 0.1;
 /** A segment whose copy has failed is tried again after this time. */
 const retryMs = 5_000;
+/** The same for one whose code the drives cannot give now, and for the results of a vain join. */
+const [blockedMs, unjoinableMs] = [60_000, 86_400_000];
 
 export interface CompactorParts {
   readonly shards: Pick<Shards, "ofSegment" | "usage" | "team">;
@@ -109,10 +113,53 @@ export class Compactor {
    * one shard should stand together.
    */
   compact(segments: readonly Segment[]): Promise<number> {
+    return this.#attempt((begun) => this.#compact(segments, begun));
+  }
+
+  /**
+   * As `compact`, but only where the copy is as safe and takes less space. Resolves with those that
+   * were copied.
+   */
+  compactForGain(ids: readonly SegmentId[], isJoin: boolean): Promise<readonly SegmentId[]> {
+    return this.#attempt(async (begun) => {
+      const copy = this.newCopy();
+      const made: SegmentId[] = [];
+      copy.onStored = (id) => void made.push(id);
+      for (const id of ids) if (await this.#addForGain(copy, id, isJoin)) begun.push(id);
+      await copy.flush();
+      this.segmentsCompacted += begun.length;
+      // Data of different settings or tenants has parted again, and would do so for ever.
+      if (isJoin && begun.length > 1 && made.length >= begun.length) for (const id of made) this.#resting.add(id, unjoinableMs);
+      return begun;
+    });
+  }
+
+  async #addForGain(copy: SegmentCopy, id: SegmentId, isJoin: boolean): Promise<boolean> {
+    const { shards, goals, walk } = this.#parts;
+    shards.team.mustLast();
+    const segment = shards.ofSegment(id).state.segment(id);
+    if (segment === null || segment.liveBytes === 0 || segment.places.length === 0 || this.isResting(id) || walk.isWanted(id)) return false;
+    const references = await this.referencesOf(segment);
+    if (references === "later") return false;
+    const chunks = byChunk(references).map((group) => ({ references: group, goal: goals.of(segment, group) }));
+    const pays = chunks.every(({ goal: { target, parityMin } }) => target && target.m >= parityMin && isCheaperAs(segment, target, isJoin));
+    // If it cannot be read, it rests longer than its neighbours, and so does not hold them up.
+    this.#resting.add(id, blockedMs);
+    if (!pays) return false;
+    await copy.add(segment, chunks);
+    this.#resting.add(id);
+    return chunks.length > 0;
+  }
+
+  isResting(id: SegmentId): boolean {
+    return this.#resting.has(id);
+  }
+
+  #attempt<Result>(work: (begun: SegmentId[]) => Promise<Result>): Promise<Result> {
     return this.inTurn(async () => {
       const begun: SegmentId[] = [];
       try {
-        return await this.#compact(segments, begun);
+        return await work(begun);
       } catch (reason) {
         for (const id of begun) this.#resting.add(id, retryMs);
         throw reason;

@@ -58,6 +58,7 @@ export class ReferenceWalk {
   #restUntilMs = 0;
   #isClosed = false;
   walks = 0;
+  pageCount = 0;
 
   constructor(parts: ReferenceWalkParts) {
     this.#parts = parts;
@@ -133,6 +134,7 @@ export class ReferenceWalk {
     for (const state of states) {
       let begunMs = clock.monotonicMs();
       for await (const { items, isLast } of regionPages(state, regionsPerPage)) {
+        this.pageCount++;
         yield items;
         if (!isLast) await pause(clock, Math.ceil(clock.monotonicMs() - begunMs));
         begunMs = clock.monotonicMs();

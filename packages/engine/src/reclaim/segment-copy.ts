@@ -12,6 +12,7 @@ import type { Target } from "@cfs/storage";
 import type { Goal } from "../classes/goals.ts";
 import type { ReadPath } from "../read/read-path.ts";
 import type { Shards } from "../shards/shards.ts";
+import { inFileOrder, writeJoined } from "../write/joined-pieces.ts";
 import { pieceOverheadBytes } from "../write/segment-writer.ts";
 import type { Piece, SegmentWriter } from "../write/segment-writer.ts";
 import { joinReferences, planPieces, swapsOf } from "./moves.ts";
@@ -43,6 +44,8 @@ interface Load {
   /** What the pieces take in their old segments. */
   storedBytes: number;
   references: number;
+  /** Deltas need their order, and fingerprints their borders. */
+  keepsChunks?: boolean;
 }
 
 /** The part of one chunk that is read. */
@@ -62,6 +65,8 @@ const heldBytesMax = 48 << 20;
 export class SegmentCopy {
   readonly #parts: SegmentCopyParts;
   readonly #loads = new Map<string, Load>();
+  /** Hears of each new segment. */
+  onStored: (id: SegmentId) => void = () => undefined;
 
   constructor(parts: SegmentCopyParts) {
     this.#parts = parts;
@@ -130,6 +135,7 @@ export class SegmentCopy {
       load.pieces.push({ piece, bytes: isAll ? bytes : Uint8Array.prototype.slice.call(bytes, begin, begin + piece.lengthBytes) });
       load.sizeBytes += piece.lengthBytes + pieceOverheadBytes;
       load.storedBytes += (piece.lengthBytes * storedBytes) / rawBytes;
+      load.keepsChunks ||= coldOwner !== null || segment.isIndexed === true;
       load.references += piece.references.length;
     }
     if ([...this.#loads.values()].reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) > heldBytesMax) await this.flush();
@@ -146,20 +152,21 @@ export class SegmentCopy {
   /** Writes a segment and lets all references point at it. */
   async #store(key: string): Promise<void> {
     const { writer, shards, onMoved } = this.#parts;
-    const { pieces, coldOwner, target, isResting } = this.#loads.get(key) as Load;
+    const { pieces, coldOwner, target, isResting, keepsChunks } = this.#loads.get(key) as Load;
     this.#loads.delete(key);
     // Nothing can interrupt the packing, and zstd takes seconds on a loaded machine.
     shards.team.mustLast();
     // The usual layout follows the drives, also if one fails during this write.
     const isExact = isResting || target.hasOwnCode === true || target.driveClass !== undefined;
-    const stored = await writer.write(
-      pieces.map(({ piece: { lengthBytes, origin }, bytes }): Piece => ({ views: [bytes], lengthBytes, ...origin })),
-      { isHashed: true, isBackground: true, isCold: coldOwner !== null, ...(isExact && { target }) },
-    );
+    const effort = { isHashed: true, isBackground: true, isCold: coldOwner !== null, ...(isExact && { target }) };
+    if (!keepsChunks) pieces.sort((one, other) => inFileOrder(one.piece.origin, other.piece.origin));
+    const apart = pieces.map(({ piece: { lengthBytes, origin }, bytes }): Piece => ({ views: [bytes], lengthBytes, ...origin }));
+    const stored = await (keepsChunks ? writer.write(apart, effort) : writeJoined(apart, (joined) => writer.write(joined, effort)));
     const swaps = pieces.flatMap(({ piece }, index) => swapsOf(piece, stored.extents[index] ?? []));
     const { id } = stored.segment;
     await shards.ofSegment(id).commit({ type: "publish", segment: stored.segment, swaps }, `the state rejected segment ${id}`);
     for (const { piece } of pieces) onMoved(piece);
+    this.onStored(id);
   }
 }
 

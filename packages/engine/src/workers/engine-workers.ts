@@ -213,11 +213,11 @@ function addSpaceWorkers(add: Add, { team }: Features, work: SegmentWork): Space
       progress: () => ({ doneBytes: defragmenter.bytesMoved, remainingBytes: defragmenter.waitingBytes }),
     }),
     compactor: add("compactor", {
-      task: "compacts and re-encodes segments",
+      task: "compacts, joins and re-encodes segments",
       needsAllShards: false,
       // At most 32 MiB/s are re-encoded, unless the safety of data waits for it.
       intervalMs: 500,
-      step: () => compactor.reencode(),
+      step: () => compactor.reencode().finally(() => work.collector.step()),
       progress: () => ({ doneBytes: compactor.bytesMoved, remainingBytes: healer.census.reencodeBytes }),
       close: () => compactor.close(),
     }),

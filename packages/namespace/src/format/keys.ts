@@ -29,12 +29,14 @@
  *     q|2                  the number of quotas           q|3            the count for owners
  *     y|0, y|1             retention: settings, sums      y|2, y|3 + due8|ino8  locked, waiting files
  *     c                    progress of the scrub          d              comparison of the replicas
+ *     g|255-list1|segment8 a segment on a list of waste   g              cursor of their first pass
  *     b                    salt for segments without a stamp
  *
  * Invariant: one letter per kind of record, never used for another; every char code is 0 to 255.
  */
 import { assert } from "@cfs/core";
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
+import type { WasteEntry } from "../content/waste-lists.ts";
 import type { BackReference, Fingerprint } from "../dedupe/dedupe-records.ts";
 import type { Due } from "../keep/keep-records.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
@@ -85,6 +87,7 @@ export const tierKey: KvKey = "Q";
 export const tierStampsKey: KvKey = "Qs";
 export const trustKey: KvKey = "K";
 export const saltKey: KvKey = "b";
+export const wasteCursorKey: KvKey = "g";
 export const scrubKey: KvKey = "c";
 export const comparisonKey: KvKey = "d";
 /** Reserved for the driver: how far the log is applied, written in the same batch as the records. */
@@ -163,6 +166,15 @@ export function truncationKey(ino: InodeNumber): KvKey {
 
 export function segmentKey(id: SegmentId): KvKey {
   return `S${big8(id)}`;
+}
+
+/** The highest grade comes first. */
+export function wasteKey({ list, id }: WasteEntry): KvKey {
+  return `g${String.fromCharCode(255 - list)}${big8(id)}`;
+}
+
+export function parseWasteKey(key: KvKey): WasteEntry {
+  return { list: 255 - key.charCodeAt(1), id: number8(key, 2) as SegmentId };
 }
 
 export function candidateKey(id: SegmentId): KvKey {

@@ -9,6 +9,7 @@
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
 import { isCandidate, liveBytesOf, storedBytesOf } from "../content/accounting.ts";
+import { relist } from "../content/waste-lists.ts";
 import { lastRegions } from "../content/file-ranges.ts";
 import { mendDedupe } from "../dedupe/mend-dedupe.ts";
 import type { DedupeMend } from "../dedupe/mend-dedupe.ts";
@@ -176,6 +177,7 @@ function mendSegment(content: ContentState, id: SegmentId, refs: readonly ChunkD
   segment.liveBytes = liveBytes;
   // Nothing is concluded from a record that was wrong: who needs it is looked for in all files.
   segment.isShared = true;
+  relist(content, id);
   return content.setCandidate(id, isCandidate(liveBytes, storedBytesOf(segment)));
 }
 

@@ -13,6 +13,7 @@ import { assert } from "@cfs/core";
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import { RegionLists } from "../content/region-lists.ts";
 import type { ShardScrub } from "../content/scrub-progress.ts";
+import type { WasteEntry } from "../content/waste-lists.ts";
 import { DedupeState } from "../dedupe/dedupe-state.ts";
 import { FeedState } from "../feed/feed-state.ts";
 import { corrupt, encodeDirent, encodeInode } from "../format/record-format.ts";
@@ -119,7 +120,7 @@ export class KvState implements State, ContentState {
 
   /** What a scan of one kind of record needs (kv-scan.ts, state-scans.ts). */
   scanParts(
-    kind: "inodes" | "orphans" | "zombies" | "truncations" | "regions" | "segments" | "candidates" | "logRuns" | "sessions",
+    kind: "inodes" | "orphans" | "zombies" | "truncations" | "regions" | "segments" | "candidates" | "waste" | "logRuns" | "sessions",
   ): KindScanParts {
     const cache: Pick<RecordCache<unknown, unknown>, "dirtyBetween" | "emptiness"> = this.#records[kind];
     return {
@@ -319,6 +320,28 @@ export class KvState implements State, ContentState {
 
   setCandidate(id: SegmentId, isCandidate: boolean): void {
     this.#records.candidates.set(id, isCandidate ? true : null);
+  }
+
+  hasWaste(entry: WasteEntry): boolean {
+    return this.#records.waste.get(keys.wasteKey(entry)) !== null;
+  }
+
+  setWaste(entry: WasteEntry, isListed: boolean): void {
+    this.#records.waste.set(keys.wasteKey(entry), isListed ? true : null);
+  }
+
+  /** Rises with each change of a list of waste. */
+  get wasteChangeCount(): number {
+    return this.#records.waste.emptiness.setCount;
+  }
+
+  /** Segments behind this one may be missing from the lists of waste. Null: none is. */
+  wasteCursor(): SegmentId | 0 | null {
+    return this.#records.wasteCursors.get(keys.wasteCursorKey);
+  }
+
+  setWasteCursor(passed: SegmentId | 0 | null): void {
+    this.#records.wasteCursors.set(keys.wasteCursorKey, passed);
   }
 
   scrub(): ShardScrub | null {

@@ -6,6 +6,7 @@
  */
 import { assert } from "@cfs/core";
 import type { ClientId, InodeNumber, SegmentId } from "@cfs/core";
+import type { WasteEntry } from "../content/waste-lists.ts";
 import { decodeRegion, decodeSegment, logRunCodec, truncationCodec } from "../format/content-format.ts";
 import { decodeDirent, decodeOrphan } from "../format/record-format.ts";
 import { decodeSession } from "../format/system-format.ts";
@@ -92,6 +93,13 @@ export async function listTruncations(
 export async function listCandidates(state: KvState, after: SegmentId | 0, limit: number): Promise<SegmentId[]> {
   const entries = await scanKind(state, "candidates", "G", after === 0 ? null : keys.candidateKey(after), limit);
   return entries.map(({ key }) => keys.parseNumberKey(key) as SegmentId);
+}
+
+/** From the list of `after` down to `listMin`. */
+export async function listWaste(state: KvState, after: WasteEntry, listMin: number, limit: number): Promise<WasteEntry[]> {
+  const end = keys.keyAfter(keys.wasteKey({ list: listMin, id: Number.MAX_SAFE_INTEGER as SegmentId }));
+  const entries = await scanMerged(state.scanParts("waste"), keys.keyAfter(keys.wasteKey(after)), end, limit);
+  return entries.map(({ key }) => keys.parseWasteKey(key));
 }
 
 export async function listSegments(state: KvState, after: SegmentId | 0, limit: number): Promise<Segment[]> {

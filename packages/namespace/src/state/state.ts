@@ -7,6 +7,7 @@
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { ShardScrub } from "../content/scrub-progress.ts";
+import type { WasteEntry } from "../content/waste-lists.ts";
 import type { DedupeState } from "../dedupe/dedupe-state.ts";
 import type { FeedState } from "../feed/feed-state.ts";
 import type { Comparison } from "./comparison.ts";
@@ -122,6 +123,9 @@ export interface ContentState {
   setSegment(id: SegmentId, segment: Segment | null): void;
   /** Lists or unlists a segment as dead or thin, for the compactor. */
   setCandidate(id: SegmentId, isCandidate: boolean): void;
+  hasWaste(entry: WasteEntry): boolean;
+  setWaste(entry: WasteEntry, isListed: boolean): void;
+  setWasteCursor(passed: SegmentId | 0 | null): void;
   setScrub(scrub: ShardScrub | null): void;
   setComparison(comparison: Comparison): void;
   logRun(run: number): LogRunUse | null;

@@ -387,6 +387,11 @@ export const commands: Arbitrary<Command> = fc.oneof(
     type: fc.constant("compareReplicas" as const),
     step: fc.oneof(fc.record({ mark: safe }), fc.record({ comparedMs: safe, hasMajority: fc.boolean(), differing: fc.array(safe) })),
   }),
+  fc.record({
+    type: fc.constant("relistSegments" as const),
+    segments: fc.array(segmentIds),
+    passed: fc.oneof(segmentIds, fc.constantFrom("all" as const, null)),
+  }),
   fc.record({ type: fc.constant("dropSegment" as const), segment: segmentIds }),
   fc.record({ type: fc.constant("dropContent" as const), ino: inodeNumbers, regionsMax: safe }),
   fc.record({

@@ -174,8 +174,9 @@ export class Metrics {
 
   #addSegments(): void {
     const { segments } = this.#engine;
-    const { reclaimer, compactor } = this.#engine.work;
+    const { reclaimer, compactor, admission } = this.#engine.work;
     this.#set.counter("cfs_dropped_segments_total", "Deleted segments", () => reclaimer.segmentsDropped);
+    this.#set.counter("cfs_garbage_wait_seconds_total", "Time in which writers waited for compaction", () => admission.delayedMs / 1000);
     this.#set.counter("cfs_compacted_segments_total", "Compacted segments", () => compactor.segmentsCompacted);
     this.#set.counter("cfs_reencoded_segments_total", "Segments re-encoded to full redundancy", () => compactor.narrow.reencoded);
     this.#set.gauge("cfs_reencode_waiting_segments", "Segments that wait to be re-encoded", () => compactor.narrow.waiting);

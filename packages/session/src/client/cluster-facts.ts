@@ -1,9 +1,10 @@
 /** What a client knows of its cluster, as the server says when it welcomes the client. */
 import { assert, blockNamesMax, rulesWithViewHolds } from "@cfs/core";
 import type { BlockNames, InodeNumber } from "@cfs/core";
-import { rulesWithFirstPages, rulesWithStamps, rulesWithTraces, shardOf } from "@cfs/namespace";
+import { rulesWithFirstPages, rulesWithStamps, rulesWithTraces, rulesWithWasteLists, shardOf } from "@cfs/namespace";
 import type { Placement } from "@cfs/namespace";
 import type { VfsWait } from "@cfs/vfs";
+import { decodeNumbersReply } from "../format/reply-format.ts";
 import type { Welcome } from "./connections.ts";
 import { DarkShards } from "./dark-shards.ts";
 import { NameRequests } from "./name-requests.ts";
@@ -17,6 +18,7 @@ export abstract class ClusterFacts extends SessionQueries {
   nodesTakeTraces = false;
   /** All servers answer `fetchBlockNames`. */
   namesBlocks: boolean = false;
+  #awaitsSpace = false;
   /** After a welcome the cluster may have another history, with other files under the same cuts. */
   welcomeCount: number = 0;
   readonly #names: NameRequests = new NameRequests({
@@ -28,6 +30,7 @@ export abstract class ClusterFacts extends SessionQueries {
 
   protected learn({ clusterId, placement, top, map, rulesVersion = 0 }: Welcome): void {
     this.welcomeCount++;
+    this.#awaitsSpace = rulesVersion >= rulesWithWasteLists;
     this.namesBlocks = rulesVersion >= rulesWithStamps;
     this.clusterId = clusterId;
     this.placement = placement;
@@ -45,8 +48,13 @@ export abstract class ClusterFacts extends SessionQueries {
 
   /** Shards get new rules one by one, but only when all servers know them. */
   protected followRules(rulesVersion: number = 0): void {
+    this.#awaitsSpace ||= rulesVersion >= rulesWithWasteLists;
     this.namesBlocks ||= rulesVersion >= rulesWithStamps;
     this.honorsViewHolds ||= rulesVersion >= rulesWithViewHolds;
+  }
+
+  async awaitSpace(needBytes: number): Promise<boolean> {
+    return this.#awaitsSpace && decodeNumbersReply((await this.ask({ kind: "space", needBytes })).body, 1)[0] === 1;
   }
 
   /** It takes no lease and passes all commands, so the changes of the file must be durable. */

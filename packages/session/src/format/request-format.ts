@@ -50,6 +50,8 @@ export type Request =
   | { readonly kind: "path"; readonly ino: InodeNumber; readonly isRestricted?: boolean; readonly only?: string }
   /** The server sets `within` itself: only this tree counts as used. */
   | { readonly kind: "statistics"; readonly within?: InodeNumber }
+  /** Waits a moment for so much free space. The answer is 0 if that is in vain, and else 1. */
+  | { readonly kind: "space"; readonly needBytes: number }
   /** See view-format.ts. */
   | { readonly kind: "view"; readonly cut: number; readonly request: Request }
   | { readonly kind: "snapshots"; readonly ino: InodeNumber; readonly within?: InodeNumber }
@@ -90,6 +92,7 @@ const requestKinds = [
   "sorted",
   "firstPages",
   "blockNames",
+  "space",
 ] as const;
 
 interface RecordFlags {
@@ -165,6 +168,8 @@ export function encodeRequest(writer: ByteWriter, request: Request): void {
     case "snapshots":
       writer.varint(request.ino);
       break;
+    case "space":
+      return void writer.varint(request.needBytes);
     case "statistics":
       break;
     case "grant":
@@ -234,6 +239,8 @@ export function decodeRequest(reader: ByteReader, isInView = false): Request {
     case "path":
     case "snapshots":
       return { kind, ino: reader.varint() as InodeNumber };
+    case "space":
+      return { kind, needBytes: reader.varint() };
     case "statistics":
       return { kind };
     case "grant":

@@ -11,6 +11,7 @@ export function placeOf(request: Request): number {
     case "watch":
     case "credit":
     case "quotas":
+    case "space":
     case "statistics":
       return 0;
     case "lock":

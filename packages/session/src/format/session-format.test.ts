@@ -76,6 +76,7 @@ const liveRequest: fc.Arbitrary<Request> = fc.oneof(
   fc.record({ kind: fc.constant("seek" as const), ino, offsetBytes: count, whence: fc.integer({ min: 0, max: 255 }) }),
   fc.record({ kind: fc.constant("promised" as const), ino, offsetBytes: count, lengthBytes: count }),
   fc.record({ kind: fc.constantFrom("path" as const, "snapshots" as const), ino }),
+  fc.record({ kind: fc.constant("space" as const), needBytes: fc.maxSafeNat() }),
   fc.record({ kind: fc.constant("statistics" as const) }),
   fc.record({ kind: fc.constant("grant" as const), shard: count }),
 );

@@ -32,6 +32,7 @@ export class CommandQueue {
   readonly #parts: CommandQueueParts;
   readonly #clientId: ClientId;
   readonly #events: CommandQueueEvents;
+  readonly #space: WriteSpace;
   readonly #groups: WriteGroups;
   readonly #unapplied = new UnappliedWrites();
   readonly #items: Fifo<Item> = new Fifo();
@@ -44,7 +45,7 @@ export class CommandQueue {
     this.#parts = parts;
     this.#clientId = clientId;
     this.#events = events;
-    const space = new WriteSpace(parts);
+    const space = (this.#space = new WriteSpace(parts));
     this.#groups = new WriteGroups({ writer: parts.writer, space, spanOf: events.spanOf });
     this.#proposals = new Proposals(parts, clientId, space, {
       ...events,
@@ -183,6 +184,9 @@ export class CommandQueue {
         this.#items.shift();
         continue;
       }
+      const admitted = this.#whenAdmitted(item);
+      if (admitted !== null) await admitted;
+      if (this.#isClosed) return;
       const room =
         item.kind === "request"
           ? null
@@ -236,6 +240,16 @@ export class CommandQueue {
         if ("holdsBack" in item) await this.#proposals.allApplied();
       }
     }
+  }
+
+  /** Writes slow down, and then wait, while garbage is being freed. Groups take their own space. */
+  #whenAdmitted(item: Item): Promise<void> | null {
+    const { space } = this.#parts;
+    if (item.kind === "group") return space.pace?.(item.group.bytes) ?? null;
+    if (item.kind === "packed") return space.pace?.(item.writes.reduce((sum, { command }) => sum + command.lengthBytes, 0)) ?? null;
+    if (item.kind !== "command" || item.payload === null || item.command.type !== "write") return null;
+    const writes = [item.command];
+    return space.pace?.(item.payload.length)?.then(() => this.#space.whenTaken(writes) ?? undefined) ?? this.#space.whenTaken(writes);
   }
 
   /** Proposes the first item, with those behind it that can share its transaction. */
@@ -294,6 +308,7 @@ export class CommandQueue {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#groups.close();
+    this.#space.close();
     await this.#working;
     for (const item of this.#items.takeAll()) {
       if (item.kind === "group") {

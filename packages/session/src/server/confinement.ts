@@ -138,6 +138,8 @@ export class Confinement {
         for (const { kind, id } of request.kind === "credit" ? request.wishes : request.accounts)
           if (kind === "directory" && !this.#parts.isRelated(id as InodeNumber)) throw outside(id as InodeNumber);
         return request.kind === "credit" ? request : { ...request, within: this.#parts.root };
+      case "space":
+        return request;
       case "statistics":
         return { ...request, within: this.#parts.root };
       case "lease":

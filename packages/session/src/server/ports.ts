@@ -145,6 +145,10 @@ export interface Space {
   refresh(): Promise<void>;
   /** User data is being written. */
   spend(bytes: number): void;
+  /** Null, or a delay for a write while garbage comes faster than it is freed. */
+  pace?(bytes: number): Promise<void> | null;
+  /** Waits a moment for so much free space. False if it is not there, and will not come. */
+  awaitSpace?(bytes: number): Promise<boolean>;
   /** What one mount may send without an acknowledgement. Default: `availableBytes`. */
   readonly windowBytes?: number;
   /** Null, or what an acknowledgement has to wait for. It never rejects. */

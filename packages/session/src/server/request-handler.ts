@@ -185,6 +185,9 @@ export class RequestHandler {
       case "promised":
         sendNumbers(send, [promisedBytes(this.#stateOf(request.ino), request.ino, request.offsetBytes, request.lengthBytes)]);
         break;
+      case "space":
+        later(this.#awaitSpace(request.needBytes), send);
+        break;
       case "statistics":
         if (space.isVague || this.#isSpread || request.within !== undefined) later(this.#statistics(request), send);
         else sendNumbers(send, this.#statisticsNumbers());
@@ -405,6 +408,10 @@ export class RequestHandler {
     if (!found) return { errno: 0, body: nothing };
     const isGiven = only === undefined ? found.isPublic || isRestricted !== true : found.path === shownName(only);
     return { errno: 0, body: isGiven ? Buffer.from(found.path) : nothing };
+  }
+
+  async #awaitSpace(needBytes: number): Promise<ReplyBody> {
+    return { errno: 0, body: encodeNumbersReply([Number((await this.#parts.space.awaitSpace?.(needBytes)) ?? false)]) };
   }
 
   async #statistics({ within }: Request & { kind: "statistics" }): Promise<ReplyBody> {

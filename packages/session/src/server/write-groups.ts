@@ -42,7 +42,7 @@ export interface PlacedWrites {
 
 export interface WriteGroupsParts {
   readonly writer: SegmentWriter;
-  readonly space: Pick<WriteSpace, "tryTake">;
+  readonly space: Pick<WriteSpace, "tryTake" | "whenTaken">;
   readonly spanOf?: ((firstSeq: number, lastSeq: number) => Span | null) | undefined;
 }
 
@@ -107,6 +107,8 @@ export class WriteGroups {
     const { writes } = group;
     this.#beginToStore(group);
     const stored = group.stored === null ? null : await orError(group.stored);
+    const taken = stored === null ? this.#parts.space.whenTaken(writes.map(({ command }) => command)) : null;
+    if (taken !== null) await taken;
     if (!(stored instanceof CfsError) || writes.length === 1) {
       yield { writes, stored };
       return;
@@ -120,7 +122,10 @@ export class WriteGroups {
   /** Rejected without a trace on the drives when they are full up to the reserve. */
   async #store({ writes }: Pick<WriteGroup, "writes">): Promise<StoredSegment> {
     const { space, writer, spanOf } = this.#parts;
-    if (!space.tryTake(writes.map(({ command }) => command))) throw fullError();
+    const commands = writes.map(({ command }) => command);
+    const taken = space.whenTaken(commands);
+    if (taken !== null) await taken;
+    if (!space.tryTake(commands)) throw fullError();
     const pieces = writes.map(({ command: { ino, offsetBytes }, payload }) => ({
       views: [payload],
       lengthBytes: payload.length,

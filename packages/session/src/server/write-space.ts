@@ -17,11 +17,16 @@ const shortBytes = 64 << 20;
  * much of the reserve for the unreserved parts.
  */
 const overdraftBytesMax = 4 << 20;
+/** About five minutes, in which others have taken all that was freed. */
+const waitsMax = 1_200;
 
 export class WriteSpace {
   readonly #parts: WriteSpaceParts;
   /** Since the drives became full. */
   #overdraftBytes = 0;
+  /** Writes that have taken their space in `whenTaken`. */
+  readonly #taken = new WeakSet<Write>();
+  #isClosed = false;
 
   constructor(parts: WriteSpaceParts) {
     this.#parts = parts;
@@ -33,15 +38,35 @@ export class WriteSpace {
   }
 
   /**
+   * Null if the writes fit. Otherwise it waits while garbage is being freed, and `tryTake` then
+   * gives the verdict.
+   */
+  whenTaken(writes: readonly Write[]): Promise<void> | null {
+    return this.#parts.space.availableBytes > bytesOf(writes) ? null : this.#take(writes);
+  }
+
+  async #take(writes: readonly Write[]): Promise<void> {
+    for (let count = 0; !this.tryTake(writes); count++)
+      if (count === waitsMax || this.#isClosed || (await this.#parts.space.awaitSpace?.(1)) !== true || this.#isClosed) return;
+    for (const write of writes) this.#taken.add(write);
+  }
+
+  /** Nothing waits any longer. */
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  /**
    * Counts the bytes of the writes as used. False, and nothing is counted, when one does not fit.
    */
   tryTake(writes: readonly Write[]): boolean {
     const { space } = this.#parts;
+    if (writes.every((write) => this.#taken.has(write))) return true;
     const overdraftBytes =
       space.availableBytes > 0 ? 0 : writes.reduce((sum, write) => sum + this.#overdraftOf(write), this.#overdraftBytes);
     if (overdraftBytes > overdraftBytesMax) return false;
     this.#overdraftBytes = overdraftBytes;
-    space.spend(writes.reduce((sum, { lengthBytes }) => sum + lengthBytes, 0));
+    space.spend(bytesOf(writes));
     return true;
   }
 
@@ -50,6 +75,10 @@ export class WriteSpace {
     const reservedBytes = promisedBytes(logOf(this.#parts.shards, ino).state, ino, offsetBytes, lengthBytes);
     return reservedBytes === 0 ? Number.POSITIVE_INFINITY : lengthBytes - reservedBytes;
   }
+}
+
+function bytesOf(writes: readonly Write[]): number {
+  return writes.reduce((sum, { lengthBytes }) => sum + lengthBytes, 0);
 }
 
 export function fullError(): CfsError {

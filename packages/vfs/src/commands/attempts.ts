@@ -121,6 +121,7 @@ export class Attempts {
   }
 
   async #waitFor(reason: Reason, operation: Operation, attempt: number, isAhead: boolean): Promise<void> {
+    if (reason instanceof MustWait && reason.isLong) this.#leases.done(operation);
     if (reason instanceof MustWait) return this.#wakeable(reason.until());
     if (reason instanceof NotLeased && !this.#comesAlong(reason, operation, attempt)) return this.#leases.acquire(operation, reason);
     if (operation.pinned.size === 0) while (this.#turn !== null && !isAhead) await this.#turn;

@@ -4,6 +4,7 @@
  *
  * When room seems short, the caller waits until everything sent is durable (then the server's number is fresh, and nothing is
  * counted twice); if that is not enough, the server is asked. Only then the write fails, unless fallocate has set space aside for its range.
+ * Before that it waits, as long as the servers have garbage to free.
  */
 import type { InodeNumber } from "@cfs/core";
 import type { Remote } from "../remote.ts";
@@ -17,9 +18,16 @@ export interface SpaceQuestion {
   isFresh: boolean;
   /** Bytes of the range that were set aside; null before the server was asked. */
   promisedBytes: number | null;
+  /** How often it has waited for garbage to be freed. */
+  waitCount?: number;
   /** For quotas: how many bytes of a range were not allocated. */
   unallocated?: { readonly offsetBytes: number; readonly lengthBytes: number; readonly bytes: number };
 }
+
+/** About five minutes, in which others have taken all that was freed. */
+const waitsMax = 1_200;
+/** Free space is reported in whole blocks. */
+const blockBytes = 4096;
 
 export function newQuestion(): SpaceQuestion {
   return { isFresh: false, promisedBytes: null };
@@ -45,7 +53,10 @@ export class SpaceGate {
   check(needBytes: number, question: SpaceQuestion, range: WrittenRange | null = null): void {
     if (needBytes - (question.promisedBytes ?? 0) <= Math.max(0, this.#durability.spaceLeftBytes)) return;
     if (question.isFresh && this.#durability.isSpaceSettled) {
-      if (range === null || question.promisedBytes !== null) throw quickError("NO_SPACE", `no free space for ${needBytes} bytes`);
+      if (range === null || question.promisedBytes !== null) {
+        if ((question.waitCount ?? 0) >= waitsMax) throw quickError("NO_SPACE", `no free space for ${needBytes} bytes`);
+        throw new MustWait(() => this.#awaitSpace(needBytes - (question.promisedBytes ?? 0), question), true);
+      }
       throw new MustWait(async () => {
         question.promisedBytes = await this.#remote.promisedBytes(range.ino, range.offsetBytes, range.lengthBytes);
       });
@@ -54,6 +65,15 @@ export class SpaceGate {
       await this.#refresh(needBytes);
       question.isFresh = true;
     });
+  }
+
+  async #awaitSpace(needBytes: number, question: SpaceQuestion): Promise<void> {
+    const wantedBytes = Math.min(Number.MAX_SAFE_INTEGER, Math.ceil(needBytes / blockBytes) * blockBytes);
+    do {
+      const mayCome = (await this.#remote.awaitSpace?.(wantedBytes)) ?? false;
+      question.waitCount = mayCome ? (question.waitCount ?? 0) + 1 : waitsMax;
+      if (mayCome) await this.#refresh(needBytes);
+    } while (question.waitCount < waitsMax && needBytes > this.#durability.spaceLeftBytes);
   }
 
   async #refresh(needBytes: number): Promise<void> {
