@@ -15,8 +15,8 @@
 {{- /* The pods of 0.3.0 have 120 s, and then stop even if the cluster needs them. */}}
 {{- if and .Release.IsUpgrade (gt $graceSeconds 120) }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-{{- if and (le (int .spec.template.spec.terminationGracePeriodSeconds) 120) (lt (int (.status).readyReplicas) (int .spec.replicas)) }}
-{{- fail "a server is not ready, and this upgrade would stop another one; bring it back first, or accept an outage: --set servers.terminationGracePeriodSeconds=120" }}
+{{- if and (le (int .spec.template.spec.terminationGracePeriodSeconds) 120) (.status).readyReplicas (lt (int (.status).readyReplicas) (int .spec.replicas)) }}
+{{- fail "a server is not ready, and this upgrade would stop another one; bring it back first, or accept an outage with --set servers.terminationGracePeriodSeconds=120, and set that to null afterwards" }}
 {{- end }}
 {{- end }}
 {{- end }}
