@@ -21,7 +21,7 @@ export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin
     browseDirectory browseVersions browseTrash restorePlan restoreStart restoreList restoreStop
   `),
   admin: words(`
-    shutdown nodeRemove encryptionRotate encryptionConvert clientEvict tenantCreate tenantRemove keyCreate keyRevoke
+    shutdown safetySet nodeRemove encryptionRotate encryptionConvert clientEvict tenantCreate tenantRemove keyCreate keyRevoke
     retentionSet retentionHold retentionRelease retentionRemove cacheRemove treeDiscard snapshotDelete snapshotRestoreSettings scheduleRemove
     feedRead feedShow feedSet webhookAdd webhookRemove tierSet tierRemove timeConfirm
     siteToken siteAdd siteSet sitePromote siteRotate siteRemove siteResolve

@@ -4,7 +4,7 @@
  *
  * Invariant: the rows of a table add up to its total. So an estimate is never a row.
  */
-import { formatBytes, percent } from "@cfs/core/format";
+import { formatBytes } from "@cfs/core/format";
 import type { FileData, SpacePart, SpaceReply, SpaceSample } from "./generated/messages.ts";
 
 export interface SpaceRow {
@@ -13,9 +13,7 @@ export interface SpaceRow {
   readonly meaning: string;
 }
 
-type RawSpace = Readonly<Record<"rawTotalBytes" | "reserveBytes" | "preparedBytes" | "freeBytes", number>>;
-
-/** Of the file systems below the drives, whoever has filled them. */
+/** Of file data, as `df` counts it. */
 export interface Fullness {
   readonly takenBytes: number;
   readonly totalBytes: number;
@@ -34,17 +32,15 @@ function sumOf(parts: readonly SpacePart[], names: readonly SpacePart["name"][])
   return parts.reduce((sum, { name, bytes }) => sum + (names.includes(name) ? bytes : 0), 0);
 }
 
-/** From `details.space` of the status, or from the reply of `Space`. */
-export function fullnessOf(space: RawSpace | SpaceReply): Fullness {
-  const [totalBytes, emptyBytes] =
-    "parts" in space
-      ? [space.totalBytes, sumOf(space.parts, ["reserve", "free"])]
-      : [space.rawTotalBytes, space.reserveBytes + space.preparedBytes + space.freeBytes];
-  return { takenBytes: totalBytes - emptyBytes, totalBytes };
+/** From the status, or from the reply of `Space`. */
+export function fullnessOf(space: Omit<SpaceSample, "timeMs"> | SpaceReply): Fullness {
+  const { usedBytes = 0, availableBytes = 0 } = ("samples" in space ? space.samples.at(-1) : space) ?? {};
+  return { takenBytes: usedBytes, totalBytes: usedBytes + availableBytes };
 }
 
+/** `df` rounds up. */
 export function fullText({ takenBytes, totalBytes }: Fullness): string {
-  return `${percent(takenBytes, totalBytes)} full`;
+  return `${totalBytes === 0 ? 100 : Math.ceil((100 * takenBytes) / totalBytes)} % full`;
 }
 
 /** Their sum is measured. How it divides among them is only a guess. */

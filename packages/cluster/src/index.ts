@@ -10,6 +10,7 @@ export { ClusterNodes } from "./maintenance/cluster-nodes.ts";
 export type { DrainDetails } from "./maintenance/cluster-nodes.ts";
 export type { Finding } from "./half-dead/exclusions.ts";
 export { checkMaintenance, maintenanceCalls, type MaintenanceParts } from "./maintenance/maintenance-calls.ts";
+export { SpreadingKeeper } from "./maintenance/spreading-keeper.ts";
 export { keepMaintenance } from "./maintenance/maintenance-keeper.ts";
 export { CopyNeed } from "./maintenance/copy-need.ts";
 export { NodeReports } from "./maintenance/node-reports.ts";

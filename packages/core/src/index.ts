@@ -133,8 +133,8 @@ export { parseSettings, patchedSettings, policyNames, settingNamed, settingsOf, 
 export { withLiteralBackslashes } from "./settings.ts";
 export type { Settings, SettingsPatch } from "./settings.ts";
 export type { TreeListing, TreeRow } from "./tree-listing.ts";
-export { codeText, compareDriveClasses, parseDriveClass, placementType, redundancyType } from "./storage-settings.ts";
-export type { Code, Placement, Redundancy, StorageSetting } from "./storage-settings.ts";
+export { codeText, compareDriveClasses, parseDriveClass, placementType, redundancyType, safetyLimits } from "./storage-settings.ts";
+export type { Code, Placement, Redundancy, SafetyLimit, StorageSetting } from "./storage-settings.ts";
 export { blockNameBytes, blockNamesMax, namedBlockBytes } from "./block-names.ts";
 export type { BlockName, BlockNames } from "./block-names.ts";
 export { rulesWithViewHolds, viewHoldMarginMs, viewHoldMs } from "./view-holds.ts";

@@ -69,3 +69,10 @@ export const placementType: SettingType<Placement> = {
   },
   format: ({ driveClass, old }) => (old === undefined ? driveClass : `${driveClass},${age.format(old.afterSec)}:${old.driveClass}`),
 };
+
+/**
+ * The most that the usual layout and `auto` are to survive, the lowest first. Without a limit they
+ * survive what the number of drives allows. The positions are on disk.
+ */
+export const safetyLimits = ["one-loss", "two-drives", "two-servers", "two-domains"] as const;
+export type SafetyLimit = (typeof safetyLimits)[number];

@@ -27,6 +27,8 @@ export { Tickets } from "./service/tickets.ts";
 export { Capacity, computeCapacity, logFileBytes, reserveOf } from "./space/capacity.ts";
 export type { CapacityReport, DriveRoom } from "./space/capacity.ts";
 export { measureDrives } from "./space/measure-drives.ts";
+export { limitAfterGrowth, rivalOf, safetyChoices } from "./space/safety-choices.ts";
+export type { SafetyChoice } from "./space/safety-choices.ts";
 export { bytesInCode, rawCostOf, restingSpace, targetsOver } from "./space/resting-space.ts";
 export type { FreeDrive } from "./space/resting-space.ts";
 export { explainSpace } from "./space/space.ts";

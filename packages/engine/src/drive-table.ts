@@ -9,12 +9,12 @@
 import { CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { computeCapacity, OtherNodes, payloadPool } from "@cfs/drives";
-import type { CapacityReport, DriveRoom, OwnDrives } from "@cfs/drives";
+import type { DriveRoom, FreeDrive, OwnDrives } from "@cfs/drives";
 import type { DriveRecord, NodeRecord } from "@cfs/namespace";
 import { crc32c } from "@cfs/native";
 import type { Connection } from "@cfs/rpc";
 import { LocalDrive, nativeCodec, SegmentStore } from "@cfs/storage";
-import type { Io } from "@cfs/storage";
+import type { Io, TableDrive } from "@cfs/storage";
 import { failureDomains, hostsInRacks } from "./failure-domains.ts";
 import type { Replicas } from "./shards/replicas.ts";
 
@@ -44,10 +44,6 @@ export interface DriveTableOptions {
 
 /** Some file systems change their size a little all the time: weights go in steps of 9 %. */
 const weightStepsPerDoubling = 8;
-/** A drive is nearly full when no more than this share is free, beside its reserve. */
-const tightShare = 0.08;
-/** Of the reserve. At half of it, a drive loses its journal. */
-const spentShare = 0.6;
 
 /** An idle node asks about so many others in a second, but each one at least every 16 s. */
 const askedPerSecond = 16;
@@ -63,8 +59,6 @@ export class DriveTable {
 
   /** By id. */
   readonly #own = new Map<string, LocalDrive>();
-  /** By index: the last measurement. */
-  readonly #spaces = new Map<number, CapacityReport["drives"][number]>();
   readonly segments: SegmentStore;
   readonly others: OtherNodes;
   /** Ids of the drives that their nodes report as suspect. */
@@ -80,7 +74,9 @@ export class DriveTable {
     this.#term = term;
 
     this.segments = new SegmentStore({ pool: io.pool, codec: nativeCodec, clock: parts.clock, logger, clusterId });
-    this.segments.onSpent = (drive, bytes) => this.#spend(drive, bytes);
+    this.segments.onSpent = (drive, bytes) => {
+      if (this.segments.rooms.spend(drive, bytes)) this.plan();
+    };
     const { release } = payloadPool(io.pool);
     this.others = new OtherNodes(
       {
@@ -120,28 +116,21 @@ export class DriveTable {
     );
   }
 
-  /**
-   * Between two measurements a drive could lose its whole reserve, so what it gets is taken off.
-   */
-  #spend(index: number, bytes: number): void {
-    const space = this.#spaces.get(index);
-    if (space === undefined) return;
-    const was = this.#fullnessOf(index);
-    this.#spaces.set(index, { ...space, freeBytes: space.freeBytes - bytes });
-    const { isTight, isFull, isSpent } = this.#fullnessOf(index);
-    if (was.isTight !== isTight || was.isFull !== isFull || was.isSpent !== isSpent) this.plan();
+  #weightOf(index: number): number | undefined {
+    const room = this.segments.rooms.measured.get(index);
+    return room && 2 ** (Math.round(Math.log2(room.sizeBytes + room.reserveBytes) * weightStepsPerDoubling) / weightStepsPerDoubling);
   }
 
-  #fullnessOf(index: number): { readonly isTight: boolean; readonly isFull: boolean; readonly isSpent: boolean } {
-    const { freeBytes = Infinity, reserveBytes = 0, totalBytes = 0 } = this.#spaces.get(index) ?? {};
-    const isTight = freeBytes <= reserveBytes + totalBytes * tightShare;
-    return { isTight, isFull: this.isFull(index), isSpent: freeBytes <= reserveBytes * spentShare };
+  /** The drives as if they had no data; null while the size of one is unknown. */
+  get emptyDrives(): readonly (TableDrive & FreeDrive)[] | null {
+    const { table, rooms } = this.segments;
+    const drives = table.map((drive) => ({ ...drive, bytes: rooms.measured.get(drive.index)?.sizeBytes ?? -1 }));
+    return drives.every(({ bytes }) => bytes >= 0) ? drives : null;
   }
 
   /** Only its reserve is free. */
   isFull(index: number): boolean {
-    const space = this.#spaces.get(index);
-    return space !== undefined && space.freeBytes <= space.reserveBytes;
+    return this.segments.rooms.fullnessOf(index).isFull;
   }
 
   /**
@@ -181,15 +170,19 @@ export class DriveTable {
     const [domains, hosts] = [failureDomains(nodes), hostsInRacks(nodes)];
     const givenUp = new Set(this.others.list.filter(({ isGivenUp }) => isGivenUp).map(({ node }) => node));
     const present = this.records.filter(({ state }) => state !== "removed");
+    const spreading = this.#parts.replicas.map?.spreading;
     this.segments.setTable(
       present.map(({ index, id, node, state, driveClass }) => ({
         index,
         node,
         host: hosts.get(node),
         domain: domains.get(node),
-        weight: 2 ** (Math.round(Math.log2(this.#spaces.get(index)?.totalBytes ?? 1) * weightStepsPerDoubling) / weightStepsPerDoubling),
+        weight: this.#weightOf(index),
         driveClass,
-        ...this.#fullnessOf(index),
+        safetyLimit: spreading?.safetyLimit ?? undefined,
+        isLimitChosen: spreading?.isChosen || undefined,
+        ...this.segments.rooms.fullnessOf(index),
+        isFull: this.isFull(index),
         isAvoided: this.isFull(index) || this.suspects.has(id) || nodes[node - 1]?.maintenanceUntilSec !== undefined,
         isLeaving: state === "draining" || nodes[node - 1]?.state === "draining",
         isExpected: !givenUp.has(node),
@@ -205,11 +198,17 @@ export class DriveTable {
     const { self: node } = this.#parts.replicas;
     const measured = [...own.map(({ driveId, ...room }) => ({ drive: this.#own.get(driveId)?.index ?? -1, node, ...room })), ...remote];
     const byDrive = new Map(measured.map((room) => [room.drive, room]));
-    const rooms = this.segments.table.flatMap(({ index, host, domain, isLeaving }) => {
+    const { table } = this.segments;
+    const rooms = table.flatMap(({ index, host, domain, isLeaving, safetyLimit }) => {
       const room = byDrive.get(index);
-      return room === undefined ? [] : [{ ...room, host, domain, isLeaving }];
+      return room === undefined ? [] : [{ ...room, host, domain, isLeaving, safetyLimit, memberCount: table.length }];
     });
-    for (const space of computeCapacity(rooms).drives) this.#spaces.set(space.drive, space);
+    const report = computeCapacity(rooms);
+    const sizes = report.drives.map(
+      ({ drive, totalBytes, freeBytes, reserveBytes }) =>
+        [drive, { sizeBytes: totalBytes - reserveBytes, freeBytes: freeBytes - reserveBytes, reserveBytes }] as const,
+    );
+    this.segments.rooms.note(new Map(sizes), { ...report, isAnyLost: rooms.length < table.length });
     this.plan();
     return rooms;
   }

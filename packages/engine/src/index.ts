@@ -23,7 +23,6 @@ export { DriveFill, writeThroughShare } from "./layout/drive-fill.ts";
 export { FileLayouts } from "./layout/file-layouts.ts";
 export type { FileLayout } from "./layout/file-layouts.ts";
 export { lowerOf } from "./layout/layout-tally.ts";
-export { toleranceOfNew } from "./layout/storage-outlook.ts";
 export { pathEntriesMax, PathSearch } from "./path-search.ts";
 export type { FoundPath } from "./path-search.ts";
 export { ReadPath } from "./read/read-path.ts";

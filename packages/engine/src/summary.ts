@@ -59,6 +59,7 @@ export interface Summary {
   readonly counts: Counts;
   readonly census: CensusResult;
   readonly isCurrent: boolean;
+  /** A coordinator of 0.3.0 moves no shards meanwhile. */
   readonly isBalancing: boolean;
   readonly hasSpace: boolean;
   readonly healing: Progress | null;

@@ -26,7 +26,17 @@ import { makeNode } from "./operations/make-node.ts";
 import { mend } from "./operations/mend.ts";
 import { handOver, reap } from "./operations/remove-node.ts";
 import { rename } from "./operations/rename.ts";
-import { closeSession, format, openSession, raiseRules, recordHolders, setDrive, setNode, setSuspension } from "./operations/system.ts";
+import {
+  closeSession,
+  format,
+  openSession,
+  raiseRules,
+  recordHolders,
+  setDrive,
+  setNode,
+  setSpreading,
+  setSuspension,
+} from "./operations/system.ts";
 import { intendTruncate } from "./operations/truncate.ts";
 import { writeSegment } from "./operations/write-segment.ts";
 import { write } from "./operations/write.ts";
@@ -104,6 +114,8 @@ function applyServerCommand(state: State, command: Exclude<Command, ClientComman
       return intendTruncate(state, command);
     case "setDrive":
       return setDrive(state, command);
+    case "setSpreading":
+      return setSpreading(state, command);
     case "recordHolders":
       return recordHolders(state, command);
     case "raiseRules":

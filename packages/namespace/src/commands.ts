@@ -16,7 +16,7 @@ import type { ChangeKeep } from "./keep/keep-records.ts";
 import type { Mend } from "./operations/mend.ts";
 import type { ChangeQuotas } from "./quotas/quota-records.ts";
 import type { ChangeSnapshots } from "./snapshots/snapshot-records.ts";
-import type { ChunkShape, DriveRecord, ExtentSource, FileKind, FragmentPlace, NodeRecord, Suspension } from "./state/records.ts";
+import type { ChunkShape, DriveRecord, ExtentSource, FileKind, FragmentPlace, NodeRecord, Suspension, Spreading } from "./state/records.ts";
 import type { ChangeTier } from "./tier/change-tier.ts";
 import type { Crossing, TransactionId } from "./transaction/transactions.ts";
 import type { ChangeTrash, TrashId } from "./trash/trash-records.ts";
@@ -332,6 +332,11 @@ export interface SetDrive {
   readonly drive: DriveRecord;
 }
 
+export interface SetSpreading {
+  readonly type: "setSpreading";
+  readonly spreading: Spreading;
+}
+
 /** Sets `Superblock.areHoldersRecorded`. */
 export interface RecordHolders {
   readonly type: "recordHolders";
@@ -441,6 +446,7 @@ export type Command =
   | ChangeDedupe
   | ChangeQuotas
   | RaiseRules
+  | SetSpreading
   | RecordHolders
   | ChangeTrust
   | Format

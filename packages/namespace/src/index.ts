@@ -33,6 +33,7 @@ export {
   rulesWithLineage,
   rulesWithRemoteVerify,
   rulesWithScrub,
+  rulesWithSpreading,
   rulesWithStamps,
   rulesWithSuspension,
   rulesWithRoles,

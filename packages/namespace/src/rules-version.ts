@@ -71,6 +71,8 @@ export const rulesWithBundles: number = 8;
 export const rulesWithFirstPages: number = 8;
 /** The first version with classes of drives, and with codes that directories choose. */
 export const rulesWithClasses: number = 8;
+/** The first version whose superblock says how data is spread. */
+export const rulesWithSpreading: number = 11;
 /** The first version in which each shard fails over by itself. */
 export const rulesWithTenures: number = 8;
 /** The first version in which all servers answer checkups, and exclude half-dead ones. */

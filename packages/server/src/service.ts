@@ -5,7 +5,16 @@
 import { maintenanceService } from "@cfs/api";
 import { FileScan } from "@cfs/catalog";
 import type { Beat, Finding, ReplicaOverview, Served, ServingCalls } from "@cfs/cluster";
-import { ClusterDrives, ClusterNodes, CopyNeed, keepMaintenance, maintenanceCalls, NodeBook, NodeReports } from "@cfs/cluster";
+import {
+  ClusterDrives,
+  ClusterNodes,
+  CopyNeed,
+  keepMaintenance,
+  maintenanceCalls,
+  NodeBook,
+  NodeReports,
+  SpreadingKeeper,
+} from "@cfs/cluster";
 import { CfsError, ownVersion, Serial, stopStep } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import type { NodeCallsParts, OwnDrives } from "@cfs/drives";
@@ -120,7 +129,7 @@ export async function openService(
       admin,
       metrics,
       get isBusy() {
-        return parts.hasCalls() || engine.overview.summaries.some(({ isBalancing }) => isBalancing);
+        return parts.hasCalls();
       },
       close: () => rest.disposeAsync(),
     };
@@ -135,6 +144,7 @@ export async function openService(
   const turns = new Serial();
   const drives = new ClusterDrives({ ...parts, engine, self, driveSet: upkeep.driveSet, reports, calls: nodeCalls, book, turns });
   atStop("work on drives", () => drives.close());
+  const spreading = stack.adopt(new SpreadingKeeper({ ...parts, engine }), (open) => open.close());
   stack.adopt(keepMaintenance({ ...parts, book }), (looks) => looks.close());
   const nodes = new ClusterNodes({ ...parts, engine, keeper, reports, book, turns, revoke: (id) => revoke(parts.trust(), id) });
   const status = new NodeStatus(
@@ -145,7 +155,7 @@ export async function openService(
   atStop("the watch over the load", () => insight.close());
   const webhooks = new Webhooks({ engine, notices: parts.sites.notices, clock, logger });
   atStop("webhooks", () => webhooks.close());
-  const cluster = { webhooks, drives, nodes, book, reports, keeper, nodeCalls, turns };
+  const cluster = { webhooks, drives, nodes, book, reports, keeper, nodeCalls, turns, spreading };
   const calls = openCalls(stack, { ...parts, ...cluster, insight, layouts, engine, tier, status, waits });
   return built({ status, calls }, new Metrics(engine, { webhooks, drives, status, sites: parts.sites, time: parts.time }));
 }

@@ -33,7 +33,7 @@ export class TierContext {
     this.clock = host.clock;
     this.logger = host.logger;
     this.bucket = bucket;
-    this.fill = new DriveFill(host.engine.capacity, host.engine.segments);
+    this.fill = new DriveFill(host.engine.capacity);
     this.settings = settings;
     this.ownership = new Ownership(this);
     const { team } = host.engine.shards;

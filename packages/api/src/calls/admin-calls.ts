@@ -111,6 +111,7 @@ export const adminCalls: AdminCalls = {
     audit: "remove drive",
     event: ({ driveId, force }) => `begun to remove the drive ${driveId}${forced(force)}`,
   },
+  safetySet: { role: "admin", isRepeatable: true, audit: "set safety", event: ({ name }) => `set the safety of file data to ${name}` },
   driveSet: {
     role: "operator",
     isRepeatable: true,

@@ -3,6 +3,7 @@
  * the command follows with a progress bar until everything that lay on the drive is elsewhere.
  */
 import { resolve } from "node:path";
+import { usedText } from "@cfs/api";
 import type { Drive, StatusReply } from "@cfs/api";
 import { CfsError, formatCount, parseDriveClass, shownText } from "@cfs/core";
 import type { Command } from "commander";
@@ -11,6 +12,7 @@ import { runJob } from "../admin/run-job.ts";
 import { insistOnRepeatable } from "../admin/insist.ts";
 import { detailsOf, driveWord, printDrives, shortId } from "../admin/server-status.ts";
 import { flag, numberBetween, parseHexId, parsePath } from "../input/parse.ts";
+import { classesNear } from "../input/plan-values.ts";
 import { followWork } from "../output/follow-work.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
@@ -50,8 +52,12 @@ interface RemoveFlags extends WaitFlags {
 
 export async function runDriveAdd(path: string, { server, node = 0 }: AddFlags, ui: Ui): Promise<void> {
   const drive = driveIn(await runJob(server, ui, (admin) => admin.driveAdd({ node, path: resolve(path) })), "drive add");
-  ui.result({ drive }, () => {
+  const status = await runJob(server, ui, (admin) => admin.status());
+  const conflict = status.verdict?.reasons.find(({ code }) => code === "safety-or-space" || code === "space-unmatched") ?? null;
+  ui.result({ drive, availableBytes: status.availableBytes, conflict }, () => {
     ui.print(`drive ${shortId(drive.driveId)} (${drive.path}) is ${driveWord(drive.state)}; new data goes there from now on`);
+    ui.print(`file data: ${usedText(status)}`);
+    if (conflict !== null) ui.print(`${conflict.text}; ${conflict.advice}`);
   });
 }
 
@@ -161,6 +167,8 @@ function setCommand(ui: Ui): Command {
     .action(async (words: string[], flags: ServerFlags & { readonly class: string }) => {
       const request = { drives: words.map((word) => parseHexId(word)), driveClass: flags.class };
       const { drives } = await withAdmin(flags.server, ui, (admin) => admin.driveSet(request));
+      const meant = classesNear(request.driveClass);
+      if (meant.length > 0) ui.note(`${request.driveClass} is now a class of your own; did you mean ${meant.join(" or ")}?`);
       ui.result({ drives }, () => printDrives(drives, ui));
     });
 }

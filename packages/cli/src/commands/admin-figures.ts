@@ -20,14 +20,14 @@ function printSpace(space: SpaceReply, ui: Ui): void {
     ["part", right("size"), right("share"), ""],
     [
       ...driveRows(space).map(({ name, bytes, meaning }) => [name, formatBytes(bytes), percent(bytes, totalBytes), meaning]),
-      ["total", formatBytes(totalBytes), "", `the file systems below the drives, ${fullText(fullnessOf(space))}`],
+      ["total", formatBytes(totalBytes), "", "the file systems below the drives"],
       ...(bucketBytes + bucketOnlyBytes === 0 ? [] : [["bucket", formatBytes(bucketBytes), "", inBucket]]),
     ],
   );
   const { usedBytes = 0, availableBytes = 0 } = samples.at(-1) ?? {};
   ui.print();
   if (storage !== null) printStorage(storage, ui);
-  ui.print(`file data: ${usedText({ usedBytes, availableBytes })}; ${trend.text}`);
+  ui.print(`file data: ${usedText({ usedBytes, availableBytes })}; ${trend.text}; ${fullText(fullnessOf(space))}`);
   for (const { name, bytes } of usedRows(space)) ui.print(`  ${formatBytes(bytes)} ${name}`);
   if (fileData !== null) ui.printLines(heldTexts(fileData));
   if (storage !== null && storage.writableBytes < availableBytes)

@@ -48,6 +48,9 @@ function printPlan(plan: ClusterPlan, ui: Ui): void {
       ["may fail", `${plan.mayFail.text}; this counts journal, state, votes and new data (${plan.newCode})`],
     ],
   );
+  if (plan.laterCode !== null)
+    ui.print(`when the small drives are full, new data is stored as narrow as ${plan.laterCode}, which is as safe`);
+  if (plan.conflict !== null) ui.print(plan.conflict);
   ui.print();
   ui.table(
     ["class", ...["drives", "raw", "usable"].map(right), "at rest", "its fragments survive"],

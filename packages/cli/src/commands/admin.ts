@@ -32,6 +32,7 @@ import { adminPreviewCommand } from "./admin-preview.ts";
 import { adminQuotaCommand } from "./admin-quota.ts";
 import { adminRateCommand } from "./admin-rate.ts";
 import { adminRebalanceCommand } from "./admin-rebalance.ts";
+import { adminSafetyCommand } from "./admin-safety.ts";
 import { adminReduceCommand } from "./admin-reduce.ts";
 import { adminRestoreCommand } from "./admin-restore.ts";
 import { adminRetentionCommand } from "./admin-retention.ts";
@@ -107,6 +108,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminEncryptionCommand(ui, ended))
     .addCommand(adminPreviewCommand(ui))
     .addCommand(adminRebalanceCommand(ui, ended))
+    .addCommand(adminSafetyCommand(ui))
     .addCommand(adminTimeCommand(ui))
     .addCommand(adminWorkersCommand(ui, ended))
     .addCommand(adminQuotaCommand(ui))

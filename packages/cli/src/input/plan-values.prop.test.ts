@@ -14,6 +14,12 @@ test.each(["2x3.84TB:ssd,1x20T:hdd", " 2 X 3,84 tb : SSD , 20TiB ", "2×3840GB s
   },
 );
 
+test.each(["sdd", "hhd", "hd", "ssds", "nmve", "nvm"])("the class %s is a slip", (name) =>
+  expect(() => parseDriveGroups(`4T:${name}`)).toThrow("looks like a slip for"),
+);
+
+test("other classes are free", () => expect(parseDriveGroups("4T:sas,4T:qlc,4T:ssd2")).toHaveLength(3));
+
 test("a class can end with a digit", () => expect(parseDriveGroups("4T:box1,2T:box2")).toHaveLength(2));
 
 test.each([

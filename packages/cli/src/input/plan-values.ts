@@ -10,10 +10,28 @@ const drivesMax = 128;
 /** A comma in the number of a size, as in 3,84T, is a decimal mark. */
 const separator = /[;+]|(?<!(?:^|[,;+]) ?(?:\d+ ?[x×*] ?)?\d+),/i;
 
+/** The common classes from which the name differs by one slip. `ssd2` is a class of its own. */
+export function classesNear(name: string): string[] {
+  const common = ["ssd", "hdd", "nvme"];
+  if (common.includes(name) || /[^a-z]/.test(name)) return [];
+  const variantsOf = (word: string): string[] => [word, ...Array.from(word, (_, at) => word.slice(0, at) + word.slice(at + 1))];
+  const hasOtherLetter = (word: string): boolean => Array.from(name).some((letter) => !word.includes(letter));
+  return common
+    .filter((word) => !hasOtherLetter(word) || name.slice(1) === word.slice(1))
+    .filter((word) => variantsOf(word).some((one) => variantsOf(name).includes(one)));
+}
+
+function parsePlannedClass(text: string): string {
+  const name = parseDriveClass(text);
+  const meant = classesNear(name);
+  if (meant.length === 0) return name;
+  throw new UsageError(`"${name}" looks like a slip for ${meant.join(" or ")}; a class of your own needs a name that differs more`);
+}
+
 function parseGroup(text: string): DriveGroup {
   const [, count = "1", size, name = "hdd"] = /^(?:(\d+) ?[x×*] ?)?(\d[\d.,]* ?[kmgtp]i?b?)(?:(?: ?: ?| )(.+))?$/i.exec(text) ?? [];
   if (size === undefined) throw new UsageError(`${JSON.stringify(text)} names no drives; expected COUNTxSIZE:CLASS, such as 10x20TB:hdd`);
-  return { count: countBetween(1, drivesMax)(count), sizeBytes: within(parseSize, "1GB", "1P")(size), driveClass: parseDriveClass(name) };
+  return { count: countBetween(1, drivesMax)(count), sizeBytes: within(parseSize, "1GB", "1P")(size), driveClass: parsePlannedClass(name) };
 }
 
 /** Such as 2x4T:ssd,10x20T:hdd. `earlier` has those of the flags before. */

@@ -42,7 +42,7 @@ function tally(words: readonly string[]): string {
 }
 
 function rowsOf(status: StatusReply, { mayFail }: Verdict): (readonly [string, string] | false)[] {
-  const { nodes, inodes, sessions, tier, snapshots, trash, space } = detailsOf(status);
+  const { nodes, inodes, sessions, tier, snapshots, trash } = detailsOf(status);
   const { waits, trend } = status;
   const drives = tally(status.drives.map(({ state }) => driveWord(state)));
   const layout = layoutText(detailsOf(status));
@@ -60,7 +60,7 @@ function rowsOf(status: StatusReply, { mayFail }: Verdict): (readonly [string, s
     mayFail !== null && ["may fail now", mayFail.text],
     hostCountOf(nodes) < nodes.length && ["hosts", hostsText(nodes)],
     ["servers", `${servers}; cfs ${releases}, ${uptimeText(status)}`],
-    ["drives", `${drives}${layout === null ? "" : `; ${layout}`}; ${fullText(fullnessOf(space))}`],
+    ["drives", `${drives}${layout === null ? "" : `; ${layout}`}; ${fullText(fullnessOf(status))}`],
     ["space", `${usedText(status)}; ${counted(inodes, "inode")}`],
     trend !== null && trend.state !== "unknown" && ["trend", trend.text],
     ...reductionRows(detailsOf(status)),

@@ -6,7 +6,7 @@ import { bytesInCode, rawCostOf, targetsOver } from "@cfs/drives";
 import type { CapacityReport, FreeDrive } from "@cfs/drives";
 import { freeShareMin } from "@cfs/engine";
 import type { Census } from "@cfs/engine";
-import { layoutOver, safety, safetyOf } from "@cfs/storage";
+import { layoutOver, safety, safetyOf, Stripes } from "@cfs/storage";
 import type { SegmentStore, TableDrive } from "@cfs/storage";
 
 export interface RemovalFacts {
@@ -39,13 +39,21 @@ function whyCodesNeed(census: Census, staying: readonly FreeDrive[], spareBytes:
   const targets = targetsOver(staying);
   const remaining = counted(targets.unitCount(staying), targets.unit);
   const emptied = staying.map((drive) => ({ ...drive, bytes: drive.bytes + census.loadOf(drive.index).bytes }));
+  const usual = targets.ideal({});
+  const usualLoads = census.codes.filter(({ hasOwnCode }) => !hasOwnCode);
+  // A drain moves fragments and keeps their code, so each of them needs a drive of its own.
+  for (const load of usualLoads.filter(({ k, m }) => m === usual.m && k <= usual.k)) {
+    const fitBytes = load.k * new Stripes(emptied, load.k + load.m, targets.spreadOf(usual)).heightBytes;
+    if (fitBytes < load.storedBytes)
+      return `${formatBytes(load.storedBytes)} are stored ${codeText(load)}, and the other drives can hold ${formatBytes(fitBytes)} of that`;
+  }
   let growthBytes = 0;
   for (const load of census.codes.filter(({ hasOwnCode }) => hasOwnCode)) {
     const code = targets.ideal({ redundancy: load });
     const stored = `${formatBytes(load.storedBytes)} are stored ${codeText(load)}`;
     if (targets.lossesOf(code) < load.m)
       return `${stored} to survive ${counted(load.m, "loss", "losses")}, and only ${remaining} would remain`;
-    const fitBytes = bytesInCode(emptied, code, targets.unit);
+    const fitBytes = bytesInCode(emptied, code, targets);
     if (fitBytes < load.storedBytes)
       return `${stored}, and the remaining ${remaining} can hold ${formatBytes(fitBytes)} as ${codeText(code)}`;
     growthBytes += Math.max(0, load.storedBytes * (rawCostOf(code) - rawCostOf(load)));

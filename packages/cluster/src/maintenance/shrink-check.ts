@@ -20,7 +20,7 @@ export function whyNotAlone({ census, spaces }: RemovalFacts, node: number): str
     const code = targets.ideal(load.hasOwnCode ? { redundancy: load } : {});
     if (load.hasOwnCode && code.m < load.m)
       return `a directory asks for ${codeText(load)}, and its drives allow only ${codeText(code)}; see: cfs policy list`;
-    share += load.storedBytes / (usableShare * bytesInCode(drives, code, targets.unit));
+    share += load.storedBytes / (usableShare * bytesInCode(drives, code, targets));
   }
   const storedBytes = census.codes.reduce((sum, load) => sum + load.storedBytes, 0);
   return share > 1 ? `the cluster stores ${formatBytes(storedBytes)}, and its drives can take ${formatBytes(storedBytes / share)}` : null;

@@ -78,13 +78,12 @@ export function SpaceTile(): JSX.Element {
   return (
     <LoadedPanel title="Space" width="quarter" answer={useStatus()}>
       {(status) => {
-        const { space } = detailsOf(status);
         return (
           <>
             <Figure value={formatBytes(status.usedBytes)}>
               used, space for <span class="whole">{formatBytes(status.availableBytes)}</span> more
             </Figure>
-            {space !== undefined && <DriveFullness {...fullnessOf(space)} />}
+            <DriveFullness {...fullnessOf(status)} />
             <a href={`${base}usage`}>Who has filled it?</a>
           </>
         );

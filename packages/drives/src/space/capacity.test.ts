@@ -31,9 +31,9 @@ test("drives that share a file system count its free space once", () => {
   expect(Math.abs(report.availableBytes - (480 * gib * 4) / 6)).toBeLessThan(16);
 });
 
-test("with k+m drives the fullest one is the bound", () => {
+test("when the fullest of k+m drives is full, the others take a narrower code", () => {
   const report = computeCapacity([500, 500, 500, 500, 500, 30].map((free, drive) => space(drive, drive, 1000, free)));
-  expect(report.availableBytes).toBe(4 * 10 * gib);
+  expect(report.availableBytes).toBe((4 * 10 + 3 * 470) * gib);
 });
 
 test("with more drives than k+m a full one is passed over", () => {
@@ -64,7 +64,7 @@ test("below the reserve nothing is available", () => {
 
 test("what is prepared on a drive counts as free there, and once where drives share a file system", () => {
   const apart = computeCapacity([0, 1, 2, 3, 4, 5].map((drive) => space(drive, drive, 1000, 30, drive === 0 ? 10 : 40)));
-  expect(apart.availableBytes).toBe(4 * 20 * gib);
+  expect(apart.availableBytes).toBe((4 * 20 + 3 * 30) * gib);
   expect(apart.preparedBytes).toBe(210 * gib);
   const shared = computeCapacity([0, 1, 2, 3, 4, 5].map((drive) => space(drive, 7, 1000, 120, 10)));
   expect(shared.rawFreeBytes).toBe(180 * gib);

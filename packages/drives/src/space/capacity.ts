@@ -10,9 +10,9 @@
  * left. Measured every second; in between, what is written is taken off.
  */
 import { Periodic } from "@cfs/core";
-import type { Clock, Code, Logger } from "@cfs/core";
-import { domainOf, hostOf, isAsSafe, layoutOver, safety, safetyOf } from "@cfs/storage";
-import type { PlacedDrive } from "@cfs/storage";
+import type { Clock, Logger } from "@cfs/core";
+import { fitOf, layoutOver, spreadOf } from "@cfs/storage";
+import type { PlacedDrive, SizedDrive } from "@cfs/storage";
 
 /** What statfs(2) says of the file system under a drive. */
 export interface DriveSpace {
@@ -33,6 +33,9 @@ export interface DriveRoom extends DriveSpace {
   readonly domain?: string | undefined;
   /** The drive takes no new data. */
   readonly isLeaving?: boolean;
+  readonly safetyLimit?: PlacedDrive["safetyLimit"];
+  /** The drives that the cluster should have, missing ones too. */
+  readonly memberCount?: number;
 }
 
 export interface CapacityReport {
@@ -46,6 +49,8 @@ export interface CapacityReport {
   readonly availableBytes: number;
   /** User data that would fit if the reserve were used too. */
   readonly freeBytes: number;
+  /** User data that would fit if the drives were empty. */
+  readonly emptyBytes: number;
   /** Free bytes with what is prepared. */
   readonly drives: readonly (DriveSpace & { readonly reserveBytes: number })[];
 }
@@ -124,9 +129,13 @@ export function computeCapacity(spaces: readonly DriveRoom[]): CapacityReport {
       node: one.node,
       host: spaces[at]?.host,
       domain: spaces[at]?.domain,
+      safetyLimit: spaces[at]?.safetyLimit,
       bytes: bytesOf(one),
     }));
-    return bestUserBytes(free.filter((_, at) => spaces[at]?.isLeaving !== true));
+    return usualBytes(
+      free.filter((_, at) => spaces[at]?.isLeaving !== true),
+      spaces[0]?.memberCount,
+    );
   };
   return {
     rawTotalBytes,
@@ -135,66 +144,15 @@ export function computeCapacity(spaces: readonly DriveRoom[]): CapacityReport {
     reserveBytes: Math.floor(reserveBytes),
     availableBytes: fitting((drive) => Math.max(0, drive.freeBytes - drive.reserveBytes)),
     freeBytes: fitting((drive) => drive.freeBytes),
+    emptyBytes: fitting((drive) => drive.totalBytes - drive.reserveBytes),
     drives,
   };
 }
 
-export interface Free extends PlacedDrive {
-  readonly bytes: number;
-}
-
-/** A layout has at most so many data fragments more than the narrowest one of equal safety. */
-const fullNodesMax = 2;
-
-/**
- * A cluster goes on without its fullest nodes, in a narrower layout, as long as that is as safe.
- */
-export function bestUserBytes(all: readonly Free[]): number {
-  let best = userBytes(all, all.length);
-  let rest = all.filter(({ bytes }) => bytes > 0).toSorted((one, other) => one.bytes - other.bytes);
-  for (let without = 0; without <= fullNodesMax; without++) {
-    if (isAsSafe(rest, all, all.length)) best = Math.max(best, userBytes(rest, all.length));
-    const [fullest] = rest;
-    rest = rest.filter((drive) => hostOf(drive) !== hostOf(fullest ?? drive));
-  }
-  return best;
-}
-
-/**
- * User bytes that fit when each segment needs k+m different drives, and a node takes only its share
- * of them: bound by the sum, and by the fullest when every drive or node is needed.
- */
-function userBytes(free: readonly Free[], memberCount: number): number {
-  const layout = layoutOver(free, memberCount);
-  if (!layout) return 0;
-  const width = layout.k + layout.m;
-  const level = safetyOf(free, layout);
-  const most = level >= safety.node ? layout.m : width;
-  // A failure domain counts as one node.
-  const nodes = [...Map.groupBy(free, level === safety.domain ? domainOf : hostOf).values()];
-  return stripeBytes(nodes, layout, most);
-}
-
-/**
- * For n segments with fragments of one byte, a drive takes min(free, n), and a node as much as its
- * drives do, but at most `most` * n. The largest n for which all nodes together take k+m times n is
- * found from above: where the sum is a + b * n, no n past a / (k+m-b) fits.
- */
-export function stripeBytes(nodes: readonly (readonly Free[])[], layout: Code, most: number): number {
-  const width = layout.k + layout.m;
-  for (let count = Number.POSITIVE_INFINITY; ;) {
-    let [fixed, perSegment] = [0, 0];
-    for (const node of nodes) {
-      const larger = node.filter(({ bytes }) => bytes > count).length;
-      const smaller = node.reduce((sum, { bytes }) => sum + (bytes > count ? 0 : bytes), 0);
-      if (count !== Number.POSITIVE_INFINITY && smaller + larger * count > most * count) perSegment += most;
-      else [fixed, perSegment] = [fixed + smaller, perSegment + larger];
-    }
-    if (perSegment >= width) return Math.floor(count * layout.k);
-    const fits = fixed / (width - perSegment);
-    if (fits >= count) return Math.floor(count * layout.k);
-    count = fits;
-  }
+/** User bytes that fit in the usual layout, and in the narrower ones that are as safe. */
+export function usualBytes(drives: readonly SizedDrive[], memberCount: number = drives.length): number {
+  const layout = layoutOver(drives, memberCount);
+  return layout === null ? 0 : Math.round(fitOf(drives, layout, spreadOf(drives, layout)).dataBytes);
 }
 
 export interface CapacityParts {

@@ -5,9 +5,9 @@
  * Invariant: without an own code it is the figure of the usual layout, and it reaches 0 with that.
  */
 import type { Code, Redundancy } from "@cfs/core";
-import { domainOf, hostOf, layoutOver, Targets } from "@cfs/storage";
+import { autoCode, fitOf, layoutOver, Stripes, Targets } from "@cfs/storage";
 import type { ClassedDrive, Target } from "@cfs/storage";
-import { bestUserBytes, stripeBytes } from "./capacity.ts";
+import { usualBytes } from "./capacity.ts";
 
 export interface FreeDrive extends ClassedDrive {
   readonly bytes: number;
@@ -36,26 +36,51 @@ export function targetsOver(members: readonly ClassedDrive[]): Targets {
 }
 
 /** An own code has one fragment in each unit, so the smallest units can limit it. */
-export function bytesInCode(drives: readonly FreeDrive[], target: Target, unit: Targets["unit"]): number {
-  if (!target.hasOwnCode) return bestUserBytes(drives);
-  const units = Map.groupBy(drives, (one) => (unit === "drive" ? one.index : unit === "server" ? hostOf(one) : domainOf(one)));
-  return stripeBytes([...units.values()], target, 1);
+export function bytesInCode(drives: readonly FreeDrive[], target: Target, targets: Targets): number {
+  if (!target.hasOwnCode) return usualBytes(drives);
+  const { width, heightBytes } = new Stripes(drives, target.k + target.m, targets.spreadOf(target));
+  return width < target.k + target.m ? 0 : Math.floor(heightBytes * target.k);
 }
 
+/** The code of resting data when only so many units have space. Null: the usual layout. */
+function narrower({ m }: Code, unitCount: number, redundancy: Redundancy | undefined): Code | null {
+  return redundancy === "auto" ? autoCode(unitCount + 1) : unitCount > m ? { k: unitCount - m, m } : null;
+}
+
+/** Fills each class in its code, and then what is left of all drives, as the mover would. */
 export function restingSpace(drives: readonly FreeDrive[], redundancy: Redundancy | undefined): RestingSpace {
-  const [usualBytes, usualCost] = [bestUserBytes(drives), rawCostOf(layoutOver(drives) ?? { k: 1, m: 0 })];
-  const roomy = drives.filter(({ bytes }) => bytes > 0);
-  const targets = targetsOver(roomy);
-  const classed = targets.classes
+  const targets = targetsOver(drives);
+  const [usual, joint] = [targets.ideal({}), targets.ideal({ redundancy })];
+  const classed = (targets.areClassesApart ? targets.classes : [])
     .map((driveClass) => targets.ideal({ redundancy, driveClass }))
     .filter(({ driveClass }, at) => driveClass === targets.classes[at]);
-  const parts = (classed.length > 0 ? classed : [targets.ideal({ redundancy })]).map((target) => {
-    const own = roomy.filter(({ driveClass }) => target.driveClass === undefined || driveClass === target.driveClass);
-    return { target, bytes: bytesInCode(own, target, targets.unit) };
-  });
-  const fitBytes = parts.reduce((sum, { bytes }) => sum + bytes, 0);
-  if (fitBytes === 0 || !parts.some(({ target }) => target.hasOwnCode)) return { bytes: usualBytes, cost: usualCost, parts };
-  const cost = parts.reduce((sum, { target, bytes }) => sum + bytes * rawCostOf(target), 0) / fitBytes;
-  // What finds no place in a wide code stays narrow. And all data is first admitted as narrow data.
-  return { bytes: Math.floor(Math.min(Math.max(fitBytes, usualBytes), (usualBytes * usualCost) / cost)), cost, parts };
+  let [left, rawBytes] = [drives, 0];
+  const fill = (target: Target, mayNarrow: boolean): number => {
+    let bytes = 0;
+    for (let code: Code | null = target; code !== null;) {
+      const own = left.filter(({ driveClass }) => target.driveClass === undefined || driveClass === target.driveClass);
+      const stripes: Stripes = new Stripes(own, code.k + code.m, targets.spreadOf(target));
+      const isWhole: boolean = stripes.width === code.k + code.m;
+      if (isWhole) {
+        bytes += stripes.heightBytes * code.k;
+        rawBytes += stripes.heightBytes * stripes.width;
+        left = stripes.rest(left);
+      }
+      code = mayNarrow && target.hasOwnCode ? narrower(code, stripes.width - Number(isWhole), redundancy) : null;
+    }
+    return bytes;
+  };
+  const parts = classed.map((target) => ({ target, bytes: Math.floor(fill(target, redundancy === "auto")) }));
+  const ownBytes = parts.reduce((sum, { bytes }) => sum + bytes, 0) + (joint.hasOwnCode ? fill(joint, true) : 0);
+  const rest = fitOf(left, usual, targets.spreadOf(usual));
+  if (rest.k > 0) rawBytes += rest.dataBytes * rawCostOf({ k: rest.k, m: usual.m });
+  const [admittedBytes, fitBytes] = [usualBytes(drives), ownBytes + rest.dataBytes];
+  const hasOwnCode = (classed.length > 0 ? classed : [joint]).some((target) => target.hasOwnCode);
+  // All data is first admitted in the usual layout.
+  const bytes = (hasOwnCode || classed.length > 0) && admittedBytes > 0 ? Math.round(fitBytes) : admittedBytes;
+  return {
+    bytes,
+    cost: fitBytes > 0 ? rawBytes / fitBytes : rawCostOf(usual),
+    parts: parts.length > 0 ? parts : [{ target: joint, bytes }],
+  };
 }

@@ -104,9 +104,9 @@ export class Goals {
 
   /** What a setting wishes for new files, or for those that nobody uses. */
   wishOf({ redundancy, placement }: StorageSetting, isOld: boolean): Wish {
-    const { classes, largestClass } = this.#parts.store.planner.targets;
+    const { targets } = this.#parts.store.planner;
     if (placement !== undefined) return { redundancy, driveClass: ((isOld ? placement.old : undefined) ?? placement).driveClass };
-    return redundancy === undefined ? {} : { redundancy, driveClass: isOld ? largestClass : classes[0] };
+    return redundancy === undefined ? {} : { redundancy, driveClass: targets.defaultClass(isOld) };
   }
 
   /** Where the data of a file ends up when nobody uses it. */

@@ -93,7 +93,7 @@ export class Front implements TenureListener {
     tenures.vet = (command) => this.unnamed.vet(command);
     this.rates = new Rates({ shards, sharing, pool, clock, logger });
     const isSet = (): boolean => replicas.machine(firstGroup).state.tierSettings() !== null;
-    this.tier = new LastingTier({ engines, fill: new DriveFill(built.capacity, built.table.segments), isSet, clock });
+    this.tier = new LastingTier({ engines, fill: new DriveFill(built.capacity), isSet, clock });
     const [logs, { addressOf }] = [{ placement, list: this.#logs }, parts.directReads];
     this.#peers = new SessionPeers({ tenures, engines, logs, sessions: () => this.sessions, sharing, addressOf, clock });
     this.sessions = new SessionServer({

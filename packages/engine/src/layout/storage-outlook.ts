@@ -31,11 +31,6 @@ const unmetMax = 20;
 /** The deletion of a directory changes no table, and shows after this time. */
 const keptMs = 5_000;
 
-/** What a segment survives that is written now. */
-export function toleranceOfNew(planner: Planner, target: Target): Tolerance {
-  return planner.tolerance({ id: 1, ...target, places: (planner.choose(target, 1) ?? []).map((drive) => ({ drive, container: 1 })) });
-}
-
 export class StorageOutlook {
   readonly #parts: StorageOutlookParts;
   readonly #clock: Pick<Clock, "monotonicMs">;
@@ -92,13 +87,14 @@ export class StorageOutlook {
   }
 
   #findComingTolerance(): Tolerance {
-    const all = Array.from(new Set(this.#ways.map(({ now }) => now)), (target) => toleranceOfNew(this.#parts.segments.planner, target));
+    const all = Array.from(new Set(this.#ways.map(({ now }) => now)), (target) => this.#parts.segments.planner.toleranceOfNew(target));
     return all.reduce((one, other) => lowerOf(one, other));
   }
 
   /** A census can be minutes old, and what was written or moved since can have less parity. */
   toleranceOf(census: Census): Tolerance {
-    if (!census.hasOwnCodes && this.#settings.length === 0) return census.tolerance ?? census.planner.newTolerance;
+    const isLimited = census.planner.writable[0]?.safetyLimit !== undefined;
+    if (!isLimited && !census.hasOwnCodes && this.#settings.length === 0) return census.tolerance ?? census.planner.newTolerance;
     const coming = this.#comingTolerance();
     return lowerOf(census.tolerance ?? coming, coming);
   }

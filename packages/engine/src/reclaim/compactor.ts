@@ -90,9 +90,10 @@ export class Compactor {
   }
 
   hasSpaceFor(old: Target | undefined, layout: Target | null): boolean {
-    const { shards, availableBytes } = this.#parts;
+    const { shards, store, availableBytes } = this.#parts;
     const isGrowing = old !== undefined && layout !== null && layout.m / layout.k > old.m / old.k;
-    return availableBytes() >= Math.max(freeBytesMin, isGrowing ? shards.usage().segmentLiveBytes * freeShareMin : 0);
+    const keptBytes = Math.min(freeBytesMin, store.rooms.emptyBytes * freeShareMin);
+    return availableBytes() >= Math.max(keptBytes, isGrowing ? shards.usage().segmentLiveBytes * freeShareMin : 0);
   }
 
   /** Stores a few segments again in the present layout, and more while their safety needs it. */

@@ -121,7 +121,7 @@ export class Census {
     this.isWaitingForDeletes ||= liveBytes === 0 && places.some(({ drive }) => this.planner.isGoing(drive));
     if (liveBytes === 0 || !this.#addRisk(segment)) return false;
     const { planner } = this;
-    for (const { to } of planner.repairs(segment, this.isBalancing)) {
+    for (const { to } of planner.repairs(segment)) {
       if (to === null) this.unplacedFragments++;
       else this.moveBytes += fragmentBytes;
     }

@@ -7,6 +7,7 @@
  */
 import { progressOf } from "@cfs/core";
 import type { Clock, Logger, Progress } from "@cfs/core";
+import { Balance } from "@cfs/storage";
 import type { Planner, SegmentStore } from "@cfs/storage";
 import type { Compactor } from "../reclaim/compactor.ts";
 import type { Shards } from "../shards/shards.ts";
@@ -16,12 +17,12 @@ import type { Repairer } from "./repairer.ts";
 
 export interface HealerParts {
   readonly shards: Pick<Shards, "segments">;
-  readonly store: Pick<SegmentStore, "planner" | "detours" | "nodeCount">;
+  readonly store: Pick<SegmentStore, "planner" | "detours" | "nodeCount" | "rooms">;
   readonly unnamed: UnnamedSegments;
   readonly repairer: Repairer;
-  /** Has the repairer queue all that is missing or misplaced. */
+  /** Has the repairer queue all that is missing or misplaced, or its `nextPass`. */
   readonly startRepairs: () => void;
-  readonly compactor: Pick<Compactor, "narrow" | "bytesReencoded">;
+  readonly compactor: Pick<Compactor, "narrow" | "bytesReencoded" | "hasSpace">;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -34,6 +35,8 @@ const cheapSegments = 5_000;
 const segmentMsMax = 0.5;
 /** Fragments that could not be moved are tried again after this time. */
 const retryMs = 10_000;
+/** Moves cannot help where the sizes of the drives strand the space, so they are sought rarely. */
+const strandedPause = { ms: 30_000, walks: 500 } as const;
 
 export class Healer {
   readonly #parts: HealerParts;
@@ -49,6 +52,7 @@ export class Healer {
   #queued: { readonly planner: Planner; readonly atMs: number } | null = null;
   /** When the present work began; null when there is none. */
   #work: { readonly beganMs: number; readonly movedBytes: number } | null = null;
+  #balancedMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
 
   constructor(parts: HealerParts) {
@@ -121,6 +125,9 @@ export class Healer {
     this.#noteChanges();
     this.#parts.unnamed.prune();
     const { coversMs, endedMs, tookMs } = this.#taken;
+    const { store, repairer, clock } = this.#parts;
+    const mayBalance = clock.monotonicMs() >= this.#balancedMs + Math.max(strandedPause.ms, strandedPause.walks * tookMs);
+    if (store.rooms.isStranded && mayBalance && this.#census.segmentCount > 0) repairer.isBalancing = true;
     const isBehind = coversMs <= this.#seen.atMs || coversMs < this.#startedMs;
     const isBusy = this.#work !== null || isBehind || this.#census.isWaitingForDeletes;
     const { ms, walks } = pauses[this.isCurrent ? (isBusy ? "busy" : "idle") : "changed"];
@@ -140,10 +147,14 @@ export class Healer {
     const beganMs = clock.monotonicMs();
     const coversMs = Math.min(this.#parts.unnamed.prune(), repairer.oldestMs);
     const census = new Census(store.planner, repairer.isBalancing);
+    const wasMoving = repairer.progress.queued > 0;
     for await (const segment of shards.segments()) {
       if (this.#isClosed) return;
       if (census.add(segment)) compactor.narrow.add(segment.id);
     }
+    // Safety comes first, and changes the loads.
+    const isBalanceNext = census.isBalancing && census.moveBytes === 0 && (census.reencodeBytes === 0 || !compactor.hasSpace);
+    if (isBalanceNext) census.moveBytes = await this.#unevenBytes(census);
     const endedMs = clock.monotonicMs();
     this.#census = census;
     this.#taken = {
@@ -152,10 +163,24 @@ export class Healer {
       tookMs: Math.min(endedMs - beganMs, census.segmentCount * segmentMsMax),
       movedBytes: this.#movedBytes,
     };
+    if (isBalanceNext && census.moveBytes === 0) [repairer.isBalancing, this.#balancedMs] = [false, endedMs];
+    // The loads of a census beside moves are too old for the next pass.
+    repairer.nextPass = isBalanceNext && census.moveBytes > 0 && !wasMoving ? balanceOf(census) : null;
+    store.rooms.isRebuilding = census.degradedBytes > 0;
     this.#act(census, endedMs);
   }
 
-  #act({ planner, moveBytes, reencodeBytes, isBalancing }: Census, nowMs: number): void {
+  async #unevenBytes(census: Census): Promise<number> {
+    const balance = balanceOf(census);
+    let bytes = 0;
+    for await (const segment of this.#parts.shards.segments()) {
+      if (this.#isClosed) break;
+      if (segment.liveBytes > 0 && balance.next(segment) !== null) bytes += segment.fragmentBytes;
+    }
+    return bytes;
+  }
+
+  #act({ planner, moveBytes, reencodeBytes }: Census, nowMs: number): void {
     const { repairer, logger } = this.#parts;
     if (moveBytes + reencodeBytes === 0) {
       if (this.#work !== null) logger.info("no more data has to move", { bytes: this.#movedBytes - this.#work.movedBytes });
@@ -164,7 +189,6 @@ export class Healer {
       logger.info("data has to move to other drives", { moveBytes, reencodeBytes });
       this.#work = { beganMs: nowMs, movedBytes: this.#movedBytes };
     }
-    if (isBalancing && moveBytes === 0) repairer.isBalancing = false;
     const { queued, problems } = repairer.progress;
     const isNew = this.#queued?.planner !== planner;
     const isIdle = queued === 0 && (problems.length === 0 || nowMs >= (this.#queued?.atMs ?? 0) + retryMs);
@@ -179,4 +203,8 @@ export class Healer {
     this.#isClosed = true;
     await Promise.allSettled([this.#taking]);
   }
+}
+
+function balanceOf(census: Census): Balance {
+  return new Balance(census.planner, (drive) => census.loadOf(drive).bytes);
 }

@@ -12,6 +12,8 @@ export interface RepairTask {
   /** Its bytes are wrong. Otherwise only its place is, and that can change while it waits. */
   isDamaged: boolean;
   attempts: number;
+  /** The drive that a rebalance has chosen. */
+  readonly to?: number;
 }
 
 /** A rank is the parity that a segment has left. Whole segments, which only move, come last. */

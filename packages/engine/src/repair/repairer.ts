@@ -15,7 +15,7 @@ import { CfsError, pause, Serial } from "@cfs/core";
 import type { Clock, Logger, SegmentId } from "@cfs/core";
 import { shardOfSegment } from "@cfs/namespace";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
-import type { SegmentStore } from "@cfs/storage";
+import type { Balance, SegmentStore } from "@cfs/storage";
 import type { Rates } from "../rates/rates.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Worker } from "../workers/worker.ts";
@@ -30,6 +30,10 @@ const inParallelPerNode = 4;
 const inParallelMax = 64;
 /** Reads that are under way may use the old place of a fragment for so long. */
 const freeDelayMs = 3_000;
+/** The moves of a rebalance that wait at a time. */
+const balanceQueueMax = 256;
+/** A fragment that waits for a measurement of its drive looks so often. */
+const spaceLookMs = 100;
 
 export interface RepairProblem {
   readonly segment: SegmentId;
@@ -69,8 +73,9 @@ export class Repairer {
   #isClosed = false;
   /** Cancels the timers that free old places. */
   readonly #frees = new Set<() => void>();
-  /** Fragments also move to where a new segment would have them. */
+  /** A rebalance is wanted. */
   isBalancing = false;
+  nextPass: Balance | null = null;
   repaired = 0;
   repairedBytes = 0;
 
@@ -135,6 +140,29 @@ export class Repairer {
     });
   }
 
+  /** Queues what the last census has found. */
+  async addDue(): Promise<void> {
+    const pass = this.nextPass;
+    this.nextPass = null;
+    await (pass === null ? this.addMissing() : this.#addUneven(pass));
+  }
+
+  /** Queues the moves of one pass. It ends early when the drives change, so repairs never wait. */
+  #addUneven(balance: Balance): Promise<void> {
+    const { shards, store, worker } = this.#parts;
+    return this.#scans.run(async () => {
+      this.#problems.clear();
+      for await (const segment of shards.segments()) {
+        while (this.#queue.count() >= balanceQueueMax && this.#underWay.size > 0) await this.#nextEnd();
+        if (this.#isClosed || worker().isStopped || store.planner !== balance.planner) return;
+        const move = segment.liveBytes === 0 ? null : balance.next(segment);
+        if (move === null) continue;
+        this.#queue.add({ ...move, segment: segment.id, isDamaged: false, attempts: 0 }, wholeRank);
+        this.#work();
+      }
+    });
+  }
+
   /**
    * Walks all segments, and waits for room so that no task up to `rank` is dropped. With -1 it
    * never waits, and so finds the most urgent ones wherever they are.
@@ -161,7 +189,7 @@ export class Repairer {
   #addMisplaced(segment: Segment): number {
     const { planner } = this.#parts.store;
     if (segment.liveBytes === 0 || segment.places.length === 0) return 0;
-    const moves = planner.repairs(segment, this.isBalancing).filter(({ to }) => to !== null);
+    const moves = planner.repairs(segment).filter(({ to }) => to !== null);
     if (moves.length === 0 || planner.tolerance(segment).drives < 0) return 0;
     for (const { fragment } of moves) this.add(segment.id, fragment, false);
     return moves.length;
@@ -240,16 +268,31 @@ export class Repairer {
   }
 
   /** The segment as it is now; null when the task is not needed any more. */
-  #due({ segment: id, fragment, isDamaged }: Task): Segment | null {
+  #due({ segment: id, fragment, isDamaged, to }: Task): Segment | null {
     const segment = this.#parts.shards.segment(id);
     if (this.#isClosed || segment === null || segment.liveBytes === 0 || fragment >= segment.places.length) return null;
-    return isDamaged || !this.#parts.store.planner.stays(segment, fragment, this.isBalancing) ? segment : null;
+    const { planner } = this.#parts.store;
+    return isDamaged || !planner.stays(segment, fragment) || (to !== undefined && planner.mayMove(segment, fragment, to)) ? segment : null;
+  }
+
+  #targetOf(segment: Segment, { fragment, to }: Task): number | null {
+    const { planner } = this.#parts.store;
+    return to !== undefined && planner.mayMove(segment, fragment, to) ? to : planner.target(segment, fragment);
+  }
+
+  /** Takes the space of the fragment from this node's part of its new drive. */
+  #tryTakeSpace(task: Task): boolean {
+    const { store } = this.#parts;
+    const segment = task.isDamaged ? null : this.#due(task);
+    const to = segment && this.#targetOf(segment, task);
+    return segment === null || to === null || store.rooms.tryMoveTo(to, segment.fragmentBytes, store.nodeCount);
   }
 
   async #repair(task: Task): Promise<void> {
     const { rate, rates, unnamed } = this.#parts;
     const { fragmentBytes = 0, k = 0 } = this.#due(task) ?? {};
     await rate.take(fragmentBytes);
+    while (!this.#tryTakeSpace(task)) await pause(this.#parts.clock, spaceLookMs);
     // It reads k fragments, and writes one.
     return rates.inBackground((k + 1) * fragmentBytes, () => unnamed.whilePlacing(() => this.#rebuild(task)));
   }
@@ -261,7 +304,7 @@ export class Repairer {
     const segment = this.#due(task);
     if (segment === null) return;
     const from = segment.places[fragment] as FragmentPlace;
-    const target = store.planner.target(segment, fragment, this.isBalancing);
+    const target = this.#targetOf(segment, task);
     const to = target === null ? null : await rebuild(segment, fragment, target);
     // Another fragment of the segment took the last free drive meanwhile.
     if (!to) return;

@@ -31,6 +31,7 @@ const driveIdOf = (index: number): string => (index < 10 ? `${index}`.repeat(32)
 export interface EngineBedOptions extends Pick<EngineOptions, "defragmenter"> {
   /** Default: 6. */
   readonly driveCount?: number;
+  readonly driveSizes?: readonly number[];
   /** Default: 1. */
   readonly shardCount?: number;
   readonly logger?: Logger;
@@ -80,7 +81,9 @@ export class EngineBed implements AsyncDisposable {
       paths.map(async (path, index) => ({ driveId: driveIdOf(index), path, ballast: await Ballast.open(io, path) })),
     );
     const store = new MemoryKv();
-    const measure = async () => drives.map(({ driveId }, device) => ({ driveId, device, totalBytes: driveBytes, freeBytes: driveBytes }));
+    const sizeOf = (index: number): number => options.driveSizes?.[index] ?? driveBytes;
+    const measure = async () =>
+      drives.map(({ driveId }, device) => ({ driveId, device, totalBytes: sizeOf(device), freeBytes: sizeOf(device) }));
     const [clock, random] = [systemClock(), seededRandom(2)];
     const log = await openNodeLog(
       { io, drives, driveClock: clock, random, logger },

@@ -171,7 +171,7 @@ function addRepairWorkers(add: Add, { scrubber, comparer, repairer, healer }: Se
       task: "rebuilds and moves fragments",
       needsAllShards: false,
       intervalMs: 10_000,
-      step: () => repairer.addMissing().then(() => "done"),
+      step: () => repairer.addDue().then(() => "done"),
       progress: () => ({ doneBytes: repairer.repairedBytes, remainingBytes: healer.census.moveBytes }),
       close: () => repairer.close(),
     }),

@@ -25,7 +25,17 @@ import { readMend, writeMend } from "./mend-format.ts";
 import { readNewSegment, readSwap, writeNewSegment, writeSwap } from "./publish-format.ts";
 import { readList } from "./record-codec.ts";
 import { corrupt, readClientId, readId, readInodeNumber } from "./record-format.ts";
-import { readDrive, readLoneDrive, readNode, readSuspension, writeDrive, writeNode, writeSuspension } from "./system-format.ts";
+import {
+  readDrive,
+  readLoneDrive,
+  readNode,
+  readSuspension,
+  writeDrive,
+  writeNode,
+  writeSuspension,
+  readSpreading,
+  writeSpreading,
+} from "./system-format.ts";
 
 export type ServerCommand = Exclude<Command, ClientCommand>;
 
@@ -66,6 +76,7 @@ const typeNumbers = {
   relistSegments: 82,
   changeDedupe: 86,
   changeKeep: 90,
+  setSpreading: 97,
   recordHolders: 95,
 } as const;
 /** As `setDrive` and `format`, of before there were several nodes. */
@@ -185,6 +196,8 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
       return void writer.varint(command.ino).varint(command.sizeBytes === null ? 0 : command.sizeBytes + 1);
     case "setDrive":
       return writeDrive(writer, command.drive);
+    case "setSpreading":
+      return writeSpreading(writer, command.spreading);
     case "recordHolders":
       return void writer.u8(Number(command.areRecorded));
     case "raiseRules":
@@ -276,6 +289,8 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       return { type: "setDrive", drive: readDrive(reader) };
     case setDriveOfOneNode:
       return { type: "setDrive", drive: readLoneDrive(reader) };
+    case typeNumbers.setSpreading:
+      return { type: "setSpreading", spreading: readSpreading(reader) };
     case typeNumbers.recordHolders:
       return { type: "recordHolders", areRecorded: readFlag(reader) };
     case typeNumbers.raiseRules:

@@ -14,10 +14,21 @@
  *                 | node count v | nodes | drive count v | drives | rulesVersion v | loan: begin v, end v |
  *     node        | number v | id | address | state 1 | label count v | labels |
  *     drive       | index v | id | state 1, + 128 with a class | node v | class |
+ *     spreading   | limit + 1, or 0 1 | 1 chosen + 2 balancing 1 | drive count v |   ends a superblock, and adds 8 to its version
  *     usage       | inodes | allocatedBytes | segmentLiveBytes | segmentStoredBytes | fragmentBytes | segments | journalLiveBytes | reservedBytes |   all v
  */
-import { ByteReader, ByteWriter } from "@cfs/core";
-import type { DriveRecord, DriveState, NodeRecord, NodeState, Session, Superblock, Suspension, Usage } from "../state/records.ts";
+import { ByteReader, ByteWriter, safetyLimits } from "@cfs/core";
+import type {
+  DriveRecord,
+  DriveState,
+  NodeRecord,
+  NodeState,
+  Session,
+  Superblock,
+  Suspension,
+  Usage,
+  Spreading,
+} from "../state/records.ts";
 import { readList } from "./record-codec.ts";
 import { corrupt, readClientId, readInodeNumber } from "./record-format.ts";
 
@@ -27,6 +38,7 @@ const versionWithNodes = 3;
 const versionWithRules = 4;
 const [autoFlag, holdersFlag, loanFlag] = [1, 2, 4];
 const versionWithSuspension = 3;
+const spreadingFlag = 8;
 const lockKinds = ["range", "whole"] as const;
 const shared = new ByteWriter(1024);
 /** The numbers are on disk: never changed. */
@@ -123,6 +135,17 @@ export function readNode(reader: ByteReader): NodeRecord {
   return (code & maintenanceFlag) === 0 ? node : { ...node, maintenanceUntilSec: reader.varint() };
 }
 
+export function writeSpreading(writer: ByteWriter, { safetyLimit, isChosen, judgedDriveCount, isBalancing }: Spreading): void {
+  writer.u8(safetyLimit === null ? 0 : safetyLimits.indexOf(safetyLimit) + 1);
+  writer.u8(Number(isChosen) + 2 * Number(isBalancing)).varint(judgedDriveCount);
+}
+
+export function readSpreading(reader: ByteReader): Spreading {
+  const [limit, flags, judgedDriveCount] = [reader.u8(), reader.u8(), reader.varint()];
+  if (limit > safetyLimits.length || flags > 3) corrupt("the spreading of data is out of range");
+  return { safetyLimit: safetyLimits[limit - 1] ?? null, isChosen: (flags & 1) !== 0, judgedDriveCount, isBalancing: (flags & 2) !== 0 };
+}
+
 export function encodeSuperblock(superblock: Superblock): Uint8Array {
   shared
     .begin()
@@ -130,7 +153,8 @@ export function encodeSuperblock(superblock: Superblock): Uint8Array {
       versionWithRules +
         (superblock.isAuto ? autoFlag : 0) +
         (superblock.areHoldersRecorded ? holdersFlag : 0) +
-        (superblock.loan ? loanFlag : 0),
+        (superblock.loan ? loanFlag : 0) +
+        (superblock.spreading ? spreadingFlag : 0),
     )
     .varint(superblock.formatVersion)
     .utf8(superblock.clusterId)
@@ -143,11 +167,12 @@ export function encodeSuperblock(superblock: Superblock): Uint8Array {
   shared.list(superblock.drives, writeDrive);
   shared.varint(superblock.rulesVersion);
   if (superblock.loan) shared.varint(superblock.loan.begin).varint(superblock.loan.end);
+  if (superblock.spreading) writeSpreading(shared, superblock.spreading);
   return shared.take();
 }
 
 export function decodeSuperblock(bytes: Uint8Array): Superblock {
-  const { reader, found } = begin(bytes, "the superblock", versionWithRules + autoFlag + holdersFlag + loanFlag);
+  const { reader, found } = begin(bytes, "the superblock", versionWithRules + autoFlag + holdersFlag + loanFlag + spreadingFlag);
   const hasShards = found >= versionWithMore;
   const hasNodes = found >= versionWithNodes;
   const formatVersion = reader.varint();
@@ -163,6 +188,7 @@ export function decodeSuperblock(bytes: Uint8Array): Superblock {
   const rulesVersion = found >= versionWithRules ? reader.varint() : 1;
   const flags = Math.max(0, found - versionWithRules);
   const loan = (flags & loanFlag) !== 0 && { begin: reader.varint(), end: reader.varint() };
+  const spreading = (flags & spreadingFlag) !== 0 && readSpreading(reader);
   reader.end();
   const superblock = { formatVersion, rulesVersion, clusterId, shard, shardCount, nextInodeCount, nextSegment, mapEpoch, nodes, drives };
   return {
@@ -170,6 +196,7 @@ export function decodeSuperblock(bytes: Uint8Array): Superblock {
     ...(loan && { loan }),
     ...((flags & autoFlag) !== 0 && { isAuto: true }),
     ...((flags & holdersFlag) !== 0 && { areHoldersRecorded: true }),
+    ...(spreading && { spreading }),
   };
 }
 

@@ -5,7 +5,7 @@
  */
 import { rootInode } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
-import type { Format, RaiseRules, RecordHolders, SetDrive, SetNode, SetSuspension } from "../commands.ts";
+import type { Format, RaiseRules, RecordHolders, SetDrive, SetNode, SetSpreading, SetSuspension } from "../commands.ts";
 import { firstSegmentOf, shardCountMax, shardOf } from "../names/placement.ts";
 import { done, fail } from "../outcome.ts";
 import { mustKnowRules, rulesWithLinkTrees, rulesWithStamps, rulesWithWasteLists } from "../rules-version.ts";
@@ -101,6 +101,15 @@ export function setNode(state: State, command: SetNode): Outcome {
   state.content.setSuperblock(superblock);
   nodes[node.number - 1] = { ...node };
   superblock.mapEpoch++;
+  return done;
+}
+
+export function setSpreading(state: State, { spreading }: SetSpreading): Outcome {
+  const superblock = state.content?.superblock() ?? null;
+  if (state.content === null || superblock === null) return fail("INVALID");
+  state.content.setSuperblock(superblock);
+  if (spreading.safetyLimit !== (superblock.spreading?.safetyLimit ?? null)) superblock.mapEpoch++;
+  superblock.spreading = spreading;
   return done;
 }
 

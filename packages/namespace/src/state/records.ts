@@ -6,7 +6,7 @@
  * and only after it told the State (changeInode and its like), because the State may have to copy
  * or encode them.
  */
-import type { ClientId, FileLock, InodeNumber, Name, SegmentId } from "@cfs/core";
+import type { ClientId, FileLock, InodeNumber, Name, SegmentId, SafetyLimit } from "@cfs/core";
 import type { Fingerprint } from "../dedupe/dedupe-records.ts";
 import type { Links } from "../trees/tree-records.ts";
 
@@ -301,6 +301,7 @@ export interface Superblock {
   readonly isAuto?: true;
   /** In the first shard: each session has a record in each shard in which it holds anything. */
   areHoldersRecorded?: true;
+  spreading?: Spreading | undefined;
 }
 
 /** Sums over the whole state, changed in the same command as what they count. */
@@ -325,4 +326,14 @@ export interface Usage {
 export interface NamedDirent extends Dirent {
   readonly name: Name;
   readonly cookie: number;
+}
+
+/** How file data is spread over the drives. Only the first shard has it. */
+export interface Spreading {
+  readonly safetyLimit: SafetyLimit | null;
+  /** By an administrator, so further drives leave the limit as it is. */
+  readonly isChosen: boolean;
+  /** The limit has taken so many lines of the table of drives into account. */
+  readonly judgedDriveCount: number;
+  readonly isBalancing: boolean;
 }

@@ -400,6 +400,15 @@ export const commands: Arbitrary<Command> = fc.oneof(
     sizeBytes: fc.option(fc.nat(Number.MAX_SAFE_INTEGER - 1), { nil: null }),
   }),
   fc.record({ type: fc.constant("setDrive" as const), drive: drives }),
+  fc.record({
+    type: fc.constant("setSpreading" as const),
+    spreading: fc.record({
+      safetyLimit: fc.constantFrom(null, "one-loss", "two-domains"),
+      isChosen: fc.boolean(),
+      judgedDriveCount: fc.nat(),
+      isBalancing: fc.boolean(),
+    }),
+  }),
   fc.record({ type: fc.constant("recordHolders" as const), areRecorded: fc.boolean() }),
   fc.record({ type: fc.constant("raiseRules" as const), version: fc.nat(1), salt: stamps }, { requiredKeys: ["type", "version"] }),
   fc.record({ type: fc.constant("setNode" as const), node: nodes }),

@@ -8,7 +8,7 @@
 import type { FsckProgress, NodeJoinReply, NodeJoinRequest, ScrubProgress, SpaceTrend } from "@cfs/api";
 import { indexCalls } from "@cfs/catalog";
 import type { Catalog } from "@cfs/catalog";
-import type { NodeBook, ServingCalls } from "@cfs/cluster";
+import type { NodeBook, ServingCalls, SpreadingKeeper } from "@cfs/cluster";
 import { CfsError } from "@cfs/core";
 import type { ClientId, Clock, Logger } from "@cfs/core";
 import { memberNamed } from "@cfs/drives";
@@ -48,6 +48,7 @@ export interface AdminParts
   readonly replicas: FileInfoParts["replicas"] & KeyCallsParts["replicas"] & EncryptionParts["replicas"];
   readonly policies: Policies;
   readonly waits: Waits;
+  readonly spreading: SpreadingKeeper;
   readonly insight: { readonly calls: Pick<ServingCalls, "health" | "space" | "top"> & FleetCalls; trend(): SpaceTrend };
   readonly tier: TierHost;
   readonly catalog: Catalog;
@@ -91,7 +92,8 @@ function exactHandlers(parts: AdminParts): ReturnType<typeof adminHandlers> {
       return { ...report, waits, trend: parts.insight.trend() };
     },
     driveList: () => status.askNodes().then(() => ({ drives: drives.members })),
-    driveAdd: async ({ node, path }) => ({ drive: await drives.add(node, path) }),
+    driveAdd: async ({ node, path }) => ({ drive: await parts.spreading.whileAdding(() => drives.add(node, path)) }),
+    safetySet: ({ name }) => parts.spreading.choose(name).then(() => ({})),
     driveRemove: async ({ driveId, force, wholeId }) => ({ drive: await drives.remove(driveId, force, wholeId) }),
     driveSet: async (request) => ({ drives: await drives.setClass(request.drives, request.driveClass) }),
     driveReplace: async ({ oldDriveId, newPath, wholeId }) => ({ drive: await drives.replace(oldDriveId, newPath, wholeId) }),
@@ -121,7 +123,7 @@ function exactHandlers(parts: AdminParts): ReturnType<typeof adminHandlers> {
       if (away !== undefined)
         throw new CfsError("AGAIN", `server ${away.node} does not answer`, { details: { next: "start it or remove it first" } });
 
-      const { moveBytes, reencodeBytes } = await engine.overview.current("balance");
+      const { moveBytes, reencodeBytes } = await parts.spreading.rebalance();
       return { remainingBytes: moveBytes + reencodeBytes };
     },
     workerList: () => engine.workers.everywhere(),

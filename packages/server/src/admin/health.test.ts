@@ -28,8 +28,8 @@ const well: HealthFacts = {
   stateCopiesWanted: 3,
   availableBytes: 1000,
   rooms: [{ path: "/d1", freeBytes: 20 << 20, reserveBytes: 30 << 20, hasBallast: true }],
-  rawTotalBytes: 10_000,
-  rawFreeBytes: 5_000,
+  emptyBytes: 2_000,
+  fileSpace: { usedBytes: 9_000, availableBytes: 1_000 },
   slowIo: [{ node: 1, text: "" }],
   silentMs: null,
   fatal: null,
@@ -77,7 +77,7 @@ test("one fragment and one segment are singular", () => {
 
 test("full drives point to the snapshots that hold space, and a failing schedule warns", () => {
   expect(judgeHealth({ ...well, availableBytes: 0, heldBytes: 3 << 20 }).warnings[0]).toMatch(/are full.*only snapshots hold about 3.*MiB/);
-  expect(judgeHealth({ ...well, rawFreeBytes: 1, heldBytes: 3 << 20 }).warnings[0]).toMatch(/% full; only snapshots hold/);
+  expect(judgeHealth({ ...well, emptyBytes: 10_000, heldBytes: 3 << 20 }).warnings[0]).toMatch(/% full; only snapshots hold/);
   expect(judgeHealth({ ...well, availableBytes: 0 }).warnings[0]).not.toContain("snapshot");
   expect(judgeHealth({ ...well, scheduleWarnings: ["it fails"] })).toMatchObject({ level: "warning", warnings: ["it fails"] });
 });
@@ -145,7 +145,7 @@ test.each<[string, Partial<HealthFacts>, "warning" | "critical", RegExp]>([
     "critical",
     /^records of the state contradict each other.*cfs fsck --repair/,
   ],
-  ["nearly full drives", { rawFreeBytes: 1_000 }, "warning", /90 % full/],
+  ["nearly full drives", { emptyBytes: 10_000 }, "warning", /90 % full/],
   ["fragments to repair", { repairQueued: 7 }, "warning", /7 fragments wait for repair/],
   ["fragments without a drive", { unplacedFragments: 3 }, "warning", /3 fragments are lost or have to move/],
   ["a problem of repair", { repairProblems: ["fragment 1 of segment 2 is lost"] }, "critical", /fragment 1 of segment 2 is lost/],

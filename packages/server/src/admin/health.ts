@@ -6,7 +6,7 @@
  * should be, or something waits for an operator. Notes say what is by design and still worth
  * knowing; they do not make a node unhealthy.
  */
-import { fullText, snapshotsText } from "@cfs/api";
+import { fullnessOf, fullText, snapshotsText } from "@cfs/api";
 import type { Client, DifferingReplica, Drive, DriveEncryption, Reason } from "@cfs/api";
 import { counted, formatBytes, formatDuration, mountName, replicatorMountpoint } from "@cfs/core";
 import { driveName } from "@cfs/drives";
@@ -81,8 +81,14 @@ export interface HealthFacts extends ClusterFacts, Pick<CauseFacts, "self" | "da
     readonly reserveBytes: number;
     readonly hasBallast: boolean;
   }[];
-  readonly rawTotalBytes: number;
-  readonly rawFreeBytes: number;
+  /** What `availableBytes` would be on empty drives. */
+  readonly emptyBytes: number;
+  /** As `df` shows it. */
+  readonly fileSpace: { readonly usedBytes: number; readonly availableBytes: number };
+  /** The sizes differ so much that the small drives are meant to be full first. */
+  readonly areDrivesUnequal?: boolean;
+  /** A setting or a limit decides the code of new data, and not the number of drives. */
+  readonly isCodeChosen?: boolean;
   /** What each server lacks of io_uring and drive threads, and why. Empty: nothing. */
   readonly slowIo: readonly { readonly node: number; readonly text: string }[];
   /** For how long no drive has answered; null while one does. */
@@ -206,6 +212,14 @@ function noPlaceReason({ unplacedFragments: count, servers, drives, drains }: He
   return reason("no-place", text, { advice: `replace what is lost, or ${addDrive}` });
 }
 
+function lowSpaceReason(facts: HealthFacts): Reason {
+  const fullness = fullnessOf(facts.fileSpace);
+  const full = `the drives are ${fullText(fullness)}`;
+  if (fullness.takenBytes > fullness.totalBytes / 2) return reason("space-low", full, { advice: snapshotHints(facts).join() });
+  const text = `${full}, but only ${formatBytes(facts.fileSpace.availableBytes)} more fit, because other data takes most of them`;
+  return reason("space-low", text, { advice: [...snapshotHints(facts), "see: cfs admin space"].join("; ") });
+}
+
 function warningsOf(facts: HealthFacts): Reason[] {
   const found = [...driveReasons(facts.drives), ...workerReasons(facts.stoppedWorkers ?? []), ...clusterWarnings(facts)];
   for (const { node: subject, silentMs, stateCopies, stateCopiesWanted } of facts.reports) {
@@ -214,7 +228,8 @@ function warningsOf(facts: HealthFacts): Reason[] {
     if (stateCopies < stateCopiesWanted)
       found.push(reason("state-copies", `the state of server ${subject} has ${stateCopies} of ${stateCopiesWanted} copies`, { subject }));
   }
-  const full = facts.availableBytes > 0 ? facts.drives.filter(({ isFull }) => isFull === true) : [];
+  const isLow = facts.availableBytes < (1 - nearFullShare) * facts.emptyBytes;
+  const full = facts.availableBytes > 0 && (isLow || !facts.areDrivesUnequal) ? facts.drives.filter(({ isFull }) => isFull === true) : [];
   const fullLines = full.map((drive) => `${driveName(drive, facts.drives)} is full, and new data goes to other drives`);
   found.push(...ofLines("drive-full", fullLines, "more drives are full"));
   if (facts.layout?.m === 0)
@@ -227,9 +242,7 @@ function warningsOf(facts: HealthFacts): Reason[] {
   if (facts.unplacedFragments > 0) found.push(noPlaceReason(facts));
   if (facts.stateCopies < facts.stateCopiesWanted)
     found.push(reason("state-copies", `the state has ${facts.stateCopies} of ${facts.stateCopiesWanted} copies`));
-  const fullness = { takenBytes: facts.rawTotalBytes - facts.rawFreeBytes, totalBytes: facts.rawTotalBytes };
-  if (facts.availableBytes > 0 && fullness.takenBytes > nearFullShare * fullness.totalBytes)
-    found.push(reason("space-low", `the drives are ${fullText(fullness)}`, { advice: snapshotHints(facts).join() }));
+  if (facts.availableBytes > 0 && isLow) found.push(lowSpaceReason(facts));
   found.push(...ofLines("latency-missed", facts.latencyWarnings ?? [], "more latency targets are missed"));
   found.push(...ofLines("schedule", facts.scheduleWarnings ?? [], "more schedules fail"));
   found.push(...ofLines("cache-too-large", facts.cacheWarnings ?? [], "more caches are too large"));
@@ -246,7 +259,7 @@ function notesOf(facts: HealthFacts): Reason[] {
   if (soft > 0) found.push(reason("quota-soft", `${soft === 1 ? "1 quota is" : `${soft} quotas are`} above a soft limit`));
   found.push(...ofLines("tenant-full", nearlyFullLines(facts.tenants ?? []), "more tenants are nearly full"));
   found.push(...ofLines("tenant-no-quota", noQuotaLines(facts.tenants ?? []), "more tenants have no quota"));
-  if (facts.layout?.m === 1) {
+  if (facts.layout?.m === 1 && !facts.isCodeChosen) {
     const text = `new data is stored ${facts.layout.k}+1: it survives the loss of one drive`;
     found.push(reason("one-parity", text, { advice: "with six drives it would survive the loss of two" }));
   }

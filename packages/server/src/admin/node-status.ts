@@ -27,7 +27,7 @@ import { nodesOf, type OwnCallsParts } from "./own-calls.ts";
 import { latencyWarnings } from "./rate-calls.ts";
 import type { Sight } from "./reasons.ts";
 import { isSharedPoll, SharedRound } from "./shared-round.ts";
-import { domainLabelOf, rootCodes, storageReasons, storageReport } from "./storage-report.ts";
+import { domainLabelOf, rootCodes, spaceFacts, storageReasons, storageReport } from "./storage-report.ts";
 import { tenantFigures } from "./tenant-health.ts";
 import { timeReasons } from "./time-calls.ts";
 
@@ -208,8 +208,8 @@ export class NodeStatus {
         const drive = driveOf(room.drive);
         return { ...room, path: drive?.path ?? "", hasBallast: drive === null || withBallast.has(room.device) };
       }),
-      rawTotalBytes: report.rawTotalBytes,
-      rawFreeBytes: report.rawFreeBytes,
+      ...spaceFacts(engine),
+      fileSpace: this.fileSpace,
       encryption: encryptionOf(this.#parts),
       slowIo: reports.nodes.map((node) => ({ node, text: reports.of(node)?.slowIo ?? "" })),
       overloads: reports.nodes.map((node) => ({ node, blockedMs: reports.of(node)?.overloadMs ?? 0 })),

@@ -33,7 +33,7 @@ export type ReasonCode =
   | "scrub-overdue" | "domain-down"
   | "replica-differs" | "numbers-low"
   | "time-jumped" | "clock-wrong"
-  | "setting-unmet" | "class-full" | "moving" | "move-blocked" | "auto-saves"
+  | "setting-unmet" | "class-full" | "moving" | "move-blocked" | "auto-saves" | "safety-or-space" | "space-unmatched"
   | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "tier" | "schedule"
   | "lock-overdue" | "cache-too-large" | "discard-waits" | "tenant-full" | "tenant-no-quota" | "partly-encrypted"
   | "server-overloaded" | "mixed-releases" | "in-epochs" | "upgrade-unfinished"
@@ -157,6 +157,8 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "class-full": { level: "note", page: codes, command: "cfs admin space", story: lasting("the class % does not spill any more") },
   "moving": { level: "note", page: codes, command: "cfs admin space" },
   "move-blocked": { level: "note", page: codes, command: "cfs admin space" },
+  "safety-or-space": { level: "note", page: codes, command: "cfs admin safety" },
+  "space-unmatched": { level: "note", page: codes, command: add },
   "auto-saves": { level: "note", page: codes, command: "cfs policy set / redundancy=auto" },
   "site-stopped": { level: "warning", page: "sites.md#when-something-fails", command: "cfs admin site status", story: lasting("no failure holds up the replication of % any more") },
   "site-lag": { level: "warning", page: "sites.md#watch-it", command: "cfs admin site status" },

@@ -1,12 +1,16 @@
 /** What the status, `cfs admin space` and the metrics say of codes and classes. */
 import { mayFailOf } from "@cfs/api";
-import type { ClassSpace, Reason, StorageReport, StoredCode } from "@cfs/api";
+import type { ClassSpace, MayFail, Reason, StorageReport, StoredCode } from "@cfs/api";
 import { codeText, compareDriveClasses, formatBytes, paceText } from "@cfs/core";
-import { rawCostOf } from "@cfs/drives";
+import { rawCostOf, safetyChoices } from "@cfs/drives";
+import type { SafetyChoice } from "@cfs/drives";
 import { lowerOf, shownName } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
 import { rulesWithClasses } from "@cfs/namespace";
+import type { Planner, Tolerance } from "@cfs/storage";
+import type { HealthFacts } from "./health.ts";
 import { reason } from "./reasons.ts";
+import { safetyOptions, safetyReason } from "./safety-report.ts";
 
 export function domainLabelOf({ segments }: Engine): string | null {
   const names = new Set(segments.table.flatMap(({ domain }) => domain?.split("=")[0] ?? []));
@@ -53,6 +57,32 @@ export function rootCodes({ cost: { rootSetting }, goals, storage, segments }: E
   return { newCode: codeText(fresh), restingCode: codeText(final.hasOwnCode ? final : fresh) };
 }
 
+export function spaceFacts(engine: Engine): Pick<HealthFacts, "emptyBytes" | "areDrivesUnequal" | "isCodeChosen"> {
+  const { layout, fullLayout, sizedK, writable } = engine.segments.planner;
+  const isUsual = layout === null || Object.values(rootCodes(engine)).every((code) => code === codeText(layout));
+  return {
+    emptyBytes: engine.capacity.report.emptyBytes,
+    areDrivesUnequal: sizedK < (fullLayout?.k ?? 0),
+    isCodeChosen: !isUsual || writable[0]?.safetyLimit === "one-loss",
+  };
+}
+
+/** The verdict is made every second, and a planner lasts until a drive changes. */
+const knownChoices = new WeakMap<Planner, { readonly settings: unknown; readonly choices: readonly SafetyChoice[] }>();
+
+function choicesOf({ segments: { planner }, table, cost, goals: { settings } }: Engine): readonly SafetyChoice[] {
+  const known = knownChoices.get(planner);
+  if (known?.settings === settings) return known.choices;
+  const drives = table.emptyDrives?.filter(({ isLeaving }) => !isLeaving) ?? [];
+  const choices = drives.length === 0 ? [] : safetyChoices(drives, cost.rootSetting.redundancy);
+  knownChoices.set(planner, { settings, choices });
+  return choices;
+}
+
+function shownBy(engine: Engine): (tolerance: Tolerance) => MayFail {
+  return (tolerance) => mayFailOf({ ...tolerance, domainLabel: domainLabelOf(engine) }, engine.table.nodes.length);
+}
+
 export function storageReport(engine: Engine): Omit<StorageReport, "mayFail"> {
   const { overview, shards, capacity, cost } = engine;
   const { progress, waitingBytes, dueBytes, blockedBytes } = overview.mover;
@@ -64,6 +94,7 @@ export function storageReport(engine: Engine): Omit<StorageReport, "mayFail"> {
     classes: classSpaces(engine),
     toMove: { waitingBytes, dueBytes, blockedBytes },
     progress: progress && { doneBytes, totalBytes: progress.totalBytes, bytesPerSecond, remainingMs: progress.remainingMs ?? 0 },
+    safety: safetyOptions(choicesOf(engine), shownBy(engine)),
     writableBytes: Math.floor(capacity.availableBytes / cost.writeFactor),
   };
 }
@@ -96,5 +127,6 @@ export function storageReasons(engine: Engine): Reason[] {
     const text = `${formatBytes(blockedBytes)} of file data cannot move to their code and class`;
     found.push(reason("move-blocked", text, { advice: "the drives that they need are full or missing" }));
   }
-  return [...found, ...autoReasons(engine)];
+  const conflict = safetyReason(choicesOf(engine), shownBy(engine));
+  return [...(conflict === null ? [] : [conflict]), ...found, ...autoReasons(engine)];
 }

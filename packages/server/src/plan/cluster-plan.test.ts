@@ -67,3 +67,10 @@ test("any hardware gets finite figures, or a refusal with the numbers", () => {
   });
   expect(counterexample).toBeNull();
 });
+
+test("small SSDs do not limit large disks, and the plan has both figures", () => {
+  const found = plan(3, [{ ...ssd(1), sizeBytes: 0.5e12 }, hdd(1)]);
+  expect(found.usableBytes / 0.98e12).toBeCloseTo(20 + 3 * 0.5);
+  expect(found.conflict).toMatch(/19.2 TiB that survive 2 drives.* 36.5 TiB that survive 1 drive.*cfs admin safety one-loss/);
+  for (let hosts = 1; hosts < 15; hosts++) for (const count of [1, 2, 3, 6]) expect(plan(hosts, [hdd(count)]).conflict).toBeNull();
+});

@@ -3,17 +3,19 @@
  * cluster follows, so the two cannot disagree. Pure.
  */
 import { mayFailOf } from "@cfs/api";
-import type { MayFail } from "@cfs/api";
+import type { MayFail, SafetyOption } from "@cfs/api";
 import { chooseVoters, copiesFor, spareUnitsOf, voterCountMax } from "@cfs/cluster";
 import { CfsError, codeText } from "@cfs/core";
 import type { Redundancy } from "@cfs/core";
-import { planCopies, rankDrives, reserveOf, restingSpace } from "@cfs/drives";
-import { failureDomains, lowerOf, rebuildBytesPerSecondDefault, toleranceOfNew } from "@cfs/engine";
+import { planCopies, rankDrives, reserveOf, restingSpace, safetyChoices } from "@cfs/drives";
+import { failureDomains, lowerOf, rebuildBytesPerSecondDefault } from "@cfs/engine";
 import { rulesVersionMax } from "@cfs/namespace";
 import type { NodeRecord } from "@cfs/namespace";
 import { Planner } from "@cfs/storage";
 import type { Tolerance } from "@cfs/storage";
 import { spareDrivesOf } from "../admin/file-info.ts";
+import { lineOf } from "../admin/reasons.ts";
+import { safetyOptions, safetyReason } from "../admin/safety-report.ts";
 import { rebuildOf } from "./rebuild-time.ts";
 import type { Assumptions, BoughtDrive, Rebuild } from "./rebuild-time.ts";
 
@@ -60,6 +62,11 @@ export interface ClusterPlan {
   readonly newCode: string;
   /** The least of resting data, new data, journal, state and voters. */
   readonly mayFail: MayFail;
+  readonly safety: readonly SafetyOption[];
+  /** Both figures and the command that chooses; null if safety costs no unusual space. */
+  readonly conflict: string | null;
+  /** The usual layout once the small drives are full; null if they last. */
+  readonly laterCode: string | null;
   readonly classes: readonly ClassPlan[];
   readonly assumptions: Assumptions;
 }
@@ -125,12 +132,14 @@ export function planCluster(purchase: Purchase): ClusterPlan {
     if (part === undefined) return { ...sizes, data: null, shortage: targets.shortage({ redundancy, driveClass: name }) };
     const stored = { ...part, planner, drives: own };
     const rebuilds = { driveRebuild: rebuildOf("drive", stored, assumptions), hostRebuild: rebuildOf("host", stored, assumptions) };
-    const survives = shown(toleranceOfNew(planner, part.target));
+    const survives = shown(planner.toleranceOfNew(part.target));
     return { ...sizes, data: { code: codeText(part.target), usableBytes: part.bytes, survives, ...rebuilds }, shortage: null };
   });
-  const fresh = targets.fresh({ redundancy, driveClass: targets.classes[0] });
-  const tolerances = [fresh, ...parts.map(({ target }) => target)].map((target) => toleranceOfNew(planner, target));
+  const fresh = targets.fresh({ redundancy, driveClass: targets.defaultClass(false) });
+  const tolerances = [fresh, ...parts.map(({ target }) => target)].map((target) => planner.toleranceOfNew(target));
   const metadata = metadataToleranceOf(nodes, planner, redundancy);
+  const choices = safetyChoices(drives, redundancy);
+  const [conflict, usual] = [safetyReason(choices, shown), targets.ideal({})];
   const canRebuild = classes.every(({ data }) => data === null || data.hostRebuild.durationMs !== null);
   return {
     hosts,
@@ -148,6 +157,9 @@ export function planCluster(purchase: Purchase): ClusterPlan {
       : null,
     newCode: codeText(fresh),
     mayFail: shown(tolerances.reduce((one, other) => lowerOf(one, other), metadata)),
+    safety: safetyOptions(choices, shown),
+    conflict: conflict && lineOf(conflict),
+    laterCode: planner.sizedK < usual.k ? codeText({ k: planner.sizedK, m: usual.m }) : null,
     classes,
     assumptions,
   };

@@ -130,7 +130,7 @@ export class RestoredDrives {
       mustKnowRules(superblock.rulesVersion);
       const drives = shard > 0 ? [] : list.map(({ driveId }, index): DriveRecord => ({ index, id: driveId, node: 1, state: "ok" }));
       // A mount of the lost cluster may still have files open that are newer than the set.
-      state.setSuperblock({ ...pastLostCounts(superblock, 0), clusterId, nodes: [], drives });
+      state.setSuperblock({ ...pastLostCounts(superblock, 0), clusterId, nodes: [], drives, spreading: undefined });
       if (shard === 0) {
         // The first start ends these sessions in the other shards.
         for (const clientId of await clientsOf(state)) state.setSession(clientId, null);

@@ -5,10 +5,13 @@
  * So the fragments are spread as evenly as the drives allow, and of two layouts the one is taken
  * that survives such a loss.
  *
- * Each fragment goes to the drive with the lowest cost. Weighted rendezvous hashing (Thaler and
+ * stripes.ts draws the drives of a new segment by their free space. A single fragment, and one of a
+ * segment that finds too few drives with space, goes to the drive with the lowest cost. Weighted rendezvous hashing (Thaler and
  * Ravishankar 1998; Schindelhauer and Schomaker 2005) decides between drives of equal cost, so a
  * drive that comes or goes moves only what must move. The hash is MurmurHash3's 32-bit finalizer.
  */
+import type { SafetyLimit } from "@cfs/core";
+
 export interface Layout {
   readonly k: number;
   readonly m: number;
@@ -21,8 +24,11 @@ export interface PlacedDrive {
   readonly host?: number | undefined;
   /** Such as "rack=a". A node without one is a failure domain of its own. */
   readonly domain?: string | undefined;
-  /** A drive of twice the weight is chosen twice as often. Default: 1. */
-  readonly weight?: number;
+  /** Its size. Undefined until it was measured. */
+  readonly weight?: number | undefined;
+  /** That of the cluster, so all drives have the same. */
+  readonly safetyLimit?: SafetyLimit | undefined;
+  readonly isLimitChosen?: boolean | undefined;
   /** The drive is full or suspect. It gets a fragment only if safety needs that. */
   readonly isAvoided?: boolean;
 }
@@ -65,12 +71,40 @@ export function domainOf({ node, domain }: PlacedDrive): string | number {
 export function layoutOver(drives: readonly PlacedDrive[], memberCount: number = drives.length): Layout | null {
   // Six nodes that become five keep their two parity fragments.
   const isFiveNodes = drives.length === 5 && new Set(drives.map(hostOf)).size === 5;
-  const usual = layoutFor(drives.length, isFiveNodes ? 6 : memberCount);
+  const hasOneParity = drives[0]?.safetyLimit === "one-loss";
+  const usual = hasOneParity ? layoutFor(Math.min(3, drives.length)) : layoutFor(drives.length, isFiveNodes ? 6 : memberCount);
   if (usual === null) return null;
-  const layouts = [usual, ...forFewNodes];
+  const layouts = [usual, ...forFewNodes].filter(({ m }) => m < 2 || !hasOneParity);
   const overNodes = layouts.find((layout) => survivesNode(drives, layout)) ?? usual;
   // Labels never cost a parity fragment.
   return layouts.find((layout) => layout.m >= overNodes.m && safetyOf(drives, layout) === safety.domain) ?? overNodes;
+}
+
+/** The most fragments of one segment. */
+export interface Spread {
+  readonly perHost: number;
+  readonly perDomain: number;
+}
+
+/** Within it, a segment survives as many hosts and domains as one that is spread evenly. */
+export function spreadOf(drives: readonly PlacedDrive[], { k, m }: Layout): Spread {
+  const limit = drives[0]?.safetyLimit;
+  const per = (unitOf: (drive: PlacedDrive) => unknown, isOneEnough: boolean): number => {
+    const losses = Math.floor(m / fragmentsPer(unitOf, drives, k + m));
+    return losses === 0 ? Infinity : isOneEnough ? m : Math.floor(m / losses);
+  };
+  const [perHost, perDomain] = [per(hostOf, limit === "two-drives"), per(domainOf, limit === "two-drives" || limit === "two-servers")];
+  if (perHost >= Math.min(m, perDomain)) return { perHost, perDomain };
+  // A rack with one host cannot meet both limits, and the loss of a rack weighs more.
+  const counts = Array.from(Map.groupBy(drives, domainOf).values(), (own) => Math.min(perDomain, perHost * new Set(own.map(hostOf)).size));
+  return { perHost: counts.reduce((sum, count) => sum + count, 0) < k + m ? m : perHost, perDomain };
+}
+
+/** By how many fragments one more on this drive would exceed the spread. */
+export function excessOf(drive: PlacedDrive, taken: readonly PlacedDrive[], { perHost, perDomain }: Spread): number {
+  const inDomain = taken.filter((other) => domainOf(other) === domainOf(drive));
+  const onHost = inDomain.filter((other) => hostOf(other) === hostOf(drive));
+  return Math.max(0, onHost.length + 1 - perHost) + Math.max(0, inDomain.length + 1 - perDomain);
 }
 
 export function safetyOf(drives: readonly PlacedDrive[], { k, m }: Layout): number {
@@ -148,19 +182,25 @@ export function chooseDrives(drives: readonly PlacedDrive[], count: number, segm
 }
 
 /** One more drive for a segment that has fragments on `taken`. */
-export function chooseSpare(drives: readonly PlacedDrive[], taken: readonly PlacedDrive[], segment: number, m: number): PlacedDrive | null {
+export function chooseSpare(
+  drives: readonly PlacedDrive[],
+  taken: readonly PlacedDrive[],
+  segment: number,
+  m: number,
+  weightOf = (drive: PlacedDrive): number => drive.weight ?? 1,
+): PlacedDrive | null {
   let best: PlacedDrive | null = null;
   let [bestCost, bestScore] = [Number.POSITIVE_INFINITY, 0];
   for (const drive of drives) {
     const cost = costOf(drive, taken, m);
     if (cost > bestCost || taken.includes(drive)) continue;
-    const score = (drive.weight ?? 1) / -Math.log((mix(drive.index, segment) + 0.5) / 2 ** 32);
+    const score = weightOf(drive) / -Math.log((mix(drive.index, segment) + 0.5) / 2 ** 32);
     if (cost < bestCost || score > bestScore) [best, bestCost, bestScore] = [drive, cost, score];
   }
   return best;
 }
 
-function mix(drive: number, segment: number): number {
+export function mix(drive: number, segment: number): number {
   let hash = Math.imul(drive + 1, 0x9e37_79b1) ^ Math.imul(segment % 0x1_0000_0000, 0x85eb_ca6b) ^ Math.floor(segment / 0x1_0000_0000);
   hash = Math.imul(hash ^ (hash >>> 16), 0x85eb_ca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2_ae35);

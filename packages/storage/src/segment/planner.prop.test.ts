@@ -20,7 +20,6 @@ const changes = fc.record({
   oldCount: fc.integer({ min: 1, max: 20 }),
   leaving: fc.integer({ min: 0, max: 8 }),
   id: fc.integer({ min: 1, max: 1_000_000 }),
-  isBalancing: fc.boolean(),
 });
 
 /** Whether it survives a node, and a failure domain. */
@@ -30,7 +29,7 @@ function survives(planner: Planner, segment: PlannedSegment): number {
 }
 
 test("moves come to an end, never make a segment less safe, and leave it as safe as a new one", () => {
-  const property = fc.property(changes, ({ nodes, racks, oldCount, leaving, id, isBalancing }) => {
+  const property = fc.property(changes, ({ nodes, racks, oldCount, leaving, id }) => {
     const all = drivesOf(nodes, racks);
     const old = all.slice(0, oldCount);
     const before = new Planner(all, all.length);
@@ -44,17 +43,17 @@ test("moves come to an end, never make a segment less safe, and leave it as safe
     if (planner.mustReencode(segment)) segment = written(planner, id);
     expect(planner.mustReencode(segment)).toBe(false);
     for (let step = 0; ; step++) {
-      const move = planner.moves(segment, isBalancing).find(({ to }) => to !== null);
+      const move = planner.moves(segment).find(({ to }) => to !== null);
       if (move === undefined) break;
       expect(step).toBeLessThan(30);
       const next = { ...segment, places: segment.places.with(move.fragment, { drive: move.to ?? -1, container: 1 }) };
       expect(survives(planner, next)).toBeGreaterThanOrEqual(survives(planner, segment));
       segment = next;
     }
-    expect(planner.moves(segment, isBalancing)).toEqual([]);
+    expect(planner.moves(segment)).toEqual([]);
     expect(survives(planner, segment)).toBeGreaterThanOrEqual(survives(planner, written(planner, id)));
   });
-  const lastOfItsRack = { nodes: [3, 4, 4, 2, 8, 8, 2], racks: 2 as const, oldCount: 6, leaving: 3, id: 1, isBalancing: false };
+  const lastOfItsRack = { nodes: [3, 4, 4, 2, 8, 8, 2], racks: 2 as const, oldCount: 6, leaving: 3, id: 1 };
   fc.assert(property, { numRuns: 2_000, examples: [[lastOfItsRack]] });
 });
 

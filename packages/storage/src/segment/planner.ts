@@ -4,11 +4,14 @@
  * Invariants: a fragment that can be read never moves to a place where its segment is less safe.
  * Each move lowers the cost of the segment's places (placement.ts), so the moves come to an end.
  */
+import type { Rooms } from "./drive-rooms.ts";
 import type { DrivePresence } from "./fragment-drive.ts";
-import { chooseDrives, chooseSpare, costOf, domainOf, hostOf, isAsSafe, layoutOver, riskOf, safetyOf } from "./placement.ts";
-import type { Layout, PlacedDrive } from "./placement.ts";
-import { Targets } from "./targets.ts";
+import { chooseDrives, chooseSpare, costOf, domainOf, excessOf, hostOf, layoutOver, riskOf, safetyOf, spreadOf } from "./placement.ts";
+import type { Layout, PlacedDrive, Spread } from "./placement.ts";
+import { bySize, fitOf, Stripes } from "./stripes.ts";
+import { isSameCode, Targets } from "./targets.ts";
 import type { ClassedDrive, Target } from "./targets.ts";
+import { usualLayout } from "./usual-layout.ts";
 
 export interface PlannedDrive extends ClassedDrive {
   readonly presence: DrivePresence;
@@ -43,6 +46,18 @@ type Verdict = "stays" | "narrow" | "unfit";
 /** The fragments of a segment that one node or domain may have. */
 const shareOf = ({ m, hasOwnCode }: Pick<Target, "m" | "hasOwnCode">): number => (hasOwnCode ? 1 : m);
 
+/** Hosts whose free space differs by less count as equal. */
+const equalShare = 0.9;
+
+/** What follows from one measurement of the drives. */
+interface BySpace {
+  readonly rooms: Rooms;
+  /** By code and class. */
+  readonly stripes: Map<string, Stripes>;
+  /** By class. */
+  readonly freeBytesOfUnits: Map<string | undefined, Map<string, number>>;
+}
+
 export class Planner {
   readonly #byIndex: ReadonlyMap<number, PlannedDrive>;
   readonly #expected: readonly PlannedDrive[];
@@ -50,6 +65,14 @@ export class Planner {
   /** Of the writable drives. */
   readonly #domains: readonly (string | number)[];
   readonly #verdicts: Map<string, Verdict> = new Map();
+  readonly #measurements: { readonly measured: Rooms };
+  /** Of new segments, and of the full layout. */
+  readonly #newSpread: Spread | null;
+  readonly #spread: Spread;
+  /** All other nodes leave, which an administrator has confirmed. */
+  readonly #isLastNode: boolean;
+  #bySpace: BySpace | null = null;
+  #sizedK: number | undefined;
   readonly writable: readonly PlannedDrive[];
   /** New segments go to these drives: to full and suspect ones only if safety needs them. */
   readonly preferred: readonly PlannedDrive[];
@@ -60,27 +83,65 @@ export class Planner {
   readonly targets: Targets;
 
   /** `memberCount`: the drives that there should be, missing ones too. */
-  constructor(drives: readonly PlannedDrive[], memberCount: number) {
+  constructor(drives: readonly PlannedDrive[], memberCount: number, measurements: { readonly measured: Rooms } = { measured: new Map() }) {
+    this.#measurements = measurements;
     this.#byIndex = new Map(drives.map((drive) => [drive.index, drive]));
     this.#expected = drives.filter(({ isExpected, isLeaving }) => isExpected && !isLeaving);
     this.#isAnyAway = this.#expected.some(({ presence }) => presence === "away");
     this.writable = drives.filter(({ presence, isLeaving }) => presence === "here" && !isLeaving);
     this.#domains = [...new Set(this.writable.map(domainOf))];
-    const good = this.writable.filter(({ isAvoided }) => isAvoided !== true);
-    this.preferred = isAsSafe(good, this.writable, memberCount) ? good : this.writable;
-    this.layout = layoutOver(this.preferred, memberCount);
+    const usual = usualLayout(this.writable, memberCount);
+    this.preferred = usual?.drives ?? [];
+    this.layout = usual?.layout ?? null;
+    this.#newSpread = usual?.spread ?? null;
     this.fullLayout = layoutOver(this.writable, memberCount);
-    const { writable, preferred, layout } = this;
-    this.targets = new Targets({ members: drives.filter(({ isLeaving }) => !isLeaving), writable, preferred, layout });
+    this.#spread = spreadOf(this.writable, this.fullLayout ?? { k: 1, m: 0 });
+    const [{ writable, preferred, layout }, members] = [this, drives.filter(({ isLeaving }) => !isLeaving)];
+    this.#isLastNode = members.every(({ node }) => node === members[0]?.node);
+    this.targets = new Targets({ members, writable, preferred, layout });
+  }
+
+  /** The only thing that changes in the life of a planner. */
+  get rooms(): Rooms {
+    return this.#measurements.measured;
+  }
+
+  get #space(): BySpace {
+    if (this.#bySpace?.rooms !== this.rooms) this.#bySpace = { rooms: this.rooms, stripes: new Map(), freeBytesOfUnits: new Map() };
+    return this.#bySpace;
+  }
+
+  readonly #freeBytesOf = ({ index, weight = 1 }: PlacedDrive): number => Math.max(1, this.rooms.get(index)?.freeBytes ?? weight);
+
+  /** The data fragments that the sizes of the drives allow for all data in the usual layout. */
+  get sizedK(): number {
+    // Sizes go in steps, so nearly equal drives can differ by one step.
+    return (this.#sizedK ??= Math.floor(fitOf(bySize(this.writable), this.fullLayout ?? { k: 1, m: 0 }, this.#spread).k + 0.3));
   }
 
   /** The drives of a new segment; null when there are too few. */
   choose(target: Target, segment: number): number[] | null {
-    const { k, m } = target;
-    const isUsual = !target.hasOwnCode && k === this.layout?.k && m === this.layout.m;
+    const { k, m, hasOwnCode, driveClass } = target;
+    const isUsual = !hasOwnCode && k === this.layout?.k && m === this.layout.m;
     // In another layout, the preferred drives alone may put too many fragments on one node.
-    const others = isUsual ? this.preferred : this.targets.hasReserveFor(target) ? this.targets.unspent : this.writable;
-    return chooseDrives(this.targets.drivesOfClass(target) ?? others, k + m, segment, shareOf(target));
+    const candidates = (): readonly ClassedDrive[] =>
+      this.targets.drivesOfClass(target) ??
+      (isUsual ? this.preferred : this.targets.hasReserveFor(target) ? this.targets.unspent : this.writable);
+    const key = `${k} ${m} ${hasOwnCode} ${driveClass}`;
+    let stripes = this.#space.stripes.get(key);
+    if (stripes === undefined) {
+      const sized = candidates().map((drive) => ({ ...drive, bytes: drive.isAvoided ? 0 : this.#freeBytesOf(drive) }));
+      stripes = new Stripes(sized, k + m, (isUsual ? this.#newSpread : null) ?? this.targets.spreadOf(target, this.writable));
+      this.#space.stripes.set(key, stripes);
+    }
+    const drawn = stripes.choose(segment);
+    // This also orders the drawn drives, so that the data fragments lie on many nodes.
+    return chooseDrives(drawn.length === k + m ? drawn : candidates(), k + m, segment, shareOf(target));
+  }
+
+  /** The class that the moves of a rebalance keep the segment in. */
+  keptClassOf(segment: PlannedSegment): string | undefined {
+    return this.targets.classes.length > 1 ? this.classOf(segment) : undefined;
   }
 
   /** The class that all drives of the segment have. */
@@ -90,11 +151,11 @@ export class Planner {
 
   /** A segment stays in its class, unless another drive is safer or its own ones are avoided. */
   #bestOf(free: readonly PlannedDrive[], taken: readonly PlannedDrive[], id: number, share: number): PlacedDrive | null {
-    const best = chooseSpare(free, taken, id, share);
+    const best = chooseSpare(free, taken, id, share, this.#freeBytesOf);
     const name = this.targets.classes.length > 1 ? commonClass(taken) : undefined;
     if (best === null || name === undefined) return best;
     const ofClass = free.filter(({ driveClass, isAvoided }) => driveClass === name && (!isAvoided || best.isAvoided));
-    const near = chooseSpare(ofClass, taken, id, share);
+    const near = chooseSpare(ofClass, taken, id, share, this.#freeBytesOf);
     const isAsGood = near !== null && riskOf(near, taken, share) <= riskOf(best, taken, share);
     return isAsGood && crowdOf([...taken, near]) <= crowdOf([...taken, best]) ? near : best;
   }
@@ -106,22 +167,18 @@ export class Planner {
     return this.#bestOf(free, others, segment.id, shareOf(segment))?.index ?? null;
   }
 
-  /**
-   * The drive on which a fragment belongs, which may be the one that has it; null when there is
-   * none. With `isBalancing` a fragment also moves to where a new segment would have it.
-   */
-  target(segment: PlannedSegment, fragment: number, isBalancing = false): number | null {
+  /** The drive on which a fragment belongs, which may be the one that has it; null for none. */
+  target(segment: PlannedSegment, fragment: number): number | null {
     const [{ id, places }, m] = [segment, shareOf(segment)];
     const others = places.filter((_, at) => at !== fragment).map(({ drive }) => drive);
     const staying = others.flatMap((index) => this.#byIndex.get(index) ?? []).filter((one) => one.presence !== "lost" && !one.isLeaving);
-    const free = this.writable.filter(
-      ({ index, isFull }) => !others.includes(index) && (isFull !== true || index === places[fragment]?.drive),
-    );
     const own = this.#byIndex.get(places[fragment]?.drive ?? -1);
+    const free = this.writable.filter((one) => !others.includes(one.index) && (one === own || !(one.isFull || one.isKeptForUsers)));
     const best = this.#bestOf(free, staying, id, m);
     if (best === null) return null;
     if (own?.presence !== "here" || others.includes(own.index) || places[fragment]?.container === 0) return best.index;
     if (own.isLeaving) {
+      if (this.#isLastNode) return best.index;
       const before = others.flatMap((index) => this.#byIndex.get(index) ?? []);
       // The segment may already depend on one domain or node. The move then adds no such risk.
       const all = [own, ...before];
@@ -131,23 +188,44 @@ export class Planner {
     // While a node is away, or before a re-encoding, a fragment moves only for its safety.
     if ((this.#isAnyAway || this.mustReencode(segment)) && riskOf(best, staying, m) >= riskOf(own, staying, m)) return own.index;
     const ownCost = costOf({ ...own, isAvoided: false }, staying, m);
-    if (best.isAvoided !== true && costOf(best, staying, m) < ownCost) return best.index;
-    const ideal = isBalancing ? (this.#balanced(segment) ?? []) : [];
-    if (ideal.length === 0 || ideal.includes(own.index)) return own.index;
-    return free.find((one) => ideal.includes(one.index) && costOf(one, staying, m) <= ownCost)?.index ?? own.index;
+    if (best.isAvoided === true || costOf(best, staying, m) >= ownCost) return own.index;
+    const spread = this.#spreadFor(segment);
+    const isSafer = riskOf(best, staying, m) < riskOf(own, staying, m) || excessOf(best, staying, spread) < excessOf(own, staying, spread);
+    return isSafer || this.#hasAsMuchSpace(best, own, this.keptClassOf(segment)) ? best.index : own.index;
   }
 
-  #balanced(segment: PlannedSegment): number[] | null {
-    const target = { ...segment, driveClass: this.targets.classes.length > 1 ? this.classOf(segment) : undefined };
-    return target.driveClass !== undefined && this.targets.drivesOfClass(target) === null ? null : this.choose(target, segment.id);
+  #spreadFor(segment: PlannedSegment): Spread {
+    return segment.hasOwnCode ? this.targets.spreadOf(segment) : this.#spread;
+  }
+
+  /** A large host or domain is meant to have more fragments of a segment than a small one. */
+  #hasAsMuchSpace(one: PlacedDrive, other: PlacedDrive, name: string | undefined): boolean {
+    const keysOf = (drive: PlacedDrive): string[] => [`host ${hostOf(drive)}`, `domain ${domainOf(drive)}`];
+    const sums = this.#space.freeBytesOfUnits.get(name) ?? new Map<string, number>();
+    this.#space.freeBytesOfUnits.set(name, sums);
+    for (const drive of sums.size > 0 ? [] : this.writable.filter(({ driveClass }) => name === undefined || driveClass === name))
+      for (const key of keysOf(drive)) sums.set(key, (sums.get(key) ?? 0) + this.#freeBytesOf(drive));
+    const needed = keysOf(other).map((key) => equalShare * (sums.get(key) ?? 0));
+    return keysOf(one).every((key, at) => (sums.get(key) ?? 0) >= (needed[at] ?? 0));
+  }
+
+  /** Whether a whole segment is as safe with a fragment on another drive, and then lies still. */
+  mayMove(segment: PlannedSegment, fragment: number, to: number): boolean {
+    const drives = segment.places.flatMap(({ drive }) => this.#byIndex.get(drive) ?? []);
+    const taker = this.#byIndex.get(to);
+    if (taker?.presence !== "here" || taker.isLeaving || taker.isAvoided || drives.includes(taker) || this.#isAnyAway) return false;
+    const [own, others, spread, m] = [drives[fragment], drives.toSpliced(fragment, 1), this.#spreadFor(segment), shareOf(segment)];
+    if (own === undefined || drives.length < segment.places.length) return false;
+    if (excessOf(taker, others, spread) > excessOf(own, others, spread) || riskOf(taker, others, m) > riskOf(own, others, m)) return false;
+    return this.moves({ ...segment, places: segment.places.with(fragment, { drive: to, container: 1 }) }).length === 0;
   }
 
   /**
    * The moves that are worth their work. An unfit segment gets another layout instead. That takes
    * long for a wide one, so its lost fragments are rebuilt first where there is a drive for them.
    */
-  repairs(segment: PlannedSegment, isBalancing = false): Move[] {
-    if (!this.isUnfit(segment)) return this.moves(segment, isBalancing);
+  repairs(segment: PlannedSegment): Move[] {
+    if (!this.isUnfit(segment)) return this.moves(segment);
     const isLost = ({ fragment }: Move): boolean => this.#byIndex.get(segment.places[fragment]?.drive ?? -1)?.presence !== "here";
     return segment.hasOwnCode ? this.moves(segment).filter((move) => move.to !== null && isLost(move)) : [];
   }
@@ -156,12 +234,12 @@ export class Planner {
    * The fragments that are not where they belong, lost ones first. A drive that is away keeps its
    * own.
    */
-  moves(segment: PlannedSegment, isBalancing = false): Move[] {
+  moves(segment: PlannedSegment): Move[] {
     const places = [...segment.places];
     const order = [...places.keys()].toSorted((one, other) => Number(this.#mustGo(segment, other)) - Number(this.#mustGo(segment, one)));
     const moves: Move[] = [];
     for (const fragment of order) {
-      const to = this.#move({ ...segment, places }, fragment, isBalancing);
+      const to = this.#move({ ...segment, places }, fragment);
       if (to === "stays") continue;
       moves.push({ fragment, to });
       if (to !== null) places[fragment] = { drive: to, container: 1 };
@@ -175,15 +253,15 @@ export class Planner {
   }
 
   /** Whether a fragment is where it belongs. */
-  stays(segment: PlannedSegment, fragment: number, isBalancing = false): boolean {
-    return this.#move(segment, fragment, isBalancing) === "stays";
+  stays(segment: PlannedSegment, fragment: number): boolean {
+    return this.#move(segment, fragment) === "stays";
   }
 
-  #move(segment: PlannedSegment, fragment: number, isBalancing: boolean): number | null | "stays" {
+  #move(segment: PlannedSegment, fragment: number): number | null | "stays" {
     if (this.#mustGo(segment, fragment)) return this.target(segment, fragment);
     const own = this.#byIndex.get(segment.places[fragment]?.drive ?? -1);
-    if (own !== undefined && !isBalancing && this.#isCheapest(own, segment)) return "stays";
-    const to = own?.presence === "here" ? this.target(segment, fragment, isBalancing) : null;
+    if (own !== undefined && this.#isCheapest(own, segment)) return "stays";
+    const to = own?.presence === "here" ? this.target(segment, fragment) : null;
     return to === null || to === own?.index ? "stays" : to;
   }
 
@@ -228,20 +306,33 @@ export class Planner {
   }
 
   #judge(old: Target): Verdict {
-    const { layout } = this;
+    const { layout, fullLayout } = this;
     const final = layoutOver(this.#expected);
-    if (layout === null || final === null) return "stays";
+    if (layout === null || fullLayout === null || final === null) return "stays";
     if (old.hasOwnCode) return !this.#isAnyAway && this.targets.unitCount(this.writable) < old.k + old.m ? "unfit" : "stays";
-    const gain = safetyOf(this.preferred, layout) - safetyOf(this.#expected, old);
+    // A layout that full drives have narrowed can be safer by chance.
+    const gain = Math.min(safetyOf(this.preferred, layout), safetyOf(this.writable, fullLayout)) - safetyOf(this.#expected, old);
     if (gain !== 0) return gain > 0 && layout.m >= final.m ? "unfit" : "stays";
-    const isFinal = layout.k === final.k && layout.m === final.m;
-    return old.m < layout.m || (isFinal && old.m === layout.m && old.k < layout.k) ? "narrow" : "stays";
+    const isFinal = isSameCode(fullLayout, final) && layout.k >= this.sizedK;
+    // Who has chosen one parity fragment wants the space of the second one.
+    const { safetyLimit, isLimitChosen } = this.writable[0] ?? {};
+    const isDear = safetyLimit === "one-loss" && isLimitChosen ? old.m * this.sizedK > old.k : old.m === layout.m && old.k < this.sizedK;
+    return old.m < layout.m || (isFinal && isDear && layout.m > 0) ? "narrow" : "stays";
   }
 
   /** What a segment survives that is written now. */
   get newTolerance(): Tolerance {
-    const layout = this.layout ?? { k: 1, m: 0 };
-    return this.tolerance({ id: 1, ...layout, places: (this.choose(layout, 1) ?? []).map((drive) => ({ drive, container: 1 })) });
+    return this.toleranceOfNew(this.layout ?? { k: 1, m: 0 });
+  }
+
+  toleranceOfNew(target: Target): Tolerance {
+    const one = this.tolerance({ id: 1, ...target, places: (this.choose(target, 1) ?? []).map((drive) => ({ drive, container: 1 })) });
+    if (target.hasOwnCode) return one;
+    // One segment can be spread wider than all must be.
+    const { perHost, perDomain } = this.#newSpread ?? this.#spread;
+    const lossesAt = (most: number): number => Math.floor(target.m / most);
+    const domains = lossesAt(this.targets.unit === "failure domain" ? perDomain : perHost);
+    return { drives: one.drives, nodes: Math.min(one.nodes, lossesAt(perHost)), domains: Math.min(one.domains, domains) };
   }
 
   tolerance({ k, places }: PlannedSegment): Tolerance {

@@ -7,6 +7,7 @@
 import { CfsError } from "@cfs/core";
 import type { FragmentPlace } from "@cfs/namespace";
 import { mayBeDisk } from "../device/disk-use.ts";
+import { DriveRooms } from "./drive-rooms.ts";
 import type { DrivePresence, FragmentDrive } from "./fragment-drive.ts";
 import type { Layout } from "./placement.ts";
 import { Planner } from "./planner.ts";
@@ -26,6 +27,7 @@ export class StoreDrives {
   /** By drive: the places that became free while it did not answer. */
   readonly #owed = new Map<number, Parameters<StoreDrives["free"]>[]>();
   #slow: ReadonlySet<number> = new Set();
+  readonly rooms: DriveRooms = new DriveRooms();
   /** How often a drive did not take a new fragment. The segment may need a repair then. */
   detours = 0;
   protected hasSeveralNodes = false;
@@ -83,6 +85,7 @@ export class StoreDrives {
     return new Planner(
       drives.map((drive) => (slow.has(drive.index) ? { ...drive, isAvoided: true } : drive)),
       drives.length,
+      this.rooms,
     );
   }
 

@@ -8,8 +8,9 @@
  */
 import { codeText, compareDriveClasses } from "@cfs/core";
 import type { Redundancy } from "@cfs/core";
-import { domainOf, fragmentsPer, hostOf, layoutOver } from "./placement.ts";
-import type { Layout, PlacedDrive } from "./placement.ts";
+import { domainOf, fragmentsPer, hostOf, layoutOver, spreadOf } from "./placement.ts";
+import type { Layout, PlacedDrive, Spread } from "./placement.ts";
+import { bySize, fitOf, narrowedTo, Stripes } from "./stripes.ts";
 
 export interface Target extends Layout {
   readonly hasOwnCode?: true;
@@ -31,6 +32,8 @@ export interface ClassedDrive extends PlacedDrive {
   readonly isTight?: boolean;
   /** It has used up the part of its reserve that a copy may borrow. */
   readonly isSpent?: boolean;
+  /** It has the last free space of the file system, so no rebuild takes that. */
+  readonly isKeptForUsers?: boolean;
 }
 
 /** The drives that are meant to stay, and those of them that work now. */
@@ -45,6 +48,10 @@ export interface TargetDrives {
 /** A write waits for all fragments, so new data has no more data fragments than this. */
 const newDataCountMax = 4;
 const noParity: Layout = { k: 1, m: 0 };
+/** Data without a placement is kept within classes only if that costs no more of the space. */
+const classCostMax = 0.08;
+/** So many units get the widest code with two parity fragments. */
+const twoParityUnitsMax = 12;
 
 /** The widest code that leaves one unit for rebuilds. Null: none is wider than 4+2. */
 export function autoCode(unitCount: number): Layout | null {
@@ -66,6 +73,7 @@ export class Targets {
   readonly #usual: Layout;
   /** Settings and classes bound it. */
   readonly #known = new Map<string, Target>();
+  #areClassesApart: boolean | undefined;
   readonly unit: "drive" | "server" | "failure domain";
   /** The fastest is the first. */
   readonly classes: readonly string[];
@@ -90,9 +98,38 @@ export class Targets {
     return new Set(drives.map(this.#unitOf)).size;
   }
 
+  /** False where drives of different classes need each other to be filled. */
+  get areClassesApart(): boolean {
+    return (this.#areClassesApart ??= this.classes.length < 2 || this.#classCost() <= classCostMax);
+  }
+
+  #classCost(): number {
+    const all = bySize(this.#drives.members);
+    const [{ k, m }, spread] = [this.#usual, this.spreadOf(this.#usual)];
+    let [left, bytes] = [all, 0];
+    for (const name of this.classes) {
+      const stripes = new Stripes(ofClass(all, name), k + m, spread);
+      if (stripes.width === k + m) [left, bytes] = [stripes.rest(left), bytes + k * stripes.heightBytes];
+    }
+    return 1 - (bytes + fitOf(left, this.#usual, spread).dataBytes) / fitOf(all, this.#usual, spread).dataBytes;
+  }
+
+  /** The class of data without a placement. A layout that full drives have narrowed needs all. */
+  defaultClass(isOld: boolean): string | undefined {
+    const { preferred, layout, writable } = this.#drives;
+    const isNarrowed = (layout?.k ?? 0) < this.#usual.k && preferred.length < writable.length && writable.some(({ isTight }) => isTight);
+    return !this.areClassesApart || isNarrowed ? undefined : isOld ? this.largestClass : this.classes[0];
+  }
+
+  spreadOf(target: Target, drives: readonly PlacedDrive[] = this.#drives.members): Spread {
+    if (!target.hasOwnCode) return spreadOf(drives, target);
+    return { perHost: this.unit === "drive" ? Infinity : 1, perDomain: this.unit === "failure domain" ? 1 : Infinity };
+  }
+
   /** How many units a whole segment survives. */
-  lossesOf({ k, m, hasOwnCode }: Target): number {
-    return hasOwnCode ? m : Math.floor(m / fragmentsPer(this.#unitOf, this.#drives.members, k + m));
+  lossesOf(target: Target): number {
+    if (target.hasOwnCode || this.unit === "drive") return target.m;
+    return Math.floor(target.m / this.spreadOf(target)[this.unit === "server" ? "perHost" : "perDomain"]);
   }
 
   /** Where resting data belongs when all members work and have room. */
@@ -116,7 +153,9 @@ export class Targets {
         const roomy = this.#roomy(driveClass);
         // The last few drives with some space are no reason to give up the wide code.
         const counted = [ofClass(members, driveClass), ...(roomy.every(({ isTight }) => isTight) ? [] : [roomy])];
-        const codes = counted.map((drives) => this.#ownCode(wish, drives) ?? usual);
+        // A full unit counts as the spare one, or a further small drive would narrow the code.
+        const fullCount = Number(ofClass(members, driveClass).some(({ isFull }) => isFull));
+        const codes = counted.map((drives) => this.#ownCode(wish, drives, drives === roomy ? fullCount : 0) ?? usual);
         const code = codes.find((one) => one.m >= parityMin && this.#holds(roomy, one, preferred));
         if (code !== undefined) return { ...code, driveClass };
       }
@@ -192,15 +231,16 @@ export class Targets {
     return this.unspent.length >= k + m ? this.unspent : writable;
   }
 
-  #ownCode({ redundancy }: Wish, drives: readonly PlacedDrive[]): Target | null {
-    const code = redundancy === "auto" ? autoCode(this.unitCount(drives)) : redundancy;
+  #ownCode({ redundancy }: Wish, drives: readonly PlacedDrive[], moreUnits = 0): Target | null {
+    // A wide code survives two units, which is more than the lower limits are to pay for.
+    const unitsMax = drives[0]?.safetyLimit === undefined ? Infinity : this.lossesOf(this.#usual) < 2 ? 0 : twoParityUnitsMax;
+    const code = redundancy === "auto" ? autoCode(Math.min(unitsMax, this.unitCount(drives) + moreUnits)) : redundancy;
     return code && !isSameCode(code, this.#usual) ? own(code) : null;
   }
 
   #holds(some: readonly PlacedDrive[], { k, m, hasOwnCode }: Target, all: readonly PlacedDrive[]): boolean {
     if (hasOwnCode) return this.unitCount(some) >= k + m;
-    const units = [domainOf, hostOf];
-    return some.length >= k + m && units.every((unitOf) => fragmentsPer(unitOf, some, k + m) <= fragmentsPer(unitOf, all, k + m));
+    return narrowedTo(some, { k, m }, spreadOf(all, { k, m }))?.k === k;
   }
 
   /** Too few units cost data fragments first, and parity last. */
@@ -214,6 +254,6 @@ export class Targets {
   }
 }
 
-function ofClass(drives: readonly ClassedDrive[], name: string | undefined): readonly ClassedDrive[] {
+function ofClass<Drive extends ClassedDrive>(drives: readonly Drive[], name: string | undefined): readonly Drive[] {
   return name === undefined ? drives : drives.filter(({ driveClass }) => driveClass === name);
 }
