@@ -31,7 +31,7 @@ import type { MovedPiece, Reference } from "./moves.ts";
 import type { ReferenceWalk } from "./reference-walk.ts";
 import { RestingSegments } from "./resting-segments.ts";
 import { SegmentCopy } from "./segment-copy.ts";
-import { isCheaperAs } from "./waste-rules.ts";
+import { codeForGain, isCheaperAs } from "./waste-rules.ts";
 
 /** Of one call: they bound how long the caller waits. */
 const segmentsMax = 8;
@@ -126,7 +126,13 @@ export class Compactor {
       const copy = this.newCopy();
       const made: SegmentId[] = [];
       copy.onStored = (id) => void made.push(id);
-      for (const id of ids) if (await this.#addForGain(copy, id, isJoin)) begun.push(id);
+      copy.isExact = true;
+      const { planner } = this.#parts.store;
+      for (const id of ids) {
+        // They were chosen for the drives as they were, and the copies can fill some.
+        if (begun.length > 0 && planner !== this.#parts.store.planner) break;
+        if (await this.#addForGain(copy, id, isJoin)) begun.push(id);
+      }
       await copy.flush();
       this.segmentsCompacted += begun.length;
       // Data of different settings or tenants has parted again, and would do so for ever.
@@ -136,13 +142,18 @@ export class Compactor {
   }
 
   async #addForGain(copy: SegmentCopy, id: SegmentId, isJoin: boolean): Promise<boolean> {
-    const { shards, goals, walk } = this.#parts;
+    const { shards, store, goals, walk } = this.#parts;
     shards.team.mustLast();
     const segment = shards.ofSegment(id).state.segment(id);
     if (segment === null || segment.liveBytes === 0 || segment.places.length === 0 || this.isResting(id) || walk.isWanted(id)) return false;
     const references = await this.referencesOf(segment);
     if (references === "later") return false;
-    const chunks = byChunk(references).map((group) => ({ references: group, goal: goals.of(segment, group) }));
+    const chunks = byChunk(references).map((group) => {
+      const goal = goals.of(segment, group);
+      const mayKeepCode = goal.verdict === "stays" || !segment.hasOwnCode;
+      const target = goal.target !== null && mayKeepCode ? codeForGain(store.planner, segment, goal.target) : goal.target;
+      return { references: group, goal: { ...goal, target } };
+    });
     const pays = chunks.every(({ goal: { target, parityMin } }) => target && target.m >= parityMin && isCheaperAs(segment, target, isJoin));
     // If it cannot be read, it rests longer than its neighbours, and so does not hold them up.
     this.#resting.add(id, blockedMs);

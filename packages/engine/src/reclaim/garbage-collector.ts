@@ -105,7 +105,7 @@ export class GarbageCollector {
 
   get #space(): SpaceFigures {
     const { shards, capacity, store } = this.#parts;
-    const { k, m } = store.planner.layout ?? { k: 1, m: 0 };
+    const { k, m } = store.planner.fullLayout ?? { k: 1, m: 0 };
     const { freeBytes, drives } = capacity.report;
     const leastReserveBytes = drives.reduce((least, { reserveBytes }) => Math.min(least, reserveBytes), Number.MAX_SAFE_INTEGER);
     const ownBytes = shards.list.reduce((sum, { state }) => sum + state.usage().fragmentBytes, 0);

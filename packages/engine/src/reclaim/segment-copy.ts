@@ -65,6 +65,8 @@ const heldBytesMax = 48 << 20;
 export class SegmentCopy {
   readonly #parts: SegmentCopyParts;
   readonly #loads = new Map<string, Load>();
+  /** Each new segment gets the code of its goal and all its fragments, or the copy fails. */
+  isExact = false;
   /** Hears of each new segment. */
   onStored: (id: SegmentId) => void = () => undefined;
 
@@ -157,7 +159,7 @@ export class SegmentCopy {
     // Nothing can interrupt the packing, and zstd takes seconds on a loaded machine.
     shards.team.mustLast();
     // The usual layout follows the drives, also if one fails during this write.
-    const isExact = isResting || target.hasOwnCode === true || target.driveClass !== undefined;
+    const isExact = this.isExact || isResting || target.hasOwnCode === true || target.driveClass !== undefined;
     const effort = { isHashed: true, isBackground: true, isCold: coldOwner !== null, ...(isExact && { target }) };
     if (!keepsChunks) pieces.sort((one, other) => inFileOrder(one.piece.origin, other.piece.origin));
     const apart = pieces.map(({ piece: { lengthBytes, origin }, bytes }): Piece => ({ views: [bytes], lengthBytes, ...origin }));

@@ -12,7 +12,7 @@ import { isCold } from "@cfs/storage";
 import type { SegmentStore } from "@cfs/storage";
 import type { Goals } from "../classes/goals.ts";
 import type { Compactor } from "./compactor.ts";
-import { gainShareOf, isCheaperAs, planJoin } from "./waste-rules.ts";
+import { codeForGain, gainShareOf, isCheaperAs, planJoin } from "./waste-rules.ts";
 
 export interface ShardWasteParts {
   readonly store: Pick<SegmentStore, "planner">;
@@ -42,6 +42,8 @@ interface Pass {
   listMin: number;
   /** It has come by a segment that may be copied later. */
   hasSkipped: boolean;
+  /** At its begin. With other drives, that may be now. */
+  planner?: unknown;
   /** It has ended, and its result holds until then. */
   validUntilMs: number;
 }
@@ -96,8 +98,10 @@ export class ShardWaste {
   async #offer(pass: Pass, listMax: number, listMin: number, choose: (page: readonly Listed[]) => Segment[]): Promise<Offer | null> {
     const { state } = this.#shard;
     const [nowMs, changeCount] = [this.#parts.clock.monotonicMs(), state.wasteChangeCount];
-    if (nowMs < pass.validUntilMs && changeCount === pass.changeCount && listMin >= pass.listMin) return null;
-    if (pass.after === null || pass.after.list < listMin) Object.assign(pass, newPass(), { changeCount });
+    const { planner } = this.#parts.store;
+    const isSame = changeCount === pass.changeCount && (!pass.hasSkipped || planner === pass.planner);
+    if (nowMs < pass.validUntilMs && isSame && listMin >= pass.listMin) return null;
+    if (pass.after === null || pass.after.list < listMin) Object.assign(pass, newPass(), { changeCount, planner });
     const entries = await listWaste(state, pass.after ?? { list: listMax, id: 0 as SegmentId }, listMin, entriesPerPage);
     const page = (await this.#withSegments(entries)).filter((one) => this.#canCopy(one));
     const segments = choose(page);
@@ -130,7 +134,8 @@ export class ShardWaste {
     const { layout } = store.planner;
     if (layout === null || compactor.isResting(segment.id) || !goals.canCopy(segment)) return false;
     return (
-      store.planner.tolerance(segment).drives >= 0 && (segment.hasOwnCode === true || isCheaperAs(segment, layout, list === smallList))
+      store.planner.tolerance(segment).drives >= 0 &&
+      (segment.hasOwnCode === true || isCheaperAs(segment, codeForGain(store.planner, segment, layout), list === smallList))
     );
   }
 

@@ -1,6 +1,7 @@
 import type { Segment } from "@cfs/namespace";
+import { Planner } from "@cfs/storage";
 import { expect, test } from "vitest";
-import { footprintOf, gradeMinOf, isCheaperAs, planJoin, sumOfLive, thinGrade, untouchedBytesOf } from "./waste-rules.ts";
+import { codeForGain, footprintOf, gradeMinOf, isCheaperAs, planJoin, sumOfLive, thinGrade, untouchedBytesOf } from "./waste-rules.ts";
 
 const segmentOf = (liveBytes: number, storedBytes = liveBytes): Segment =>
   ({ k: 4, m: 2, liveBytes, fragmentBytes: 4096 * Math.ceil(storedBytes / 16_384), chunks: [{ storedBytes }] }) as Segment;
@@ -22,6 +23,15 @@ test("copies borrow half of the reserve, and only on full drives", () => {
 
 test("a narrower code must not cost more than the garbage", () => {
   expect([4, 2].map((k) => isCheaperAs(segmentOf(900_000, 1_000_000), { k, m: 2 }, false))).toEqual([true, false]);
+});
+
+test("a copy keeps its code beside a full drive, while that has a reserve to lend", () => {
+  const drive = { node: 1, weight: 1, presence: "here", isLeaving: false, isExpected: true } as const;
+  const widthWith = (first: object): number => {
+    const drives = Array.from({ length: 6 }, (_, index) => ({ ...drive, index, ...(index === 0 && first) }));
+    return codeForGain(new Planner(drives, 6), segmentOf(1), { k: 3, m: 2 }).k;
+  };
+  expect([{ isFull: true }, { isFull: true, isSpent: true }, { presence: "away" }].map(widthWith)).toEqual([4, 3, 3]);
 });
 
 test.each([100, 1_500, 20_000, 100_000])("joins of appends of %i bytes waste little, and write little", (stepBytes) => {

@@ -4,6 +4,7 @@
 import type { Code } from "@cfs/core";
 import { fragmentHeaderBytes, gradeCount, storedBytesOf } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
+import type { Planner, Target } from "@cfs/storage";
 
 /** All in bytes of file data. */
 export interface SpaceFigures {
@@ -45,6 +46,18 @@ export function sumOfLive(segments: readonly Segment[]): number {
 
 export function gainShareOf(segments: readonly Segment[]): number {
   return 1 - sumOfLive(segments) / segments.reduce((sum, one) => sum + footprintOf(one), 1);
+}
+
+/**
+ * Some full drives narrow the code of new data. A copy keeps the code of its source instead, and
+ * borrows from their reserve, which the source then pays back.
+ */
+export function codeForGain({ writable, fullLayout, targets }: Planner, { k, m, hasOwnCode }: Segment, offered: Target): Target {
+  const isNarrowed = offered.m <= m && offered.k < k && offered.driveClass === undefined && writable.some(({ isFull }) => isFull);
+  if (!isNarrowed || fullLayout === null) return offered;
+  if (hasOwnCode) return targets.hasReserveFor({ k, m, hasOwnCode }) ? { k, m, hasOwnCode } : offered;
+  const fits = !offered.hasOwnCode && m === fullLayout.m && k <= fullLayout.k;
+  return fits && writable.every(({ isSpent }) => !isSpent) ? { k, m } : offered;
 }
 
 /** A narrower code, as while drives are full or away, can cost more than the garbage. */
