@@ -226,10 +226,7 @@ describe.skipIf(whySkipped("outages") !== null || !hasProgram("python3"))("a mou
     await program.must('put("late", "written before the night")');
     await setClock(clock, "+25h");
     server = await startServer("start");
-    // A machine may connect before its clock is set.
-    const status = () => site.run(process.execPath, ...programArguments(["status"]));
-    await expect.poll(async () => (await status()).stdout, patiently).toMatch(/laptop.*\n.*certificate ended.*programs wait/);
-    await setClock(laptopClock, "+25h");
+    // The clock of the machine stays behind.
     expect(await program.run('os.fsync(os.open(".", 0)); assert open("late").read() == "written before the night"')).toBe("ok");
     expect(await laptop.log()).toContain("renewed the certificate");
   });

@@ -5,7 +5,7 @@ import { mkdir, readFile, readlink, symlink, writeFile } from "node:fs/promises"
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { adminCalls, adminService, datesOf, renew, serviceClient } from "@cfs/api";
+import { adminCalls, adminService, renew, serviceClient } from "@cfs/api";
 import type { AuthorityListReply, Client } from "@cfs/api";
 import { OwnCertificate } from "@cfs/client";
 import { mountAt, silentLogger, systemClock } from "@cfs/core";
@@ -13,7 +13,7 @@ import { queryMount } from "@cfs/mount";
 import { clusterSecurity, UnaryClient } from "@cfs/rpc";
 import type { Address } from "@cfs/rpc";
 import { freePort, MovableClock, whyNoMounts } from "@cfs/testkit";
-import { CredentialStore } from "@cfs/trust";
+import { CredentialStore, validityOf } from "@cfs/trust";
 import type { ClientCredentials } from "@cfs/trust";
 import { TestIssuer } from "@cfs/trust/testing";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
@@ -102,7 +102,7 @@ describe.skipIf(whyNot !== null)("a cluster with an issuer", () => {
     project({ sub: "cfs:node" });
     const [first, second] = [await enrol("one"), await enrol("two")];
     expect([first.grants, first.id === second.id, await enrol("one")]).toEqual([["manage:/k8s", "root"], false, first]);
-    const { untilSec } = datesOf(first.certificate);
+    const { untilSec } = validityOf(first.certificate);
     expect(untilSec).toBeLessThanOrEqual(clock.wallTime().sec + hourSec);
     await expect(renew({ clock }, [address], clusterSecurity(clock, first.clusterId, first), options)).rejects.toThrow(
       /new identity token/,

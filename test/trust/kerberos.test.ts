@@ -3,7 +3,7 @@ import type { X509Certificate } from "node:crypto";
 import { readFileSync, renameSync } from "node:fs";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { datesOf, renew, trustService } from "@cfs/api";
+import { renew, trustService } from "@cfs/api";
 import type { EnrolByTicketReply, EnrolByTicketRequest, TrustService } from "@cfs/api";
 import { enrolByTicket, OwnCertificate } from "@cfs/client";
 import { mountAt, silentLogger, systemClock, systemRandom } from "@cfs/core";
@@ -12,7 +12,7 @@ import { offerTicket } from "@cfs/native";
 import { callUnary, clusterSecurity, RpcServer, serveUnary, UnaryClient } from "@cfs/rpc";
 import type { Address, Handlers } from "@cfs/rpc";
 import { freePort, Kdc, MovableClock, whyNoKdc, whyNoMounts } from "@cfs/testkit";
-import { createAuthority, createRequest, CredentialStore, ticketBinding } from "@cfs/trust";
+import { createAuthority, createRequest, CredentialStore, ticketBinding, validityOf } from "@cfs/trust";
 import type { ClientCredentials } from "@cfs/trust";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { patiently, Site } from "../nfs/site.ts";
@@ -109,15 +109,15 @@ describe.skipIf(whyNot !== null)("a cluster with a keytab", () => {
     await login("ada", "-l", "20m");
     const first = await enrol("ada");
     expect([first.grants, (await enrol("ada")).id]).toEqual([["ids:1000-1999"], first.id]);
-    expect(datesOf(first.certificate).untilSec - clock.wallTime().sec).toBeLessThan(hourSec / 2);
+    expect(validityOf(first.certificate).untilSec - clock.wallTime().sec).toBeLessThan(hourSec / 2);
     await expect(renew({ clock }, [address], clusterSecurity(clock, first.clusterId, first), options)).rejects.toThrow(
       /needs a new ticket/,
     );
     await login("ada");
-    const later = systemClock(() => ({ sec: datesOf(first.certificate).untilSec - 1, nsec: 0 }));
+    const later = systemClock(() => ({ sec: validityOf(first.certificate).untilSec - 1, nsec: 0 }));
     await OwnCertificate.open({ clock: later, logger: silentLogger }, site.directory("ada"), address, options);
     expect(saved("ada").id).toBe(first.id);
-    expect(datesOf(saved("ada").certificate).untilSec).toBeGreaterThan(datesOf(first.certificate).untilSec + hourSec / 2);
+    expect(validityOf(saved("ada").certificate).untilSec).toBeGreaterThan(validityOf(first.certificate).untilSec + hourSec / 2);
     await expect(enrol(".")).rejects.toThrow(/^EXISTS/);
   });
 

@@ -4,15 +4,18 @@
  * The private key is made here and never leaves this machine. A token names the authority of its
  * cluster, so that its secret goes to no other server, whoever answers at the address.
  */
-import { X509Certificate } from "node:crypto";
 import { CfsError } from "@cfs/core";
 import type { Clock } from "@cfs/core";
-import { callUnary, tokenSecurity } from "@cfs/rpc";
+import { callUnary, firstToConnect, tokenSecurity, UnaryClient } from "@cfs/rpc";
 import type { Address, ClientSecurity } from "@cfs/rpc";
-import { createRequest, lifetimes } from "@cfs/trust";
+import { createRequest } from "@cfs/trust";
 import type { JoinToken } from "@cfs/trust";
 import type { CertificateReply } from "./generated/messages.ts";
 import { trustService } from "./services.ts";
+
+/** An address that its server has left must not hold up a renewal. */
+const headStartMs = 300;
+const nextServerMs = 3_000;
 
 export interface EnrolParts {
   readonly clock: Clock;
@@ -65,10 +68,30 @@ export async function renew(
   options: EnrolOptions,
 ): Promise<NewCertificate> {
   const { key, request } = await createRequest();
-  return firstAnswer(addresses, options, async (address) => ({
-    ...(await callUnary({ clock, security }, address, trustService.renew, { certificateRequest: request }, options)),
-    key,
-  }));
+  let refusal: CfsError | null = null;
+  for (let ways = addresses; ways.length > 0;) {
+    const timeoutMs = refusal === null ? options.timeoutMs : Math.min(options.timeoutMs, nextServerMs);
+    const connect = async (address: Address, won: AbortSignal): Promise<{ address: Address; client: UnaryClient }> => {
+      const signal = options.signal === undefined ? won : AbortSignal.any([won, options.signal]);
+      return { address, client: await UnaryClient.open({ clock, security }, address, { timeoutMs, signal }) };
+    };
+    const [first] = await Promise.allSettled([
+      firstToConnect(clock, { ways, headStartMs, connect, discard: ({ client }) => client.close() }),
+    ]);
+    // The answer of a server says more than the silence of another.
+    if (first.status === "rejected") throw refusal ?? first.reason;
+    try {
+      await using client = first.value.client;
+      return { ...(await client.call(trustService.renew, { certificateRequest: request }, options)), key };
+    } catch (reason) {
+      options.signal?.throwIfAborted();
+      const failure = CfsError.from(reason);
+      if (failure.code === "KEY_REVOKED") throw failure;
+      refusal ??= failure;
+      ways = ways.filter((way) => way !== first.value.address);
+    }
+  }
+  throw refusal ?? new CfsError("UNREACHABLE", "no server is known that could renew the certificate");
 }
 
 /** The certificate from the first of these servers that gives one. */
@@ -88,11 +111,4 @@ export async function firstAnswer<Answer>(
     }
   }
   throw failure ?? new CfsError("UNREACHABLE", "no server is known that could renew the certificate");
-}
-
-/** When it should be renewed, and when it ends. Seconds since 1970. */
-export function datesOf(certificate: string): { readonly renewSec: number; readonly untilSec: number } {
-  const { validFrom, validTo } = new X509Certificate(certificate);
-  const [fromSec, untilSec] = [validFrom, validTo].map((date) => Math.floor(Date.parse(date) / 1000)) as [number, number];
-  return { renewSec: Math.floor(fromSec + lifetimes.clockSkew + ((untilSec - fromSec - lifetimes.clockSkew) * 2) / 3), untilSec };
 }

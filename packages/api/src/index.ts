@@ -6,7 +6,7 @@ export { loginCalls } from "./calls/login-calls.ts";
 export { accessByMethod, dashboardCalls, trustCalls } from "./calls/service-calls.ts";
 export { serviceClient } from "./calls/service-client.ts";
 export type { ServiceClient } from "./calls/service-client.ts";
-export { datesOf, enrol, firstAnswer, renew } from "./enrolment.ts";
+export { enrol, firstAnswer, renew } from "./enrolment.ts";
 export type { EnrolOptions, NewCertificate } from "./enrolment.ts";
 export type * from "./generated/messages.ts";
 // @cfs/namespace and @cfs/trust have types with the names of these two.

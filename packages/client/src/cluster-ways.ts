@@ -1,5 +1,5 @@
 /** How a client finds the servers of its cluster, and on which way it connects to each. */
-import { systemRandom } from "@cfs/core";
+import { formatAddress, systemRandom } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { addressOf, NetworkTransport, Routes, UnaryClient } from "@cfs/rpc";
 import type { Address, ClientSecurity, Connection, Detour, PayloadPool, ServerAddress, TransportChoice, UnaryMethod } from "@cfs/rpc";
@@ -30,10 +30,13 @@ export class ClusterWays {
   readonly #handOver: HandOver | undefined;
   readonly #certificate: OwnCertificate | null;
   readonly servers: ServerAddresses;
+  /** Each attempt would wait for the old ones among them. */
+  #savedAddresses: ReadonlySet<string>;
 
   constructor({ certificate, ...parts }: ClusterWaysParts, server: ServerAddress) {
     this.#clock = parts.clock;
     this.#certificate = certificate;
+    this.#savedAddresses = new Set(certificate?.cluster.others?.map(formatAddress));
     // The local stream shows no certificate, so the server would not know the tenant or the role.
     const options = certificate?.isConfined === true ? { isLocalPreferred: false } : {};
     const judgeLineage = lineageJudge({ ...parts, home: parts.nodeSecurity ? undefined : parts.home }, certificate?.clusterId);
@@ -51,6 +54,7 @@ export class ClusterWays {
   /** The next worker needs them too: the server that the mount was told may be gone by then. */
   readonly learn: ServerAddresses["learn"] = (...news) => {
     this.servers.learn(...news);
+    this.#certificate?.learn(news[1]);
     this.#handOver?.note("servers", this.servers.all);
   };
 
@@ -62,12 +66,21 @@ export class ClusterWays {
   readonly session = async (signal: AbortSignal, wanted?: string): Promise<Connection> => {
     const connect = (address: Address): Promise<Connection> => this.#routes.connect(address, { timeoutMs, signal });
     try {
-      if (wanted === undefined) await this.#certificate?.renewIfEnded(signal);
+      if (wanted === undefined || this.#certificate?.isDoubted === true) await this.#certificate?.renewIfEnded(signal);
       return await (wanted === undefined ? this.servers.connect(connect) : connect(addressOf(wanted)));
     } catch (reason) {
+      if (wanted === undefined) this.#takeNewAddresses();
       throw this.#certificate?.judgeFailure(reason) ?? reason;
     }
   };
+
+  /** All servers may have moved, and another process of this user may have been told where to. */
+  #takeNewAddresses(): void {
+    const saved = this.#certificate?.cluster.others ?? [];
+    const added = saved.filter((address) => !this.#savedAddresses.has(formatAddress(address)));
+    if (added.length > 0) this.servers.remember(added);
+    this.#savedAddresses = new Set(saved.map(formatAddress));
+  }
 
   readonly blocks = async (address: string, signal: AbortSignal): Promise<Connection> =>
     this.#routes.connect(addressOf(address), { timeoutMs, signal, service: "Blocks" });

@@ -1,10 +1,10 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { datesOf, trustService } from "@cfs/api";
+import { trustService } from "@cfs/api";
 import { formatAddress, silentLogger, systemClock, systemRandom } from "@cfs/core";
 import { RpcServer, serveUnary } from "@cfs/rpc";
-import { CredentialStore, issueCertificate, lifetimes } from "@cfs/trust";
+import { CredentialStore, issueCertificate, lifetimes, validityOf } from "@cfs/trust";
 import { TestAuthority } from "@cfs/trust/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { OwnCertificate } from "./own-certificate.ts";
@@ -14,6 +14,8 @@ const [clusterId, id] = ["0a".repeat(16), "1b".repeat(16)];
 test.each([
   [15, false],
   [17, true],
+  [100_000, true],
+  [-2, true],
 ])("after %i of 24 hours, another server renews the certificate of a mount whose server is gone: %s", async (hours, isRenewed) => {
   const [clock, random] = [systemClock(), systemRandom()];
   const home = mkdtempSync(join(tmpdir(), "cfs-own-certificate-"));
@@ -51,7 +53,10 @@ test.each([
   onTestFinished(() => rpc.close());
   const gone = { host: "127.0.0.1", port: 1 };
   const store = new CredentialStore(home);
-  store.save({ ...known, ...(await authority.issue("client", id)), addresses: [gone, rpc.address].map(formatAddress) });
+  store.save({ ...known, ...(await authority.issue("client", id)), addresses: [formatAddress(gone)] });
+  // A session has told another process where the servers are now.
+  const other = await OwnCertificate.open({ clock, logger: silentLogger }, home, gone, { timeoutMs: 10_000, renewsLater: true });
+  other?.learn([formatAddress(rpc.address)]);
   await OwnCertificate.open({ clock, logger: silentLogger }, home, gone, { timeoutMs: 10_000 });
-  expect(datesOf(store.load(clusterId)?.certificate ?? "").untilSec === nowSec + 86_400).toBe(isRenewed);
+  expect(validityOf(store.load(clusterId)?.certificate ?? "").untilSec === nowSec + 86_400).toBe(isRenewed);
 });

@@ -5,13 +5,13 @@
  * change. Each process takes what another one of this user has renewed meanwhile from the file that
  * they share. A process with an identity token enrols by itself if it has no good certificate.
  */
-import { datesOf, renew, trustService } from "@cfs/api";
+import { renew, trustService } from "@cfs/api";
 import type { EnrolOptions } from "@cfs/api";
 import { CfsError, formatAddress, idsOfGrants, Periodic, tenantIdOf } from "@cfs/core";
 import type { Clock, IdRange, Logger } from "@cfs/core";
 import { addressOf, clusterSecurity, UnaryClient } from "@cfs/rpc";
 import type { Address, ClientSecurity, ServerAddress } from "@cfs/rpc";
-import { CredentialStore, isGrant, isLoopback, keyringLabel, limitedRoleOf } from "@cfs/trust";
+import { CredentialStore, isDue, isGrant, isLoopback, keyringLabel, limitedRoleOf, validityOf, withAddresses } from "@cfs/trust";
 import type { ClientCredentials } from "@cfs/trust";
 import { chooseCertificate } from "./choose-certificate.ts";
 import { hasIdentityToken, tradeIdentity } from "./trade-identity.ts";
@@ -34,6 +34,7 @@ const lookEveryMs = 60_000;
 const firstLookMs = 5_000;
 const renewTimeoutMs = 10_000;
 const ticketAgainMs = 3_000;
+const headStartMs = 300;
 /** The clock of a server may be ahead by so much. */
 const endingSec = 300;
 /** The refusal of a certificate that looks good brings a new one so often at most. */
@@ -48,12 +49,15 @@ export class OwnCertificate {
   readonly #renewals: Periodic;
   readonly #closing: AbortController = new AbortController();
   #credentials: ClientCredentials;
-  /** The certificate that the file had at the last look. */
-  #saved: string | undefined;
+  /** What the file had at the last look. */
+  #saved: ClientCredentials | null = null;
   #security: ClientSecurity;
   #noTicket: { readonly reason: unknown; readonly untilMs: number } | null = null;
   #isDoubted = false;
   #doubtAfterMs = 0;
+  #renewal: Promise<void> | null = null;
+  /** How far the cluster is ahead of a wrong clock of this machine. */
+  #offsetSec = 0;
 
   private constructor(parts: OwnCertificateParts, store: CredentialStore, server: ServerAddress, credentials: ClientCredentials) {
     this.#parts = parts;
@@ -109,26 +113,32 @@ export class OwnCertificate {
       await certificate.#renewWhenDue(options);
     } catch (reason) {
       // As long as it counts, it will be tried again.
-      if (parts.clock.wallTime().sec >= datesOf(certificate.#credentials.certificate).untilSec) throw reason;
+      if (parts.clock.wallTime().sec >= validityOf(certificate.#credentials.certificate).untilSec) throw reason;
       parts.logger.warn("the certificate of this machine was not renewed", { reason: CfsError.from(reason).message });
     }
     return certificate;
   }
 
   /**
-   * A machine that has slept may wake with a certificate that has ended. A server would reject it
-   * for good, but still renews it. Throws why that has failed.
+   * A machine that has slept may wake with a certificate that has ended. A server would reject it,
+   * but still renews it. Throws why that has failed.
    */
   async renewIfEnded(signal: AbortSignal): Promise<void> {
     this.#reload();
-    if (!this.#isDoubted && this.#parts.clock.wallTime().sec < datesOf(this.#credentials.certificate).untilSec - endingSec) return;
+    if (!this.#isDoubted && this.#nowSec < validityOf(this.#credentials.certificate).untilSec - endingSec) return;
     const options = { timeoutMs: renewTimeoutMs, signal };
     const { kerberosHosts, isByIdentity = false } = this.#credentials;
     const wasDoubted = this.#isDoubted;
     // The refusal may have come from one server that was behind, so the certificate gets a new try.
     this.#isDoubted = false;
-    if (wasDoubted) this.#doubtAfterMs = this.#parts.clock.monotonicMs() + doubtEveryMs;
+    if (wasDoubted) this.#doubtAfterMs = this.#parts.clock.monotonicMs() + ticketAgainMs;
     await (kerberosHosts === undefined && !isByIdentity ? this.#renew(options) : this.#awaitTicket(options));
+    if (wasDoubted) this.#doubtAfterMs = this.#parts.clock.monotonicMs() + doubtEveryMs;
+  }
+
+  /** A server has refused the certificate, whatever the clock of this machine says. */
+  get isDoubted(): boolean {
+    return this.#isDoubted;
   }
 
   /** An identity token also replaces a certificate that the cluster has forgotten. */
@@ -138,9 +148,9 @@ export class OwnCertificate {
 
   /** What a mount shall make of a connection that has failed: it must not give up too early. */
   judgeFailure(reason: unknown): unknown {
-    if (!this.#isReplaceable(reason)) return reason;
-    this.#isDoubted = this.#parts.clock.monotonicMs() >= this.#doubtAfterMs;
-    return new CfsError("UNREACHABLE", reason.text, { details: reason.details });
+    const hasEnded = reason instanceof CfsError && reason.code === "KEY_EXPIRED";
+    if (hasEnded || this.#isReplaceable(reason)) this.#isDoubted = this.#parts.clock.monotonicMs() >= this.#doubtAfterMs;
+    return this.#isReplaceable(reason) ? new CfsError("UNREACHABLE", reason.text, { details: reason.details }) : reason;
   }
 
   /** A mount may wait days for a ticket, so its attempts pause. Only a revocation ends that. */
@@ -201,15 +211,48 @@ export class OwnCertificate {
     this.#security = clusterSecurity(this.#parts.clock, credentials.clusterId, credentials);
   }
 
-  #isDue(): boolean {
-    return this.#parts.clock.wallTime().sec >= datesOf(this.#credentials.certificate).renewSec;
+  get #nowSec(): number {
+    return this.#parts.clock.wallTime().sec + this.#offsetSec;
+  }
+
+  #noteTime(clusterSec: number): void {
+    const offsetSec = clusterSec - this.#parts.clock.wallTime().sec;
+    this.#offsetSec = Math.abs(offsetSec) < endingSec ? 0 : offsetSec;
+  }
+
+  /** For a command. Only at an unknown address does it ask where the servers are. */
+  async learnFrom(client: UnaryClient, options: EnrolOptions): Promise<void> {
+    if (isLoopback(this.#server.host) || this.#credentials.addresses.includes(client.peer)) return;
+    // The command itself reports a refusal.
+    const [answer] = await Promise.allSettled([client.call(trustService.keyring, {}, options)]);
+    if (answer.status === "fulfilled") this.learn(answer.value.addresses);
+  }
+
+  /** The servers are there now. Renewals go there, and so do the other processes of this user. */
+  learn(present: readonly string[]): void {
+    const known = new Set(this.#credentials.addresses);
+    if (present.every((address) => known.has(address))) return;
+    this.#reload();
+    const addresses = withAddresses(this.#credentials.addresses, present);
+    this.#credentials = { ...this.#credentials, addresses };
+    try {
+      const saved = this.#store.load(this.clusterId);
+      if (saved?.id === this.#credentials.id) this.#store.save({ ...saved, addresses });
+    } catch (reason) {
+      this.#parts.logger.warn("the addresses of the servers are not saved", { reason: CfsError.from(reason).message });
+    }
   }
 
   #reload(): void {
     try {
       const saved = this.#store.load(this.#credentials.clusterId);
-      if (saved?.id === this.#credentials.id && saved.certificate !== this.#saved) this.#use(saved);
-      this.#saved = saved?.certificate;
+      if (saved?.id === this.#credentials.id) {
+        const isSame = saved.addresses.join() === this.#saved?.addresses.join();
+        const addresses = isSame ? this.#credentials.addresses : withAddresses(this.#credentials.addresses, saved.addresses);
+        if (saved.certificate !== this.#saved?.certificate) this.#use(saved);
+        this.#credentials = { ...this.#credentials, addresses };
+      }
+      this.#saved = saved;
     } catch (reason) {
       this.#parts.logger.warn("the saved certificate of this machine cannot be read", { reason: CfsError.from(reason).message });
     }
@@ -244,25 +287,38 @@ export class OwnCertificate {
 
   async #label(options: EnrolOptions): Promise<string> {
     const server = { ...this.#server, others: this.#servers.slice(1) };
-    await using client = await UnaryClient.openAny({ clock: this.#parts.clock, security: this.security }, server, options);
-    return (await client.call(trustService.keyring, {}, options)).label;
+    await using client = await UnaryClient.openAny({ clock: this.#parts.clock, security: this.security }, server, {
+      ...options,
+      headStartMs,
+    });
+    const { label, addresses, nowSec } = await client.call(trustService.keyring, {}, options);
+    this.learn(addresses);
+    if (nowSec > 0) this.#noteTime(nowSec);
+    return label;
   }
 
   async #renewWhenDue(options: EnrolOptions): Promise<void> {
     this.#reload();
-    if (this.#isDue()) await this.#renew(options);
+    if (isDue(validityOf(this.#credentials.certificate), this.#nowSec)) await this.#renew(options);
   }
 
   async #next(options: EnrolOptions): Promise<ClientCredentials> {
     if (this.#credentials.kerberosHosts !== undefined) return renewByTicket(this.#parts.clock, this.#servers, this.#credentials, options);
     if (this.#credentials.isByIdentity === true) return tradeIdentity(this.#parts.clock, this.#servers, this.#credentials, options);
     const { key, certificate, authorities, grants, addresses } = await renew(this.#parts, this.#servers, this.#security, options);
-    const all = [...new Set([...this.#credentials.addresses, ...addresses])];
+    const all = withAddresses(this.#credentials.addresses, addresses);
     return { ...this.#credentials, key, certificate, authorities, grants: grants.filter(isGrant), addresses: all };
   }
 
-  async #renew(options: EnrolOptions): Promise<void> {
+  /** The connections to all servers may ask at the same time. */
+  #renew(options: EnrolOptions): Promise<void> {
+    this.#renewal ??= this.#renewNow(options).finally(() => (this.#renewal = null));
+    return this.#renewal;
+  }
+
+  async #renewNow(options: EnrolOptions): Promise<void> {
     this.#use(await this.#next(options));
+    this.#noteTime(validityOf(this.#credentials.certificate).fromSec);
     this.#save();
     this.#parts.logger.info("renewed the certificate of this machine");
   }

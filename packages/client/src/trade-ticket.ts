@@ -13,7 +13,7 @@ import type { Clock } from "@cfs/core";
 import { GssError, offerTicket } from "@cfs/native";
 import { UnaryClient } from "@cfs/rpc";
 import type { Address } from "@cfs/rpc";
-import { createRequest, CredentialStore, isGrant, kerberosService, ticketBinding } from "@cfs/trust";
+import { createRequest, CredentialStore, isGrant, kerberosService, ticketBinding, withAddresses } from "@cfs/trust";
 import type { ClientCredentials } from "@cfs/trust";
 
 interface Trade {
@@ -111,6 +111,6 @@ async function tradeAt(
   if (issued === null || !/^[0-9a-f]{32}$/.test(issued.clusterId) || !isOfServer(issued))
     throw new CfsError("CORRUPT", `${client.peer} has sent no certificate of its own cluster`);
   const { clusterId, id, grants, authorities, certificate } = issued;
-  const addresses = [...new Set([formatAddress(server), ...(last?.addresses ?? []), ...issued.addresses])];
+  const addresses = withAddresses(last?.addresses ?? [], [formatAddress(server), ...issued.addresses]);
   return { clusterId, id, grants: grants.filter(isGrant), addresses, authorities, key, certificate, kerberosHosts: hosts };
 }

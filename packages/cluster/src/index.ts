@@ -26,6 +26,7 @@ export { JournalMarks } from "./peers/journal-marks.ts";
 export { Neighbours } from "./peers/neighbours.ts";
 export { PeerLinks } from "./peers/peer-links.ts";
 export { mustNotBeRemoved } from "./peers/removal-check.ts";
+export { searchAddresses } from "./peers/address-search.ts";
 export { mustHaveNoTwin } from "./peers/twin-check.ts";
 export { ReplicaOverview } from "./replicas/replica-overview.ts";
 export { chooseVoters } from "./replicas/replica-plan.ts";

@@ -79,6 +79,8 @@ export class Members {
   readonly #living = new Set<string>();
   /** Null until the own name has resolved. */
   #own: { readonly agent: SwimAgent; readonly address: string } | null = null;
+  /** The addresses of all other nodes at the last look. */
+  #seeds: ReturnType<Seeds> = new Map();
   #isClosed = false;
 
   private constructor(parts: MembersParts, options: MembersOptions, network: UdpNetwork) {
@@ -123,10 +125,13 @@ export class Members {
     const [address] = found;
     const isNew = address !== undefined && !found.includes(this.#own?.address ?? "");
     if (isNew) this.#begin(address);
-    const missing = [...this.#options.seeds()].flatMap(([id, seed]) => (this.#living.has(id) ? [] : [seed]));
+    const before = this.#seeds;
+    this.#seeds = this.#options.seeds();
+    const hasMoved = [...this.#seeds].some(([id, seed]) => !this.#living.has(id) && (before.get(id) ?? seed) !== seed);
+    const missing = [...this.#seeds].flatMap(([id, seed]) => (this.#living.has(id) ? [] : [seed]));
     const { numbers = [], names = [] } = Object.groupBy(missing, (seed) => (isIP(addressOf(seed).host) === 0 ? "names" : "numbers"));
     // The agent itself goes on asking the addresses that it has.
-    if (this.#own === null || (!isNew && names.length === 0)) return;
+    if (this.#own === null || (!isNew && !hasMoved && names.length === 0)) return;
     const first = Math.floor(random.next() * names.length);
     const some = [...names.slice(first), ...names.slice(0, first)].slice(0, lookupsMax);
     const seeds = [...numbers, ...(await Promise.all(some.map((name) => this.#numeric(name)))).flat()];

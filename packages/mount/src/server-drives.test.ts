@@ -21,7 +21,7 @@ async function ask(failures: ErrorCode[]): Promise<string[]> {
         if (code !== undefined) throw new CfsError(code, "not now");
         return { drives: [] };
       },
-      nodeList: async () => ({ nodes: [], version: "", nowMs: 0, removedIds: [] }),
+      nodeList: async () => ({ nodes: [], version: "", nowMs: 0, removedIds: [], heardAddresses: [] }),
     },
   );
   const rpc = await RpcServer.listen({ clock }, { host: "127.0.0.1", port: 0 }, { onConnection: () => undefined, routes });

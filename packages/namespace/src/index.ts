@@ -152,6 +152,7 @@ export { tieredVersion as tieredSegmentFormat } from "./format/content-format.ts
 export {
   rulesWithIssuers,
   rulesWithKerberos,
+  rulesWithLastingMembers,
   rulesWithLogins,
   rulesWithMaintenance,
   rulesWithBatches,

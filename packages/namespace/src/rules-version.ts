@@ -84,6 +84,8 @@ export const rulesWithDiscards: number = 9;
 export const rulesWithIssuers: number = 9;
 /** The grants viewer, operator and tenant-admin:ID. The removal of a tenant ends the last one. */
 export const rulesWithRoles: number = 10;
+/** The first version in which no time ends an enrolment. */
+export const rulesWithLastingMembers: number = 11;
 
 /** The first version with a login provider, and with rules for short S3 keys. */
 export const rulesWithLogins: number = 10;

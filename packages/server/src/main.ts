@@ -46,7 +46,7 @@ import type { EncryptionOptions } from "./encrypted-places.ts";
 import { checkAddress } from "./http/check-address.ts";
 import { watchCpuWait } from "./insight/cpu-wait.ts";
 import { LoopWatch } from "./insight/loop-watch.ts";
-import { mustBeMember, shownLineage, watchRemoval } from "./member-check.ts";
+import { mustBeMember, shownLineage, watchMembers } from "./member-check.ts";
 import { MemoryTrim } from "./memory-trim.ts";
 import { Node } from "./node.ts";
 import type { NodeOptions, NodeParts } from "./node-parts.ts";
@@ -179,7 +179,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   atStop("connections", () => rpc.close());
   node.start(rpc.address, ownAddress(rpc.address, options.advertise));
   const tokens = trust === null ? serveAlone(rpc, options.home, logger) : await trust.serve(rpc);
-  stack.defer(watchRemoval(node.memberView, (reason) => onFailed(reason)));
+  stack.defer(watchMembers(node.memberView, options.seeds ?? [], (reason) => onFailed(reason)));
   failedEarly.signal.throwIfAborted();
   watchThisProcess(stack, parts, options);
   times.done("servicesMs");
@@ -243,7 +243,7 @@ async function openTrust(
   return trust;
 }
 
-interface ListenOptions extends Pick<ServerOptions, "home" | "authoritySecret" | "advertise"> {
+interface ListenOptions extends Pick<ServerOptions, "home" | "authoritySecret" | "advertise" | "seeds"> {
   readonly listen: Address;
   readonly connectionsMax: number;
   readonly routes: readonly Route[];
@@ -264,7 +264,7 @@ function adminCallsOf(
 /** The port for mounts, commands and other nodes. */
 async function listen(node: Node, parts: NodeParts, options: ListenOptions): Promise<RpcServer> {
   const { listen: address, connectionsMax, routes, onShutdown } = options;
-  await mustBeMember(node.memberView);
+  await mustBeMember(node.memberView, options.seeds);
   const { clock, io, choice } = parts;
   const trust = parts.trust();
   const trusting = trust === null ? [] : serveUnary({ clock }, trustService, trustHandlers({ trust, mounts: () => node.clients }));

@@ -319,7 +319,14 @@ export class Node {
 
   #calls(onShutdown: () => void): Handlers<AdminService> {
     const { clock, logger } = this.#parts;
-    const own = ownCalls({ ...this.#view, replicas: this.#replicas, clock, logger, onShutdown });
+    const own = ownCalls({
+      ...this.#view,
+      replicas: this.#replicas,
+      clock,
+      logger,
+      onShutdown,
+      heardAt: (node) => this.#links.heardAt(node),
+    });
     return withOwnVerdict(callsOfNode(this.#callsParts, { ...own, ...this.#insight.ownCalls }), () => this.#ownFacts);
   }
 
@@ -397,7 +404,7 @@ export class Node {
       ...this.#callsParts,
       replicas: this.#replicas,
       logger: this.#parts.logger,
-      isSilent: (node) => this.#links.rulesVersionOf(node) === 0,
+      links: this.#links,
     };
   }
 

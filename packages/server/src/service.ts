@@ -164,8 +164,8 @@ type CallsParts = Omit<ServiceParts, "insight" | "drives"> & Omit<AdminParts, "p
 
 /** The admin calls of the coordinator. Sites and restores use this epoch until `stack` ends. */
 function openCalls(stack: AsyncDisposableStack, given: CallsParts): ServingCalls {
-  const { engine, clock } = given;
-  const parts = { ...given, pairs: new PairBook(engine, clock), policies: new Policies(engine) };
+  const { engine } = given;
+  const parts = { ...given, pairs: new PairBook(engine), policies: new Policies(engine) };
   stack.defer(parts.sites.attach(parts.pairs));
   const restores = stack.use(parts.restores.attach(engine, parts.policies));
   const calls = {

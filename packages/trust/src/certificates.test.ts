@@ -9,6 +9,7 @@ import type { NamedIdentity } from "./identity.ts";
 import { judgeCertificate } from "./judge.ts";
 import type { JudgeOptions } from "./judge.ts";
 import { lifetimes } from "./lifetimes.ts";
+import { isDue, validityOf } from "./validity.ts";
 import { TestAuthority } from "./testing/index.ts";
 
 const random = { bytes: (target: Uint8Array) => randomFillSync(target) };
@@ -27,7 +28,7 @@ beforeAll(async () => {
 function judge(certificate: string, changes: Partial<JudgeOptions> = {}): ReturnType<typeof judgeCertificate> | string {
   const authorities = [new X509Certificate(authority.own.certificate)];
   try {
-    return judgeCertificate(new X509Certificate(certificate), { clusterId, authorities, nowSec, actsAs: "client", ...changes });
+    return judgeCertificate(new X509Certificate(certificate), { clusterId, authorities, actsAs: "client", ...changes });
   } catch (reason) {
     return CfsError.from(reason).message;
   }
@@ -35,7 +36,11 @@ function judge(certificate: string, changes: Partial<JudgeOptions> = {}): Return
 
 test("a certificate names its owner, role and grants", async () => {
   const { certificate } = await authority.issue("client", id, ["admin", "root"]);
-  expect(judge(certificate)).toEqual({ identity: { role: "client", id, grants: ["admin", "root"] }, untilSec: nowSec + lifetimes.client });
+  expect(judge(certificate)).toEqual({
+    identity: { role: "client", id, grants: ["admin", "root"] },
+    fromSec: nowSec,
+    untilSec: nowSec + lifetimes.client,
+  });
   const parsed = new X509Certificate(certificate);
   expect([parsed.ca, parsed.serialNumber.length]).toEqual([false, 32]);
   expect(fingerprintOf(certificate)).toMatch(/^[0-9a-f]{64}$/);
@@ -56,12 +61,9 @@ test("the authority of another cluster counts for nothing, whatever its certific
   expect(judge(authority.own.certificate)).toMatch(/^KEY_REJECTED/);
 });
 
-test("a certificate counts from its beginning to its end, and a while longer for a renewal", async () => {
-  const { certificate } = await authority.issue("client", id);
-  const at = (sec: number): unknown => judge(certificate, { nowSec: sec });
-  expect(at(nowSec - lifetimes.clockSkew - 1)).toMatch(/^KEY_EXPIRED: .*compare the clocks/);
-  expect(at(nowSec + lifetimes.client)).toMatchObject({ untilSec: nowSec + lifetimes.client });
-  expect(at(nowSec + lifetimes.client + lifetimes.renewal)).toMatch(/^KEY_EXPIRED: .*ended at/);
+test("a certificate is due after two thirds of its time, and if it is from the future", async () => {
+  const validity = validityOf((await authority.issue("client", id)).certificate);
+  expect([-2, -1, 15, 16, 1e5].map((hours) => isDue(validity, nowSec + hours * 3_600))).toEqual([true, false, false, true, true]);
 });
 
 test("of a request only the key counts", async () => {

@@ -28,6 +28,18 @@ export interface ClientCredentials {
   readonly isByIdentity?: true;
 }
 
+/** Beside the present ones: names that the user has typed, and addresses of the past. */
+const otherAddressesMax = 32;
+
+/** The present addresses come first, so that nobody waits for those that servers have left. */
+export function withAddresses(known: readonly string[], present: readonly string[]): string[] {
+  const first = new Set(present);
+  // Only these tell a cluster on this machine from a server without certificates.
+  const isLocal = (address: string): boolean => /^(127\.|localhost:|\[::1\]:)/.test(address);
+  const others = known.filter((address) => !first.has(address)).toSorted((a, b) => Number(isLocal(b)) - Number(isLocal(a)));
+  return [...first, ...others.slice(0, otherAddressesMax)];
+}
+
 export function encodeCredentials(credentials: ClientCredentials): string {
   return `${JSON.stringify({ format, ...credentials }, null, 2)}\n`;
 }

@@ -6,6 +6,7 @@ export { auditLine, auditStart, firstDifference, verifyAudit } from "./audit-cha
 export type { AuditFact, AuditPlace } from "./audit-chain.ts";
 export { createAuthority, createRequest, fingerprintOf, issueCertificate, nodeHostName } from "./certificates.ts";
 export type { KeyedCertificate, Validity } from "./certificates.ts";
+export { withAddresses } from "./client-credentials.ts";
 export type { ClientCredentials } from "./client-credentials.ts";
 export { belongToCluster, holdFileSystem, secretsName } from "./cluster-drives.ts";
 export { CredentialStore, isLoopback, noCertificateFor, serviceHome } from "./credential-store.ts";
@@ -49,3 +50,4 @@ export {
   tenantAdminGrant,
 } from "./role-grants.ts";
 export type { Caller, ClusterRole, ScopedRole } from "./role-grants.ts";
+export { enrolledUntil, isDue, isFromFuture, isSuperseded, validityOf } from "./validity.ts";

@@ -15,6 +15,8 @@ export interface KeyringEntry {
   readonly gossipKey: string;
   /** Of two authorities, the one that was added last. */
   readonly isNew?: boolean;
+  /** Nobody has its secret. Nodes keep their certificates, and the other one serves clients. */
+  readonly isLost?: boolean;
 }
 
 export type Keyring = readonly [KeyringEntry, ...KeyringEntry[]];

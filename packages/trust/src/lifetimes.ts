@@ -2,7 +2,7 @@
  * How long things count, in seconds.
  *
  * Certificates are short-lived, so that a stolen old copy is of little use. A machine that was off
- * for a while need not enrol again: its expired certificate still asks for a new one.
+ * for any time need not enrol again: its expired certificate still asks for a new one.
  */
 export const lifetimes = {
   /** One hour, unless somebody wants it otherwise. */
@@ -17,7 +17,7 @@ export const lifetimes = {
   login: 43_200,
   /** 30 days. */
   node: 2_592_000,
-  /** For 30 days after its end a certificate is good for a renewal only. */
+  /** For 30 days after its end, a certificate renews even if its owner has a newer one. */
   renewal: 2_592_000,
   /** Ten years. */
   authority: 315_360_000,

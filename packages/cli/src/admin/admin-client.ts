@@ -9,13 +9,16 @@ import { adminCalls, adminService, dashboardCalls, dashboardService, quickMs, se
 import type { AdminService, DashboardService, ServiceClient, TrustService } from "@cfs/api";
 import { isOfOtherCluster, noCertificateFits, OwnCertificate } from "@cfs/client";
 import { CfsError, silentLogger, SteadyClock, systemClock } from "@cfs/core";
+import type { Clock } from "@cfs/core";
+import type { UnaryClient } from "@cfs/rpc";
 import { Option } from "commander";
 import { defaultPort, flag, formatServers, parseServers, type ServerAddress } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { certificateHome, certificateHomes } from "./certificate-home.ts";
 import { withOldServers } from "./old-servers.ts";
 import { loginFor, openLogin, withLoginHint } from "./own-login.ts";
-import { reachServer } from "./reach-server.ts";
+import { type Reaching, reachServer } from "./reach-server.ts";
+import { connectAsServer } from "./server-certificate.ts";
 
 const connectTimeoutMs = 5_000;
 
@@ -47,7 +50,7 @@ export interface AdminClient extends ServiceClient<AdminService>, ServiceClient<
 /**
  * Connects, does `work`, and disconnects. An unreachable server fails within a few seconds, naming
  * the address. `mayAskAny`: then another server of its cluster answers. `isAsMachine`: the login of
- * a person does not count.
+ * a person does not count, nor does the certificate of a server.
  */
 export async function withAdmin<T>(
   server: ServerAddress,
@@ -58,34 +61,67 @@ export async function withAdmin<T>(
   using clock = new SteadyClock(systemClock());
   const options = { timeoutMs: connectTimeoutMs, signal: ui.signal };
   const login = isAsMachine ? null : await loginFor(clock, server);
-  const certificate =
-    login !== null
-      ? openLogin(clock, login, server)
-      : await OwnCertificate.open({ clock, logger: silentLogger }, await certificateHome(server, "admin"), server, options);
-  const parts = { clock, security: certificate?.security ?? null };
+  const person = login === null ? null : openLogin(clock, login, server);
+  const reaching = { server, mayAskAny, ...options };
+  let grants: readonly string[] | null = null;
   try {
-    await using client = await reachServer(parts, { server, cluster: certificate?.cluster ?? server, mayAskAny, ...options });
+    const way =
+      person === null
+        ? await reachAsMachine(clock, reaching, !isAsMachine)
+        : {
+            client: await reachServer({ clock, security: person.security }, { ...reaching, cluster: person.cluster }),
+            grants: person.grants,
+          };
+    await using client = way.client;
+    ({ grants } = way);
     const connection = { client, signal: ui.signal };
     const admin: AdminClient = {
       ...serviceClient(connection, adminService, adminCalls),
       ...serviceClient(connection, trustService, trustCalls),
       dashboard: serviceClient(connection, dashboardService, dashboardCalls),
       address: client.peer,
-      grants: certificate instanceof OwnCertificate ? certificate.grants : (login?.grants ?? null),
+      grants,
     };
     return await work(admin).catch(async (reason: unknown) => Promise.reject(await withOldServers(reason, () => admin.nodeList())));
   } catch (reason) {
     if (login !== null) throw withLoginHint(reason, server);
     if (isOfOtherCluster(reason)) throw noCertificateFits(certificateHomes("admin"), server);
-    throw certificate === null ? withUserHint(reason) : reason;
+    throw grants === null ? withUserHint(reason) : reason;
   }
+}
+
+interface Way extends Pick<AdminClient, "grants"> {
+  readonly client: UnaryClient;
+}
+
+/** With the certificate of this user, or else with that of a server on this machine. */
+async function reachAsMachine(clock: Clock, reaching: Omit<Reaching, "cluster">, mayBeServer: boolean): Promise<Way> {
+  const { server, timeoutMs, signal } = reaching;
+  const options = { timeoutMs, signal };
+  const asServer = async (): Promise<Way | null> => {
+    const client = mayBeServer ? await connectAsServer(clock, server, options) : null;
+    return client && { client, grants: ["admin", "root"] };
+  };
+  let own: OwnCertificate | null = null;
+  try {
+    own = await OwnCertificate.open({ clock, logger: silentLogger }, await certificateHome(server, "admin"), server, options);
+    if (own !== null) {
+      const client = await reachServer({ clock, security: own.security }, { ...reaching, cluster: own.cluster });
+      await own.learnFrom(client, options);
+      return { client, grants: own.grants };
+    }
+  } catch (reason) {
+    const isAboutCertificate = reason instanceof CfsError && (own === null || reason.code === "KEY_EXPIRED");
+    return (isAboutCertificate ? await asServer() : null) ?? Promise.reject(reason);
+  }
+  return (await asServer()) ?? { client: await reachServer({ clock }, { ...reaching, cluster: server }), grants: null };
 }
 
 /** A server of a cluster gives a certificate only to the user who runs it. */
 function withUserHint(reason: unknown): unknown {
   if (!(reason instanceof CfsError) || reason.code !== "UNREACHABLE" || !reason.text.includes("needs a certificate")) return reason;
   const next =
-    "on a server of a cluster, be the user who runs it; if systemd runs it, be root; a server without authority.secret gives no certificate";
+    "on a server of a cluster, be the user who runs it; if systemd runs it, be root; if ~/.cfs is lost, restart the server; if its drives are encrypted, set CFS_DRIVE_KEY_FILE";
   return new CfsError(reason.code, reason.text, { cause: reason, details: { ...reason.details, next } });
 }
 

@@ -5,13 +5,12 @@
  * and the audit log would not name who has used them.
  */
 import { homedir } from "node:os";
-import { datesOf } from "@cfs/api";
 import { chooseCertificate } from "@cfs/client";
 import type { OwnCertificate } from "@cfs/client";
 import { CfsError } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { addressOf, clusterSecurity } from "@cfs/rpc";
-import { CredentialStore } from "@cfs/trust";
+import { CredentialStore, validityOf } from "@cfs/trust";
 import type { ClientCredentials } from "@cfs/trust";
 import { formatAddress } from "../input/parse.ts";
 import type { ServerAddress } from "../input/parse.ts";
@@ -39,7 +38,7 @@ export function openLogin(
   login: ClientCredentials,
   server: ServerAddress,
 ): Pick<OwnCertificate, "security" | "cluster" | "grants"> {
-  const { untilSec } = datesOf(login.certificate);
+  const { untilSec } = validityOf(login.certificate);
   if (clock.wallTime().sec >= untilSec)
     throw withLoginHint(new CfsError("KEY_EXPIRED", `your login has ended at ${new Date(untilSec * 1000).toISOString()}`), server);
   const others = [...(server.others ?? []), ...login.addresses.filter((one) => one !== formatAddress(server)).map(addressOf)];

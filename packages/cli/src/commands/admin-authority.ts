@@ -1,6 +1,6 @@
 /** `cfs admin authority list|add|switch|rollback|retire`: replaces the certificate authority in steps. */
 import type { AuthorityListReply, AuthorityRotateRequest } from "@cfs/api";
-import { readConfigText, shownText } from "@cfs/core";
+import { CfsError, readConfigText, shownText } from "@cfs/core";
 import type { Command } from "commander";
 import { followAuthorities, type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { flag, parsePath, UsageError } from "../input/parse.ts";
@@ -34,7 +34,11 @@ async function run(step: AuthorityRotateRequest["step"] | null, { server, force,
   if ((files.certificate === undefined) !== (files.key === undefined)) throw new UsageError("--certificate and --key need each other");
   const read = (path?: string): string => (path === undefined ? "" : readConfigText(path, "a PEM file"));
   const [certificate, key] = [read(files.certificate), read(files.key)];
-  await followAuthorities(server, ui);
+  await followAuthorities(server, ui).catch((reason: unknown) => {
+    if (!(reason instanceof CfsError)) throw reason;
+    // The command may be the cure, and can go on with the certificate of a server.
+    ui.note(`the certificate of this user is not updated: ${reason.text}`);
+  });
   const state = await withAdmin(server, ui, (admin) =>
     step === null ? admin.authorityList() : admin.authorityRotate({ step, force: force === true, certificate, key }),
   );
@@ -57,6 +61,7 @@ export function adminAuthorityCommand(ui: Ui): Command {
     )
     .addCommand(
       verb("add", "STEP_ADD", "step 1: all machines trust a second authority", "cfs makes the new one")
+        .option("--force", "the secret of the present authority is lost on all servers; this server makes a new one")
         .option("--certificate <file>", "your own authority instead, for example below an offline root (PEM)", flag(parsePath))
         .option("--key <file>", "its private key (PEM, P-256)", flag(parsePath)),
     )

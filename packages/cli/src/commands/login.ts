@@ -4,13 +4,13 @@
  */
 import { rmSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
-import { datesOf, slowMs, trustService } from "@cfs/api";
+import { slowMs, trustService } from "@cfs/api";
 import type { CertificateReply, LoginBeginReply, LoginFinishReply, LoginInfo } from "@cfs/api";
 import { CfsError, shownText, systemClock } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { addressOf, callUnary, clusterSecurity, tokenSecurity, UnaryClient } from "@cfs/rpc";
 import type { ClientSecurity } from "@cfs/rpc";
-import { createRequest, CredentialStore, fingerprintOf, isGrant } from "@cfs/trust";
+import { createRequest, CredentialStore, fingerprintOf, isGrant, validityOf } from "@cfs/trust";
 import type { ClientCredentials } from "@cfs/trust";
 import { type Command, Option } from "commander";
 import { defaultServer, type ServerFlags, serverOption } from "../admin/admin-client.ts";
@@ -127,7 +127,7 @@ function explainOldServer(reason: unknown): never {
 /** False if a copy of the certificate may still work. */
 async function tellCluster(clock: Clock, login: ClientCredentials, ui: Ui): Promise<boolean> {
   const [first, ...others] = login.addresses.map(addressOf);
-  if (clock.wallTime().sec >= datesOf(login.certificate).untilSec) return true;
+  if (clock.wallTime().sec >= validityOf(login.certificate).untilSec) return true;
   if (first === undefined) return false;
   const options = { ...connecting, signal: ui.signal };
   try {

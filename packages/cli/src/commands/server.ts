@@ -33,7 +33,6 @@ import {
   parsePath,
   parseServers,
   repeatedFlag,
-  type ServerAddress,
   UsageError,
 } from "../input/parse.ts";
 import { scrubOption } from "../input/scrub-option.ts";
@@ -89,7 +88,6 @@ export interface ServerStartFlags extends BucketFlags, Omit<ServerFile, "labels"
 }
 
 export interface ServerJoinFlags extends ServerStartFlags {
-  readonly seed?: ServerAddress;
   readonly token?: string;
 }
 
@@ -121,7 +119,9 @@ export async function serverOptions(flags: ServerStartFlags, kind: "init" | "joi
   if (twice !== undefined) throw new UsageError(`${twice} is given twice; each drive needs its own directory`);
   // A start looks at its drives right here.
   if (kind === "start") mustBeOutsideCfs(data);
-  if (flags.create === false && !holdFileSystem(data)) {
+  const seed = flags.seed ?? file.seed;
+  // Whoever names a seed wants no second file system.
+  if ((flags.create === false || (kind === "start" && seed !== undefined)) && !holdFileSystem(data)) {
     throw new CfsError("NOT_FOUND", `there is no file system of cfs on ${data.join(", ")}`, {
       details: { next: "mount the drives; for a new server, see: cfs setup --help" },
     });
@@ -140,6 +140,7 @@ export async function serverOptions(flags: ServerStartFlags, kind: "init" | "joi
     isInit: kind === "init",
     home: homedir(),
     advertise: flags.advertise ?? file.advertise ?? [],
+    seeds: seed === undefined ? [] : [seed, ...(seed.others ?? [])],
     labels: flags.label ?? file.labels ?? [],
     authoritySecret: flags.authoritySecret ?? (file.authoritySecret === undefined ? null : inFile(file.authoritySecret)),
     keytab: flags.keytab ?? (file.keytab === undefined ? undefined : inFile(file.keytab)),
@@ -385,11 +386,17 @@ function startCommand(ui: Ui): Command {
     examples: [
       ["cfs server start --data /srv/d1 --data /srv/d2", "two drives; for mounts from other machines see: cfs server init --help"],
       ["cfs server start --data /srv/d1 --drive-key-file /etc/cfs/drive.key", "encrypted; this prints a key: openssl rand -hex 32"],
+      ["cfs server start --data /srv/d1 --seed 10.0.5.1:9400", "all servers have new addresses, and this is one of them"],
       ["cfs server start --config /etc/cfs.yaml", "options from a file; the command line overrides them"],
       ["cfs server start --data /srv/d1 --http 127.0.0.1:9401", "also serves the dashboard and metrics"],
     ],
   });
   return withTier(withShards(withServerFlags(command)))
+    .option(
+      "--seed <addresses>",
+      "other servers of the cluster, if their addresses have changed: HOST:PORT[,HOST:PORT…]",
+      flag(parseServers),
+    )
     .option("--no-create", "fail if the drives are empty, instead of creating a file system")
     .option("--degraded", "start without drives that are missing or damaged")
     .option("--accept-old-drives", "start once from a backup of the drives; can lose data")

@@ -22,7 +22,7 @@ export function offsetFindings(answers: readonly Pick<Answer, "address" | "offse
     const offsetSec = Math.round(Math.abs(offsetMs) / 1000);
     const text = `the clock of ${address} is ${formatDuration(offsetSec)} ${offsetMs > 0 ? "ahead of" : "behind"} this one`;
     if (offsetSec < lifetimes.clockSkew) return [warning("clock.offset", text, timesCost, useNtp)];
-    return [problem("clock.offset", text, "new certificates are rejected", useNtp)];
+    return [problem("clock.offset", text, "tokens, logins and the certificates of NBD may be rejected", useNtp)];
   });
   if (found.length > 0 || answers.every(({ offsetMs }) => offsetMs === null)) return found;
   return [fine("clock.offset", "the clocks of the servers agree with this one")];

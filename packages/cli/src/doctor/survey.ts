@@ -4,11 +4,11 @@
  */
 import { once } from "node:events";
 import { connect } from "node:net";
-import { adminService, datesOf, type NodeListReply, type StatusReply } from "@cfs/api";
+import { adminService, type NodeListReply, type StatusReply } from "@cfs/api";
 import { chooseCertificate, isOfOtherCluster, noCertificateFits } from "@cfs/client";
 import { CfsError, type Clock, inParallel, SteadyClock, systemClock } from "@cfs/core";
 import { clusterSecurity, UnaryClient } from "@cfs/rpc";
-import { type ClientCredentials, isLoopback } from "@cfs/trust";
+import { type ClientCredentials, isLoopback, validityOf } from "@cfs/trust";
 import { certificateHomes } from "../admin/certificate-home.ts";
 import { type Address, formatAddress, parseAddress, type ServerAddress } from "../input/parse.ts";
 
@@ -95,7 +95,7 @@ export async function surveyServers({ others, ...first }: ServerAddress, signal:
       answers: [{ address: formatAddress(first), reply: null, failure: credentials, offsetMs: null }],
       status: null,
     };
-  const hasEnded = credentials !== null && datesOf(credentials.certificate).untilSec * 1000 <= Date.now();
+  const hasEnded = credentials !== null && validityOf(credentials.certificate).untilSec * 1000 <= Date.now();
   if (hasEnded || (credentials === null && !isLoopback(first.host)))
     return { certificate: hasEnded ? "ended" : "none", answers: await askAll(named, (one) => knock(one, signal)), status: null };
   const parts = { clock, security: credentials === null ? null : clusterSecurity(clock, credentials.clusterId, credentials) };

@@ -6,7 +6,7 @@ import type { z } from "zod";
 import { checked, configText, keys, listOf, parsed, parseYaml } from "./config-file.ts";
 import { type DriveKeyFlags, parseKeyCommand } from "./drive-key-flags.ts";
 import { parseIndexMemory, type ServerIndexFlags } from "./index-flags.ts";
-import { type Address, parsePath } from "./parse.ts";
+import { type Address, parsePath, parseServers, type ServerAddress } from "./parse.ts";
 import {
   parseDriveThreads,
   parseEvictAfter,
@@ -27,6 +27,7 @@ export interface ServerFile extends ServerIndexFlags, DriveKeyFlags {
   readonly degraded?: boolean | undefined;
   readonly shards?: number | undefined;
   readonly advertise?: readonly Address[] | undefined;
+  readonly seed?: ServerAddress | undefined;
   readonly labels?: readonly string[] | undefined;
   readonly authoritySecret?: string | undefined;
   readonly keytab?: string | undefined;
@@ -51,6 +52,7 @@ const schema: z.ZodType<ServerFile> = keys({
   degraded: parsed(parseSwitch),
   shards: parsed(parseShards),
   advertise: listOf(parsed(parseAdvertised)),
+  seed: parsed(parseServers),
   labels: listOf(parsed(parseLabel, "expected a list of NAME=VALUE, such as [rack=r7]")),
   authoritySecret: parsed(parsePath),
   driveKeyFile: parsed(parsePath),

@@ -82,7 +82,8 @@ async function keepUp(pod: Pod, home: string, signal: AbortSignal): Promise<neve
         const [{ clusterId }, { authorities }] = await Promise.all([admin.status(), admin.authorityList()]);
         await objects.publish({ clusterId, authority: authorities.map(({ fingerprint }) => fingerprint).join() });
         const own = new CredentialStore(home).load(clusterId);
-        if (isFirst && own !== null) await revokeEarlierPods(admin, own.id);
+        if (own === null) throw new CfsError("AGAIN", "the server has not given its user a certificate yet");
+        if (isFirst) await revokeEarlierPods(admin, own.id);
       });
     });
     await delay(upkeepMs, undefined, { signal });

@@ -161,6 +161,11 @@ export class PeerLinks implements Peers {
     return this.#links.get(peer)?.address ?? null;
   }
 
+  /** The address that the node names on its own stream; null while it has none. */
+  heardAt(peer: PeerId): string | null {
+    return [...this.#incoming.values(), this.#self()].findLast((hello) => hello?.number === peer)?.address ?? null;
+  }
+
   /** Returns the newest rules that a node knows, or 0 while the node is not connected. */
   rulesVersionOf(peer: PeerId): number {
     return [...this.#incoming.values(), this.#self()].findLast((hello) => hello?.number === peer)?.rulesVersion ?? 0;

@@ -10,7 +10,7 @@ import { CfsError } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { NodeRecord } from "@cfs/namespace";
 import { addressOf, UnaryClient } from "@cfs/rpc";
-import type { ClientSecurity } from "@cfs/rpc";
+import type { Address, ClientSecurity } from "@cfs/rpc";
 
 export interface RemovalCheckParts {
   readonly clock: Clock;
@@ -21,18 +21,24 @@ const askedMax = 32;
 const options = { timeoutMs: 1_000 };
 
 /** Takes the record of this node, and those of all. */
-export async function mustNotBeRemoved(parts: RemovalCheckParts, own: NodeRecord, nodes: readonly NodeRecord[]): Promise<void> {
+export async function mustNotBeRemoved(
+  parts: RemovalCheckParts,
+  own: NodeRecord,
+  nodes: readonly NodeRecord[],
+  seeds: readonly Address[] = [],
+): Promise<void> {
   const others = nodes.filter(({ number, state }) => number !== own.number && state !== "removed");
-  const answers = await Promise.all(others.slice(0, askedMax).map(({ address }) => isRemovedAt(parts, address, own.id)));
+  const asked = [...seeds, ...others.map(({ address }) => addressOf(address))].slice(0, askedMax);
+  const answers = await Promise.all(asked.map((address) => isRemovedAt(parts, address, own.id)));
   if (own.state !== "removed" && !answers.includes(true)) return;
   throw new CfsError("NOT_PERMITTED", `server ${own.number} was removed from its cluster`, {
     details: { next: "it can join again with empty drives: cfs setup join --help, or cfs server join --help" },
   });
 }
 
-async function isRemovedAt(parts: RemovalCheckParts, address: string, id: string): Promise<boolean> {
+async function isRemovedAt(parts: RemovalCheckParts, address: Address, id: string): Promise<boolean> {
   try {
-    await using client = await UnaryClient.open(parts, addressOf(address), options);
+    await using client = await UnaryClient.open(parts, address, options);
     return (await client.call(adminService.nodeList, {}, options)).removedIds.includes(id);
   } catch (reason) {
     return CfsError.from(reason).code === "KEY_REVOKED";

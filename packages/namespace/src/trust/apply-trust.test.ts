@@ -1,6 +1,7 @@
 import { CfsError } from "@cfs/core";
 import { beforeEach, expect, test } from "vitest";
 import { World } from "../testing/world.ts";
+import { enrolmentsMax } from "./trust-records.ts";
 import type { Enrolment, TokenRecord, TrustChange } from "./trust-records.ts";
 
 const hash = "ab".repeat(32);
@@ -55,7 +56,7 @@ test("a revoked token lets nobody in", () => {
   expect([change({ kind: "dropToken", hash }), enrol("1")]).toEqual(["ok", "NOT_FOUND"]);
 });
 
-test("who is revoked stays so, and is forgotten when no certificate of it can count", () => {
+test("who is revoked stays so after any time", () => {
   change({ kind: "addToken", token });
   enrol("1", { untilSec: 300 });
   expect(change({ kind: "renew", keyring: "first", id: id("1"), untilSec: 400 })).toBe("ok");
@@ -63,6 +64,25 @@ test("who is revoked stays so, and is forgotten when no certificate of it can co
   expect(change({ kind: "renew", keyring: "first", id: id("1"), untilSec: 900 })).toBe("KEY_REVOKED");
   expect(world.server.trust().enrolments.get(id("1"))).toMatchObject({ untilSec: 400, revokedSec: 160 });
   change({ kind: "addToken", token: { ...token, hash: "cd".repeat(32) } }, 401);
-  expect(world.server.trust().enrolments.size).toBe(0);
-  expect(change({ kind: "renew", keyring: "first", id: id("1"), untilSec: 900 })).toBe("NOT_FOUND");
+  expect(change({ kind: "renew", keyring: "first", id: id("1"), untilSec: 900 }, 4e9)).toBe("KEY_REVOKED");
+});
+
+test("only a full book forgets machines: revoked clients first, then those that are away longest", () => {
+  change({ kind: "addToken", token });
+  enrol("1", { untilSec: 300 });
+  const { enrolments } = world.server.trust();
+  const away = enrolments.get(id("1")) as Enrolment;
+  const admit = (digit: string, changes: Partial<Enrolment> = { untilSec: 5e9 }): string =>
+    change({ kind: "enrol", tokenHash: null, enrolment: { ...away, id: id(digit), ...changes } }, 4e9);
+  admit("2", { untilSec: 400, revokedSec: 1 });
+  admit("3", { untilSec: 200, revokedSec: 1, role: "node" });
+  const left = (): string[] => ["1", "2", "3"].filter((digit) => world.server.trust().enrolments.has(id(digit)));
+  expect(left()).toEqual(["1", "2", "3"]);
+  const book = world.server.trust();
+  while (book.enrolments.size < enrolmentsMax - 1) {
+    const next = String(book.enrolments.size).padStart(32, "0");
+    book.enrolments.set(next, { ...away, id: next, untilSec: 5e9 });
+  }
+  expect([admit("4"), left(), admit("5"), left()]).toEqual(["ok", ["1", "3"], "ok", ["3"]]);
+  expect([admit("6"), admit("7"), left()]).toEqual(["ok", "NO_SPACE", ["3"]]);
 });

@@ -7,6 +7,7 @@ import { done, fail } from "../outcome.ts";
 import {
   rulesWithIssuers,
   rulesWithKerberos,
+  rulesWithLastingMembers,
   rulesWithLogins,
   rulesWithMovedTenants,
   rulesWithSites,
@@ -39,12 +40,13 @@ export function changeTrust(state: State, { change, nowSec }: ChangeTrust): Outc
   if (change.kind === "setIssuer" && (content.superblock()?.rulesVersion ?? 1) < rulesWithIssuers) return fail("NOT_SUPPORTED");
   if (change.kind === "login" && (content.superblock()?.rulesVersion ?? 1) < rulesWithLogins) return fail("NOT_SUPPORTED");
   const book = content.trust();
+  const isLasting = (content.superblock()?.rulesVersion ?? 1) >= rulesWithLastingMembers;
   const outcome = judge(book, change, nowSec);
   if (outcome.errno !== 0) return outcome;
   content.setTrust(book);
   carryOut(content, change, nowSec);
   // Audit lines come from every node, and one with a wrong clock must not end enrolments.
-  if (change.kind !== "audit") forget(book, nowSec);
+  if (change.kind !== "audit") forget(book, nowSec, isLasting);
   return done;
 }
 
@@ -208,9 +210,22 @@ function dropTenant({ tokens, enrolments, tenants, accessKeys }: TrustBook, id: 
     if (tenantBehind(one.grants) === id) enrolments.set(one.id, { ...one, revokedSec: one.revokedSec ?? nowSec });
 }
 
-/** No certificate of a forgotten enrolment counts any more. */
-function forget({ tokens, enrolments, tickets }: TrustBook, nowSec: number): void {
+/**
+ * No certificate of a forgotten enrolment counts any more. So time alone forgets only machines with
+ * an identity token, which enrol again by themselves.
+ */
+function forget({ tokens, enrolments, tickets }: TrustBook, nowSec: number, isLasting: boolean): void {
   for (const { hash, untilSec } of tokens.values()) if (untilSec + tokenMemorySec < nowSec) tokens.delete(hash);
-  for (const { id, untilSec } of enrolments.values()) if (untilSec < nowSec) enrolments.delete(id);
+  for (const { id, untilSec } of enrolments.values())
+    if (untilSec < nowSec && (!isLasting || tickets.get(id)?.issuer !== undefined)) enrolments.delete(id);
+  if (isLasting && enrolments.size >= enrolmentsMax) forgetOneClient(enrolments, nowSec);
   for (const id of tickets.keys()) if (!enrolments.has(id)) tickets.delete(id);
+}
+
+/** Frees a place in a full book: that of a revoked client, or of the one that is away longest. */
+function forgetOneClient(enrolments: TrustBook["enrolments"], nowSec: number): void {
+  const [spare] = [...enrolments.values()]
+    .filter(({ role, untilSec }) => role === "client" && untilSec < nowSec)
+    .sort((a, b) => Number(a.revokedSec === null) - Number(b.revokedSec === null) || a.untilSec - b.untilSec || (a.id < b.id ? -1 : 1));
+  if (spare !== undefined) enrolments.delete(spare.id);
 }

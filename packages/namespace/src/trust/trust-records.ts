@@ -2,8 +2,8 @@
  * Who belongs to the cluster, as all nodes agree on it: tokens that let somebody in, and machines
  * that came in. A part of the state of the first shard.
  *
- * Invariant: whoever is not listed as enrolled, or is revoked, has no access, whatever certificate
- * it shows.
+ * Invariant: a client that is not listed as enrolled, and whoever is revoked, has no access,
+ * whatever certificate it shows.
  */
 import type { AccessKeyChange, AccessKeyRecord } from "./access-key-records.ts";
 import type { Issuer, IssuerChange } from "./issuer-records.ts";
@@ -34,7 +34,7 @@ export interface Enrolment {
   /** For people: the name of the machine. */
   readonly name: string;
   readonly sinceSec: number;
-  /** When its newest certificate ends, with the time for a renewal. */
+  /** From then on it counts as away for long (`enrolledUntil` in trust). It stays a member. */
   readonly untilSec: number;
   readonly revokedSec: number | null;
   /** The label of the keyring that came with its newest certificate. */
@@ -106,7 +106,7 @@ export type TrustChange =
   | RateChange
   | TenantChange;
 
-/** A command of the server. What ended before `nowSec` is forgotten on the way. */
+/** A command of the server. Tokens that ended before `nowSec` are forgotten on the way. */
 export interface ChangeTrust {
   readonly type: "changeTrust";
   readonly nowSec: number;

@@ -48,12 +48,11 @@ export class SecureParts {
 
   #meet(certificate: X509Certificate | null): KnownPeer {
     const authorities = [new X509Certificate(this.authority.own.certificate)];
-    const nowSec = machineClock.wallTime().sec;
     let identity: PeerIdentity | null = null;
     let problem: CfsError | null = certificate === null ? new CfsError("KEY_REJECTED", "no certificate") : null;
     try {
       if (certificate !== null)
-        ({ identity } = judgeCertificate(certificate, { clusterId: this.authority.clusterId, authorities, nowSec, actsAs: "client" }));
+        ({ identity } = judgeCertificate(certificate, { clusterId: this.authority.clusterId, authorities, actsAs: "client" }));
     } catch (reason) {
       problem = CfsError.from(reason);
     }

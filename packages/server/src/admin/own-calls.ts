@@ -13,6 +13,8 @@ export interface OwnCallsParts {
   readonly shares: () => Beat["shares"];
   /** Empty while it is not known. */
   readonly releaseOf: (node: number) => string;
+  /** Default: no node has a stream to this one. */
+  readonly heardAt?: (node: number) => string | null;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Stops the node; called after the answer was given. */
@@ -59,6 +61,7 @@ export function ownCalls(parts: OwnCallsParts): Omit<OwnCalls, "events" | "figur
       nodes: nodesOf(parts),
       version: ownVersion(),
       nowMs: Date.now(),
+      heardAddresses: (parts.replicas.map?.nodes ?? []).map(({ number }) => parts.heardAt?.(number) ?? ""),
       removedIds: (parts.replicas.map?.nodes ?? []).flatMap(({ id, state }) => (state === "removed" ? id : [])),
     }),
     shutdown: async ({ graceMs }, { peer }) => {

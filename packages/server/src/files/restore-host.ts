@@ -69,7 +69,7 @@ export class RestoreHost {
     this.#epoch = { book, policies };
     this.#review(book).catch((reason: unknown) => this.#warn(reason));
     const calls: RestoreCalls = {
-      restorePlan: async (request, caller) => previewOf(engine, this.#parts.clock, await planRestore(engine, request, caller)),
+      restorePlan: async (request, caller) => previewOf(engine, await planRestore(engine, request, caller)),
       restoreStart: async (request, caller) => {
         // A mount may still hold the delete.
         await engine.snapshots.flushMounts();

@@ -1,6 +1,6 @@
 /** What a person learns before a restore. It counts only the begin of a large tree. */
 import type { RestorePlanReply } from "@cfs/api";
-import type { Clock, InodeNumber } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
 import type { Engine } from "@cfs/engine";
 import { isKeptTop } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
@@ -49,10 +49,10 @@ async function count(
   return { entryCount: found.length, sizeBytes: Math.min(sizeBytes, Number.MAX_SAFE_INTEGER), isCounted };
 }
 
-export async function previewOf(engine: Engine, clock: Clock, plan: Plan): Promise<RestorePlanReply> {
+export async function previewOf(engine: Engine, plan: Plan): Promise<RestorePlanReply> {
   const { request, target, present, effect, timeMs } = plan;
   const notes: string[] = [];
-  const pairs = new PairBook(engine, clock).all.filter(
+  const pairs = new PairBook(engine).all.filter(
     ({ root, path }) => present.line.some(({ ino }) => ino === root) || isWithin(path, target && spelled(target)),
   );
   if (pairs.some(({ role }) => role !== "copy")) notes.push("the restore also reaches the other site");

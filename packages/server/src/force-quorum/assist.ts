@@ -7,7 +7,7 @@ import { CfsError, Serial } from "@cfs/core";
 import { payloadPool } from "@cfs/drives";
 import { RpcServer, serveUnary } from "@cfs/rpc";
 import type { Address, ServerSecurity } from "@cfs/rpc";
-import { expired, judgeCertificate } from "@cfs/trust";
+import { judgeCertificate } from "@cfs/trust";
 import { checkMachine, withSafeAddress } from "../main.ts";
 import type { ServerOptions } from "../main.ts";
 import { OwnSurvivor } from "./own-survivor.ts";
@@ -26,18 +26,18 @@ export interface AssistEvents {
 const lingerMs = 1_000;
 
 /** Only servers of the cluster come in. Mounts hear what a stopped server would tell them. */
-function onlyNodes({ secrets, parts }: OwnSurvivor, { revokedIds }: Inventory): ServerSecurity | null {
+function onlyNodes({ secrets }: OwnSurvivor, { revokedIds }: Inventory): ServerSecurity | null {
   if (secrets === null) return null;
   const authorities = secrets.authorities.map((text) => new X509Certificate(text));
   const refusal = (certificate: X509Certificate | null, path: string): CfsError | null => {
     if (certificate === null || Object.values(survivorService).every((method) => method.path !== path))
       return new CfsError("UNREACHABLE", "this server is being repaired");
     try {
-      const nowSec = parts.clock.wallTime().sec;
-      const { identity, untilSec } = judgeCertificate(certificate, { clusterId: secrets.clusterId, authorities, nowSec, actsAs: "node" });
+      const { identity } = judgeCertificate(certificate, { clusterId: secrets.clusterId, authorities, actsAs: "node" });
       if (identity.role !== "node" || revokedIds.has(identity.id))
         return new CfsError("KEY_REVOKED", "the caller is no server of this cluster any more");
-      return nowSec < untilSec ? null : expired(untilSec);
+      // Without a majority nobody could renew, so the dates say nothing.
+      return null;
     } catch (reason) {
       return CfsError.from(reason);
     }

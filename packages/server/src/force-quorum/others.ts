@@ -21,7 +21,12 @@ const call = { timeoutMs: 600_000 };
 const assistCommand = "cfs repair --force-quorum --assist";
 
 function connect({ parts: { clock } }: OwnSurvivor, address: string, secrets: NodeSecrets | null): Promise<UnaryClient> {
-  return UnaryClient.open({ clock, security: secrets && clusterSecurity(clock, secrets.clusterId, secrets) }, addressOf(address), probe);
+  // A survivor may have been off for long. The plan checks that it is still a member.
+  return UnaryClient.open(
+    { clock, security: secrets && clusterSecurity(clock, secrets.clusterId, secrets, () => true) },
+    addressOf(address),
+    probe,
+  );
 }
 
 /** Null if no server of this cluster is there. */
@@ -31,9 +36,7 @@ async function ask(
   known: ReadonlySet<string>,
   stack: AsyncDisposableStack,
 ): Promise<Found | "runs" | null> {
-  const client = await connect(own, address, own.secrets).catch((reason: unknown) =>
-    CfsError.from(reason).code === "KEY_EXPIRED" ? refuse(address, reason) : null,
-  );
+  const client = await connect(own, address, own.secrets).catch(() => null);
   if (client === null) return null;
   stack.use(client);
   const [greeted] = await Promise.allSettled([client.call(survivorService.greet, null, probe)]);

@@ -1,5 +1,4 @@
 /** The metrics that every node has, whether it serves or not. */
-import { datesOf } from "@cfs/api";
 import type { IndexState } from "@cfs/api";
 import { ownVersion, stretchOf } from "@cfs/core";
 import type { Clock } from "@cfs/core";
@@ -7,6 +6,7 @@ import type { DriveSet, OwnEncryption } from "@cfs/drives";
 import { MetricSet } from "@cfs/metrics";
 import type { Relay } from "@cfs/rpc";
 import type { NodeSecrets } from "@cfs/trust";
+import { validityOf } from "@cfs/trust";
 
 export interface NodeMetricsParts {
   readonly identity: { readonly node: number; readonly clusterId: string };
@@ -99,7 +99,7 @@ export class NodeMetrics {
     set.gauge("cfs_certificate_expiry_timestamp_seconds", "When the certificates of this server and of its authority end", () => {
       const secrets = parts.secrets();
       const certificates = secrets === null ? [] : Object.entries({ server: secrets.certificate, authority: secrets.authorities[0] });
-      return certificates.flatMap(([kind, text]) => (text === undefined ? [] : [[{ kind }, datesOf(text).untilSec] as const]));
+      return certificates.flatMap(([kind, text]) => (text === undefined ? [] : [[{ kind }, validityOf(text).untilSec] as const]));
     });
   }
 

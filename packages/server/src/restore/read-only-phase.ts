@@ -128,6 +128,6 @@ function adminHandlers(): Handlers<AdminService> {
   return {
     ...all,
     driveList: async () => ({ drives: [] }),
-    nodeList: async () => ({ nodes: [], version: ownVersion(), nowMs: Date.now(), removedIds: [] }),
+    nodeList: async () => ({ nodes: [], version: ownVersion(), nowMs: Date.now(), removedIds: [], heardAddresses: [] }),
   };
 }

@@ -1,6 +1,6 @@
 /** The stored pairs of a cluster and their directories, on the coordinator of one epoch. */
 import { CfsError, isReservedName, rootInode, Serial, serviceFolderOn, shownText } from "@cfs/core";
-import type { Clock, InodeNumber, Name } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
 import { isTopAt, shownName, successorOf, ViewTree } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
 import { isCached, live, sitesMax } from "@cfs/namespace";
@@ -16,12 +16,10 @@ export function pairsOf(engine: Engine): Pair[] {
 
 export class PairBook {
   readonly engine: Engine;
-  readonly #clock: Clock;
   readonly #turns = new Serial();
 
-  constructor(engine: Engine, clock: Clock) {
+  constructor(engine: Engine) {
     this.engine = engine;
-    this.#clock = clock;
   }
 
   get all(): Pair[] {
@@ -98,7 +96,8 @@ export class PairBook {
   }
 
   #store(id: string, text: string): Promise<unknown> {
-    const command = { type: "changeTrust", nowSec: this.#clock.wallTime().sec, change: { kind: "setSite", id, text } } as const;
+    // It needs no time, and before rules version 11 one could end enrolments.
+    const command = { type: "changeTrust", nowSec: 0, change: { kind: "setSite", id, text } } as const;
     return this.engine.shards.first.commit(command, "the sites were not changed");
   }
 

@@ -40,11 +40,15 @@ export class AuthorityRotation {
     const nowSec = clock.wallTime().sec;
     // A machine whose ticket has ended learns the authorities with its next one.
     const endOf = (one: Enrolment): number => (cluster.book.tickets.get(one.id) ?? one).untilSec;
-    return [...cluster.book.enrolments.values()].filter((one) => one.revokedSec === null && endOf(one) > nowSec && one.keyring !== label);
+    const counts = (one: Enrolment): boolean => endOf(one) > nowSec || (one.role === "node" && cluster.isServer(one.id));
+    return [...cluster.book.enrolments.values()].filter((one) => one.revokedSec === null && counts(one) && one.keyring !== label);
   }
 
-  /** `own`: an authority of the operator, perhaps below an offline root. Null makes a new one. */
-  async add(own: KeyedCertificate | null): Promise<void> {
+  /**
+   * `own`: an authority of the operator, perhaps below an offline root. Null makes a new one.
+   * `isForced`: also without the secret of the present one.
+   */
+  async add(own: KeyedCertificate | null, isForced = false): Promise<void> {
     const { cluster, keys, clock, random } = this.#parts;
     const { keyring, label } = cluster;
     const added = keyring.find(({ isNew }) => isNew === true);
@@ -53,11 +57,17 @@ export class AuthorityRotation {
       throw new CfsError("EXISTS", "the cluster has two authorities already", {
         details: { next: "see what comes next: cfs admin authority list" },
       });
-    cluster.mustBeUnlocked();
+    const isLost = isForced && !cluster.isUnlocked;
+    if (!isLost) cluster.mustBeUnlocked();
+    else if (!cluster.hasLastingMembers)
+      throw new CfsError("NOT_SUPPORTED", "some servers run a release that needs the old secret; upgrade all servers first");
     const { key, certificate } =
       own === null ? await createAuthority(random, cluster.secrets.clusterId, clock.wallTime().sec) : await this.#checked(own);
     const gossipKey = Buffer.from(random.bytes(new Uint8Array(32))).toString("base64");
-    await cluster.setKeyring(label, [keyring[0], { certificate, key: await keys.seal(key), gossipKey, isNew: true }]);
+    await cluster.setKeyring(label, [
+      { ...keyring[0], isLost },
+      { certificate, key: await keys.seal(key), gossipKey, isNew: true },
+    ]);
   }
 
   /** This authority issues from now on. */
@@ -67,13 +77,13 @@ export class AuthorityRotation {
     const [issuer, spare] = this.#both(isForced);
     // Otherwise perhaps no node could issue anything afterwards.
     cluster.mustBeUnlocked(spare);
-    await cluster.setKeyring(cluster.label, [spare, issuer]);
+    await cluster.setKeyring(cluster.label, [{ ...spare, isLost: false }, issuer]);
   }
 
   /** Nobody trusts the authority that does not issue any more. */
   async retire(isForced: boolean): Promise<void> {
     const { cluster } = this.#parts;
-    if (cluster.keyring.length > 1) await cluster.setKeyring(cluster.label, [{ ...this.#both(isForced)[0], isNew: false }]);
+    if (cluster.keyring.length > 1) await cluster.setKeyring(cluster.label, [{ ...this.#both(isForced)[0], isNew: false, isLost: false }]);
   }
 
   #both(isForced: boolean): [KeyringEntry, KeyringEntry] {
@@ -102,7 +112,7 @@ export class AuthorityRotation {
       const authority = { key, certificate: parsed.toString() };
       const { request } = await createRequest();
       const trial = await issueCertificate({ authority, random }, { clusterId, role: "node", id: nodeId, grants: [] }, request, validity);
-      judgeCertificate(new X509Certificate(trial), { clusterId, authorities: [parsed], nowSec, actsAs: "node" });
+      judgeCertificate(new X509Certificate(trial), { clusterId, authorities: [parsed], actsAs: "node" });
       return authority;
     } catch (cause) {
       throw new CfsError(

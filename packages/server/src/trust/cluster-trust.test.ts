@@ -4,7 +4,8 @@ import { CfsError, tenantGrant } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { applyCommand, KvState, MemoryKv, rulesVersionMax } from "@cfs/namespace";
 import type { ChangeTrust } from "@cfs/namespace";
-import { createAuthority, createRequest, lifetimes, parseToken } from "@cfs/trust";
+import { clusterSecurity } from "@cfs/rpc";
+import { createAuthority, createRequest, lifetimes, parseToken, validityOf } from "@cfs/trust";
 import type { NodeSecrets } from "@cfs/trust";
 import { beforeEach, expect, test } from "vitest";
 import { ClusterTrust } from "./cluster-trust.ts";
@@ -171,4 +172,45 @@ test("nobody gets a role while an older server could coordinate, and ignore it",
   const clock = { wallTime: () => ({ sec: nowSec, nsec: 0 }) };
   const mixed = new ClusterTrust({ log, clock, random, addresses: () => [] }, trust.secrets, { keyOf: () => null });
   await expect(mixed.createToken("client", ["operator"], lifetimes.token)).rejects.toThrow("upgrade all servers first");
+});
+
+const yearSec = 365 * 86_400;
+
+async function renewedFrom({ identity, certificate }: IssuedCertificate): Promise<IssuedCertificate> {
+  return trust.renew(identity, (await createRequest()).request, validityOf(certificate));
+}
+
+async function newNode(): Promise<IssuedCertificate> {
+  return enrol((await trust.createToken("node", [], lifetimes.token)).text);
+}
+
+test("after years a certificate renews, also when answers get lost, until its owner has used a newer one", async () => {
+  const [client, node] = [await enrol((await newClientToken()).text), await newNode()];
+  nowSec += 11 * yearSec;
+  for (const [old, path] of [
+    [client, "/cfs.v1.Trust/Renew"],
+    [node, "/cfs.v1.Raft/Stream"],
+  ] as const) {
+    await renewedFrom(old);
+    const next = await renewedFrom(old);
+    expect(refusal(old, path)).toBe("welcome");
+    await renewedFrom(next);
+    expect([refusal(old, path), refusal(next, path)]).toEqual(["KEY_EXPIRED", "welcome"]);
+  }
+});
+
+test("a client refuses a server only if its certificate had ended when the own one was issued", async () => {
+  const [client, node] = [await enrol((await newClientToken()).text), await newNode()];
+  const meeting = (own: IssuedCertificate, server: IssuedCertificate, sec: number) => () =>
+    clusterSecurity({ wallTime: () => ({ sec, nsec: 0 }) }, clusterId, { ...trust.secrets, certificate: own.certificate }).check([
+      new X509Certificate(server.certificate),
+    ]);
+  const rightSec = nowSec;
+  for (const years of [-20, 20]) expect(meeting(client, node, rightSec + years * yearSec)).not.toThrow();
+  nowSec = rightSec - yearSec;
+  expect(meeting(client, await renewedFrom(node), rightSec)).not.toThrow();
+  nowSec = rightSec + yearSec;
+  const later = await renewedFrom(client);
+  expect(meeting(later, node, rightSec)).not.toThrow();
+  expect(meeting(later, node, nowSec)).toThrow(/^KEY_EXPIRED/);
 });

@@ -7,14 +7,18 @@
  */
 import { CfsError, errnoByCode, isTenantGrant } from "@cfs/core";
 import type { Clock, ErrorCode, Random } from "@cfs/core";
-import { rulesWithIssuers, rulesWithKerberos, rulesWithRoles } from "@cfs/namespace";
-import type { ChangeTrust, Enrolment, Outcome, TicketRecord, TokenRecord, TrustBook, TrustChange } from "@cfs/namespace";
+import { rulesWithIssuers, rulesWithKerberos, rulesWithLastingMembers, rulesWithRoles } from "@cfs/namespace";
+import type { ChangeTrust, Enrolment, NodeRecord, Outcome, TicketRecord, TokenRecord, TrustBook, TrustChange } from "@cfs/namespace";
 import {
+  enrolledUntil,
+  expired,
   formatToken,
   fingerprintOf,
+  isFromFuture,
   isGrant,
   isManageGrant,
   issueCertificate,
+  isSuperseded,
   keyringLabel,
   lifetimes,
   limitedRoleOf,
@@ -22,9 +26,10 @@ import {
   personName,
   secretHash,
 } from "@cfs/trust";
-import type { Grant, Keyring, KeyringEntry, NodeSecrets, PeerIdentity, Role } from "@cfs/trust";
+import type { Grant, JudgedPeer, Keyring, KeyringEntry, NodeSecrets, PeerIdentity, Role, Validity } from "@cfs/trust";
 import { loginStanding } from "./login/login-standing.ts";
 import type { AuthorityKeys } from "./authority-secret.ts";
+import { UnlistedNodes } from "./unlisted-nodes.ts";
 
 /** The first shard, as this node reaches it. */
 export interface TrustLog {
@@ -33,6 +38,8 @@ export interface TrustLog {
   readonly rulesVersion?: number;
   /** HOST:PORT of the other nodes. Default: there are none. */
   readonly others?: readonly string[];
+  /** The table of nodes, with the removed ones. Default: it is empty. */
+  readonly nodes?: readonly Pick<NodeRecord, "id" | "state">[];
   /** From the copy of the audit logs; null for a line that it does not have. */
   auditLine(node: string, seq: number): string | null;
   run(command: ChangeTrust): Promise<Pick<Outcome, "errno">>;
@@ -69,16 +76,27 @@ const idPattern = /^[0-9a-f]{32}$/;
 export class ClusterTrust {
   readonly #parts: ClusterTrustParts;
   readonly #keys: Pick<AuthorityKeys, "keyOf">;
+  readonly unlisted: UnlistedNodes;
   secrets: NodeSecrets;
 
   constructor(parts: ClusterTrustParts, secrets: NodeSecrets, keys: Pick<AuthorityKeys, "keyOf">) {
     this.#parts = parts;
     this.#keys = keys;
+    this.unlisted = new UnlistedNodes(parts.log);
     this.secrets = secrets;
   }
 
   get book(): TrustBook {
     return this.#parts.log.book;
+  }
+
+  get hasLastingMembers(): boolean {
+    return (this.#parts.log.rulesVersion ?? rulesWithLastingMembers) >= rulesWithLastingMembers;
+  }
+
+  /** It has joined to the end, and was not removed. */
+  isServer(id: string): boolean {
+    return this.#parts.log.nodes?.some((node) => node.id === id && node.state !== "removed") === true;
   }
 
   get knowsKerberos(): boolean {
@@ -100,7 +118,12 @@ export class ClusterTrust {
 
   /** This node can issue certificates. */
   get isUnlocked(): boolean {
-    return this.#keys.keyOf(this.keyring[0].key) !== null;
+    return this.#keys.keyOf(this.#issuerFor("client").key) !== null;
+  }
+
+  #issuerFor(role: Role): KeyringEntry {
+    const [first, spare = first] = this.keyring;
+    return first.isLost === true && role === "client" ? spare : first;
   }
 
   /** Gives the key of the authority as PEM. */
@@ -108,7 +131,9 @@ export class ClusterTrust {
     const key = this.#keys.keyOf(authority.key);
     if (key !== null) return key;
     throw new CfsError("ACCESS_DENIED", "this node cannot issue certificates, because the key of the authority is locked", {
-      details: { next: "ask another server, or start this one with the secret: cfs server start --authority-secret FILE" },
+      details: {
+        next: "ask another server, or start this one with the secret: cfs server start --authority-secret FILE; if it is lost: cfs admin authority add --force",
+      },
     });
   }
 
@@ -139,7 +164,7 @@ export class ClusterTrust {
     return [...this.#parts.addresses(), ...(this.#parts.log.others ?? [])];
   }
 
-  get #nowSec(): number {
+  get nowSec(): number {
     return this.#parts.clock.wallTime().sec;
   }
 
@@ -147,9 +172,20 @@ export class ClusterTrust {
     return Buffer.from(this.#parts.random.bytes(new Uint8Array(16))).toString("hex");
   }
 
+  /**
+   * The old rules delete the enrolments that have ended by this time. After a long pause, that
+   * would be all. So what machines send by themselves stays before the first such end.
+   */
+  #timeFor(change: TrustChange): number {
+    const isAutomatic = change.kind === "enrol" ? change.tokenHash === null : change.kind === "renew" || "ticket" in change;
+    if (this.hasLastingMembers || !isAutomatic) return this.nowSec;
+    const { enrolments, tickets } = this.book;
+    return enrolments.values().reduce((sec, { id, untilSec }) => (tickets.has(id) ? sec : Math.min(sec, untilSec)), this.nowSec);
+  }
+
   /** Resolves with why the log has refused the change, or with null. */
   async change(change: TrustChange): Promise<ErrorCode | null> {
-    const { errno } = await this.#parts.log.run({ type: "changeTrust", nowSec: this.#nowSec, change });
+    const { errno } = await this.#parts.log.run({ type: "changeTrust", nowSec: this.#timeFor(change), change });
     if (errno === errnoByCode.BUSY) throw new CfsError("AGAIN", "the authorities of the cluster have just changed; try again");
     return errno === 0 ? null : CfsError.fromErrno(errno, "").code;
   }
@@ -161,7 +197,7 @@ export class ClusterTrust {
     if (role === "node" && grants.length > 0) throw new CfsError("INVALID", "grants are for clients; a node has all that it needs");
     this.mustBeGrantable(grants);
     const secret = newSecret(this.#parts.random);
-    const createdSec = this.#nowSec;
+    const createdSec = this.nowSec;
     const token: TokenRecord = {
       hash: secretHash(secret),
       role,
@@ -203,25 +239,33 @@ export class ClusterTrust {
   }
 
   async #admit(identity: PeerIdentity, name: string, request: Uint8Array, token: TokenRecord | null): Promise<IssuedCertificate> {
-    const nowSec = this.#nowSec;
+    const nowSec = this.nowSec;
     const issued = await this.issue(identity, request, nowSec);
-    const untilSec = nowSec + lifetimes[identity.role] + lifetimes.renewal;
+    const untilSec = enrolledUntil(identity.role, nowSec);
     const enrolment: Enrolment = { ...identity, name, sinceSec: nowSec, untilSec, revokedSec: null, keyring: labelOf(issued.keyring) };
     const refusal = await this.change({ kind: "enrol", tokenHash: token?.hash ?? null, enrolment });
     if (refusal !== null) throw tokenError(refusal, token ?? undefined);
     return issued;
   }
 
-  async renew(identity: PeerIdentity, request: Uint8Array): Promise<IssuedCertificate> {
-    const nowSec = this.#nowSec;
+  /** By the old rules, a time in the past would end the enrolment. */
+  enrolledUntil(role: Role, held: Validity | undefined): number {
+    return enrolledUntil(role, this.nowSec, this.hasLastingMembers ? held : undefined);
+  }
+
+  /** `held`: of the certificate that the machine has now. */
+  async renew(identity: PeerIdentity, request: Uint8Array, held?: Validity): Promise<IssuedCertificate> {
+    const nowSec = this.nowSec;
     // As it is now: a certificate keeps no grant that the cluster has taken back.
     const known = this.book.enrolments.get(identity.id);
     if (known === undefined || known.role !== identity.role) throw unknownPeer(identity);
     const ticket = this.book.tickets.get(identity.id);
     if (ticket !== undefined) throw needsTicket(identity, ticket);
     const next = { ...identity, grants: known.grants.filter(isGrant) };
-    const issued = await this.issue(next, request, nowSec);
-    const untilSec = nowSec + lifetimes[identity.role] + lifetimes.renewal;
+    // Nobody knows which of the two clocks was right, and clients must accept a server by both.
+    const keepsEnd = identity.role === "node" && held !== undefined && isFromFuture(held, nowSec);
+    const issued = await this.issue(next, request, nowSec, keepsEnd ? held.untilSec : undefined);
+    const untilSec = this.enrolledUntil(identity.role, held);
     const refusal = await this.change({ kind: "renew", id: identity.id, untilSec, keyring: labelOf(issued.keyring) });
     if (refusal === "KEY_REVOKED") throw revokedPeer(identity);
     if (refusal !== null) throw unknownPeer(identity);
@@ -231,7 +275,8 @@ export class ClusterTrust {
   /** The caller gives the certificate away only after the log has its owner. */
   async issue(identity: PeerIdentity, request: Uint8Array, nowSec: number, untilSec?: number): Promise<IssuedCertificate> {
     const { keyring, secrets } = this;
-    const parts = { authority: { key: this.mustBeUnlocked(), certificate: keyring[0].certificate }, random: this.#parts.random };
+    const issuer = this.#issuerFor(identity.role);
+    const parts = { authority: { key: this.mustBeUnlocked(issuer), certificate: issuer.certificate }, random: this.#parts.random };
     const validity = { fromSec: nowSec, untilSec: untilSec ?? nowSec + lifetimes[identity.role] };
     const certificate = await issueCertificate(parts, { clusterId: secrets.clusterId, ...identity }, request, validity);
     return { identity, certificate, keyring };
@@ -255,15 +300,36 @@ export class ClusterTrust {
   standing(identity: PeerIdentity): CfsError | null {
     const { enrolments, tickets, people } = this.book;
     const login = identity.role === "client" ? people.logins.get(identity.id) : undefined;
-    if (login !== undefined) return loginStanding(people, login, this.#nowSec);
+    if (login !== undefined) return loginStanding(people, login, this.nowSec);
     const known = enrolments.get(identity.id);
-    // A node that has just joined knows nobody. It learns the rest from other nodes, so these come
-    // in by their certificates.
-    if (enrolments.size === 0 && identity.role === "node") return null;
+    if (known === undefined && identity.role === "node") {
+      const verdict = this.unlisted.judge(identity.id);
+      if (verdict !== "unknown") return verdict === "member" ? null : revokedPeer(identity);
+    }
     if (known === undefined || known.role !== identity.role) return unknownPeer(identity);
     if (known.revokedSec !== null) return revokedPeer(identity);
     const ticket = tickets.get(identity.id);
-    return ticket !== undefined && this.#nowSec >= ticket.untilSec ? needsTicket(identity, ticket) : null;
+    return ticket !== undefined && this.nowSec >= ticket.untilSec ? needsTicket(identity, ticket) : null;
+  }
+
+  /** As `standing`, and judges the dates. A node needs the others to renew, so it is never late. */
+  refusalOf(peer: JudgedPeer, isRenewal: boolean): CfsError | null {
+    const { identity, untilSec } = peer;
+    const standing = this.standing(identity);
+    if (this.nowSec < untilSec) return standing?.code === "KEY_REJECTED" ? (this.#ownLag(peer) ?? standing) : standing;
+    if (standing !== null) return standing;
+    const known = this.book.enrolments.get(identity.id);
+    if (known !== undefined && isSuperseded(peer, known, this.nowSec))
+      return new CfsError("KEY_EXPIRED", `${expired(untilSec).text}, and is an old copy: ${peerName(identity)} has used newer ones since`);
+    return isRenewal || identity.role === "node" ? null : expired(untilSec);
+  }
+
+  /** KEY_REJECTED would end a mount that has enrolled while this node was away. */
+  #ownLag({ identity, fromSec }: JudgedPeer): CfsError | null {
+    const isAlone = (this.#parts.log.others ?? []).length === 0;
+    if (isAlone || [...this.book.enrolments.values()].some(({ sinceSec }) => sinceSec >= fromSec)) return null;
+    const next = "try again, or ask another server; if none knows this machine, enrol it again with a token";
+    return new CfsError("UNREACHABLE", `this server does not know ${peerName(identity)} yet`, { details: { next } });
   }
 }
 

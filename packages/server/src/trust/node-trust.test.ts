@@ -17,9 +17,11 @@ import {
   lifetimes,
   makeVoucher,
   parseToken,
+  validityOf,
   verifyAudit,
 } from "@cfs/trust";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
+import { shipAudit } from "./audit-shipper.ts";
 import { keepSecrets, readSecrets } from "./authority-secret.ts";
 import { enrolNode } from "./enrol-node.ts";
 import { NodeTrust } from "./node-trust.ts";
@@ -28,6 +30,7 @@ import { trustHandlers } from "./trust-handlers.ts";
 
 const clusterId = "0a".repeat(16);
 const nodeId = "01".repeat(16);
+const patiently = { timeout: 30_000 };
 let home: string;
 let drives: string[];
 let parts: NodeTrustParts;
@@ -199,6 +202,8 @@ test("a node without the secret of the authority renews its certificate at anoth
       { ...parts, log, clock, paths: () => [home] },
       { ...options, nodeId: second, home: join(home, "other") },
     );
+    await serve(trust as NodeTrust);
+    if (days > 20) await expect.poll(() => trust?.cluster.secrets.version, patiently).toBe(2);
     versions.push([trust?.cluster.isUnlocked, trust?.cluster.secrets.version]);
     await trust?.close();
   }
@@ -258,4 +263,55 @@ test("a rotation waits for machines that are behind, and never locks out a node"
   await cluster.renew({ role: "node", id: nodeId, grants: [] }, request);
   for (let count = 0; count < 2; count++) await rotation.retire(true);
   expect(cluster.keyring).toHaveLength(1);
+});
+
+test("servers and their user come back after a clock has deleted all enrolments by the old rules", async () => {
+  const [member, removed, revoked, stranger] = ["02", "03", "04", "05"].map((digits) => digits.repeat(16)) as [
+    string,
+    string,
+    string,
+    string,
+  ];
+  const before = (await open({ isInit: true })) as NodeTrust;
+  await serve(before);
+  await before.audit.write({ who: "admin", did: "revoke", object: `node ${revoked.slice(0, 8)}`, result: "ok" });
+  await shipAudit(before.audit, before.cluster);
+  await before.close();
+  await parts.log.run({ type: "changeTrust", nowSec: 4e9, change: { kind: "renew", id: nodeId, untilSec: 0, keyring: "" } });
+  expect(parts.log.book.enrolments.size).toBe(0);
+  const nodes = [nodeId, member, removed, revoked].map((id) => ({ id, state: id === removed ? ("removed" as const) : ("ok" as const) }));
+  Object.assign(parts.log, { nodes, rulesVersion: 10 });
+  const trust = (await open()) as NodeTrust;
+  await serve(trust);
+  const codes = [member, removed, revoked, stranger].map((id) => trust.cluster.standing({ role: "node", id, grants: [] })?.code);
+  expect(codes).toEqual([undefined, "KEY_REVOKED", "KEY_REVOKED", "KEY_REJECTED"]);
+  const store = new CredentialStore(home);
+  await expect.poll(() => parts.log.book.enrolments.get(store.load(clusterId)?.id ?? "")?.grants, patiently).toEqual(["admin", "root"]);
+});
+
+test("by the old rules too, a start with a wrong clock ends no enrolment, and the next one heals the certificate", async () => {
+  Object.assign(parts.log, { rulesVersion: 10 });
+  const first = (await open({ isInit: true })) as NodeTrust;
+  await first.cluster.admit({ role: "client", id: "0c".repeat(16), grants: [] }, "laptop", (await createRequest()).request);
+  for (const sec of [4e9, 2e9]) {
+    parts = { ...parts, clock: systemClock(() => ({ sec, nsec: 0 })) };
+    const { cluster } = (await open()) as NodeTrust;
+    expect([validityOf(cluster.secrets.certificate).fromSec, cluster.book.enrolments.size]).toEqual([sec, 2]);
+  }
+});
+
+test("a node that was away asks another one about servers that it does not know, and lets new clients wait", async () => {
+  const first = (await open({ isInit: true })) as NodeTrust;
+  const { rpc } = await serve(first);
+  const book = structuredClone(parts.log.book);
+  const nodes = ["02", "03"].map((digits) => ({ role: "node" as const, id: digits.repeat(16), grants: [] }));
+  for (const node of nodes) await first.cluster.admit(node, "later", (await createRequest()).request);
+  await first.cluster.revoke("03".repeat(16));
+  parts = { ...parts, log: { ...parts.log, book, others: ["127.0.0.1:1"] } };
+  const away = (await open({ seeds: [rpc.address] })) as NodeTrust;
+  await serve(away);
+  const { cluster } = away;
+  await expect.poll(() => nodes.map((node) => cluster.standing(node)?.code), patiently).toEqual([undefined, "KEY_REJECTED"]);
+  const client = { identity: { role: "client" as const, id: "0c".repeat(16), grants: [] }, untilSec: 4e9 };
+  expect([0, 3e9].map((fromSec) => cluster.refusalOf({ ...client, fromSec }, false)?.code)).toEqual(["KEY_REJECTED", "UNREACHABLE"]);
 });

@@ -8,24 +8,32 @@
  */
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
-import { datesOf, renew } from "@cfs/api";
-import type { NewCertificate } from "@cfs/api";
 import { CfsError, Periodic, sparingLogger, waitAtMost } from "@cfs/core";
 import type { Logger, Random } from "@cfs/core";
 import { Keytab } from "@cfs/native";
-import { addressOf, clusterSecurity } from "@cfs/rpc";
+import { addressOf } from "@cfs/rpc";
 import type { Address, ClientSecurity, RpcServer } from "@cfs/rpc";
-import { createAuthority, createRequest, CredentialStore, kerberosService, keyringLabel, lifetimes } from "@cfs/trust";
-import type { NodeSecrets, PeerIdentity } from "@cfs/trust";
+import {
+  createAuthority,
+  createRequest,
+  CredentialStore,
+  isDue,
+  kerberosService,
+  keyringLabel,
+  lifetimes,
+  validityOf,
+  withAddresses,
+} from "@cfs/trust";
+import type { ClientCredentials, NodeSecrets, PeerIdentity, Validity } from "@cfs/trust";
 import { LoginDesk } from "./login/login-desk.ts";
 import { AuditLog } from "./audit-log.ts";
 import { shipAudit } from "./audit-shipper.ts";
 import { AuthorityRotation } from "./authority-rotation.ts";
 import { AuthorityKeys } from "./authority-secret.ts";
-import { replyOf, secretsOf } from "./certificate-reply.ts";
 import { certificatesOf, ClusterTrust } from "./cluster-trust.ts";
 import type { ClusterTrustParts } from "./cluster-trust.ts";
 import { IdentityDesk } from "./identity-desk.ts";
+import { NodeCertificate } from "./node-certificate.ts";
 import { PeerCheck } from "./peer-check.ts";
 import { localNames, reachableAt } from "./reachable.ts";
 import { SecretsFiles, type SecretsFilesParts } from "./secrets-files.ts";
@@ -52,6 +60,8 @@ export interface NodeTrustOptions {
   readonly isAuditStrict?: boolean | undefined;
   /** Where other machines reach this node; empty: at the addresses of this machine. */
   readonly advertise: readonly Address[];
+  /** Other servers of the cluster, at addresses that this one may not know. */
+  readonly seeds?: readonly Address[] | undefined;
 }
 
 /** The texts that let the first other machines in. */
@@ -62,12 +72,9 @@ export interface FirstTokens {
 
 /** Connections of who was revoked end within this, on every node. */
 const recheckMs = 2_000;
-/** A renewal that has failed is repeated after this time. */
-const renewAgainMs = 10_000;
-const renewTimeoutMs = 5_000;
 /** Without a majority no lines are shipped. The next start sends them. */
 const closeWaitMs = 200;
-const admitEveryMs = 5_000;
+const admitEveryMs = 2_000;
 
 export class NodeTrust {
   readonly cluster: ClusterTrust;
@@ -86,13 +93,13 @@ export class NodeTrust {
   /** Until the user of the server is let in: a node that joins has to hear of the others first. */
   readonly #admissions: Periodic;
   readonly #options: NodeTrustOptions;
-  #renewAfterMs = 0;
-  /**
-   * When the certificate of the server's user is due. Root borrows it, and cannot save a new one.
-   */
-  #operatorRenewSec = Infinity;
+  readonly #certificate: NodeCertificate;
+  readonly #closing: AbortController = new AbortController();
+  /** Of the certificate of the server's user. Root borrows it, and cannot save a new one. */
+  #operatorValidity: Validity | null = null;
+  /** A home that takes no file must not cost a new enrolment at each attempt. */
+  #unsaved: ClientCredentials | null = null;
   #rpc: RpcServer | null = null;
-  #security: ClientSecurity | null = null;
 
   private constructor(
     parts: NodeTrustParts,
@@ -107,6 +114,11 @@ export class NodeTrust {
     const addresses = (): readonly string[] => (this.#rpc === null ? [] : reachableAt(this.#rpc.address, options.advertise));
     const cluster = new ClusterTrust({ ...parts, addresses }, known.secrets, known.keys);
     this.#keys = known.keys;
+    const onRenewed = (): void => {
+      parts.onRenewed?.();
+      if (this.#rpc !== null) this.#admissions.start(0);
+    };
+    this.#certificate = new NodeCertificate({ ...parts, cluster, files, onRenewed });
     this.rotation = new AuthorityRotation({ ...parts, cluster, keys: known.keys });
     this.#shipments = new Periodic(
       parts,
@@ -122,9 +134,13 @@ export class NodeTrust {
     this.logins = new LoginDesk({ ...parts, cluster, audit, check: this.check, place });
     this.#rechecks = new Periodic(parts, { intervalMs: recheckMs, failure: "checking connections failed" }, () => this.recheck());
     const admissions = { intervalMs: admitEveryMs, failure: "the user who runs this server got no certificate for cfs admin" };
-    this.#admissions = new Periodic(parts, admissions, () => this.#admitOperator(this.#rpc === null ? [] : localNames(this.#rpc.address)));
-    this.#renewals = new Periodic(parts, { intervalMs: recheckMs, failure: "renewing the certificate of this node failed" }, () =>
-      this.#renew(),
+    this.#admissions = new Periodic({ ...parts, logger: sparingLogger(parts.logger, parts.clock) }, admissions, () =>
+      this.#admitOperator(this.#rpc === null ? [] : localNames(this.#rpc.address)),
+    );
+    this.#renewals = new Periodic(
+      { ...parts, logger: sparingLogger(parts.logger, parts.clock) },
+      { intervalMs: recheckMs, failure: "renewing the certificate of this node failed" },
+      () => this.#renew(),
     );
   }
 
@@ -154,7 +170,8 @@ export class NodeTrust {
     // Drives that came later lack them.
     await files.write(known);
     try {
-      if (trust.#isDue) await trust.#renew();
+      // Other nodes cannot help before this one listens.
+      if ((parts.log.others ?? []).length === 0) await trust.#renew();
     } catch (reason) {
       // No node serves yet, perhaps. It is tried again.
       parts.logger.warn("the certificate of this node was not renewed", { reason: CfsError.from(reason).message });
@@ -200,13 +217,14 @@ export class NodeTrust {
   async serve(rpc: RpcServer): Promise<FirstTokens | null> {
     this.#rpc = rpc;
     this.#rechecks.start();
-    this.#renewals.start();
     this.#shipments.start();
     if (!this.#options.isInit) {
+      this.#renewals.start(0);
       this.#admissions.start(0);
       return null;
     }
     await this.#admitOperator(localNames(rpc.address));
+    this.#renewals.start();
     const [client, node] = [
       await this.cluster.createToken("client", ["root"], lifetimes.token),
       await this.cluster.createToken("node", [], lifetimes.token),
@@ -227,9 +245,7 @@ export class NodeTrust {
 
   /** With which this node speaks to others. */
   get security(): ClientSecurity {
-    const { secrets } = this.cluster;
-    if (this.#security?.credentials !== secrets) this.#security = clusterSecurity(this.#parts.clock, secrets.clusterId, secrets);
-    return this.#security;
+    return this.#certificate.security;
   }
 
   /** Base64. This node seals with the first one, and accepts all. */
@@ -243,45 +259,15 @@ export class NodeTrust {
     this.#rpc?.recheck();
   };
 
-  /**
-   * Other nodes issue it if this one lacks the key of the authority. They also do after a long time
-   * without power: an expired certificate is good for a renewal, but not for a change of the log.
-   */
-  async #nextCertificate(): Promise<NewCertificate> {
-    const { clock, log } = this.#parts;
-    const { secrets, isUnlocked } = this.cluster;
-    const others = (log.others ?? []).map(addressOf);
-    try {
-      if (isUnlocked || others.length === 0) {
-        const { key, request } = await createRequest();
-        return { ...replyOf(this.cluster, await this.cluster.renew({ role: "node", id: secrets.nodeId, grants: [] }, request)), key };
-      }
-    } catch (reason) {
-      if (others.length === 0) throw reason;
-    }
-    return renew({ clock }, others, this.security, { timeoutMs: renewTimeoutMs });
-  }
-
-  get #isDue(): boolean {
-    return this.#parts.clock.wallTime().sec >= datesOf(this.cluster.secrets.certificate).renewSec;
-  }
-
-  /** Renews the certificate when its time has come, and after each step of a rotation. */
   async #renew(): Promise<void> {
-    const { clock, logger } = this.#parts;
-    const { secrets, keyring, book } = this.cluster;
-    for (const { key } of keyring) await this.#keys.unlock(key);
-    if (clock.wallTime().sec >= this.#operatorRenewSec) this.#admissions.start(0);
-    const isBehind = book.keyring !== null && book.keyring.label !== keyringLabel(secrets.authorities);
-    if (!(isBehind || this.#isDue) || clock.monotonicMs() < this.#renewAfterMs) return;
-    this.#renewAfterMs = clock.monotonicMs() + renewAgainMs;
-    const next = secretsOf(await this.#nextCertificate(), secrets.version + 1);
-    await this.#files.write(next);
-    this.cluster.secrets = next;
-    this.#parts.onRenewed?.();
-    this.#renewAfterMs = 0;
-    logger.info("renewed the certificate of this node");
-    if (this.#rpc !== null) this.#admissions.start(0);
+    const { clock, log } = this.#parts;
+    const { cluster } = this;
+    for (const { key } of cluster.keyring) await this.#keys.unlock(key);
+    const isOperatorDue = this.#operatorValidity === null || isDue(this.#operatorValidity, cluster.nowSec);
+    if (this.#rpc !== null && isOperatorDue && cluster.isUnlocked) this.#admissions.start(0);
+    const servers = (): Address[] => [...(this.#options.seeds ?? []), ...(log.others ?? []).map(addressOf)];
+    await cluster.unlisted.askAround({ clock, security: this.security }, servers);
+    await this.#certificate.look(this.#closing.signal);
   }
 
   /**
@@ -294,39 +280,44 @@ export class NodeTrust {
     // A node that has just joined gets the trust record a moment later.
     if (!cluster.book.enrolments.has(nodeId)) return undefined;
     const store = new CredentialStore(this.#options.home);
+    if (this.#unsaved !== null) store.save(this.#unsaved);
+    this.#unsaved = null;
     const saved = store.load(clusterId);
-    const known = saved !== null && cluster.standing({ role: "client", id: saved.id, grants: [] }) === null ? saved : null;
-    const all = [...new Set([...(saved?.addresses ?? []), ...addresses])].slice(-addressesMax);
-    if (known !== null && all.length > known.addresses.length) store.save({ ...known, addresses: all });
-    this.#operatorRenewSec = Infinity;
+    const held =
+      saved === null ? null : { identity: { role: "client" as const, id: saved.id, grants: [] }, ...validityOf(saved.certificate) };
+    const known = held !== null && cluster.refusalOf(held, true) === null ? saved : null;
+    const all = withAddresses(saved?.addresses ?? [], addresses);
+    if (known !== null && addresses.some((one) => !known.addresses.includes(one))) store.save({ ...known, addresses: all });
+    this.#operatorValidity = null;
     if (!cluster.isUnlocked) return "done";
-    const renewSec = known !== null && keyringLabel(known.authorities) === cluster.label ? datesOf(known.certificate).renewSec : 0;
-    if (this.#parts.clock.wallTime().sec < renewSec) {
-      this.#operatorRenewSec = renewSec;
+    if (known !== null && held !== null && keyringLabel(known.authorities) === cluster.label && !isDue(held, cluster.nowSec)) {
+      this.#operatorValidity = held;
       return "done";
     }
     const id = known?.id ?? Buffer.from(this.#parts.random.bytes(new Uint8Array(16))).toString("hex");
     const wanted: PeerIdentity = { role: "client", id, grants: ["admin", "root"] };
     const { key, request } = await createRequest();
-    const issuing = known === null ? cluster.admit(wanted, `${hostname()} (user of the server)`, request) : cluster.renew(wanted, request);
+    const issuing =
+      known === null
+        ? cluster.admit(wanted, `${hostname()} (user of the server)`, request)
+        : cluster.renew(wanted, request, held ?? undefined);
     const { certificate, keyring, identity } = await issuing;
-    store.save({ clusterId, id, grants: identity.grants, addresses: all, authorities: certificatesOf(keyring), key, certificate });
-    this.#operatorRenewSec = datesOf(certificate).renewSec;
+    this.#unsaved = { clusterId, id, grants: identity.grants, addresses: all, authorities: certificatesOf(keyring), key, certificate };
+    store.save(this.#unsaved);
+    this.#unsaved = null;
+    this.#operatorValidity = validityOf(certificate);
     const did = known === null ? "enrol" : "renew";
     await this.audit.write({ who: "the user of the server", did, object: `client ${id.slice(0, 8)}`, result: "ok" });
     return "done";
   }
 
   async close(): Promise<void> {
-    await this.#admissions.close();
-    await this.#rechecks.close();
-    await this.#renewals.close();
+    this.#closing.abort(new CfsError("INTERRUPTED", "the server stops"));
+    await Promise.all([this.#admissions.close(), this.#rechecks.close(), this.#renewals.close()]);
     await waitAtMost(this.#parts.clock, closeWaitMs, this.#shipments.close());
     await this.audit.close();
   }
 }
-
-const addressesMax = 16;
 
 /**
  * A server without certificates has the port now: the user who runs it no longer takes it for a

@@ -9,8 +9,8 @@ import { accessByMethod } from "@cfs/api";
 import { CfsError } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { Credentials, KnownPeer, ServerSecurity } from "@cfs/rpc";
-import { expired, judgeCertificate, mayCall } from "@cfs/trust";
-import type { AuditFact, JudgedPeer } from "@cfs/trust";
+import { judgeCertificate, mayCall } from "@cfs/trust";
+import type { AuditFact, JudgedPeer, PeerIdentity, Validity } from "@cfs/trust";
 import { withPerson } from "./login/login-standing.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { callRefusal } from "./call-refusal.ts";
@@ -19,7 +19,7 @@ import type { ClusterTrust } from "./cluster-trust.ts";
 
 export interface PeerCheckParts {
   readonly trust: ClusterTrust;
-  readonly clock: Pick<Clock, "wallTime" | "monotonicMs">;
+  readonly clock: Pick<Clock, "monotonicMs">;
   readonly audit: Pick<AuditLog, "reject">;
 }
 
@@ -30,6 +30,7 @@ export type Rejection = "certificate" | "expired" | "revoked" | "permission" | "
 
 export class PeerCheck implements ServerSecurity {
   readonly #parts: PeerCheckParts;
+  readonly #shown: WeakMap<PeerIdentity, Validity> = new WeakMap();
   /** Since the start, by kind. */
   readonly rejections: Record<Rejection, number> = { certificate: 0, expired: 0, revoked: 0, permission: 0, handshake: 0 };
 
@@ -65,6 +66,11 @@ export class PeerCheck implements ServerSecurity {
     };
   }
 
+  /** Of the certificate from which `meet` has taken this very object. */
+  validityOf(identity: PeerIdentity): Validity | undefined {
+    return this.#shown.get(identity);
+  }
+
   #isIssued(certificate: X509Certificate): boolean {
     return this.credentials.authorities.some((text) => certificate.verify(new X509Certificate(text).publicKey));
   }
@@ -73,13 +79,14 @@ export class PeerCheck implements ServerSecurity {
     if (certificate === null) return null;
     const { clusterId, authorities } = this.#parts.trust.secrets;
     try {
-      const { identity, untilSec } = judgeCertificate(certificate, {
+      const { identity: named, ...validity } = judgeCertificate(certificate, {
         clusterId,
         authorities: authorities.map((text) => new X509Certificate(text)),
-        nowSec: this.#parts.clock.wallTime().sec,
         actsAs: "client",
       });
-      return { identity: withPerson(identity, this.#parts.trust.book.people.logins.get(identity.id)), untilSec };
+      const identity = withPerson(named, this.#parts.trust.book.people.logins.get(named.id));
+      this.#shown.set(identity, validity);
+      return { identity, ...validity };
     } catch (reason) {
       return CfsError.from(reason);
     }
@@ -94,13 +101,12 @@ export class PeerCheck implements ServerSecurity {
         "KEY_REJECTED",
         "this server answers machines with a certificate only; get one with a token: cfs mount --token TOKEN DIR",
       );
-    const { identity, untilSec } = judged;
-    const standing = this.#parts.trust.standing(identity);
+    const { identity } = judged;
+    const standing = this.#parts.trust.refusalOf(judged, access?.role === "renewal");
     if (standing !== null) return standing;
     // The audit log would lack the name.
     if (identity.role === "client" && identity.person === undefined && this.#parts.trust.book.people.logins.has(identity.id))
       return new CfsError("AGAIN", "this server has only just learned of the login; connect again");
-    if (this.#parts.clock.wallTime().sec >= untilSec && access?.role !== "renewal") return expired(untilSec);
     return mayCall(identity, access) ? null : callRefusal(identity, path, access);
   }
 

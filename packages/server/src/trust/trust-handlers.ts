@@ -118,7 +118,7 @@ function authorityList({ cluster, rotation }: TrustHandlerParts["trust"]): Autho
 }
 
 async function rotate({ rotation }: TrustHandlerParts["trust"], { step, force, certificate, key }: AuthorityRotateRequest): Promise<void> {
-  if (step === "STEP_ADD") return rotation.add(certificate === "" && key === "" ? null : { certificate, key });
+  if (step === "STEP_ADD") return rotation.add(certificate === "" && key === "" ? null : { certificate, key }, force);
   if (step === "STEP_SWITCH") return rotation.switchTo("new", force);
   if (step === "STEP_ROLLBACK") return rotation.switchTo("old", force);
   if (step === "STEP_RETIRE") return rotation.retire(force);
@@ -235,7 +235,7 @@ export function trustHandlers({ trust, mounts }: TrustHandlerParts): Handlers<Tr
     renew: async ({ certificateRequest: request }, context) => {
       const { identity } = context;
       if (identity === null) throw new CfsError("KEY_REJECTED", "a renewal needs the last certificate");
-      const run = (): Promise<IssuedCertificate> => cluster.renew(identity, request);
+      const run = (): Promise<IssuedCertificate> => cluster.renew(identity, request, trust.check.validityOf(identity));
       return replyOf(cluster, await audited(trust, context, { did: "renew", object: peerName(identity), run, nameOf: ofIssued }));
     },
     tokenCreate: async ({ role, grants, ttlSeconds }, context) => {
@@ -259,7 +259,7 @@ export function trustHandlers({ trust, mounts }: TrustHandlerParts): Handlers<Tr
       trust.recheck();
       return { enrolment: enrolmentRecord(cluster, revoked) };
     },
-    keyring: async () => ({ label: cluster.label }),
+    keyring: async () => ({ label: cluster.label, addresses: cluster.addresses, nowSec: cluster.nowSec }),
     authorityList: async () => authorityList(trust),
     authorityRotate: async (request, context) => {
       const object = `${request.step}${request.force ? ", forced" : ""}`;

@@ -20,6 +20,9 @@ export function trustLogOf(replicas: Replicas, calls: Pick<ServingCalls, "trustC
         number === replicas.self || state === "removed" ? [] : [address],
       );
     },
+    get nodes() {
+      return replicas.map?.nodes ?? [];
+    },
     auditLine: (node, seq) => replicas.machine(firstGroup).state.auditLine(node, seq),
     run: (command) => {
       const context = { signal: AbortSignal.timeout(trustTimeoutMs), peer: "this node", isForwarded: false, identity: null };

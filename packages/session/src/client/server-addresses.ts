@@ -56,6 +56,12 @@ export class ServerAddresses {
     this.#next = serving === "" ? this.#after(this.#next) : serving;
   }
 
+  /** They are tried too, until a server says where all are. */
+  remember(addresses: readonly Address[]): void {
+    this.#all = byText([...this.#all.values(), ...addresses]);
+    this.#listed = null;
+  }
+
   #after(text: string): string {
     const { all } = this;
     return all[(all.indexOf(text) + 1) % all.length] ?? text;

@@ -8,14 +8,14 @@
 import { mkdir, readFile, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { createSecureContext } from "node:tls";
-import { datesOf, trustService } from "@cfs/api";
+import { trustService } from "@cfs/api";
 import type { EnrolmentRecord } from "@cfs/api";
 import { OwnCertificate } from "@cfs/client";
 import { CfsError, formatServers, silentLogger, systemClock, tenantIdOf } from "@cfs/core";
 import { clusterSecurity, UnaryClient } from "@cfs/rpc";
 import type { ServerAddress } from "@cfs/rpc";
 import type { KeySource } from "@cfs/storage";
-import { decodeNodeSecrets, parseIdentityUri, secretsName } from "@cfs/trust";
+import { decodeNodeSecrets, parseIdentityUri, secretsName, validityOf } from "@cfs/trust";
 import type { NodeSecrets } from "@cfs/trust";
 import type { NbdSecurity } from "../nbd/connection.ts";
 
@@ -90,5 +90,5 @@ export async function writeClientFiles(directory: string, home: string, server: 
     await writeFile(`${path}.${process.pid}`, text, { mode: 0o600, flag: "wx" });
     await rename(`${path}.${process.pid}`, path);
   }
-  return new Date(datesOf(certificate).untilSec * 1000);
+  return new Date(validityOf(certificate).untilSec * 1000);
 }
