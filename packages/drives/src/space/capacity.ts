@@ -11,8 +11,8 @@
  */
 import { Periodic } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { fitOf, layoutOver, spreadOf } from "@cfs/storage";
-import type { PlacedDrive, SizedDrive } from "@cfs/storage";
+import { forOutage, usualBytes } from "@cfs/storage";
+import type { PlacedDrive } from "@cfs/storage";
 
 /** What statfs(2) says of the file system under a drive. */
 export interface DriveSpace {
@@ -130,12 +130,12 @@ export function computeCapacity(spaces: readonly DriveRoom[]): CapacityReport {
       host: spaces[at]?.host,
       domain: spaces[at]?.domain,
       safetyLimit: spaces[at]?.safetyLimit,
+      weight: one.totalBytes,
       bytes: bytesOf(one),
     }));
-    return usualBytes(
-      free.filter((_, at) => spaces[at]?.isLeaving !== true),
-      spaces[0]?.memberCount,
-    );
+    const [staying, memberCount] = [free.filter((_, at) => spaces[at]?.isLeaving !== true), spaces[0]?.memberCount];
+    const isAnyMissing = memberCount !== undefined && spaces.length < memberCount;
+    return Math.max(usualBytes(staying, memberCount), isAnyMissing ? usualBytes(forOutage(staying, memberCount)) : 0);
   };
   return {
     rawTotalBytes,
@@ -147,12 +147,6 @@ export function computeCapacity(spaces: readonly DriveRoom[]): CapacityReport {
     emptyBytes: fitting((drive) => drive.totalBytes - drive.reserveBytes),
     drives,
   };
-}
-
-/** User bytes that fit in the usual layout, and in the narrower ones that are as safe. */
-export function usualBytes(drives: readonly SizedDrive[], memberCount: number = drives.length): number {
-  const layout = layoutOver(drives, memberCount);
-  return layout === null ? 0 : Math.round(fitOf(drives, layout, spreadOf(drives, layout)).dataBytes);
 }
 
 export interface CapacityParts {

@@ -1,8 +1,8 @@
 /** Random mixes of drives are filled through the planner, and compared with a bound by cuts. */
-import { Balance, DriveRooms, Planner } from "@cfs/storage";
+import { Balance, DriveRooms, Planner, usualBytes } from "@cfs/storage";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { usualBytes } from "./capacity.ts";
+import { computeCapacity } from "./capacity.ts";
 import { restingSpace } from "./resting-space.ts";
 import { limitAfterGrowth, safetyChoices } from "./safety-choices.ts";
 
@@ -250,3 +250,24 @@ test.each([undefined, "auto"])(
   },
   600_000,
 );
+
+test("two large disks beside full SSDs take writes while the third host is missing", () => {
+  const cluster = new Cluster(drivesOf(Array.from({ length: 3 }, () => [1, 25])));
+  cluster.fill(undefined, cluster.emptyBytes / 2);
+  const whole = cluster.planner;
+  expect(whole.layout).toEqual({ k: 1, m: 2 });
+  for (const drive of cluster.drives.slice(4)) drive.presence = "lost";
+  cluster.measure();
+  const { layout } = cluster.planner;
+  expect(new Set(cluster.planner.choose(layout, 1))).toEqual(new Set([1, 3]));
+  expect([whole.mustReencode(layout), cluster.planner.mustReencode(whole.layout)]).toEqual([true, false]);
+  const roomOf = ({ index: drive, node, weight, bytes }) => ({
+    drive,
+    device: drive,
+    node,
+    totalBytes: weight,
+    freeBytes: Math.max(0, bytes),
+  });
+  const rooms = cluster.drives.slice(0, 4).map((one) => ({ ...roomOf(one), preparedBytes: 0, memberCount: 6 }));
+  expect(computeCapacity(rooms).freeBytes / cluster.drives[1].bytes).toBeCloseTo(1);
+});

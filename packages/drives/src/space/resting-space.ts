@@ -5,9 +5,8 @@
  * Invariant: without an own code it is the figure of the usual layout, and it reaches 0 with that.
  */
 import type { Code, Redundancy } from "@cfs/core";
-import { autoCode, fitOf, layoutOver, Stripes, Targets } from "@cfs/storage";
+import { autoCode, fitOf, layoutOver, Stripes, Targets, usualBytes } from "@cfs/storage";
 import type { ClassedDrive, Target } from "@cfs/storage";
-import { usualBytes } from "./capacity.ts";
 
 export interface FreeDrive extends ClassedDrive {
   readonly bytes: number;

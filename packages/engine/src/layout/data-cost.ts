@@ -8,6 +8,7 @@ import { rootInode } from "@cfs/core";
 import type { StorageSetting } from "@cfs/core";
 import { rawCostOf, restingSpace } from "@cfs/drives";
 import type { Capacity } from "@cfs/drives";
+import { usualBytes } from "@cfs/storage";
 import type { SegmentStore } from "@cfs/storage";
 import type { Goals } from "../classes/goals.ts";
 import type { Overview } from "../overview.ts";
@@ -90,11 +91,12 @@ export class DataCost {
     if (availableBytes === 0) return 1;
     const free = new Map(drives.map(({ drive, freeBytes, reserveBytes }) => [drive, Math.max(0, freeBytes - reserveBytes)]));
     const measured = segments.table.filter(({ index, isLeaving }) => !isLeaving && free.has(index));
-    const { bytes, cost } = restingSpace(
-      measured.map((one) => ({ ...one, bytes: free.get(one.index) ?? 0 })),
-      this.rootSetting.redundancy,
-    );
-    return (bytes / availableBytes) * (goals.settings.length === 0 ? 1 : cost / this.#mixedCost(cost, 1 + bytes * rootShare));
+    const sized = measured.map((one) => ({ ...one, bytes: free.get(one.index) ?? 0 }));
+    // While drives are missing, `availableBytes` can count with another layout than these alone have.
+    const plainBytes = usualBytes(sized);
+    if (plainBytes === 0) return 1;
+    const { bytes, cost } = restingSpace(sized, this.rootSetting.redundancy);
+    return (bytes / plainBytes) * (goals.settings.length === 0 ? 1 : cost / this.#mixedCost(cost, 1 + bytes * rootShare));
   }
 
   /** Further data is expected to go to the directories that have got the present data. */

@@ -90,7 +90,11 @@ export class Planner {
     this.#isAnyAway = this.#expected.some(({ presence }) => presence === "away");
     this.writable = drives.filter(({ presence, isLeaving }) => presence === "here" && !isLeaving);
     this.#domains = [...new Set(this.writable.map(domainOf))];
-    const usual = usualLayout(this.writable, memberCount);
+    const usual = usualLayout(
+      this.writable,
+      memberCount,
+      drives.some(({ presence }) => presence !== "here"),
+    );
     this.preferred = usual?.drives ?? [];
     this.layout = usual?.layout ?? null;
     this.#newSpread = usual?.spread ?? null;

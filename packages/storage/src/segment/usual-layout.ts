@@ -1,12 +1,14 @@
 /**
  * The layout and the drives of new segments, while some drives are full or avoided. Pure.
  *
- * Invariant: a full drive costs data fragments. It costs neither parity nor spread.
+ * Invariant: a full drive costs data fragments. It costs neither parity nor spread, unless drives
+ * are missing as well (`forOutage`).
  */
 import { compareDriveClasses } from "@cfs/core";
 import { isAsSafe, layoutOver, spreadOf } from "./placement.ts";
-import type { Layout, Spread } from "./placement.ts";
-import { narrowedTo } from "./stripes.ts";
+import type { Layout, PlacedDrive, Spread } from "./placement.ts";
+import { bySize, fitOf, narrowedTo } from "./stripes.ts";
+import type { SizedDrive } from "./stripes.ts";
 import type { ClassedDrive } from "./targets.ts";
 
 export interface UsualLayout<Drive> {
@@ -15,10 +17,31 @@ export interface UsualLayout<Drive> {
   readonly drives: readonly Drive[];
 }
 
+/** User bytes that fit in the usual layout, and in the narrower ones that are as safe. */
+export function usualBytes(drives: readonly SizedDrive[], memberCount: number = drives.length): number {
+  const layout = layoutOver(drives, memberCount);
+  return layout === null ? 0 : Math.round(fitOf(drives, layout, spreadOf(drives, layout)).dataBytes);
+}
+
+/**
+ * Without the missing drives, a second parity fragment may fit only on small ones. Writes then go on
+ * with one, as where too few drives are left, and the healer adds the second later. Returns the
+ * drives with that limit, or nothing if it would not even double their space.
+ */
+export function forOutage<Drive extends PlacedDrive>(left: readonly Drive[], memberCount: number): Drive[] {
+  const limited = left.map((drive) => ({ ...drive, safetyLimit: "one-loss" as const }));
+  return usualBytes(bySize(limited)) > 2 * usualBytes(bySize(left), memberCount) ? limited : [];
+}
+
 /** Null without a drive. */
-export function usualLayout<Drive extends ClassedDrive>(writable: readonly Drive[], memberCount: number): UsualLayout<Drive> | null {
+export function usualLayout<Drive extends ClassedDrive>(
+  writable: readonly Drive[],
+  memberCount: number,
+  isAnyMissing: boolean,
+): UsualLayout<Drive> | null {
   const responsive = writable.filter(({ isAvoided, isFull }) => isAvoided !== true || isFull === true);
   const choices = isAsSafe(responsive, writable, memberCount) ? [responsive, writable] : [writable];
+  if (isAnyMissing) choices.push(forOutage(writable, memberCount));
   const fastest = classToSpare(writable);
   const tests: readonly ((drive: Drive) => boolean)[] = [
     ({ isFull, isTight, driveClass }) => !isFull && !(isTight && fastest !== undefined && driveClass === fastest),
@@ -30,7 +53,7 @@ export function usualLayout<Drive extends ClassedDrive>(writable: readonly Drive
   for (const hasSpace of tests) {
     for (const all of choices) {
       const widest = layoutOver(all, memberCount);
-      if (widest === null) return null;
+      if (widest === null) continue;
       const [drives, spread] = [all.filter(hasSpace), spreadOf(all, widest)];
       const layout = narrowedTo(drives, widest, spread);
       if (layout !== null) return { layout, spread, drives };
