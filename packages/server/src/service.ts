@@ -139,7 +139,7 @@ export async function openService(
 
   const book = new NodeBook(engine.shards.first);
   const need = new CopyNeed({ ...parts, engine, keeper });
-  const reports = new NodeReports({ table: engine.table, self, need, ownReport: upkeep.ownReport, calls: nodeCalls, clock, logger });
+  const reports = new NodeReports({ ...parts, table: engine.table, self, need, ownReport: upkeep.ownReport, calls: nodeCalls });
   atStop("reports of nodes", () => reports.close());
   const turns = new Serial();
   const drives = new ClusterDrives({ ...parts, engine, self, driveSet: upkeep.driveSet, reports, calls: nodeCalls, book, turns });

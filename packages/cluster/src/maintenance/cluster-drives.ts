@@ -126,7 +126,9 @@ export class ClusterDrives {
   }
 
   #stateOf({ index, node, state }: DriveRecord, reported: Drive, isAnswering: boolean): Pick<Drive, "state" | "reason"> {
-    const { engine, isUp } = this.#parts;
+    const { engine, isUp, reports } = this.#parts;
+    const isBad = reported.state === "DRIVE_SUSPECT" || reported.state === "DRIVE_FAILED";
+    if (isBad && !isAnswering && reports.hungNodes.includes(node)) return reported;
     // A new server at the address of a lost one answers for it, without its drives.
     const isDisplaced = !isUp(node) && reported.state === "DRIVE_UNKNOWN" && !engine.segments.isHere(index);
     if (isDisplaced || !isAnswering) return { state: "DRIVE_AWAY", reason: "its server does not answer" };

@@ -11,6 +11,7 @@ import type { Clock, Logger } from "@cfs/core";
 import type { NodeCalls, OwnReport } from "@cfs/drives";
 import type { DriveTable } from "@cfs/engine";
 import type { ConnectionReport } from "@cfs/rpc";
+import type { Finding } from "../half-dead/exclusions.ts";
 import type { CopyNeed } from "./copy-need.ts";
 
 /** The hot streams of the cluster. Each stands once, with the node that has accepted it. */
@@ -26,6 +27,7 @@ export interface NodeReportsParts {
   readonly ownReport: OwnReport;
   readonly need: CopyNeed;
   readonly calls: NodeCalls;
+  readonly findings: () => readonly Finding[];
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -70,6 +72,11 @@ export class NodeReports {
     return [self, ...table.others.list.filter(({ link }) => link.isOpen).map(({ node }) => node)];
   }
 
+  /** They may count as down, but can still report which drive is the cause. */
+  get hungNodes(): readonly number[] {
+    return this.#parts.findings().flatMap(({ node, fault }) => (fault === "drives" ? node : []));
+  }
+
   /** The nodes that answer and can issue certificates, as far as that is known. */
   get issuers(): readonly number[] {
     return this.nodes.filter((node) => this.of(node)?.isAuthorityLocked !== true);
@@ -91,7 +98,7 @@ export class NodeReports {
   /** A node that hangs does not hold up the questions to the others. */
   async #round(): Promise<void> {
     this.#need = this.#parts.need.now;
-    for (const node of this.nodes) {
+    for (const node of [...this.nodes, ...this.hungNodes]) {
       if (!this.#asking.has(node))
         this.#asking.set(
           node,
