@@ -36,6 +36,7 @@ const ciSeeds: Readonly<Record<string, number>> = {
   tier: 3,
   services: 10,
   cache: 4,
+  years: 2,
 };
 /** These seeds found the rare planted bugs last time. `--planted` prints the present ones. */
 const firstSeeds: Readonly<Record<string, number>> = {

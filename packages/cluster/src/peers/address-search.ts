@@ -6,6 +6,7 @@
  * hears itself. So any chain of seeds is enough. Nothing is asked while all nodes are heard.
  */
 import { adminService } from "@cfs/api";
+import type { Node, NodeListReply } from "@cfs/api";
 import { CfsError, formatAddress, Periodic, sparingLogger } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import type { Replicas } from "@cfs/engine";
@@ -19,6 +20,12 @@ export interface AddressSearchParts {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly security: () => ClientSecurity | null;
+  /** For the simulator. Default: the call `nodeList`. */
+  readonly listAt?: (address: string) => Promise<HeardNodes>;
+}
+
+interface HeardNodes extends Pick<NodeListReply, "heardAddresses"> {
+  readonly nodes: readonly Pick<Node, "number" | "nodeId" | "role" | "isSelf">[];
 }
 
 const lookMs = 1_000;
@@ -57,11 +64,15 @@ function connect({ links, replicas }: AddressSearchParts, node: number, address:
   if (address !== "" && replicas.map?.nodes[node - 1]?.state !== "removed") links.connect(node, address);
 }
 
-async function ask(parts: AddressSearchParts, address: string, signal: AbortSignal): Promise<void> {
-  const { replicas, links, clock, security } = parts;
+async function listAt({ clock, security }: AddressSearchParts, address: string, signal: AbortSignal): Promise<HeardNodes> {
   const options = { timeoutMs, signal };
   await using client = await UnaryClient.open({ clock, security: security() }, addressOf(address), options);
-  const { nodes, heardAddresses } = await client.call(adminService.nodeList, {}, options);
+  return await client.call(adminService.nodeList, {}, options);
+}
+
+async function ask(parts: AddressSearchParts, address: string, signal: AbortSignal): Promise<void> {
+  const { replicas, links } = parts;
+  const { nodes, heardAddresses } = await (parts.listAt?.(address) ?? listAt(parts, address, signal));
   const known = replicas.map?.nodes ?? [];
   if (!nodes.some(({ number, nodeId }) => known[number - 1]?.id === nodeId))
     throw new CfsError("INVALID", `${address} is a server of another cluster`);

@@ -14,6 +14,7 @@ import { fullFamily } from "./space/full-family.ts";
 import { tierFamily } from "./space/tier-family.ts";
 import { swimFamily } from "./swim/swim-family.ts";
 import { transactionFamily } from "./transaction/transaction-family.ts";
+import { yearsFamily } from "./years/years-family.ts";
 
 export const families: readonly Family[] = [
   raftFamily,
@@ -33,6 +34,7 @@ export const families: readonly Family[] = [
   tierFamily,
   servicesFamily,
   cacheFamily,
+  yearsFamily,
 ];
 
 export function familyOf(name: string): Family {

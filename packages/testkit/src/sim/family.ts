@@ -43,6 +43,10 @@ export function outcomeOf(sim: Simulation, found: Omit<RunOutcome, "seed" | "has
   return { seed: sim.seed, hash: sim.trace.hash, simulatedUs: sim.nowUs, eventCount: sim.queue.runCount, ...found };
 }
 
+export function coverageByWord(covered: readonly (readonly string[])[]): string {
+  return [...Map.groupBy(covered.flat().toSorted(), (word) => word)].map(([word, all]) => `  ${word}: ${all.length} seeds`).join("\n");
+}
+
 export interface Family {
   readonly name: string;
   /** One line for the help. */

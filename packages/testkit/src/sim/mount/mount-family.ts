@@ -2,6 +2,7 @@
  * What ships between the calls of a kernel and the log, joined: mounts, their sessions and a server
  * that crashes.
  */
+import { coverageByWord } from "../family.ts";
 import type { Family, RunOptions, RunOutcome } from "../family.ts";
 import { standardMountRules } from "./mount-rules.ts";
 import {
@@ -45,8 +46,7 @@ export const clusterFamily: Family = {
     runMount(seed, options, { ...standardMountRules, ...plantedClusterBugs[options.planted ?? ""] }, (random) =>
       withMoves(withLostAnswers(drawClusterPlan(random), random), random),
     ),
-  coverage: (covered) =>
-    [...Map.groupBy(covered.flat().toSorted(), (word) => word)].map(([word, all]) => `  ${word}: ${all.length} seeds`).join("\n"),
+  coverage: coverageByWord,
 };
 
 export const snapshotsFamily: Family = {

@@ -6,9 +6,9 @@
  * Each start is a new incarnation over the same disk and store.
  */
 import assert from "node:assert";
-import { ClusterTime, JournalMarks, keepMaintenance, Neighbours, NodeBook, PeerLinks, Serving } from "@cfs/cluster";
+import { ClusterTime, JournalMarks, keepMaintenance, Neighbours, NodeBook, PeerLinks, searchAddresses, Serving } from "@cfs/cluster";
 import type { Holders, NodeCard, Served } from "@cfs/cluster";
-import { CfsError, Periodic, SteadyClock, stretchOf } from "@cfs/core";
+import { CfsError, formatAddress, Periodic, SteadyClock, stretchOf } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { BlockService, OwnDrives } from "@cfs/drives";
 import { Engine, OperationFigures, Rebuilder, Replicas } from "@cfs/engine";
@@ -18,6 +18,7 @@ import type { Entry, Outcome } from "@cfs/namespace";
 import { crc32c, packSegmentSync, surveyChunksSync } from "@cfs/native";
 import { decodeEntries, FileGroupLog, outcomesOf } from "@cfs/replication";
 import type { NamespaceMachine } from "@cfs/replication";
+import { addressOf as parseAddress } from "@cfs/rpc";
 import type { Address, Connection } from "@cfs/rpc";
 import { Sharing } from "@cfs/session/server";
 import { NativePacker } from "@cfs/storage";
@@ -28,10 +29,12 @@ import { SimDisk } from "../engine/sim-disk.ts";
 import { SimProcess } from "../engine/sim-process.ts";
 import type { SimRandom } from "../engine/sim-random.ts";
 import type { Simulation } from "../engine/simulation.ts";
+import { DriveBays } from "./drive-bays.ts";
 import type { MountPlan } from "./mount-plan.ts";
 import type { MountRules } from "./mount-rules.ts";
 import type { SimWires } from "./sim-connection.ts";
 import { endlessDriveBytes, openSimDrive, withMoreDrives } from "./sim-drive.ts";
+import type { SimDrive } from "./sim-drive.ts";
 import { SimStore } from "./sim-store.ts";
 
 export const clusterId: string = "c0".repeat(16);
@@ -73,6 +76,10 @@ const addressOf = (node: number): string => `server:${node}`;
 export class ServerNode {
   readonly process: SimProcess;
   readonly disk: SimDisk;
+  /** With any drive in them, only those take fragments. */
+  readonly bays: DriveBays;
+  /** As `--seed`, from its next start on. */
+  seeds: readonly string[] = [];
   serving: Serving<SimService> | null = null;
   replicas: Replicas | null = null;
   time: ClusterTime | null = null;
@@ -82,10 +89,11 @@ export class ServerNode {
   openDelayUs = 0;
   onFailedStart: (reason: unknown) => void = (reason) => this.#parts.sim.fail(reason);
   #own: OwnDrives | null = null;
+  #links: PeerLinks | null = null;
   #rebuilder: Rebuilder | null = null;
   readonly #parts: ServerNodeParts;
   readonly #store: SimStore;
-  readonly #card: NodeCard;
+  #card: NodeCard;
   readonly #sharings = new WeakMap<object, Sharing>();
   readonly #planted = new WeakSet<object>();
   readonly #entries = new WeakMap<NodeBook, Promise<unknown>>();
@@ -99,6 +107,7 @@ export class ServerNode {
     this.#card = { id, address: addressOf(number), labels: rackCount === undefined ? [] : [`rack=${number % rackCount}`], driveIds };
     this.process = new SimProcess(number, sim.queue, random.fork("pauses"));
     this.disk = new SimDisk({ queue: sim.queue, random: random.fork("disk") }, { poolBytes: 48 << 20 });
+    this.bays = new DriveBays(this.disk, number);
     this.#store = new SimStore(random.fork("store"));
   }
 
@@ -112,7 +121,17 @@ export class ServerNode {
     return this.disk.usedBytesIn("/drive/segments") - (this.#own?.containers.get(this.#card.id)?.unusedBytes ?? 0);
   }
 
+  get address(): string {
+    return this.#card.address;
+  }
+
+  /** Only the streams of Raft miss a server that has moved. The others go by its number. */
+  move(network: number): void {
+    this.#card = { ...this.#card, address: `network${network}:${this.process.id}` };
+  }
+
   start(): void {
+    if (this.bays.list.length > 0) this.#card = { ...this.#card, driveIds: this.bays.list.map(({ driveId }) => driveId) };
     this.process.start();
     this.#awaitDisk();
   }
@@ -137,7 +156,7 @@ export class ServerNode {
   async #boot(): Promise<void> {
     const { sim, plan, rules, wires } = this.#parts;
     const { process } = this;
-    const { id, address, driveIds } = this.#card;
+    const { id, address } = this.#card;
     const [self, random, logger] = [process.id, this.#parts.random.fork(`life ${process.life}`), this.#parts.logger(process.id)];
     const machineClock = new SimClock(process, sim.queue);
     const time = (this.time = new ClusterTime(machineClock, logger));
@@ -146,7 +165,7 @@ export class ServerNode {
     const diskIo = this.disk.mount(process);
     const io = this.#parts.filterIo?.(diskIo, id) ?? diskIo;
     const first = await openSimDrive(io, id, plan.driveBytes, () => this.freeBytes);
-    const { drives, measure } = driveIds.length === 1 ? first : await withMoreDrives(io, first, driveIds.slice(1));
+    const { drives, measure } = await this.#dataDrives(io, first);
     const fileBytes = plan.logFileBytes;
     const sizes = { fileBytes, chunkBytes: plan.logChunkBytes ?? 64 << 10, cacheBytes: 1 << 20, reclaimBytes: 4 * fileBytes };
     const groupLog = await FileGroupLog.open(
@@ -154,7 +173,7 @@ export class ServerNode {
       { drives: first.drives, clusterId, nodeId: id, ...sizes },
     );
     const log = { log: groupLog, fileBytes, figures: new OperationFigures() };
-    const transport = { connect: ({ port }: Address) => wires.connect(process, port, "Raft") };
+    const transport = { connect: (to: Address) => wires.connect(process, this.#numberAt(formatAddress(to)), "Raft") };
     const store = this.#store.open(process);
     time.open(store);
     const onFailed = (reason: CfsError): void => sim.fail(reason.cause ?? reason);
@@ -166,6 +185,7 @@ export class ServerNode {
       rulesVersion: rulesVersionMax,
     }));
     const own = await OwnDrives.open({ io, log, drives, measure, clock, logger }, clusterId, (_drive, reason) => sim.fail(reason));
+    if (this.bays.list.length > 0) this.bays.countNothingAhead(own);
     const driving = { schedule: (run: () => void) => process.after(0, run), ...(rules.driver === null ? {} : { rules: rules.driver }) };
     const onMachine = (group: number, machine: NamespaceMachine): void => this.#watch(machine, group - 1);
     const replicas = await Replicas.open(
@@ -194,6 +214,7 @@ export class ServerNode {
       sumAt: (node, request) => this.#call(node, (other) => other.#rebuilder?.sum(request)),
     });
     const serving = await this.#takePart(parts, links, time);
+    this.#findOthers(parts, links);
     const blocks = new BlockService({
       containers: own.containers,
       inbox: own.inbox,
@@ -208,6 +229,28 @@ export class ServerNode {
   async #connectDrives(node: number, signal: AbortSignal): Promise<Connection> {
     this.serving?.checkups.mustNotBeExcluded(node);
     return this.#parts.wires.connect(this.process, node, "Drives", signal);
+  }
+
+  #dataDrives(io: Io, first: SimDrive): SimDrive | Promise<SimDrive> {
+    const more = this.#card.driveIds.slice(1);
+    return this.bays.list.length > 0 ? this.bays.open(io) : more.length === 0 ? first : withMoreDrives(io, first, more);
+  }
+
+  #findOthers(parts: NodeParts, links: PeerLinks): void {
+    this.#links = links;
+    if (this.seeds.length === 0) return;
+    const { servers } = this.#parts;
+    const listAt: Parameters<typeof searchAddresses>[0]["listAt"] = (address) =>
+      this.#call(this.#numberAt(address), async (other) => ({
+        nodes: servers.map((one) => ({ number: one.process.id, nodeId: one.#card.id, role: "ROLE_VOTES" as const, isSelf: one === other })),
+        heardAddresses: servers.map(({ process }) => other.#links?.heardAt(process.id) ?? ""),
+      }));
+    searchAddresses({ ...parts, links, security: () => null, listAt }, this.seeds.map(parseAddress));
+  }
+
+  /** 0 if no server is there. */
+  #numberAt(address: string): number {
+    return this.#parts.servers.findIndex((one) => one.address === address) + 1;
   }
 
   #watch(machine: NamespaceMachine, shard: number): void {

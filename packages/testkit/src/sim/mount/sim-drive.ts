@@ -8,7 +8,7 @@ export const simDrivePath = "/drive";
 const path = simDrivePath;
 const noBallast = { bytes: 0, keep: async () => undefined, drop: async () => undefined };
 
-type SimDrive = Pick<Parameters<typeof OwnDrives.open>[0], "drives" | "measure">;
+export type SimDrive = Pick<Parameters<typeof OwnDrives.open>[0], "drives" | "measure">;
 
 /** Without `sizeBytes` it reports `claimedBytes` as free, and takes writes in any case. */
 export async function openSimDrive(io: Io, driveId: string, sizeBytes: number | undefined, claimedBytes: () => number): Promise<SimDrive> {
@@ -21,13 +21,21 @@ export async function openSimDrive(io: Io, driveId: string, sizeBytes: number | 
   };
 }
 
-/** Adds endless drives that take only fragments. */
-export async function withMoreDrives(io: Io, first: SimDrive, driveIds: readonly string[]): Promise<SimDrive> {
-  const drives = driveIds.map((driveId, at) => ({ driveId, path: `${path}${at + 2}`, ballast: noBallast }));
+/** Makes the directories of drives that have no ballast. */
+export async function plainDrives(io: Io, drives: readonly Omit<EngineDrive, "ballast">[]): Promise<EngineDrive[]> {
   for (const drive of drives) {
     for (const directory of [drive.path, `${drive.path}/segments`]) await io.makeDirectory(directory);
     for (const directory of ["/", drive.path]) await io.syncDirectory(directory);
   }
+  return drives.map((drive) => ({ ...drive, ballast: noBallast }));
+}
+
+/** Adds endless drives that take only fragments. */
+export async function withMoreDrives(io: Io, first: SimDrive, driveIds: readonly string[]): Promise<SimDrive> {
+  const drives = await plainDrives(
+    io,
+    driveIds.map((driveId, at) => ({ driveId, path: `${path}${at + 2}` })),
+  );
   const spaces = driveIds.map((driveId, at) => ({ driveId, device: at + 1, totalBytes: endlessDriveBytes, freeBytes: endlessDriveBytes }));
   return { drives: [...first.drives, ...drives], measure: async () => [...(await first.measure()), ...spaces] };
 }
