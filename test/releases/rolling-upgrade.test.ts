@@ -51,14 +51,16 @@ function hasNewRules({ servers }: Site): boolean {
   return servers.some((server) => server.logged("the shards of this node use new rules").length > 0);
 }
 
+const olderState = "has format 4, this cfs reads 3; start the cfs that wrote it";
 const releases = [
-  { commit: "e887cd6e", tooNew: ["snapshot create / --name early", "trash set / --keep 1d"] },
-  { commit: "04833741", tooNew: [] },
+  { commit: "e887cd6e", tooNew: ["snapshot create / --name early", "trash set / --keep 1d"], refusal: olderState },
+  { commit: "04833741", tooNew: [], refusal: olderState },
+  { commit: "83892ea5", tooNew: [], refusal: "uses rules version 11, and this release knows only 10" },
 ];
 /** The programs write all the time, so a slow run also has more to verify. */
 const options = { timeout: 3 * testTimeoutMs, skip: isSkipped() };
 
-test.for(releases)("a cluster of $commit is upgraded node by node under load", options, async ({ commit, tooNew }) => {
+test.for(releases)("a cluster of $commit is upgraded node by node under load", options, async ({ commit, tooNew, refusal }) => {
   const release = [await builtRelease(commit)];
   await withSite(async (site) => {
     site.program = release;
@@ -120,6 +122,6 @@ test.for(releases)("a cluster of $commit is upgraded node by node under load", o
 
     await first.end("SIGTERM");
     first.program = release;
-    await expect(first.start()).rejects.toThrow("has format 4, this cfs reads 3; start the cfs that wrote it");
+    await expect(first.start()).rejects.toThrow(refusal);
   });
 });
