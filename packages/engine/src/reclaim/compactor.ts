@@ -104,7 +104,7 @@ export class Compactor {
       if (segments.length === 0) return;
       const bytes = await this.compact(segments).finally(() => this.narrow.putBack(segments));
       await rate.take(bytes);
-      isUrgent = bytes > 0 && segments.some((segment) => store.planner.isUnfit(segment));
+      isUrgent = bytes > 0 && segments.some((segment) => store.planner.isUnfit(segment) || store.planner.isTooWide(segment));
     }
   }
 

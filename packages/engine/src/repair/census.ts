@@ -125,7 +125,7 @@ export class Census {
       if (to === null) this.unplacedFragments++;
       else this.moveBytes += fragmentBytes;
     }
-    if (!planner.mustReencode(segment)) return false;
+    if (!planner.mustReencode(segment) && !planner.isTooWide(segment)) return false;
     this.reencodeBytes += liveBytes;
     return true;
   }

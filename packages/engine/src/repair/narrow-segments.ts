@@ -64,6 +64,7 @@ export class NarrowSegments {
   #due(id: SegmentId): Segment | null {
     const { shards, store } = this.#parts;
     const segment = shards.ofSegment(id).state.segment(id);
-    return segment !== null && segment.liveBytes > 0 && segment.places.length > 0 && store.planner.mustReencode(segment) ? segment : null;
+    if (segment === null || segment.liveBytes === 0 || segment.places.length === 0) return null;
+    return store.planner.mustReencode(segment) || store.planner.isTooWide(segment) ? segment : null;
   }
 }

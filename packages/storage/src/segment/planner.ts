@@ -302,6 +302,18 @@ export class Planner {
     return this.#verdict(old) !== "stays";
   }
 
+  /**
+   * A fragment must move, and only full drives could take it. The narrower layout of new data does
+   * without those drives, so the segment is stored again.
+   */
+  isTooWide(segment: PlannedSegment): boolean {
+    const { layout, fullLayout } = this;
+    if (segment.hasOwnCode || this.#isAnyAway || layout === null || fullLayout === null) return false;
+    if (layout.m < segment.m || layout.k >= segment.k || fullLayout.k < segment.k) return false;
+    if (!segment.places.some((_, fragment) => this.#mustGo(segment, fragment))) return false;
+    return this.moves(segment).some(({ to }) => to === null || this.#byIndex.get(to)?.isFull === true);
+  }
+
   #verdict(old: Target): Verdict {
     const key = `${old.k}+${old.m} ${old.hasOwnCode}`;
     const verdict = this.#verdicts.get(key) ?? this.#judge(old);
