@@ -228,12 +228,13 @@ export class GarbageCollector {
     const garbageBytes = segmentStoredBytes - segmentLiveBytes;
     const small = await this.#offers((shard) => shard.joinable());
     const paddingBytes = small.flatMap(({ segments }) => segments.slice(1)).reduce((sum, one) => sum + footprintOf(one) - one.liveBytes, 0);
-    // Only one page of each list is known, and nothing counts the content of deleted inodes.
+    // Only one page of each list is known, and nothing counts what deleted inodes or snapshots hold.
     if (paddingBytes >= joinGainBytesMin) return fragmentBytes;
     let isAny = this.#loan !== null || (await this.#offers((shard) => shard.emptiest(1))).length > 0;
     for (const { state } of shards.list) {
       shards.team.mustLast();
-      if (state.wasteCursor() !== null || (await listZombies(state, 0, 1)).length > 0) return fragmentBytes;
+      const isUncounted = state.wasteCursor() !== null || state.versions.cuts.dropped.length > 0;
+      if (isUncounted || (await listZombies(state, 0, 1)).length > 0) return fragmentBytes;
       isAny ||= (await listCandidates(state, 0, 1)).length > 0;
     }
     // Garbage goes with its headers, and may have a dearer code than new data.
