@@ -19,8 +19,8 @@ export const lifetimes = {
   node: 2_592_000,
   /** For 30 days after its end, a certificate renews even if its owner has a newer one. */
   renewal: 2_592_000,
-  /** Ten years. */
-  authority: 315_360_000,
+  /** 100 years, because stock TLS clients stop at its end. */
+  authority: 3_153_600_000,
   /** Clocks of two machines differ by less than this. */
   clockSkew: 3_600,
 } as const;

@@ -123,7 +123,11 @@ export class ClusterTrust {
 
   #issuerFor(role: Role): KeyringEntry {
     const [first, spare = first] = this.keyring;
-    return first.isLost === true && role === "client" ? spare : first;
+    if (first.isLost !== true || role === "node") return first;
+    // A server that does not trust the new authority yet would end the mount.
+    const isBehind = ({ id, revokedSec, keyring }: Enrolment): boolean =>
+      revokedSec === null && keyring !== this.label && this.isServer(id);
+    return this.book.enrolments.values().some((one) => one.role === "node" && isBehind(one)) ? first : spare;
   }
 
   /** Gives the key of the authority as PEM. */

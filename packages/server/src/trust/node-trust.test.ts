@@ -315,3 +315,21 @@ test("a node that was away asks another one about servers that it does not know,
   const client = { identity: { role: "client" as const, id: "0c".repeat(16), grants: [] }, untilSec: 4e9 };
   expect([0, 3e9].map((fromSec) => cluster.refusalOf({ ...client, fromSec }, false)?.code)).toEqual(["KEY_REJECTED", "UNREACHABLE"]);
 });
+
+test("a new authority replaces one whose secret is lost, and serves clients once all servers trust it", async () => {
+  await open({ isInit: true });
+  rmSync(join(home, ".cfs"), { recursive: true });
+  Object.assign(parts.log, { nodes: [{ id: nodeId, state: "ok" }] });
+  const trust = (await open()) as NodeTrust;
+  const { cluster, rotation } = trust;
+  const { certificate } = cluster.secrets;
+  await expect(rotation.add(null)).rejects.toThrow(/locked/);
+  await rotation.add(null, true);
+  expect(cluster.isUnlocked).toBe(false);
+  await serve(trust);
+  await expect.poll(() => new CredentialStore(home).load(clusterId)?.authorities.length, patiently).toBe(2);
+  expect(cluster.secrets.certificate).toBe(certificate);
+  await rotation.switchTo("new", false);
+  await expect.poll(() => cluster.secrets.certificate, patiently).not.toBe(certificate);
+  expect(validityOf(cluster.keyring[0].certificate).untilSec).toBeGreaterThan(cluster.nowSec + 99 * 365 * 86_400);
+});
