@@ -1,6 +1,6 @@
 /** Random commands, walks and restarts on several shards leave right trees and exact sums. */
 import { rootInode, shardKeyOf } from "@cfs/core";
-import type { InodeNumber } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Command } from "../commands.ts";
@@ -10,7 +10,7 @@ import type { Inode } from "../state/records.ts";
 import { listDirectory } from "../state/state-scans.ts";
 import { root } from "../testing/callers.ts";
 import { DrawnCommands } from "../testing/drawn-commands.ts";
-import type { Draw } from "../testing/drawn-commands.ts";
+import type { Draw, DrawnCommand } from "../testing/drawn-commands.ts";
 import { runs } from "../testing/runs.ts";
 import { ShardedWorld } from "../testing/sharded-world.ts";
 import { clientId } from "../testing/world.ts";
@@ -57,7 +57,21 @@ class Game {
     if (what % 7 === 0) await this.walk();
     if (what % 17 === 0) this.world.restart(a % shardCount);
     const command = this.drawn.draw(draw);
-    if (command === null) return;
+    if (command !== null) this.#send(command);
+    this.#toggleLink(draw);
+  }
+
+  /** Few drawn commands give a file a second name, or take one away. */
+  #toggleLink([, , , , c, d]: Draw): void {
+    const { directories = [], files = [] } = Object.groupBy(this.inodes, ({ kind }) => (kind === "directory" ? "directories" : "files"));
+    const [ino, parent, name] = [files[c % 2]?.ino, directories[(d % 8) % directories.length]?.ino, `link${c % 4}` as Name];
+    if (ino === undefined || parent === undefined) return;
+    const at = { parent, name, caller: root, time };
+    const isFree = this.world.shardOf(parent).state.dirent(parent, name) === null;
+    this.#send(isFree ? { type: "link", ino, ...at } : { type: "unlink", directory: false, ...at });
+  }
+
+  #send(command: DrawnCommand): void {
     const shard = homeShardOf(command, shardCount);
     this.world.begin({ shard, clientId, seq: this.world.nextSeq(clientId, shard), seqCount: 1, command }).finish();
     this.drawn.follow(command);
