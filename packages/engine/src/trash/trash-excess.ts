@@ -43,7 +43,9 @@ interface Progress {
 interface ExcessCalls {
   trashShares(): Promise<{ readonly all: TrashSums; readonly largest: Share[] }>;
   trashShareOf(account: Account): TrashSums;
-  /** Adds these fractions of what the node has of the account to the goal, and purges up to that. */
+  /**
+   * Adds these fractions of what the node has of the account to the goal, and purges up to that.
+   */
   trashPurgeShare(account: Account, fractions: Amount, before: Progress): Promise<Progress>;
   trashTakeBack(lackingBytes: number, pressure: Pressure): Promise<number>;
   trashReportShort(): void;

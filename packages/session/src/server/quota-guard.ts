@@ -158,7 +158,9 @@ export class QuotaGuard {
     return [growth[0].filter((account) => !counting.includes(accountName(account))), growth[1]];
   }
 
-  /** Gateways of older releases meet the bar at the limit, where their records must still change. */
+  /**
+   * Gateways of older releases meet the bar at the limit, where their records must still change.
+   */
   #growthOfXattr(command: SetXattr): Growth | null {
     const state = findLog(this.#parts.shards, command.ino)?.state;
     if (state === undefined || xattrGrowthBytes(state, state.inode(command.ino), command) === 0) return null;
