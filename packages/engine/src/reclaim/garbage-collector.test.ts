@@ -1,4 +1,4 @@
-/** The collector and the admission of writes on a real engine, whose drives have plenty of space. */
+/** The collector and the admission of writes on a real engine, with plenty of space. */
 import type { InodeNumber, SegmentId } from "@cfs/core";
 import { gradeCount, listWaste, rulesWithWasteLists, smallList } from "@cfs/namespace";
 import { expect, test, vi } from "vitest";

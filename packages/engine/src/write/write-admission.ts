@@ -59,7 +59,7 @@ export class WriteAdmission {
     return measured?.then(() => delay ?? undefined) ?? delay;
   }
 
-  /** Each node counts only its own writes. Together they could take the reserve that copies need. */
+  /** Each node counts only its own writes. Together they could use the reserve up. */
   #whenMeasured(bytes: number): Promise<void> | null {
     const { shards, capacity } = this.#parts;
     const [{ report }, nodeCount] = [capacity, shards.team.present.length];

@@ -151,8 +151,7 @@ export function encodeRequest(writer: ByteWriter, request: Request): void {
     case "place":
     case "credit":
     case "quotas":
-      writeQuotaRequest(writer, request);
-      break;
+      return writeQuotaRequest(writer, request);
     case "firstPages":
       return writeFirstPagesRequest(writer, request);
     case "sorted":
@@ -162,8 +161,7 @@ export function encodeRequest(writer: ByteWriter, request: Request): void {
     case "watch":
       return writeWatchQuery(writer, request.query);
     case "trash":
-      writeTrashQuery(writer, request.query);
-      break;
+      return writeTrashQuery(writer, request.query);
     case "path":
     case "snapshots":
       writer.varint(request.ino);
