@@ -269,5 +269,5 @@ test("two large disks beside full SSDs take writes while the third host is missi
     freeBytes: Math.max(0, bytes),
   });
   const rooms = cluster.drives.slice(0, 4).map((one) => ({ ...roomOf(one), preparedBytes: 0, memberCount: 6 }));
-  expect(computeCapacity(rooms).freeBytes / cluster.drives[1].bytes).toBeCloseTo(1);
+  expect(computeCapacity(rooms).freeBytes / (cluster.drives[0].bytes + cluster.drives[1].bytes)).toBeCloseTo(1);
 });

@@ -84,7 +84,7 @@ export class StorageSettings {
     const code = this.finalTarget(setting);
     const isShort = setting.redundancy !== "auto" && code.hasOwnCode === true && planner.isUnfit(code);
     const why = `${codeText(code)} needs ${code.k + code.m} ${targets.unit}s, and only ${targets.unitCount(writable)} work`;
-    return this.shortage(setting) ?? (isShort ? why : null);
+    return this.shortage(setting) ?? (isShort ? why : targets.lackOfSpace({ redundancy: setting.redundancy }));
   }
 
   /** The directories whose setting the drives do not meet any more. */

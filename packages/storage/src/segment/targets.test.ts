@@ -117,3 +117,13 @@ test("in random clusters a segment survives what its code says, lies still, and 
     if (target.driveClass !== undefined) expect(after.classOf(segment), `${id}`).toBe(target.driveClass);
   }
 });
+
+test("a small server keeps its last space for three copies, and is named when that is gone", () => {
+  const wish = { redundancy: { k: 1, m: 2 } };
+  const withSmall = (state) =>
+    cluster(3, ["hdd", "hdd"], ({ node }) => (node === 3 ? { weight: 1, isTight: true, ...state } : { weight: 9 }));
+  const planner = withSmall({});
+  expect(codeText(planner.layout)).toBe("2+2");
+  expect([planner.toleranceOfNew(planner.targets.fresh(wish)).nodes, planner.targets.lackOfSpace(wish)]).toEqual([2, null]);
+  expect(withSmall(full).targets.lackOfSpace(wish)).toBe("copies:3 needs free space on 3 servers, and only 2 have some");
+});

@@ -204,6 +204,16 @@ export class Targets {
     return `${codeText(code)} needs ${width} drives, spread evenly over ${Math.ceil(width / most)} ${this.unit}s, and ${who} has ${has}`;
   }
 
+  /** Why new data survives less than a code that was set by hand; null if no full drive causes that. */
+  lackOfSpace(wish: Wish): string | null {
+    const { writable } = this.#drives;
+    const [code, roomyCount] = [this.ideal(wish), this.unitCount(writable.filter(({ isFull }) => !isFull))];
+    if (wish.redundancy === "auto" || !code.hasOwnCode || roomyCount === this.unitCount(writable)) return null;
+    const now = this.fresh(wish);
+    if (roomyCount > code.m || this.lossesOf(now.hasOwnCode ? now : this.#usual) >= code.m) return null;
+    return `${codeText(code)} needs free space on ${code.m + 1} ${this.unit}s, and only ${roomyCount} have some`;
+  }
+
   #cached(kind: string, { redundancy, driveClass }: Wish, find: () => Target): Target {
     const key = `${kind} ${typeof redundancy === "object" ? codeText(redundancy) : redundancy} ${driveClass ?? ""}`;
     let target = this.#known.get(key);

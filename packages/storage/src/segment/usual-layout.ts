@@ -7,7 +7,7 @@
 import { compareDriveClasses } from "@cfs/core";
 import { isAsSafe, layoutOver, spreadOf } from "./placement.ts";
 import type { Layout, PlacedDrive, Spread } from "./placement.ts";
-import { bySize, fitOf, narrowedTo } from "./stripes.ts";
+import { bySize, fitOf, narrowedTo, Stripes } from "./stripes.ts";
 import type { SizedDrive } from "./stripes.ts";
 import type { ClassedDrive } from "./targets.ts";
 
@@ -43,8 +43,10 @@ export function usualLayout<Drive extends ClassedDrive>(
   const choices = isAsSafe(responsive, writable, memberCount) ? [responsive, writable] : [writable];
   if (isAnyMissing) choices.push(forOutage(writable, memberCount));
   const fastest = classToSpare(writable);
+  const small = smallToSpare(writable, memberCount);
   const tests: readonly ((drive: Drive) => boolean)[] = [
-    ({ isFull, isTight, driveClass }) => !isFull && !(isTight && fastest !== undefined && driveClass === fastest),
+    ({ index, isFull, isTight, driveClass }) =>
+      !isFull && !(isTight && (small.has(index) || (fastest !== undefined && driveClass === fastest))),
     ({ isFull }) => !isFull,
     // A full file system gets space back only by copies, so they may borrow the reserve.
     ({ isSpent }) => !isSpent,
@@ -66,4 +68,22 @@ export function usualLayout<Drive extends ClassedDrive>(
 function classToSpare(drives: readonly ClassedDrive[]): string | undefined {
   const [fastest, next] = [...new Set(drives.flatMap(({ driveClass }) => driveClass ?? []))].sort(compareDriveClasses);
   return next === undefined || drives.some(({ driveClass, isTight }) => isTight && driveClass !== fastest) ? undefined : fastest;
+}
+
+/** A drive is large if the widest layout leaves more than this share of it empty. */
+const largeRestShare = 0.25;
+
+/**
+ * Small drives keep their last space until a large one runs short. Rebuilds and the codes of
+ * directories can need exactly them, and the usual layout can do without.
+ */
+function smallToSpare(drives: readonly ClassedDrive[], memberCount: number): ReadonlySet<number> {
+  const layout = layoutOver(drives, memberCount);
+  if (layout === null || !drives.some(({ isTight }) => isTight)) return new Set();
+  const sized = bySize(drives);
+  const rest = new Stripes(sized, layout.k + layout.m, spreadOf(drives, layout)).rest(sized);
+  const { large = [], small = [] } = Object.groupBy(sized, ({ bytes }, at) =>
+    (rest[at]?.bytes ?? 0) > largeRestShare * bytes ? "large" : "small",
+  );
+  return new Set(large.length === 0 || large.some(({ isTight }) => isTight) ? [] : small.map(({ index }) => index));
 }
