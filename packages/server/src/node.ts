@@ -93,21 +93,7 @@ export class Node {
     // The socket of a tunnel takes a descriptor from those that are kept for local connections.
     const tunnelsMax = Math.min(limits.tunnelsMax, (options.connectionsMax ?? limits.connectionsMax) / 2);
     this.#relay = new Relay({ clock, pool: payloadPool(parts.io.pool), nodeAt: (address) => this.#nodeAt(address) }, { tunnelsMax });
-    this.metrics = new NodeMetrics({
-      identity: parts.drives,
-      clock,
-      isAvailable: () => this.health.fatal === null,
-      isCoordinating: () => (this.#serving.current?.admin ?? null) !== null,
-      secrets: () => parts.trust()?.cluster.secrets ?? null,
-      isServing: () => this.isServing,
-      kerberosRefusals: () => parts.trust()?.tickets.refusals ?? {},
-      logins: () => parts.trust()?.logins.results ?? {},
-      rejections: () => parts.trust()?.check.rejections ?? {},
-      relay: this.#relay,
-      upkeep,
-      index: () => parts.catalog.state,
-      clusterText: async () => this.#serving.current?.metrics.text() ?? "",
-    });
+    this.metrics = this.#openMetrics(parts, upkeep);
     this.#transport = transport;
     this.#links = links;
     this.#replicas = replicas;
@@ -147,6 +133,24 @@ export class Node {
       openMembers: (seeds, onMember) => this.#openMembers(seeds, onMember),
       onDown: (node, why) => this.#serving.nodeDown(node, why),
       onAddresses: (addresses) => this.#serving.setServers(addresses),
+    });
+  }
+
+  #openMetrics(parts: NodeParts, upkeep: BuiltParts["upkeep"]): NodeMetrics {
+    return new NodeMetrics({
+      identity: parts.drives,
+      clock: parts.clock,
+      isAvailable: () => this.health.fatal === null,
+      isCoordinating: () => (this.#serving.current?.admin ?? null) !== null,
+      secrets: () => parts.trust()?.cluster.secrets ?? null,
+      isServing: () => this.isServing,
+      kerberosRefusals: () => parts.trust()?.tickets.refusals ?? {},
+      logins: () => parts.trust()?.logins.results ?? {},
+      rejections: () => parts.trust()?.check.rejections ?? {},
+      relay: this.#relay,
+      upkeep,
+      index: () => parts.catalog.state,
+      clusterText: async () => this.#serving.current?.metrics.text() ?? "",
     });
   }
 

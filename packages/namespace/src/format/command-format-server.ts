@@ -205,6 +205,28 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
       return command.salt === undefined ? undefined : void writeStamp(writer, command.salt);
     case "setNode":
       return writeNode(writer, command.node);
+    case "format":
+      return writeFormat(writer, command);
+    case "mend":
+      return writeMend(writer, command);
+    case "handOver":
+      return void writer.varint(command.ino).latin1(command.clientId);
+    case "refuse":
+      return void writer.u16(command.errno);
+    case "prepare":
+    case "decide":
+    case "finish":
+    case "forget":
+      return writeTransactionStep(writer, command);
+    default:
+      return writeServiceChange(writer, command);
+  }
+}
+
+type ServiceChange = Extract<ServerCommand, { readonly type: `change${string}` }>;
+
+function writeServiceChange(writer: ByteWriter, command: ServiceChange): void {
+  switch (command.type) {
     case "changeTrust":
       return writeChangeTrust(writer, command);
     case "changeTier":
@@ -223,19 +245,31 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
       return writeChangeDedupe(writer, command);
     case "changeTrees":
       return writeChangeTrees(writer, command);
-    case "format":
-      return writeFormat(writer, command);
-    case "mend":
-      return writeMend(writer, command);
-    case "handOver":
-      return void writer.varint(command.ino).latin1(command.clientId);
-    case "refuse":
-      return void writer.u16(command.errno);
-    case "prepare":
-    case "decide":
-    case "finish":
-    case "forget":
-      return writeTransactionStep(writer, command);
+  }
+}
+
+function readServiceChange(reader: ByteReader, type: number): ServiceChange | null {
+  switch (type) {
+    case typeNumbers.changeTrust:
+      return readChangeTrust(reader);
+    case typeNumbers.changeTier:
+      return readChangeTier(reader);
+    case typeNumbers.changeKeep:
+      return readChangeKeep(reader);
+    case typeNumbers.changeSnapshots:
+      return readChangeSnapshots(reader);
+    case typeNumbers.changeFeed:
+      return readChangeFeed(reader);
+    case typeNumbers.changeTrash:
+      return readChangeTrash(reader);
+    case typeNumbers.changeQuotas:
+      return readChangeQuotas(reader);
+    case typeNumbers.changeDedupe:
+      return readChangeDedupe(reader);
+    case typeNumbers.changeTrees:
+      return readChangeTrees(reader);
+    default:
+      return null;
   }
 }
 
@@ -298,24 +332,6 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       return { type: "raiseRules", version: reader.varint(), ...(type === raiseRulesWithSalt && { salt: readStamp(reader) }) };
     case typeNumbers.setNode:
       return { type: "setNode", node: readNode(reader) };
-    case typeNumbers.changeTrust:
-      return readChangeTrust(reader);
-    case typeNumbers.changeTier:
-      return readChangeTier(reader);
-    case typeNumbers.changeKeep:
-      return readChangeKeep(reader);
-    case typeNumbers.changeSnapshots:
-      return readChangeSnapshots(reader);
-    case typeNumbers.changeFeed:
-      return readChangeFeed(reader);
-    case typeNumbers.changeTrash:
-      return readChangeTrash(reader);
-    case typeNumbers.changeQuotas:
-      return readChangeQuotas(reader);
-    case typeNumbers.changeDedupe:
-      return readChangeDedupe(reader);
-    case typeNumbers.changeTrees:
-      return readChangeTrees(reader);
     case formatOfOneShard:
     case formatOfOneNode:
     case formatWithAuto:
@@ -328,6 +344,6 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
     case typeNumbers.refuse:
       return { type: "refuse", errno: reader.u16() || corrupt("a refusal has no errno") };
     default:
-      return readTransactionStep(reader, type);
+      return readServiceChange(reader, type) ?? readTransactionStep(reader, type);
   }
 }

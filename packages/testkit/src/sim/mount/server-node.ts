@@ -215,6 +215,10 @@ export class ServerNode {
     });
     const serving = await this.#takePart(parts, links, time);
     this.#findOthers(parts, links);
+    this.#listen(parts, own, links, serving);
+  }
+
+  #listen({ io, logger }: NodeParts, own: OwnDrives, links: PeerLinks, serving: Serving<SimService>): void {
     const blocks = new BlockService({
       containers: own.containers,
       inbox: own.inbox,
@@ -223,7 +227,7 @@ export class ServerNode {
       logger,
     });
     const services = { Session: serving, Raft: links, Drives: own, Shards: serving.streams, Blocks: blocks, Relay: null };
-    wires.listen(process, (connection, service) => services[service]?.accept(connection));
+    this.#parts.wires.listen(this.process, (connection, service) => services[service]?.accept(connection));
   }
 
   async #connectDrives(node: number, signal: AbortSignal): Promise<Connection> {

@@ -51,7 +51,7 @@ export class AgingCluster extends SimCluster {
     for (let attempt = 1; ; attempt++) {
       await this.until(() => (this.servers.engine?.shards.team.isOver === false ? null : "no server coordinates"));
       const server = this.servers.list.find(({ service }) => service?.engine === this.engine);
-      assert(server?.service != null, "the coordinator serves");
+      assert(server !== undefined && server.service !== null, "the coordinator serves");
       const { service } = server;
       try {
         return await this.finish(what, Promise.resolve(work(service, server)));
