@@ -44,7 +44,8 @@ test("any text is refused with a reason, or means what it means to the library",
       try {
         value = read(pieces.join(""));
       } catch (reason) {
-        return void expect(reason).toBeInstanceOf(UsageError);
+        if (reason instanceof UsageError) return;
+        throw reason;
       }
       expect(value).toEqual(parse(pieces.join(""), { merge: true, logLevel: "error" }));
     }),
