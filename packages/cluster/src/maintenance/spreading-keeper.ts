@@ -54,7 +54,9 @@ export class SpreadingKeeper {
     return census;
   }
 
-  /** Does nothing until the new drives are measured. The drives of an older release get no limit. */
+  /**
+   * Does nothing until the new drives are measured. The drives of an older release get no limit.
+   */
   #judgeNewDrives(): Promise<void> {
     return this.#turns.run(async () => {
       const { table, shards, cost, overview } = this.#parts.engine;

@@ -55,7 +55,9 @@ function choiceOf(all: readonly FreeDrive[], redundancy: Redundancy | undefined,
   };
 }
 
-/** Those that differ in safety, the safest first. `drives` are empty, and have the present limit. */
+/**
+ * Those that differ in safety, the safest first. `drives` are empty, and have the present limit.
+ */
 export function safetyChoices(drives: readonly FreeDrive[], redundancy: Redundancy | undefined): SafetyChoice[] {
   const all = [undefined, ...safetyLimits].map((limit) => choiceOf(drives, redundancy, limit));
   const [unlimited = [], ...limited] = Map.groupBy(all, (one) => degreesOf(one).join()).values();

@@ -92,7 +92,8 @@ export class DataCost {
     const free = new Map(drives.map(({ drive, freeBytes, reserveBytes }) => [drive, Math.max(0, freeBytes - reserveBytes)]));
     const measured = segments.table.filter(({ index, isLeaving }) => !isLeaving && free.has(index));
     const sized = measured.map((one) => ({ ...one, bytes: free.get(one.index) ?? 0 }));
-    // While drives are missing, `availableBytes` can count with another layout than these alone have.
+    // While drives are missing, `availableBytes` can count with another layout than these alone
+    // have.
     const plainBytes = usualBytes(sized);
     if (plainBytes === 0) return 1;
     const { bytes, cost } = restingSpace(sized, this.rootSetting.redundancy);

@@ -122,7 +122,6 @@ function exactHandlers(parts: AdminParts): ReturnType<typeof adminHandlers> {
       const away = engine.segments.table.find(({ index, isLeaving }) => !isLeaving && engine.segments.isAway(index));
       if (away !== undefined)
         throw new CfsError("AGAIN", `server ${away.node} does not answer`, { details: { next: "start it or remove it first" } });
-
       const { moveBytes, reencodeBytes } = await parts.spreading.rebalance();
       return { remainingBytes: moveBytes + reencodeBytes };
     },

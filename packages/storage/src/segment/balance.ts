@@ -2,7 +2,8 @@
  * One pass of a rebalance: fragments move from the drives that have the most for their size to
  * those that have the least. Each node does that for the segments of its own shards. Pure.
  *
- * Invariant: each move lowers the sum of load² / size over the drives, so the passes come to an end.
+ * Invariant: each move lowers the sum of load² / size over the drives, so the passes come to an
+ * end.
  */
 import type { PlannedDrive, PlannedSegment, Planner } from "./planner.ts";
 

@@ -6,9 +6,10 @@
  * that survives such a loss.
  *
  * stripes.ts draws the drives of a new segment by their free space. A single fragment, and one of a
- * segment that finds too few drives with space, goes to the drive with the lowest cost. Weighted rendezvous hashing (Thaler and
- * Ravishankar 1998; Schindelhauer and Schomaker 2005) decides between drives of equal cost, so a
- * drive that comes or goes moves only what must move. The hash is MurmurHash3's 32-bit finalizer.
+ * segment that finds too few drives with space, goes to the drive with the lowest cost. Weighted
+ * rendezvous hashing (Thaler and Ravishankar 1998; Schindelhauer and Schomaker 2005) decides
+ * between drives of equal cost, so a drive that comes or goes moves only what must move. The hash
+ * is MurmurHash3's 32-bit finalizer.
  */
 import type { SafetyLimit } from "@cfs/core";
 

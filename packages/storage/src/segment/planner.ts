@@ -69,6 +69,7 @@ export class Planner {
   /** Of new segments, and of the full layout. */
   readonly #newSpread: Spread | null;
   readonly #spread: Spread;
+  readonly #spared: ReadonlySet<number>;
   /** All other nodes leave, which an administrator has confirmed. */
   readonly #isLastNode: boolean;
   #bySpace: BySpace | null = null;
@@ -97,6 +98,7 @@ export class Planner {
     );
     this.preferred = usual?.drives ?? [];
     this.layout = usual?.layout ?? null;
+    this.#spared = usual?.spared ?? new Set();
     this.#newSpread = usual?.spread ?? null;
     this.fullLayout = layoutOver(this.writable, memberCount);
     this.#spread = spreadOf(this.writable, this.fullLayout ?? { k: 1, m: 0 });
@@ -303,14 +305,20 @@ export class Planner {
   }
 
   /**
-   * A fragment must move, and only full drives could take it. The narrower layout of new data does
-   * without those drives, so the segment is stored again.
+   * A fragment must move and only full drives could take it, or it fills a small drive that others
+   * need. The narrower layout of new data does without those drives, so the segment is stored
+   * again.
    */
   isTooWide(segment: PlannedSegment): boolean {
     const { layout, fullLayout } = this;
     if (segment.hasOwnCode || this.#isAnyAway || layout === null || fullLayout === null) return false;
     if (layout.m < segment.m || layout.k >= segment.k || fullLayout.k < segment.k) return false;
-    if (!segment.places.some((_, fragment) => this.#mustGo(segment, fragment))) return false;
+    if (segment.places.some(({ drive }) => this.#spared.has(drive) && this.#byIndex.get(drive)?.isFull)) return true;
+    if (!segment.places.some((_, fragment) => this.#mustGo(segment, fragment))) {
+      const { nodes, domains } = this.tolerance(segment);
+      const isExposed = (nodes === 0 && this.#spread.perHost < Infinity) || (domains === 0 && this.#spread.perDomain < Infinity);
+      return isExposed && this.moves(segment).length === 0;
+    }
     return this.moves(segment).some(({ to }) => to === null || this.#byIndex.get(to)?.isFull === true);
   }
 

@@ -96,7 +96,8 @@ export class Stripes {
 
   /**
    * The drives of a segment. The shares lie side by side, and those at `width` points with a
-   * distance of 1 are chosen. Each segment has an order of its own, so all drives help in a rebuild.
+   * distance of 1 are chosen. Each segment has an order of its own, so all drives help in a
+   * rebuild.
    */
   choose(segment: number): SizedDrive[] {
     const chosen: SizedDrive[] = [];

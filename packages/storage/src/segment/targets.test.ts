@@ -127,3 +127,11 @@ test("a small server keeps its last space for three copies, and is named when th
   expect([planner.toleranceOfNew(planner.targets.fresh(wish)).nodes, planner.targets.lackOfSpace(wish)]).toEqual([2, null]);
   expect(withSmall(full).targets.lackOfSpace(wish)).toBe("copies:3 needs free space on 3 servers, and only 2 have some");
 });
+
+test("a segment gets a narrower layout if it fills a small server, or if only that one could make it safe", () => {
+  const small = { weight: 1, isTight: true, ...full };
+  const planner = cluster(3, ["hdd", "hdd", "hdd"], ({ node }) => (node === 3 ? small : { weight: 9 }));
+  const isTooWide = (...drives) =>
+    planner.isTooWide({ id: 1, k: drives.length - 2, m: 2, places: drives.map((drive) => ({ drive, container: 1 })) });
+  expect([isTooWide(0, 1, 3, 4, 6), isTooWide(0, 1, 2, 3, 4), isTooWide(0, 1, 3, 4)]).toEqual([true, true, false]);
+});

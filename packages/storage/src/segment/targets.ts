@@ -204,7 +204,9 @@ export class Targets {
     return `${codeText(code)} needs ${width} drives, spread evenly over ${Math.ceil(width / most)} ${this.unit}s, and ${who} has ${has}`;
   }
 
-  /** Why new data survives less than a code that was set by hand; null if no full drive causes that. */
+  /**
+   * Why new data survives less than a code that was set by hand; null if no full drive causes that.
+   */
   lackOfSpace(wish: Wish): string | null {
     const { writable } = this.#drives;
     const [code, roomyCount] = [this.ideal(wish), this.unitCount(writable.filter(({ isFull }) => !isFull))];

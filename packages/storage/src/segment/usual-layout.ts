@@ -15,6 +15,8 @@ export interface UsualLayout<Drive> {
   readonly layout: Layout;
   readonly spread: Spread;
   readonly drives: readonly Drive[];
+  /** Small drives whose last space is kept for others. */
+  readonly spared: ReadonlySet<number>;
 }
 
 /** User bytes that fit in the usual layout, and in the narrower ones that are as safe. */
@@ -24,8 +26,8 @@ export function usualBytes(drives: readonly SizedDrive[], memberCount: number = 
 }
 
 /**
- * Without the missing drives, a second parity fragment may fit only on small ones. Writes then go on
- * with one, as where too few drives are left, and the healer adds the second later. Returns the
+ * Without the missing drives, a second parity fragment may fit only on small ones. Writes then go
+ * on with one, as where too few drives are left, and the healer adds the second later. Returns the
  * drives with that limit, or nothing if it would not even double their space.
  */
 export function forOutage<Drive extends PlacedDrive>(left: readonly Drive[], memberCount: number): Drive[] {
@@ -58,13 +60,15 @@ export function usualLayout<Drive extends ClassedDrive>(
       if (widest === null) continue;
       const [drives, spread] = [all.filter(hasSpace), spreadOf(all, widest)];
       const layout = narrowedTo(drives, widest, spread);
-      if (layout !== null) return { layout, spread, drives };
+      if (layout !== null) return { layout, spread, drives, spared: hasSpace === tests[0] ? small : new Set() };
     }
   }
   return null;
 }
 
-/** The fastest class keeps its last space for journal and state, until a slower drive runs short. */
+/**
+ * The fastest class keeps its last space for journal and state, until a slower drive runs short.
+ */
 function classToSpare(drives: readonly ClassedDrive[]): string | undefined {
   const [fastest, next] = [...new Set(drives.flatMap(({ driveClass }) => driveClass ?? []))].sort(compareDriveClasses);
   return next === undefined || drives.some(({ driveClass, isTight }) => isTight && driveClass !== fastest) ? undefined : fastest;
