@@ -96,7 +96,10 @@ describe.skipIf(whySkipped("trust") !== null)("a cluster keeps its members and i
   beforeEach(({ onTestFailed }) => onTestFailed(() => void process.stderr.write(bed.report())));
   afterAll(() => bed[Symbol.asyncDispose]());
 
-  test("on its first day", setUp);
+  test("on its first day", async () => {
+    await setUp();
+    await expect(cfs("stolen", "admin token list")).rejects.toThrow("KEY_REVOKED");
+  });
 
   test("when a server starts with a clock that is far ahead, or behind", async () => {
     for (const [number, days] of [
@@ -110,6 +113,7 @@ describe.skipIf(whySkipped("trust") !== null)("a cluster keeps its members and i
       await checkAndWrite();
       setClocks(0);
     }
+    expect((await cfs("host1", "admin client list")).match(/ node /g)).toHaveLength(3);
   });
 
   test("after months without power, under a mount whose clock has stood still", async () => {

@@ -127,7 +127,7 @@ export class ClusterTrust {
     // A server that does not trust the new authority yet would end the mount.
     const isBehind = ({ id, revokedSec, keyring }: Enrolment): boolean =>
       revokedSec === null && keyring !== this.label && this.isServer(id);
-    return this.book.enrolments.values().some((one) => one.role === "node" && isBehind(one)) ? first : spare;
+    return [...this.book.enrolments.values()].some((one) => one.role === "node" && isBehind(one)) ? first : spare;
   }
 
   /** Gives the key of the authority as PEM. */
@@ -184,7 +184,7 @@ export class ClusterTrust {
     const isAutomatic = change.kind === "enrol" ? change.tokenHash === null : change.kind === "renew" || "ticket" in change;
     if (this.hasLastingMembers || !isAutomatic) return this.nowSec;
     const { enrolments, tickets } = this.book;
-    return enrolments.values().reduce((sec, { id, untilSec }) => (tickets.has(id) ? sec : Math.min(sec, untilSec)), this.nowSec);
+    return [...enrolments.values()].reduce((sec, { id, untilSec }) => (tickets.has(id) ? sec : Math.min(sec, untilSec)), this.nowSec);
   }
 
   /** Resolves with why the log has refused the change, or with null. */
