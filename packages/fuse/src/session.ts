@@ -152,7 +152,8 @@ export class FuseSession {
   #makeContext(flags: readonly InitFlagName[]): Context {
     const { presented, readOnly, defaultPermissions, maxReadBytes, isWalkingPath, kernelRelease, seesThreads } = this.#options;
     const callers = new RequestCallers(this.#vfs, this.#options);
-    const sizes = new KernelSizes({ vfs: this.#vfs, invalidator: this.#invalidator });
+    const kernel = { vfs: this.#vfs, invalidator: this.#invalidator };
+    const sizes = new KernelSizes(kernel);
     const hasRequestIn = (directory: InodeNumber): boolean =>
       [...this.#pending.values()].some(({ node, name }) => node === nodeOf(directory) && name !== "GETATTR");
     this.#invalidator.canExpireNames = flags.includes("hasExpireOnly");
@@ -162,15 +163,7 @@ export class FuseSession {
       replies: this.#replies,
       pages: new PagePool(),
       names: new KernelNames(
-        {
-          vfs: this.#vfs,
-          sizes,
-          invalidator: this.#invalidator,
-          clock: this.#clock,
-          isWalkingPath,
-          hasRequestIn,
-          handOver: this.#kept?.handOver,
-        },
+        { ...kernel, sizes, clock: this.#clock, isWalkingPath, hasRequestIn, handOver: this.#kept?.handOver },
         { canExpire: flags.includes("hasExpireOnly"), isAlone: flags.includes("writebackCache"), kernelRelease, seesThreads },
       ),
       sizes,
