@@ -253,7 +253,7 @@ function warningsOf(facts: HealthFacts): Reason[] {
 }
 
 function notesOf(facts: HealthFacts): Reason[] {
-  const found = clusterNotes(facts);
+  const found = [...(facts.timeReasons ?? []), ...clusterNotes(facts)];
   const { full = 0, soft = 0 } = facts.quotaCounts ?? {};
   if (full > 0) found.push(reason("quota-full", `${full === 1 ? "1 quota is" : `${full} quotas are`} used up`));
   if (soft > 0) found.push(reason("quota-soft", `${soft === 1 ? "1 quota is" : `${soft} quotas are`} above a soft limit`));
@@ -313,7 +313,6 @@ export function judgeHealth(facts: HealthFacts): Health {
     ...warningsOf(facts),
     ...releaseReasons(facts),
     ...notesOf(facts),
-    ...(facts.timeReasons ?? []),
     ...siteReasons,
     ...epochReasons,
     ...storageReasons,

@@ -29,16 +29,17 @@ export function timeCalls(time: Pick<ClusterTime, "report" | "confirm">): Pick<S
 }
 
 /** Notes, because nothing is at risk, and each start after days without power looks like this. */
-export function timeReasons({ nowMs, jumpMs, holdLeftMs, wrongClocks }: TimeReply): Reason[] {
+export function timeReasons({ jumpMs, wrongClocks }: TimeReply): Reason[] {
   const found = wrongClocks.slice(0, wrongClocksShown).map(({ node, aheadMs }) => {
     const text = `the clock of server ${node} is ${span(aheadMs)} ${aheadMs > 0 ? "ahead" : "behind"}, so the cluster ignores it`;
     return reason("clock-wrong", text, { subject: node, advice: "set it by NTP" });
   });
   if (jumpMs === 0) return found;
-  const what = jumpMs > 0 ? `${span(jumpMs)} ahead, or the cluster was off for so long` : `${span(jumpMs)} back`;
-  const waits = jumpMs > lockJumpMsMax ? "deleting by age and new default locks wait" : "deleting by age waits";
-  const advice = `it goes on in ${span(holdLeftMs)}; if it is not ${shownMoment(nowMs)} now, set the clocks; if it is: cfs admin time confirm`;
-  return [reason("time-jumped", `${waits}, because the clocks have jumped ${what}`, { advice }), ...found];
+  // The short status leaves out the advice of a note that takes over two lines.
+  const what = jumpMs > 0 ? `${span(jumpMs)} ahead, or cfs was off` : `${span(jumpMs)} back`;
+  const waits = jumpMs > lockJumpMsMax ? "deleting by age and locking wait" : "deleting by age waits";
+  const advice = "set them, or if they are right: cfs admin time confirm";
+  return [reason("time-jumped", `${waits}: the clocks jumped ${what}`, { advice }), ...found];
 }
 
 export function addTimeMetrics(set: MetricSet, time: Pick<ClusterTime, "report">): void {
