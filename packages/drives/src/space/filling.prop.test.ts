@@ -1,15 +1,23 @@
 /** Random mixes of drives are filled through the planner, and compared with a bound by cuts. */
+import { assert } from "@cfs/core";
+import type { Code } from "@cfs/core";
 import { Balance, DriveRooms, Planner, usualBytes } from "@cfs/storage";
+import type { PlannedDrive, Target, Tolerance } from "@cfs/storage";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { computeCapacity } from "./capacity.ts";
 import { restingSpace } from "./resting-space.ts";
 import { limitAfterGrowth, safetyChoices } from "./safety-choices.ts";
 
-const sum = (values) => values.reduce((all, one) => all + one, 0);
-const well = { presence: "here", isLeaving: false, isExpected: true };
+type Drive = { -readonly [Key in keyof PlannedDrive]: PlannedDrive[Key] } & { weight: number; bytes: number };
+type Segment = Target & { id: number; fragmentBytes: number; places: { drive: number; container: number }[] };
+type Mix = [hosts: number[][], rackCount: number, hasClasses: boolean];
 
-function drivesOf(hosts, rackCount = 0, hasClasses = false) {
+const units = ["drives", "nodes", "domains"] as const;
+const sum = (values: number[]) => values.reduce((all, one) => all + one, 0);
+const well = { presence: "here", isLeaving: false, isExpected: true } as const;
+
+function drivesOf(hosts: number[][], rackCount = 0, hasClasses = false): Drive[] {
   const scale = 1e9 / sum(hosts.flat());
   const all = hosts.flatMap((sizes, at) => sizes.map((size) => ({ node: at + 1, size, weight: size * scale })));
   return all.map(({ size, ...drive }, index) => ({
@@ -26,9 +34,9 @@ const shapes = fc.oneof(
   fc.array(host, { minLength: 6, maxLength: 16, size: "max" }),
   fc.tuple(host, fc.integer({ min: 2, max: 9 })).map(([sizes, count]) => Array.from({ length: count }, () => sizes)),
 );
-const mixes = fc.tuple(shapes, fc.constantFrom(0, 0, 0, 2, 3, 4, 7), fc.boolean());
+const mixes: fc.Arbitrary<Mix> = fc.tuple(shapes, fc.constantFrom(0, 0, 0, 2, 3, 4, 7), fc.boolean());
 /** Its SSDs lie in enough hosts and in enough racks, but cannot meet both limits at once. */
-const fewSsdHosts = [
+const fewSsdHosts: Mix = [
   [[8], [12], [20, 1, 12, 40], [1, 8, 20], [12], [4, 20, 8], [1, 40], [2, 40], [12], [40], [12, 1, 8], [20, 40, 12, 2]],
   4,
   true,
@@ -38,16 +46,22 @@ const runs = { seed: 95, numRuns: process.env["CFS_LONG"] ? 200 : 16 };
 /** Does what the table of drives does in a server. */
 class Cluster {
   rooms = new DriveRooms();
-  segments = [];
+  segments: Segment[] = [];
+  drives: Drive[];
+  planner = new Planner([], 0);
+  availableBytes = 0;
+  emptyBytes = 0;
 
-  constructor(drives) {
+  constructor(drives: Drive[]) {
     this.drives = drives;
     this.measure();
   }
 
   measure() {
     const here = this.drives.filter(({ presence }) => presence === "here");
-    const rooms = here.map(({ index, weight, bytes }) => [index, { sizeBytes: weight, freeBytes: bytes, reserveBytes: weight / 50 }]);
+    const rooms = here.map(
+      ({ index, weight, bytes }) => [index, { sizeBytes: weight, freeBytes: bytes, reserveBytes: weight / 50 }] as const,
+    );
     this.availableBytes = usualBytes(here, this.drives.length);
     this.emptyBytes = usualBytes(here.map((one) => ({ ...one, bytes: one.weight })));
     const { availableBytes, emptyBytes } = this;
@@ -61,13 +75,13 @@ class Cluster {
   }
 
   /** Returns the bytes that were written. */
-  fill(redundancy, bytesMax = Infinity) {
+  fill(redundancy: "auto" | undefined, bytesMax = Infinity) {
     const segmentBytes = this.emptyBytes / 1_000;
     let bytes = 0;
     for (; this.availableBytes > 0 && bytes < bytesMax; bytes += segmentBytes) {
       const [{ targets }, id] = [this.planner, this.segments.length + 1];
       const target = targets.resting({ redundancy, driveClass: targets.defaultClass(redundancy !== undefined) });
-      const [chosen, fragmentBytes] = [this.planner.choose(target, id), segmentBytes / target.k];
+      const [chosen, fragmentBytes] = [this.planner.choose(target, id) ?? [], segmentBytes / target.k];
       for (const index of chosen) this.drives[index].bytes -= fragmentBytes;
       this.segments.push({ ...target, id, fragmentBytes, places: chosen.map((drive) => ({ drive, container: 1 })) });
       if (chosen.filter((index) => this.rooms.spend(index, fragmentBytes)).length > 0 || id % 100 === 0) this.measure();
@@ -76,7 +90,7 @@ class Cluster {
     return bytes;
   }
 
-  move(segment, { fragment, to }) {
+  move(segment: Segment, { fragment, to }: { fragment: number; to: number }) {
     this.drives[segment.places[fragment].drive].bytes += segment.fragmentBytes;
     this.drives[to].bytes -= segment.fragmentBytes;
     segment.places[fragment] = { drive: to, container: 1 };
@@ -98,7 +112,7 @@ class Cluster {
 
   balance() {
     for (let pass = 0, count = 1; count > 0; pass++) {
-      expect(pass).toBeLessThan(20);
+      assert(pass < 20, "the passes come to an end");
       count = this.heal();
       const balance = new Balance(this.planner, (index) => this.drives[index].weight - this.drives[index].bytes);
       for (const segment of this.segments) {
@@ -110,10 +124,8 @@ class Cluster {
     }
   }
 
-  expectSafe(promise) {
-    const all = this.segments.map((segment) => this.planner.tolerance(segment));
-    for (const unit of ["drives", "nodes", "domains"])
-      expect(Math.min(...all.map((one) => one[unit])), unit).toBeGreaterThanOrEqual(promise[unit]);
+  lessSafeThan(promise: Tolerance) {
+    return this.segments.map((segment) => this.planner.tolerance(segment)).find((one) => units.some((unit) => one[unit] < promise[unit]));
   }
 }
 
@@ -121,26 +133,26 @@ class Cluster {
  * No placement stores more. If some drives have at most c fragments of each of n stripes, all
  * fragments are at most c * n and the bytes of the other drives. m * n of them are parity.
  */
-function boundOf(drives, { k, m }, { nodes, domains }) {
-  const groups = (some, key) => [...Map.groupBy(some, key).values()];
+function boundOf(drives: Drive[], { k, m }: Code, { nodes, domains }: Tolerance) {
+  const groups = (some: Drive[], key: (drive: Drive) => unknown) => [...Map.groupBy(some, key).values()];
   // At position c: the most bytes of drives that have at most c fragments of a segment.
   const counts = Array.from({ length: k + m }, (_, count) => count);
-  const join = (cuts) =>
+  const join = (cuts: number[][]) =>
     cuts.reduce((one, other) => counts.map((c) => Math.max(...counts.slice(0, c + 1).map((i) => one[i] + other[c - i]))));
-  const bytesOf = (some) => sum(some.map(({ bytes }) => bytes));
-  const whole = (some, losses, cut) => cut.map((bytes, c) => (losses > 0 && c >= Math.floor(m / losses) ? bytesOf(some) : bytes));
-  const ofHost = (some) => whole(some, nodes, join(some.map(({ bytes }) => counts.map((c) => (c > 0 ? bytes : 0)))));
-  const ofDomain = (some) => whole(some, domains, join(groups(some, ({ node }) => node).map(ofHost)));
+  const bytesOf = (some: Drive[]) => sum(some.map(({ bytes }) => bytes));
+  const whole = (some: Drive[], losses: number, cut: number[]) =>
+    cut.map((bytes, c) => (losses > 0 && c >= Math.floor(m / losses) ? bytesOf(some) : bytes));
+  const ofHost = (some: Drive[]) => whole(some, nodes, join(some.map(({ bytes }) => counts.map((c) => (c > 0 ? bytes : 0)))));
+  const ofDomain = (some: Drive[]) => whole(some, domains, join(groups(some, ({ node }) => node).map(ofHost)));
   const cut = join(groups(drives, ({ domain, node }) => domain ?? node).map(ofDomain));
   const lines = [...counts.map((c) => [bytesOf(drives) - cut[c], c - m]), [0, k]];
   const crossings = lines.flatMap(([fixed, slope], at) => lines.slice(0, at).map((other) => (other[0] - fixed) / (slope - other[1])));
   return Math.max(...crossings.map((n) => Math.min(...lines.map(([fixed, slope]) => fixed + slope * n))));
 }
 
-test.each([undefined, "auto"])(
+test.each([undefined, "auto"] as const)(
   "with the redundancy %s, drives take 0.9 of the bound and what df says, as safely as promised",
   (redundancy) => {
-    const worst = { ofBound: Infinity, ofPromise: Infinity };
     const property = fc.property(mixes, (mix) => {
       const cluster = new Cluster(drivesOf(...mix));
       const { drives, planner } = cluster;
@@ -149,10 +161,8 @@ test.each([undefined, "auto"])(
       const bound = boundOf(drives, code, code.m > 2 ? planner.tolerance({ ...code, places: placesOf(planner, code) }) : safety);
       const promised = restingSpace(drives, redundancy).bytes;
       const written = cluster.fill(redundancy);
-      cluster.expectSafe(safety);
+      expect(cluster.lessSafeThan(safety)).toBeUndefined();
       for (const { bytes, weight } of drives) expect(bytes).toBeGreaterThan(-weight / 50 - cluster.emptyBytes / 1_000);
-      worst.ofBound = Math.min(worst.ofBound, written / bound);
-      worst.ofPromise = Math.min(worst.ofPromise, written / promised);
       expect(written / bound).toBeGreaterThan(0.9);
       expect(Math.abs(written / promised - 1)).toBeLessThan(0.04);
     });
@@ -174,12 +184,11 @@ test.each([undefined, "auto"])(
         ],
       ],
     });
-    console.log(worst);
   },
   600_000,
 );
 
-const placesOf = (planner, code) => planner.choose(code, 1).map((drive) => ({ drive, container: 1 }));
+const placesOf = (planner: Planner, code: Target) => planner.choose(code, 1).map((drive) => ({ drive, container: 1 }));
 
 test("new segments lie still, and a rebalance gives a full cluster the space of a further drive", () => {
   const property = fc.property(shapes, (hosts) => {
@@ -193,7 +202,7 @@ test("new segments lie still, and a rebalance gives a full cluster the space of 
     cluster.drives = drives;
     cluster.measure();
     cluster.balance();
-    cluster.expectSafe(safety);
+    expect(cluster.lessSafeThan(safety)).toBeUndefined();
     expect((written + cluster.availableBytes) / cluster.emptyBytes).toBeGreaterThan(0.97);
   });
   fc.assert(property, { ...runs, numRuns: runs.numRuns / 4, endOnFailure: true });
@@ -203,7 +212,7 @@ test("a rebuild that cannot end leaves space to users, and all of it is back wit
   const cluster = new Cluster(drivesOf(Array.from({ length: 4 }, () => [1, 1])));
   cluster.fill(undefined, 0.85 * cluster.emptyBytes);
   const beforeBytes = cluster.availableBytes;
-  const set = (presence) => {
+  const set = (presence: Drive["presence"]) => {
     for (const drive of cluster.drives.slice(6)) Object.assign(drive, { presence, isExpected: presence === "here" });
     cluster.measure();
   };
@@ -224,25 +233,24 @@ test("a rebuild that needs less than half of the last space ends", () => {
   cluster.drives[0].presence = "lost";
   cluster.measure();
   cluster.heal();
-  cluster.expectSafe({ drives: 2, nodes: 2, domains: 2 });
+  expect(cluster.lessSafeThan({ drives: 2, nodes: 2, domains: 2 })).toBeUndefined();
 });
 
-test.each([undefined, "auto"])(
+test.each([undefined, "auto"] as const)(
   "with the redundancy %s, a further drive lowers the space only for a first protection",
   (redundancy) => {
     const property = fc.property(mixes, fc.nat(), (mix, salt) => {
       const all = drivesOf(...mix).toSorted((one, other) => ((one.index * salt) % 101) - ((other.index * salt) % 101));
-      const present = (drives) => safetyChoices(drives, redundancy).find(({ isCurrent }) => isCurrent);
+      const present = (drives: Drive[]) => safetyChoices(drives, redundancy).find(({ isCurrent }) => isCurrent);
       let before = all.slice(0, 1);
       for (const drive of all.slice(1)) {
         const safetyLimit = limitAfterGrowth(before, [...before, drive], redundancy);
         const after = [...before, drive].map((one) => ({ ...one, safetyLimit }));
         const [old, now] = [present(before), present(after)];
-        const units = Object.keys(old.survives);
-        if (safetyLimit !== undefined) expect(units.filter((unit) => now.survives[unit] < old.survives[unit])).toEqual([]);
-        if (!units.some((unit) => old.survives[unit] === 0 && now.survives[unit] > 0))
-          // A drive can let a class hold data by itself, which may cost 8 %.
-          expect(now.bytes / old.bytes).toBeGreaterThan(mix[2] ? 0.92 : 0.99);
+        expect(units.filter((unit) => safetyLimit !== undefined && now.survives[unit] < old.survives[unit])).toEqual([]);
+        const isFirstProtection = units.some((unit) => old.survives[unit] === 0 && now.survives[unit] > 0);
+        // A drive can let a class hold data by itself, which may cost 8 %.
+        expect(now.bytes / old.bytes).toBeGreaterThan(isFirstProtection ? 0 : mix[2] ? 0.92 : 0.99);
         before = after;
       }
     });
@@ -261,7 +269,7 @@ test("two large disks beside full SSDs take writes while the third host is missi
   const { layout } = cluster.planner;
   expect(new Set(cluster.planner.choose(layout, 1))).toEqual(new Set([1, 3]));
   expect([whole.mustReencode(layout), cluster.planner.mustReencode(whole.layout)]).toEqual([true, false]);
-  const roomOf = ({ index: drive, node, weight, bytes }) => ({
+  const roomOf = ({ index: drive, node, weight, bytes }: Drive) => ({
     drive,
     device: drive,
     node,

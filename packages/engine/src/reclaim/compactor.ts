@@ -41,6 +41,8 @@ const freeBytesMin = 256 << 20;
  * A layout with more parity takes no more space once less than this share of the data would fit.
  */
 export const freeShareMin = 0.1;
+/** A copy that gains parity or saves space goes on until this share of the file system is left. */
+const lastShare = 0.025;
 /** A segment whose copy has failed is tried again after this time. */
 const retryMs = 5_000;
 /** The same for one whose code the drives cannot give now, and for the results of a vain join. */
@@ -84,8 +86,11 @@ export class Compactor {
 
   /** Whether the next segment may be re-encoded. The loss of a node must not fill the others. */
   get hasSpace(): boolean {
-    const { layout, targets } = this.#parts.store.planner;
+    const { planner, rooms } = this.#parts.store;
+    const { layout, targets } = planner;
     const [next] = this.narrow.take(1);
+    const isGain = next && layout && !next.hasOwnCode && (next.m < layout.m || next.k < layout.k || planner.isTooWide(next));
+    if (isGain && this.#parts.availableBytes() >= lastShare * rooms.emptyBytes) return true;
     return this.hasSpaceFor(next, next?.hasOwnCode ? targets.resting({ redundancy: next }) : layout);
   }
 

@@ -3,18 +3,18 @@ import { SpreadingKeeper } from "@cfs/cluster";
 import { silentLogger, systemClock } from "@cfs/core";
 import { EngineBed } from "@cfs/engine/testing";
 import { rulesVersionMax } from "@cfs/namespace";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { lineOf } from "./reasons.ts";
 import { spaceFacts, storageReasons } from "./storage-report.ts";
 
 const gib = 2 ** 30;
 const patiently = { timeout: 60_000 };
 
-async function start(sizes, judgedDriveCount) {
+async function start(sizes: number[], judgedDriveCount: number) {
   const bed = await EngineBed.start({ driveCount: sizes.length, driveSizes: sizes.map((size) => size * gib) });
   const { engine } = bed;
   await bed.run({ type: "raiseRules", version: rulesVersionMax });
-  const store = (change) =>
+  const store = (change: object) =>
     bed.run({ type: "setSpreading", spreading: { safetyLimit: null, isChosen: false, isBalancing: false, judgedDriveCount, ...change } });
   await store({});
   const keeper = new SpreadingKeeper({ engine, clock: systemClock(), logger: silentLogger });
@@ -44,6 +44,8 @@ test("an upgrade keeps two parity fragments, and a choice re-encodes stored data
   await t.put();
   expect(t.engine.segments.planner.mustReencode({ k: 1, m: 2 })).toBe(true);
   expect(await t.live()).toMatchObject([{ k: 2, m: 1 }]);
+  // Parity comes back on nearly full drives too.
+  vi.spyOn(t.engine.capacity, "availableBytes", "get").mockReturnValue(0.15 * gib);
   await t.keeper.choose("auto");
   await expect.poll(t.live, patiently).toMatchObject([{ k: 4, m: 2 }]);
   expect(t.engine.segments.planner.mustReencode({ k: 1, m: 2 })).toBe(false);
@@ -51,7 +53,7 @@ test("an upgrade keeps two parity fragments, and a choice re-encodes stored data
 
 test("a coordinator ends the rebalance that another one has begun", async () => {
   await using t = await start([1, 1, 1, 1], 4);
-  const setLast = (state) =>
+  const setLast = (state: "ok" | "draining") =>
     t.bed.run({ type: "setDrive", drive: { ...t.engine.table.records[3], state } }).then(() => t.engine.table.follow());
   await setLast("draining");
   for (let count = 0; count < 8; count++) await t.put();

@@ -120,7 +120,7 @@ test("in random clusters a segment survives what its code says, lies still, and 
 
 test("a small server keeps its last space for three copies, and is named when that is gone", () => {
   const wish = { redundancy: { k: 1, m: 2 } };
-  const withSmall = (state) =>
+  const withSmall = (state: object) =>
     cluster(3, ["hdd", "hdd"], ({ node }) => (node === 3 ? { weight: 1, isTight: true, ...state } : { weight: 9 }));
   const planner = withSmall({});
   expect(codeText(planner.layout)).toBe("2+2");
@@ -131,7 +131,7 @@ test("a small server keeps its last space for three copies, and is named when th
 test("a segment gets a narrower layout if it fills a small server, or if only that one could make it safe", () => {
   const small = { weight: 1, isTight: true, ...full };
   const planner = cluster(3, ["hdd", "hdd", "hdd"], ({ node }) => (node === 3 ? small : { weight: 9 }));
-  const isTooWide = (...drives) =>
+  const isTooWide = (...drives: number[]) =>
     planner.isTooWide({ id: 1, k: drives.length - 2, m: 2, places: drives.map((drive) => ({ drive, container: 1 })) });
   expect([isTooWide(0, 1, 3, 4, 6), isTooWide(0, 1, 2, 3, 4), isTooWide(0, 1, 3, 4)]).toEqual([true, true, false]);
 });
