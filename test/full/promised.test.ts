@@ -72,11 +72,14 @@ describe.skipIf(reason !== null)("six tmpfs drives of 300 MiB", () => {
       const pages = promisedBytes / 4096;
       expect(await generations(path)).toEqual([pages, 0]);
 
+      // Without a snapshot each overwrite leaves garbage, and the next one would wait for that.
+      await cluster.cfsMust(["admin", "snapshot", "create", "/", "--name", "old", "--server", cluster.address]);
       await expect(writeOver(path, 1)).rejects.toMatchObject({ code: "ENOSPC" });
       await mount.umount();
       const again = await cluster.mount();
       const [old = 0, young = 0] = await generations(path);
       expect([old > 0, old + young]).toEqual([true, pages]);
+      await cluster.cfsMust(["admin", "snapshot", "delete", "old", "--server", cluster.address]);
       await rm(directory, { recursive: true });
       await untilFreed(again, 0, promisedBytes * 1.5);
       await writeOver(path, 1);
