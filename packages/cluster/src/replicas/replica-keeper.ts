@@ -4,7 +4,7 @@
  * Payloads do not move with a replica. When a voter fails or leaves, the keeper has the packer
  * store all payloads of that time in segments.
  */
-import { CfsError, Periodic } from "@cfs/core";
+import { CfsError, Periodic, starvationOf } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { firstGroup } from "@cfs/engine";
 import type { PackItem, Replicas } from "@cfs/engine";
@@ -121,7 +121,9 @@ export class ReplicaKeeper {
     this.#report = { basis, shards };
     const mustLeave = groups[0] === firstGroup && (!this.#isOk(self) || this.#outvotedIn(firstGroup).includes(self));
     if (mustLeave && (await replicas.handOver(this.#heirs(shards[0]?.voters ?? [])))) return false;
-    await Promise.all(changes.slice(0, copiesMax).map(([group, goal]) => this.#change(group, goal)));
+    // They share turns of the event loop, and mounts lose their leases during a long one.
+    const countMax = Math.ceil(copiesMax / starvationOf(this.#parts.clock));
+    await Promise.all(changes.slice(0, countMax).map(([group, goal]) => this.#change(group, goal)));
     return changes.length === 0 && !isBehind && !mustLeave;
   }
 
