@@ -62,7 +62,7 @@ export function shrinkCommand(ui: Ui, ended: Ended): Command {
     description: "move everything to one server, and remove all others",
     examples: [["cfs admin node shrink --keep 1", "asks first, shows the progress and waits; programs go on meanwhile"]],
   })
-    .requiredOption("--keep <server>", "the number of the server that stays", flag(numberBetween(1, 1_000_000)))
+    .requiredOption("--keep <number>", "the server that stays", flag(numberBetween(1, 1_000_000)))
     .option("--yes", "do not ask")
     .action((flags: ShrinkFlags) => exitByHealth(ended, runShrink(flags, ui)));
 }
