@@ -1,9 +1,10 @@
 /**
  * Which read-only descriptors report their close(2).
  *
- * A close ends the fcntl locks of its process, and only FLUSH says so. The reply to the open decides
- * about that, before anybody knows of a lock. FLUSH costs a round trip, which only a thread that
- * reads files in bulk notices. So only such a thread goes without, and only until that has mattered.
+ * A close ends the fcntl locks of its process, and only FLUSH says so. The reply to the open
+ * decides about that, before anybody knows of a lock. FLUSH costs a round trip, which only a thread
+ * that reads files in bulk notices. So only such a thread goes without, and only until that has
+ * mattered.
  */
 import { ChurnMap, RecentMap } from "@cfs/core";
 import type { Clock } from "@cfs/core";

@@ -143,7 +143,8 @@ export class Goals {
         .reduce((best, one) => (this.#compare(one, best) > 0 ? one : best));
     const settings = Array.from(trees, (tree) => this.settingOf(state, tree ?? 0));
     if (!trees.has(null)) return safestOf(settings);
-    // A direct write can overtake the create of its file. That, or an unlisted link, may lie anywhere.
+    // A direct write can overtake the create of its file. That, or an unlisted link, may lie
+    // anywhere.
     const safest = safestOf([...settings, ...this.#table.settings]);
     const cheaper = targets.fresh({ driveClass: safest.driveClass }, safest.m);
     return cheaper.hasOwnCode ? cheaper : safest;

@@ -22,7 +22,9 @@ async function start() {
   const { name } = shards.at(1).state.inode(ino)!.home!;
   const link = (parent: InodeNumber) => bed.run({ type: "link", ino, parent, name, ...change }, shardOf(parent, 3));
   const unlink = (parent: InodeNumber) => bed.run({ type: "unlink", parent, name, directory: false, ...change }, shardOf(parent, 3));
-  /** The parity of new data, which is never below the usual, that of the old, and who is charged. */
+  /**
+   * The parity of new data, which is never below the usual, that of the old, and who is charged.
+   */
   const seen = async () => {
     await shards.access(1).read({ kind: "inode", ino, withInline: false });
     await goals.refresh();

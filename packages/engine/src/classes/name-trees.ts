@@ -1,4 +1,6 @@
-/** Whose settings count for the data of a file: those of all its names, also of names in the past. */
+/**
+ * Whose settings count for the data of a file: those of all its names, also of names in the past.
+ */
 import type { InodeNumber } from "@cfs/core";
 import { isUncertain, linksOf, rulesWithLinkTrees, treesOfLinks } from "@cfs/namespace";
 import type { Inode, KvState } from "@cfs/namespace";

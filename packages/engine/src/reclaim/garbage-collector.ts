@@ -228,7 +228,8 @@ export class GarbageCollector {
     const garbageBytes = segmentStoredBytes - segmentLiveBytes;
     const small = await this.#offers((shard) => shard.joinable());
     const paddingBytes = small.flatMap(({ segments }) => segments.slice(1)).reduce((sum, one) => sum + footprintOf(one) - one.liveBytes, 0);
-    // Only one page of each list is known, and nothing counts what deleted inodes or snapshots hold.
+    // Only one page of each list is known, and nothing counts what deleted inodes or snapshots
+    // hold.
     if (paddingBytes >= joinGainBytesMin) return fragmentBytes;
     let isAny = this.#loan !== null || (await this.#offers((shard) => shard.emptiest(1))).length > 0;
     for (const { state } of shards.list) {

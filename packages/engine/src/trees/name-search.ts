@@ -3,8 +3,8 @@
  * (docs/adr/0097-links-and-loans.md). It reads all names, so it runs only when a shard asks: once
  * after an upgrade, and when the last name of a file is among a mixed rest.
  *
- * The shards keep its position. Invariants: a request ends only when all shards stand at their first
- * name. A step runs in a turn of the trees, so a walk that knows better comes after it.
+ * The shards keep its position. Invariants: a request ends only when all shards stand at their
+ * first name. A step runs in a turn of the trees, so a walk that knows better comes after it.
  */
 import { allEnded } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";

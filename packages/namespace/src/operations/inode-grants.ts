@@ -13,8 +13,8 @@ import type { ContentState, Outcome, State } from "../state/state.ts";
 
 export const grantCountMax = 1_000_000;
 /**
- * Each batch of a session rewrites its record. A mount uses its ranges in order, and holds far fewer
- * unsent commands than these have counts.
+ * Each batch of a session rewrites its record. A mount uses its ranges in order, and holds far
+ * fewer unsent commands than these have counts.
  */
 const keptGrantsMax = 128;
 

@@ -6,7 +6,8 @@
  *     counts   0 ...... stripe ...... 2 stripes ...... 3 stripes ...... 4 stripes ...
  *     shard         0            1               2               0                     of three
  *
- * A shard that has used its first stripe borrows the lowest unused ones (operations/inode-grants.ts).
+ * A shard that has used its first stripe borrows the lowest unused ones
+ * (operations/inode-grants.ts).
  */
 import { discardsInode, statInode } from "@cfs/core";
 import type { CountRange, Superblock } from "./records.ts";

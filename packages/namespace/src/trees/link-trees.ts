@@ -70,8 +70,8 @@ export function withSighting(trees: TreeState, inode: Inode, directory: InodeNum
 }
 
 /**
- * The one tree for quotas, tenants and dedupe. The file stays where it is while it has a name there,
- * unless another name lies below a further quota or tenant.
+ * The one tree for quotas, tenants and dedupe. The file stays where it is while it has a name
+ * there, unless another name lies below a further quota or tenant.
  */
 export function chargedTree(trees: TreeState, present: TreeNumber, named: readonly TreeNumber[]): TreeNumber {
   const isDeeper = (from: TreeNumber, to: TreeNumber): boolean =>

@@ -98,13 +98,17 @@ export type SearchEvent = (typeof searchEvents)[number];
 export interface NameSearchState {
   /** One of its files needs a search that has not begun. */
   readonly isAsked: boolean;
-  /** Until that one is over, any file may have the tree of a link that an earlier release removed. */
+  /**
+   * Until that one is over, any file may have the tree of a link that an earlier release removed.
+   */
   readonly first: (typeof firstSearchStates)[number];
   /** Its next name. Empty: the first. Null: none is left. */
   readonly cursor: KvKey | null;
 }
 
-/** A listing of `directory`, which has `tree`, has shown these inodes. "found": as their only name. */
+/**
+ * A listing of `directory`, which has `tree`, has shown these inodes. "found": as their only name.
+ */
 export interface Sighting {
   readonly kind: "adopt" | "found";
   readonly directory: InodeNumber;

@@ -120,7 +120,9 @@ export class Departures {
     return this.#parts.endSession(clientId);
   }
 
-  /** Deadlines up to this time have passed. A starved server is itself slow to hear and to admit. */
+  /**
+   * Deadlines up to this time have passed. A starved server is itself slow to hear and to admit.
+   */
   get #judgedMs(): number {
     const { clock } = this.#parts;
     return clock.monotonicMs() - (starvationOf(clock) - 1) * leaseMs;

@@ -1,4 +1,6 @@
-/** Servers and mounts that all lack CPU time get slow, and nothing fails over. In simulated time. */
+/**
+ * Servers and mounts that all lack CPU time get slow, and nothing fails over. In simulated time.
+ */
 import { expect, test, vi } from "vitest";
 import type { SimProcess } from "../engine/sim-process.ts";
 import { BusyCluster } from "./busy-cluster.ts";

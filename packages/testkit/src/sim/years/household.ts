@@ -1,8 +1,9 @@
 /**
  * The files of a cluster that lives for years, and the programs that change them.
  *
- * Promises: each file has the bytes that were synced. No write gets ENOSPC while `df` shows room for
- * it. A short mount uses few inode numbers. Each file survives the losses that its directory asks for.
+ * Promises: each file has the bytes that were synced. No write gets ENOSPC while `df` shows room
+ * for it. A short mount uses few inode numbers. Each file survives the losses that its directory
+ * asks for.
  */
 import { CfsError, shardKeyCount } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";

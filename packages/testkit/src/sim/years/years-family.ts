@@ -1,6 +1,6 @@
 /**
- * Ten years of ordinary life: churn up to 90 % of the space, logs, short mounts, unequal drives that
- * come and go, wrong clocks, months without power, and new addresses.
+ * Ten years of ordinary life: churn up to 90 % of the space, logs, short mounts, unequal drives
+ * that come and go, wrong clocks, months without power, and new addresses.
  *
  * Promises, beside those of household.ts and calendar.ts: a further drive never lowers the free
  * space; a drive that is replaced gets empty; after each year all data is right and safe.
