@@ -8,7 +8,7 @@ test("a full group is stored when another one has ended, but not after the close
   const payload = new Uint8Array(1 << 20);
   const groups = new WriteGroups({
     writer: { rawBytesMax: payload.length, write: () => new Promise((resolve) => stores.push(resolve)) },
-    space: { tryTake: () => true },
+    space: { tryTake: () => true, whenTaken: () => null },
   });
   const all = Array.from({ length: 20 }, (_, seq) => groups.begin({ seq, command: {} as Write, payload }));
   const end = async (index: number): Promise<number> => {
