@@ -26,6 +26,7 @@ const patienceMs = 3_000;
 export class JournalWaste {
   readonly #parts: JournalWasteParts;
   #last = { bytes: 0, atMs: 0 };
+  #retryAtMs = 0;
 
   constructor(parts: JournalWasteParts) {
     this.#parts = parts;
@@ -48,6 +49,10 @@ export class JournalWaste {
 
   trim(): void {
     const { driver } = this.#parts.replicas;
-    if (this.comingBytes() > 0) for (const group of driver.groups) driver.compact(group);
+    const nowMs = this.#parts.clock.monotonicMs();
+    // A follower that was behind has limited the last checkpoints.
+    if (this.comingBytes() === 0 && (this.#last.bytes === 0 || nowMs < this.#retryAtMs)) return;
+    this.#retryAtMs = nowMs + patienceMs;
+    for (const group of driver.groups) driver.compact(group);
   }
 }
