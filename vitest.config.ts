@@ -26,7 +26,10 @@ const firstSystemTests = [
 /** Both commands run it, and it gives each its part of the archives. */
 const storedData = "test/releases/stored-data.test.ts";
 /** Simulations of whole clusters. They run with the rest of the simulator, in `test:system`. */
-const longSimulations = ["packages/testkit/src/sim/{mount,dark,fences}/*.test.ts", "packages/testkit/src/sim/regressions.test.ts"];
+const longSimulations = [
+  "packages/testkit/src/sim/{mount,dark,fences,half-dead}/*.test.ts",
+  "packages/testkit/src/sim/{regressions,space/garbage}.test.ts",
+];
 const part = process.env["CFS_SYSTEM_TESTS"];
 const setupFiles = ["scripts/fixed-seeds.ts", "scripts/child-limits.ts"];
 const conditions = ["cfs-source"];
