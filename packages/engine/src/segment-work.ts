@@ -188,7 +188,7 @@ export class SegmentWork implements WorkView {
     this.defragmenter = new Defragmenter({ ...rewriting, worker: () => workers().defragmenter }, options.defragmenter);
     const journal = (this.journal = new JournalWaste({ ...parts, queue }));
     this.collector = new GarbageCollector({ ...parts, ...rewriting, walk, journal, writtenBytes: () => figures.bytesWritten });
-    this.admission = new WriteAdmission({ ...parts, collector: this.collector });
+    this.admission = new WriteAdmission({ ...parts, journal, collector: this.collector });
     this.deduper = new Deduper({ ...rewriting, packer, figures, logger });
     this.recompressor = new Recompressor({ ...rewriting, packer, rates, walk, deduper: this.deduper, logger });
     const rate = new RateLimit(clock, () => rebuildBytesPerSecond * moveShare);
@@ -221,6 +221,15 @@ export class SegmentWork implements WorkView {
       // This node may reach sources that the other one does not reach.
       if (CfsError.from(reason).code !== "IO" || this.#rate.isClosed) throw reason;
       return segments.repair(segment, fragment, to);
+    }
+  }
+
+  /** A re-encoding that fails may need the space of garbage. */
+  async compact(): Promise<void> {
+    try {
+      await this.compactor.reencode();
+    } finally {
+      await this.collector.step();
     }
   }
 

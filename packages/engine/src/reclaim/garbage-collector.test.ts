@@ -64,7 +64,7 @@ test("the collector removes a wrong entry, and a check finds a missing one", asy
   await using bed = await EngineBed.start();
   const { state } = bed.engine.shards.first;
   await withHole(bed, mebi / 4);
-  const [{ id }] = await bed.segments();
+  const { id } = (await bed.segments())[0] ?? expect.unreachable();
   state.setWaste({ list: 4, id }, false);
   state.setWaste({ list: 9, id: (id + 7) as SegmentId }, true);
   await collectUntil(bed, []);
@@ -72,9 +72,10 @@ test("the collector removes a wrong entry, and a check finds a missing one", asy
 });
 
 test("writers get a quarter of the free space in a second while the collector is behind", () => {
-  const [collector, after] = [{ isBehind: false }, vi.fn(() => () => undefined)];
+  const [collector, after] = [{ isBehind: false }, vi.fn<(delayMs: number) => () => void>(() => () => undefined)];
   const parts = {
     shards: { team: { offer: () => null, present: [1] } },
+    journal: { pace: () => null },
     capacity: { availableBytes: 400 * mebi },
     clock: { monotonicMs: () => 0, after },
   };

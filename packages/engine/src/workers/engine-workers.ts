@@ -217,7 +217,7 @@ function addSpaceWorkers(add: Add, { team }: Features, work: SegmentWork): Space
       needsAllShards: false,
       // At most 32 MiB/s are re-encoded, unless the safety of data waits for it.
       intervalMs: 500,
-      step: () => compactor.reencode().finally(() => work.collector.step()),
+      step: () => work.compact(),
       progress: () => ({ doneBytes: compactor.bytesMoved, remainingBytes: healer.census.reencodeBytes }),
       close: () => compactor.close(),
     }),

@@ -7,6 +7,7 @@ import type { Clock } from "@cfs/core";
 import type { Capacity } from "@cfs/drives";
 import { rulesWithWasteLists } from "@cfs/namespace";
 import type { GarbageCollector } from "../reclaim/garbage-collector.ts";
+import type { JournalWaste } from "../reclaim/journal-waste.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { CallsOf } from "../shards/team.ts";
 
@@ -14,6 +15,7 @@ export interface WriteAdmissionParts {
   readonly shards: Pick<Shards, "team" | "map">;
   readonly capacity: Pick<Capacity, "availableBytes" | "report" | "refresh">;
   readonly collector: Pick<GarbageCollector, "isBehind" | "hurry" | "comingBytes">;
+  readonly journal: Pick<JournalWaste, "pace">;
   readonly clock: Clock;
 }
 
@@ -55,7 +57,7 @@ export class WriteAdmission {
 
   /** Null, or what a write of this size has to wait for. */
   pace(bytes: number): Promise<void> | null {
-    const [measured, delay] = [this.#whenMeasured(bytes), this.#delayOf(bytes)];
+    const [measured, delay] = [this.#whenMeasured(bytes), this.#parts.journal.pace() ?? this.#delayOf(bytes)];
     return measured?.then(() => delay ?? undefined) ?? delay;
   }
 
