@@ -68,6 +68,7 @@ async function undoFinishedRestore(page: Page, operator: Operator): Promise<void
 
 async function filterLargeDirectory(page: Page, operator: Operator): Promise<void> {
   execFileSync("sh", ["-ec", "mkdir many; cd many; seq -f name-%04g 1200 | xargs touch; sync ."], { cwd: operator.mount.path });
+  await follow(page, "Back to the present");
   await page.getByLabel("Go to a name or path").fill("/many");
   await press(page, "Go");
   await expectText(page, "Present files", /1,200 entries/);
