@@ -35,7 +35,7 @@ async function linked(onDropped = (reason: string): void => expect.unreachable(r
     sharing: new Sharing(),
     shards: { list: [log], placement: { shardCount: 1, isScattered: false } },
     others: { map: { epoch: 1, others: [], servers: [] } },
-    space: { availableBytes: 0 },
+    space: { availableBytes: 2 ** 40 },
     figures: { countOperation: nothing },
     unlinked: { closed: nothing },
   } as unknown as SessionLinkParts & RequestHandlerParts;

@@ -50,7 +50,10 @@ async function tierAt(bed: EngineBed, clock: { nowMs: number }): Promise<TierCon
   tier.settings = { ...tier.settings, options: { ...tier.settings.options, ageMs: Number.MAX_SAFE_INTEGER } };
   vi.spyOn(tier, "nowMs", "get").mockImplementation(() => clock.nowMs);
   const after = tier.clock.after.bind(tier.clock);
-  Object.defineProperty(tier, "clock", { value: { monotonicMs: () => clock.nowMs, after: (_: number, go: () => void) => after(0, go) } });
+  const wallTime = () => ({ sec: Math.floor(clock.nowMs / 1000), nsec: 0 });
+  Object.defineProperty(tier, "clock", {
+    value: { wallTime, monotonicMs: () => clock.nowMs, after: (_: number, go: () => void) => after(0, go) },
+  });
   onTestFinished(() => void vi.restoreAllMocks());
   return tier;
 }
