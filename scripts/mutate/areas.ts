@@ -7,7 +7,7 @@ export interface Area {
 }
 
 const namespace = "packages/namespace/src";
-const engine = "packages/engine/src";
+const features = "packages/engine/src/features";
 const olderRules = `${namespace}/older-rules.test.ts`;
 
 /** Formats are no rules, and have round trips of their own. */
@@ -15,34 +15,34 @@ export const noRules: readonly string[] = ["**/*.test.ts", "**/*-format.ts"];
 
 export const areas: Readonly<Record<string, Area>> = {
   snapshots: {
-    rules: [`${namespace}/snapshots/*.ts`, `${engine}/snapshots/{schedule-plan,trimmer}.ts`],
+    rules: [`${namespace}/snapshots/*.ts`, `${features}/snapshots/{schedule-plan,trimmer}.ts`],
     tests: [
       olderRules,
-      `{${namespace},${engine}}/{snapshots,keep}/*.test.ts`,
+      `{${namespace},${features}}/{snapshots,keep}/*.test.ts`,
       `${namespace}/{content.prop,check/check-versions,dedupe/*}.test.ts`,
     ],
   },
   quotas: {
-    rules: [`${namespace}/quotas/*.ts`, `${engine}/quotas/quota-{ledger,credits}.ts`],
+    rules: [`${namespace}/quotas/*.ts`, `${features}/quotas/quota-{ledger,credits}.ts`],
     // The engine's quotas.test.ts shares one engine, which would keep the damage of a mutant.
     tests: [
       olderRules,
       `${namespace}/{quotas,trees}/*.test.ts`,
-      `${engine}/{quotas,trees}/!(quotas).test.ts`,
+      `${features}/{quotas,trees}/!(quotas).test.ts`,
       "packages/testkit/src/vfs/quotas.test.ts",
     ],
   },
   retention: {
     rules: [`${namespace}/keep/*.ts`],
-    tests: [olderRules, `${namespace}/effects.test.ts`, `{${namespace},${engine}}/{keep,drafts}/*.test.ts`],
+    tests: [olderRules, `${namespace}/effects.test.ts`, `{${namespace},${features}}/{keep,drafts}/*.test.ts`],
   },
   trash: {
-    rules: [`${namespace}/trash/*.ts`, `${engine}/trash/trash-purger.ts`],
-    tests: [olderRules, `{${namespace},${engine}}/{trash,drafts}/*.test.ts`],
+    rules: [`${namespace}/trash/*.ts`, `${features}/trash/trash-purger.ts`],
+    tests: [olderRules, `{${namespace},${features}}/{trash,drafts}/*.test.ts`],
   },
   dedupe: {
-    rules: [`${namespace}/dedupe/*.ts`, `${engine}/dedupe/chunk-finder.ts`],
-    tests: [olderRules, `{${namespace},${engine}}/dedupe/*.test.ts`, "packages/testkit/src/sim/mount/dedupe.test.ts"],
+    rules: [`${namespace}/dedupe/*.ts`, `${features}/dedupe/chunk-finder.ts`],
+    tests: [olderRules, `{${namespace},${features}}/dedupe/*.test.ts`, "packages/testkit/src/sim/mount/dedupe.test.ts"],
   },
   sites: {
     rules: ["packages/sites/src/replica/{merge*,nodes,decisions}.ts"],

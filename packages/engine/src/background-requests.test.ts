@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { Containers } from "@cfs/storage";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { byChunk } from "./reclaim/compactor.ts";
+import { byChunk } from "./upkeep/reclaim/compactor.ts";
 import { EngineBed } from "./testing/engine-bed.ts";
 
 test("copies, scrubs and rebuilds do, and the reads and writes of users do not", async () => {

@@ -5,7 +5,7 @@ import { isLockByClient } from "@cfs/namespace";
 import type { ClientCommand, SetXattr } from "@cfs/namespace";
 import type { OtherServers, SessionServerParts } from "@cfs/session/server";
 import type { Team } from "../shards/team.ts";
-import type { TierAdmission } from "../tier-hooks.ts";
+import type { TierAdmission } from "../io/tier-hooks.ts";
 
 type PortName = "planner" | "reader" | "writer" | "mountSegments" | "space" | "onApplied" | "endSession" | "borrowCounts";
 type FeatureName = "findPath" | "findSnapshots" | "findStep" | "holdView" | "trash" | "onCacheUse" | "quotas" | "watch";

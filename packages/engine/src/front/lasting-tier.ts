@@ -7,10 +7,10 @@
  */
 import { pause } from "@cfs/core";
 import type { Clock } from "@cfs/core";
-import { writeThroughShare } from "../layout/drive-fill.ts";
-import type { DriveFill } from "../layout/drive-fill.ts";
+import { writeThroughShare } from "../io/placement/drive-fill.ts";
+import type { DriveFill } from "../io/placement/drive-fill.ts";
 import type { Team } from "../shards/team.ts";
-import type { TierAdmission } from "../tier-hooks.ts";
+import type { TierAdmission } from "../io/tier-hooks.ts";
 import type { Engines } from "./engines.ts";
 
 export interface LastingTierParts {

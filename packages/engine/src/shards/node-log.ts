@@ -9,7 +9,7 @@ import { crc32c } from "@cfs/native";
 import type { Peers } from "@cfs/replication";
 import { FileGroupLog } from "@cfs/replication";
 import type { Io, JournalPlan } from "@cfs/storage";
-import { OperationFigures } from "../operation-figures.ts";
+import { OperationFigures } from "./operation-figures.ts";
 import { Replicas, shardCountOf } from "./replicas.ts";
 
 export interface NodeLogParts {

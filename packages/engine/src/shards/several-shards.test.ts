@@ -5,7 +5,7 @@ import { rootInode, silentLogger, systemClock } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { nameOfLost, shardOfSegment } from "@cfs/namespace";
 import { expect, test, vi } from "vitest";
-import { fsck } from "../check/fsck.ts";
+import { fsck } from "../upkeep/check/fsck.ts";
 import { EngineBed } from "../testing/engine-bed.ts";
 
 const mebi = 1 << 20;

@@ -10,7 +10,7 @@ import { Transactions } from "@cfs/replication";
 import { listSessions, shardOf, shardOfSegment } from "@cfs/namespace";
 import type { Command, KvState, Placement, Segment, Session, Superblock, Usage } from "@cfs/namespace";
 import type { ProposalBarrier, Shard, ShardAccess } from "@cfs/replication";
-import { pagesOf, segmentPages } from "../walk/pages.ts";
+import { pagesOf, segmentPages } from "./walk/pages.ts";
 import type { Replicas } from "./replicas.ts";
 import type { Team } from "./team.ts";
 import { Tenures } from "./tenures.ts";

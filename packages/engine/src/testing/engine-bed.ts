@@ -13,7 +13,7 @@ import { SessionClient } from "@cfs/session/client";
 import { Ballast, MemoryIo, seededRandom } from "@cfs/storage";
 import { Engine } from "../engine.ts";
 import type { EngineOptions, EngineParts } from "../engine.ts";
-import { Rebuilder } from "../repair/rebuilder.ts";
+import { Rebuilder } from "../upkeep/repair/rebuilder.ts";
 import type { SegmentWork } from "../segment-work.ts";
 import { openNodeLog, openReplicas } from "../shards/node-log.ts";
 import type { NodeLog } from "../shards/node-log.ts";

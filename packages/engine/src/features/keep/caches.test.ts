@@ -1,0 +1,79 @@
+/** A real engine with two shards removes the files of a cache. */
+import { CfsError, inodeNumber, rootInode } from "@cfs/core";
+import type { ClientId, InodeNumber, Name } from "@cfs/core";
+import { live, shardOf } from "@cfs/namespace";
+import { expect, test, vi } from "vitest";
+import { EngineBed } from "../../testing/engine-bed.ts";
+
+const caller = { uid: 0, gid: 0, groups: null };
+const patiently = { timeout: 30_000, interval: 20 };
+const mebi = 1 << 20;
+
+/** The cache and its directory "d" are in different shards, and so are "moved" and its file. */
+async function withFiles(bed: EngineBed) {
+  let count = 900;
+  const make = async (parent: InodeNumber, name: string, kind: "file" | "directory", shard: number): Promise<InodeNumber> => {
+    const [ino, time] = [inodeNumber(count++, shard), { sec: count, nsec: 0 }];
+    const node = { kind, mode: 0o755, umask: 0, rdev: 0, target: null };
+    await bed.run({ type: "makeNode", parent, name: name as Name, ino, ...node, caller, time }, shardOf(parent, 2));
+    return ino;
+  };
+  const root = await make(rootInode, "kv", "directory", 0);
+  await bed.engine.keep.directories.setCache({ root, path: "/kv", ttlSec: 0, sizeBytes: 100 * mebi });
+  const directory = await make(root, "d", "directory", 1);
+  const inos: InodeNumber[] = [];
+  for (const name of ["open", "used", "moved", "new"]) inos.push(await make(directory, name, "file", 1));
+  for (const ino of inos) await bed.write({ ino, offsetBytes: 0, lengthBytes: mebi });
+  bed.files.clear();
+  const names = { parent: directory, name: "moved" as Name, newParent: root, newName: "moved" as Name };
+  await bed.run({ type: "rename", ...names, flags: 0, whiteout: 0, caller, time: { sec: 0, nsec: 0 } }, 1);
+  const namesIn = async (parent: InodeNumber) => (await bed.engine.views.list(live, parent, 0, 10)).entries.map(({ name }) => name);
+  const left = async (): Promise<string[]> => [...(await namesIn(root)), ...(await namesIn(directory))].sort();
+  return { root, inos: inos as [InodeNumber, InodeNumber, InodeNumber, InodeNumber], left };
+}
+
+test("the least recently used files go, and an open one stays until it is closed", { timeout: 120_000 }, async () => {
+  await using bed = await EngineBed.start({ shardCount: 2 });
+  const { keep, sharing } = bed.engine;
+  const { root, inos, left } = await withFiles(bed);
+  const [open, used] = inos;
+  const mount = "f".repeat(32) as ClientId;
+  sharing.release(mount, { type: "release", lease: { key: open, mode: "none", number: 1 }, openFiles: [open] });
+  keep.cacheFiles.used(used);
+  await keep.directories.setCache({ root, path: "/kv", ttlSec: 0, sizeBytes: 2 * mebi });
+  await vi.waitFor(() => expect(keep.caches.reports).toMatchObject([{ bytes: 2 * mebi, fileCount: 2, evictedCount: 2 }]), patiently);
+  expect(await left()).toEqual(["d", "open", "used"]);
+  await keep.directories.setCache({ root, path: "/kv", ttlSec: 1, sizeBytes: 0 });
+  await expect.poll(left, patiently).toEqual(["d", "open"]);
+  await expect(keep.directories.removeCache({ root, path: "/kv" })).rejects.toThrow("/kv is not empty");
+  sharing.closed(mount, open);
+  await expect.poll(left, patiently).toEqual(["d"]);
+  expect(await bed.check()).toEqual([]);
+});
+
+test("a file that is used after it was chosen stays", async () => {
+  await using bed = await EngineBed.start({ shardCount: 2 });
+  const { root, inos, left } = await withFiles(bed);
+  const { cacheFiles } = bed.engine.keep;
+  const chosen = await cacheFiles.look([{ parent: root, name: "moved" as Name, ino: inos[2] }]);
+  cacheFiles.used(inos[2]);
+  await cacheFiles.storeUses();
+  expect([chosen.length, await cacheFiles.remove(chosen), await left()]).toEqual([1, [], ["d", "moved", "new", "open", "used"]]);
+});
+
+test("a directory that a mount keeps, or a cache that cannot be read, stops no other", { timeout: 120_000 }, async () => {
+  await using bed = await EngineBed.start({ shardCount: 2 });
+  const { keep, views } = bed.engine;
+  const broken = await bed.makeDirectory("broken");
+  await keep.directories.setCache({ root: broken, path: "/broken", ttlSec: 1, sizeBytes: 0 });
+  const { root, left } = await withFiles(bed);
+  const [list, during] = [views.list.bind(views), keep.leases.during.bind(keep.leases)];
+  vi.spyOn(views, "list").mockImplementation((cut, parent, ...rest) =>
+    parent === broken ? Promise.reject(new CfsError("UNREACHABLE", "its shard is dark")) : list(cut, parent, ...rest),
+  );
+  vi.spyOn(keep.leases, "during").mockImplementation((inos, work) =>
+    inos[0] === root && inos.length > 1 ? Promise.reject(new CfsError("BUSY", "a mount keeps it")) : during(inos, work),
+  );
+  await keep.directories.setCache({ root, path: "/kv", ttlSec: 1, sizeBytes: 0 });
+  await expect.poll(left, patiently).toEqual(["d", "moved"]);
+});

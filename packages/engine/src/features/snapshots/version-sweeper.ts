@@ -1,0 +1,67 @@
+/**
+ * Removes the versions that only deleted snapshots have needed, and gives the inodes of earlier
+ * releases their homes when a shard has its first snapshot, or a feed.
+ *
+ * A cut can only have read versions from itself up to the next kept cut. So the work grows with the
+ * changes in between, and not with the tree. The state lists what is left to do.
+ */
+import { changeItemsMax, isOwnInode, isVersionNeeded, listAllDirents, listVersions } from "@cfs/namespace";
+import type { KvKey, PlacedDirent, VersionId } from "@cfs/namespace";
+import type { Shard } from "@cfs/replication";
+import type { Shards } from "../../shards/shards.ts";
+import { pagesOf } from "../../shards/walk/pages.ts";
+import { Walk } from "../../shards/walk/walk.ts";
+import { changeSnapshotsIn } from "./snapshots.ts";
+
+type NamePage = { readonly shard: Shard; readonly items: readonly PlacedDirent[]; readonly next: KvKey | null };
+
+/** Of one round: so a long adoption does not keep the space of deleted snapshots waiting. */
+const adoptPagesMax = 64;
+
+export class VersionSweeper {
+  readonly #shards: Pick<Shards, "list">;
+  readonly #adopting = new Map<Shard, KvKey>();
+  readonly walk: Walk = new Walk();
+
+  constructor(shards: Pick<Shards, "list">) {
+    this.#shards = shards;
+  }
+
+  async round(): Promise<void> {
+    for (const shard of this.#shards.list) for (const cut of shard.state.versions.cuts.dropped) await this.#sweep(shard, cut);
+    await this.walk.run({ pages: this.#unadopted(), step: (page) => this.#adopt(page), pagesMax: adoptPagesMax });
+  }
+
+  async #sweep(shard: Shard, cut: number): Promise<void> {
+    const { state } = shard;
+    const range = { begin: cut, end: state.versions.cuts.kept.find((kept) => kept > cut) ?? Infinity };
+    await this.walk.run({
+      pages: pagesOf<VersionId>(changeItemsMax, (last) => listVersions(state, range, last, changeItemsMax)),
+      step: async ({ items, isLast }) => {
+        const versions = items.filter((id) => !isVersionNeeded(state, state.versions, id));
+        if (versions.length > 0) await changeSnapshotsIn(shard, { kind: "sweep", versions });
+        if (isLast) await changeSnapshotsIn(shard, { kind: "swept", cut });
+      },
+    });
+  }
+
+  /** A name that the store does not have yet is younger than the homes. */
+  async *#unadopted(): AsyncGenerator<NamePage, void, void> {
+    for (const shard of this.#shards.list) {
+      const { versions, feed } = shard.state;
+      while ((versions.newest > 0 || feed.isOn) && !versions.cuts.isAdopted) {
+        shard.machine.store();
+        const { dirents, next } = await listAllDirents(shard.machine.space, this.#adopting.get(shard) ?? null, changeItemsMax);
+        yield { shard, items: dirents, next };
+      }
+    }
+  }
+
+  async #adopt({ shard, items, next }: NamePage): Promise<void> {
+    const isOwn = isOwnInode(shard.state);
+    const names = items.filter(({ ino }) => isOwn(ino) && shard.state.inode(ino)?.home === undefined);
+    if (names.length > 0) await changeSnapshotsIn(shard, { kind: "adopt", names });
+    if (next === null) await changeSnapshotsIn(shard, { kind: "adopt", names: [] });
+    else this.#adopting.set(shard, next);
+  }
+}

@@ -1,0 +1,19 @@
+/** Which segments a read plan opens to a mount. */
+import type { InodeNumber } from "@cfs/core";
+import { expect, test } from "vitest";
+import { EngineBed } from "../../testing/engine-bed.ts";
+import { ReadPlanner } from "./read-planner.ts";
+
+test("a restricted mount gets no segment that holds another file or removed data", async () => {
+  await using bed = await EngineBed.start();
+  const { shards, segments: store } = bed.engine;
+  const planner = new ReadPlanner({ shards, store, tickets: { issue: () => Buffer.from("ticket") }, addressOf: () => "node:1" });
+  const kinds = (ino: InodeNumber, isRestricted: boolean): string[] =>
+    planner.plan({ ino, offsetBytes: 100_000, lengthBytes: 400_000, isRestricted }).map(({ kind }) => kind);
+  const [alone, mixed, secret] = [await bed.create(), await bed.create(), await bed.create()];
+  await bed.write({ ino: alone, offsetBytes: 0, lengthBytes: 1_500_000 });
+  await bed.write({ ino: mixed, offsetBytes: 0, lengthBytes: 700_000 }, { ino: secret, offsetBytes: 0, lengthBytes: 5_000 });
+  expect([kinds(alone, true), kinds(mixed, true), kinds(mixed, false)]).toEqual([["plain"], ["server"], ["plain"]]);
+  await bed.punch(alone, 200_000, 10);
+  expect([kinds(alone, true), kinds(alone, false)]).toEqual([["server"], ["plain", "server", "plain"]]);
+});

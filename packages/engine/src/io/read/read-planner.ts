@@ -1,0 +1,134 @@
+/**
+ * Makes read plans: where a range of a file lies in segments, with a ticket for each fragment.
+ *
+ * The tickets open a whole segment, because a mount needs all fragments to rebuild one.
+ * Invariant: a restricted mount gets them only if every chunk of the segment is, in its whole
+ * length, content of the file now. So it sees no other file and no overwritten data.
+ */
+import { CfsError } from "@cfs/core";
+import type { SegmentId } from "@cfs/core";
+import type { Tickets } from "@cfs/drives";
+import { locate } from "@cfs/namespace";
+import type { ExtentSource, FragmentPlace, Segment } from "@cfs/namespace";
+import type { PlannedPlace, PlannedSegment, PlanPiece } from "@cfs/session";
+import type { PlanRequest } from "@cfs/session/server";
+import { fragmentBlockBytes, isDelta } from "@cfs/storage";
+import type { SegmentStore } from "@cfs/storage";
+import type { Shards } from "../../shards/shards.ts";
+import { segmentRawBytesMax } from "../write/segment-writer.ts";
+import type { ReadPathParts } from "./read-path.ts";
+
+export interface ReadPlannerParts extends Pick<ReadPathParts, "onLocated"> {
+  readonly shards: Pick<Shards, "map" | "ofInode" | "segment">;
+  readonly store: Pick<SegmentStore, "isHere">;
+  readonly tickets: Pick<Tickets, "issue">;
+  /** Where mounts reach a node; null if that is not known. */
+  readonly addressOf: (node: number) => string | null;
+}
+
+/** These bound the work and the reply. The serving node reads what a plan does not cover. */
+const planBytesMax = 16 << 20;
+const segmentsMax = 24;
+const piecesMax = 512;
+const noTicket = new Uint8Array(0);
+
+export class ReadPlanner {
+  readonly #parts: ReadPlannerParts;
+
+  constructor(parts: ReadPlannerParts) {
+    this.#parts = parts;
+  }
+
+  plan({ ino, offsetBytes, lengthBytes: wantedBytes, isRestricted }: PlanRequest): PlanPiece[] {
+    const { shards } = this.#parts;
+    const { state } = shards.ofInode(ino);
+    const inode = state.inode(ino);
+    if (!inode) throw new CfsError("STALE_HANDLE", `inode ${ino} no longer exists`);
+    if (!inode.hasExtents) return [];
+    const planBytes = Math.min(wantedBytes, planBytesMax);
+    // A segment of a sequential write can reach beyond both ends of the range, by its own length.
+    let covered = { marginBytes: 0, bytes: new Map<SegmentId, number[]>() };
+    const isOnlyOfFile = ({ id, chunks }: Segment): boolean => {
+      const lengthBytes = chunks.reduce((sum, { rawBytes }) => sum + rawBytes, 0);
+      const marginBytes = Math.max(segmentRawBytesMax, lengthBytes);
+      if (marginBytes > covered.marginBytes) {
+        const around = locate(state.content, inode, Math.max(0, offsetBytes - marginBytes), planBytes + 2 * marginBytes);
+        covered = { marginBytes, bytes: coveredBytes(around) };
+      }
+      return chunks.every(({ rawBytes }, at) => covered.bytes.get(id)?.[at] === rawBytes);
+    };
+    const planned = new Map<SegmentId, PlannedSegment | null>();
+    const open = (record: Segment): PlannedSegment | null => {
+      if (!planned.has(record.id) && planned.size < segmentsMax) {
+        const isAllowed = !isRestricted || isOnlyOfFile(record);
+        planned.set(record.id, isAllowed ? this.#segment(record) : null);
+      }
+      return planned.get(record.id) ?? null;
+    };
+    const pieces: PlanPiece[] = [];
+    const located = locate(state.content, inode, offsetBytes, planBytes);
+    this.#parts.onLocated?.(ino, located);
+    for (const { lengthBytes, source } of located) {
+      const piece = source.kind === "chunk" ? this.#piece(source, lengthBytes, open) : null;
+      if (append(pieces, piece ?? { kind: "server", lengthBytes }) === piecesMax) break;
+    }
+    return pieces;
+  }
+
+  #piece(
+    source: ExtentSource & { kind: "chunk" },
+    lengthBytes: number,
+    open: (record: Segment) => PlannedSegment | null,
+  ): PlanPiece | null {
+    const record = this.#parts.shards.segment(source.segment);
+    const chunk = record?.chunks[source.chunkIndex];
+    // A plan has no place for the base, and mounts of release 0.1.0 do not know the codec.
+    if (chunk === undefined || isDelta(chunk)) return null;
+    const segment = record === null || record.places.length === 0 ? null : open(record);
+    if (segment === null) return null;
+    const { storedOffsetBytes, storedBytes, rawBytes, codec } = chunk;
+    const { rawOffsetBytes } = source;
+    if (codec === 0) return { kind: "plain", lengthBytes, segment, storedOffsetBytes: storedOffsetBytes + rawOffsetBytes };
+    return { kind: "packed", lengthBytes, segment, storedOffsetBytes, storedBytes, rawBytes, rawOffsetBytes, codec };
+  }
+
+  #segment({ id, generation, k, m, fragmentBytes, places }: Segment): PlannedSegment {
+    return { id, generation, k, m, fragmentBytes, places: places.map((place) => this.#place(place, fragmentBlockBytes + fragmentBytes)) };
+  }
+
+  #place({ drive, container, offsetBytes }: FragmentPlace, sizeBytes: number): PlannedPlace {
+    const { shards, store, tickets, addressOf } = this.#parts;
+    const record = shards.map?.drives.find(({ index }) => index === drive);
+    if (record === undefined || container === 0 || !store.isHere(drive)) return { drive, address: "", ticket: noTicket };
+    return {
+      drive,
+      address: addressOf(record.node) ?? "",
+      ticket: tickets.issue({ driveId: record.id, container, offsetBytes, sizeBytes }),
+    };
+  }
+}
+
+/** By segment and chunk: how many bytes from its start the extents cover without a gap. */
+function coveredBytes(extents: ReturnType<typeof locate>): Map<SegmentId, number[]> {
+  const covered = new Map<SegmentId, number[]>();
+  for (const { lengthBytes, source } of extents) {
+    if (source.kind !== "chunk") continue;
+    const chunks = covered.get(source.segment) ?? [];
+    covered.set(source.segment, chunks);
+    if (source.rawOffsetBytes === (chunks[source.chunkIndex] ?? 0)) chunks[source.chunkIndex] = source.rawOffsetBytes + lengthBytes;
+  }
+  return covered;
+}
+
+/** Joins the piece with the last one where it continues it. Returns the number of pieces. */
+function append(pieces: PlanPiece[], piece: PlanPiece): number {
+  const last = pieces.at(-1);
+  if (last === undefined || !continues(last, piece)) return pieces.push(piece);
+  pieces[pieces.length - 1] = { ...last, lengthBytes: last.lengthBytes + piece.lengthBytes };
+  return pieces.length;
+}
+
+function continues(last: PlanPiece, next: PlanPiece): boolean {
+  if (last.kind !== "plain" || next.kind !== "plain") return last.kind === "server" && next.kind === "server";
+  return last.segment === next.segment && last.storedOffsetBytes + last.lengthBytes === next.storedOffsetBytes;
+}

@@ -1,0 +1,120 @@
+/**
+ * Makes writers wait for garbage instead of failing: they slow down while the collector is behind,
+ * and get ENOSPC only when no node has anything left to free (docs/adr/0096-garbage.md).
+ */
+import { isDefect, pause } from "@cfs/core";
+import type { Clock } from "@cfs/core";
+import type { Capacity } from "@cfs/drives";
+import { rulesWithWasteLists } from "@cfs/namespace";
+import type { GarbageCollector } from "../../upkeep/reclaim/garbage-collector.ts";
+import type { JournalWaste } from "../../upkeep/reclaim/journal-waste.ts";
+import type { Shards } from "../../shards/shards.ts";
+import type { CallsOf } from "../../shards/team.ts";
+
+export interface WriteAdmissionParts {
+  readonly shards: Pick<Shards, "team" | "map">;
+  readonly capacity: Pick<Capacity, "availableBytes" | "report" | "refresh">;
+  readonly collector: Pick<GarbageCollector, "isBehind" | "hurry" | "comingBytes">;
+  readonly journal: Pick<JournalWaste, "pace">;
+  readonly clock: Clock;
+}
+
+interface GarbageCalls {
+  comingBytes(isAwaited: boolean): Promise<number>;
+}
+
+/** Writers may use the free space up in this time. So their rate falls to that of the collector. */
+const horizonMs = 4_000;
+const bytesPerMsMin = 4 << 10;
+/** Shorter delays add up until they are worth a timer. */
+const [delayMsMin, delayMsMax] = [20, 1_000];
+const lookMs = 250;
+/** Of the free space: what all nodes together admit between two measurements. */
+const unmeasuredShare = 1 / 4;
+
+export class WriteAdmission {
+  readonly #parts: WriteAdmissionParts;
+  readonly #callsOf: CallsOf<GarbageCalls>;
+  /** All writers that wait share one question to the nodes, and one pause. */
+  #look: Promise<number> | null = null;
+  #pause: Promise<void> | null = null;
+  #isAwaited = false;
+  #paidUntilMs = 0;
+  #unmeasured: { readonly since: unknown; bytes: number } = { since: null, bytes: 0 };
+  /** For how long writers were slowed down or have waited. */
+  delayedMs = 0;
+
+  constructor(parts: WriteAdmissionParts) {
+    const { shards, collector } = parts;
+    this.#parts = parts;
+    this.#callsOf = shards.team.offer<GarbageCalls>({
+      comingBytes: (isAwaited) => {
+        if (isAwaited) collector.hurry();
+        return collector.comingBytes();
+      },
+    });
+  }
+
+  /** Null, or what a write of this size has to wait for. */
+  pace(bytes: number): Promise<void> | null {
+    const [measured, delay] = [this.#whenMeasured(bytes), this.#parts.journal.pace() ?? this.#delayOf(bytes)];
+    return measured?.then(() => delay ?? undefined) ?? delay;
+  }
+
+  /** Each node counts only its own writes. Together they could use the reserve up. */
+  #whenMeasured(bytes: number): Promise<void> | null {
+    const { shards, capacity } = this.#parts;
+    const [{ report }, nodeCount] = [capacity, shards.team.present.length];
+    if (nodeCount === 1) return null;
+    if (this.#unmeasured.since !== report) this.#unmeasured = { since: report, bytes: 0 };
+    this.#unmeasured.bytes += bytes;
+    if (this.#unmeasured.bytes * nodeCount <= unmeasuredShare * report.freeBytes) return null;
+    return capacity.refresh().catch((reason: unknown) => {
+      if (isDefect(reason)) throw reason;
+    });
+  }
+
+  #delayOf(bytes: number): Promise<void> | null {
+    const { collector, capacity, clock } = this.#parts;
+    if (!collector.isBehind) return null;
+    const nowMs = clock.monotonicMs();
+    const beginMs = Math.max(nowMs, this.#paidUntilMs);
+    this.#paidUntilMs = Math.min(nowMs + delayMsMax, beginMs + bytes / Math.max(bytesPerMsMin, capacity.availableBytes / horizonMs));
+    if (beginMs - nowMs < delayMsMin) return null;
+    this.delayedMs += this.#paidUntilMs - beginMs;
+    return pause(clock, Math.ceil(beginMs - nowMs));
+  }
+
+  /** Waits a moment for so much free space. False if it is not there, and will not come. */
+  async awaitSpace(bytes: number): Promise<boolean> {
+    const { capacity, clock } = this.#parts;
+    const comingBytes = await (this.#look ??= this.#askAll().finally(() => (this.#look = null)));
+    if (capacity.availableBytes >= bytes) return true;
+    if (capacity.availableBytes + comingBytes < bytes) return false;
+    this.#isAwaited = true;
+    await (this.#pause ??= pause(clock, lookMs).then(() => {
+      this.#pause = null;
+      this.delayedMs += lookMs;
+    }));
+    return true;
+  }
+
+  async #askAll(): Promise<number> {
+    const { shards, capacity } = this.#parts;
+    const { team } = shards;
+    const isAwaited = this.#isAwaited;
+    this.#isAwaited = false;
+    try {
+      team.mustLast();
+      const nodes = (shards.map?.rulesVersion ?? 1) >= rulesWithWasteLists ? team.present : [team.self];
+      const coming = await Promise.all(nodes.map((node) => this.#callsOf(node).comingBytes(isAwaited)));
+      // Last, so that what was freed meanwhile is in one of both figures.
+      await capacity.refresh();
+      return coming.reduce((sum, bytes) => sum + bytes, 0);
+    } catch (reason) {
+      if (isDefect(reason)) throw reason;
+      // The engine of the next roster will know.
+      return team.isOver ? Infinity : 0;
+    }
+  }
+}

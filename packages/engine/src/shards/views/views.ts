@@ -1,0 +1,124 @@
+/**
+ * Reads the tree at a cut, over the shards of all nodes. The cut `live` reads the present tree,
+ * without leases: it can lack what a mount has not sent yet.
+ *
+ * Nodes of older releases answer none of these calls, so callers first see that a cut is kept.
+ */
+import { hash } from "node:crypto";
+import { rootInode } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
+import { accessAclName, listDirectoryAt, live } from "@cfs/namespace";
+import type { DirectoryPage, Dirent, Inode, KvState, ReadableState, Snapshot } from "@cfs/namespace";
+import type { Shards } from "../shards.ts";
+import type { CallsOf } from "../team.ts";
+
+interface ViewCalls {
+  viewInode(cut: number, ino: InodeNumber): Inode | null;
+  viewText(cut: number, ino: InodeNumber, name: string): string | null;
+  viewDirent(cut: number, parent: InodeNumber, name: Name): Dirent | null;
+  viewList(cut: number, parent: InodeNumber, cookie: number, limit: number): Promise<DirectoryPage>;
+  /** For each cut the parent of the directory; 0 where it does not exist, or the cut is gone. */
+  viewParents(cuts: readonly number[], directory: InodeNumber): (InodeNumber | 0)[];
+  viewSteps(cuts: readonly number[], directory: InodeNumber, name: Name): (Step | null)[];
+}
+
+/** From a directory to a subdirectory. */
+export interface Step {
+  readonly next: InodeNumber;
+  /** Directories with the same gate let the same users pass. Empty: they let all pass. */
+  readonly gate: string;
+}
+
+function stepOf(view: ReadableState, directory: InodeNumber, name: Name): Step | null {
+  const [inode, dirent] = [view.inode(directory), view.dirent(directory, name)];
+  if (inode === null || dirent?.kind !== "directory") return null;
+  const { uid, gid, mode, xattrNames } = inode;
+  const acl = xattrNames.includes(accessAclName) ? view.xattr(directory, accessAclName) : null;
+  const rights = acl === null ? mode & 0o111 : `${mode & 0o777} ${hash("sha256", acl, "base64")}`;
+  return { next: dirent.ino, gate: rights === 0o111 ? "" : `${uid} ${gid} ${rights}` };
+}
+
+/** Damage can close a circle of directories. */
+const depthMax = 100_000;
+
+export class Views {
+  readonly #callsOf: CallsOf<ViewCalls>;
+
+  constructor(shards: Shards) {
+    const stateOf = (ino: InodeNumber): KvState => shards.ofInode(ino).state;
+    this.#callsOf = shards.team.offer<ViewCalls>({
+      viewInode: (cut, ino) => structuredClone(stateOf(ino).at(cut).inode(ino)),
+      viewText: (cut, ino, name) => {
+        const bytes = stateOf(ino).at(cut).xattr(ino, name);
+        return bytes === null ? null : Buffer.from(bytes).toString();
+      },
+      viewDirent: (cut, parent, name) => stateOf(parent).at(cut).dirent(parent, name),
+      viewList: (cut, parent, cookie, limit) => listDirectoryAt(stateOf(parent), cut, parent, cookie, limit),
+      viewParents: (cuts, directory) => {
+        const state = stateOf(directory);
+        const kept = new Set(state.versions.cuts.kept);
+        return cuts.map((cut) => (kept.has(cut) ? (state.at(cut).inode(directory)?.parent ?? 0) : 0));
+      },
+      viewSteps: (cuts, directory, name) => {
+        const state = stateOf(directory);
+        const kept = new Set([live, ...state.versions.cuts.kept]);
+        return cuts.map((cut) => (kept.has(cut) ? stepOf(state.at(cut), directory, name) : null));
+      },
+    });
+  }
+
+  inode(cut: number, ino: InodeNumber): Promise<Inode | null> {
+    return this.#callsOf.ofInode(ino).viewInode(cut, ino);
+  }
+
+  /** An extended attribute, as UTF-8. It needs rules version 10. */
+  xattrText(cut: number, ino: InodeNumber, name: string): Promise<string | null> {
+    return this.#callsOf.ofInode(ino).viewText(cut, ino, name);
+  }
+
+  dirent(cut: number, parent: InodeNumber, name: Name): Promise<Dirent | null> {
+    return this.#callsOf.ofInode(parent).viewDirent(cut, parent, name);
+  }
+
+  list(cut: number, parent: InodeNumber, cookie: number, limit: number): Promise<DirectoryPage> {
+    return this.#callsOf.ofInode(parent).viewList(cut, parent, cookie, limit);
+  }
+
+  /** For each cut; null where the name is no directory, or the cut is gone. */
+  steps(cuts: readonly number[], directory: InodeNumber, name: Name): Promise<(Step | null)[]> {
+    return this.#callsOf.ofInode(directory).viewSteps(cuts, directory, name);
+  }
+
+  /** The name that the inode has in its home at the cut; null if the home is unknown or wrong. */
+  async nameInHome(cut: number, { ino, home }: Pick<Inode, "ino" | "home">): Promise<Name | null> {
+    if (home === undefined) return null;
+    return (await this.dirent(cut, home.parent, home.name))?.ino === ino ? home.name : null;
+  }
+
+  /**
+   * Divides the snapshots by where the directory was at their cuts: `inside` at or below their
+   * root, `outside` provably elsewhere. One in which the directory does not exist is in neither.
+   */
+  async placeOf(directory: InodeNumber, snapshots: readonly Snapshot[]): Promise<{ inside: Snapshot[]; outside: Snapshot[] }> {
+    const found = { inside: [] as Snapshot[], outside: [] as Snapshot[] };
+    let level = new Map([[directory, snapshots]]);
+    for (let depth = 0; level.size > 0 && depth < depthMax; depth++) {
+      const above: [InodeNumber, Snapshot][] = [];
+      for (const [at, open] of level) {
+        const parents = await this.#callsOf.ofInode(at).viewParents(
+          open.map(({ cut }) => cut),
+          at,
+        );
+        for (const [index, snapshot] of open.entries()) {
+          const parent = parents[index] ?? 0;
+          if (parent === 0) continue;
+          if (at === snapshot.root) found.inside.push(snapshot);
+          else if (at === rootInode) found.outside.push(snapshot);
+          else above.push([parent, snapshot]);
+        }
+      }
+      level = new Map([...Map.groupBy(above, ([parent]) => parent)].map(([at, pairs]) => [at, pairs.map(([, snapshot]) => snapshot)]));
+    }
+    return found;
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * The background workers of an engine and of its tier, and those of all nodes for the coordinator.
+ */
+import type { WorkerListReply, WorkerReport } from "@cfs/api";
+import { CfsError, shownText } from "@cfs/core";
+import type { Called, Team } from "../team.ts";
+import type { WorkerGuard } from "./worker-guard.ts";
+import { Worker } from "./worker.ts";
+import type { WorkerParts, WorkerPlan } from "./worker.ts";
+
+interface WorkersCalls {
+  /** An older release does not count its walks and jobs. */
+  workerReports(): readonly Omit<WorkerReport, "walkedCount" | "waitingCount">[];
+  workerStart(name: string): Promise<boolean>;
+}
+
+export class Workers {
+  readonly guard: WorkerGuard;
+  readonly #parts: WorkerParts;
+  readonly #team: Team;
+  readonly #callsOf: (node: number) => Called<WorkersCalls>;
+  #list: readonly Worker[] = [];
+
+  constructor(parts: WorkerParts, team: Team) {
+    this.guard = parts.guard;
+    this.#parts = parts;
+    this.#team = team;
+    // Not repeated, because a node of an older release never answers them.
+    this.#callsOf = team.offer<WorkersCalls>({ workerReports: () => this.reports, workerStart: (name) => this.#start(name) }, [
+      "workerReports",
+      "workerStart",
+    ]);
+  }
+
+  /** It is on the list until it is closed. */
+  add(plan: WorkerPlan): Worker {
+    const worker = new Worker(this.#parts, plan, !this.#team.isWhole && plan.needsAllShards !== false);
+    this.#list = [...this.list, worker];
+    return worker;
+  }
+
+  get list(): readonly Worker[] {
+    return this.#list.filter(({ isClosed }) => !isClosed);
+  }
+
+  /** Of this node. A worker can be stopped here although it runs on the coordinator now. */
+  get reports(): readonly WorkerReport[] {
+    const absent = [...this.guard.stopped.keys()]
+      .filter((stopped) => !this.list.some(({ name }) => name === stopped))
+      .map((name) => new Worker(this.#parts, { name, task: "has no work on this server now", intervalMs: 0, step: () => "done" }));
+    return [...this.list, ...absent].map(({ report }) => ({ node: this.#team.self, ...report }));
+  }
+
+  async #start(name: string): Promise<boolean> {
+    if (!(await this.guard.release(name))) return false;
+    this.#parts.logger.info("a stopped worker starts again", { worker: name });
+    this.list.find((worker) => worker.name === name)?.start(0);
+    return true;
+  }
+
+  async everywhere(): Promise<WorkerListReply> {
+    const nodes = this.#team.present;
+    const answers = await Promise.allSettled(nodes.map((node) => this.#callsOf(node).workerReports()));
+    return {
+      workers: answers
+        .flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []))
+        .map((one) => ({ walkedCount: 0, waitingCount: 0, ...one })),
+      silentNodes: nodes.filter((_, at) => answers[at]?.status === "rejected"),
+    };
+  }
+
+  /** Resolves with the nodes on which it was stopped. */
+  async startEverywhere(name: string): Promise<number[]> {
+    const { workers } = await this.everywhere();
+    const named = workers.filter((worker) => worker.name === name);
+    if (named.length === 0) {
+      const next = `use one of: ${[...new Set(workers.map((worker) => worker.name))].join(", ")}`;
+      throw new CfsError("NOT_FOUND", `no server has a worker ${shownText(name.slice(0, 100))} now`, { details: { next } });
+    }
+    const nodes = named.filter(({ state }) => state === "WORKER_STOPPED").map(({ node }) => node);
+    await Promise.all(nodes.map((node) => this.#callsOf(node).workerStart(name)));
+    return nodes;
+  }
+}

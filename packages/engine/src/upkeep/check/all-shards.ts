@@ -1,0 +1,102 @@
+/**
+ * The segments and repairs of all shards, for scrub and fsck. Each call goes to the shard's node.
+ */
+import { CfsError } from "@cfs/core";
+import type { SegmentId } from "@cfs/core";
+import { decodeCommand, encodeCommand, listSegments, shardOfSegment } from "@cfs/namespace";
+import type { Command, Segment } from "@cfs/namespace";
+import type { SegmentStore } from "@cfs/storage";
+import type { Repairer, RepairProblem } from "../repair/repairer.ts";
+import { usersOf } from "../repair/segment-users.ts";
+import type { SegmentUsers } from "../repair/segment-users.ts";
+import type { Shards } from "../../shards/shards.ts";
+import type { CallsOf, Team } from "../../shards/team.ts";
+
+export interface AllShardsParts {
+  readonly shards: Shards;
+  readonly segments: SegmentStore;
+  readonly repairer: Repairer;
+}
+
+interface ShardCalls {
+  segmentPage(shard: number, after: SegmentId | 0): Promise<readonly Segment[]>;
+  segment(id: SegmentId): Segment | null;
+  usersOf(ids: readonly SegmentId[]): Promise<SegmentUsers>;
+  repair(id: SegmentId, fragment: number): void;
+  repairMissing(): Promise<number>;
+  repaired(): Promise<readonly RepairProblem[]>;
+  commit(shard: number, command: Uint8Array, refusal: string): Promise<void>;
+  forgetDamage(): void;
+}
+
+const segmentsPerPage = 256;
+
+export class AllShards {
+  readonly #team: Team;
+  readonly #callsOf: CallsOf<ShardCalls>;
+
+  constructor(parts: AllShardsParts) {
+    const { shards, repairer } = parts;
+    this.#team = shards.team;
+    this.#callsOf = shards.team.offer<ShardCalls>(
+      {
+        segmentPage: (shard, after) => listSegments(shards.at(shard).state, after, segmentsPerPage),
+        segment: (id) => structuredClone(shards.segment(id)),
+        usersOf: (ids) => usersOf(parts, ids),
+        repair: (id, fragment) => repairer.add(id, fragment),
+        repairMissing: () => repairer.addMissing(),
+        repaired: () => repairer.drain().then(() => repairer.progress.problems),
+        commit: (shard, command, refusal) => shards.commit(shard, decodeCommand(command), refusal),
+        forgetDamage: () => shards.list.forEach(({ state }) => state.damage.clear()),
+      },
+      ["commit"],
+    );
+  }
+
+  /** In ascending order. */
+  async *segments(after: SegmentId | 0 = 0): AsyncGenerator<Segment> {
+    for (const shard of this.#team.owners.keys()) {
+      let page: readonly Segment[] = [];
+      do {
+        page = await this.#callsOf.ofShard(shard).segmentPage(shard, page.at(-1)?.id ?? after);
+        yield* page;
+      } while (page.length === segmentsPerPage);
+    }
+  }
+
+  /** A copy of the record as it is now. */
+  segment(id: SegmentId): Promise<Segment | null> {
+    if (shardOfSegment(id) >= this.#team.owners.length) return Promise.reject(new CfsError("INVALID", `no shard has segment ${id}`));
+    return this.#callsOf.ofShard(shardOfSegment(id)).segment(id);
+  }
+
+  async usersOf(ids: readonly SegmentId[]): Promise<SegmentUsers> {
+    const byNode = Map.groupBy(ids, (id) => this.#callsOf.ofShard(shardOfSegment(id)));
+    return (await Promise.all([...byNode].map(([calls, own]) => calls.usersOf(own)))).flat();
+  }
+
+  /** Queues the repair of a fragment. */
+  repair(id: SegmentId, fragment: number): Promise<void> {
+    return this.#callsOf.ofShard(shardOfSegment(id)).repair(id, fragment);
+  }
+
+  /** Queues all fragments that have to move, also those that have failed before. */
+  async repairMissing(): Promise<void> {
+    await this.#callsOf.everywhere((calls) => calls.repairMissing());
+  }
+
+  /** Waits for all repairs, and returns those that have failed. */
+  async repaired(): Promise<readonly RepairProblem[]> {
+    return (await this.#callsOf.everywhere((calls) => calls.repaired())).flat();
+  }
+
+  /** As `Shards.commit`. */
+  commit(shard: number, command: Command, refusal: string): Promise<void> {
+    return this.#callsOf.ofShard(shard).commit(shard, encodeCommand(command), refusal);
+  }
+
+  /** The contradictions that commands have met are not there any more. */
+  async forgetDamage(): Promise<void> {
+    await this.#callsOf.everywhere((calls) => calls.forgetDamage());
+  }
+}

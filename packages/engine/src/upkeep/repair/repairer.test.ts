@@ -1,0 +1,69 @@
+/**
+ * Repair on a real engine: what is lost comes back where a drive is free for it, and what a drive
+ * brings back is looked at.
+ */
+import { expect, test } from "vitest";
+import { backgroundEntry } from "../../io/rates.ts";
+import { EngineBed } from "../../testing/engine-bed.ts";
+
+test("two fragments of a segment never share a drive, and those without one are counted until a drive comes", async () => {
+  await using bed = await EngineBed.start({ driveCount: 7 });
+  const { segments } = bed.engine;
+  const { repairer } = bed.work;
+  const ino = await bed.create();
+  const count = 24;
+  for (let index = 0; index < count; index++) await bed.write({ ino, offsetBytes: index * 100_000, lengthBytes: 100_000 });
+  const [five, six] = [5, 6].map((index) => segments.removeDrive(index) ?? expect.unreachable("the drive was there"));
+  if (five === undefined || six === undefined) expect.unreachable("two drives left");
+  const lost = (await bed.segments()).flatMap(({ places }) => places.filter(({ drive }) => drive > 4)).length;
+  expect(lost).toBeGreaterThan(count);
+
+  // Five drives are left for six fragments: each segment has one that no drive is free for.
+  await repairer.addMissing();
+  await repairer.drain();
+  expect(repairer.progress).toMatchObject({ queued: 0, repaired: lost - count, problems: [] });
+  expect((await bed.work.healer.current()).unplacedFragments).toBe(count);
+  for (const { places } of await bed.segments()) expect(new Set(places.map(({ drive }) => drive)).size).toBe(6);
+
+  segments.addDrive(five);
+  await repairer.addMissing();
+  await repairer.drain();
+  expect(repairer.progress).toMatchObject({ queued: 0, problems: [] });
+  expect((await bed.work.healer.current()).unplacedFragments).toBe(0);
+  for (const { places } of await bed.segments()) expect(new Set(places.map(({ drive }) => drive))).toEqual(new Set([0, 1, 2, 3, 4, 5]));
+  expect(await bed.check()).toEqual([]);
+});
+
+test("of a drive that comes back, the fragments that are not what they should be are rebuilt there", async () => {
+  await using bed = await EngineBed.start();
+  const { segments } = bed.engine;
+  const { repairer } = bed.work;
+  const ino = await bed.create();
+  for (let index = 0; index < 12; index++) await bed.write({ ino, offsetBytes: index * 100_000, lengthBytes: 100_000 });
+  const drive = segments.removeDrive(2) ?? expect.unreachable("the drive was there");
+  const places = (await bed.segments()).flatMap((segment) => segment.places.filter(({ drive }) => drive === 2));
+  for (const place of places.slice(0, 5)) await bed.damage(place);
+  segments.addDrive(drive);
+  await repairer.addWrong(2);
+  await repairer.drain();
+  expect(repairer.progress).toMatchObject({ queued: 0, repaired: 5, problems: [] });
+  for (const drive of [0, 1]) segments.removeDrive(drive);
+  expect(await bed.check()).toEqual([]);
+});
+
+test("a rebuild is charged to the background work, and ends at the lowest weight", async () => {
+  await using bed = await EngineBed.start({ driveCount: 7 });
+  const { segments, rates, shards } = bed.engine;
+  const { repairer } = bed.work;
+  const ino = await bed.create();
+  for (let index = 0; index < 4; index++) await bed.write({ ino, offsetBytes: index * 100_000, lengthBytes: 100_000 });
+  const entry = { ...backgroundEntry, weight: 1 };
+  await shards.first.commit({ type: "changeTrust", nowSec: 1, change: { kind: "setRate", entry } }, "the rate was not set");
+  await rates.publish();
+  segments.removeDrive((await bed.segments())[0]?.places[0]?.drive ?? 0);
+  await repairer.addMissing();
+  await repairer.drain();
+  expect(repairer.progress).toMatchObject({ queued: 0, problems: [] });
+  await expect.poll(() => rates.figures[0]?.total.bytes, { timeout: 20_000 }).toBeGreaterThan(100_000);
+  expect(await bed.check()).toEqual([]);
+});
