@@ -87,8 +87,23 @@ test("the folders of the server form no circle, also not through types", () => {
 
 test("no part of the engine imports the engine, but its tests may", () => {
   const text = 'import type { Engine } from "../engine.ts";';
-  const files = Object.fromEntries(["pack/a.ts", "pack/a.test.ts", "testing/a.ts"].map((path) => [`packages/engine/src/${path}`, text]));
-  expect(check(circleRule, files)).toEqual(["packages/engine/src/pack/a.ts:1 a part may not import the engine; name its ports"]);
+  const files = Object.fromEntries(["front/a.ts", "front/a.test.ts", "testing/a.ts"].map((path) => [`packages/engine/src/${path}`, text]));
+  expect(check(circleRule, files)).toEqual(["packages/engine/src/front/a.ts:1 a part may not import the engine; name its ports"]);
+});
+
+test("the layers of the engine import only downwards, also their types", () => {
+  const findings = (path: string, specifier: string): readonly string[] =>
+    check(circleRule, { [`packages/engine/src/${path}`]: `import type { T } from "${specifier}";` });
+  expect(findings("features/trash/a.ts", "../../shards/b.ts")).toEqual([]);
+  expect(findings("upkeep/pack/a.ts", "../repair/b.ts")).toEqual([]);
+  expect(findings("front/a.ts", "../features/b.ts")).toEqual([]);
+  expect(findings("io/a.test.ts", "../upkeep/b.ts")).toEqual([]);
+  expect(findings("io/read/a.ts", "../../upkeep/b.ts")).toEqual([
+    "packages/engine/src/io/read/a.ts:1 src/io/ lies below src/upkeep/; move what it needs down, or name a port",
+  ]);
+  expect(findings("shards/a.ts", "../io/b.ts")).toHaveLength(1);
+  expect(findings("upkeep/a.ts", "../features/b.ts")).toHaveLength(1);
+  expect(findings("features/a.ts", "../b.ts")).toHaveLength(1);
 });
 
 test("a pure core imports core and itself only", () => {

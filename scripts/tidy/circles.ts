@@ -1,13 +1,15 @@
 /**
  * The folders of some packages are layers too: no chain of imports may lead from one of them back
  * to it. The linter sees only circles of files, and none through types. For the same reason, this
- * file keeps the parts of the engine from importing the engine.
+ * file keeps the imports of the engine pointing downwards.
  */
 import { dirname, join } from "node:path";
 import { folderOf, importsOf } from "./arrows.ts";
 import { type Finding, isTestFile, type Project } from "./project.ts";
 
 const layeredPackages: readonly string[] = ["server"];
+/** From the bottom. All else in the package is the assembly, which lies above them. */
+const engineLayers: readonly string[] = ["shards", "io", "upkeep", "features"];
 
 interface Edge {
   readonly from: string;
@@ -46,8 +48,19 @@ function engineImports(project: Project): readonly Finding[] {
     );
 }
 
+function upwardImports(project: Project): readonly Finding[] {
+  const heightOf = (folder: string): number => (engineLayers.includes(folder) ? engineLayers.indexOf(folder) : engineLayers.length);
+  return edgesOf(project, "engine")
+    .filter(({ from, to }) => heightOf(to) > heightOf(from))
+    .map(({ from, to, path, start }) => ({
+      path,
+      line: project.lineOf(path, start),
+      message: `src/${from}/ lies below ${join("src", to)}/; move what it needs down, or name a port`,
+    }));
+}
+
 export function circleRule(project: Project): readonly Finding[] {
-  return [...folderCircles(project), ...engineImports(project)];
+  return [...folderCircles(project), ...engineImports(project), ...upwardImports(project)];
 }
 
 function folderCircles(project: Project): readonly Finding[] {

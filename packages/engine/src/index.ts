@@ -49,7 +49,7 @@ export { mustFitTenantQuota } from "./features/snapshots/tenant-space.ts";
 export { trashBeyond } from "./features/trash/trash-excess.ts";
 export { isTopAt } from "./features/trees/tops.ts";
 export { ViewTree } from "./shards/views/view-tree.ts";
-export { tableOf as treeTableOf } from "./features/trees/tree-shards.ts";
+export { tableOf as treeTableOf } from "./shards/views/tree-table.ts";
 export { findDarkPaths } from "./shards/views/dark-paths.ts";
 export type { DarkPaths } from "./shards/views/dark-paths.ts";
 export { Front } from "./front/front.ts";

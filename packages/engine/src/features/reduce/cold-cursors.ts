@@ -8,7 +8,7 @@ import { crc32c } from "@cfs/native";
 import { slicesOf } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import type { KvState } from "@cfs/namespace";
-import { tableOf } from "../trees/tree-shards.ts";
+import { tableOf } from "../../shards/views/tree-table.ts";
 
 /** Different ages in the settings of one file system. */
 export const agesMax = 16;

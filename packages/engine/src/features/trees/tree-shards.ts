@@ -12,7 +12,7 @@ import type { KvState, TableChange, Tree, TreeChange, Amount } from "@cfs/namesp
 import type { Shard } from "@cfs/replication";
 import type { Shards } from "../../shards/shards.ts";
 import type { CallsOf } from "../../shards/team.ts";
-import { pagesOf } from "../../shards/walk/pages.ts";
+import { pageTrees, tableOf, wholeTable } from "../../shards/views/tree-table.ts";
 
 /** The next entries of a directory that has a walk. */
 export interface WalkPage {
@@ -35,24 +35,11 @@ interface TreeCalls {
   treeOf(ino: InodeNumber): InodeNumber | 0 | null;
 }
 
-/** With the longest paths, a page stays far below 1 MiB. */
-const pageTrees = 64;
 /** Directories of one node in one turn. */
 const walksMax = 64;
 
 export async function changeTreesIn(shard: Shard, change: TreeChange): Promise<void> {
   await shard.commit({ type: "changeTrees", change }, `shard ${shard.id} rejected the step "${change.kind}" of a tree`);
-}
-
-async function wholeTable(page: (after: InodeNumber | 0) => Promise<Tree[]>): Promise<Map<InodeNumber, Tree>> {
-  const table = new Map<InodeNumber, Tree>();
-  for await (const { items } of pagesOf<Tree>(pageTrees, (last) => page(last?.root ?? 0)))
-    for (const tree of items) table.set(tree.root, tree);
-  return table;
-}
-
-export function tableOf(state: KvState): Promise<Map<InodeNumber, Tree>> {
-  return wholeTable((after) => state.trees.list(after, pageTrees));
 }
 
 async function walkPage(state: KvState, directory: InodeNumber): Promise<WalkPage[]> {

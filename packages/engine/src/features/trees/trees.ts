@@ -16,7 +16,8 @@ import type { Views } from "../../shards/views/views.ts";
 import type { Pages } from "../../shards/walk/pages.ts";
 import { Walk } from "../../shards/walk/walk.ts";
 import { NameSearch } from "./name-search.ts";
-import { changeTreesIn, tableOf, TreeShards } from "./tree-shards.ts";
+import { tableOf } from "../../shards/views/tree-table.ts";
+import { changeTreesIn, TreeShards } from "./tree-shards.ts";
 import type { WalkPage } from "./tree-shards.ts";
 
 export interface TreesParts {

@@ -9,9 +9,8 @@ import type { StorageSetting } from "@cfs/core";
 import { rawCostOf, restingSpace } from "@cfs/drives";
 import type { Capacity } from "@cfs/drives";
 import { usualBytes } from "@cfs/storage";
-import type { SegmentStore } from "@cfs/storage";
+import type { Code, SegmentStore } from "@cfs/storage";
 import type { Goals } from "./goals.ts";
-import type { Overview } from "../../features/status/overview.ts";
 import type { Shards } from "../../shards/shards.ts";
 
 export interface DataCostParts {
@@ -19,7 +18,10 @@ export interface DataCostParts {
   readonly segments: Pick<SegmentStore, "planner" | "table">;
   readonly capacity: Pick<Capacity, "report" | "availableBytes">;
   readonly goals: Goals;
-  readonly overview: Pick<Overview, "census" | "mover">;
+  readonly overview: {
+    readonly census: { readonly codes: Iterable<Code & { readonly hasOwnCode: boolean; readonly storedBytes: number }> };
+    readonly mover: { readonly waitingBytes: number; readonly dueBytes: number };
+  };
 }
 
 /** The root's setting weighs as this share of the free space, so that a few files move nothing. */

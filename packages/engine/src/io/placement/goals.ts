@@ -5,17 +5,21 @@
  * than its source only if the settings of all its files are certain, and say so.
  */
 import { CfsError, RecentMap, rootInode } from "@cfs/core";
-import type { Clock, InodeNumber, StorageSetting } from "@cfs/core";
+import type { Clock, InodeNumber, SegmentId, StorageSetting } from "@cfs/core";
 import { rulesWithClasses } from "@cfs/namespace";
 import type { Inode, KvState, Segment } from "@cfs/namespace";
 import { crc32c } from "@cfs/native";
 import { isSameCode } from "@cfs/storage";
 import type { SegmentStore, Target, Wish } from "@cfs/storage";
-import type { Reference } from "../../upkeep/reclaim/moves.ts";
 import type { Shards } from "../../shards/shards.ts";
-import { tableOf } from "../../features/trees/tree-shards.ts";
+import { tableOf } from "../../shards/views/tree-table.ts";
 import { inodeInSnapshots, mustKeepParity, treesOfNames } from "./name-trees.ts";
 import { SegmentAges } from "./segment-ages.ts";
+
+interface CopiedExtent {
+  readonly ino: InodeNumber;
+  readonly source: { readonly segment: SegmentId };
+}
 
 export interface GoalsParts {
   readonly shards: Pick<Shards, "list" | "map" | "ofInode" | "ofSegment">;
@@ -157,7 +161,7 @@ export class Goals {
   }
 
   /** The parity that a copy of these extents must have. */
-  parityOf(references: readonly Reference[]): number {
+  parityOf(references: readonly CopiedExtent[]): number {
     let parity = 0;
     for (const [id, files] of Map.groupBy(references, ({ source }) => source.segment)) {
       const segment = this.#parts.shards.ofSegment(id).state.segment(id);
@@ -167,7 +171,7 @@ export class Goals {
   }
 
   /** For a small copy of these extents, which gets its wide code later. Empty: as new data. */
-  forCopyOf(references: readonly Reference[]): { readonly target?: Target } {
+  forCopyOf(references: readonly CopiedExtent[]): { readonly target?: Target } {
     const parity = this.parityOf(references);
     const target = this.fresh(references, parity);
     if (target.m < parity) throw new CfsError("AGAIN", `too few drives take data for ${parity} parity fragments`);

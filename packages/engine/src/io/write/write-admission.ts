@@ -6,16 +6,14 @@ import { isDefect, pause } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { Capacity } from "@cfs/drives";
 import { rulesWithWasteLists } from "@cfs/namespace";
-import type { GarbageCollector } from "../../upkeep/reclaim/garbage-collector.ts";
-import type { JournalWaste } from "../../upkeep/reclaim/journal-waste.ts";
 import type { Shards } from "../../shards/shards.ts";
 import type { CallsOf } from "../../shards/team.ts";
 
 export interface WriteAdmissionParts {
   readonly shards: Pick<Shards, "team" | "map">;
   readonly capacity: Pick<Capacity, "availableBytes" | "report" | "refresh">;
-  readonly collector: Pick<GarbageCollector, "isBehind" | "hurry" | "comingBytes">;
-  readonly journal: Pick<JournalWaste, "pace">;
+  readonly collector: { readonly isBehind: boolean; hurry(): void; comingBytes(): Promise<number> };
+  readonly journal: { pace(): Promise<void> | null };
   readonly clock: Clock;
 }
 

@@ -1,8 +1,8 @@
 /** From damaged segments to the paths of the files that lie in them. */
 import { slicesOf } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
+import type { Snapshot } from "@cfs/namespace";
 import type { Inspection } from "../../shards/inspection.ts";
-import type { Snapshots } from "../../features/snapshots/snapshots.ts";
 import type { Views } from "../../shards/views/views.ts";
 import { findPaths, inodesMax } from "../../shards/views/paths.ts";
 import { SnapshotPaths } from "./snapshot-paths.ts";
@@ -10,7 +10,7 @@ import type { FragmentSource } from "./verify-fragment.ts";
 
 export interface CheckedFiles extends FragmentSource {
   readonly inspection: Inspection;
-  readonly snapshots: Pick<Snapshots, "listIfSound">;
+  readonly snapshots: { listIfSound(): Promise<readonly Snapshot[]> };
   readonly views: Views;
 }
 

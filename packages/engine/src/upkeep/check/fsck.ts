@@ -16,8 +16,8 @@ import type { Clock, InodeNumber, Logger, SegmentId } from "@cfs/core";
 import { nameOfMember } from "@cfs/drives";
 import type { NamedMember } from "@cfs/drives";
 import { checkShards } from "@cfs/namespace";
-import type { Problem, Segment } from "@cfs/namespace";
-import type { Overview } from "../../features/status/overview.ts";
+import type { Problem, Segment, Usage } from "@cfs/namespace";
+import type { RepairProblem } from "../repair/repairer.ts";
 import { AbsentDrives } from "./absent-drives.ts";
 import { filesIn, heldFiles, pathsNow } from "./damaged-files.ts";
 import type { CheckedFiles } from "./damaged-files.ts";
@@ -27,7 +27,13 @@ import { reportWhile } from "./running-report.ts";
 import { SnapshotPaths } from "./snapshot-paths.ts";
 
 export interface FsckParts {
-  readonly engine: CheckedFiles & { readonly overview: Pick<Overview, "usage" | "counts" | "summaries"> };
+  readonly engine: CheckedFiles & {
+    readonly overview: {
+      readonly usage: Usage;
+      readonly counts: { readonly recordsRead: number };
+      readonly summaries: readonly { readonly problems: readonly RepairProblem[] }[];
+    };
+  };
   readonly drives: { readonly members: readonly NamedMember[] };
   readonly clock: Clock;
   readonly logger: Logger;

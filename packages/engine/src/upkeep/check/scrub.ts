@@ -17,10 +17,9 @@ import { pause } from "@cfs/core";
 import type { CfsError, Clock, Logger, SegmentId } from "@cfs/core";
 import { nameOfMember } from "@cfs/drives";
 import type { NamedMember } from "@cfs/drives";
-import type { Segment } from "@cfs/namespace";
+import type { Segment, Usage } from "@cfs/namespace";
 import { fragmentBlockBytes } from "@cfs/storage";
 import type { Damage } from "@cfs/storage";
-import type { Overview } from "../../features/status/overview.ts";
 import type { RepairProblem } from "../repair/repairer.ts";
 import { AbsentDrives } from "./absent-drives.ts";
 import type { ComparedShards, Comparer } from "./comparer.ts";
@@ -33,7 +32,7 @@ import { verifyFragment } from "./verify-fragment.ts";
 
 export interface ScrubParts {
   readonly engine: CheckedFiles & {
-    readonly overview: Pick<Overview, "usage">;
+    readonly overview: { readonly usage: Usage };
     readonly scrubLedger: ScrubLedger;
     readonly comparer: Pick<Comparer, "compareAll">;
   };
