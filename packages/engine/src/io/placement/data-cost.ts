@@ -5,11 +5,11 @@
  * Invariant: both are factors, so all three figures reach 0 together.
  */
 import { rootInode } from "@cfs/core";
-import type { StorageSetting } from "@cfs/core";
+import type { Code, StorageSetting } from "@cfs/core";
 import { rawCostOf, restingSpace } from "@cfs/drives";
 import type { Capacity } from "@cfs/drives";
 import { usualBytes } from "@cfs/storage";
-import type { Code, SegmentStore } from "@cfs/storage";
+import type { SegmentStore } from "@cfs/storage";
 import type { Goals } from "./goals.ts";
 import type { Shards } from "../../shards/shards.ts";
 
