@@ -8,7 +8,7 @@ import { mock } from "node:test";
 import { assert, CfsError, ownVersion, pause, silentLogger, systemClock, systemRandom } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { UnaryClient } from "@cfs/rpc";
-import { Engine, NodeCalls } from "@cfs/testkit/scale";
+import { NodeCalls } from "@cfs/testkit/scale";
 import {
   DashboardSite,
   HttpServer,
@@ -21,7 +21,7 @@ import {
   SignIns,
   Waits,
 } from "@cfs/server/testing";
-import type { SimCluster } from "@cfs/testkit/scale";
+import type { OpenEngine, SimCluster } from "@cfs/testkit/scale";
 import { standInForMounts, StandInNodes } from "./stand-ins.ts";
 
 export interface SimulatedSite extends AsyncDisposable {
@@ -45,7 +45,7 @@ function clockFrom(startMs: number, signal: AbortSignal): Clock {
   };
 }
 
-function connectNodes({ servers }: SimCluster, engine: Engine, clock: Clock): Map<string, number> {
+function connectNodes({ servers }: SimCluster, engine: OpenEngine, clock: Clock): Map<string, number> {
   const counts = new Map<string, number>();
   const standIns = new StandInNodes(engine);
   const travel = async (node: number, name: string): Promise<void> => {
@@ -71,7 +71,7 @@ function connectNodes({ servers }: SimCluster, engine: Engine, clock: Clock): Ma
 }
 
 /** What a simulated server does not have. */
-function absentParts(engine: Engine): object {
+function absentParts(engine: OpenEngine): object {
   const now = new StandInNodes(engine).report(engine.shards.team.self, 0);
   return {
     upkeep: { ownReport: { now, answer: async () => now }, driveSet: { silentMs: null } },
@@ -91,7 +91,7 @@ function absentParts(engine: Engine): object {
   };
 }
 
-async function adminCallsOn({ servers }: SimCluster, engine: Engine, clock: Clock): Promise<object> {
+async function adminCallsOn({ servers }: SimCluster, engine: OpenEngine, clock: Clock): Promise<object> {
   const { serving, replicas, time } = servers.list[engine.shards.team.self - 1] ?? {};
   assert(!!serving && !!replicas, "the coordinator runs");
   const isUp = (node: number): boolean => servers.list[node - 1]?.process.isUp === true;
@@ -100,10 +100,8 @@ async function adminCallsOn({ servers }: SimCluster, engine: Engine, clock: Cloc
   const insight = new NodeInsight({ ...parts, figures: engine.figures, drives: () => [{ path: "/dev/null", driveId: "" }] } as never);
   for (let at = 0; at < 1_000; at++) insight.chronicle.record({ kind: `kind-${at % 50}`, level: "note", text: `event number ${at}` });
   const restores = new RestoreHost(parts as never, () => ({ host: "127.0.0.1", port: 0 }));
-  const opening = mock.method(Engine, "open", async () => engine);
-  const { admin } = await openService({ ...parts, insight, restores } as never, { startedMs: 0 } as never).finally(() =>
-    opening.mock.restore(),
-  );
+  const openEngine = async (): Promise<OpenEngine> => engine;
+  const { admin } = await openService({ ...parts, insight, restores, openEngine } as never, { startedMs: 0 } as never);
   await admin?.status.askNodes();
   return { ...admin?.calls, ...insight.ownCalls, ...ownCalls({ ...view, onShutdown: nothing }) };
 }

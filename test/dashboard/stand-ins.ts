@@ -3,7 +3,7 @@ import { maintenanceService } from "@cfs/api";
 import type { ReportReply, ReportRequest, TrafficRequest } from "@cfs/api";
 import { CfsError, latencyBounds, noLoad } from "@cfs/core";
 import type { Clock, HostFigures } from "@cfs/core";
-import type { Engine } from "@cfs/testkit/scale";
+import type { OpenEngine } from "@cfs/testkit/scale";
 
 const GiB = 2 ** 30;
 const kinds = ["s3", "nfs", "smb", "nbd"] as const;
@@ -15,10 +15,10 @@ function hostOf(number: number): HostFigures {
 
 /** Replies are encoded once, because that is the work of another machine. */
 export class StandInNodes {
-  readonly #engine: Engine;
+  readonly #engine: OpenEngine;
   readonly #replies = new Map<string, Uint8Array>();
 
-  constructor(engine: Engine) {
+  constructor(engine: OpenEngine) {
     this.#engine = engine;
   }
 
@@ -70,7 +70,7 @@ export class StandInNodes {
 }
 
 /** All mounts are busy. One in 25 is a gateway, and one in 4 has a cache. */
-export function standInForMounts({ sessions }: Engine, clock: Clock): void {
+export function standInForMounts({ sessions }: OpenEngine, clock: Clock): void {
   for (const [at, { load }] of sessions.watched.entries()) {
     const kind = at % 25 === 0 ? kinds[at % kinds.length] : undefined;
     load.front = {

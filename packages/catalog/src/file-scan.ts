@@ -5,7 +5,7 @@
  */
 import { pause } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
-import type { CallsOf, Engine } from "@cfs/engine";
+import type { CallsOf, Ports } from "@cfs/engine";
 import { decodeDirent, decodeInode, listAllRecords, parseDirentKey } from "@cfs/namespace";
 import type { KvEntry } from "@cfs/namespace";
 import { addFacts } from "./file-facts.ts";
@@ -25,13 +25,13 @@ const stepReads = 128;
 const lastOf = (entries: readonly KvEntry[]): string | null => (entries.length < pageRecords ? null : (entries.at(-1)?.key ?? null));
 
 export class FileScan implements Source {
-  readonly #engine: Pick<Engine, "shards" | "feed">;
+  readonly #engine: Ports<"shards" | "feed">;
   readonly #clock: Clock;
   readonly #callsOf: CallsOf<ScanCalls>;
   #reads = 0;
 
   /** Each node that serves needs one, because it answers for its shards. */
-  constructor(engine: Pick<Engine, "shards" | "feed">, clock: Clock) {
+  constructor(engine: Ports<"shards" | "feed">, clock: Clock) {
     this.#engine = engine;
     this.#clock = clock;
     this.#callsOf = engine.shards.team.offer<ScanCalls>({

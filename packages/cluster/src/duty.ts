@@ -1,5 +1,5 @@
 /** What one node does under one roster: it takes over its shards, and runs an engine on them. */
-import type { Engine, EngineOptions, ShardsOptions, ShardsParts, Team } from "@cfs/engine";
+import type { EngineOptions, Ports, ShardsOptions, ShardsParts, Team } from "@cfs/engine";
 import { Shards } from "@cfs/engine";
 import type { Beat, ReplicaReport } from "./epoch-calls.ts";
 
@@ -12,7 +12,7 @@ import type { RulesKeeperParts } from "./rules-keeper.ts";
 
 /** What a node runs while it serves. */
 export interface Served {
-  readonly engine: Pick<Engine, "sessions" | "work" | "close" | "others" | "shards" | "sharing">;
+  readonly engine: Ports<"sessions" | "work" | "others" | "shards" | "sharing"> & { close(): Promise<void> };
   /** A new epoch would interrupt a command of an operator. */
   readonly isBusy: boolean;
   close(): Promise<void>;

@@ -7,7 +7,7 @@
  *
  * No part knows the engine: each one names its own ports.
  */
-import { CfsError, Serial, stopStep } from "@cfs/core";
+import { assert, CfsError, Serial, stopStep } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import type { Capacity, EngineDrive, OtherNodes } from "@cfs/drives";
 import { homeShardOf, listSchedules, shardOf } from "@cfs/namespace";
@@ -43,6 +43,7 @@ import { ReadPlanner } from "./io/read/read-planner.ts";
 
 import type { Recompressor } from "./features/reduce/recompressor.ts";
 import { SavingsCounts } from "./features/reduce/savings-counts.ts";
+import type { OpenEngine, Ports } from "./ports.ts";
 import { SegmentWork } from "./segment-work.ts";
 import type { EpochPorts, SegmentWorkOptions, SegmentWorkParts, WorkView } from "./segment-work.ts";
 import type { AllShards } from "./upkeep/check/all-shards.ts";
@@ -76,7 +77,7 @@ export interface EngineParts extends SegmentWorkParts, Pick<FrontParts, "sharing
   readonly drives: readonly EngineDrive[];
 
   /** A program has given a file a date or a legal hold. That can come before `open` resolves. */
-  readonly onLock?: (command: SetXattr, clientId: ClientId, engine: Engine) => void;
+  readonly onLock?: (command: SetXattr, clientId: ClientId, engine: Ports<"paths" | "sessions">) => void;
 }
 
 export interface EngineOptions extends SegmentWorkOptions, FrontOptions {
@@ -95,7 +96,7 @@ const watchWaitMs = 1_000;
 const reconnectMs = 300;
 const lastGoals = new WeakMap<Front, Goals>();
 
-export class Engine {
+export class Engine implements OpenEngine {
   // What the cluster, the tier and the reports of the server build on.
   readonly log: FileGroupLog;
   readonly shards: Shards;
@@ -219,7 +220,6 @@ export class Engine {
     this.#own = addEngineWorkers(this.workers, { ...features, discarder: this.discards.worker }, work, scrubLookMs(options.scrubPeriodMs));
   }
 
-  /** Only for tests and the simulator, which drive single steps and plant bugs. */
   static workOf(engine: Engine): SegmentWork {
     return engine.#work;
   }
@@ -425,4 +425,14 @@ export class Engine {
     else for (const step of steps) await run(step);
     if (failures.length > 0) throw new AggregateError(failures, "the engine did not close cleanly");
   }
+}
+
+export function openEngine(parts: EngineParts, options: EngineOptions): Promise<OpenEngine> {
+  return Engine.open(parts, options);
+}
+
+/** Only for tests and the simulator, which drive single steps and plant bugs. */
+export function segmentWorkOf(engine: OpenEngine): SegmentWork {
+  assert(engine instanceof Engine, "openEngine has made the engine");
+  return Engine.workOf(engine);
 }

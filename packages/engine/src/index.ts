@@ -1,7 +1,8 @@
 /** What a node that serves does with names and file data: shards, segments, and their upkeep. */
 export { Rebuilder } from "./upkeep/repair/rebuilder.ts";
 export { smallClusterNodesMax } from "./io/placement/drive-table.ts";
-export { Engine } from "./engine.ts";
+export type { Port, Ports } from "./ports.ts";
+export { openEngine, segmentWorkOf } from "./engine.ts";
 export type { EngineOptions, EngineParts } from "./engine.ts";
 export { rebuildBytesPerSecondDefault } from "./segment-work.ts";
 export type { SegmentWork } from "./segment-work.ts";

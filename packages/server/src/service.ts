@@ -20,8 +20,8 @@ import { CfsError, ownVersion, Serial, stopStep } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import type { NodeCallsParts, OwnDrives } from "@cfs/drives";
 import { NodeCalls } from "@cfs/drives";
-import { Engine, FileLayouts, shownName } from "@cfs/engine";
-import type { EngineOptions, EngineParts, NodeLog, Replicas, Shards, ShardsOptions } from "@cfs/engine";
+import { FileLayouts, openEngine, shownName } from "@cfs/engine";
+import type { EngineOptions, EngineParts, NodeLog, Ports, Replicas, Shards, ShardsOptions } from "@cfs/engine";
 import type { ConflictReport } from "@cfs/session/server";
 import { TierHost } from "@cfs/tier";
 import { serviceHome } from "@cfs/trust";
@@ -37,7 +37,7 @@ import { upgradeCalls } from "./admin/upgrade-calls.ts";
 import { Waits } from "./admin/waits.ts";
 import { Webhooks } from "./feed/webhooks.ts";
 import { browseCalls } from "./files/browse-calls.ts";
-import type { RestoreHost } from "./files/restore-host.ts";
+import type { RestoreHost, RestorePorts } from "./files/restore-host.ts";
 import { Metrics } from "./http/metrics.ts";
 import { scrubDamageEvent } from "./insight/action-events.ts";
 import { openEpochInsight } from "./insight/epoch-insight.ts";
@@ -75,6 +75,8 @@ export interface ServiceParts extends Omit<NodeParts, "store" | "driveClock" | "
   readonly hasCalls: () => boolean;
   /** Why the node cannot go on; null while it can. */
   readonly fatal: () => string | null;
+  /** For a simulated cluster, whose engine is already open. */
+  readonly openEngine?: typeof openEngine;
 }
 
 export interface ServiceOptions
@@ -86,7 +88,6 @@ export interface ServiceOptions
 }
 
 export interface Service extends Served {
-  readonly engine: Engine;
   readonly metrics: Metrics;
   /** Null unless this node coordinates. */
   readonly admin: { readonly status: NodeStatus; readonly calls: ServingCalls } | null;
@@ -111,7 +112,7 @@ export async function openService(
     node === self ? upkeep.rebuilder.rebuild(request) : nodeCalls.call(node, maintenanceService.rebuild, request, rebuildTimeoutMs);
   const locks = auditedLocks(parts);
   atStop("the audit of locks", () => locks.close());
-  const engine: Engine = await Engine.open(
+  const engine = await (parts.openEngine ?? openEngine)(
     { ...parts, ...listenersOf(parts), drives: open, rebuildAt, verifyAt: verifyBy(nodeCalls), onLock: locks.note },
     { ...options, clusterId, isEncrypted: parts.keys.isOn, ...ownerOfRoot(options.home) },
   );
@@ -165,7 +166,7 @@ export async function openService(
 }
 
 type CallsParts = Omit<ServiceParts, "insight" | "drives"> &
-  Omit<AdminParts, "pairs" | "policies"> & { readonly turns: Serial; readonly upgrade: Upgrade };
+  Omit<AdminParts, "pairs" | "policies"> & { readonly engine: RestorePorts & Ports<"outlook" | "others">; readonly turns: Serial; readonly upgrade: Upgrade };
 
 /** The admin calls of the coordinator. Sites and restores use this epoch until `stack` ends. */
 function openCalls(stack: AsyncDisposableStack, given: CallsParts): ServingCalls {
@@ -185,13 +186,13 @@ function openCalls(stack: AsyncDisposableStack, given: CallsParts): ServingCalls
 }
 
 /** Each node answers for its shards, and the coordinator has the indexer. The result ends that. */
-function serveIndex(engine: Engine, { catalog, keeper, clock }: ServiceParts): () => void {
+function serveIndex(engine: Ports<"shards" | "feed">, { catalog, keeper, clock }: ServiceParts): () => void {
   const scan = new FileScan(engine, clock);
   return keeper === null ? () => undefined : catalog.attach(scan);
 }
 
 function auditedLocks({ trust, clock, logger }: ServiceParts): Pick<AuditedLocks, "close"> & { note: NonNullable<EngineParts["onLock"]> } {
-  let engine: Engine;
+  let engine: Ports<"sessions" | "paths">;
   const pathOf = async (ino: InodeNumber): Promise<string | null> => {
     const found = await engine.paths.ofInode(ino, { entries: lockPathEntriesMax });
     return found && shownName(found.path);
@@ -227,7 +228,7 @@ function ownerOfRoot(home: string | undefined): Pick<EngineOptions, "rootUid" | 
 }
 
 /** Joins the engine with the watch over the drives of this node. The result ends that. */
-function followOwnDrives({ segments, table, shards }: Engine, { upkeep: { driveSet }, logger }: ServiceParts): () => void {
+function followOwnDrives({ segments, table, shards }: Ports<"shards" | "table" | "segments">, { upkeep: { driveSet }, logger }: ServiceParts): () => void {
   // Other nodes see for themselves that a write fails.
   segments.onDriveFailed = (index, reason) => {
     if (reason.code !== "QUOTA") driveSet.writeFailed(table.records[index]?.id ?? "", reason);

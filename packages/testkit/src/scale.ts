@@ -5,4 +5,4 @@ export type { SimCluster } from "./sim/mount/sim-cluster.ts";
 export { largeCluster, rackCount } from "./sim/scale/large-cluster.ts";
 export type { ClusterSize } from "./sim/scale/large-cluster.ts";
 export { NodeCalls } from "@cfs/drives";
-export { Engine } from "@cfs/engine";
+export type { OpenEngine } from "@cfs/engine/testing";

@@ -2,19 +2,21 @@
 import { CfsError, inParallel, slicesOf, wallMs } from "@cfs/core";
 import type { Clock, Logger, SegmentId } from "@cfs/core";
 import { DriveFill, writeThroughShare } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import type { TierChange } from "@cfs/namespace";
 import type { Bucket } from "./bucket/bucket.ts";
 import { leaseLeftMs, Ownership } from "./ownership.ts";
 import type { TierSettings } from "./settings.ts";
 import type { TierHostParts } from "./tier-host.ts";
 
+export type TierPorts = Ports<"shards" | "segments" | "others" | "capacity" | "reads" | "sessions" | "figures" | "workers" | "work" | "tier" | "inspection" | "allShards" | "views" | "snapshots" | "goals" | "reduction">;
+
 type SegmentChange = Extract<TierChange, { readonly segment: SegmentId }>;
 
 const changesPerCommand = 512;
 
 export class TierContext {
-  readonly engine: Engine;
+  readonly engine: TierPorts;
   readonly host: TierHostParts;
   readonly clock: Clock;
   readonly logger: Logger;

@@ -7,7 +7,7 @@
 import type { AdminService, TierProgress, TierReply } from "@cfs/api";
 import { CfsError, Serial } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
-import type { Called, Engine } from "@cfs/engine";
+import type { Called } from "@cfs/engine";
 import { reportWhile } from "@cfs/engine";
 import { shardOfSegment } from "@cfs/namespace";
 import type { KvState } from "@cfs/namespace";
@@ -21,9 +21,10 @@ import type { TierAdmin } from "./tier-admin.ts";
 import type * as tierCode from "./tier-code.ts";
 import type { TierLead } from "./tier-lead.ts";
 import type { TierNode } from "./tier-node.ts";
+import type { TierPorts } from "./tier-context.ts";
 
 export interface TierHostParts {
-  readonly engine: Engine;
+  readonly engine: TierPorts;
   readonly clusterId: string;
   /** When the process began, on `clock`. */
   readonly startedMs: number;

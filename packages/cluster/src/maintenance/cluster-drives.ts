@@ -12,7 +12,7 @@ import { CfsError, parseDriveClass, pause, Periodic, UsageError } from "@cfs/cor
 import type { Clock, ErrorCode, Logger, Serial } from "@cfs/core";
 import type { DriveSet, Member, NodeCalls } from "@cfs/drives";
 import { blankDrive, driveName, memberNamed, takesData } from "@cfs/drives";
-import type { Census, Engine } from "@cfs/engine";
+import type { Census, Port, Ports } from "@cfs/engine";
 import type { DriveRecord, FragmentPlace } from "@cfs/namespace";
 import type { Damage } from "@cfs/storage";
 import type { NodeBook } from "../node-book.ts";
@@ -30,7 +30,7 @@ export interface MoveDetails {
 }
 
 export interface ClusterDrivesParts {
-  readonly engine: Pick<Engine, "table" | "segments" | "overview" | "capacity">;
+  readonly engine: Ports<"table" | "segments" | "overview" | "capacity">;
   readonly self: number;
   /** The drives of this node. */
   readonly driveSet: DriveSet;
@@ -61,7 +61,7 @@ function classNamed(text: string): string {
 /** What is gathered once for a list of thousands of drives. */
 interface Survey {
   readonly census: Census;
-  readonly spaces: ReadonlyMap<number, Engine["capacity"]["report"]["drives"][number]>;
+  readonly spaces: ReadonlyMap<number, Port<"capacity">["report"]["drives"][number]>;
   readonly answering: ReadonlySet<number>;
 }
 

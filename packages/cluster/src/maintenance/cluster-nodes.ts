@@ -7,7 +7,7 @@
  * all file data that was in the log while it voted is in segments.
  */
 import { CfsError, pause } from "@cfs/core";
-import type { Engine, Replicas } from "@cfs/engine";
+import type { Port, Ports, Replicas } from "@cfs/engine";
 import { failureDomains, hostsInRacks } from "@cfs/engine";
 import { rulesWithShrink } from "@cfs/namespace";
 import type { ReplicaOverview } from "../replicas/replica-overview.ts";
@@ -27,7 +27,7 @@ export interface DrainDetails {
 }
 
 export interface ClusterNodesParts extends Pick<ClusterDrivesParts, "book" | "isUp" | "turns" | "clock" | "logger"> {
-  readonly engine: Pick<Engine, "table" | "segments" | "overview" | "capacity" | "shards">;
+  readonly engine: Ports<"table" | "segments" | "overview" | "capacity" | "shards">;
   readonly replicas: Pick<Replicas, "voters" | "self">;
   readonly keeper: Pick<ReplicaOverview, "dutiesOf" | "shards" | "lagging" | "isCurrent">;
   readonly reports: Pick<NodeReports, "issuers" | "nodes">;
@@ -213,7 +213,7 @@ export class ClusterNodes {
   }
 
   /** After a roster or another removal, a drained node does not count as safe for a moment. */
-  async #settledCensus(numbers: readonly number[]): Promise<Engine["overview"]["census"]> {
+  async #settledCensus(numbers: readonly number[]): Promise<Port<"overview">["census"]> {
     const { engine, isUp, clock } = this.#parts;
     const isUnsettled = ({ node, isSafe, hasVotes, remainingBytes }: DrainDetails): boolean =>
       numbers.includes(node) && isUp(node) && !isSafe && !hasVotes && remainingBytes === 0;

@@ -5,11 +5,11 @@
 import type { ReportRequest } from "@cfs/api";
 import type { StorageSetting } from "@cfs/core";
 import { treeTableOf } from "@cfs/engine";
-import type { Engine, Replicas } from "@cfs/engine";
+import type { Ports, Replicas } from "@cfs/engine";
 import type { ReplicaOverview } from "../replicas/replica-overview.ts";
 
 export interface CopyNeedParts {
-  readonly engine: Pick<Engine, "goals" | "storage" | "segments" | "overview" | "table" | "shards">;
+  readonly engine: Ports<"goals" | "storage" | "segments" | "overview" | "table" | "shards">;
   readonly replicas: Pick<Replicas, "voters">;
   readonly keeper: Pick<ReplicaOverview, "shards" | "hasExposedPayloads" | "areOthersMoving">;
   readonly isUp: (node: number) => boolean;

@@ -7,7 +7,7 @@
 import type { MaintenanceReply, MaintenanceStartRequest } from "@cfs/api";
 import { CfsError, pause } from "@cfs/core";
 import { failureDomains, hostsInRacks } from "@cfs/engine";
-import type { Engine, Replicas } from "@cfs/engine";
+import type { Ports, Replicas } from "@cfs/engine";
 import { rulesWithMaintenance } from "@cfs/namespace";
 import type { ReplicaOverview } from "../replicas/replica-overview.ts";
 import type { ServingCalls } from "../serving-calls.ts";
@@ -16,7 +16,7 @@ import type { ClusterNodes, ClusterNodesParts } from "./cluster-nodes.ts";
 import { named, riskOfStopping } from "./stop-risk.ts";
 
 export interface MaintenanceParts extends Pick<ClusterNodesParts, "book" | "isUp" | "turns" | "clock"> {
-  readonly engine: Pick<Engine, "table" | "overview" | "outlook" | "others" | "shards">;
+  readonly engine: Ports<"table" | "overview" | "outlook" | "others" | "shards">;
   readonly replicas: Pick<Replicas, "inMaintenance" | "map" | "voters">;
   readonly keeper: Pick<ReplicaOverview, "hasExposedPayloads" | "shards">;
   readonly nodes: Pick<ClusterNodes, "lagging" | "areVotersKnown" | "awaitReports">;

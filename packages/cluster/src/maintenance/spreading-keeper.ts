@@ -7,12 +7,12 @@
 import { CfsError, Periodic, safetyLimits, Serial } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { limitAfterGrowth } from "@cfs/drives";
-import type { Census, Engine } from "@cfs/engine";
+import type { Census, Ports } from "@cfs/engine";
 import { rulesWithSpreading } from "@cfs/namespace";
 import type { Spreading } from "@cfs/namespace";
 
 export interface SpreadingKeeperParts {
-  readonly engine: Pick<Engine, "shards" | "table" | "capacity" | "cost" | "overview">;
+  readonly engine: Ports<"shards" | "table" | "capacity" | "cost" | "overview">;
   readonly clock: Clock;
   readonly logger: Logger;
 }

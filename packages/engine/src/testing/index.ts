@@ -1,2 +1,3 @@
 /** For tests only: an engine over drives in memory. */
 export { EngineBed } from "./engine-bed.ts";
+export type { OpenEngine } from "../ports.ts";

@@ -13,6 +13,7 @@ import { CfsError } from "@cfs/core";
 import type { ClientId, Clock, Logger } from "@cfs/core";
 import { memberNamed } from "@cfs/drives";
 import { fsck, scrub } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import { decodeCommand } from "@cfs/namespace";
 import { tierHandlers } from "@cfs/tier";
 import type { TierHost } from "@cfs/tier";
@@ -33,11 +34,16 @@ import type { KeyCallsParts } from "./key-calls.ts";
 import { policyCalls } from "./policy-calls.ts";
 import { withSharedPolls } from "./polled-calls.ts";
 import { quotaCalls } from "./quota-calls.ts";
+import type { QuotaPorts } from "./quota-calls.ts";
 import { rateCalls } from "./rate-calls.ts";
 import { reduceCalls } from "./reduce-calls.ts";
+import type { ReducePorts } from "./reduce-calls.ts";
 import { restoreSettings } from "./restored-settings.ts";
+import type { RestoredSettingsPorts } from "./restored-settings.ts";
 import { retentionCalls } from "./retention-calls.ts";
+import type { RetentionPorts } from "./retention-calls.ts";
 import { snapshotCalls } from "./snapshot-calls.ts";
+import type { SnapshotPorts } from "./snapshot-calls.ts";
 import { tenantCalls } from "./tenant-calls.ts";
 import type { TenantCallsParts } from "./tenant-calls.ts";
 import { trashCalls } from "./trash-calls.ts";
@@ -45,6 +51,7 @@ import type { Waits } from "./waits.ts";
 
 export interface AdminParts
   extends FileInfoParts, Pick<TenantCallsParts, "random" | "trust">, Pick<EncryptionParts, "nodeCalls" | "upkeep"> {
+  readonly engine: FileInfoParts["engine"] & TenantCallsParts["engine"] & QuotaPorts & ReducePorts & SnapshotPorts & RetentionPorts & RestoredSettingsPorts & Ports<"feed" | "workers" | "overview" | "inspection" | "allShards" | "scrubLedger" | "comparer">;
   readonly replicas: FileInfoParts["replicas"] & KeyCallsParts["replicas"] & EncryptionParts["replicas"];
   readonly policies: Policies;
   readonly waits: Waits;

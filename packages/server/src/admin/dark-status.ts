@@ -5,12 +5,12 @@ import type { ReplicaOverview, ServingCalls } from "@cfs/cluster";
 import { CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { findDarkPaths } from "@cfs/engine";
-import type { DarkPaths, Engine, Team } from "@cfs/engine";
+import type { DarkPaths, Ports, Team } from "@cfs/engine";
 import type { DarkDetails } from "./details.ts";
 import { reason } from "./reasons.ts";
 
 export interface DarkStatusParts {
-  readonly engine: Pick<Engine, "shards" | "views">;
+  readonly engine: Ports<"shards" | "views">;
   readonly keeper: Pick<ReplicaOverview, "dark">;
   readonly clock: Clock;
   readonly logger: Logger;

@@ -2,7 +2,7 @@
 import type { ServingCalls } from "@cfs/cluster";
 import type { InodeNumber } from "@cfs/core";
 import { shownName } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import type { Policies } from "../policies/policies.ts";
 
 /** The directories that this cluster shares with other sites. */
@@ -10,7 +10,7 @@ export interface SharedRoots {
   readonly all: readonly { readonly root: InodeNumber }[];
 }
 
-export function discardCalls({ discards }: Engine, policies: Policies, pairs: SharedRoots): Pick<ServingCalls, "treeDiscard"> {
+export function discardCalls({ discards }: Ports<"discards">, policies: Policies, pairs: SharedRoots): Pick<ServingCalls, "treeDiscard"> {
   discards.settled.sharedRoots = () => pairs.all.map(({ root }) => root);
   return {
     treeDiscard: async (request) => {

@@ -6,14 +6,14 @@ import type { ClusterDrives, ClusterNodes, NodeReports, ReplicaOverview } from "
 import { CfsError, rootInode, shownInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { directoryAt, failureDomains, lowerOf, shownName } from "@cfs/engine";
-import type { Engine, FileLayout, FileLayouts, Replicas } from "@cfs/engine";
+import type { FileLayout, FileLayouts, Ports, Replicas } from "@cfs/engine";
 import { live, shardOf } from "@cfs/namespace";
 import type { Tolerance } from "@cfs/storage";
 import type { NodeStatus } from "./node-status.ts";
 import { domainLabelOf } from "./storage-report.ts";
 
 export interface FileInfoParts {
-  readonly engine: Engine;
+  readonly engine: Ports<"shards" | "table" | "segments" | "views" | "snapshots">;
   readonly layouts: FileLayouts;
   readonly drives: ClusterDrives;
   readonly nodes: ClusterNodes;
@@ -38,7 +38,7 @@ export function spareDrivesOf(copies: readonly number[]): number {
   return Math.max(0, working.slice(0, Math.max(0, toLose)).reduce((sum, count) => sum + count, 0) - 1);
 }
 
-async function find({ views }: Engine, text: string): Promise<{ path: string; ino: InodeNumber; directory: InodeNumber }> {
+async function find({ views }: Ports<"views">, text: string): Promise<{ path: string; ino: InodeNumber; directory: InodeNumber }> {
   const [, above = text, last = ""] = /^(.*\/)([^/]+)$/s.exec(text) ?? [];
   const name = Buffer.from(last).toString("latin1") as Name;
   const isPlain = !["", ".", ".."].includes(name) && name.length <= 255 && !name.includes("\0");

@@ -8,7 +8,7 @@ import type { ServingCalls } from "@cfs/cluster";
 import { CfsError, Serial, shownText } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { firstGroup } from "@cfs/engine";
-import type { Engine, Replicas } from "@cfs/engine";
+import type { Ports, Replicas } from "@cfs/engine";
 import { accessKeysMax, rulesWithTenants } from "@cfs/namespace";
 import type { AccessKeyChange, AccessKeyRecord, TrustBook } from "@cfs/namespace";
 import { accessKeyPattern, personHash, callingTenant, needsRole } from "@cfs/trust";
@@ -18,7 +18,7 @@ import { tenantNamed } from "./tenant-calls.ts";
 import { shareUsedUp, tenantShares } from "../policies/tenant-realm.ts";
 
 export interface KeyCallsParts extends Pick<EncryptionParts, "drives" | "reports"> {
-  readonly engine: Engine;
+  readonly engine: Ports<"shards">;
   readonly replicas: Pick<Replicas, "driver">;
   readonly clock: Clock;
 }

@@ -8,7 +8,7 @@ import type { ClusterDrives, ClusterNodes, ClusterTime, Finding, NodeReports, Re
 import { CfsError, hostCountOf, hostNameOf, waitAtMost } from "@cfs/core";
 import { explainSpace } from "@cfs/drives";
 import type { DriveSet, MeasuredSpace, OwnReport, SpaceReport } from "@cfs/drives";
-import type { Engine, Replicas, ScrubFigures } from "@cfs/engine";
+import type { Ports, Replicas, ScrubFigures } from "@cfs/engine";
 import type { KeepSums } from "@cfs/namespace";
 import type { JsonObject } from "@cfs/rpc";
 import type { Drive, Io } from "@cfs/storage";
@@ -28,12 +28,15 @@ import { latencyWarnings } from "./rate-calls.ts";
 import type { Sight } from "./reasons.ts";
 import { isSharedPoll, SharedRound } from "./shared-round.ts";
 import { domainLabelOf, rootCodes, spaceFacts, storageReasons, storageReport } from "./storage-report.ts";
+import type { StoragePorts } from "./storage-report.ts";
 import { tenantFigures } from "./tenant-health.ts";
 import { timeReasons } from "./time-calls.ts";
 import { upgradeReasons } from "./upgrade-calls.ts";
 
+type StatusPorts = StoragePorts & Ports<"log" | "sessions" | "views" | "snapshots" | "schedules" | "keep" | "trash" | "discards" | "quotas" | "rates" | "savings">;
+
 export interface NodeStatusParts extends Omit<OwnCallsParts, "onShutdown"> {
-  readonly engine: Engine;
+  readonly engine: StatusPorts;
   readonly tier: Pick<TierHost, "lead">;
   readonly time: Pick<ClusterTime, "report">;
   readonly upgrade: Pick<Upgrade, "report">;

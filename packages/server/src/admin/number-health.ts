@@ -1,6 +1,6 @@
 /** The two counters that a very busy file system can use up (docs/internals/counters.md). */
 import type { Reason } from "@cfs/api";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import { cutMax, inodeCountMax } from "@cfs/namespace";
 import { reason } from "./reasons.ts";
 
@@ -11,7 +11,7 @@ export type NumberShares = Readonly<Record<"inode" | "snapshot", number>>;
 const warningShare = 0.75;
 
 /** Only on the coordinator. The numbers of a shard that is not heard count as unused. */
-export function numberShares({ overview, shards }: Pick<Engine, "overview" | "shards">): NumberShares {
+export function numberShares({ overview, shards }: Ports<"overview" | "shards">): NumberShares {
   const usedCount = overview.summaries.reduce((sum, { usedInodeCounts = 0 }) => sum + usedInodeCounts, 0);
   return { inode: Math.max(0, usedCount / inodeCountMax), snapshot: shards.first.state.versions.cuts.lastReserved / cutMax };
 }

@@ -2,7 +2,7 @@
 import type { SpaceTrend, Wait } from "@cfs/api";
 import type { ServingCalls } from "@cfs/cluster";
 import type { Clock } from "@cfs/core";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import { encryptionOf } from "./encryption-calls.ts";
 import type { EncryptionParts } from "./encryption-calls.ts";
 import type { NodeStatus } from "./node-status.ts";
@@ -10,7 +10,7 @@ import { isSharedPoll, SharedRound } from "./shared-round.ts";
 import type { Waits } from "./waits.ts";
 
 export interface PolledParts extends Pick<EncryptionParts, "drives" | "reports"> {
-  readonly engine: Engine;
+  readonly engine: Ports<"shards" | "table" | "sessions" | "workers">;
   readonly status: NodeStatus;
   readonly waits: Waits;
   readonly insight: { trend(): SpaceTrend };

@@ -4,7 +4,7 @@ import type { ServingCalls } from "@cfs/cluster";
 import { CfsError, patchedSettings, shownText } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { shownName } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import { accountKinds, accountName, measures } from "@cfs/namespace";
 import type { Account, Quota, QuotaReport } from "@cfs/namespace";
 import type { Caller } from "@cfs/trust";
@@ -13,6 +13,9 @@ import { recordsAt } from "../policies/policy-paths.ts";
 import { quotaOf, quotaSettings } from "../policies/policy-stores.ts";
 import { mustKeepTrash } from "../policies/setting-rights.ts";
 import { TenantRealm } from "../policies/tenant-realm.ts";
+import type { RealmPorts } from "../policies/tenant-realm.ts";
+
+export type QuotaPorts = RealmPorts & Ports<"trash">;
 
 type Target = QuotaTarget | null | undefined;
 
@@ -21,7 +24,7 @@ const pageQuotas = 100;
 
 const recordOf = (report: QuotaReport): QuotaRecord => ({ ...report, path: shownName(report.path) });
 
-async function accountOf({ snapshots }: Engine, target: Target): Promise<Account & { readonly path: string }> {
+async function accountOf({ snapshots }: Ports<"snapshots">, target: Target): Promise<Account & { readonly path: string }> {
   const kind = accountKinds.find((one) => one === target?.kind);
   if (!target || kind === undefined) throw new CfsError("INVALID", "a quota is for a directory, a user or a group");
   snapshots.mustBeSupported();
@@ -30,13 +33,13 @@ async function accountOf({ snapshots }: Engine, target: Target): Promise<Account
   return { kind, id: root, path };
 }
 
-async function quotaAt(engine: Engine, path: string): Promise<Account[]> {
+async function quotaAt(engine: Ports<"views" | "snapshots" | "quotas">, path: string): Promise<Account[]> {
   const all = (await engine.quotas.list()).filter(({ kind }) => kind === "directory");
   const directories = all.map((quota) => ({ ...quota, root: quota.id as InodeNumber }));
   return (await recordsAt(engine, directories, path)).slice(-1);
 }
 
-async function existing(engine: Engine, target: Target): Promise<QuotaReport> {
+async function existing(engine: Ports<"views" | "snapshots" | "quotas">, target: Target): Promise<QuotaReport> {
   const owner = target?.kind === "directory" ? null : await accountOf(engine, target);
   const path = target?.path ?? "";
   const [report] = await engine.quotas.report(owner ? [owner] : await quotaAt(engine, path));
@@ -61,7 +64,7 @@ function usedShare(report: QuotaReport): number {
   return Math.max(...measures.map((measure) => report.used[measure] / (report[measure].soft || report[measure].hard || Infinity)));
 }
 
-async function listed(engine: Engine, { target, after, onlyFullest }: QuotaListRequest, caller: Caller): Promise<QuotaListReply> {
+async function listed(engine: QuotaPorts, { target, after, onlyFullest }: QuotaListRequest, caller: Caller): Promise<QuotaListReply> {
   if (target) return { quotas: [recordOf(await existing(engine, target))], next: "" };
   const own = (await TenantRealm.of(engine, caller))?.tenant.root;
   const { trees } = engine.shards.first.state;
@@ -80,7 +83,7 @@ async function listed(engine: Engine, { target, after, onlyFullest }: QuotaListR
   return { quotas: (await engine.quotas.report(page)).map(recordOf), next: last === undefined ? "" : accountName(last) };
 }
 
-export function quotaCalls(engine: Engine, policies: Policies): Pick<ServingCalls, "quotaSet" | "quotaList" | "quotaRemove"> {
+export function quotaCalls(engine: QuotaPorts, policies: Policies): Pick<ServingCalls, "quotaSet" | "quotaList" | "quotaRemove"> {
   return {
     quotaSet: async (request, context) => {
       const account = await accountOf(engine, request.target);

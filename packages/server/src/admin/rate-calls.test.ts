@@ -1,4 +1,4 @@
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import type { Enrolment } from "@cfs/namespace";
 import { expect, test } from "vitest";
 import { noLimits } from "./checked-limits.ts";
@@ -31,7 +31,7 @@ test("the verdict names the tenant that misses its target, and no other", () => 
     slowShare: 0.125,
     missesTarget,
   });
-  const engine = { rates: { figures: [figures("a", false), figures("b", true)] } } as unknown as Engine;
+  const engine = { rates: { figures: [figures("a", false), figures("b", true)] } } as unknown as Ports<"rates">;
   expect(latencyWarnings(engine).map((line) => reasonOfLine("latency-missed", line))).toMatchObject([
     { level: "warning", text: "tenant b misses its latency target of 5 ms in 13 % of its calls", command: "cfs admin rate list" },
   ]);

@@ -4,7 +4,7 @@ import type { ServingCalls } from "@cfs/cluster";
 import { CfsError, Serial, shownText } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { backgroundEntry } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import { rateEntriesMax, rulesWithTenants, setsNothing } from "@cfs/namespace";
 import type { RateEntry, TrustBook } from "@cfs/namespace";
 import { clientKey, isClientKey, ownerOfKey } from "@cfs/session/server";
@@ -14,12 +14,12 @@ type Mount = Pick<Client, "clientId" | "host" | "mountpoint" | "certificate" | "
 type Machine = Pick<RateEntry, "key" | "name">;
 
 export interface RateCallsParts {
-  readonly engine: Engine;
+  readonly engine: Ports<"shards" | "rates">;
   readonly status: { readonly clients: readonly Mount[] };
   readonly clock: Clock;
 }
 
-export function ratesOf({ rates }: Pick<Engine, "rates">): Rate[] {
+export function ratesOf({ rates }: Ports<"rates">): Rate[] {
   return rates.figures.map(({ rule, name, total, bytesPerSecond, operationsPerSecond, isHeld, slowShare, missesTarget }) => ({
     ...ownerOfKey(rule.key),
     name,
@@ -39,7 +39,7 @@ export function ratesOf({ rates }: Pick<Engine, "rates">): Rate[] {
 }
 
 /** Lines of the form "what; what to do". */
-export function latencyWarnings(engine: Pick<Engine, "rates">): string[] {
+export function latencyWarnings(engine: Ports<"rates">): string[] {
   return ratesOf(engine)
     .filter(({ missesTarget }) => missesTarget)
     .map(({ kind, name, latencyMs, slowShare }) => {

@@ -4,8 +4,10 @@ import type { ServingCalls } from "@cfs/cluster";
 import { rootInode } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { shownName } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import type { Policies } from "../policies/policies.ts";
+
+export type ReducePorts = Ports<"shards" | "snapshots" | "reduction" | "recompressor" | "savings">;
 
 interface Directory {
   readonly root: InodeNumber;
@@ -18,13 +20,13 @@ interface Directory {
 const listedMax = 200;
 const progressMs = 200;
 
-async function recordOf({ reduction }: Engine, { root, path, strayBytes = 0, isCounted = true }: Directory): Promise<ReduceDirectory> {
+async function recordOf({ reduction }: Ports<"reduction">, { root, path, strayBytes = 0, isCounted = true }: Directory): Promise<ReduceDirectory> {
   const { isDeduped, compress, afterSec } = await reduction.of(root);
   return { path: shownName(path), dedupe: isDeduped ? "on" : "off", compress, afterSec, strayBytes, isCounting: !isCounted };
 }
 
 async function set(
-  engine: Engine,
+  engine: Ports<"snapshots" | "reduction">,
   policies: Policies,
   { path: text, dedupe, compress, afterSec }: ReduceSetRequest,
 ): Promise<ReduceDirectory> {
@@ -41,7 +43,7 @@ async function set(
   return recordOf(engine, { ...(await reduction.list()).find((one) => one.root === root), root, path });
 }
 
-async function list(engine: Engine): Promise<ReduceListReply> {
+async function list(engine: ReducePorts): Promise<ReduceListReply> {
   const { reduction, recompressor, savings, shards } = engine;
   if (!shards.first.state.dedupe.wasEverSet)
     return { directories: [], directoryCount: 0, savings: null, waitingBytes: 0, doneBytes: 0, isSettled: true };
@@ -59,7 +61,7 @@ async function list(engine: Engine): Promise<ReduceListReply> {
 }
 
 export function reduceCalls(
-  engine: Engine,
+  engine: ReducePorts,
   policies: Policies,
   clock: Clock,
 ): Pick<ServingCalls, "reduceSet" | "reduceList" | "reduceStatus"> {

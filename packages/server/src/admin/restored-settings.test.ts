@@ -1,7 +1,7 @@
 /** Directories that a restore makes again get their settings back, on a real engine. */
 import { CfsError, rootInode, systemClock } from "@cfs/core";
 import type { ClientId, InodeNumber, Name } from "@cfs/core";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import { EngineBed } from "@cfs/engine/testing";
 import { expect, test, vi } from "vitest";
 import { noLimits } from "./checked-limits.ts";
@@ -11,13 +11,13 @@ const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec:
 const none = { hard: 0, soft: 0, overSinceSec: 0 };
 const name = "s" as Name;
 
-function limit({ quotas }: Engine, id: InodeNumber, path: string, hard: number): Promise<void> {
+function limit({ quotas }: Ports<"quotas">, id: InodeNumber, path: string, hard: number): Promise<void> {
   const account = { kind: "directory", id } as const;
   return quotas.set(account, path, () => ({ ...account, bytes: { ...none, hard }, inodes: none, graceSec: 0 }));
 }
 
 /** Enough rounds for the workers to look at each tree and quota. */
-async function letWorkersRun({ trees, quotas }: Engine): Promise<void> {
+async function letWorkersRun({ trees, quotas }: Ports<"trees" | "quotas">): Promise<void> {
   for (let round = 0; round < 12; round++) for (const part of [quotas, trees]) await part.round();
 }
 

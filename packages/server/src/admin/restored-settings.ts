@@ -8,15 +8,18 @@ import type { RestoredSetting, SnapshotRestoreSettingsReply } from "@cfs/api";
 import { CfsError, policyNames, policyTable, rootInode } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { directoryOrNull, isDeleted, shownName, ViewTree } from "@cfs/engine";
-import type { Directory, Engine } from "@cfs/engine";
+import type { Directory, Ports } from "@cfs/engine";
 import { live } from "@cfs/namespace";
 import type { Tenant } from "@cfs/namespace";
 import { mustHaveRoom, policyStores, readRecords } from "../policies/policy-stores.ts";
+import type { StorePorts } from "../policies/policy-stores.ts";
 import { nameOf } from "./snapshot-calls.ts";
 import { leaveOldDirectory, moveTenant } from "./tenant-calls.ts";
 
+export type RestoredSettingsPorts = StorePorts & Ports<"shards" | "sessions">;
+
 export interface RestoredSettingsParts {
-  readonly engine: Engine;
+  readonly engine: RestoredSettingsPorts;
   readonly clock: Clock;
 }
 
@@ -32,7 +35,7 @@ interface Setting {
 const listedMax = 100;
 
 /** A schedule stays with a directory that was moved out, and passes on from a deleted one. */
-async function policiesOf(engine: Engine): Promise<Setting[]> {
+async function policiesOf(engine: RestoredSettingsPorts): Promise<Setting[]> {
   const all: Setting[] = [];
   for (const policy of policyNames.filter((one) => one !== "schedule")) {
     const records = await readRecords(engine, policy);
@@ -59,7 +62,7 @@ async function tenantsOf(parts: RestoredSettingsParts): Promise<Setting[]> {
 }
 
 /** An earlier call has given a tenant its new directory, and was interrupted then. */
-async function unfinishedMovesOf(engine: Engine): Promise<Setting[]> {
+async function unfinishedMovesOf(engine: RestoredSettingsPorts): Promise<Setting[]> {
   const { shards, trees, views } = engine;
   const tenants = new Map([...shards.first.state.trust().tenants.values()].map((tenant) => [tenant.root, tenant]));
   const settings: Setting[] = [];

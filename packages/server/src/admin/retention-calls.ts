@@ -4,11 +4,13 @@ import type { ServingCalls } from "@cfs/cluster";
 import { CfsError, isDraftPath, shownMoment } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { shownName } from "@cfs/engine";
-import type { Engine, LockStep } from "@cfs/engine";
+import type { LockStep, Ports } from "@cfs/engine";
 import { isCached, live, nameBytesMax, noLock } from "@cfs/namespace";
 import type { RetentionDefault, RetentionLock, Snapshot } from "@cfs/namespace";
 import type { Policies } from "../policies/policies.ts";
 import { nameOf } from "./snapshot-calls.ts";
+
+export type RetentionPorts = Ports<"views" | "snapshots" | "keep">;
 
 type RetentionCalls = Pick<ServingCalls, `retention${"Set" | "Hold" | "Release" | "Remove" | "Show" | "List"}`>;
 
@@ -26,7 +28,7 @@ function invalid(problem: string, next?: string): never {
 }
 
 /** The mounts first send what they have, so the path means what their programs see. */
-async function targetOf({ snapshots, views }: Engine, { path, snapshot }: { path: string; snapshot: string }): Promise<Target> {
+async function targetOf({ snapshots, views }: Ports<"views" | "snapshots">, { path, snapshot }: { path: string; snapshot: string }): Promise<Target> {
   if ((path === "") === (snapshot === "")) invalid("name either a path or a snapshot");
   if (snapshot !== "") return { kind: "snapshot", name: nameOf(snapshot) };
   await snapshots.flushMounts();
@@ -50,16 +52,16 @@ function snapshotInfo({ name, path, lock = noLock }: Snapshot): RetentionInfo {
   return { kind: "snapshot", path: shownName(path), snapshot: name, untilMs: lock.untilSec * 1000, isHeld: lock.isHeld, rule: null };
 }
 
-async function defaultInfo({ keep }: Engine, setting: RetentionDefault): Promise<RetentionDefaultInfo> {
+async function defaultInfo({ keep }: Ports<"keep">, setting: RetentionDefault): Promise<RetentionDefaultInfo> {
   const { path, keepSec, afterSec } = await keep.directories.placed(setting);
   return { path: shownName(path), keepMs: keepSec * 1000, afterMs: afterSec * 1000 };
 }
 
-async function isInCache({ views }: Engine, { ino }: Place): Promise<boolean> {
+async function isInCache({ views }: Ports<"views">, { ino }: Place): Promise<boolean> {
   return isCached((await views.inode(live, ino)) ?? { xattrNames: [] });
 }
 
-async function infoOf(engine: Engine, target: Target): Promise<RetentionInfo> {
+async function infoOf(engine: RetentionPorts, target: Target): Promise<RetentionInfo> {
   const { keep, snapshots } = engine;
   if (target.kind === "snapshot") return snapshotInfo(await snapshots.named(target.name));
   const { untilSec, isHeld }: RetentionLock = target.kind === "file" ? await keep.retention.file(target.ino, null) : noLock;
@@ -69,7 +71,7 @@ async function infoOf(engine: Engine, target: Target): Promise<RetentionInfo> {
   return { kind: target.kind, path: shownName(target.path), snapshot: "", untilMs: untilSec * 1000, isHeld, rule };
 }
 
-async function changeLock(engine: Engine, target: Target, step: LockStep): Promise<RetentionInfo> {
+async function changeLock(engine: RetentionPorts, target: Target, step: LockStep): Promise<RetentionInfo> {
   if (target.kind === "directory")
     invalid(`${shownTarget(target)} is a directory, and only files and snapshots have a legal hold`, "hold a snapshot of it");
   if (target.kind === "file" && isDraftPath(target.path) && (step.kind === "date" || step.isHeld))
@@ -85,14 +87,14 @@ async function changeLock(engine: Engine, target: Target, step: LockStep): Promi
   return infoOf(engine, target);
 }
 
-async function setDefault({ keep }: Engine, policies: Policies, { ino: root, path }: Place, request: RetentionSetRequest): Promise<void> {
+async function setDefault({ keep }: Ports<"keep">, policies: Policies, { ino: root, path }: Place, request: RetentionSetRequest): Promise<void> {
   if (request.untilMs > 0) invalid(`${shownName(path)} is a directory, whose new files get a period and no fixed date`, "use --for");
   const given = { retention: secondsOf(request.keepMs), "retention.after": secondsOf(request.afterMs) || undefined };
   await policies.put("retention", { root, path }, given);
   if (request.includesExisting) await keep.defaults.arrive(root, [root]);
 }
 
-async function set(engine: Engine, policies: Policies, request: RetentionSetRequest): Promise<RetentionInfo> {
+async function set(engine: RetentionPorts, policies: Policies, request: RetentionSetRequest): Promise<RetentionInfo> {
   const { keepMs, untilMs, afterMs, includesExisting } = request;
   if (keepMs > 0 === untilMs > 0) invalid("a lock needs either a period or a date");
   const target = await targetOf(engine, request);
@@ -111,7 +113,7 @@ async function set(engine: Engine, policies: Policies, request: RetentionSetRequ
   return changeLock(engine, target, { kind: "date", untilSec });
 }
 
-export function retentionCalls(engine: Engine, policies: Policies): RetentionCalls {
+export function retentionCalls(engine: RetentionPorts, policies: Policies): RetentionCalls {
   const { keep, snapshots } = engine;
   return {
     retentionSet: (request) => set(engine, policies, request),

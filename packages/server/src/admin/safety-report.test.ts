@@ -1,7 +1,7 @@
 /** Safety against space on a real engine: the limit, what people hear, and a lasting rebalance. */
 import { SpreadingKeeper } from "@cfs/cluster";
 import { silentLogger, systemClock } from "@cfs/core";
-import { Engine } from "@cfs/engine";
+import { segmentWorkOf } from "@cfs/engine";
 import { EngineBed } from "@cfs/engine/testing";
 import { rulesVersionMax } from "@cfs/namespace";
 import { expect, test, vi } from "vitest";
@@ -55,7 +55,7 @@ test("an upgrade keeps two parity fragments, and a choice re-encodes stored data
 test("the status says why writers wait, until they have stopped", async () => {
   await using t = await start([1, 1, 1], 3);
   const codes = () => storageReasons(t.engine).map(({ code }) => code);
-  Engine.workOf(t.engine).collector.hurry();
+  segmentWorkOf(t.engine).collector.hurry();
   expect(codes()).toEqual(["writers-wait"]);
   await expect.poll(codes, patiently).toEqual([]);
 });

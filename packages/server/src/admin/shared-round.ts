@@ -6,14 +6,14 @@
 import { CfsError, waitAtMost } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { smallClusterNodesMax } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 
 export const roundMs = 10_000;
 /** A server that hangs must not hold up a page. */
 export const pollPatienceMs = 150;
 
 /** A small cluster can afford to ask all servers for each poll. */
-export function isSharedPoll({ table }: Pick<Engine, "table">, isPoll: boolean = false): boolean {
+export function isSharedPoll({ table }: Ports<"table">, isPoll: boolean = false): boolean {
   return isPoll && table.nodes.length > smallClusterNodesMax;
 }
 

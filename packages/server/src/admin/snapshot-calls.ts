@@ -4,7 +4,7 @@ import type { ServingCalls } from "@cfs/cluster";
 import { CfsError, snapshotName, UsageError } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import { directoryAt, shownName } from "@cfs/engine";
-import type { Engine, ScheduleReport } from "@cfs/engine";
+import type { Ports, ScheduleReport } from "@cfs/engine";
 import type { Snapshot } from "@cfs/namespace";
 import type { NamedMount } from "@cfs/session/server";
 import type { TierHost } from "@cfs/tier";
@@ -13,6 +13,9 @@ import type { Caller } from "@cfs/trust";
 import type { Policies } from "../policies/policies.ts";
 import { recordsAt } from "../policies/policy-paths.ts";
 import { TenantRealm } from "../policies/tenant-realm.ts";
+import type { RealmPorts } from "../policies/tenant-realm.ts";
+
+export type SnapshotPorts = RealmPorts & Ports<"diffs">;
 
 type SnapshotCalls = Pick<
   ServingCalls,
@@ -52,7 +55,7 @@ function scheduleInfo({ root: _root, path, ...rest }: ScheduleReport): ScheduleI
 const relativePath = (path: string): string => shownName(path.slice(1)) || ".";
 
 /** That of a deleted directory comes first. */
-async function scheduleAt(engine: Engine, path: string): Promise<ScheduleReport> {
+async function scheduleAt(engine: Ports<"views" | "snapshots" | "schedules">, path: string): Promise<ScheduleReport> {
   const [report] = await recordsAt(engine, await engine.schedules.list(), path);
   if (report !== undefined) return report;
   throw new CfsError("NOT_FOUND", `${path} has no schedule`, { details: { next: "see: cfs admin snapshot schedule --list" } });
@@ -74,7 +77,7 @@ function mustNotBeOfSite(name: Name, caller: Caller): void {
 }
 
 async function create(
-  engine: Engine,
+  engine: SnapshotPorts,
   request: { readonly name: string; readonly path: string },
   caller: Caller,
 ): Promise<{ snapshot: SnapshotInfo; unflushed: NamedMount[] }> {
@@ -99,7 +102,7 @@ async function create(
   return { snapshot: snapshotInfo(snapshot), unflushed };
 }
 
-async function remove(engine: Engine, request: SnapshotDeleteRequest, caller: Caller): Promise<Snapshot> {
+async function remove(engine: SnapshotPorts, request: SnapshotDeleteRequest, caller: Caller): Promise<Snapshot> {
   const { snapshots } = engine;
   const begun = removals.get(request);
   if (begun !== undefined && !(await snapshots.list()).some(({ cut }) => cut === begun.cut)) {
@@ -118,7 +121,7 @@ async function remove(engine: Engine, request: SnapshotDeleteRequest, caller: Ca
   return snapshots.remove(snapshot.name, snapshot.cut);
 }
 
-export function snapshotCalls(engine: Engine, policies: Policies, tier: Pick<TierHost, "lead">): SnapshotCalls {
+export function snapshotCalls(engine: SnapshotPorts, policies: Policies, tier: Pick<TierHost, "lead">): SnapshotCalls {
   const { snapshots, heldSpace, diffs, schedules } = engine;
   return {
     snapshotCreate: (request, context) => {

@@ -5,20 +5,22 @@ import { codeText, compareDriveClasses, formatBytes, paceText } from "@cfs/core"
 import { rawCostOf, safetyChoices } from "@cfs/drives";
 import type { SafetyChoice } from "@cfs/drives";
 import { lowerOf, shownName } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import { rulesWithClasses } from "@cfs/namespace";
 import type { Planner, Tolerance } from "@cfs/storage";
 import type { HealthFacts } from "./health.ts";
 import { reason } from "./reasons.ts";
 import { safetyOptions, safetyReason } from "./safety-report.ts";
 
-export function domainLabelOf({ segments }: Engine): string | null {
+export type StoragePorts = Ports<"shards" | "table" | "segments" | "capacity" | "overview" | "cost" | "outlook" | "work" | "storage" | "goals">;
+
+export function domainLabelOf({ segments }: Ports<"segments">): string | null {
   const names = new Set(segments.table.flatMap(({ domain }) => domain?.split("=")[0] ?? []));
   // A host without a rack is a domain beside the racks.
   return [...names].find((name) => name !== "host") ?? (names.size > 0 ? "host" : null);
 }
 
-export function storedCodes(engine: Engine): StoredCode[] {
+export function storedCodes(engine: Ports<"table" | "segments" | "overview">): StoredCode[] {
   const groups = Map.groupBy(engine.overview.census.codes, (load) => `${codeText(load)} ${load.driveClass}`);
   const rows = Array.from(groups, ([key, loads]) => {
     const [code = "", driveClass = ""] = key.split(" ");
@@ -31,7 +33,7 @@ export function storedCodes(engine: Engine): StoredCode[] {
   return rows.sort((one, other) => other.storedBytes - one.storedBytes);
 }
 
-export function classSpaces({ segments, capacity, overview: { census }, outlook: { spills } }: Engine): ClassSpace[] {
+export function classSpaces({ segments, capacity, overview: { census }, outlook: { spills } }: StoragePorts): ClassSpace[] {
   const rooms = new Map(capacity.report.drives.map((room) => [room.drive, room]));
   const rows = Array.from(
     Map.groupBy(segments.table, ({ driveClass }) => driveClass ?? ""),
@@ -51,13 +53,13 @@ export function classSpaces({ segments, capacity, overview: { census }, outlook:
 }
 
 /** The codes of a directory without a setting of its own. */
-export function rootCodes({ cost: { rootSetting }, goals, storage, segments }: Engine): Pick<StorageReport, "newCode" | "restingCode"> {
+export function rootCodes({ cost: { rootSetting }, goals, storage, segments }: StoragePorts): Pick<StorageReport, "newCode" | "restingCode"> {
   const fresh = segments.planner.targets.fresh(goals.wishOf(rootSetting, false));
   const final = storage.finalTarget(rootSetting);
   return { newCode: codeText(fresh), restingCode: codeText(final.hasOwnCode ? final : fresh) };
 }
 
-export function spaceFacts(engine: Engine): Pick<HealthFacts, "emptyBytes" | "areDrivesUnequal" | "isCodeChosen"> {
+export function spaceFacts(engine: StoragePorts): Pick<HealthFacts, "emptyBytes" | "areDrivesUnequal" | "isCodeChosen"> {
   const { layout, fullLayout, sizedK, writable } = engine.segments.planner;
   const isUsual = layout === null || Object.values(rootCodes(engine)).every((code) => code === codeText(layout));
   return {
@@ -70,7 +72,7 @@ export function spaceFacts(engine: Engine): Pick<HealthFacts, "emptyBytes" | "ar
 /** The verdict is made every second, and a planner lasts until a drive changes. */
 const knownChoices = new WeakMap<Planner, { readonly settings: unknown; readonly choices: readonly SafetyChoice[] }>();
 
-function choicesOf({ segments: { planner }, table, cost, goals: { settings } }: Engine): readonly SafetyChoice[] {
+function choicesOf({ segments: { planner }, table, cost, goals: { settings } }: StoragePorts): readonly SafetyChoice[] {
   const known = knownChoices.get(planner);
   if (known?.settings === settings) return known.choices;
   const drives = table.emptyDrives?.filter(({ isLeaving }) => !isLeaving) ?? [];
@@ -79,11 +81,11 @@ function choicesOf({ segments: { planner }, table, cost, goals: { settings } }: 
   return choices;
 }
 
-function shownBy(engine: Engine): (tolerance: Tolerance) => MayFail {
+function shownBy(engine: Ports<"table" | "segments">): (tolerance: Tolerance) => MayFail {
   return (tolerance) => mayFailOf({ ...tolerance, domainLabel: domainLabelOf(engine) }, engine.table.nodes.length);
 }
 
-export function storageReport(engine: Engine): Omit<StorageReport, "mayFail"> {
+export function storageReport(engine: StoragePorts): Omit<StorageReport, "mayFail"> {
   const { overview, shards, capacity, cost } = engine;
   const { progress, waitingBytes, dueBytes, blockedBytes } = overview.mover;
   const { doneBytes = 0, bytesPerSecond = 0 } = progress ?? {};
@@ -99,7 +101,7 @@ export function storageReport(engine: Engine): Omit<StorageReport, "mayFail"> {
   };
 }
 
-function autoReasons({ cost: { rootSetting }, storage, shards, overview }: Engine): Reason[] {
+function autoReasons({ cost: { rootSetting }, storage, shards, overview }: StoragePorts): Reason[] {
   if (rootSetting.redundancy !== undefined || (shards.map?.rulesVersion ?? 1) < rulesWithClasses) return [];
   const [usual, auto] = [storage.finalTarget({}), storage.finalTarget({ ...rootSetting, redundancy: "auto" })];
   if (!auto.hasOwnCode) return [];
@@ -109,7 +111,7 @@ function autoReasons({ cost: { rootSetting }, storage, shards, overview }: Engin
   return [reason("auto-saves", text, { advice: `choose it: cfs policy set / redundancy=auto, or keep redundancy=${codeText(usual)}` })];
 }
 
-export function storageReasons(engine: Engine): Reason[] {
+export function storageReasons(engine: StoragePorts): Reason[] {
   const { unmet, spills } = engine.outlook;
   const { progress, blockedBytes } = engine.overview.mover;
   const found = unmet.map(({ path, why }) =>

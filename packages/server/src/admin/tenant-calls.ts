@@ -4,13 +4,13 @@ import type { ServingCalls } from "@cfs/cluster";
 import { CfsError, rootInode, Serial, shownText, tenantBehind } from "@cfs/core";
 import type { Clock, Random } from "@cfs/core";
 import { shownName } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import { rulesWithMovedTenants, tenantsMax } from "@cfs/namespace";
 import type { Tenant, TenantChange, TrustBook } from "@cfs/namespace";
 import { checkedLimits, noLimits } from "./checked-limits.ts";
 
 export interface TenantCallsParts {
-  readonly engine: Engine;
+  readonly engine: Ports<"shards" | "sessions" | "snapshots" | "discards" | "trees" | "rates">;
   readonly clock: Clock;
   readonly random: Random;
   /** Null without certificates. */
@@ -52,7 +52,7 @@ function mustBeApart({ tenants }: TrustBook, tenant: Tenant, isWithin: (inner: T
 const isBelowByPath = (inner: Tenant, outer: Tenant): boolean => inner.path.startsWith(`${outer.path}/`);
 
 /** A machine of the tenant must find all files marked, so this waits for the walk. */
-async function makeTree({ trees, shards }: Engine, tenant: Tenant): Promise<void> {
+async function makeTree({ trees, shards }: Ports<"shards" | "trees">, tenant: Tenant): Promise<void> {
   const { state } = shards.first;
   mustBeApart(state.trust(), tenant, isBelowByPath);
   await trees.make(tenant.root, tenant.path, "tenant");
@@ -83,7 +83,7 @@ export async function moveTenant(
 }
 
 /** The end of a move. It is still due while the old tree has its use, so that goes last. */
-export async function leaveOldDirectory({ trees, sessions }: Engine, old: Tenant): Promise<void> {
+export async function leaveOldDirectory({ trees, sessions }: Ports<"sessions" | "trees">, old: Tenant): Promise<void> {
   // A session keeps the directory with which it began.
   const own = sessions.sessions.filter(({ tenantId }) => tenantId === old.id);
   await Promise.all(

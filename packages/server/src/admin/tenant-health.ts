@@ -1,5 +1,5 @@
 /** What the status and the metrics say of each tenant. Only the coordinator knows it. */
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import { measures } from "@cfs/namespace";
 import type { QuotaReport } from "@cfs/namespace";
 
@@ -20,7 +20,7 @@ function usedShareOf(report: QuotaReport | null): number {
   return Math.max(...measures.map((measure) => report.used[measure] / (report[measure].soft || report[measure].hard || Infinity)));
 }
 
-export function tenantFigures({ shards, quotas, sessions }: Pick<Engine, "shards" | "quotas" | "sessions">): TenantFigures[] {
+export function tenantFigures({ shards, quotas, sessions }: Ports<"shards" | "quotas" | "sessions">): TenantFigures[] {
   if (!shards.team.isCoordinator) return [];
   const { state } = shards.first;
   const { tenants } = state.trust();

@@ -3,11 +3,11 @@ import type { TrashReply } from "@cfs/api";
 import type { ServingCalls } from "@cfs/cluster";
 import { CfsError } from "@cfs/core";
 import { shownName } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import type { Policies } from "../policies/policies.ts";
 import { recordsAt } from "../policies/policy-paths.ts";
 
-async function turnOff(engine: Engine, policies: Policies, path: string): Promise<void> {
+async function turnOff(engine: Ports<"views" | "snapshots" | "trash">, policies: Policies, path: string): Promise<void> {
   // A mount may still hold a rename of the directory.
   await engine.snapshots.flushMounts();
   const meant = await recordsAt(engine, engine.trash.roots, path);
@@ -16,7 +16,7 @@ async function turnOff(engine: Engine, policies: Policies, path: string): Promis
   for (const directory of meant) await policies.remove("trash", directory);
 }
 
-export function trashCalls(engine: Engine, policies: Policies): Pick<ServingCalls, "trashSet" | "trashShow"> {
+export function trashCalls(engine: Ports<"views" | "snapshots" | "trash">, policies: Policies): Pick<ServingCalls, "trashSet" | "trashShow"> {
   const show = async (): Promise<TrashReply> => ({
     // A deleted directory and its successor both have the setting for a while.
     directories: [...new Map(engine.trash.roots.map((one) => [`${one.keepMs} ${one.path}`, one])).values()].map(

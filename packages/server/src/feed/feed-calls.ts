@@ -2,7 +2,7 @@
 import type { FeedReply } from "@cfs/api";
 import type { ServingCalls } from "@cfs/cluster";
 import { CfsError } from "@cfs/core";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import type { Webhooks } from "./webhooks.ts";
 
 type FeedCalls = Pick<ServingCalls, "feedRead" | "feedShow" | "feedSet" | "webhookAdd" | "webhookRemove">;
@@ -17,7 +17,7 @@ function bytesOf(path: string): string {
   return names.map((name) => (name === "" || name === "." ? "" : `/${name}`)).join("");
 }
 
-export function feedCalls({ feed, snapshots }: Engine, webhooks: Webhooks): FeedCalls {
+export function feedCalls({ feed, snapshots }: Ports<"snapshots" | "feed">, webhooks: Webhooks): FeedCalls {
   const show = async (): Promise<FeedReply> => ({ ...(await feed.keeper.report()), webhooks: webhooks.list });
   // A mistyped path would be silent for ever.
   const existing = async (path: string): Promise<string> => {

@@ -9,7 +9,7 @@ import type { WebhookInfo } from "@cfs/api";
 import { BackOff, CfsError, Serial, shownText } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { changeFeedIn, shownName } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { Port, Ports } from "@cfs/engine";
 import { webhooksMax } from "@cfs/namespace";
 import type { Webhook } from "@cfs/namespace";
 import { linesOfPage } from "@cfs/session";
@@ -19,7 +19,7 @@ import type { Notices } from "./notices.ts";
 
 export interface WebhooksParts {
   readonly notices: Notices;
-  readonly engine: Engine;
+  readonly engine: Ports<"shards" | "workers" | "feed">;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -53,7 +53,7 @@ const storeMs = 30_000;
 
 export class Webhooks {
   readonly #parts: WebhooksParts;
-  readonly #worker: ReturnType<Engine["workers"]["add"]>;
+  readonly #worker: ReturnType<Port<"workers">["add"]>;
   readonly #senders = new Map<string, Sender>();
   readonly #turns = new Serial();
 

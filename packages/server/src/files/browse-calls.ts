@@ -6,12 +6,12 @@ import { setImmediate } from "node:timers/promises";
 import type { BrowseDirectoryReply, BrowseDirectoryRequest, BrowsedEntry, FileFacts, FileVersion } from "@cfs/api";
 import type { ServingCalls } from "@cfs/cluster";
 import { discardsInode, isDraftName } from "@cfs/core";
-import type { Engine } from "@cfs/engine";
 import { live } from "@cfs/namespace";
 import type { Inode, NamedDirent } from "@cfs/namespace";
 import { deletedAt, deletedEntry, listDeleted } from "./deleted-entries.ts";
 import { searchNames } from "./name-search.ts";
 import { Reach, spelled, wayTo } from "./reach.ts";
+import type { ReachPorts } from "./reach.ts";
 
 const pageEntries = 200;
 const snapshotsPerTurn = 32;
@@ -70,7 +70,7 @@ async function versionsOf(reach: Reach, path: string, signal: AbortSignal): Prom
   return versions;
 }
 
-export function browseCalls(engine: Engine): Pick<ServingCalls, "browseDirectory" | "browseVersions" | "browseTrash"> {
+export function browseCalls(engine: ReachPorts): Pick<ServingCalls, "browseDirectory" | "browseVersions" | "browseTrash"> {
   return {
     browseDirectory: async (request, context) => listDirectory(await Reach.of(engine, context), request),
     browseVersions: async (request, context) => {

@@ -7,7 +7,7 @@
 import type { BrowseTrashReply, DeletedEntry } from "@cfs/api";
 import { CfsError, isDraftPath } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import { live, nameBytesMax } from "@cfs/namespace";
 import type { TrashId } from "@cfs/namespace";
 import type { ListedTrash, TrashPage, TrashQuery } from "@cfs/session/server";
@@ -41,7 +41,7 @@ export function deletedEntry(entry: ListedTrash): DeletedEntry {
   return { id: entryIdOf(entry), path: spelled(entry.path), kind, sizeBytes, uid, removerUid, deletedMs, expiresMs };
 }
 
-export function trashPage({ trash }: Engine, query: Partial<Pick<TrashQuery, "path" | "parent" | "after">>): Promise<TrashPage> {
+export function trashPage({ trash }: Ports<"trash">, query: Partial<Pick<TrashQuery, "path" | "parent" | "after">>): Promise<TrashPage> {
   return trash.answer({ action: "list", caller: { uid: 0, gid: 0, groups: [] }, path: "", parent: 0, after: null, ...query });
 }
 

@@ -6,7 +6,10 @@
  */
 import type { RestoreJob } from "@cfs/api";
 import { CfsError, Serial } from "@cfs/core";
-import type { Engine } from "@cfs/engine";
+import type { RestoredSettingsPorts } from "../admin/restored-settings.ts";
+import type { ReachPorts } from "./reach.ts";
+
+export type JobPorts = RestoredSettingsPorts & ReachPorts;
 
 /** It is stored as JSON, so a later release may only add optional fields. */
 export interface StoredJob extends Omit<RestoreJob, "command" | "progress"> {
@@ -33,10 +36,10 @@ export function withinLimits(jobs: readonly StoredJob[]): StoredJob[] {
 }
 
 export class JobBook {
-  readonly engine: Engine;
+  readonly engine: JobPorts;
   readonly #turns = new Serial();
 
-  constructor(engine: Engine) {
+  constructor(engine: JobPorts) {
     this.engine = engine;
   }
 

@@ -8,12 +8,15 @@
 import { CfsError, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { isDeleted, ViewTree } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import { live, nameBytesMax } from "@cfs/namespace";
 import type { Inode, Snapshot, Tenant } from "@cfs/namespace";
 import type { Caller } from "@cfs/trust";
 import { TenantRealm } from "../policies/tenant-realm.ts";
+import type { RealmPorts } from "../policies/tenant-realm.ts";
 import { pathOfSpelling, spelledPath } from "../policies/policy-paths.ts";
+
+export type ReachPorts = RealmPorts & Ports<"trash">;
 
 const pathBytesMax = 4_095;
 
@@ -42,7 +45,7 @@ export interface Way {
   readonly end: Inode | null;
 }
 
-export async function wayTo({ views }: Engine, cut: number, path: string): Promise<Way> {
+export async function wayTo({ views }: Ports<"views">, cut: number, path: string): Promise<Way> {
   const names = namesOf(path);
   const line: Inode[] = [];
   for (let ino: InodeNumber | undefined = rootInode; ino !== undefined;) {
@@ -55,7 +58,7 @@ export async function wayTo({ views }: Engine, cut: number, path: string): Promi
   return { line, end: line[names.length] ?? null };
 }
 
-export function tenantsOf({ shards }: Engine): Tenant[] {
+export function tenantsOf({ shards }: Ports<"shards">): Tenant[] {
   return [...shards.first.state.trust().tenants.values()];
 }
 
@@ -63,7 +66,7 @@ export function tenantsOf({ shards }: Engine): Tenant[] {
  * `old` had the present path of the tenant at that time. A restore gives a tenant a new directory,
  * so a deleted one counts too.
  */
-export async function wasOfTenant(engine: Engine, tenant: Tenant, old: Inode | undefined, timeMs: number): Promise<boolean> {
+export async function wasOfTenant(engine: Ports<"shards" | "views">, tenant: Tenant, old: Inode | undefined, timeMs: number): Promise<boolean> {
   if (old === undefined || timeMs < tenant.createdSec * 1000) return false;
   if (old.ino === tenant.root) return true;
   const path = await new ViewTree(engine.views, live, rootInode).pathOfDirectory(tenant.root);
@@ -73,17 +76,17 @@ export async function wasOfTenant(engine: Engine, tenant: Tenant, old: Inode | u
 }
 
 export class Reach {
-  readonly engine: Engine;
+  readonly engine: ReachPorts;
   readonly top: string;
   readonly #tenant: Tenant | null;
 
-  private constructor(engine: Engine, tenant: Tenant | null, top: string) {
+  private constructor(engine: ReachPorts, tenant: Tenant | null, top: string) {
     this.engine = engine;
     this.#tenant = tenant;
     this.top = top;
   }
 
-  static async of(engine: Engine, caller: Caller): Promise<Reach> {
+  static async of(engine: ReachPorts, caller: Caller): Promise<Reach> {
     engine.snapshots.mustBeSupported();
     const realm = await TenantRealm.of(engine, caller);
     if (realm === null) return new Reach(engine, null, "");

@@ -5,7 +5,7 @@
  */
 import { CfsError } from "@cfs/core";
 import { isDeleted, ViewTree } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import { accessAclName, live } from "@cfs/namespace";
 import type { Inode, Tenant } from "@cfs/namespace";
 import { above, isWithin, namesOf, spelled, tenantsOf, wasOfTenant } from "./reach.ts";
@@ -25,13 +25,13 @@ function refusal(problem: string, advice: string): CfsError {
   return new CfsError("NOT_PERMITTED", problem, { details: { next: `${advice}; root on a mount can restore to any place` } });
 }
 
-export function tenantOn(engine: Engine, line: readonly Inode[]): Tenant | undefined {
+export function tenantOn(engine: Ports<"shards">, line: readonly Inode[]): Tenant | undefined {
   const inos = new Set(line.map(({ ino }) => ino));
   return tenantsOf(engine).find(({ root }) => inos.has(root));
 }
 
 /** Earlier deletes stay in the trash, because they could come back into a tenant that is newer. */
-export async function newestTenantSec(engine: Engine, { path, from, line }: Move): Promise<number> {
+export async function newestTenantSec(engine: Ports<"shards" | "views">, { path, from, line }: Move): Promise<number> {
   const tree = new ViewTree(engine.views, live, from.ino);
   let newestSec = tenantOn(engine, line)?.createdSec ?? 0;
   for (const { root, createdSec, path: home } of tenantsOf(engine))
@@ -47,7 +47,7 @@ function guardsAsWell(old: Inode, now: Inode): boolean {
   return old.uid === now.uid && old.gid === now.gid && (now.mode & ~old.mode & 0o111) === 0 && !now.xattrNames.includes(accessAclName);
 }
 
-async function mustStayInTenant(engine: Engine, { path, target, present, from, line, timeMs, snapshot }: Move): Promise<void> {
+async function mustStayInTenant(engine: Ports<"shards" | "views">, { path, target, present, from, line, timeMs, snapshot }: Move): Promise<void> {
   const old = tenantOn(engine, line);
   const now = tenantOn(engine, present.line);
   if (now !== undefined) {
@@ -65,7 +65,7 @@ async function mustStayInTenant(engine: Engine, { path, target, present, from, l
   );
 }
 
-async function mustSpareTenantsBelow(engine: Engine, { path, target, present, from, timeMs }: Move, cut: number): Promise<void> {
+async function mustSpareTenantsBelow(engine: Ports<"shards" | "views">, { path, target, present, from, timeMs }: Move, cut: number): Promise<void> {
   const then = new ViewTree(engine.views, cut, from.ino);
   const now = new ViewTree(engine.views, live, present.end?.ino ?? null);
   for (const { root, name, createdSec, path: home } of tenantsOf(engine)) {
@@ -78,7 +78,7 @@ async function mustSpareTenantsBelow(engine: Engine, { path, target, present, fr
   }
 }
 
-export async function mustExposeNothing(engine: Engine, move: Move): Promise<void> {
+export async function mustExposeNothing(engine: Ports<"shards" | "views">, move: Move): Promise<void> {
   const { path, target, present, from, line, snapshot } = move;
   if (above(target) !== above(path) && (above(target) !== path || from.kind !== "directory"))
     throw refusal(`other people may be able to read ${spelled(target)}`, `choose a new name beside ${spelled(path)}`);

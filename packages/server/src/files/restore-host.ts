@@ -10,13 +10,12 @@ import type { ServingCalls } from "@cfs/cluster";
 import { CfsError, pause, Serial, waitAtMost } from "@cfs/core";
 import type { Address, ClientId } from "@cfs/core";
 import { isPassing } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
 import { callingTenant } from "@cfs/trust";
 import type { Caller } from "@cfs/trust";
 import type { Policies } from "../policies/policies.ts";
 import type { SiteHostParts } from "../sites/site-host.ts";
 import { JobBook } from "./job-book.ts";
-import type { StoredJob } from "./job-book.ts";
+import type { JobPorts, StoredJob } from "./job-book.ts";
 import { isWithin, parsePath, spelled } from "./reach.ts";
 import { tenantOn } from "./restore-borders.ts";
 import { commandOf, planRestore } from "./restore-plan.ts";
@@ -24,6 +23,9 @@ import { previewOf } from "./restore-preview.ts";
 import { RestoreRun } from "./restore-run.ts";
 import type { Ending, Epoch } from "./restore-run.ts";
 import type { Entrance } from "./restorer-protocol.ts";
+import type { PairPorts } from "../sites/pair-book.ts";
+
+export type RestorePorts = JobPorts & PairPorts;
 
 type RestoreCalls = Pick<ServingCalls, "restorePlan" | "restoreStart" | "restoreList" | "restoreStop">;
 
@@ -64,7 +66,7 @@ export class RestoreHost {
   }
 
   /** This node coordinates, until the result is disposed. */
-  attach(engine: Engine, policies: Policies): Disposable & { readonly calls: RestoreCalls } {
+  attach(engine: RestorePorts, policies: Policies): Disposable & { readonly calls: RestoreCalls } {
     const book = new JobBook(engine);
     this.#epoch = { book, policies };
     this.#review(book).catch((reason: unknown) => this.#warn(reason));

@@ -3,7 +3,7 @@ import type { RestorePlanReply, RestoreRequest } from "@cfs/api";
 import { CfsError, isReservedName, serviceFolderOn, serviceFolderRefusal, shellWord } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import { isTopAt } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import { isCached, isRetained, live, rulesWithRestoreJobs } from "@cfs/namespace";
 import type { Inode, Snapshot } from "@cfs/namespace";
 import type { ListedTrash } from "@cfs/session/server";
@@ -12,7 +12,7 @@ import { TenantRealm } from "../policies/tenant-realm.ts";
 import { pairsOf } from "../sites/pair-book.ts";
 import { deletedAt, entryIdOf, parseEntryId } from "./deleted-entries.ts";
 import { above, namesOf, Reach, spelled, wayTo } from "./reach.ts";
-import type { Way } from "./reach.ts";
+import type { ReachPorts, Way } from "./reach.ts";
 import { mustExposeNothing } from "./restore-borders.ts";
 
 interface Places {
@@ -114,14 +114,14 @@ function mustHavePlace({ path, target, present }: Places): void {
 }
 
 /** A folder that is gone has no service running on it, so it may come back as a whole. */
-async function mustSpareServices(engine: Engine, { path, target, present }: Places): Promise<void> {
+async function mustSpareServices(engine: Ports<"shards" | "views">, { path, target, present }: Places): Promise<void> {
   const names = namesOf(target);
   const folder = await serviceFolderOn(names, (top) => isTopAt(engine, top));
   if (folder === null || (folder.length === names.length && target === path && present.end === null)) return;
   throw serviceFolderRefusal(spelled(`/${folder.join("/")}`));
 }
 
-function mustBeNoCopy(engine: Engine, { present }: Places): void {
+function mustBeNoCopy(engine: Ports<"shards">, { present }: Places): void {
   const copy = pairsOf(engine).find(({ role, root }) => role === "copy" && present.line.some(({ ino }) => ino === root));
   if (copy !== undefined)
     throw new CfsError("NOT_PERMITTED", `${copy.path} is a one-way copy of another site, which would undo the restore`, {
@@ -129,7 +129,7 @@ function mustBeNoCopy(engine: Engine, { present }: Places): void {
     });
 }
 
-export async function planRestore(engine: Engine, asked: RestoreRequest, caller: Caller): Promise<Plan> {
+export async function planRestore(engine: ReachPorts, asked: RestoreRequest, caller: Caller): Promise<Plan> {
   if ((engine.shards.first.state.superblock()?.rulesVersion ?? 1) < rulesWithRestoreJobs)
     throw new CfsError("NOT_SUPPORTED", "not all servers can run restores", { details: { next: "upgrade all servers, and start them" } });
   if (asked.snapshot === "" ? asked.path === "" : asked.entryId !== "" || asked.sinceMs !== 0)

@@ -1,10 +1,11 @@
 /** What a person learns before a restore. It counts only the begin of a large tree. */
 import type { RestorePlanReply } from "@cfs/api";
 import type { InodeNumber } from "@cfs/core";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import { isKeptTop } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { PairBook } from "../sites/pair-book.ts";
+import type { PairPorts } from "../sites/pair-book.ts";
 import { trashPage } from "./deleted-entries.ts";
 import { isWithin, spelled } from "./reach.ts";
 import { commandOf } from "./restore-plan.ts";
@@ -16,7 +17,7 @@ const entriesMax = 2_000;
 const directoriesMax = 50;
 
 /** Without a cut, those in the trash. */
-async function firstEntries(engine: Engine, cut: number | undefined, parent: InodeNumber): Promise<{ entries: Counted[]; isEnd: boolean }> {
+async function firstEntries(engine: Ports<"views" | "trash">, cut: number | undefined, parent: InodeNumber): Promise<{ entries: Counted[]; isEnd: boolean }> {
   if (cut !== undefined) {
     const page = await engine.views.list(cut, parent, 0, entriesMax / 2);
     const inodes = await Promise.all(page.entries.map(({ ino }) => engine.views.inode(cut, ino)));
@@ -32,7 +33,7 @@ async function firstEntries(engine: Engine, cut: number | undefined, parent: Ino
 }
 
 async function count(
-  engine: Engine,
+  engine: Ports<"views" | "trash">,
   { from, snapshot, entry }: Plan,
 ): Promise<Pick<RestorePlanReply, "entryCount" | "sizeBytes" | "isCounted">> {
   if (snapshot === null && entry === null) return { entryCount: 0, sizeBytes: 0, isCounted: false };
@@ -49,7 +50,7 @@ async function count(
   return { entryCount: found.length, sizeBytes: Math.min(sizeBytes, Number.MAX_SAFE_INTEGER), isCounted };
 }
 
-export async function previewOf(engine: Engine, plan: Plan): Promise<RestorePlanReply> {
+export async function previewOf(engine: PairPorts, plan: Plan): Promise<RestorePlanReply> {
   const { request, target, present, effect, timeMs } = plan;
   const notes: string[] = [];
   const pairs = new PairBook(engine).all.filter(

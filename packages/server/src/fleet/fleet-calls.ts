@@ -3,7 +3,7 @@ import type { Gateway, GatewayListReply, Load, Node } from "@cfs/api";
 import type { NodeReports, ServingCalls } from "@cfs/cluster";
 import { CfsError, rootInode } from "@cfs/core";
 import type { Clock } from "@cfs/core";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import { rulesWithStamps } from "@cfs/namespace";
 import { frontEndsOf } from "./front-ends.ts";
 import type { FrontEnd } from "./front-ends.ts";
@@ -12,7 +12,7 @@ import type { LastHosts } from "./last-hosts.ts";
 import { volumeList } from "./volume-list.ts";
 
 export interface FleetParts {
-  readonly engine: Engine;
+  readonly engine: Ports<"shards" | "sessions" | "views">;
   readonly status: { readonly nodes: readonly Node[] };
   readonly reports: NodeReports;
   readonly hosts: LastHosts;

@@ -7,13 +7,13 @@
 import type { Volume, VolumeListReply, VolumeListRequest } from "@cfs/api";
 import { gatewayFolders, isDefect } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import type { Engine } from "@cfs/engine";
+import type { Port } from "@cfs/engine";
 import { live } from "@cfs/namespace";
 import type { Tenant } from "@cfs/namespace";
 import type { FrontEnd } from "./front-ends.ts";
 import { byName } from "./host-list.ts";
 
-type Views = Pick<Engine["views"], "dirent" | "inode" | "list" | "xattrText">;
+type Views = Pick<Port<"views">, "dirent" | "inode" | "list" | "xattrText">;
 /** A tenant, or the root with an empty id and name. */
 type Owner = Pick<Tenant, "id" | "name" | "root">;
 type Facts = Pick<Volume, "state" | "sizeBytes" | "usedBytes" | "snapshotCount">;

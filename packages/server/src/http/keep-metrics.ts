@@ -1,10 +1,10 @@
 /** The metrics of retention and of cache directories, on the coordinator. */
 import { shownName } from "@cfs/engine";
-import type { CacheReport, Engine } from "@cfs/engine";
+import type { CacheReport, Ports } from "@cfs/engine";
 import type { MetricSet } from "@cfs/metrics";
 import type { NodeStatus } from "../admin/node-status.ts";
 
-export function addKeepMetrics(set: MetricSet, { keep }: Engine, status: NodeStatus): void {
+export function addKeepMetrics(set: MetricSet, { keep }: Ports<"keep">, status: NodeStatus): void {
   set.gauge("cfs_retention_locked_files", "Files with a date or a legal hold", () => status.retention.lockedCount);
   set.gauge("cfs_retention_held_files", "Files with a legal hold", () => status.retention.heldCount);
   set.gauge("cfs_retention_waiting_files", "New files that wait for their lock", () => status.retention.waitingCount);

@@ -7,7 +7,7 @@
  */
 import type { Drive, Rate, TierStatus, WebhookInfo } from "@cfs/api";
 import type { ClusterDrives, ClusterTime, Upgrade } from "@cfs/cluster";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import { MetricSet } from "@cfs/metrics";
 import type { Usage } from "@cfs/namespace";
 import type { JournalStatistics } from "@cfs/storage";
@@ -24,6 +24,9 @@ import { addSiteMetrics } from "../sites/site-info.ts";
 import { addKeepMetrics } from "./keep-metrics.ts";
 import { addReduceMetrics } from "./reduce-metrics.ts";
 import { addStorageMetrics } from "./storage-metrics.ts";
+import type { StoragePorts } from "../admin/storage-report.ts";
+
+type MetricsPorts = StoragePorts & Ports<"log" | "sessions" | "figures" | "workers" | "feed" | "keep" | "quotas" | "rates" | "recompressor" | "savings">;
 
 export interface ClusterParts {
   readonly drives: ClusterDrives;
@@ -40,9 +43,9 @@ const labelsOf = ({ node, driveId, path }: Drive): Record<string, string | numbe
 
 export class Metrics {
   readonly #set: MetricSet = new MetricSet();
-  readonly #engine: Engine;
+  readonly #engine: MetricsPorts;
 
-  constructor(engine: Engine, cluster: ClusterParts | null) {
+  constructor(engine: MetricsPorts, cluster: ClusterParts | null) {
     this.#engine = engine;
     this.#addTraffic();
     this.#addJournal();

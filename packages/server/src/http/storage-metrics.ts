@@ -1,9 +1,9 @@
 /** The metrics of codes, classes and the mover, on the coordinator. */
-import type { Engine } from "@cfs/engine";
 import type { MetricSet } from "@cfs/metrics";
 import { classSpaces, storedCodes } from "../admin/storage-report.ts";
+import type { StoragePorts } from "../admin/storage-report.ts";
 
-export function addStorageMetrics(set: MetricSet, engine: Engine): void {
+export function addStorageMetrics(set: MetricSet, engine: StoragePorts): void {
   const ofCodes = (field: "storedBytes" | "rawBytes") => () =>
     storedCodes(engine).map((one) => [{ code: one.code, class: one.driveClass }, one[field]] as const);
   const ofClasses = (field: "totalBytes" | "freeBytes" | "isSpilling") => () =>

@@ -4,7 +4,7 @@ import type { NodeReports, ReplicaOverview, ServingCalls } from "@cfs/cluster";
 import { mountName, ownVersion } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { shownName } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import { KeptPaths } from "../admin/kept-paths.ts";
 import type { NodeStatus } from "../admin/node-status.ts";
 import { fleetCalls } from "../fleet/fleet-calls.ts";
@@ -16,8 +16,10 @@ import type { NodeInsight } from "./node-insight.ts";
 import { spaceParts } from "./space-parts.ts";
 import { spaceTrend } from "./space-trend.ts";
 
+type InsightPorts = Ports<"shards" | "table" | "sessions" | "paths" | "views" | "snapshots" | "trash">;
+
 export interface EpochInsightParts {
-  readonly engine: Engine;
+  readonly engine: InsightPorts;
   readonly status: NodeStatus;
   readonly reports: NodeReports;
   readonly keeper: Pick<ReplicaOverview, "isStep">;
@@ -34,7 +36,7 @@ export interface EpochInsight {
 
 const namedServersMax = 8;
 
-function epochText({ shards: { team }, table }: Engine): string {
+function epochText({ shards: { team }, table }: Ports<"shards" | "table">): string {
   const version = `cfs ${ownVersion()}`;
   if (table.nodes.length <= 1) return `server ${team.self} serves, with ${version}`;
   const nodes = team.present.toSorted((one, other) => one - other);

@@ -9,7 +9,7 @@ import { CfsError, LatencyFigures, Periodic, wallMs } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import { NodeCalls } from "@cfs/drives";
 import type { BlockMeter, NodeCallsParts } from "@cfs/drives";
-import type { Engine, Replicas } from "@cfs/engine";
+import type { Port, Replicas } from "@cfs/engine";
 import type { Handlers, UnaryMethod } from "@cfs/rpc";
 import { noMajority } from "../admin/own-health.ts";
 import { LastHosts } from "../fleet/last-hosts.ts";
@@ -28,10 +28,10 @@ export interface NodeInsightParts extends NodeCallsParts, Pick<ChronicleParts, "
   /** It is known to run an older release. */
   readonly isOld: (node: number) => boolean;
   readonly lostMajority: () => string | null;
-  readonly figures: Engine["figures"];
+  readonly figures: Port<"figures">;
   readonly loopWatch: Pick<LoopWatch, "onBlocked">;
   /** Null while this node does not serve. */
-  readonly sessions: () => Engine["sessions"] | null;
+  readonly sessions: () => Port<"sessions"> | null;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

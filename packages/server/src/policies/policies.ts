@@ -8,7 +8,7 @@ import type { PolicyDirectory, PolicySetRequest, PolicyShowReply, PolicySource, 
 import { CfsError, patchedSettings, policyNames, policyTable, rootInode, Serial, settingsOf, settingText } from "@cfs/core";
 import type { InodeNumber, Name, PolicyName, SettingsPatch } from "@cfs/core";
 import { directoryAt, ViewTree } from "@cfs/engine";
-import type { Directory, Engine } from "@cfs/engine";
+import type { Directory } from "@cfs/engine";
 import { live } from "@cfs/namespace";
 import { callingGrants, limitedRoleOf } from "@cfs/trust";
 import type { Caller } from "@cfs/trust";
@@ -18,6 +18,7 @@ import { changesOf, errorAbout, PolicyPlan } from "./policy-plan.ts";
 import type { Step } from "./policy-plan.ts";
 import { mustHaveRoom, policyStores, readRecords } from "./policy-stores.ts";
 import { mustHaveRight } from "./setting-rights.ts";
+import type { RightsPorts } from "./setting-rights.ts";
 
 /** Without retention, retention.after has no effect either. */
 const groupOf = (name: string): string => name.replace(/\..*/, "");
@@ -34,11 +35,11 @@ function shownSteps(steps: readonly Step[], losses?: ReadonlyMap<Step, Loss>): P
 const earlierSteps = new WeakMap<PolicySetRequest, readonly Step[]>();
 
 export class Policies {
-  readonly #engine: Engine;
+  readonly #engine: RightsPorts;
   readonly #turns: Serial;
   readonly #caller: Caller;
 
-  constructor(engine: Engine, turns: Serial = new Serial(), caller: Caller = { identity: null }) {
+  constructor(engine: RightsPorts, turns: Serial = new Serial(), caller: Caller = { identity: null }) {
     this.#engine = engine;
     this.#turns = turns;
     this.#caller = caller;

@@ -1,7 +1,7 @@
 /** Finds the directories that the calls about settings mean. Inside the server a path is bytes. */
 import { CfsError, rootInode, shownText, withLiteralBackslashes } from "@cfs/core";
 import { shownName, ViewTree } from "@cfs/engine";
-import type { Directory, Engine } from "@cfs/engine";
+import type { Directory, Ports } from "@cfs/engine";
 import { live } from "@cfs/namespace";
 
 /** Unlike `shownName`, it gives no two paths the same text, and a terminal gets it unchanged. */
@@ -24,7 +24,7 @@ export function parentPath(path: string): string {
 }
 
 /** The directory, and then those above it. */
-export async function lineOf({ views }: Engine, directory: Directory): Promise<Directory[]> {
+export async function lineOf({ views }: Ports<"views">, directory: Directory): Promise<Directory[]> {
   const line = [directory];
   for (let at = directory; at.path !== "/"; line.push(at))
     at = { root: (await views.inode(live, at.root))?.parent || rootInode, path: parentPath(at.path) };
@@ -36,7 +36,7 @@ export async function lineOf({ views }: Engine, directory: Directory): Promise<D
  * one is that of the directory which has the path now, if it has one. The old path of a moved
  * directory stands for it only while no directory is there.
  */
-export async function recordsAt<One extends Directory>({ snapshots, views }: Engine, all: readonly One[], text: string): Promise<One[]> {
+export async function recordsAt<One extends Directory>({ snapshots, views }: Ports<"views" | "snapshots">, all: readonly One[], text: string): Promise<One[]> {
   const wanted = shownName(bytesOf(text));
   const listed = all.filter(({ path }) => shownName(path) === wanted);
   const now = await snapshots.directoryNow(text).catch((reason: unknown) => {

@@ -18,11 +18,11 @@ import {
 } from "@cfs/core";
 import type { InodeNumber, PolicyName, Settings, SettingsPatch } from "@cfs/core";
 import { directoryAt, isDeleted, ViewTree } from "@cfs/engine";
-import type { Directory, Engine } from "@cfs/engine";
+import type { Directory } from "@cfs/engine";
 import { live } from "@cfs/namespace";
 import { lineOf, pathOfSpelling, spelledPath } from "./policy-paths.ts";
 import { mustHaveRoom, policyStores, readRecords, storageOf } from "./policy-stores.ts";
-import type { PolicyRecord } from "./policy-stores.ts";
+import type { PolicyRecord, StorePorts } from "./policy-stores.ts";
 
 export interface Step {
   readonly policy: PolicyName;
@@ -76,19 +76,19 @@ function about<Result>(path: string, work: () => Result): Result {
 }
 
 export class PolicyPlan {
-  readonly #engine: Engine;
+  readonly #engine: StorePorts;
   /** As they are after the steps that have been checked. */
   readonly #records = new Map<PolicyName, Map<InodeNumber, PolicyRecord>>();
   /** With `readOne`, `#records` has only the named directories. The others use this much room. */
   readonly #unread = new Map<PolicyName, number>();
   readonly #named = new Set<InodeNumber>();
 
-  private constructor(engine: Engine) {
+  private constructor(engine: StorePorts) {
     this.#engine = engine;
   }
 
   static async stepsFor(
-    engine: Engine,
+    engine: StorePorts,
     wishes: readonly PolicyWish[],
     { mayShorten = false }: { readonly mayShorten?: boolean } = {},
   ): Promise<Step[]> {

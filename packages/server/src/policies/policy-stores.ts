@@ -2,9 +2,11 @@
 import { CfsError, policyTable } from "@cfs/core";
 import type { ErrorCode, InodeNumber, PolicyName, Settings, SettingsPatch, StorageSetting } from "@cfs/core";
 import { agesMax, successorOf } from "@cfs/engine";
-import type { Directory, Engine } from "@cfs/engine";
+import type { Directory, Ports } from "@cfs/engine";
 import { keepRootsMax, quotasMax, snapshotsMax, trashRootsMax } from "@cfs/namespace";
 import type { Account, Limit, Quota } from "@cfs/namespace";
+
+export type StorePorts = Ports<"views" | "snapshots" | "schedules" | "keep" | "trash" | "trees" | "quotas" | "storage" | "reduction" | "recompressor">;
 
 /** Its directory may have been moved or deleted since it had this path. */
 export interface PolicyRecord extends Directory {
@@ -23,17 +25,17 @@ interface Room {
 
 export interface PolicyStore {
   readonly room: Room;
-  read(engine: Engine): PolicyRecord[] | Promise<PolicyRecord[]>;
+  read(engine: StorePorts): PolicyRecord[] | Promise<PolicyRecord[]>;
   /**
    * The settings of one directory, and the room that all records use. A plan then reads no others.
    * Only for a policy that is not passed on, and whose checks look at no other directory.
    */
-  readOne?(engine: Engine, root: InodeNumber): Promise<{ readonly settings: Settings | null; readonly used: number }>;
+  readOne?(engine: StorePorts, root: InodeNumber): Promise<{ readonly settings: Settings | null; readonly used: number }>;
   /** `settings` is whole and checked. `given` is the part that the administrator has named. */
-  write(engine: Engine, directory: Directory, settings: Settings, given: SettingsPatch): Promise<unknown>;
-  remove(engine: Engine, directory: Directory): Promise<unknown>;
+  write(engine: StorePorts, directory: Directory, settings: Settings, given: SettingsPatch): Promise<unknown>;
+  remove(engine: StorePorts, directory: Directory): Promise<unknown>;
   /** Throws what `write` or `remove` would throw for the state of the directory. */
-  check?(engine: Engine, directory: Directory, isWanted: boolean): Promise<void>;
+  check?(engine: StorePorts, directory: Directory, isWanted: boolean): Promise<void>;
 }
 
 const roomFor = (max: number, unit: string): Room => ({ max, unit, code: "NO_SPACE", usedBy: ({ size }) => size });
@@ -175,7 +177,7 @@ export const policyStores: Readonly<Record<PolicyName, PolicyStore>> = {
  * By the directory that each holds for. That is not the record's `root` while the engine has yet to
  * pass it on from a deleted directory.
  */
-export async function readRecords(engine: Engine, policy: PolicyName): Promise<Map<InodeNumber, PolicyRecord>> {
+export async function readRecords(engine: StorePorts, policy: PolicyName): Promise<Map<InodeNumber, PolicyRecord>> {
   const stored = await policyStores[policy].read(engine);
   const records = new Map(stored.map((record) => [record.root, record]));
   for (const record of policyTable[policy].isPassedOn ? stored.toReversed() : []) {

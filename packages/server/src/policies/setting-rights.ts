@@ -5,15 +5,19 @@
 import { policyTable, settingsOf } from "@cfs/core";
 import type { Settings } from "@cfs/core";
 import { trashBeyond } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import type { Account, Amount } from "@cfs/namespace";
 import { callingGrants, limitedRoleOf, needsRole } from "@cfs/trust";
 import type { Caller } from "@cfs/trust";
 import { shareUsedUp, TenantRealm, tenantShares } from "./tenant-realm.ts";
+import type { RealmPorts } from "./tenant-realm.ts";
 import { lineOf } from "./policy-paths.ts";
 import { changesOf } from "./policy-plan.ts";
 import type { Step } from "./policy-plan.ts";
 import { readRecords } from "./policy-stores.ts";
+import type { StorePorts } from "./policy-stores.ts";
+
+export type RightsPorts = StorePorts & RealmPorts;
 
 /**
  * The least role that changes a setting. A lock cannot be undone, and a code can lower the safety.
@@ -44,7 +48,7 @@ const roleBySetting: Readonly<Record<keyof Settings, "tenant-admin" | "operator"
 const keptBy = (settings: Step["after"]): number => (settings?.["snapshots.keep"] ?? 0) + (settings?.["snapshots.keep-daily"] ?? 0);
 
 /** The trash beyond a quota is the first to go, so a lower limit can cost deleted files. */
-export async function mustKeepTrash(engine: Engine, caller: Caller, account: Account, after: Partial<Amount>): Promise<void> {
+export async function mustKeepTrash(engine: Ports<"trash" | "quotas">, caller: Caller, account: Account, after: Partial<Amount>): Promise<void> {
   if (limitedRoleOf(callingGrants(caller)) !== "operator") return;
   const trash = await engine.trash.excess.shareOf(account);
   if (trash.entryCount === 0) return;
@@ -57,7 +61,7 @@ export async function mustKeepTrash(engine: Engine, caller: Caller, account: Acc
 }
 
 /** The deed, if the step makes data go sooner. */
-async function lossOf(engine: Engine, { policy, directory, before, after }: Step): Promise<string | false> {
+async function lossOf(engine: RightsPorts, { policy, directory, before, after }: Step): Promise<string | false> {
   const isLowered = (absent: number): boolean =>
     settingsOf(policy).some(({ name }) => Number(after?.[name] ?? absent) < Number(before?.[name] ?? absent));
   if (policy === "cache") return isLowered(Infinity) && "let a cache delete more files";
@@ -75,7 +79,7 @@ async function lossOf(engine: Engine, { policy, directory, before, after }: Step
   return left.length > 0 && "set a schedule that will delete the snapshots of an earlier one";
 }
 
-async function mustFitTenant(engine: Engine, realm: TenantRealm, step: Step, earlier: readonly Step[]): Promise<void> {
+async function mustFitTenant(engine: RightsPorts, realm: TenantRealm, step: Step, earlier: readonly Step[]): Promise<void> {
   const { policy, directory, before, after } = step;
   const planned = (sizeOf: typeof keptBy): number =>
     earlier.filter((one) => one.policy === policy).reduce((sum, one) => sum + sizeOf(one.after) - sizeOf(one.before), 0);
@@ -93,7 +97,7 @@ async function mustFitTenant(engine: Engine, realm: TenantRealm, step: Step, ear
 }
 
 /** `earlier`: the steps before it in a plan, which are not stored yet. */
-export async function mustHaveRight(engine: Engine, caller: Caller, step: Step, earlier: readonly Step[] = []): Promise<void> {
+export async function mustHaveRight(engine: RightsPorts, caller: Caller, step: Step, earlier: readonly Step[] = []): Promise<void> {
   const held = limitedRoleOf(callingGrants(caller));
   if (held === null) return;
   for (const { name } of changesOf(step)) {

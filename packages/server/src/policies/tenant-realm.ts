@@ -7,12 +7,14 @@
 import { CfsError, rootInode } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { isDeleted, mustFitTenantQuota, ViewTree } from "@cfs/engine";
-import type { Directory, Engine } from "@cfs/engine";
+import type { Directory, Ports } from "@cfs/engine";
 import { live, snapshotsMax } from "@cfs/namespace";
 import type { Snapshot, Tenant } from "@cfs/namespace";
 import { callingTenant } from "@cfs/trust";
 import type { Caller } from "@cfs/trust";
 import { spelledPath } from "./policy-paths.ts";
+
+export type RealmPorts = Ports<"shards" | "views" | "snapshots" | "schedules" | "heldSpace" | "quotas">;
 
 /** The tables of the cluster have limits. The administrator of a tenant fills a tenth at most. */
 export const tenantShares = { snapshots: 200, keys: 100, trash: 16, cache: 16, settings: 100 } as const;
@@ -29,10 +31,10 @@ export class TenantRealm {
   readonly tenant: Tenant;
   /** Bytes. Null while its directory is deleted. */
   readonly path: string | null;
-  readonly #engine: Engine;
+  readonly #engine: RealmPorts;
   readonly #tree: ViewTree;
 
-  private constructor(engine: Engine, tenant: Tenant, path: string | null) {
+  private constructor(engine: RealmPorts, tenant: Tenant, path: string | null) {
     this.tenant = tenant;
     this.path = path;
     this.#engine = engine;
@@ -40,7 +42,7 @@ export class TenantRealm {
   }
 
   /** Null unless the caller is the administrator of a tenant. */
-  static async of(engine: Engine, caller: Caller): Promise<TenantRealm | null> {
+  static async of(engine: RealmPorts, caller: Caller): Promise<TenantRealm | null> {
     const id = callingTenant(caller);
     if (id === null) return null;
     const tenant = engine.shards.first.state.trust().tenants.get(id);

@@ -2,23 +2,25 @@
 import { CfsError, isReservedName, rootInode, Serial, serviceFolderOn, shownText } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { isTopAt, shownName, successorOf, ViewTree } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import { isCached, live, sitesMax } from "@cfs/namespace";
 import { shownId } from "@cfs/sites/protocol";
 import type { Pair } from "@cfs/sites/protocol";
 import { nameOf } from "../admin/snapshot-calls.ts";
 
+export type PairPorts = Ports<"shards" | "sessions" | "views" | "snapshots" | "diffs" | "keep" | "trash">;
+
 const isWithin = (inner: string, outer: string): boolean => `${inner}/`.startsWith(`${outer}/`);
 
-export function pairsOf(engine: Engine): Pair[] {
+export function pairsOf(engine: Ports<"shards">): Pair[] {
   return [...engine.shards.first.state.trust().sites.values()].map((text) => JSON.parse(text) as Pair);
 }
 
 export class PairBook {
-  readonly engine: Engine;
+  readonly engine: PairPorts;
   readonly #turns = new Serial();
 
-  constructor(engine: Engine) {
+  constructor(engine: PairPorts) {
     this.engine = engine;
   }
 

@@ -10,13 +10,14 @@ import type { ServingCalls } from "@cfs/cluster";
 import { assert, CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { shownName } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
 import { callingTenant, needsRole, shownClaim } from "@cfs/trust";
 import type { Caller } from "@cfs/trust";
 import { pathOfSpelling, spelledPath } from "../policies/policy-paths.ts";
 import { confined, gatedCalls } from "./managed-calls.ts";
 import type { Passage } from "./managed-calls.ts";
 import { TenantRealm } from "../policies/tenant-realm.ts";
+import type { RealmPorts } from "../policies/tenant-realm.ts";
 
 /** It reads the text as the handler does: a name can look like the escape of another one. */
 function isInside(text: string, { path }: TenantRealm, hasEscapes: boolean): boolean {
@@ -27,7 +28,7 @@ function isInside(text: string, { path }: TenantRealm, hasEscapes: boolean): boo
   return !names.includes("..") && !names.includes(".snapshots");
 }
 
-function scopeOf({ snapshots }: Engine, realm: TenantRealm, hasEscapes: boolean): Scope {
+function scopeOf({ snapshots }: Ports<"snapshots">, realm: TenantRealm, hasEscapes: boolean): Scope {
   let listing: ReturnType<typeof snapshots.list> | undefined;
   const bytesOf: Scope["find"] = async ({ inode, consistencyPoint }) => {
     if (consistencyPoint === undefined) return inode === undefined ? null : realm.pathOf(inode as InodeNumber);
@@ -51,7 +52,7 @@ function withoutForeignPaths(reason: unknown, own: string): unknown {
   return new CfsError(reason.code, "something outside of your tenant prevents this", { details: { next: "ask an operator" } });
 }
 
-async function passage(engine: Engine, managed: Managed<object, unknown> | undefined, request: object, caller: Caller): Promise<Passage> {
+async function passage(engine: RealmPorts, managed: Managed<object, unknown> | undefined, request: object, caller: Caller): Promise<Passage> {
   // The node that was asked can have a later release, which allows more.
   if (!managed?.by.includes("tenant-admin")) throw needsRole("admin", "make this call", "tenant-admin");
   const realmNow = async (): Promise<TenantRealm> => {
@@ -80,7 +81,7 @@ async function passage(engine: Engine, managed: Managed<object, unknown> | undef
   };
 }
 
-export function confinedToTenants(engine: Engine, calls: ServingCalls): ServingCalls {
+export function confinedToTenants(engine: RealmPorts, calls: ServingCalls): ServingCalls {
   return gatedCalls(calls, ({ managed }, request, context) =>
     callingTenant(context) === null ? null : passage(engine, managed, request, context),
   );

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { assert } from "@cfs/core";
-import type { Engine } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import { shardOf } from "@cfs/namespace";
 import type { Command } from "@cfs/namespace";
 
@@ -75,7 +75,7 @@ export class DarkSite {
     await this.settled();
   }
 
-  get engine(): Engine {
+  get engine(): OpenEngine {
     const { engine } = this.servers;
     assert(engine !== undefined, "a server coordinates");
     return engine;

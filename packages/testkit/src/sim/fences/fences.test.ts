@@ -1,7 +1,8 @@
 /** The invariants of docs/adr/0086-fences-by-shard.md, each with a planted bug that breaks it. */
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { Engine } from "@cfs/engine";
+import { segmentWorkOf } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import { shardOf } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import type { LocalDrive } from "@cfs/storage";
@@ -37,7 +38,7 @@ async function start(bug?: keyof typeof planted) {
   const mount = await finish(cluster.mount());
   const directories = await finish(makeDirectories(mount, 8));
   const home = (await finish(Promise.resolve(mount.vfs.lookup(rootInode, "home" as Name, superuser)))).attributes.ino;
-  const engineOf = (node: number): Engine => servers.list[node - 1].service?.engine ?? expect.unreachable();
+  const engineOf = (node: number): OpenEngine => servers.list[node - 1].service?.engine ?? expect.unreachable();
   const directoryOf = (node: number): InodeNumber =>
     [...directories, home].find((ino) => engineOf(node).shards.team.isOwn(shardOf(ino, shardCount))) ?? expect.unreachable();
   const fileOn = (node: number, name = "file") => ({ directory: directoryOf(node), name: name as Name, sizeBytes: 512 << 10 });
@@ -48,7 +49,7 @@ async function start(bug?: keyof typeof planted) {
   };
   const orphanOf = async (node: number): Promise<Segment> => {
     const piece = { ino: directoryOf(node), offsetBytes: 0, lengthBytes: 5_000, views: [Buffer.alloc(5_000, 1)] };
-    return { ...(await finish(Engine.workOf(engineOf(node)).writer.write([piece]))).segment, generation: 1 } as Segment;
+    return { ...(await finish(segmentWorkOf(engineOf(node)).writer.write([piece]))).segment, generation: 1 } as Segment;
   };
   const storedCount = async (segment: Segment): Promise<number> => {
     const checks = await finish(Promise.allSettled(segment.places.map((_, at) => engineOf(1).segments.checkFragment(segment, at))));
@@ -61,7 +62,7 @@ async function start(bug?: keyof typeof planted) {
 /** A segment gets its command long after the next roster. Returns how often it was stored. */
 async function nameLate(delayUs: number, bug?: keyof typeof planted): Promise<number> {
   const { servers, mount, finish, until, engineOf, fileOn, nextRoster } = await start(bug);
-  const [file, { writer }, { counts }] = [fileOn(2), Engine.workOf(engineOf(2)), engineOf(2).segments];
+  const [file, { writer }, { counts }] = [fileOn(2), segmentWorkOf(engineOf(2)), engineOf(2).segments];
   const write = writer.write.bind(writer);
   writer.write = async (pieces) => {
     const stored = await write(pieces);

@@ -4,7 +4,8 @@
  */
 /* oxlint-disable vitest/expect-expect -- a broken promise throws */
 import type { InodeNumber, Name } from "@cfs/core";
-import { Engine } from "@cfs/engine";
+import { segmentWorkOf } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import { shardOf } from "@cfs/namespace";
 import { expect, test } from "vitest";
 import { SafetyViolation } from "../violation.ts";
@@ -40,12 +41,12 @@ class Backups extends Crowd {
     return site;
   }
 
-  get engine(): Engine {
+  get engine(): OpenEngine {
     return this.servers.engine ?? expect.unreachable("no server coordinates");
   }
 
   /** The engine that leads the shard of the directory. */
-  get leader(): Engine {
+  get leader(): OpenEngine {
     const { team, count } = this.engine.shards;
     return this.servers.list[team.ownerOf(shardOf(this.top, count)) - 1]?.service?.engine ?? expect.unreachable();
   }
@@ -128,7 +129,7 @@ async function shareWhileFreed(bug?: Partial<MountRules>): Promise<void> {
   await site.finish(site.write(0, "top/first", blockOf(0)));
   await site.deduplicated();
   const { segments } = site.leader;
-  const { deduper } = Engine.workOf(site.leader);
+  const { deduper } = segmentWorkOf(site.leader);
   const [find, free] = [deduper.finder.storedCopy.bind(deduper.finder), segments.freeAll.bind(segments)];
   const [freed, swapped] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   deduper.finder.storedCopy = async (...what) => {
@@ -152,7 +153,7 @@ async function shareWhileFreed(bug?: Partial<MountRules>): Promise<void> {
 /** No hash of a mount reaches the index. So the liar gets more here: all hashes are equal. */
 async function lieAboutHash(bug?: Partial<MountRules>): Promise<void> {
   const site = await Backups.open(1, bug);
-  const { finder } = Engine.workOf(site.leader).deduper;
+  const { finder } = segmentWorkOf(site.leader).deduper;
   const distinct = finder.distinct.bind(finder);
   finder.distinct = (chunks) => distinct(chunks.map((chunk) => ({ ...chunk, fingerprint: { tenant: 0, hash: 1 } })));
   await site.finish(site.write(0, "top/liar", blockOf(0)));

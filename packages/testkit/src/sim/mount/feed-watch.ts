@@ -8,7 +8,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { CfsError, rootInode, shownInode } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import type { Engine } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import { live } from "@cfs/namespace";
 import { ReplayedTree } from "@cfs/namespace/testing";
 import type { Simulation } from "../engine/simulation.ts";
@@ -20,7 +20,7 @@ const readMeanUs = 200_000;
 /** Small, so that pages end inside batches. */
 const eventsMax = 5;
 
-async function stampOf({ views }: Engine, ino: InodeNumber): Promise<string> {
+async function stampOf({ views }: OpenEngine, ino: InodeNumber): Promise<string> {
   const inode = await views.inode(live, ino);
   return [inode?.sizeBytes, inode?.mtimeSec, inode?.mtimeNsec].join();
 }
@@ -33,7 +33,7 @@ export class FeedWatch {
   readonly #stamps = new Map<InodeNumber, string>();
   #position = "";
   /** The engine that is being read. A crash leaves that without an answer. */
-  #busy: Engine | null = null;
+  #busy: OpenEngine | null = null;
   #isStopped = false;
 
   constructor(sim: Simulation, servers: ServerGroup) {
@@ -50,11 +50,11 @@ export class FeedWatch {
       if (engine !== undefined && engine !== this.#busy) this.#catchUp(engine).catch((reason: unknown) => this.#sim.fail(reason));
       this.#sim.queue.schedule(random.exponential(readMeanUs), again);
     };
-    this.#position = await (this.#servers.engine as Engine).feed.start();
+    this.#position = await (this.#servers.engine as OpenEngine).feed.start();
     again();
   }
 
-  async #catchUp(engine: Engine): Promise<void> {
+  async #catchUp(engine: OpenEngine): Promise<void> {
     this.#busy = engine;
     try {
       while (!this.#isStopped && (await this.#readPage(engine)));
@@ -66,7 +66,7 @@ export class FeedWatch {
   }
 
   /** True if there may be more. */
-  async #readPage(engine: Engine): Promise<boolean> {
+  async #readPage(engine: OpenEngine): Promise<boolean> {
     const since = this.#position;
     const page = await engine.feed.watch({ caller, path: "", since }, { waitMs: 0, eventsMax });
     const raw = await engine.feed.readRaw(since, { waitMs: 0, eventsMax });
@@ -82,7 +82,7 @@ export class FeedWatch {
   }
 
   /** When nothing changes any more. */
-  async judge(engine: Engine): Promise<void> {
+  async judge(engine: OpenEngine): Promise<void> {
     this.#isStopped = true;
     await engine.feed.start();
     while (await this.#readPage(engine));

@@ -4,7 +4,8 @@
  */
 import type { Holders } from "@cfs/cluster";
 import type { Clock, Logger } from "@cfs/core";
-import type { Engine, SegmentWork, Shards } from "@cfs/engine";
+import type { SegmentWork, Shards } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import type { DriverRules, NamespaceMachine, Shard } from "@cfs/replication";
 import type { SessionClient } from "@cfs/session/client";
 import type { Sharing } from "@cfs/session/server";
@@ -36,7 +37,7 @@ export interface MountRules {
   /** What that engine learns about the sessions. */
   readonly holders: (holders: Holders, shards: Shards) => Holders;
   /** The engine of a node in each epoch, before it serves. */
-  readonly engine: (engine: Engine, work: SegmentWork) => void;
+  readonly engine: (engine: OpenEngine, work: SegmentWork) => void;
   /** The frames that a client sends together. */
   readonly reorder: Reorder | null;
   /** What the server of each life shares out. */

@@ -9,7 +9,8 @@
 import { assert, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 
-import type { Engine, Shards } from "@cfs/engine";
+import type { Shards } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import type { Sharing } from "@cfs/session/server";
 import { noteViolation, outcomeOf, simulationOf } from "../family.ts";
 import type { RunOptions, RunOutcome } from "../family.ts";
@@ -211,7 +212,7 @@ class MountRun {
     await this.#lookAgain();
     await until(this.#sim, calmUs, () => this.#servers.unsettled);
     await within(this.#sim, calmUs, "the state is to be checked", this.#servers.check());
-    if (this.#feed !== null) await within(this.#sim, calmUs, "the feed is to be read", this.#feed.judge(this.#servers.engine as Engine));
+    if (this.#feed !== null) await within(this.#sim, calmUs, "the feed is to be read", this.#feed.judge(this.#servers.engine as OpenEngine));
     if (this.#snapshots !== null) await this.#judgeSnapshots(this.#snapshots, first);
     this.history.judge();
   }
@@ -220,7 +221,7 @@ class MountRun {
     const { calmUs } = this.#plan;
     await this.#sim.run(this.#sim.nowUs + workersUs);
     await until(this.#sim, calmUs, () => this.#servers.unsettled);
-    const engine = this.#servers.engine as Engine;
+    const engine = this.#servers.engine as OpenEngine;
     await within(this.#sim, calmUs, "the snapshots are to be read", snapshots.readAll((reader.mounted as Mounted).session, engine));
     await within(this.#sim, calmUs, "the snapshots are to be deleted", snapshots.removeAll(engine));
     await until(this.#sim, calmUs, () => this.#servers.unsettled ?? snapshots.unswept);

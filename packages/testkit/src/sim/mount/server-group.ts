@@ -1,7 +1,7 @@
 /** All servers of a run: what an operator does to them, and what must hold of them at the end. */
 import { assert } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
-import type { Engine } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import { checkShards } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
@@ -31,7 +31,7 @@ export class ServerGroup {
   }
 
   /** That of the coordinator. */
-  get engine(): Engine | undefined {
+  get engine(): OpenEngine | undefined {
     return this.#coordinator?.service?.engine;
   }
 

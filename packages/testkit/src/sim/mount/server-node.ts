@@ -11,7 +11,8 @@ import type { Holders, NodeCard, Served } from "@cfs/cluster";
 import { CfsError, formatAddress, Periodic, SteadyClock, stretchOf } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { BlockService, OwnDrives } from "@cfs/drives";
-import { Engine, OperationFigures, Rebuilder, Replicas } from "@cfs/engine";
+import { openEngine, OperationFigures, Rebuilder, Replicas, segmentWorkOf } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import type { EngineParts, Shards } from "@cfs/engine";
 import { rulesVersionMax } from "@cfs/namespace";
 import type { Entry, Outcome } from "@cfs/namespace";
@@ -57,14 +58,14 @@ export interface ServerNodeParts {
   /** The node is about to serve these shards. */
   readonly observe: (shards: Shards, sharing: Sharing) => void;
   /** Starts the S3 tier of an engine. Default: there is none. */
-  readonly openTier?: (engine: Engine, parts: EngineParts, process: SimProcess) => Promise<{ close(): Promise<void> }>;
+  readonly openTier?: (engine: OpenEngine, parts: EngineParts, process: SimProcess) => Promise<{ close(): Promise<void> }>;
   /** Stands between each incarnation and its disk, as encryption does. */
   readonly filterIo?: (io: Io, driveId: string) => Io;
   readonly logger: (who: number) => Logger;
 }
 
 export interface SimService extends Served {
-  readonly engine: Engine;
+  readonly engine: OpenEngine;
   /** Null unless the node coordinates. */
   readonly book: NodeBook | null;
 }
@@ -328,7 +329,7 @@ export class ServerNode {
     if (this.openDelayUs > 0) await new Promise<void>((resolve) => this.process.after(this.openDelayUs, resolve));
     // The files of a run are tiny, and are never left alone for long.
     const defragmenter = plan.defragments ? { quietMs: 0, stretchBytesMin: 1, changesMin: 1 } : undefined;
-    const engine = await Engine.open(
+    const engine = await openEngine(
       { ...parts, sharing },
       {
         clusterId,
@@ -340,7 +341,7 @@ export class ServerNode {
         defragmenter,
       },
     );
-    rules.engine(engine, Engine.workOf(engine));
+    rules.engine(engine, segmentWorkOf(engine));
     const tier = await this.#parts.openTier?.(engine, parts, this.process);
     const book = shards.team.isCoordinator ? new NodeBook(shards.first) : null;
     const maintenance = book && keepMaintenance({ ...parts, book });

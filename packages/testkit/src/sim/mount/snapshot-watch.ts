@@ -12,7 +12,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { CfsError, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import type { Engine } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import { listVersions, shardOf } from "@cfs/namespace";
 import type { SessionClient, ViewQueries } from "@cfs/session/client";
 
@@ -56,7 +56,7 @@ export class SnapshotWatch {
   readonly #wanted: Wanted[] = [];
   readonly #trash: StoryTrash = { isSet: false, restored: [] };
   /** The engine that has a command of the operator. A crash leaves it without an answer. */
-  #busy: Engine | null = null;
+  #busy: OpenEngine | null = null;
   #isStopped = false;
 
   constructor(parts: SnapshotWatchParts) {
@@ -98,7 +98,7 @@ export class SnapshotWatch {
     return story === undefined ? null : `${story.name} waits`;
   }
 
-  async #command(engine: Engine): Promise<void> {
+  async #command(engine: OpenEngine): Promise<void> {
     const { sim } = this.#parts;
     const made = this.#wanted.filter(({ state }) => state === "made");
     this.#busy = engine;
@@ -118,7 +118,7 @@ export class SnapshotWatch {
   }
 
   /** Sets the trash. Later it purges what was restored, as a worker with an old list does. */
-  async #runTrash({ trash, shards }: Engine): Promise<void> {
+  async #runTrash({ trash, shards }: OpenEngine): Promise<void> {
     if (!this.#trash.isSet) await trash.change(() => [{ root: rootInode, path: "/", keepMs: 86_400_000 }]);
     this.#trash.isSet = true;
     for (const id of this.#trash.restored.splice(0)) {
@@ -127,7 +127,7 @@ export class SnapshotWatch {
     }
   }
 
-  async #create(engine: Engine): Promise<void> {
+  async #create(engine: OpenEngine): Promise<void> {
     const owner = this.#random.chance(this.#parts.plan.folderRate) ? this.#stories.find(({ folder }) => folder !== null) : undefined;
     const [root, prefix] = owner === undefined ? [rootInode, ""] : [owner.folder as InodeNumber, `${owner.name}/a/`];
     const name = `s${this.#wanted.length}` as Name;
@@ -146,7 +146,7 @@ export class SnapshotWatch {
     }
   }
 
-  async #remove(engine: Engine, wanted: Wanted): Promise<void> {
+  async #remove(engine: OpenEngine, wanted: Wanted): Promise<void> {
     wanted.state = "deleting";
     await engine.snapshots.remove(wanted.name);
     this.#parts.sim.note(0, "snapshot deleted", wanted.name);
@@ -177,7 +177,7 @@ export class SnapshotWatch {
   }
 
   /** After the last restart. */
-  async readAll(session: SessionClient, engine: Engine): Promise<void> {
+  async readAll(session: SessionClient, engine: OpenEngine): Promise<void> {
     const listed = await engine.snapshots.list();
     for (const wanted of this.#wanted) {
       const found = listed.find(({ name }) => name === wanted.name);
@@ -189,7 +189,7 @@ export class SnapshotWatch {
     }
   }
 
-  async removeAll(engine: Engine): Promise<void> {
+  async removeAll(engine: OpenEngine): Promise<void> {
     for (const { name } of await engine.snapshots.list()) await engine.snapshots.remove(name);
   }
 

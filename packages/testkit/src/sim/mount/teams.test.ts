@@ -5,7 +5,7 @@
 /* oxlint-disable vitest/expect-expect -- a broken promise throws */
 import { CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import type { Engine } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import { shardOf } from "@cfs/namespace";
 import type { Account } from "@cfs/namespace";
 import { retainUntil } from "@cfs/vfs";
@@ -44,7 +44,7 @@ class Teams extends Crowd {
     return teams;
   }
 
-  get engine(): Engine {
+  get engine(): OpenEngine {
     return this.servers.engine ?? expect.unreachable("no server coordinates");
   }
 

@@ -4,7 +4,7 @@
  */
 import { assert, tenantGrant } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import type { Engine } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import type { Account } from "@cfs/namespace";
 import type { Sharing } from "@cfs/session/server";
 import { Crowd } from "./crowd.ts";
@@ -53,7 +53,7 @@ export class TenantSite extends Crowd {
     return site;
   }
 
-  get engine(): Engine {
+  get engine(): OpenEngine {
     const { engine } = this.servers;
     assert(engine !== undefined, "a server coordinates");
     return engine;

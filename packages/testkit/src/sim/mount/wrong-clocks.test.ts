@@ -1,7 +1,7 @@
 /** The trash, a lock, a cache and a schedule on servers whose clocks jump. */
 import { rootInode } from "@cfs/core";
 import type { ClusterTime } from "@cfs/cluster";
-import type { Engine } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import { expect, test } from "vitest";
 import { Crowd } from "./crowd.ts";
 import { PathShell } from "./path-shell.ts";
@@ -33,7 +33,7 @@ class Site extends Crowd {
     return site;
   }
 
-  get engine(): Engine {
+  get engine(): OpenEngine {
     return this.servers.engine ?? expect.unreachable("no server coordinates");
   }
 

@@ -5,7 +5,7 @@
  * directories, and the drives and the bucket have no file data in the end.
  */
 import { blockBytes } from "@cfs/storage";
-import type { Engine } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import type { SimSite } from "../sites/sim-site.ts";
 import { auditQuotas } from "./audit.ts";
 import { dropSnapshot } from "./copy-steps.ts";
@@ -41,7 +41,7 @@ async function passTime({ world }: Scene, site: SimSite): Promise<void> {
 
 async function deleteAll(scene: Scene, site: SimSite): Promise<void> {
   const { world } = scene;
-  const admin = <Result>(work: (engine: Engine) => Promise<Result>): Promise<Result> => world.admin(site, work);
+  const admin = <Result>(work: (engine: OpenEngine) => Promise<Result>): Promise<Result> => world.admin(site, work);
   const isExpired = (path: string): boolean => site === scene.home && scene.isCached(path);
   for (const { name } of await admin(({ snapshots }) => snapshots.list())) await dropSnapshot(scene, site, name);
   for (const { root, path } of await admin(async ({ keep }) => keep.directories.settings.defaults))

@@ -6,7 +6,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { Name } from "@cfs/core";
-import type { Engine } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import type { SimSite } from "../sites/sim-site.ts";
 import { SafetyViolation } from "../violation.ts";
 import { auditTree } from "./audit.ts";
@@ -99,7 +99,7 @@ export class OtherSite {
   async #refuse(): Promise<void> {
     const scene = this.#scene;
     const { world, random, tree } = scene;
-    const admin = (work: (keep: Engine["keep"]) => Promise<unknown>): Promise<unknown> => world.admin(this.site, ({ keep }) => work(keep));
+    const admin = (work: (keep: OpenEngine["keep"]) => Promise<unknown>): Promise<unknown> => world.admin(this.site, ({ keep }) => work(keep));
     await this.audit();
     const files = tree.pathsOf("file").filter((path) => !scene.isCached(path));
     const mayCache = !scene.on.has("caches") && tree.within(cacheArea).length === 1;

@@ -1,7 +1,7 @@
 /** How an administrator switches each service on and off, and what users do while it is on. */
 import { tenantGrant } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import type { Engine } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import { auditTree } from "./audit.ts";
 import { runChange } from "./changes.ts";
 import { cloneSomething, forgetSnapshot, makeSnapshot, restoreSnapshot } from "./copy-steps.ts";
@@ -27,7 +27,7 @@ export interface Switch {
   readonly use?: (directory: Directory) => Promise<unknown>;
 }
 
-function admin<Result>({ world, home }: Scene, work: (engine: Engine) => Promise<Result>): Promise<Result> {
+function admin<Result>({ world, home }: Scene, work: (engine: OpenEngine) => Promise<Result>): Promise<Result> {
   return world.admin(home, work);
 }
 

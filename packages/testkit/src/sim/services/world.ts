@@ -4,7 +4,7 @@
  */
 import { CfsError, silentLogger } from "@cfs/core";
 import type { ErrorCode, InodeNumber, Logger } from "@cfs/core";
-import type { Engine } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import { standardRules } from "@cfs/sites";
 import { BrowsingVfs, SnapshotFiles } from "@cfs/vfs";
 import { SimClock } from "../engine/sim-clock.ts";
@@ -119,7 +119,7 @@ export class World {
   }
 
   /** A command of an administrator. It is repeated if a server fails, so it must allow that. */
-  async admin<Result>(site: SimSite, work: (engine: Engine) => Promise<Result>): Promise<Result> {
+  async admin<Result>(site: SimSite, work: (engine: OpenEngine) => Promise<Result>): Promise<Result> {
     for (;;) {
       await this.until("progress", () => (site.servers.engine === undefined ? "no server coordinates" : null));
       const { engine } = site;

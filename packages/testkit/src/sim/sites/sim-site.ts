@@ -2,7 +2,7 @@
 import { assert, CfsError, rootInode, silentLogger } from "@cfs/core";
 import type { Logger, Name } from "@cfs/core";
 import { successorOf } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import type { PeerIdentity } from "@cfs/rpc";
 import { Replica } from "@cfs/sites";
 import type { ReplicaPorts, ReplicaRules, ReplicaSettings } from "@cfs/sites";
@@ -93,7 +93,7 @@ export class SimSite {
     return new PathShell(this.mounted.vfs);
   }
 
-  get engine(): Engine {
+  get engine(): OpenEngine {
     const { engine } = this.servers;
     if (engine === undefined) throw new CfsError("UNREACHABLE", "no server coordinates");
     return engine;
@@ -119,7 +119,7 @@ export class SimSite {
   }
 
   /** A call to the coordinator. The answer of one that has died never comes. */
-  #call<Result>({ process }: MountNode, work: (engine: Engine) => Promise<Result>): Promise<Result> {
+  #call<Result>({ process }: MountNode, work: (engine: OpenEngine) => Promise<Result>): Promise<Result> {
     const { life } = process;
     return new Promise((resolve, reject) => {
       const cancel = process.timer(callTimeoutUs, () => reject(new CfsError("TIMED_OUT", "the coordinator does not answer")));
@@ -131,7 +131,7 @@ export class SimSite {
 
   #replicate({ vfs, session }: Mounted): void {
     const [{ sim, rules, ask }, { process }] = [this.#parts, this.host];
-    const call = <Result>(work: (engine: Engine) => Promise<Result>): Promise<Result> => this.#call(this.host, work);
+    const call = <Result>(work: (engine: OpenEngine) => Promise<Result>): Promise<Result> => this.#call(this.host, work);
     const logger: Logger = { ...silentLogger, warn: (message, fields) => sim.note(process.id, message, JSON.stringify(fields)) };
     const top = () => ({ root: this.settings.root, path: this.settings.root === rootInode ? "/" : "/p" });
     const ports: ReplicaPorts = {

@@ -3,7 +3,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type { Name } from "@cfs/core";
 import { DriveFill } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import { noAmount } from "@cfs/namespace";
 import { RateScheduler } from "@cfs/session/server";
 import { afterEach, expect, test, vi } from "vitest";
@@ -27,7 +27,7 @@ async function start() {
   const shape = { serverCount: 3, placement: { shardCount: 3, isScattered: true }, sessionKeepMs: undefined, logFileBytes: 4 << 20 };
   const plan = { ...drawMountPlan(sim.random), ...shape };
   const cluster = new SimCluster({ sim, plan, rules: standardMountRules, openTier: (...all) => gates.tier.then(() => tier.open(...all)) });
-  const engine = (): Engine => cluster.servers.engine as Engine;
+  const engine = (): OpenEngine => cluster.servers.engine as OpenEngine;
   const served = () => cluster.until(() => (engine()?.shards.team.isByShard ? null : "no roster"));
   await cluster.start();
   await served();
@@ -131,7 +131,7 @@ test("nodes drop the last rate rule if they have missed its end", async () => {
 test("the engines of past rosters leave the memory", async () => {
   const { cluster, tier, mounts, pass, stopBefore, file } = await start();
   await cluster.finish("tier", tier.set(cluster.servers, tierOptions));
-  const past: WeakRef<Engine>[] = [];
+  const past: WeakRef<OpenEngine>[] = [];
   for (let round = 0; round < 6; round++) {
     past.push(...cluster.servers.list.map(({ service }) => new WeakRef(service.engine)));
     await stopBefore("engine").then((goOn) => goOn());
@@ -150,7 +150,7 @@ test("the fragments of a lost drive that is back are checked, also if the roster
   await cluster.finish("save", saveFile(mounts[0], file("large", 1 << 20)));
   await pass(2);
   const engines = () => cluster.servers.list.flatMap(({ service }) => service?.engine ?? []);
-  const checked = vi.spyOn(Object.getPrototypeOf(engine().segments) as Engine["segments"], "checkHeader");
+  const checked = vi.spyOn(Object.getPrototypeOf(engine().segments) as OpenEngine["segments"], "checkHeader");
   for (const { others, segments } of engines())
     for (const index of segments.driveIndexes) others.onPresence?.({ index, presence: "here" } as never, "lost");
   for (const { shards } of engines()) shards.team.end();

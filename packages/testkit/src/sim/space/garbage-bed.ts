@@ -2,7 +2,8 @@
 import { createCipheriv } from "node:crypto";
 import { assert, CfsError } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { Engine } from "@cfs/engine";
+import { segmentWorkOf } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 
 import { Simulation } from "../engine/simulation.ts";
 import { plainFile } from "../mount/crowd-program.ts";
@@ -47,7 +48,7 @@ export class GarbageBed extends SimCluster {
     return bed;
   }
 
-  get engine(): Engine {
+  get engine(): OpenEngine {
     assert(this.servers.engine !== undefined, "a server coordinates");
     return this.servers.engine;
   }
@@ -58,7 +59,7 @@ export class GarbageBed extends SimCluster {
 
   /** By the compactor of the coordinator. */
   get movedBytes(): number {
-    return Engine.workOf(this.engine).compactor.bytesMoved;
+    return segmentWorkOf(this.engine).compactor.bytesMoved;
   }
 
   /** Bytes that do not compress. */

@@ -2,7 +2,7 @@
 import { defects } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import { DriveFill } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import { afterEach, expect, test, vi } from "vitest";
 import { Simulation } from "../engine/simulation.ts";
 import { drawMountPlan } from "../mount/mount-plan.ts";
@@ -25,7 +25,7 @@ test("a server survives a read from the bucket whose shard has left it", async (
   const shape = { serverCount: 3, placement: { shardCount: 6, isScattered: true }, sessionKeepMs: undefined, logFileBytes: 4 << 20 };
   const plan = { ...drawMountPlan(sim.random), ...shape };
   const cluster = new SimCluster({ sim, plan, rules: standardMountRules, openTier: (...all) => tier.open(...all) });
-  const engine = (): Engine => cluster.servers.engine as Engine;
+  const engine = (): OpenEngine => cluster.servers.engine as OpenEngine;
   const pass = (seconds: number) => sim.run(sim.nowUs + seconds * 1e6);
   await cluster.start();
   await cluster.until(() => (engine()?.shards.team.isByShard ? null : "no roster"));
@@ -45,9 +45,9 @@ test("a server survives a read from the bucket whose shard has left it", async (
   await pass(3);
   // A read can wait for a slow drive, or for buffers, before it asks for an evicted segment.
   const slow = Promise.withResolvers<void>();
-  const store = Object.getPrototypeOf(engine().segments) as Engine["segments"];
+  const store = Object.getPrototypeOf(engine().segments) as OpenEngine["segments"];
   const read = Reflect.get(store, "read");
-  const reads = vi.spyOn(store, "read").mockImplementation(function (this: Engine["segments"], ...all) {
+  const reads = vi.spyOn(store, "read").mockImplementation(function (this: OpenEngine["segments"], ...all) {
     return slow.promise.then(() => read.apply(this, all));
   });
   const reading = Promise.all(files.map((file) => checkFile(reader, file)));

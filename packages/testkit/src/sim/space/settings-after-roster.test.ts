@@ -1,7 +1,7 @@
 /** Mounts write while a roster begins, so its engine must know the storage settings at once. */
 import { rootInode } from "@cfs/core";
 import type { Name } from "@cfs/core";
-import type { Engine } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import { expect, test, vi } from "vitest";
 import { Simulation } from "../engine/simulation.ts";
 import { drawMountPlan } from "../mount/mount-plan.ts";
@@ -29,7 +29,7 @@ test.each(["roster", "epoch"] as const)("a new file has the parity of its direct
   };
   expect(await parities("before")).toEqual([2]);
   // As with a long table of trees. An epoch has no earlier engine to learn from.
-  using spy = vi.spyOn(Object.getPrototypeOf(goals) as Engine["goals"], "refresh");
+  using spy = vi.spyOn(Object.getPrototypeOf(goals) as OpenEngine["goals"], "refresh");
   if (kind === "roster") spy.mockResolvedValue(0);
   else shards.tenures.cluster?.needEpochs();
   shards.team.end();

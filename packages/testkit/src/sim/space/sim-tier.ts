@@ -1,6 +1,7 @@
 /** The S3 tier of a simulated cluster: the real host of each engine, on one simulated store. */
 import { CfsError } from "@cfs/core";
-import type { Engine, EngineParts } from "@cfs/engine";
+import type { EngineParts } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import { TierHost } from "@cfs/tier";
 import { claim } from "@cfs/tier/bucket";
 import type { Bucket, TierOptions } from "@cfs/tier/bucket";
@@ -12,12 +13,12 @@ import type { ServerGroup } from "../mount/server-group.ts";
 import { clusterId } from "../mount/server-node.ts";
 import { bucketOn, SimBucket } from "./sim-bucket.ts";
 
-export type TierBug = (bucket: Bucket, engine: Engine) => void;
+export type TierBug = (bucket: Bucket, engine: OpenEngine) => void;
 
 export class SimTier {
   readonly store: SimBucket;
   readonly #bug: TierBug | undefined;
-  readonly #hosts = new WeakMap<Engine, TierHost>();
+  readonly #hosts = new WeakMap<OpenEngine, TierHost>();
 
   constructor(sim: Simulation, bug?: TierBug) {
     this.store = new SimBucket(sim);
@@ -25,7 +26,7 @@ export class SimTier {
   }
 
   /** As `openService` does it. */
-  async open(engine: Engine, parts: EngineParts, process: SimProcess): Promise<TierHost> {
+  async open(engine: OpenEngine, parts: EngineParts, process: SimProcess): Promise<TierHost> {
     const openBucket: typeof tierCode.openBucket = async (_parts, _address, dataKeys) => {
       const bucket = bucketOn(this.store.connect(process), parts, dataKeys);
       this.#bug?.(bucket, engine);

@@ -5,7 +5,7 @@
  * proportions, and a run moves few bytes.
  */
 import { assert } from "@cfs/core";
-import type { Engine } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 
 import type { SimRandom } from "../engine/sim-random.ts";
 import { noteViolation, outcomeOf } from "../family.ts";
@@ -39,7 +39,7 @@ export class SmallCluster extends SimCluster {
     for (const { disk } of this.servers.list) disk.limit(ownBytes);
   }
 
-  get engine(): Engine {
+  get engine(): OpenEngine {
     assert(this.servers.engine !== undefined, "a server coordinates");
     return this.servers.engine;
   }

@@ -6,7 +6,8 @@
  */
 import { assert, CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { Engine, isPassing } from "@cfs/engine";
+import { isPassing, segmentWorkOf } from "@cfs/engine";
+import type { OpenEngine } from "@cfs/engine/testing";
 import type { SimRandom } from "../engine/sim-random.ts";
 import type { Mounted } from "../mount/mount-node.ts";
 import { drawMountPlan } from "../mount/mount-plan.ts";
@@ -37,7 +38,7 @@ export class AgingCluster extends SimCluster {
     return this.random.pick([3, 4, 6, 10]) << 20;
   }
 
-  get engine(): Engine {
+  get engine(): OpenEngine {
     assert(this.servers.engine !== undefined, "a server coordinates");
     return this.servers.engine;
   }
@@ -102,7 +103,7 @@ export class AgingCluster extends SimCluster {
 
   /** Runs until the cluster is calm, and nothing is `missing`. No write rests in the log first. */
   settle(missing: () => string | null = () => null): Promise<void> {
-    for (const { service } of this.servers.list) if (service !== null) Engine.workOf(service.engine).packer.hurry();
+    for (const { service } of this.servers.list) if (service !== null) segmentWorkOf(service.engine).packer.hurry();
     return this.until(() => this.servers.unsettled ?? missing());
   }
 
