@@ -22,7 +22,7 @@ export { gradeCount, smallList, wasteListsOf } from "./content/waste-lists.ts";
 export type { RelistSegments, WasteEntry } from "./content/waste-lists.ts";
 export { drawStamp } from "./content/stamps.ts";
 export { storedBytesOf } from "./content/accounting.ts";
-export { fragmentHeaderBytes } from "./content/segments.ts";
+export { fragmentHeaderBytes, isSamePlace } from "./content/segments.ts";
 export { firstNameCookie, nameCookie, nameHash, nameHashMax } from "./names/cookie.ts";
 export {
   mustKnowRules,

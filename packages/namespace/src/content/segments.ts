@@ -181,7 +181,7 @@ export function publish(state: State, command: Publish): Outcome {
   return done;
 }
 
-function isSamePlace(a: FragmentPlace, b: FragmentPlace): boolean {
+export function isSamePlace(a: FragmentPlace, b: FragmentPlace): boolean {
   return a.drive === b.drive && a.container === b.container && a.offsetBytes === b.offsetBytes;
 }
 

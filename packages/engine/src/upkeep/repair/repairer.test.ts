@@ -2,7 +2,8 @@
  * Repair on a real engine: what is lost comes back where a drive is free for it, and what a drive
  * brings back is looked at.
  */
-import { expect, test } from "vitest";
+import { Containers } from "@cfs/storage";
+import { expect, test, vi } from "vitest";
 import { backgroundEntry } from "../../io/rates.ts";
 import { EngineBed } from "../../testing/engine-bed.ts";
 
@@ -66,4 +67,39 @@ test("a rebuild is charged to the background work, and ends at the lowest weight
   expect(repairer.progress).toMatchObject({ queued: 0, problems: [] });
   await expect.poll(() => rates.figures[0]?.total.bytes, { timeout: 20_000 }).toBeGreaterThan(100_000);
   expect(await bed.check()).toEqual([]);
+});
+
+test("a repair whose outcome contradicts the record is a defect, and frees nothing", async () => {
+  await using bed = await EngineBed.start();
+  const { segments, shards } = bed.engine;
+  const { repairer } = bed.work;
+  await bed.write({ ino: await bed.create(), offsetBytes: 0, lengthBytes: 100_000 });
+  const { id } = (await bed.segments())[0] ?? expect.unreachable();
+  const shard = shards.ofSegment(id);
+  const run = shard.run.bind(shard);
+  using _twice = vi.spyOn(shard, "run").mockImplementation(async (command) => {
+    if (command.type === "relocate") await run(command);
+    return run(command);
+  });
+  using free = vi.spyOn(segments, "free");
+  repairer.add(id, 0);
+  await repairer.drain();
+  expect(repairer.progress.problems).toMatchObject([{ reason: expect.stringContaining("the place that is freed") }]);
+  expect(free).not.toHaveBeenCalled();
+});
+
+test("a fragment that is rebuilt at its old place is not freed", async () => {
+  await using bed = await EngineBed.start();
+  const { repairer } = bed.work;
+  await bed.write({ ino: await bed.create(), offsetBytes: 0, lengthBytes: 100_000 });
+  const { id, places } = (await bed.segments())[0] ?? expect.unreachable();
+  const [first = expect.unreachable(), second] = places;
+  using _same = vi.spyOn(Containers.prototype, "store").mockResolvedValueOnce(first);
+  using free = vi.spyOn(bed.engine.segments, "free");
+  for (const fragment of [0, 1]) {
+    repairer.add(id, fragment);
+    await repairer.drain();
+  }
+  await expect.poll(() => free.mock.calls.map(([place]) => place), { timeout: 20_000 }).toEqual([second]);
+  expect(repairer.progress).toMatchObject({ repaired: 2, problems: [] });
 });

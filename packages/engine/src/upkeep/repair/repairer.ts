@@ -11,9 +11,9 @@
  * that is free: two fragments on one drive are lost together. Where that is so already, the second
  * one moves.
  */
-import { CfsError, pause, Serial } from "@cfs/core";
+import { assert, CfsError, pause, Serial } from "@cfs/core";
 import type { Clock, Logger, SegmentId } from "@cfs/core";
-import { shardOfSegment } from "@cfs/namespace";
+import { isSamePlace, shardOfSegment } from "@cfs/namespace";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import type { Balance, SegmentStore } from "@cfs/storage";
 import type { Rates } from "../../io/rates.ts";
@@ -309,11 +309,14 @@ export class Repairer {
     // Another fragment of the segment took the last free drive meanwhile.
     if (!to) return;
     const { errno } = await shard.run({ type: "relocate", segment: id, fragment, from, to });
-    if (errno !== 0) {
-      await store.free(to, segment.fragmentBytes, id);
-      return;
+    // A drive that has lost its newest containers gives their places out again.
+    if (!isSamePlace(from, to)) {
+      const named = shard.state.segment(id)?.places[fragment];
+      assert(named === undefined || !isSamePlace(named, errno === 0 ? from : to), "the record does not name the place that is freed");
+      if (errno === 0) this.#freeLater(from, segment);
+      else await store.free(to, segment.fragmentBytes, id);
     }
-    this.#freeLater(from, segment);
+    if (errno !== 0) return;
     this.repaired++;
     this.repairedBytes += segment.fragmentBytes;
   }
