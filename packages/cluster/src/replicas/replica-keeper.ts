@@ -13,6 +13,7 @@ import type { Superblock } from "@cfs/namespace";
 import type { GroupId, GroupStatus, LogPosition } from "@cfs/replication";
 import { basisOf } from "../epoch-calls.ts";
 import type { Beat, ReplicaReport, ShardReport } from "../epoch-calls.ts";
+import { assertKeepsQuorum } from "./kept-quorum.ts";
 import { LagWatch } from "./lag-watch.ts";
 import { usesPayloadsUpTo } from "./old-payloads.ts";
 import { areVotersSpread, chooseVoters, metadataNodes, metadataSeats, nextSteps, nodesToPlan, planGroups } from "./replica-plan.ts";
@@ -167,8 +168,10 @@ export class ReplicaKeeper {
   async #change(group: GroupId, goal: GroupGoal): Promise<void> {
     const { replicas, logger } = this.#parts;
     const status = replicas.driver.status(group);
-    const steps = nextSteps(goal, { configuration: status.configuration, caughtUp: new Set(this.#caughtUp(status)) });
+    const view = { configuration: status.configuration, caughtUp: new Set(this.#caughtUp(status)) };
+    const steps = nextSteps(goal, view);
     if (steps.length === 0) return;
+    assertKeepsQuorum(steps, view, replicas.self);
     try {
       await replicas.driver.changeConfiguration(group, { type: "change", steps, transition: "auto" });
       const fields = { group, steps: steps.map(({ type, node }) => `${type} ${node}`).join(", ") };

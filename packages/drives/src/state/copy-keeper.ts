@@ -9,7 +9,7 @@
  * start can tell that it has only old copies.
  */
 import type { ReportRequest } from "@cfs/api";
-import { waitAtMost } from "@cfs/core";
+import { assert, waitAtMost } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import type { FileGroupLog } from "@cfs/replication";
 import type { Drive, MirroredKv } from "@cfs/storage";
@@ -161,6 +161,7 @@ export class CopyKeeper {
   /** Step 3. Later it brings back the copies that a failure has sent elsewhere. */
   async #settle(homes: readonly Drive[]): Promise<boolean> {
     const { log, store, stateCopies } = this.#parts;
+    assert(this.#isRecorded, "the drives name the new homes before an old copy goes");
     const isPlaced = await log.place(this.plan);
     await stateCopies.refill(this.plan.homeIds.length > 0 ? homes : []);
     store.prefer(homes.map(({ statePath }) => statePath));

@@ -7,7 +7,7 @@
  * drive hangs, gets none until it has. A full drive keeps its old copy until it has space.
  */
 import { rename, rm } from "node:fs/promises";
-import { CfsError, Serial, waitAtMost } from "@cfs/core";
+import { assert, CfsError, Serial, waitAtMost } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { lacksSpace } from "@cfs/storage";
 import type { Drive, MirroredKv } from "@cfs/storage";
@@ -79,6 +79,7 @@ export class StateCopies {
 
   /** Deletes all other copies. False while one of them is needed. */
   keepOnly(homes: readonly Drive[]): Promise<boolean> {
+    assert(homes.length > 0, "a copy of the state stays");
     const { store, drives, clock } = this.#parts;
     const areWhole = (): boolean => !this.#isClosed && homes.every(({ statePath }) => store.directories.includes(statePath));
     return this.#refills.run(async () => {

@@ -366,9 +366,11 @@ export class JournalWriter {
       this.#listener.onSynced?.(this.#parts.clock.monotonicMs() - frame.submittedMs);
       frame.chunk.pinCount--;
       this.#pendingBytes -= frame.sizeBytes;
+      assert(frame.lastIndex >= this.#durableIndex, "frames become durable in their order");
       this.#durableIndex = frame.lastIndex;
       isDone = true;
     }
+    assert(this.#durableIndex <= this.#lastIndex, "only appended records are reported as durable");
     if (isDone) this.#listener.onDurable(this.#durableIndex);
     this.#pump();
     if (isDone) this.#afterDurable();

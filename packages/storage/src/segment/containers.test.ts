@@ -214,3 +214,10 @@ test.each([
   for (const isOld of [false, true, false, true]) found.push((await containers.store(io.pool.take(fragmentBytes), 1, isOld)).container);
   expect([found, containers.unusedBytes]).toEqual([numbers, unusedMib << 20]);
 });
+
+test.each([Number.NaN, -1])("a trim to %d bytes is a defect, and the container stays", async (usedBytes) => {
+  const { container } = await containers.allocate(fragmentBytes);
+  await containers.beginTerm(1);
+  await expect(containers.trim(container, usedBytes, 1)).rejects.toThrow("a container is cut to a known length");
+  expect(await containers.listOld()).toEqual([container]);
+});

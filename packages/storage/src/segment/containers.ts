@@ -143,6 +143,8 @@ export class Containers {
     await this.#endChanges();
     const firstContainer = this.#isTermInDoubt ? this.#served.firstContainer : firstOpen;
     const served: ServingTerm = { term, firstContainer, block: this.#served.block === 0 ? 1 : 0 };
+    assert(term > this.#served.term, "the term on a drive only rises");
+    assert(firstContainer >= this.#served.firstContainer, "a sealed container stays sealed");
     await writeServingTerm(this.#io, this.#directory, served, this.#served.term === 0);
     this.#served = served;
   }
@@ -258,6 +260,8 @@ export class Containers {
       if (unusedOf(lane) < sizeBytes) await this.#changeContainer(sizeBytes, lane);
       const current = lane.current as Current;
       current.usedBytes += sizeBytes;
+      assert(current.number >= this.#served.firstContainer, "nothing is stored in a container that a sweep may trim");
+      assert(current.usedBytes <= current.sizeBytes, "a place lies in the prepared part of its container");
       return { container: current.number, offsetBytes: current.usedBytes - sizeBytes };
     });
   }
@@ -445,6 +449,7 @@ export class Containers {
 
   async #trim(container: number, usedBytes: number): Promise<void> {
     if (container >= this.#served.firstContainer) throw new CfsError("INVALID", `container ${container} is not from before this term`);
+    assert(Number.isSafeInteger(usedBytes) && usedBytes >= 0, "a container is cut to a known length");
     if (usedBytes > 0) {
       await this.#use(container, (file) => this.#io.truncate(file, usedBytes));
       return;

@@ -3,7 +3,7 @@
  *
  * A piece's origin, kept beside the data for salvage and for the compactor: | inode number u64 | offset in the file u64 |, little-endian.
  */
-import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
+import { assert, ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { ClusterId, SegmentId } from "@cfs/core";
 import { decompressChunk, decompressDelta, packedChunkAt, packedChunkCount, packOutputBytes, packSegment, surveyChunks } from "@cfs/native";
 import { bufferBytesMax } from "../device/buffer-pool.ts";
@@ -61,6 +61,7 @@ export class NativePacker implements SegmentPacker {
       throw new CfsError("IO", `the data does not fit one segment of ${target.k}+${target.m}`);
     const out = target.isLarge ? Buffer.allocUnsafeSlow(outBytes) : await this.#pool.takeOrWait(outBytes);
     try {
+      const leftBytes = pieces.map(({ views }) => views.reduce((sum, { length }) => sum + length, 0));
       const packed = await this.#pack(native, {
         dataCount: target.k,
         parityCount: target.m,
@@ -74,8 +75,10 @@ export class NativePacker implements SegmentPacker {
       const chunks: PackedChunk[] = [];
       for (let index = 0; index < packedChunkCount(packed); index++) {
         const { piece, rawBytes, storedOffset, storedBytes, codec } = packedChunkAt(packed, index);
+        leftBytes[piece] = (leftBytes[piece] ?? 0) - rawBytes;
         chunks.push({ piece, rawBytes, storedOffsetBytes: storedOffset, storedBytes, codec });
       }
+      assert(!leftBytes.some((bytes) => bytes !== 0), "the chunks of each piece are as long as the piece");
       return { fragmentBytes: packed.fragmentBytes, segmentBytes: packed.segmentBytes, fragments: out, chunks };
     } catch (reason) {
       if (!target.isLarge) this.#pool.give(out);

@@ -7,7 +7,7 @@
  * names places and generation; a fragment that says otherwise is not used. A fragment that could
  * not be read is reported once through `onDamage`, so that it is repaired in the background.
  */
-import { CfsError, assert } from "@cfs/core";
+import { assert, CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import type { BufferPool } from "../device/buffer-pool.ts";
@@ -184,6 +184,7 @@ export class SegmentStore extends StoreDrives {
       const why = fullDrives > 0 ? `; ${fullDrives} drives are full` : "";
       throw new CfsError(fullDrives > 0 ? "NO_SPACE" : "IO", `segment ${id}: ${missing} of ${k + m} fragments could not be written${why}`);
     }
+    assert(new Set(places.map(({ drive }) => drive)).size === k + m, "each fragment of a new segment has a drive of its own");
     this.counts.fragmentsWritten += k + m - missing;
     this.counts.bytesWritten += (k + m - missing) * sizeBytes;
     return places;

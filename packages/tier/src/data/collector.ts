@@ -6,7 +6,7 @@
  * count, so each listed object that is still needed is known to some node.
  */
 import type { TierStatus } from "@cfs/api";
-import { CfsError, earliestMs, inParallel, latestMs } from "@cfs/core";
+import { assert, CfsError, earliestMs, inParallel, latestMs } from "@cfs/core";
 import { blobKey } from "../bucket/blob.ts";
 import { dueForDeletion, unitOf } from "../bucket/garbage.ts";
 import type { Condemned } from "../bucket/garbage.ts";
@@ -95,6 +95,7 @@ export class Collector {
       async (one) => {
         for (const key of keysOf(one)) {
           tier.mustBeActive();
+          assert(unitOf(key) === one.unit && !used.has(one.unit), "only an object of cfs that nothing uses is deleted");
           await bucket.delete(key);
           sizes.delete(key);
         }

@@ -5,7 +5,7 @@
  * Invariant: a segment loses its fragments only if the store has confirmed its blob, still has that
  * blob now, and still belongs to this cluster.
  */
-import { inParallel, pause, slicesOf } from "@cfs/core";
+import { assert, inParallel, pause, slicesOf } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import { isCacheOnly } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
@@ -183,6 +183,7 @@ export class Evictor {
     );
     const evicted = leaving.filter(({ id, generation }) => {
       const now = shards.segment(id);
+      if (now?.places.length === 0 && now.liveBytes > 0) assert(now.copy !== undefined, "data leaves the drives only with a copy");
       return now === null || now.places.length === 0 || now.generation > generation;
     });
     // The sweeper of the next epoch frees what is left when this one ends.

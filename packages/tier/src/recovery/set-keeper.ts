@@ -5,7 +5,7 @@
  * At a cut no transaction is open, and all nodes hold their proposals back. So a set has a change
  * only together with all changes that any mount could have seen before it was sent.
  */
-import { CfsError, earliestMs, latestMs, Serial } from "@cfs/core";
+import { assert, CfsError, earliestMs, latestMs, Serial } from "@cfs/core";
 import { sumOf } from "@cfs/engine";
 import { isSnapshotDue, retained } from "../bucket/catalog.ts";
 import type { ConsistentSet, DrillResult, Head } from "../bucket/catalog.ts";
@@ -175,6 +175,7 @@ export class SetKeeper {
     const { tier } = this.#node;
     const { shards } = tier.engine;
     const sets = this.#retained([...(this.head?.sets ?? []), ...added]);
+    assert(sets.at(-1) === (added.at(-1) ?? this.head?.sets.at(-1)), "the newest set never expires");
     this.isStampDue = false;
     const stamp = await tier.ownership.stamp(++this.#revision);
     this.mark &&= withStamp(this.mark);

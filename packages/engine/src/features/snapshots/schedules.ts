@@ -2,7 +2,7 @@
  * Keeps and runs the schedules of snapshots, on the coordinator. A schedule follows its directory,
  * and if that is deleted, passes to the next one with its path.
  */
-import { CfsError, earliestMs, isDefect, latestMs, nameByTime, rootInode, Serial } from "@cfs/core";
+import { assert, CfsError, earliestMs, isDefect, latestMs, nameByTime, rootInode, Serial } from "@cfs/core";
 import type { Clock, InodeNumber, Logger } from "@cfs/core";
 import { live, rulesWithFullCharges, snapshotsMax } from "@cfs/namespace";
 import type { Schedule, Snapshot, SnapshotChange } from "@cfs/namespace";
@@ -168,8 +168,14 @@ export class Schedules {
 
   async #expire(schedule: Schedule): Promise<void> {
     const { snapshots, clock } = this.#parts;
-    for (const { name, cut } of surelyExpired(schedule, await snapshots.list(), earliestMs(clock)))
-      if (!this.#isClosed) await snapshots.remove(name, cut);
+    const all = await snapshots.list();
+    for (const one of surelyExpired(schedule, all, earliestMs(clock))) if (!this.#isClosed) await this.#delete(schedule, one, all);
+  }
+
+  async #delete(schedule: Schedule, snapshot: Snapshot, all: readonly Snapshot[]): Promise<void> {
+    assert(snapshot.isScheduled && snapshot.root === schedule.root, "a schedule deletes only its own snapshots");
+    assert(snapshot !== madeBy(schedule, all).at(-1), "a schedule keeps its newest snapshot");
+    await this.#parts.snapshots.remove(snapshot.name, snapshot.cut);
   }
 
   /** The snapshots of the deleted directory stay: they may be the only copy of its files. */
@@ -199,7 +205,7 @@ export class Schedules {
     const label = ((await pathAt(live)).split("/").at(-1) ?? "").replaceAll(/[^\w.-]/g, "").slice(0, labelChars);
     const all = await snapshots.list();
     const replaced = all.length < snapshotsMax ? undefined : replacedNext(schedule, all, nowMs);
-    if (replaced !== undefined) await snapshots.remove(replaced.name, replaced.cut);
+    if (replaced !== undefined) await this.#delete(schedule, replaced, all);
     const name = nameByTime(label === "" ? "auto-" : `auto-${label}-`, nowMs, all);
     await snapshots.create({ name, isScheduled: true }, async (cut) => ({ root, path: await pathAt(cut) }));
     this.#madeMs.set(root, nowMs);
