@@ -13,6 +13,7 @@ import type { Keep } from "./features/keep/keep.ts";
 import type { StorageOutlook } from "./features/layout/storage-outlook.ts";
 import type { StorageSettings } from "./features/layout/storage-settings.ts";
 import type { Quotas } from "./features/quotas/quotas.ts";
+import type { Recompressor } from "./features/reduce/recompressor.ts";
 import type { SavingsCounts } from "./features/reduce/savings-counts.ts";
 import type { Diffs } from "./features/snapshots/diffs.ts";
 import type { HeldSpace } from "./features/snapshots/held-space.ts";
@@ -35,6 +36,7 @@ import type { PathSearch } from "./shards/views/path-search.ts";
 import type { Views } from "./shards/views/views.ts";
 import type { Workers } from "./shards/workers/workers.ts";
 import type { AllShards } from "./upkeep/check/all-shards.ts";
+import type { Comparer } from "./upkeep/check/comparer.ts";
 import type { ScrubLedger } from "./upkeep/check/scrub-ledger.ts";
 
 interface PortTable {

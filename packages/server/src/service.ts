@@ -166,7 +166,11 @@ export async function openService(
 }
 
 type CallsParts = Omit<ServiceParts, "insight" | "drives"> &
-  Omit<AdminParts, "pairs" | "policies"> & { readonly engine: RestorePorts & Ports<"outlook" | "others">; readonly turns: Serial; readonly upgrade: Upgrade };
+  Omit<AdminParts, "pairs" | "policies"> & {
+    readonly engine: RestorePorts & Ports<"outlook" | "others">;
+    readonly turns: Serial;
+    readonly upgrade: Upgrade;
+  };
 
 /** The admin calls of the coordinator. Sites and restores use this epoch until `stack` ends. */
 function openCalls(stack: AsyncDisposableStack, given: CallsParts): ServingCalls {
@@ -228,7 +232,10 @@ function ownerOfRoot(home: string | undefined): Pick<EngineOptions, "rootUid" | 
 }
 
 /** Joins the engine with the watch over the drives of this node. The result ends that. */
-function followOwnDrives({ segments, table, shards }: Ports<"shards" | "table" | "segments">, { upkeep: { driveSet }, logger }: ServiceParts): () => void {
+function followOwnDrives(
+  { segments, table, shards }: Ports<"shards" | "table" | "segments">,
+  { upkeep: { driveSet }, logger }: ServiceParts,
+): () => void {
   // Other nodes see for themselves that a write fails.
   segments.onDriveFailed = (index, reason) => {
     if (reason.code !== "QUOTA") driveSet.writeFailed(table.records[index]?.id ?? "", reason);

@@ -9,7 +9,24 @@ import { leaseLeftMs, Ownership } from "./ownership.ts";
 import type { TierSettings } from "./settings.ts";
 import type { TierHostParts } from "./tier-host.ts";
 
-export type TierPorts = Ports<"shards" | "segments" | "others" | "capacity" | "reads" | "sessions" | "figures" | "workers" | "work" | "tier" | "inspection" | "allShards" | "views" | "snapshots" | "goals" | "reduction">;
+export type TierPorts = Ports<
+  | "shards"
+  | "segments"
+  | "others"
+  | "capacity"
+  | "reads"
+  | "sessions"
+  | "figures"
+  | "workers"
+  | "work"
+  | "tier"
+  | "inspection"
+  | "allShards"
+  | "views"
+  | "snapshots"
+  | "goals"
+  | "reduction"
+>;
 
 type SegmentChange = Extract<TierChange, { readonly segment: SegmentId }>;
 

@@ -51,7 +51,14 @@ import type { Waits } from "./waits.ts";
 
 export interface AdminParts
   extends FileInfoParts, Pick<TenantCallsParts, "random" | "trust">, Pick<EncryptionParts, "nodeCalls" | "upkeep"> {
-  readonly engine: FileInfoParts["engine"] & TenantCallsParts["engine"] & QuotaPorts & ReducePorts & SnapshotPorts & RetentionPorts & RestoredSettingsPorts & Ports<"feed" | "workers" | "overview" | "inspection" | "allShards" | "scrubLedger" | "comparer">;
+  readonly engine: FileInfoParts["engine"] &
+    TenantCallsParts["engine"] &
+    QuotaPorts &
+    ReducePorts &
+    SnapshotPorts &
+    RetentionPorts &
+    RestoredSettingsPorts &
+    Ports<"feed" | "workers" | "overview" | "inspection" | "allShards" | "scrubLedger" | "comparer">;
   readonly replicas: FileInfoParts["replicas"] & KeyCallsParts["replicas"] & EncryptionParts["replicas"];
   readonly policies: Policies;
   readonly waits: Waits;

@@ -6,7 +6,10 @@ import { shownName } from "@cfs/engine";
 import type { CacheReport, Ports } from "@cfs/engine";
 import type { Policies } from "../policies/policies.ts";
 
-export function cacheCalls({ keep, snapshots }: Ports<"snapshots" | "keep">, policies: Policies): Pick<ServingCalls, "cacheSet" | "cacheRemove" | "cacheList"> {
+export function cacheCalls(
+  { keep, snapshots }: Ports<"snapshots" | "keep">,
+  policies: Policies,
+): Pick<ServingCalls, "cacheSet" | "cacheRemove" | "cacheList"> {
   const infoOf = async (report: CacheReport): Promise<CacheInfo> => {
     const { path, ttlSec, sizeBytes, countedMs, bytes, fileCount, expiredCount, evictedCount } = await keep.directories.placed(report);
     return { path: shownName(path), ttlMs: ttlSec * 1000, sizeBytes, countedMs, usedBytes: bytes, fileCount, expiredCount, evictedCount };

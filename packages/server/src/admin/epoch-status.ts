@@ -10,7 +10,11 @@ import { reason } from "./reasons.ts";
 const namedMax = 3;
 
 /** Null for one server, and while each shard fails over by itself. `version`: of this server. */
-export function epochDetails({ shards, sessions }: Ports<"shards" | "sessions">, servers: readonly ServerFacts[], version: string): EpochDetails | null {
+export function epochDetails(
+  { shards, sessions }: Ports<"shards" | "sessions">,
+  servers: readonly ServerFacts[],
+  version: string,
+): EpochDetails | null {
   if (shards.team.isByShard || servers.length < 2) return null;
   const behind = (shards.map?.rulesVersion ?? 0) < rulesWithTenures ? servers.filter((one) => !one.isUp || one.version !== version) : [];
   return { servers: behind.map(({ number }) => number), mounts: sessions.epochMounts };

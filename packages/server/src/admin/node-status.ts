@@ -33,7 +33,8 @@ import { tenantFigures } from "./tenant-health.ts";
 import { timeReasons } from "./time-calls.ts";
 import { upgradeReasons } from "./upgrade-calls.ts";
 
-type StatusPorts = StoragePorts & Ports<"log" | "sessions" | "views" | "snapshots" | "schedules" | "keep" | "trash" | "discards" | "quotas" | "rates" | "savings">;
+type StatusPorts = StoragePorts &
+  Ports<"log" | "sessions" | "views" | "snapshots" | "schedules" | "keep" | "trash" | "discards" | "quotas" | "rates" | "savings">;
 
 export interface NodeStatusParts extends Omit<OwnCallsParts, "onShutdown"> {
   readonly engine: StatusPorts;

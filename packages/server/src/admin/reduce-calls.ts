@@ -20,7 +20,10 @@ interface Directory {
 const listedMax = 200;
 const progressMs = 200;
 
-async function recordOf({ reduction }: Ports<"reduction">, { root, path, strayBytes = 0, isCounted = true }: Directory): Promise<ReduceDirectory> {
+async function recordOf(
+  { reduction }: Ports<"reduction">,
+  { root, path, strayBytes = 0, isCounted = true }: Directory,
+): Promise<ReduceDirectory> {
   const { isDeduped, compress, afterSec } = await reduction.of(root);
   return { path: shownName(path), dedupe: isDeduped ? "on" : "off", compress, afterSec, strayBytes, isCounting: !isCounted };
 }

@@ -28,7 +28,10 @@ function invalid(problem: string, next?: string): never {
 }
 
 /** The mounts first send what they have, so the path means what their programs see. */
-async function targetOf({ snapshots, views }: Ports<"views" | "snapshots">, { path, snapshot }: { path: string; snapshot: string }): Promise<Target> {
+async function targetOf(
+  { snapshots, views }: Ports<"views" | "snapshots">,
+  { path, snapshot }: { path: string; snapshot: string },
+): Promise<Target> {
   if ((path === "") === (snapshot === "")) invalid("name either a path or a snapshot");
   if (snapshot !== "") return { kind: "snapshot", name: nameOf(snapshot) };
   await snapshots.flushMounts();
@@ -87,7 +90,12 @@ async function changeLock(engine: RetentionPorts, target: Target, step: LockStep
   return infoOf(engine, target);
 }
 
-async function setDefault({ keep }: Ports<"keep">, policies: Policies, { ino: root, path }: Place, request: RetentionSetRequest): Promise<void> {
+async function setDefault(
+  { keep }: Ports<"keep">,
+  policies: Policies,
+  { ino: root, path }: Place,
+  request: RetentionSetRequest,
+): Promise<void> {
   if (request.untilMs > 0) invalid(`${shownName(path)} is a directory, whose new files get a period and no fixed date`, "use --for");
   const given = { retention: secondsOf(request.keepMs), "retention.after": secondsOf(request.afterMs) || undefined };
   await policies.put("retention", { root, path }, given);

@@ -12,7 +12,9 @@ import type { HealthFacts } from "./health.ts";
 import { reason } from "./reasons.ts";
 import { safetyOptions, safetyReason } from "./safety-report.ts";
 
-export type StoragePorts = Ports<"shards" | "table" | "segments" | "capacity" | "overview" | "cost" | "outlook" | "work" | "storage" | "goals">;
+export type StoragePorts = Ports<
+  "shards" | "table" | "segments" | "capacity" | "overview" | "cost" | "outlook" | "work" | "storage" | "goals"
+>;
 
 export function domainLabelOf({ segments }: Ports<"segments">): string | null {
   const names = new Set(segments.table.flatMap(({ domain }) => domain?.split("=")[0] ?? []));
@@ -53,7 +55,12 @@ export function classSpaces({ segments, capacity, overview: { census }, outlook:
 }
 
 /** The codes of a directory without a setting of its own. */
-export function rootCodes({ cost: { rootSetting }, goals, storage, segments }: StoragePorts): Pick<StorageReport, "newCode" | "restingCode"> {
+export function rootCodes({
+  cost: { rootSetting },
+  goals,
+  storage,
+  segments,
+}: StoragePorts): Pick<StorageReport, "newCode" | "restingCode"> {
   const fresh = segments.planner.targets.fresh(goals.wishOf(rootSetting, false));
   const final = storage.finalTarget(rootSetting);
   return { newCode: codeText(fresh), restingCode: codeText(final.hasOwnCode ? final : fresh) };

@@ -63,7 +63,7 @@ async function makeTree({ trees, shards }: Ports<"shards" | "trees">, tenant: Te
 
 /** Its directory was deleted, and a restore has made this one in its place. */
 export async function moveTenant(
-  { engine, clock }: Pick<TenantCallsParts, "engine" | "clock">,
+  { engine, clock }: { readonly engine: Ports<"shards" | "sessions" | "trees">; readonly clock: Clock },
   old: Tenant,
   { root, path }: Pick<Tenant, "root" | "path">,
 ): Promise<void> {

@@ -16,7 +16,10 @@ async function turnOff(engine: Ports<"views" | "snapshots" | "trash">, policies:
   for (const directory of meant) await policies.remove("trash", directory);
 }
 
-export function trashCalls(engine: Ports<"views" | "snapshots" | "trash">, policies: Policies): Pick<ServingCalls, "trashSet" | "trashShow"> {
+export function trashCalls(
+  engine: Ports<"views" | "snapshots" | "trash">,
+  policies: Policies,
+): Pick<ServingCalls, "trashSet" | "trashShow"> {
   const show = async (): Promise<TrashReply> => ({
     // A deleted directory and its successor both have the setting for a while.
     directories: [...new Map(engine.trash.roots.map((one) => [`${one.keepMs} ${one.path}`, one])).values()].map(

@@ -66,7 +66,12 @@ export function tenantsOf({ shards }: Ports<"shards">): Tenant[] {
  * `old` had the present path of the tenant at that time. A restore gives a tenant a new directory,
  * so a deleted one counts too.
  */
-export async function wasOfTenant(engine: Ports<"shards" | "views">, tenant: Tenant, old: Inode | undefined, timeMs: number): Promise<boolean> {
+export async function wasOfTenant(
+  engine: Ports<"shards" | "views">,
+  tenant: Tenant,
+  old: Inode | undefined,
+  timeMs: number,
+): Promise<boolean> {
   if (old === undefined || timeMs < tenant.createdSec * 1000) return false;
   if (old.ino === tenant.root) return true;
   const path = await new ViewTree(engine.views, live, rootInode).pathOfDirectory(tenant.root);

@@ -47,7 +47,10 @@ function guardsAsWell(old: Inode, now: Inode): boolean {
   return old.uid === now.uid && old.gid === now.gid && (now.mode & ~old.mode & 0o111) === 0 && !now.xattrNames.includes(accessAclName);
 }
 
-async function mustStayInTenant(engine: Ports<"shards" | "views">, { path, target, present, from, line, timeMs, snapshot }: Move): Promise<void> {
+async function mustStayInTenant(
+  engine: Ports<"shards" | "views">,
+  { path, target, present, from, line, timeMs, snapshot }: Move,
+): Promise<void> {
   const old = tenantOn(engine, line);
   const now = tenantOn(engine, present.line);
   if (now !== undefined) {
@@ -65,7 +68,11 @@ async function mustStayInTenant(engine: Ports<"shards" | "views">, { path, targe
   );
 }
 
-async function mustSpareTenantsBelow(engine: Ports<"shards" | "views">, { path, target, present, from, timeMs }: Move, cut: number): Promise<void> {
+async function mustSpareTenantsBelow(
+  engine: Ports<"shards" | "views">,
+  { path, target, present, from, timeMs }: Move,
+  cut: number,
+): Promise<void> {
   const then = new ViewTree(engine.views, cut, from.ino);
   const now = new ViewTree(engine.views, live, present.end?.ino ?? null);
   for (const { root, name, createdSec, path: home } of tenantsOf(engine)) {

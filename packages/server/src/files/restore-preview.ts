@@ -17,7 +17,11 @@ const entriesMax = 2_000;
 const directoriesMax = 50;
 
 /** Without a cut, those in the trash. */
-async function firstEntries(engine: Ports<"views" | "trash">, cut: number | undefined, parent: InodeNumber): Promise<{ entries: Counted[]; isEnd: boolean }> {
+async function firstEntries(
+  engine: Ports<"views" | "trash">,
+  cut: number | undefined,
+  parent: InodeNumber,
+): Promise<{ entries: Counted[]; isEnd: boolean }> {
   if (cut !== undefined) {
     const page = await engine.views.list(cut, parent, 0, entriesMax / 2);
     const inodes = await Promise.all(page.entries.map(({ ino }) => engine.views.inode(cut, ino)));

@@ -26,7 +26,8 @@ import { addReduceMetrics } from "./reduce-metrics.ts";
 import { addStorageMetrics } from "./storage-metrics.ts";
 import type { StoragePorts } from "../admin/storage-report.ts";
 
-type MetricsPorts = StoragePorts & Ports<"log" | "sessions" | "figures" | "workers" | "feed" | "keep" | "quotas" | "rates" | "recompressor" | "savings">;
+type MetricsPorts = StoragePorts &
+  Ports<"log" | "sessions" | "figures" | "workers" | "feed" | "keep" | "quotas" | "rates" | "recompressor" | "savings">;
 
 export interface ClusterParts {
   readonly drives: ClusterDrives;

@@ -2,7 +2,10 @@
 import type { Ports } from "@cfs/engine";
 import type { MetricSet } from "@cfs/metrics";
 
-export function addReduceMetrics(set: MetricSet, { work: { deduper }, recompressor, savings, shards }: Ports<"shards" | "work" | "recompressor" | "savings">): void {
+export function addReduceMetrics(
+  set: MetricSet,
+  { work: { deduper }, recompressor, savings, shards }: Ports<"shards" | "work" | "recompressor" | "savings">,
+): void {
   set.counter("cfs_dedupe_examined_bytes_total", "File data in which copies were looked for", () => deduper.bytesExamined);
   set.counter("cfs_dedupe_shared_bytes_total", "File data for which a copy was found", () => deduper.bytesShared);
   set.gauge("cfs_dedupe_waiting_bytes", "File data that waits for the deduper", () => deduper.waitingBytes);

@@ -36,7 +36,11 @@ export async function lineOf({ views }: Ports<"views">, directory: Directory): P
  * one is that of the directory which has the path now, if it has one. The old path of a moved
  * directory stands for it only while no directory is there.
  */
-export async function recordsAt<One extends Directory>({ snapshots, views }: Ports<"views" | "snapshots">, all: readonly One[], text: string): Promise<One[]> {
+export async function recordsAt<One extends Directory>(
+  { snapshots, views }: Ports<"views" | "snapshots">,
+  all: readonly One[],
+  text: string,
+): Promise<One[]> {
   const wanted = shownName(bytesOf(text));
   const listed = all.filter(({ path }) => shownName(path) === wanted);
   const now = await snapshots.directoryNow(text).catch((reason: unknown) => {

@@ -6,7 +6,9 @@ import type { Directory, Ports } from "@cfs/engine";
 import { keepRootsMax, quotasMax, snapshotsMax, trashRootsMax } from "@cfs/namespace";
 import type { Account, Limit, Quota } from "@cfs/namespace";
 
-export type StorePorts = Ports<"views" | "snapshots" | "schedules" | "keep" | "trash" | "trees" | "quotas" | "storage" | "reduction" | "recompressor">;
+export type StorePorts = Ports<
+  "views" | "snapshots" | "schedules" | "keep" | "trash" | "trees" | "quotas" | "storage" | "reduction" | "recompressor"
+>;
 
 /** Its directory may have been moved or deleted since it had this path. */
 export interface PolicyRecord extends Directory {

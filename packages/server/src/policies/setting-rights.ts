@@ -48,7 +48,12 @@ const roleBySetting: Readonly<Record<keyof Settings, "tenant-admin" | "operator"
 const keptBy = (settings: Step["after"]): number => (settings?.["snapshots.keep"] ?? 0) + (settings?.["snapshots.keep-daily"] ?? 0);
 
 /** The trash beyond a quota is the first to go, so a lower limit can cost deleted files. */
-export async function mustKeepTrash(engine: Ports<"trash" | "quotas">, caller: Caller, account: Account, after: Partial<Amount>): Promise<void> {
+export async function mustKeepTrash(
+  engine: Ports<"trash" | "quotas">,
+  caller: Caller,
+  account: Account,
+  after: Partial<Amount>,
+): Promise<void> {
   if (limitedRoleOf(callingGrants(caller)) !== "operator") return;
   const trash = await engine.trash.excess.shareOf(account);
   if (trash.entryCount === 0) return;

@@ -52,7 +52,12 @@ function withoutForeignPaths(reason: unknown, own: string): unknown {
   return new CfsError(reason.code, "something outside of your tenant prevents this", { details: { next: "ask an operator" } });
 }
 
-async function passage(engine: RealmPorts, managed: Managed<object, unknown> | undefined, request: object, caller: Caller): Promise<Passage> {
+async function passage(
+  engine: RealmPorts,
+  managed: Managed<object, unknown> | undefined,
+  request: object,
+  caller: Caller,
+): Promise<Passage> {
   // The node that was asked can have a later release, which allows more.
   if (!managed?.by.includes("tenant-admin")) throw needsRole("admin", "make this call", "tenant-admin");
   const realmNow = async (): Promise<TenantRealm> => {

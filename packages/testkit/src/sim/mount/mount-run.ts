@@ -212,7 +212,8 @@ class MountRun {
     await this.#lookAgain();
     await until(this.#sim, calmUs, () => this.#servers.unsettled);
     await within(this.#sim, calmUs, "the state is to be checked", this.#servers.check());
-    if (this.#feed !== null) await within(this.#sim, calmUs, "the feed is to be read", this.#feed.judge(this.#servers.engine as OpenEngine));
+    if (this.#feed !== null)
+      await within(this.#sim, calmUs, "the feed is to be read", this.#feed.judge(this.#servers.engine as OpenEngine));
     if (this.#snapshots !== null) await this.#judgeSnapshots(this.#snapshots, first);
     this.history.judge();
   }

@@ -99,7 +99,8 @@ export class OtherSite {
   async #refuse(): Promise<void> {
     const scene = this.#scene;
     const { world, random, tree } = scene;
-    const admin = (work: (keep: OpenEngine["keep"]) => Promise<unknown>): Promise<unknown> => world.admin(this.site, ({ keep }) => work(keep));
+    const admin = (work: (keep: OpenEngine["keep"]) => Promise<unknown>): Promise<unknown> =>
+      world.admin(this.site, ({ keep }) => work(keep));
     await this.audit();
     const files = tree.pathsOf("file").filter((path) => !scene.isCached(path));
     const mayCache = !scene.on.has("caches") && tree.within(cacheArea).length === 1;
