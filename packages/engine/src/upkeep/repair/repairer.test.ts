@@ -84,7 +84,7 @@ test("a repair whose outcome contradicts the record is a defect, and frees nothi
   using free = vi.spyOn(segments, "free");
   repairer.add(id, 0);
   await repairer.drain();
-  expect(repairer.progress.problems).toMatchObject([{ reason: expect.stringContaining("the place that is freed") }]);
+  expect(repairer.progress.problems[0]?.reason).toContain("the place that is freed");
   expect(free).not.toHaveBeenCalled();
 });
 
