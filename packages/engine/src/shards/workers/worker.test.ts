@@ -1,13 +1,14 @@
 import { CfsError, defects, silentLogger } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import { expect, onTestFinished, test } from "vitest";
+import { Scheduler } from "./scheduler.ts";
 import { currentWorker, WorkerGuard } from "./worker-guard.ts";
 import { Worker } from "./worker.ts";
 import type { WorkerPlan } from "./worker.ts";
 
 function workerOf(plan: Pick<WorkerPlan, "step" | "progress">, guard = new WorkerGuard()) {
   const clock = new ManualClock();
-  const worker = new Worker({ guard, clock, logger: silentLogger }, { name: "mover", task: "moves", intervalMs: 100, ...plan });
+  const worker = new Worker({ guard, scheduler: new Scheduler(clock), clock, logger: silentLogger }, { name: "mover", task: "moves", intervalMs: 100, ...plan });
   return { clock, worker };
 }
 

@@ -5,10 +5,12 @@ import type { WorkerReport } from "@cfs/api";
 import { BackOff, CfsError, isDefect, Periodic, progressOf, wallMs } from "@cfs/core";
 import type { Clock, Logger, PeriodicWork, Progress } from "@cfs/core";
 import type { Walk } from "../walk/walk.ts";
+import type { Scheduler } from "./scheduler.ts";
 import type { WorkerGuard } from "./worker-guard.ts";
 
 export interface WorkerParts {
   readonly guard: WorkerGuard;
+  readonly scheduler: Scheduler;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -62,7 +64,7 @@ export class Worker {
     this.#plan = plan;
     this.#pauses = new BackOff(plan.intervalMs, Math.max(plan.intervalMs, pauseMsMax));
     this.#pace = { intervalMs: plan.intervalMs, failure: "a worker failed" };
-    this.#steps = new Periodic(parts, this.#pace, () => this.#step());
+    this.#steps = new Periodic({ clock: parts.scheduler, logger: parts.logger }, this.#pace, () => this.#step());
   }
 
   get intervalMs(): number {

@@ -4,6 +4,7 @@
 import type { WorkerListReply, WorkerReport } from "@cfs/api";
 import { CfsError, shownText } from "@cfs/core";
 import type { Called, Team } from "../team.ts";
+import { Scheduler } from "./scheduler.ts";
 import type { WorkerGuard } from "./worker-guard.ts";
 import { Worker } from "./worker.ts";
 import type { WorkerParts, WorkerPlan } from "./worker.ts";
@@ -21,9 +22,9 @@ export class Workers {
   readonly #callsOf: (node: number) => Called<WorkersCalls>;
   #list: readonly Worker[] = [];
 
-  constructor(parts: WorkerParts, team: Team) {
+  constructor(parts: Omit<WorkerParts, "scheduler">, team: Team) {
     this.guard = parts.guard;
-    this.#parts = parts;
+    this.#parts = { ...parts, scheduler: new Scheduler(parts.clock) };
     this.#team = team;
     // Not repeated, because a node of an older release never answers them.
     this.#callsOf = team.offer<WorkersCalls>({ workerReports: () => this.reports, workerStart: (name) => this.#start(name) }, [
