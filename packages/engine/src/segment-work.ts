@@ -182,9 +182,9 @@ export class SegmentWork implements WorkView {
     this.comparer = new Comparer({ ...parts, others }, scrubPeriodMs);
     const { allShards, healer, comparer, scrubLedger: ledger } = this;
     const checking = { segments: store, allShards, ledger, comparer, repairer, onScrubDamage };
-    this.scrubber = new Scrubber({ ...checking, figures, healer, others, rates, clock, logger }, scrubPeriodMs);
+    this.scrubber = new Scrubber({ ...checking, figures, healer, rates, clock, logger }, scrubPeriodMs);
 
-    const isTroubled = (): boolean => others.isAnyAway || healer.progress !== null;
+    const isTroubled = (): boolean => healer.progress !== null;
     const rewriting = { shards, store, reads, writer, goals, compactor, isTroubled, clock };
     this.defragmenter = new Defragmenter({ ...rewriting, worker: () => workers().defragmenter }, options.defragmenter);
     const journal = (this.journal = new JournalWaste({ ...parts, queue }));

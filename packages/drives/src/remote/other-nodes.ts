@@ -56,9 +56,13 @@ export class OtherNodes {
 
   /** A node does not answer, and its grace time is not over. */
   get isAnyAway(): boolean {
-    for (const { link, drives } of this.#nodes.values())
-      if (!link.isOpen && drives.some(({ presence }) => presence === "away")) return true;
+    for (const node of this.#nodes.keys()) if (this.isAway(node)) return true;
     return false;
+  }
+
+  isAway(node: number): boolean {
+    const other = this.#nodes.get(node);
+    return other !== undefined && !other.link.isOpen && other.drives.some(({ presence }) => presence === "away");
   }
 
   isGivenUp(node: number): boolean {

@@ -73,7 +73,6 @@ interface BySpace {
 export class Planner {
   readonly #byIndex: ReadonlyMap<number, PlannedDrive>;
   readonly #expected: readonly PlannedDrive[];
-  readonly #isAnyAway: boolean;
   /** Of the writable drives. */
   readonly #domains: readonly (string | number)[];
   readonly #verdicts: Map<string, Verdict> = new Map();
@@ -94,13 +93,15 @@ export class Planner {
   /** The layout if no drive were avoided. */
   readonly fullLayout: Layout | null;
   readonly targets: Targets;
+  /** A drive that is meant to stay does not answer, and is expected back. */
+  readonly isAnyAway: boolean;
 
   /** `memberCount`: the drives that there should be, missing ones too. */
   constructor(drives: readonly PlannedDrive[], memberCount: number, measurements: { readonly measured: Rooms } = { measured: new Map() }) {
     this.#measurements = measurements;
     this.#byIndex = new Map(drives.map((drive) => [drive.index, drive]));
     this.#expected = drives.filter(({ isExpected, isLeaving }) => isExpected && !isLeaving);
-    this.#isAnyAway = this.#expected.some(({ presence }) => presence === "away");
+    this.isAnyAway = this.#expected.some(({ presence }) => presence === "away");
     this.writable = drives.filter(({ presence, isLeaving }) => presence === "here" && !isLeaving);
     this.#domains = [...new Set(this.writable.map(domainOf))];
     const usual = usualLayout(
@@ -204,7 +205,7 @@ export class Planner {
       return riskOf(best, staying, m) <= Math.max(...risks) ? best.index : null;
     }
     // While a node is away, or before a re-encoding, a fragment moves only for its safety.
-    if ((this.#isAnyAway || this.mustReencode(segment)) && riskOf(best, staying, m) >= riskOf(own, staying, m)) return own.index;
+    if ((this.isAnyAway || this.mustReencode(segment)) && riskOf(best, staying, m) >= riskOf(own, staying, m)) return own.index;
     const ownCost = costOf({ ...own, isAvoided: false }, staying, m);
     if (best.isAvoided === true || costOf(best, staying, m) >= ownCost) return own.index;
     const spread = this.#spreadFor(segment);
@@ -231,7 +232,7 @@ export class Planner {
   mayMove(segment: PlannedSegment, fragment: number, to: number): boolean {
     const drives = segment.places.flatMap(({ drive }) => this.#byIndex.get(drive) ?? []);
     const taker = this.#byIndex.get(to);
-    if (taker?.presence !== "here" || taker.isLeaving || taker.isAvoided || drives.includes(taker) || this.#isAnyAway) return false;
+    if (taker?.presence !== "here" || taker.isLeaving || taker.isAvoided || drives.includes(taker) || this.isAnyAway) return false;
     const [own, others, spread, m] = [drives[fragment], drives.toSpliced(fragment, 1), this.#spreadFor(segment), shareOf(segment)];
     if (own === undefined || drives.length < segment.places.length) return false;
     if (excessOf(taker, others, spread) > excessOf(own, others, spread) || riskOf(taker, others, m) > riskOf(own, others, m)) return false;
@@ -323,7 +324,7 @@ export class Planner {
    */
   isTooWide(segment: PlannedSegment): boolean {
     const { layout, fullLayout } = this;
-    if (segment.hasOwnCode || this.#isAnyAway || layout === null || fullLayout === null) return false;
+    if (segment.hasOwnCode || this.isAnyAway || layout === null || fullLayout === null) return false;
     if (layout.m < segment.m || layout.k >= segment.k || fullLayout.k < segment.k) return false;
     if (segment.places.some(({ drive }) => this.#spared.has(drive) && this.#byIndex.get(drive)?.isFull)) return true;
     if (!segment.places.some((_, fragment) => this.#mustGo(segment, fragment))) {
@@ -345,7 +346,7 @@ export class Planner {
     const { layout, fullLayout } = this;
     const final = layoutOver(this.#expected);
     if (layout === null || fullLayout === null || final === null) return "stays";
-    if (old.hasOwnCode) return !this.#isAnyAway && this.targets.unitCount(this.writable) < old.k + old.m ? "unfit" : "stays";
+    if (old.hasOwnCode) return !this.isAnyAway && this.targets.unitCount(this.writable) < old.k + old.m ? "unfit" : "stays";
     // A layout that full drives have narrowed can be safer by chance.
     const gain = Math.min(safetyOf(this.preferred, layout), safetyOf(this.writable, fullLayout)) - safetyOf(this.#expected, old);
     if (gain !== 0) return gain > 0 && layout.m >= final.m ? "unfit" : "stays";

@@ -8,9 +8,10 @@
 import { inParallel } from "@cfs/core";
 import type { InodeNumber, Logger } from "@cfs/core";
 import { dedupeFilesMax } from "@cfs/namespace";
-import type { DedupeChange, Swap } from "@cfs/namespace";
+import type { DedupeChange, Segment, Swap } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { SegmentPacker } from "@cfs/storage";
+import { needsAwayNode } from "../../upkeep/reclaim/rewriting.ts";
 import type { Rewriting } from "../../upkeep/reclaim/rewriting.ts";
 import { swapsOfStretch } from "../../upkeep/reclaim/stretches.ts";
 import { inodePages } from "../../shards/walk/pages.ts";
@@ -33,6 +34,8 @@ export interface DeduperParts extends Rewriting {
 interface Place {
   after: InodeNumber | 0;
   readonly quiet: QuietFiles;
+  /** The last batch has found its bytes in this segment, of which a node is away. */
+  awaited?: Segment | undefined;
 }
 
 /** One batch is in memory at a time. It takes no further file when it is half full. */
@@ -75,7 +78,8 @@ export class Deduper {
 
   constructor(parts: DeduperParts) {
     this.#parts = parts;
-    this.finder = new ChunkFinder({ ...parts, isTroubled: () => this.#isTroubled });
+    const isAnyAway = (): boolean => parts.store.driveIndexes.some((drive) => parts.store.isAway(drive));
+    this.finder = new ChunkFinder({ ...parts, isTroubled: () => this.#isTroubled || isAnyAway() });
   }
 
   get waitingBytes(): number {
@@ -120,17 +124,19 @@ export class Deduper {
 
   /** False if the queue has ended without a file that is ready. */
   async #batch(shard: Shard): Promise<boolean> {
-    const { compactor, goals, clock } = this.#parts;
+    const { compactor, goals, store, clock } = this.#parts;
     const { state } = shard;
-    const place = this.#places.get(shard) ?? { after: 0, quiet: new QuietFiles() };
+    const place: Place = this.#places.get(shard) ?? { after: 0, quiet: new QuietFiles() };
     this.#places.set(shard, place);
+    if (place.awaited !== undefined && needsAwayNode(store, place.awaited)) return false;
     const lastQuiet = place.quiet.lastQuiet(state.dedupe.head.arrivals, clock.monotonicMs(), this.quietMs);
     const page = await state.dedupe.listWaiting(place.after, dedupeFilesMax);
     place.after = page.length < dedupeFilesMax ? 0 : (page.at(-1)?.ino ?? 0);
     const files = page.filter(({ arrival }) => arrival <= lastQuiet);
     if (files.length === 0) return place.after !== 0;
     return compactor.inTurn(async () => {
-      const room = { sizeBytes: batchBytesMax, extentCount: batchExtentsMax, canCopy: goals.canCopy.bind(goals) };
+      const canCopy = (segment: Segment): boolean => goals.canCopy(segment) && !needsAwayNode(store, segment);
+      const room = { sizeBytes: batchBytesMax, extentCount: batchExtentsMax, canCopy };
       const windows: FileWindow[] = [];
       for (const file of files) {
         const window = windowOf(state, file, room);
@@ -143,16 +149,20 @@ export class Deduper {
         place.after = (file.ino - 1) as InodeNumber;
         break;
       }
-      if (windows.length > 0) await this.#dedupe(shard, windows);
+      if (windows.length > 0) await this.#dedupe(shard, place, windows);
       return windows.length > 0 || place.after !== 0;
     });
   }
 
-  async #dedupe(shard: Shard, windows: readonly FileWindow[]): Promise<void> {
+  async #dedupe(shard: Shard, place: Place, windows: readonly FileWindow[]): Promise<void> {
     const { finder } = this;
     const cut = await mapInParallel(windows, (window) => finder.cut(window));
     const chunks = finder.distinct(cut.flatMap((window) => window.chunks));
     const copies = await mapInParallel(chunks, (chunk) => finder.storedCopy(shard.state, chunk));
+    // No file gives a whole copy up for one that lacks a fragment.
+    const holders = copies.flatMap((source) => (source && shard.state.segment(source.segment)) ?? []);
+    place.awaited = holders.find((segment) => needsAwayNode(this.#parts.store, segment));
+    if (place.awaited !== undefined) return;
     const swaps = chunks.flatMap((chunk, at) => {
       const source = copies[at] ?? null;
       return source === null ? [] : swapsTo(chunk, [{ lengthBytes: chunk.bytes.length, source }]);

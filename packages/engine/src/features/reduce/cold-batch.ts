@@ -15,10 +15,11 @@ import type { Rates } from "../../io/rates.ts";
 import { byChunk } from "../../upkeep/reclaim/compactor.ts";
 import { joinReferences, planPieces, referencesWithin } from "../../upkeep/reclaim/moves.ts";
 import type { ChunkSource, MovedPiece, Reference } from "../../upkeep/reclaim/moves.ts";
+import { needsAwayNode } from "../../upkeep/reclaim/rewriting.ts";
 import type { Rewriting } from "../../upkeep/reclaim/rewriting.ts";
 import { pieceOverheadBytes } from "../../io/write/segment-writer.ts";
 
-export interface ColdBatchParts extends Pick<Rewriting, "shards" | "reads" | "writer" | "goals" | "compactor"> {
+export interface ColdBatchParts extends Pick<Rewriting, "shards" | "store" | "reads" | "writer" | "goals" | "compactor"> {
   readonly rates: Pick<Rates, "inBackground">;
   readonly packer: Pick<SegmentPacker, "survey" | "tryCold">;
   readonly state: KvState;
@@ -95,6 +96,7 @@ export class ColdBatch {
       this.rawBytes += total(member.chunks, ({ lengthBytes }) => lengthBytes);
     } catch (reason) {
       if (!(reason instanceof CfsError) || !["CORRUPT", "IO"].includes(reason.code) || mustYield()) throw reason;
+      if (needsAwayNode(this.#parts.store, segment)) throw reason;
       if ((state.segment(segment.id)?.liveBytes ?? 0) > 0)
         logger.warn("a damaged segment is not recompressed", { segment: segment.id, reason: reason.message });
     }

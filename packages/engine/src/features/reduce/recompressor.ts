@@ -13,6 +13,7 @@ import { isCold } from "@cfs/storage";
 import { byChunk } from "../../upkeep/reclaim/compactor.ts";
 import type { Reference } from "../../upkeep/reclaim/moves.ts";
 import type { ReferenceWalk } from "../../upkeep/reclaim/reference-walk.ts";
+import { needsAwayNode } from "../../upkeep/reclaim/rewriting.ts";
 import type { Rewriting } from "../../upkeep/reclaim/rewriting.ts";
 import { sumOf } from "../../shards/shards.ts";
 import type { CallsOf } from "../../shards/team.ts";
@@ -164,8 +165,8 @@ export class Recompressor {
 
   /** A copy must not have less parity. */
   async #referencesOf(segment: Segment): Promise<readonly Reference[] | "later"> {
-    const { goals, compactor } = this.#parts;
-    return goals.canCopy(segment) ? await compactor.referencesOf(segment) : "later";
+    const { goals, store, compactor } = this.#parts;
+    return goals.canCopy(segment) && !needsAwayNode(store, segment) ? await compactor.referencesOf(segment) : "later";
   }
 
   /** Goes on from the cursor to the first segment that is too young. */
@@ -180,6 +181,7 @@ export class Recompressor {
       for (const [at, { id }] of page.entries()) {
         if (isFull(batch, 1) || this.#mustYield()) return { passed, hasMore: true };
         const segment = state.segment(id);
+        if (isMovable(segment) && needsAwayNode(store, segment)) return { passed, hasMore: true };
         // One with sketches has been here, although nothing in it has shrunk.
         if (isMovable(segment) && !isCold(segment) && (await sketchesOf(store, segment)).length === 0) {
           const references = await this.#referencesOf(segment);

@@ -209,7 +209,8 @@ export class Goals {
     const isIdeal = isSameCode(now, ideal) && now.driveClass === ideal.driveClass;
     const isNarrow = !segment.hasOwnCode || (segment.k <= 4 && ideal.k > segment.k);
     const isBetter = !hasCode && (Math.min(now.m, ideal.m) > segment.m || (isNarrow && now.hasOwnCode && now.k > segment.k));
-    return { ...goal, verdict: target !== null && (isIdeal || isBetter) ? "moves" : "blocked" };
+    // The ideal code may be possible when a node is back, and the data would move twice.
+    return { ...goal, verdict: target !== null && (isIdeal || (isBetter && !planner.isAnyAway)) ? "moves" : "blocked" };
   }
 
   /** Above 0 if `one` is safer, or as safe and faster. */

@@ -42,7 +42,11 @@ export class Scheduler implements Pick<Clock, "after"> {
     const turn = [...this.#waiting].reduce((first, one) => (latestMsOf(one) < latestMsOf(first) ? one : first));
     const leftMs = Math.max(0, Math.ceil(turn.dueMs - this.#clock.monotonicMs()));
     const isLoose = turn.isLoose && leftMs >= slackMs;
-    const cancel = this.#clock.after(isLoose ? Math.max(leftMs, looseMsMin) : leftMs, () => this.#wake(turn), isLoose ? "loose" : undefined);
+    const cancel = this.#clock.after(
+      isLoose ? Math.max(leftMs, looseMsMin) : leftMs,
+      () => this.#wake(turn),
+      isLoose ? "loose" : undefined,
+    );
     this.#timer = { turn, cancel };
   }
 

@@ -20,7 +20,7 @@ async function cluster(shardCount = 2) {
   const clock = new ManualClock();
   const configuration = { voters: [1, 2, 3], votersOutgoing: [], learners: [] };
   const replicas = { driver: { status: () => ({ id: 1, configuration }), ranks: { isUp: () => true } } };
-  const others = { isAnyAway: false, isGivenUp: () => false };
+  const others = { away: 0, isAway: (node: number): boolean => node === others.away, isGivenUp: () => false };
   const third = vi.fn<() => Promise<HashStep>>().mockResolvedValue(same);
   const calls = vi.spyOn(shards.team, "callNode");
   calls.mockImplementation(async (node, name) => (node === 3 && name === "continueHash" ? third() : same));
@@ -66,10 +66,11 @@ test("replicas are compared once in a period, and nothing happens in between", a
 test("a comparison that lacks a replica blames nobody, is tried again later, and becomes late", async () => {
   await using bed = await cluster(1);
   await bed.stepAfter(0);
-  bed.others.isAnyAway = true;
+  bed.others.away = 2;
   await bed.stepAfter(2);
   expect(bed.calls).not.toHaveBeenCalled();
-  bed.others.isAnyAway = false;
+  // This node has no replica of the shard.
+  bed.others.away = 9;
   bed.third.mockRejectedValueOnce(new CfsError("IO", "the drive failed"));
   await bed.stepAfter(0);
   await bed.stepAfter(0);

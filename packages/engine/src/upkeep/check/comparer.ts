@@ -22,7 +22,7 @@ import type { ReplicaDigest } from "./replica-verdict.ts";
 export interface ComparerParts {
   readonly shards: Shards;
   readonly replicas: Pick<Replicas, "driver">;
-  readonly others: { readonly isAnyAway: boolean; isGivenUp(node: number): boolean };
+  readonly others: { isAway(node: number): boolean; isGivenUp(node: number): boolean };
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -211,8 +211,8 @@ export class Comparer {
     await Promise.all(own.filter(({ state }) => state.comparison() === null).map((shard) => this.#change(shard, (first) => first)));
     const round = this.#newRound(this.#limit);
     for (const shard of own) {
-      if (others.isAnyAway || this.#limit.isClosed) return;
-      if (!this.#isDue(shard)) continue;
+      if (this.#limit.isClosed) return;
+      if (!this.#isDue(shard) || this.#expectedIn(shard).some((node) => others.isAway(node))) continue;
       await this.#compare(round, shard.id - 1);
       this.#retryAtMs.set(shard, clock.monotonicMs() + this.#periodMs / triesPerPeriod);
     }

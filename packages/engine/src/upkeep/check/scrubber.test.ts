@@ -30,10 +30,10 @@ async function bedWithData(segmentCount: number): Promise<EngineBed> {
 /** The scrubber of a new epoch, after its first two looks. */
 async function epoch({ engine, work }: EngineBed, clock: HurriedClock, everyMs = periodMs) {
   const scrubLedger = new ScrubLedger({ shards: engine.shards, clock, logger: silentLogger });
-  const { allShards, figures, others, rates, segments } = engine;
+  const { allShards, figures, rates, segments } = engine;
   const { comparer, healer, repairer } = work;
   const onScrubDamage = vi.fn<(found: object) => void>();
-  const parts = { allShards, comparer, figures, healer, others, rates, repairer, segments, ledger: scrubLedger };
+  const parts = { allShards, comparer, figures, healer, rates, repairer, segments, ledger: scrubLedger };
   const scrubber = new Scrubber({ ...parts, onScrubDamage, clock, logger: silentLogger }, everyMs);
   await scrubber.step();
   await scrubber.step();
@@ -91,6 +91,29 @@ test("it stops before a fragment whose node is away, and the next epoch goes on 
   expect([...new Set(reads.mock.calls.map(([{ id }]) => id))]).toEqual(ids.slice(2));
   // The first segments were read an hour ago.
   expect(Math.round(next.scrubber.figures.ageMs / 60_000)).toBe(60);
+});
+
+test("it goes on past a segment whose node is away, records nothing behind it, and reads only that one later", async () => {
+  await using bed = await bedWithData(4);
+  const clock = new HurriedClock();
+  const segments = await bed.segments();
+  const ids = segments.map(({ id }) => id);
+  await bed.work.healer.close();
+  const from = segments[1].places[0];
+  await bed.run({ type: "relocate", segment: ids[1], fragment: 0, from, to: { ...from, drive: 9 } }, 1);
+  const { scrubber } = await epoch(bed, clock);
+  const away = vi.spyOn(bed.engine.segments, "isAway").mockImplementation((drive) => drive === 9);
+  const reads = vi.spyOn(bed.engine.segments, "checkFragment").mockResolvedValue();
+  const readInStep = async (): Promise<number[]> => {
+    reads.mockClear();
+    await scrubber.step();
+    return [...new Set(reads.mock.calls.map(([{ id }]) => id))];
+  };
+  clock.advance(2 * periodMs);
+  expect([await readInStep(), await readInStep()]).toEqual([ids.toSpliced(1, 1), []]);
+  expect(bed.engine.shards.at(1).state.scrub()).toMatchObject({ passed: ids[0], isScrubbed: false });
+  away.mockRestore();
+  expect([await readInStep(), scrubber.figures.isScrubbed]).toEqual([[ids[1]], true]);
 });
 
 test("it keeps its rate, and yields to mounts until it is late", async () => {

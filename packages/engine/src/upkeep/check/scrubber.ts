@@ -16,6 +16,7 @@ import { fragmentBlockBytes } from "@cfs/storage";
 import type { Damage } from "@cfs/storage";
 import type { OperationFigures } from "../../shards/operation-figures.ts";
 import type { Rates } from "../../io/rates.ts";
+import { needsAwayNode } from "../reclaim/rewriting.ts";
 import type { Healer } from "../repair/healer.ts";
 import { RateLimit } from "../repair/rate-limit.ts";
 import type { Repairer } from "../repair/repairer.ts";
@@ -30,10 +31,9 @@ export interface ScrubberParts extends FragmentSource {
   readonly comparer: Pick<Comparer, "lateAgeMs">;
   readonly repairer: Pick<Repairer, "drain">;
   readonly rates: Pick<Rates, "inBackground">;
-  /** The scrub yields to the work of mounts, to a rebuild, and while a node is away. */
+  /** The scrub yields to the work of mounts, and to a rebuild. */
   readonly figures: Pick<OperationFigures, "bytesRead" | "bytesWritten" | "operations">;
   readonly healer: Pick<Healer, "progress">;
-  readonly others: { readonly isAnyAway: boolean };
   /** Hears of the wrong fragments in some segments, when their repairs have ended. */
   readonly onScrubDamage?: ((found: { readonly damagedCount: number; readonly repairedCount: number }) => void) | undefined;
   readonly clock: Clock;
@@ -51,6 +51,18 @@ export interface ScrubFigures {
   readonly isRunning: boolean;
 }
 
+/** A pass through one shard. It goes on past the segments that need a node which is away. */
+interface Pass {
+  readonly beganMs: number;
+  /** What the record of the shard has of it. */
+  recorded: SegmentId | 0;
+  reached: SegmentId | 0;
+  /** In ascending order. The record stays in front of the first. */
+  readonly skipped: SegmentId[];
+}
+
+/** Of one shard. With more, its pass waits. */
+const skippedMax = 4_096;
 /** The seeks for a segment take about as long as reading so much. */
 const seekBytes = 256 << 10;
 /** One segment at a time reaches this rate on any drives. */
@@ -80,6 +92,7 @@ export class Scrubber {
   readonly #parts: ScrubberParts;
   readonly #periodMs: number;
   readonly #limit: RateLimit;
+  readonly #passes = new WeakMap<Shard, Pass>();
   #bytesPerSecond = 1;
   #seenUse = 0;
   #isFirstStep = true;
@@ -113,12 +126,12 @@ export class Scrubber {
     // The first step only goes on with the work of the last epoch. So a start writes nothing.
     if (!this.#isFirstStep) await this.#parts.ledger.look();
     this.#isFirstStep = false;
-    const shard = this.#due();
-    if (shard === null) return;
-    this.#isRunning = true;
+    const waiting = new Set<Shard>();
     try {
-      let next: Shard | null = shard;
-      while (next !== null && (await this.#pass(next))) next = this.#due();
+      for (let shard = this.#due(waiting); shard !== null && !this.#mustWait(shard); shard = this.#due(waiting)) {
+        this.#isRunning = true;
+        if (!(await this.#pass(shard))) waiting.add(shard);
+      }
     } finally {
       this.#isRunning = false;
       this.remainingBytes = 0;
@@ -126,7 +139,7 @@ export class Scrubber {
   }
 
   /** The shard to read now, if any. It also sets the rate. */
-  #due(): Shard | null {
+  #due(waiting: ReadonlySet<Shard>): Shard | null {
     const { ledger } = this.#parts;
     if (this.#periodMs === 0) return null;
     const work = ledger.shards
@@ -135,8 +148,9 @@ export class Scrubber {
       .sort((one, other) => one.checkedMs - other.checkedMs);
     const totalBytes = work.reduce((sum, { bytes }) => sum + bytes, 0);
     this.#bytesPerSecond = scrubRate(totalBytes, this.#periodMs);
-    if (ledger.nowMs >= scrubDueMs(work, this.#periodMs, this.#bytesPerSecond)) return work[0]?.shard ?? null;
-    return work.find(({ passed }) => passed !== 0)?.shard ?? null;
+    const ready = work.filter(({ shard }) => !waiting.has(shard));
+    if (ledger.nowMs >= scrubDueMs(ready, this.#periodMs, this.#bytesPerSecond)) return ready[0]?.shard ?? null;
+    return ready.find(({ passed }) => passed !== 0)?.shard ?? null;
   }
 
   /** Then the scrub stops yielding, so that steady load cannot put it off for ever. */
@@ -146,37 +160,72 @@ export class Scrubber {
   }
 
   #mustWait(shard: Shard): boolean {
-    const { others, healer } = this.#parts;
-    return this.#limit.isClosed || others.isAnyAway || (healer.progress !== null && !this.#isLate(shard));
+    const { healer } = this.#parts;
+    return this.#limit.isClosed || (healer.progress !== null && !this.#isLate(shard));
   }
 
   /** Returns false if the pass has to go on later. */
   async #pass(shard: Shard): Promise<boolean> {
     const { ledger, clock } = this.#parts;
-    const stored = ledger.of(shard);
-    const beganMs = stored.passed === 0 ? ledger.nowMs : stored.beganMs;
-    let { passed } = stored;
+    const pass = this.#passOf(shard);
     let savedMs = clock.monotonicMs();
     this.remainingBytes = shard.state.usage().fragmentBytes;
     while (!this.#mustWait(shard)) {
-      const count = Math.min(inParallelMax, Math.ceil(this.#bytesPerSecond / bytesPerSecondOfOne));
-      const segments = await listSegments(shard.state, passed, count);
-      if (segments.length === 0) {
-        await ledger.scrubbed([shard], beganMs);
+      const result = await this.#checkNext(shard, pass);
+      if (result === "waits") break;
+      if (result === "done") {
+        this.#passes.delete(shard);
+        await ledger.scrubbed([shard], pass.beganMs);
         return true;
       }
-      if (!(await this.#check(shard, segments))) break;
-      passed = segments.at(-1)?.id as SegmentId;
       if (clock.monotonicMs() - savedMs < Math.min(60_000, scrubLookMs(this.#periodMs))) continue;
-      await ledger.advance(shard, { passed, beganMs });
+      await this.#record(shard, pass);
       // A long pass must not keep new data in other shards from getting its record.
       await ledger.look();
       savedMs = clock.monotonicMs();
       // A manual scrub has done the rest.
-      if (ledger.of(shard).passed !== passed) return true;
+      if (ledger.of(shard).passed !== pass.recorded) return true;
     }
-    if (!this.#limit.isClosed && passed !== stored.passed) await ledger.advance(shard, { passed, beganMs });
+    if (!this.#limit.isClosed) await this.#record(shard, pass);
     return false;
+  }
+
+  #passOf(shard: Shard): Pass {
+    const { ledger } = this.#parts;
+    const { passed, beganMs, checkedMs } = ledger.of(shard);
+    const known = this.#passes.get(shard);
+    if (known?.recorded === passed && known.skipped.length > 0 && checkedMs <= known.beganMs && known.beganMs <= ledger.nowMs) return known;
+    const pass = { beganMs: passed === 0 ? ledger.nowMs : beganMs, recorded: passed, reached: passed, skipped: [] };
+    this.#passes.set(shard, pass);
+    return pass;
+  }
+
+  async #record(shard: Shard, pass: Pass): Promise<void> {
+    const [skipped] = pass.skipped;
+    const passed = skipped === undefined ? pass.reached : ((skipped - 1) as SegmentId);
+    if (passed === pass.recorded) return;
+    await this.#parts.ledger.advance(shard, { passed, beganMs: pass.beganMs });
+    pass.recorded = passed;
+  }
+
+  /** The skipped segments come first, as soon as their nodes are back. */
+  async #checkNext(shard: Shard, pass: Pass): Promise<"more" | "waits" | "done"> {
+    const mustSkip = (segment: Segment): boolean => segment.liveBytes > 0 && needsAwayNode(this.#parts.segments, segment);
+    const count = Math.min(inParallelMax, Math.ceil(this.#bytesPerSecond / bytesPerSecondOfOne));
+    const again = pass.skipped.slice(0, count).flatMap((id) => shard.state.segment(id) ?? []);
+    if (pass.skipped.length > 0 && !again.some(mustSkip)) {
+      if (!(await this.#check(shard, again))) return "waits";
+      pass.skipped.splice(0, count);
+      return "more";
+    }
+    const segments = pass.skipped.length < skippedMax ? await listSegments(shard.state, pass.reached, count) : [];
+    if (segments.length === 0) return pass.skipped.length === 0 ? "done" : "waits";
+    const { skipped = [], ready = [] } = Object.groupBy(segments, (segment) => (mustSkip(segment) ? "skipped" : "ready"));
+    if (!(await this.#check(shard, ready))) return "waits";
+    await this.#limit.take(skipped.length * fragmentBlockBytes);
+    pass.skipped.push(...skipped.map(({ id }) => id));
+    pass.reached = segments.at(-1)?.id as SegmentId;
+    return "more";
   }
 
   /** Returns false if some fragments could not be judged. */

@@ -14,6 +14,7 @@ import { byChunk } from "../reclaim/compactor.ts";
 import type { Compactor } from "../reclaim/compactor.ts";
 import type { ReferenceWalk } from "../reclaim/reference-walk.ts";
 import { RestingSegments } from "../reclaim/resting-segments.ts";
+import { needsAwayNode } from "../reclaim/rewriting.ts";
 import type { Rewriting } from "../reclaim/rewriting.ts";
 import type { SegmentCopy } from "../reclaim/segment-copy.ts";
 import type { RateLimit } from "../repair/rate-limit.ts";
@@ -35,7 +36,7 @@ export interface MoverParts extends Pick<Rewriting, "shards" | "store" | "isTrou
 
 /** Bytes of files, before compression. */
 export interface MoverFigures {
-  /** It has not rested long enough. */
+  /** It has not rested long enough, or a node with a part of it is away. */
   readonly waitingBytes: number;
   readonly dueBytes: number;
   /** The drives that it needs are full or missing, or it cannot be read. */
@@ -135,7 +136,7 @@ export class Mover {
   }
 
   async #moveAll(shard: Shard, survey: Survey): Promise<void> {
-    const { compactor, references, goals, rate } = this.#parts;
+    const { compactor, references, goals, store, rate } = this.#parts;
     const copy = compactor.newCopy((piece) => (this.#movedBytes += piece.lengthBytes));
     const isOutdated = async (): Promise<boolean> => this.#mustYield || (await goals.refresh()) !== this.#settingsNumber;
     // They count as due until their copy is stored.
@@ -144,6 +145,12 @@ export class Mover {
     for (const id of survey.due.keys()) {
       if (await isOutdated()) return;
       const segment = shard.state.segment(id);
+      if (segment !== null && needsAwayNode(store, segment)) {
+        // The return of the node changes the planner, which begins another survey.
+        survey.settle(id, "waits");
+        this.#retryLater(survey);
+        continue;
+      }
       const bytes = segment === null || segment.places.length === 0 ? 0 : segment.liveBytes;
       const verdict =
         segment === null || bytes === 0

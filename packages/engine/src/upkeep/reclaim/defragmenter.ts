@@ -15,6 +15,7 @@ import type { Piece } from "../../io/write/segment-writer.ts";
 import type { Reference } from "./moves.ts";
 import { OverwrittenFiles } from "./overwritten-files.ts";
 import type { NotedRange } from "./overwritten-files.ts";
+import { needsAwayNode } from "./rewriting.ts";
 import type { Rewriting } from "./rewriting.ts";
 import { bytesBySegment, fragmentedStretches, stretchReferencesMax, swapsOfStretch } from "./stretches.ts";
 import type { Stretch, StretchRules } from "./stretches.ts";
@@ -112,6 +113,11 @@ export class Defragmenter {
     for (let count = 0; count < stepRegionsMax && bytesOf(taken) < stepBytesMax && !worker().isClosed; count++) {
       const index = this.#files.take(ino);
       if (index === null) break;
+      if (this.#needsAwayNode(ino, index)) {
+        this.#files.add({ ino, offsetBytes: index * regionBytes, lengthBytes: 1 });
+        this.#files.touch(ino);
+        break;
+      }
       // All reads begin in the turn that has found their extents.
       const read = await Promise.all(this.#stretchesOf(ino, index).map(async (stretch) => ({ stretch, piece: await this.#read(stretch) })));
       for (const next of read) {
@@ -130,6 +136,12 @@ export class Defragmenter {
     }
     await this.#publish(ino, load);
     return taken.flatMap(({ references }) => references);
+  }
+
+  #needsAwayNode(ino: InodeNumber, index: number): boolean {
+    const { shards, store } = this.#parts;
+    const ids = [...bytesBySegment(shards.ofInode(ino).state.region(ino, index)?.extents ?? []).keys()];
+    return ids.flatMap((id) => shards.segment(id) ?? []).some((segment) => needsAwayNode(store, segment));
   }
 
   #stretchesOf(ino: InodeNumber, index: number): Stretch[] {

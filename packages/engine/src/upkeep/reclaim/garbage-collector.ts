@@ -127,7 +127,9 @@ export class GarbageCollector {
   }
 
   async step(): Promise<void> {
-    const { writtenBytes, canEvict, isTroubled } = this.#parts;
+    const { writtenBytes, canEvict, store } = this.#parts;
+    // A copy gains nothing while a node that is away keeps a part of its source.
+    const isTroubled = (): boolean => this.#parts.isTroubled() || store.planner.isAnyAway;
     const isBusy = writtenBytes() - this.#writtenBytes > quietBytes;
     this.#writtenBytes = writtenBytes();
     if (!this.#isClosed) this.#parts.journal.trim();

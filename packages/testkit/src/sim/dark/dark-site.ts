@@ -13,6 +13,7 @@ import { LeaseWatch } from "../mount/lease-watch.ts";
 import { MountNode } from "../mount/mount-node.ts";
 import type { Mounted } from "../mount/mount-node.ts";
 import { drawMountPlan } from "../mount/mount-plan.ts";
+import type { MountPlan } from "../mount/mount-plan.ts";
 import type { MountRules } from "../mount/mount-rules.ts";
 import { PathShell } from "../mount/path-shell.ts";
 import { ServerGroup } from "../mount/server-group.ts";
@@ -37,7 +38,7 @@ export class DarkSite {
   readonly #mounts: readonly MountNode[];
   #nameCount = 0;
 
-  constructor(sim: Simulation, rules: MountRules, serverCount?: number) {
+  constructor(sim: Simulation, rules: MountRules, serverCount?: number, more: Partial<MountPlan> = {}) {
     const { random } = (this.sim = sim);
     const placement = { shardCount: 8, isScattered: false };
     const plan = {
@@ -45,6 +46,7 @@ export class DarkSite {
       serverCount: serverCount ?? Math.min(12, random.between(10, 15)),
       placement,
       sessionKeepMs: 86_400_000,
+      ...more,
     };
     const wires = (this.wires = new SimWires(sim, random.fork("wires"), null));
     wires.delayMeanUs = random.pick([100, 1_000]);
