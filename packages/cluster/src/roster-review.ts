@@ -43,9 +43,8 @@ export interface Round extends Roster {
 /** A better roster must stay the same for so long, so that one epoch does for many changes. */
 const steadyMs = 1_000;
 
-/** A server that is alone has nobody to fail over to. */
 export function mayGoByShard({ map }: Replicas, standings: Iterable<Standing>): boolean {
-  if (map === null || map.rulesVersion < rulesWithTenures || map.nodes.length < 2) return false;
+  if (map !== null && map.rulesVersion < rulesWithTenures) return false;
   return [...standings].every(({ needsEpochs }) => needsEpochs === false);
 }
 

@@ -28,6 +28,7 @@ export {
   mustKnowRules,
   rulesVersionMax,
   rulesWithHold,
+  rulesWithRepeatedClaims,
   rulesWithDarkShards,
   rulesWithMovedTenants,
   rulesWithComparison,

@@ -104,6 +104,8 @@ export const rulesWithRestoreJobs: number = 10;
 
 /** The first version in which a cluster can shrink to one voter. */
 export const rulesWithShrink: number = 11;
+/** The first version in which a mount may claim its shards again on the same connection. */
+export const rulesWithRepeatedClaims: number = 11;
 /** A node that knows this version says in its welcome whether it holds an upgrade. */
 export const rulesWithHold: number = 11;
 

@@ -222,6 +222,11 @@ export class Shard {
     return outcome;
   }
 
+  /** A proposal is under way, through this view of the shard or another one. */
+  get isProposing(): boolean {
+    return [...this.#parts.machine.users].some((user) => user instanceof Shard && user.#pending > 0);
+  }
+
   /** Resolves when everything that was proposed before has been applied, or has failed. */
   settled(): Promise<void> {
     if (this.#pending === 0) return Promise.resolve();

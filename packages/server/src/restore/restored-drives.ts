@@ -156,6 +156,8 @@ export class RestoredDrives {
     const space = stateSpace(this.kv, firstGroup, 0);
     const state = new KvState(space);
     for (const clientId of clientIds) applyCommand(state, { type: "openSession", clientId }, { clientId: null, payloadIndex: null });
+    // These mounts have leases in shards that have no record of them.
+    applyCommand(state, { type: "recordHolders", areRecorded: false }, { clientId: null, payloadIndex: null });
     space.write(state.encodeDirty());
     this.kv.write([{ key: restoreKey, value: null }]);
     await this.kv.flush({ sync: true });

@@ -57,6 +57,16 @@ export class Claims {
     });
   }
 
+  /** The leases have ended while the lanes stayed. The claim frees them on the server too. */
+  claimAgain(lanes: Lanes): void {
+    if (lanes.router === null) return this.claim();
+    for (const lane of lanes.list) {
+      const shards = [...lane.shards].flatMap(([shard, state]) => (state === "unclaimed" ? [] : shard));
+      this.claimShards(lane, shards, false);
+      lane.voidingClaims = lane.openClaims;
+    }
+  }
+
   /** `isFirst`: the session has never had anything in these shards, so nothing waits. */
   claimShards(lane: Lane, shards: readonly number[], isFirst: boolean): void {
     const { stream, session, locks } = this.#parts;
@@ -66,13 +76,15 @@ export class Claims {
     const { leases = [], openFiles = [] } = (isFirst ? null : session.listener?.claim(within)) ?? {};
     const held = { leases, openFiles: openFiles.filter(within), locks: locks.claim().filter(({ ino }) => within(ino)) };
     const flags: ClaimFlags = { ...(this.isSuspended && { isResuming: true }), ...(stream.unsettled.hasLate && { hasLate: true }) };
+    const order = isFirst && lane.voidingClaims === 0 ? "none" : "all";
     lane.openClaims++;
-    lanes.send(lane, { type: "claim", ...held, ...flags, scope: { epoch: lane.told.epoch, shards } }, isFirst ? "none" : "all");
+    lanes.send(lane, { type: "claim", ...held, ...flags, scope: { epoch: lane.told.epoch, shards } }, order);
   }
 
   claimed(lane: Lane, { leases, lostLocks, shards }: SessionMessage & { type: "leased" }): void {
     const { locks, stream, session } = this.#parts;
     lane.openClaims--;
+    if (lane.voidingClaims > 0) lane.voidingClaims--;
     const named = lostLocks === "all" ? locks.lockedFiles.filter((file) => stream.lanes?.ofLock(file) === lane) : lostLocks;
     for (const file of named) session.listener?.onLockTaken?.(file, locks.lose(file));
     if (shards?.every((shard) => lane.shards.get(shard) === "first") !== true) session.listener?.onClaimed?.();
@@ -85,9 +97,7 @@ export class Claims {
 
   /** After the leases have ended here, a claim frees all that are on their way. */
   leased(lane: Lane, leases: readonly GrantedLease[], isFresh: boolean): void {
-    // With routes, a server grants nothing in a shard before it has answered its claim.
-    if ((lane.openClaims === 0 || lane.shards.size > 0) && !this.#parts.leaseClock.isExpired)
-      this.#parts.session.listener?.onLeases(leases, isFresh);
+    if (lane.voidingClaims === 0 && !this.#parts.leaseClock.isExpired) this.#parts.session.listener?.onLeases(leases, isFresh);
   }
 
   resumed(): void {

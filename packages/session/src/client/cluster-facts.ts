@@ -1,7 +1,7 @@
 /** What a client knows of its cluster, as the server says when it welcomes the client. */
 import { assert, blockNamesMax, rulesWithViewHolds } from "@cfs/core";
 import type { BlockNames, InodeNumber } from "@cfs/core";
-import { rulesWithFirstPages, rulesWithStamps, rulesWithTraces, rulesWithWasteLists, shardOf } from "@cfs/namespace";
+import { rulesWithFirstPages, rulesWithRepeatedClaims, rulesWithStamps, rulesWithTraces, rulesWithWasteLists, shardOf } from "@cfs/namespace";
 import type { Placement } from "@cfs/namespace";
 import type { VfsWait } from "@cfs/vfs";
 import { decodeNumbersReply } from "../format/reply-format.ts";
@@ -19,6 +19,7 @@ export abstract class ClusterFacts extends SessionQueries {
   /** All servers answer `fetchBlockNames`. */
   namesBlocks: boolean = false;
   #awaitsSpace = false;
+  protected mayRepeatClaims: boolean = false;
   /** After a welcome the cluster may have another history, with other files under the same cuts. */
   welcomeCount: number = 0;
   readonly #names: NameRequests = new NameRequests({
@@ -31,6 +32,7 @@ export abstract class ClusterFacts extends SessionQueries {
   protected learn({ clusterId, placement, top, map, rulesVersion = 0 }: Welcome): void {
     this.welcomeCount++;
     this.#awaitsSpace = rulesVersion >= rulesWithWasteLists;
+    this.mayRepeatClaims = rulesVersion >= rulesWithRepeatedClaims;
     this.namesBlocks = rulesVersion >= rulesWithStamps;
     this.clusterId = clusterId;
     this.placement = placement;
@@ -49,6 +51,7 @@ export abstract class ClusterFacts extends SessionQueries {
   /** Shards get new rules one by one, but only when all servers know them. */
   protected followRules(rulesVersion: number = 0): void {
     this.#awaitsSpace ||= rulesVersion >= rulesWithWasteLists;
+    this.mayRepeatClaims ||= rulesVersion >= rulesWithRepeatedClaims;
     this.namesBlocks ||= rulesVersion >= rulesWithStamps;
     this.honorsViewHolds ||= rulesVersion >= rulesWithViewHolds;
   }

@@ -209,7 +209,8 @@ export class Connections {
   /** NOT_FOUND: a server has said that the session is suspended or has ended. */
   endLane(lane: Lane, reason: CfsError): void {
     if (lane.isEnded) return;
-    if (this.routes === null || this.#events.isFixed() || reason.code === "NOT_FOUND") return this.end(reason);
+    // The mount may know a single server by another address than the routes have.
+    if (this.routes?.isSpread !== true || this.#events.isFixed() || reason.code === "NOT_FOUND") return this.end(reason);
     if (reason.code === "TIMED_OUT") this.#parts.logger.info("closing the connection to a silent server", { reason: reason.text });
     this.#closeLane(lane, reason);
     this.routes.ended(lane);

@@ -39,11 +39,10 @@ export class Lane {
   applied: readonly { readonly shard: number; readonly seq: number }[] = [];
   /** The server has answered what was sent at this time; null before its welcome. */
   answeredMs: number | null = null;
-  /**
-   * Claims that the server has not answered. It takes back all leases that a claim does not name,
-   * so the leases in replies are void until then.
-   */
+  /** Claims that the server has not answered. */
   openClaims = 0;
+  /** The leases in replies are void until so many are answered. The last one takes them back. */
+  voidingClaims = 0;
   /** Messages `closed` that were sent here, and that the server has not confirmed. */
   readonly openCloses: Fifo<Ordered> = new Fifo();
   /** The leases count from here, if each shard fails over by itself. */

@@ -124,7 +124,7 @@ export class Lanes {
   /** Tells each server what the mount has there. Others get the rest, and must see all changes. */
   claim({ leases, openFiles }: Claim, locks: readonly LockMessage[], flags: ClaimFlags = {}): void {
     for (const lane of this.list) {
-      lane.openClaims++;
+      lane.voidingClaims = ++lane.openClaims;
       const own = {
         leases: leases.filter(({ key }) => this.of(key) === lane && !this.dark.has(key)),
         openFiles: openFiles.filter((ino) => this.of(ino) === lane && !this.dark.has(ino)),

@@ -248,10 +248,22 @@ export class SessionClient extends ClusterFacts implements Remote {
         this.#leaseClock.notePong(message.sentMs);
         this.time.hear(message.time);
         this.followRules(message.rulesVersion);
-        return this.#lanes !== null && this.#leaseClock.renew(this.#lanes) ? this.#claims.claim() : undefined;
+        return this.#lanes !== null && this.#leaseClock.renew(this.#lanes) ? this.#renewed(this.#lanes) : undefined;
       default:
         return this.#rejected(lane, message);
     }
+  }
+
+  /** No other server can take over, and a new connection would only make a slow one begin again. */
+  get #outwaitsSilence(): boolean {
+    const routes = this.#connections?.routes ?? null;
+    return !this.hasOthers && (routes === null || (this.mayRepeatClaims && !routes.isSpread));
+  }
+
+  /** The leases had ended, and a server has answered since. */
+  #renewed(lanes: Lanes): void {
+    if (this.#outwaitsSilence) this.#claims.claimAgain(lanes);
+    else this.#connections?.end(new CfsError("TIMED_OUT", "the leases of this mount have ended"));
   }
 
   #leave(lane: Lane): void {
@@ -296,7 +308,7 @@ export class SessionClient extends ClusterFacts implements Remote {
 
   #ping(): void {
     this.checkLeases();
-    if (this.#lanes !== null) this.#connections?.routes?.tick(this.#leaseClock.silentSinceMs);
+    if (this.#lanes !== null && !this.#outwaitsSilence) this.#connections?.routes?.tick(this.#leaseClock.silentSinceMs);
     if (this.#lanes !== null) this.#leaseClock.ping(this.#lanes);
     // No server reports the progress of a command that was given up.
     if (this.#lanes?.dark.isEmpty === false) this.#stream.progress(this.#lanes);
@@ -315,8 +327,7 @@ export class SessionClient extends ClusterFacts implements Remote {
     this.listener?.onLeasesExpired();
     if (this.#lanes === null) return;
     // A server that stands still does not say so: another one serves by now, or will soon.
-    if (this.hasOthers || this.#lanes.router !== null)
-      this.#connections?.end(new CfsError("TIMED_OUT", `a server has said nothing for ${leaseMs / 1000} s`));
+    if (!this.#outwaitsSilence) this.#connections?.end(new CfsError("TIMED_OUT", `a server has said nothing for ${leaseMs / 1000} s`));
     else this.#leaseClock.ping(this.#lanes);
   }
 

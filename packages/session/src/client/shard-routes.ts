@@ -75,6 +75,11 @@ export class ShardRoutes implements Router {
     this.#plan();
   }
 
+  /** Several servers have shards. */
+  get isSpread(): boolean {
+    return this.#routes.map.others.length > 0;
+  }
+
   need(shard: number): void {
     if (this.#wanted.has(shard) || shard >= this.#routes.map.servers.length) return;
     this.#wanted.add(shard);

@@ -61,8 +61,12 @@ export class LinkShards {
 
   #takeClaim({ scope, leases, openFiles, locks }: Claim): void {
     if (scope === undefined) throw new CfsError("INVALID", "a claim must name its shards");
-    for (const shard of scope.shards) this.#use(shard, scope.epoch);
-    this.#mustBeIn(new Set(scope.shards), [...leases.map(({ key }) => key), ...openFiles, ...locks.map(({ ino }) => ino)]);
+    const shards = new Set(scope.shards);
+    const repeatedCount = [...shards].filter((shard) => this.#named.has(shard)).length;
+    if (repeatedCount > 0 && (repeatedCount < shards.size || repeatedCount < this.#named.size))
+      throw new CfsError("INVALID", "a claim must name only new shards, or exactly those of all earlier claims");
+    for (const shard of shards) this.#use(shard, scope.epoch);
+    this.#mustBeIn(shards, [...leases.map(({ key }) => key), ...openFiles, ...locks.map(({ ino }) => ino)]);
     for (const shard of scope.shards) this.#named.add(shard);
   }
 

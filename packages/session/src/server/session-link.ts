@@ -224,8 +224,11 @@ export class SessionLink {
   #claimShards({ claimed }: LinkShards, message: ClientMessage & { readonly type: "claim" }, clientId: ClientId): void {
     if (this.isEnded) return;
     const shards = message.scope?.shards ?? [];
+    // The leases of the mount have ended on this connection. Its locks are as they were.
+    const isRepeated = shards.some((shard) => claimed.has(shard));
+    if (isRepeated) this.#greeted().requests.voidLeasesUpTo(this.#parts.sharing.leases.lastNumber);
     for (const shard of shards) claimed.add(shard);
-    this.#parts.sharing.claim(clientId, message, true, (leases, lostLocks) =>
+    this.#parts.sharing.claim(clientId, message, !isRepeated, (leases, lostLocks) =>
       this.#wire.send({ type: "leased", leases, lostLocks, shards }),
     );
   }

@@ -10,7 +10,7 @@ import type { SessionLinkParts } from "./link-owner.ts";
 import type { SessionInfo } from "./session-info.ts";
 import type { SessionLink } from "./session-link.ts";
 
-type SessionTableParts = Pick<SessionLinkParts, "clock" | "sharing">;
+type SessionTableParts = Pick<SessionLinkParts, "clock" | "sharing" | "others">;
 
 /** A mount whose leases have ended searches for the coordinator, and finds it within this time. */
 const followMs = 5_000;
@@ -45,13 +45,14 @@ export class SessionTable {
 
   /** This node becomes the coordinator, which each of these sessions must connect to. */
   coordinate(clientIds: readonly ClientId[]): void {
-    const { clock } = this.#parts;
+    const { clock, others } = this.#parts;
     for (const { clientId, link, heardMs } of this.all) {
       if (link !== null) continue;
       this.#forgottenMs = Math.max(this.#forgottenMs, heardMs);
       this.#active.delete(clientId);
     }
-    const untilMs = clock.monotonicMs() + followMs * stretchOf(clock);
+    // A single server does not even listen yet.
+    const untilMs = clock.monotonicMs() + (others.map.others.length === 0 ? returnMs : followMs) * stretchOf(clock);
     for (const clientId of clientIds) if (!this.has(clientId)) this.#returning.set(clientId, untilMs);
   }
 

@@ -122,7 +122,7 @@ export class Sweeper {
   async confirm(shard: Shard): Promise<void> {
     const isAlone = (this.#parts.shards.map?.nodes.length ?? 0) < 2;
     // This command changes nothing.
-    if (!isAlone) await shard.run({ type: "refuse", errno: errnoByCode.IO });
+    if (!isAlone || shard.isProposing) await shard.run({ type: "refuse", errno: errnoByCode.IO });
   }
 
   /** True if each segment that the shard counts at the start was found, or dropped before that. */
