@@ -13,6 +13,5 @@ test("the status names who keeps several servers in epochs", () => {
   expect([textOf({ isByShard: true }), textOf({ count: 1 })]).toEqual([undefined, undefined]);
   expect(textOf({})).toBe("a fail-over pauses all mounts");
   expect(textOf({ rulesVersion: 7 })).toMatch(/: server 2 has not reported this release$/);
-  expect(textOf({ epochMounts: [{ ...mount, isAlone: true }] })).toMatch(/\/m.* has a write-back cache/);
   expect(textOf({ epochMounts: [{ ...mount, isAlone: false }] })).toMatch(/\/m.* runs an older release/);
 });

@@ -24,11 +24,11 @@ export function epochReasons(details: EpochDetails | null): Reason[] {
   if (details === null) return [];
   const causes = [
     ...details.servers.map((number) => `server ${number} has not reported this release`),
-    ...details.mounts.map((one) => `the mount ${mountName(one)} ${one.isAlone ? "has a write-back cache" : "runs an older release"}`),
+    ...details.mounts.map((one) => `the mount ${mountName(one)} runs an older release`),
   ];
   const text = "a fail-over pauses all mounts";
   if (causes.length === 0) return [reason("in-epochs", text, { advice: "no server or mount needs that any more, so it ends by itself" })];
   const more = causes.length > namedMax ? `, and ${causes.length - namedMax} more` : "";
-  const advice = details.mounts.some(({ isAlone }) => isAlone) ? "mount it without --cache-mode writeback" : "complete the upgrade";
+  const advice = "complete the upgrade";
   return [reason("in-epochs", `${text}: ${causes.slice(0, namedMax).join(", ")}${more}`, { advice })];
 }

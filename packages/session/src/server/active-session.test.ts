@@ -1,7 +1,7 @@
 import type { ClientId } from "@cfs/core";
 import { expect, test } from "vitest";
 import { decodeClientMessage, encodeClientMessage } from "../format/session-format.ts";
-import { impliedVersion, keptUntilMs, mustFit, epochSessionsMax } from "./active-session.ts";
+import { impliedVersion, keptUntilMs, mustHaveRoom, sessionsMax } from "./active-session.ts";
 import type { ActiveSession } from "./active-session.ts";
 import type { Hello } from "./link-owner.ts";
 
@@ -16,10 +16,9 @@ test.each([
   expect(keptUntilMs({ hasSupervisor, lastLink } as ActiveSession)).toBe(500 + waitMs);
 });
 
-test("a mount beyond the limit learns the limit and a way out, and one that has a session comes back", () => {
-  const present = Array.from({ length: epochSessionsMax }, (_, at) => ({ clientId: idOf(at), hello: { isAlone: false } }) as ActiveSession);
-  expect(() => mustFit({ clientId: idOf(7), isAlone: false }, present)).not.toThrow();
-  expect(() => mustFit({ clientId: idOf(epochSessionsMax), isAlone: false }, present)).toThrow(/BUSY.*1,024 mounts.*unmount one/);
+test("a mount beyond the limit learns the limit and a way out", () => {
+  expect(() => mustHaveRoom(sessionsMax - 1)).not.toThrow();
+  expect(() => mustHaveRoom(sessionsMax)).toThrow(/BUSY.*16,384 mounts.*unmount one/);
 });
 
 test("the hello keeps the length that older servers read, and names the release of older mounts", () => {

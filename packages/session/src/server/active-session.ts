@@ -17,8 +17,6 @@ export const leaseMs = 3_000;
 export const returnMs: number = 3 * leaseMs;
 /** Each costs some MiB while it works. */
 export const sessionsMax = 16_384;
-/** In an epoch each one is connected to every node that serves. */
-export const epochSessionsMax = 1_024;
 
 export interface ActiveSession {
   readonly clientId: ClientId;
@@ -42,6 +40,9 @@ export interface ActiveSession {
   lastLink: (Pick<SessionLink, "isConnecting" | "hasTimedOut"> & { readonly endedMs: number }) | null;
 }
 
+/** A session, or a hello that is about to get one. */
+export type Neighbour = Pick<ActiveSession, "hello" | "link">;
+
 export function patienceOf({ isConnecting }: Pick<SessionLink, "isConnecting">): number {
   return isConnecting ? returnMs : leaseMs;
 }
@@ -62,34 +63,29 @@ export function impliedVersion({ version, tellsVersion }: Hello): string {
 }
 
 /**
- * Throws unless the client fits beside the others that are not suspended. A kernel with a
- * write-back cache takes the size of files from nobody else, so such a mount has to be alone.
+ * A kernel with a write-back cache takes the size of files from nobody else, so such a mount has to
+ * be alone. `other`: any other session that is not suspended. If one is alone, it is that one.
  */
-export function mustFit(hello: Pick<Hello, "clientId" | "isAlone">, present: readonly ActiveSession[]): void {
-  const others = present.filter(({ clientId }) => clientId !== hello.clientId);
-  const alone = hello.isAlone ? others[0] : others.find((other) => other.hello.isAlone);
-  if (alone !== undefined) {
-    const { host, mountpoint } = alone.hello;
-    const who = mountpoint === "" ? host : `${host}:${mountpoint}`;
-    if (alone.link === null) throw new CfsError("AGAIN", `${who} lost its connection; it keeps its session for a few seconds`);
-    throw new CfsError(
-      "BUSY",
-      hello.isAlone
-        ? `${who} has mounted this file system, and only one mount at a time is possible; unmount it there first (after a lazy unmount: end the programs that still use it)`
-        : `${who} has mounted this file system for itself alone; unmount it there first`,
-    );
-  }
-  mustHaveRoom(others.length, epochSessionsMax);
+export function mustFit({ isAlone }: Pick<Hello, "isAlone">, other: Neighbour | undefined): void {
+  if (other === undefined || !(isAlone || other.hello.isAlone)) return;
+  const { host, mountpoint } = other.hello;
+  const who = mountpoint === "" ? host : `${host}:${mountpoint}`;
+  if (other.link === null) throw new CfsError("AGAIN", `${who} lost its connection; it keeps its session for a few seconds`);
+  throw new CfsError(
+    "BUSY",
+    isAlone
+      ? `${who} has mounted this file system, and only one mount at a time is possible; unmount it there first (after a lazy unmount: end the programs that still use it)`
+      : `${who} has mounted this file system for itself alone; unmount it there first`,
+  );
 }
 
-/** A mount that must be alone needs the coordinator to know all sessions before it admits one. */
-export function needsEpochs({ knowsRoutes, isAlone }: Pick<Hello, "knowsRoutes" | "isAlone">): boolean {
-  return knowsRoutes !== true || isAlone;
+export function needsEpochs({ knowsRoutes }: Pick<Hello, "knowsRoutes">): boolean {
+  return knowsRoutes !== true;
 }
 
-export function mustHaveRoom(count: number, countMax: number): void {
-  if (count < countMax) return;
+export function mustHaveRoom(count: number): void {
+  if (count < sessionsMax) return;
   // Only the text of an error reaches the client.
-  const text = `this file system has ${formatCount(countMax)} mounts and gateways, which is the limit`;
+  const text = `this file system has ${formatCount(sessionsMax)} mounts and gateways, which is the limit`;
   throw new CfsError("BUSY", `${text}; unmount one, or let machines share an NFS gateway; see: cfs admin client list`);
 }

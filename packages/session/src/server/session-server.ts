@@ -11,7 +11,7 @@ import { CfsError, waitAtMost } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import type { Connection } from "@cfs/rpc";
 import { mustKnowVersion, sessionVersionMin } from "../format/session-format.ts";
-import { impliedVersion, mustFit, mustHaveRoom, needsEpochs, sessionsMax } from "./active-session.ts";
+import { impliedVersion, mustFit, mustHaveRoom, needsEpochs } from "./active-session.ts";
 import { Departures } from "./departures.ts";
 import type { SessionEnds } from "./departures.ts";
 import { whileFlushed } from "./flushes.ts";
@@ -219,7 +219,9 @@ export class SessionServer {
 
   #admitInTurn(link: SessionLink, hello: Hello): Promise<Admission> {
     const key = this.#parts.others.byShard === undefined ? "" : hello.clientId;
-    const admission = Promise.resolve(this.#admissions.get(key)).then(() => this.#admit(link, hello));
+    const admission = Promise.resolve(this.#admissions.get(key))
+      .then(() => this.#admit(link, hello))
+      .finally(() => this.#table.entering.delete(hello.clientId));
     const turn: Promise<unknown> = Promise.allSettled([admission]).then(
       () => this.#admissions.get(key) === turn && this.#admissions.delete(key),
     );
@@ -242,14 +244,20 @@ export class SessionServer {
       throw new CfsError("NOT_FOUND", "the session of this client is suspended, or has ended");
   }
 
-  #mustFit(hello: Hello): void {
-    const { byShard } = this.#parts.others;
-    const isNew = !this.has(hello.clientId) && !this.#table.returning.has(hello.clientId);
+  /**
+   * On the coordinator. Only a hello says whether a mount must be alone. So a new client waits for
+   * the sessions of an earlier coordinator, until one of them is back that need not be alone.
+   */
+  #mustFit(link: SessionLink, hello: Hello): void {
+    const { clientId, isAlone } = hello;
+    const isNew = !this.has(clientId) && !this.#table.returning.has(clientId);
     this.departures.suspensions.mustNotNeedAllShards(hello);
-    if (byShard !== undefined && !needsEpochs(hello)) return hello.isReturning ? undefined : mustHaveRoom(this.#table.size, sessionsMax);
-    if (isNew) this.departures.suspendAbsent();
-    mustFit(hello, this.#table.present);
-    if (byShard === undefined) return;
+    if (isNew && (isAlone || this.#table.neighbourOf(clientId)?.hello.isAlone !== false)) this.departures.suspendAbsent();
+    mustFit(hello, this.#table.neighbourOf(clientId));
+    if (!hello.isReturning) mustHaveRoom(this.#table.size);
+    this.#table.entering.set(clientId, { hello, link });
+    const { byShard } = this.#parts.others;
+    if (byShard === undefined || !needsEpochs(hello)) return;
     byShard.needEpochs();
     throw new CfsError("AGAIN", "the servers get ready for a mount of this kind");
   }
@@ -274,8 +282,8 @@ export class SessionServer {
       throw new CfsError("AGAIN", "some shards are moving to other servers");
     }
     if (isJoining) await this.#mustMayJoin(clientId);
-    else if (others.isCoordinator) this.#mustFit(hello);
-    else if (!this.#table.returning.has(clientId) && !(await others.hasSession(clientId, false)))
+    if (others.isCoordinator) this.#mustFit(link, hello);
+    else if (!isJoining && !this.#table.returning.has(clientId) && !(await others.hasSession(clientId, false)))
       throw new CfsError("AGAIN", "the coordinator does not know this client");
     const before = this.#table.get(clientId);
     // What it still had under way has been applied when its old connection has ended: only then the

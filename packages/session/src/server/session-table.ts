@@ -3,7 +3,7 @@ import { assert, stretchOf } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import { sessionVersionWithSnapshots } from "../format/session-format.ts";
 import { keptUntilMs, leaseMs, returnMs } from "./active-session.ts";
-import type { ActiveSession } from "./active-session.ts";
+import type { ActiveSession, Neighbour } from "./active-session.ts";
 import { notBackYet } from "./flushes.ts";
 import type { Flushable } from "./flushes.ts";
 import type { SessionLinkParts } from "./link-owner.ts";
@@ -24,6 +24,8 @@ export class SessionTable {
    */
   readonly #returning: Map<ClientId, number> = new Map();
   readonly returning: ReadonlyMap<ClientId, number> = this.#returning;
+  /** On the coordinator: hellos that fit beside the others, while the log gets their records. */
+  readonly entering: Map<ClientId, Neighbour> = new Map();
 
   /** This node may have answered a session until then that the table does not have. */
   #forgottenMs: number;
@@ -76,6 +78,13 @@ export class SessionTable {
   ofLink(link: SessionLink): ActiveSession | null {
     const active = link.clientId === null ? undefined : this.#active.get(link.clientId);
     return active?.link === link ? active : null;
+  }
+
+  /** Any other client that is not suspended. */
+  neighbourOf(clientId: ClientId): Neighbour | undefined {
+    for (const [other, active] of this.#active) if (other !== clientId && !active.isSuspended) return active;
+    for (const [other, entering] of this.entering) if (other !== clientId) return entering;
+    return undefined;
   }
 
   get present(): ActiveSession[] {
