@@ -1,19 +1,18 @@
 /**
- * The leader of the first shard decides which node serves which shard, one epoch after the other.
+ * The leader of the first shard decides which node serves which shard, one roster after the other.
  *
- *   offer   all nodes leave the last epoch, and report their replicas
- *   lead    each node takes over its shards
- *   serve   when all of them have: each node opens its engine
+ *   offer   all nodes leave the last roster, and report their replicas
+ *   lead    each node takes over its new shards
+ *   serve   when all of them have: each node serves them
  *   beat    until a node fails, or other leaders would be better
  *
- * Invariant: nobody serves in an epoch before all earlier epochs have lost all its shards. It
- * leaves out those that lack a majority. Nothing is stored, and no timeout decides about safety.
+ * Invariant: nobody serves a new shard before all its earlier leaders have lost it. A roster leaves
+ * out the shards that lack a majority. Nothing is stored, and no timeout decides about safety.
  */
-import { CfsError, patient, pause, Periodic, starvationOf, waitAtMost } from "@cfs/core";
+import { assert, CfsError, patient, pause, Periodic, starvationOf, waitAtMost } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { clientsOf, epochsPerTerm, firstGroup, servingNodes, smallClusterNodesMax } from "@cfs/engine";
 import type { Legacy, Replicas } from "@cfs/engine";
-import { rulesWithDarkShards } from "@cfs/namespace";
 import { basisOf } from "./epoch-calls.ts";
 import type { Beat, EpochCalls, Offer, ReplicaView, Standing } from "./epoch-calls.ts";
 import type { EpochChange, EpochChanges } from "./epoch-changes.ts";
@@ -27,7 +26,7 @@ import { ReplicaOverview } from "./replicas/replica-overview.ts";
 import { chooseVoters } from "./replicas/replica-plan.ts";
 import { VoterCount } from "./replicas/voter-count.ts";
 import { Rest } from "./rest.ts";
-import { mayGoByShard, reviewRoster } from "./roster-review.ts";
+import { reviewRoster } from "./roster-review.ts";
 import type { Round } from "./roster-review.ts";
 import { lostMajority } from "./serving-calls.ts";
 import { Licences } from "./licences.ts";
@@ -39,7 +38,9 @@ export interface CoordinatorParts {
   readonly isUp: (node: number) => boolean;
   /** The node has been down for the whole grace time. */
   readonly isLost: (node: number) => boolean;
-  /** A new epoch would interrupt a command of an operator. */
+  /** Its release cannot serve one of the mounts. */
+  readonly isUnfit: (node: number) => boolean;
+  /** A new roster would interrupt a command of an operator. */
   readonly isBusy: () => boolean;
   readonly changes: EpochChanges;
   readonly checkups: Pick<Checkups, "note">;
@@ -155,15 +156,14 @@ export class Coordinator {
     const wanted = replaceLeaders(
       replicas.groups.map((_, shard) => (dark.shards.includes(shard) ? nobody : this.#choiceFor(shard, offers))),
     );
-    const isByShard = mayGoByShard(replicas, offers.values());
-    const owners = isByShard ? nextLeaders(wanted, (shard) => this.#keeperOf(shard, offers)) : wanted;
+    const owners = nextLeaders(wanted, (shard) => this.#keeperOf(shard, offers));
+    assert(owners[0] === replicas.self, "the coordinator has the first shard");
     const isStep = owners.some((node, shard) => node !== wanted[shard]);
     const overview = new ReplicaOverview(owners, () => basisOf(replicas.map?.mapEpoch ?? 0, this.#view()), dark, isStep);
     const found = { text: "", sinceMs: 0, isLogged: false };
     const round: Round = {
       epoch,
       owners,
-      isByShard,
       overview,
       found,
       known: this.#up.filter((node) => offers.has(node)),
@@ -185,7 +185,6 @@ export class Coordinator {
     logger.info("this node coordinates", {
       node: replicas.self,
       epoch,
-      isByShard: round.isByShard === true,
       serving: servingNodes(owners).join(),
     });
     if (dark.shards.length > 0) logger.error("some shards lack a majority", { shards: dark.shards.join(), missing: dark.missing.join() });
@@ -206,7 +205,7 @@ export class Coordinator {
     if (shard === 0) return this.#parts.replicas.self;
     const leading = [...offers].filter(([, { replicas }]) => replicas[shard]?.isLeader === true);
     const [node, offer] = leading[0] ?? [];
-    if (offer?.isSlow === true) return undefined;
+    if (offer?.isSlow === true || (node !== undefined && this.#parts.isUnfit(node))) return undefined;
     return leading.length === 1 && node !== undefined && offer?.stamp !== undefined && !this.#restOf(node).isOn ? node : undefined;
   }
 
@@ -219,7 +218,7 @@ export class Coordinator {
       isInMaintenance: replicas.inMaintenance.includes(node),
       isLeaving: replicas.map?.nodes[node - 1]?.state !== "ok",
     }));
-    if (change !== null) onEpoch?.({ ...change, isByShard: this.#round?.isByShard === true });
+    if (change !== null) onEpoch?.(change);
   }
 
   /** Until when any node but these may renew the leases of mounts. */
@@ -270,7 +269,8 @@ export class Coordinator {
     const most = Promise.withResolvers<void>();
     const asked = this.#up;
     const ask = async (node: number): Promise<void> => {
-      offers.set(node, await this.#call(node, epoch, "offer", this.#lostMajority, this.#licences?.give(node)));
+      const offer = await this.#call(node, epoch, "offer", this.#lostMajority, this.#licences?.give(node));
+      if (offer.needsEpochs !== undefined) offers.set(node, offer);
       if (2 * offers.size > asked.length) most.resolve();
     };
     const all = Promise.allSettled(asked.map(ask));
@@ -282,10 +282,9 @@ export class Coordinator {
     return new Map([...offers].filter(([node]) => this.#parts.isUp(node)));
   }
 
-  /** A node of an older release cannot serve beside a dark shard. */
   #darkness(offers: ReadonlyMap<number, Offer>): Darkness {
     const { map } = this.#parts.replicas;
-    if (map === null || map.rulesVersion < rulesWithDarkShards) return { shards: [], missing: [] };
+    if (map === null) return { shards: [], missing: [] };
     const members = map.nodes.filter(({ state }) => state !== "removed").map(({ number }) => number);
     return this.#darkWatch.judge(map.shardCount, members, offers);
   }
@@ -312,6 +311,7 @@ export class Coordinator {
     }
     const fit = prefer(
       able,
+      (node) => !this.#parts.isUnfit(node),
       (node) => offers.get(node)?.isResting === false && !this.#restOf(node).isOn,
       (node) => node === this.#wanted[shard],
       (node) => viewOf(node)?.lastTerm === best.lastTerm,
@@ -331,7 +331,7 @@ export class Coordinator {
     const canGive = ({ stamp, hungMs = 0 }: Standing = {}): boolean => stamp !== undefined && hungMs < silenceMs / 2;
     const givers = this.#up.filter((node) => !late.has(node) && canGive(offers.get(node)));
     const lead = async (node: number): Promise<void> => {
-      const answer = await this.#call(node, epoch, "lead", owners, round.isByShard, givers);
+      const answer = await this.#call(node, epoch, "lead", owners, true, givers);
       legacies.push(...(answer?.legacies ?? []));
       late.delete(node);
     };
@@ -349,8 +349,8 @@ export class Coordinator {
     // No later coordinator has begun before all nodes led, so its epoch will take their shards.
     await replicas.driver.readIndex(firstGroup);
     if (replicas.term !== Math.floor(epoch / epochsPerTerm)) throw new CfsError("AGAIN", "the first shard has another leader");
-    const clientIds =
-      round.isByShard === true && replicas.map?.areHoldersRecorded === true ? [] : await clientsOf(replicas.machine(firstGroup).state);
+    // An earlier release, or a restore, has granted leases in shards without a record there.
+    const clientIds = replicas.map?.areHoldersRecorded === true ? [] : await clientsOf(replicas.machine(firstGroup).state);
     if (this.#round !== round) throw new CfsError("AGAIN", "the epoch has ended");
     const heirs = Map.groupBy(legacies, ({ shard }) => owners[shard]);
     await this.#each(round, (node) =>

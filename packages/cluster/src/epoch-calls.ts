@@ -21,7 +21,7 @@ export interface ReplicaView {
 export interface Standing {
   /** For its next licence; absent while it serves no mount from roster to roster. */
   readonly stamp?: Stamp | undefined;
-  /** It has lately seen a mount that works only in epochs. */
+  /** Always false, or a coordinator of 0.3.0 would order an epoch. Earlier releases lack it. */
   readonly needsEpochs?: boolean;
   /** For so long its drives have completed no write. Absent for 0. */
   readonly hungMs?: number;
@@ -99,9 +99,10 @@ export interface EpochCalls {
   /** `lostMajority`: what the coordinator has found at its last attempt; empty for nothing. */
   offer(lostMajority?: string, licence?: Stamp): Offer;
   /**
-   * Resolves when the node leads its shards, and has applied what earlier epochs have committed.
+   * Resolves when the node leads its shards, and has applied what earlier leaders have committed.
+   * `keepsTenures` is false only in an epoch of 0.3.0 (earlier-servers.ts).
    */
-  lead(owners: readonly number[], isByShard?: boolean, givers?: readonly number[]): Promise<Leading | undefined>;
+  lead(owners: readonly number[], keepsTenures?: boolean, givers?: readonly number[]): Promise<Leading | undefined>;
   /** All nodes lead. Resolves when this one takes mounts. */
   serve(clientIds: readonly ClientId[], mapEpoch: number, legacies?: readonly Legacy[], licence?: Stamp, time?: Uint8Array): Promise<void>;
   /**

@@ -18,8 +18,6 @@ export interface EpochChange {
   readonly losses: readonly ShardLoss[];
   /** Since this node last saw all nodes serve. */
   readonly pausedMs: number;
-  /** The shards that have stayed on their nodes were served meanwhile. */
-  readonly isByShard?: boolean;
 }
 
 /** What the coordinator knows about a node when the new epoch has begun. */

@@ -2,8 +2,7 @@
 import type { Clock, Logger } from "@cfs/core";
 import { servingNodes } from "@cfs/engine";
 import type { Replicas, Roster } from "@cfs/engine";
-import { rulesWithTenures } from "@cfs/namespace";
-import type { Beat, Pulse, Standing } from "./epoch-calls.ts";
+import type { Beat, Pulse } from "./epoch-calls.ts";
 import type { EpochChanges } from "./epoch-changes.ts";
 import { spreadLeaders } from "./replicas/leader-plan.ts";
 import type { ReplicaOverview } from "./replicas/replica-overview.ts";
@@ -13,6 +12,7 @@ interface ReviewParts {
   readonly isBusy: () => boolean;
   /** The node has failed lately. */
   readonly isResting: (node: number) => boolean;
+  readonly isUnfit: (node: number) => boolean;
   readonly changes: EpochChanges;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -43,11 +43,6 @@ export interface Round extends Roster {
 /** A better roster must stay the same for so long, so that one epoch does for many changes. */
 const steadyMs = 1_000;
 
-export function mayGoByShard({ map }: Replicas, standings: Iterable<Standing>): boolean {
-  if (map !== null && map.rulesVersion < rulesWithTenures) return false;
-  return [...standings].every(({ needsEpochs }) => needsEpochs === false);
-}
-
 /** The nodes that should serve. Of two that cannot reach each other, only one can. */
 function healthyNodes({ pulses, owners, overview }: Round, self: number): ReadonlySet<number> {
   const serving = new Set(owners);
@@ -75,12 +70,10 @@ export function reviewRoster(parts: ReviewParts, round: Round, beat: Beat): Verd
   const isWhole = overview.dark.shards.length === 0;
   const back = isWhole ? undefined : beat.up.find((node) => round.pulses.has(node) && !round.known.includes(node));
   if (back !== undefined) return { wanted: owners, reason: `server ${back} is back, and some shards wait` };
-  const hasAll = beat.up.every((node) => round.pulses.has(node));
-  if (round.isByShard !== true && hasAll && !isBusy() && mayGoByShard(replicas, round.pulses.values()))
-    return { wanted: owners, reason: "no server and no mount needs epochs" };
   if (shards.length + overview.dark.shards.length < owners.length) return null;
   const fits = new Map(shards.map(({ shard, fit }) => [shard, fit]));
-  const healthy = healthyNodes(round, replicas.self);
+  const reached = healthyNodes(round, replicas.self);
+  const healthy = new Set([...reached].filter((node) => !parts.isUnfit(node)));
   const wanted = spreadLeaders(
     owners.map((leader, shard) => {
       const fit = fits.get(shard) ?? [];
@@ -94,7 +87,7 @@ export function reviewRoster(parts: ReviewParts, round: Round, beat: Beat): Verd
   if (text !== round.found.text) round.found = { text, sinceMs: clock.monotonicMs(), isLogged: false };
   const isSteady = clock.monotonicMs() - round.found.sinceMs >= steadyMs * (isReady ? 1 : 60);
   if (losers.some((node) => !healthy.has(node)) || (losers.length > 0 && isSteady && !isBusy())) {
-    const cutOff = losers.filter((node) => !healthy.has(node) && round.pulses.get(node)?.isResting === false);
+    const cutOff = losers.filter((node) => !reached.has(node) && round.pulses.get(node)?.isResting === false);
     for (const node of cutOff) parts.changes.noteFault(node, "does not reach all other servers");
     return { wanted, reason: `${losers.length} shards get other leaders` };
   }

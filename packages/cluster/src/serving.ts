@@ -16,6 +16,7 @@ import { Coordinator } from "./coordinator.ts";
 import type { CoordinatorParts } from "./coordinator.ts";
 import { Duty } from "./duty.ts";
 import type { DutyParts, Holders, Served } from "./duty.ts";
+import { EarlierServers } from "./earlier-servers.ts";
 import { noEpoch } from "./epoch-calls.ts";
 import type { Beat, EpochCalls, Leading, Offer, Pulse, Release, Standing } from "./epoch-calls.ts";
 import { EpochChanges } from "./epoch-changes.ts";
@@ -56,8 +57,6 @@ const forsakenMs = 5_000;
 const unreachedMs = 2_000;
 const slowRestMs = 30_000;
 const [retireMs, retireLookMs] = [3_000, 20];
-/** The cluster stays in epochs for so long after the last mount that needs them. */
-const epochsStayMs = 30_000;
 
 export class Serving<Service extends Served> {
   readonly #parts: ServingParts<Service>;
@@ -65,11 +64,10 @@ export class Serving<Service extends Served> {
   readonly #leadChecks: LeadChecks;
   readonly #lobby: Lobby;
   readonly #spares: SpareReplicas;
-  /** Null in an epoch, and while this node has no shard. */
+  /** Null while this node has no shard. */
   #tenures: Tenures | null = null;
   readonly #lastTerms = new Map<number, number>();
-  /** By the clock of the machine, so that it also passes while this process stands still. */
-  #epochsUntilMs = 0;
+  readonly #earlier: EarlierServers;
   /** Until a roster succeeds. One that gives the shard back to this node voids its entry. */
   #legacies: readonly Legacy[] = [];
   readonly #changes: EpochChanges;
@@ -103,6 +101,7 @@ export class Serving<Service extends Served> {
     this.#parts = parts;
     this.#rest = new Rest(parts.clock, slowRestMs);
     this.#lobby = new Lobby({ ...parts, hasAnswer: () => this.#knowsWhoServes, answer: (connection) => this.#admit(connection) });
+    this.#earlier = new EarlierServers(parts);
     this.#leadChecks = new LeadChecks(parts.replicas.driver);
     this.#spares = new SpareReplicas(parts);
     this.#changes = new EpochChanges(parts.clock);
@@ -110,7 +109,7 @@ export class Serving<Service extends Served> {
     this.#calls = {
       ...this.#hashes.calls,
       offer: (lostMajority, licence) => this.#offer(lostMajority, licence),
-      lead: (owners, isByShard = false, givers = []) => this.#lead(owners, isByShard, givers),
+      lead: (owners, keepsTenures, givers = []) => this.#lead(owners, keepsTenures !== true, givers),
       serve: (clientIds, mapEpoch, legacies, licence, time) => {
         parts.time.follow(time);
         this.#tenures?.licence.renew(licence);
@@ -132,6 +131,7 @@ export class Serving<Service extends Served> {
       streams: this.streams,
       changes: this.#changes,
       checkups: this.checkups,
+      isUnfit: (node) => this.#earlier.isUnfit(node),
       onServing: () => this.#recordHolders(),
       isLost: (number) => this.current?.engine.others.isGivenUp(number) === true,
       isBusy: () => this.current?.isBusy === true,
@@ -180,7 +180,7 @@ export class Serving<Service extends Served> {
       this.#closeTenures();
     } else if (why !== null) {
       this.#changes.noteFault(node, why);
-      (Front.serving(this.#tenures)?.table ?? this.#duty?.service?.engine)?.others.drop(node, why);
+      Front.serving(this.#tenures)?.table.others.drop(node, why);
     }
     if (!isSelf) this.#parts.onExcluded(node, why);
   }
@@ -203,7 +203,7 @@ export class Serving<Service extends Served> {
   /** A coordinator in maintenance gives its role away first, so that one new epoch does for all. */
   get #isResting(): boolean {
     const { inMaintenance, leader, self } = this.#parts.replicas;
-    return this.#rest.isOn || (leader !== self && inMaintenance.includes(self));
+    return this.#rest.isOn || this.#earlier.standsAside(this.#epoch) || (leader !== self && inMaintenance.includes(self));
   }
 
   get #present(): Duty<Service> {
@@ -212,20 +212,14 @@ export class Serving<Service extends Served> {
   }
 
   get #standing(): Standing {
-    const nowMs = this.#parts.replicas.machineClock.monotonicMs();
-    this.#noteOldMounts();
     const hungMs = this.checkups.hangs.look();
-    return { ...(hungMs > 0 && { hungMs }), stamp: this.#tenures?.licence.stamp, needsEpochs: nowMs < this.#epochsUntilMs };
+    return { ...(hungMs > 0 && { hungMs }), stamp: this.#tenures?.licence.stamp, needsEpochs: false };
   }
 
-  #noteOldMounts(hasOne = this.#duty?.service?.engine.sessions.needsEpochs === true): void {
-    if (hasOne) this.#epochsUntilMs = this.#parts.replicas.machineClock.monotonicMs() + epochsStayMs;
-  }
-
-  /** Each shard has got a record of the sessions that the last epoch has left. */
+  /** Each shard has got a record of the sessions that an earlier release or a restore has left. */
   #recordHolders(): void {
     const shards = this.#duty?.service?.engine.shards;
-    if (shards?.team.isByShard !== true || !shards.team.isWhole || shards.map?.areHoldersRecorded === true) return;
+    if (shards?.team.isWhole !== true || shards.map?.areHoldersRecorded === true) return;
     // The next roster tries again.
     shards.first.run({ type: "recordHolders", areRecorded: true }).catch(() => undefined);
   }
@@ -235,10 +229,7 @@ export class Serving<Service extends Served> {
       send: (node, name, args) => this.streams.call(node, noEpoch, name, args),
       licensedUntilMs: (except) => this.coordinator.licensedUntilMs(except),
       lastTerms: this.#lastTerms,
-      needEpochs: () => {
-        this.#noteOldMounts(true);
-        if (this.#duty?.team.isByShard === true) this.#duty.team.end();
-      },
+      admitEarlierMount: () => this.#earlier.admitMount(this.#owners),
     });
   }
 
@@ -269,29 +260,32 @@ export class Serving<Service extends Served> {
     return { ...this.#standing, clockMs, time, replicas, isResting: this.#isResting, isSlow: this.#rest.isOn && !this.#isRetiring };
   }
 
-  async #lead(owners: readonly number[], isByShard: boolean, givers: readonly number[]): Promise<Leading> {
+  async #lead(owners: readonly number[], isEpoch: boolean, givers: readonly number[]): Promise<Leading> {
     if (owners.includes(0)) this.#lost = { text: "", untilMs: 0 };
     const { replicas, clock, open } = this.#parts;
     const epoch = this.#epoch;
-    this.#parts.onRoster?.({ epoch, owners, isByShard });
+    if (isEpoch) {
+      this.#closeTenures();
+      this.#legacies = [];
+    } else this.#parts.onRoster?.({ epoch, owners });
+    this.#earlier.follow({ epoch, owners }, isEpoch);
     for (const node of new Set(this.#owners)) if (!owners.includes(node)) Front.serving(this.#tenures)?.table.others.doubt(node);
     this.#owners = owners;
     const team = new Team({ clock, send: (node, name, args) => this.streams.call(node, epoch, name, args) }, replicas.self, {
       epoch,
       owners,
-      isByShard,
       givers,
     });
-    const legacies = [...this.#legacies, ...(this.#tenures?.follow(team) ?? [])].filter(({ shard }) => isByShard && !team.isOwn(shard));
+    const legacies = [...this.#legacies, ...(this.#tenures?.follow(team) ?? [])].filter(({ shard }) => !team.isOwn(shard));
     this.#legacies = legacies;
-    if (isByShard && owners.includes(replicas.self)) this.#tenures ??= this.#openTenures(team);
+    if (owners.includes(replicas.self)) this.#tenures ??= this.#openTenures(team);
     else this.#closeTenures();
     const overview = team.isCoordinator ? this.coordinator.overview : null;
     const duty = new Duty(
       {
         ...this.#parts,
         team,
-        tenures: this.#tenures ?? undefined,
+        tenures: this.#tenures ?? this.#openTenures(team),
         open: (shards, holders) => open(shards, holders, overview),
         areOthersMoving: () => overview?.areOthersMoving !== false,
         onSlow: async (faster) => {
@@ -309,9 +303,6 @@ export class Serving<Service extends Served> {
     };
     team.over.then(leave, leave);
     await duty.lead();
-    // A node that has missed the epochs may still bring the table of the term before.
-    if (!isByShard)
-      for (const group of replicas.groups) if (team.isOwn(group - 1)) this.#lastTerms.set(group - 1, replicas.driver.status(group).term);
     return { ...this.#standing, legacies };
   }
 
@@ -368,7 +359,6 @@ export class Serving<Service extends Served> {
 
   #leave(): void {
     this.#hashes.endAll();
-    this.#noteOldMounts();
     const duty = this.#duty;
     if (duty === null) return;
     this.#duty = null;
@@ -401,11 +391,10 @@ export class Serving<Service extends Served> {
 
   #admit(connection: Connection): void {
     const { replicas, addressOf, logger } = this.#parts;
-    const [{ current }, front] = [this, Front.serving(this.#tenures)];
+    const front = Front.serving(this.#tenures);
     // The coordinator of its last roster may be gone, or be this node itself.
     if (front?.isCoordinator === false) front.sessions.setServers(this.#servers, addressOf(replicas.leader) ?? "");
     if (front !== null) return front.sessions.accept(new ConfirmedConnection(connection, this.#certaintyOf(front)));
-    if (current !== null) return current.engine.sessions.accept(new ConfirmedConnection(connection, this.#certaintyOf(this.#present.team)));
     connection.onFrames = () => undefined;
     connection.onClosed = () => undefined;
     connection.send({
@@ -418,18 +407,16 @@ export class Serving<Service extends Served> {
   }
 
   /** Only the coordinator needs a Raft lease (docs/internals/fail-over.md#nothing-old-counts). */
-  #certaintyOf(team: Pick<Team, "isCoordinator"> & Partial<Pick<Team, "isOver" | "mustLast">>): Certainty {
+  #certaintyOf(front: Pick<Front, "isCoordinator">): Certainty {
     const { replicas, hasFailed = () => false } = this.#parts;
     const [{ driver }, checks] = [replicas, this.#leadChecks];
     return {
       get isCertain() {
-        return team.isOver !== true && !hasFailed() && (!team.isCoordinator || driver.holdsLease(firstGroup));
+        return !hasFailed() && (!front.isCoordinator || driver.holdsLease(firstGroup));
       },
       async confirm() {
-        team.mustLast?.();
         if (hasFailed()) throw new CfsError("UNREACHABLE", "the server cannot continue");
         await checks.confirm();
-        team.mustLast?.();
       },
     };
   }

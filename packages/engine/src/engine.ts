@@ -24,10 +24,10 @@ import { ReduceSettings } from "./features/dedupe/reduce-settings.ts";
 import { Discards } from "./features/discards/discards.ts";
 import type { DriveTable } from "./io/placement/drive-table.ts";
 import { Feed } from "./features/feed/feed.ts";
-import { formatOrCheck } from "./shards/format.ts";
+import { formatOrCheck, raiseOldRules } from "./shards/format.ts";
 import type { EnginePorts } from "./front/engines.ts";
 import { Front } from "./front/front.ts";
-import type { Arrivals, FrontOptions, FrontParts } from "./front/front.ts";
+import type { FrontOptions, FrontParts } from "./front/front.ts";
 import { Inspection } from "./shards/inspection.ts";
 import { Keep } from "./features/keep/keep.ts";
 import type { OperationFigures } from "./shards/operation-figures.ts";
@@ -312,14 +312,11 @@ export class Engine implements OpenEngine {
     stack.defer(() => shards.close());
 
     await formatOrCheck({ shards, drives, clock }, options);
-    // In an epoch a session gets leases without a record.
-    if (team.isCoordinator && !team.isByShard && shards.map?.areHoldersRecorded === true)
-      await shards.first.commit({ type: "recordHolders", areRecorded: false }, "the first shard rejected the epoch");
+    await raiseOldRules(shards, parts.random);
     const front = await Front.of(parts, options);
-    if (!team.isByShard) stack.defer(() => front.close());
     // Segments of a new shard may lie on drives that this node has not used yet.
     if (front.table.plannedEpoch !== shards.map?.mapEpoch) await front.table.follow();
-    const arrivals = await front.prepare(shards, team.isByShard ? options.clientIds : []);
+    const arrivals = await front.prepare(shards, options.clientIds);
     team.mustLast();
     for (const shard of [...shards.list, ...tenures.list.map((tenure) => tenure.shard)])
       shard.fetchPayload = (index, term) => front.table.others.payloads.read(shard.id, index, term);
@@ -327,7 +324,7 @@ export class Engine implements OpenEngine {
     front.enter(engine.#ports, arrivals, options.legacies ?? []);
     stack.move();
     try {
-      await engine.#start(options.clientIds, arrivals);
+      await engine.#start();
       return engine;
     } catch (reason) {
       await engine.close();
@@ -335,12 +332,11 @@ export class Engine implements OpenEngine {
     }
   }
 
-  async #start(clientIds: readonly ClientId[], arrivals: Arrivals): Promise<void> {
+  async #start(): Promise<void> {
     const { team } = this.shards;
     // New data needs the settings. The mover reads them only after a second, and not beside a dark
     // shard.
     this.#inBackground(this.#own.packer, async () => void (await this.goals.refresh()));
-    if (!team.isByShard) await this.#expectClients(clientIds, arrivals);
     if (team.isCoordinator) await this.#work.reclaimer.dropOrphans(this.shards.first, null);
     team.mustLast();
     this.others.onPresence = (drive, before) => this.#drivePresence(drive, before);
@@ -353,11 +349,6 @@ export class Engine implements OpenEngine {
     if (!this.shards.team.isCoordinator) return;
     await this.overview.start();
     await this.rates.start();
-    if (team.isByShard) return;
-    // The time of the mounts begins when all nodes are ready for them.
-    this.sessions.expectReturn(clientIds);
-    this.sessions.departures.skipSuspended();
-    await this.sessions.departures.settled();
   }
 
   /**
@@ -381,14 +372,6 @@ export class Engine implements OpenEngine {
     });
   }
 
-  /** The first shard says whose sessions go on. A crash can leave a part of others behind. */
-  async #expectClients(known: readonly ClientId[], arrivals: Arrivals): Promise<void> {
-    this.sessions.expectReturn(known);
-
-    for (const clientId of new Set([...arrivals.values()].flat()))
-      if (!known.includes(clientId)) await this.#work.reclaimer.endSession(clientId);
-  }
-
   /** One thing after the other, none of them unheard. */
   #inBackground(worker: Worker, work: () => Promise<void>): void {
     if (this.#isClosed) return;
@@ -408,14 +391,12 @@ export class Engine implements OpenEngine {
     this.#isClosed = true;
     this.#work.close();
     const { shards, overview, inspection } = this;
-    const front = shards.team.isByShard ? null : this.#front;
-    const [sessions, drives] = [{ close: async () => front?.closeSessions() }, { close: async () => front?.closeDrives() }];
     const closing = (parts: Readonly<Record<string, { close(): Promise<void> }>>) =>
       Object.entries(parts).map(([what, part]) => [what, () => part.close()] as const);
     const steps: readonly (readonly [what: string, step: () => Promise<void>])[] = [
-      ...closing({ sessions, ...this.#own }),
+      ...closing({ ...this.#own }),
       ["background work", () => this.#background.ended()],
-      ...closing({ shards, drives, overview, inspection }),
+      ...closing({ shards, overview, inspection }),
     ];
     const failures: unknown[] = [];
     const run = ([what, step]: (typeof steps)[number]): Promise<unknown> =>

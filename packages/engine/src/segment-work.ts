@@ -210,7 +210,7 @@ export class SegmentWork implements WorkView {
     const { id, generation, k, fragmentBytes, places } = segment;
     const { records, segments } = this.#parts.table;
     const { team } = this.#parts.shards;
-    const by = { term: team.epoch, leader: team.isByShard ? team.self : 0 };
+    const by = { term: team.epoch, leader: team.self };
     const sources = places.filter(({ drive }) => drive !== to && segments.isHere(drive));
     const drives = [to, ...sources.map(({ drive }) => drive)].flatMap((index) => records[index] ?? []);
     const node = records[to]?.node;

@@ -27,7 +27,9 @@ export { firstNameCookie, nameCookie, nameHash, nameHashMax } from "./names/cook
 export {
   mustKnowRules,
   rulesVersionMax,
+  rulesVersionMin,
   rulesWithHold,
+  rulesWithMountAdapter,
   rulesWithRepeatedClaims,
   rulesWithDarkShards,
   rulesWithMovedTenants,

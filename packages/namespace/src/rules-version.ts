@@ -10,6 +10,8 @@ import { CfsError } from "@cfs/core";
 
 /** This release knows all rules from version 1 up to this one. */
 export const rulesVersionMax: number = 11;
+/** That of 0.3.0. Older rules only replay: a shard gets these before it is served. */
+export const rulesVersionMin: number = 10;
 /** The first version with the S3 tier. */
 export const rulesWithTier: number = 2;
 /** The first version in which a transaction may have several commands. */
@@ -106,6 +108,8 @@ export const rulesWithRestoreJobs: number = 10;
 export const rulesWithShrink: number = 11;
 /** The first version in which a mount may claim its shards again on the same connection. */
 export const rulesWithRepeatedClaims: number = 11;
+/** A node that knows this version has an adapter for the mounts of 0.1.0 and 0.2.0. */
+export const rulesWithMountAdapter: number = 11;
 /** A node that knows this version says in its welcome whether it holds an upgrade. */
 export const rulesWithHold: number = 11;
 

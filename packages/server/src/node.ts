@@ -12,7 +12,7 @@ import type { DrivePresence } from "@cfs/drives";
 import { BlockService, logFileBytes, measureDrives, OwnDrives, payloadPool } from "@cfs/drives";
 import { firstGroup, openNodeLog, openReplicas } from "@cfs/engine";
 import type { NodeLog, Replicas, Shards } from "@cfs/engine";
-import { rulesVersionMax } from "@cfs/namespace";
+import { rulesVersionMax, rulesVersionMin } from "@cfs/namespace";
 import { NativeAppends } from "@cfs/native";
 import { addressOf, limits, NetworkTransport, Relay, serveUnary } from "@cfs/rpc";
 import type { Address, Connection, Handlers, Route, StreamService, Transport } from "@cfs/rpc";
@@ -124,6 +124,11 @@ export class Node {
       mayHoldUpgrade: (nodes) => links.mayHoldUpgrade(nodes),
       open: (shards, holders, overview) => this.#openService(shards, holders, overview),
     });
+    links.onOutdated = (refusal) => {
+      // Until the rules have risen, this node is the one that can go back.
+      if ((replicas.map?.rulesVersion ?? 0) < rulesVersionMin) onFailed(refusal);
+      else logger.warn("ignoring a server until it is upgraded", { reason: refusal.text });
+    };
     this.#neighbours = new Neighbours({
       replicas,
       links,

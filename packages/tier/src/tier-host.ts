@@ -67,7 +67,7 @@ export class TierHost {
       tierCheck: async (address) => (await import("./open-bucket.ts")).checkBucket(parts, address, parts.clusterId),
     });
     // The store outlives the roster, and may have the next tier already.
-    if (shards.team.isByShard && shards.team.isOver) return;
+    if (shards.team.isOver) return;
     segments.readCopy = async (segment, ...range) => {
       // A read of a mount can outlast the roster in which it began.
       if (!shards.team.isOwn(shardOfSegment(segment.id))) throw new CfsError("AGAIN", `the shard of segment ${segment.id} has moved`);
@@ -121,8 +121,6 @@ export class TierHost {
   }
 
   async close(): Promise<void> {
-    // Sessions end first: a mount repeats a read without an answer, but not one that has failed.
-    if (this.#node !== null && !this.parts.engine.shards.team.isByShard) await Promise.allSettled([this.parts.engine.sessions.close()]);
     this.#isClosed = true;
     await this.#follows.run(() => this.#follow(null));
   }

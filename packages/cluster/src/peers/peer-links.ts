@@ -7,7 +7,7 @@
  */
 import { BackOff, CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { rulesWithBatches, rulesWithHold } from "@cfs/namespace";
+import { rulesWithHold } from "@cfs/namespace";
 import type { AppendsLink, NativeAppends } from "@cfs/native";
 import { decodePeerBatch } from "@cfs/replication";
 import type { PeerId, PeerItem, Peers } from "@cfs/replication";
@@ -17,6 +17,7 @@ import { isMarkFrame } from "./journal-mark-format.ts";
 import type { JournalMarks } from "./journal-marks.ts";
 import { framesOf } from "./peer-frames.ts";
 import { decodePeerHello, decodePeerWelcome, encodePeerHello, encodePeerWelcome, impliedRelease } from "./peer-hello-format.ts";
+import { refusalOfPeer } from "../earlier-servers.ts";
 import type { PeerHello, PeerWelcome } from "./peer-hello-format.ts";
 
 export interface PeerLinksParts {
@@ -69,6 +70,8 @@ export class PeerLinks implements Peers {
   readonly #current: Set<PeerId> = new Set();
   #reportedIndex = 0;
   #isClosed = false;
+  /** A node of too old a release has connected. Nothing counts that it says. */
+  onOutdated: (refusal: CfsError) => void = () => undefined;
   events: PeerEvents = { onBatch: () => undefined, onLink: () => undefined };
 
   /** `self`: what this node says about itself. */
@@ -256,8 +259,7 @@ export class PeerLinks implements Peers {
     const isCurrent = marks.take(from, frame);
     if (isCurrent) this.#current.add(from);
     else this.#current.delete(from);
-    // Older releases read no replies on their own stream.
-    tap?.trust(isCurrent && this.rulesVersionOf(from) >= rulesWithBatches ? from : 0);
+    tap?.trust(isCurrent ? from : 0);
     if (marks.areDrivesOld) appends?.close();
     return isCurrent;
   }
@@ -268,9 +270,14 @@ export class PeerLinks implements Peers {
     if (clusterId !== own)
       throw new CfsError("INVALID", `node ${number} at ${address} belongs to cluster ${clusterId}, and this node to ${own}`);
     if (this.events.isRemoved?.(number) === true) return ignored;
-    this.#incoming.set(connection, hello);
     const implied = impliedRelease(hello);
     if (implied !== null) this.#releases.set(number, implied);
+    const refusal = refusalOfPeer(hello);
+    if (refusal !== null) {
+      this.onOutdated(refusal);
+      return ignored;
+    }
+    this.#incoming.set(connection, hello);
     this.#welcome(connection);
     this.connect(number, address);
     this.#links.get(number)?.retryNow();

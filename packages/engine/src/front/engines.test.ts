@@ -2,7 +2,7 @@ import { legalHoldName, xattrLocks } from "@cfs/namespace";
 import { expect, test, vi } from "vitest";
 import { Engines } from "./engines.ts";
 
-const portsOf = () => ({ team: { isByShard: true, isOver: false }, onApplied: () => {}, onLock: vi.fn<() => void>() });
+const portsOf = () => ({ team: { isOver: false }, onApplied: () => {}, onLock: vi.fn<() => void>() });
 
 test("a lock between two engines is audited once, by the next one or at the close", () => {
   const [engines, first, second] = [new Engines(), portsOf(), portsOf()];

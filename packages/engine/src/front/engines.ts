@@ -59,7 +59,7 @@ export class Engines {
 
   applied(command: ClientCommand, entryIndex: number, clientId: ClientId): void {
     const { team, onApplied, onLock } = this.now;
-    const isBetween = team.isByShard && team.isOver && !this.#isClosed;
+    const isBetween = team.isOver && !this.#isClosed;
     if (!isBetween) onApplied(command, entryIndex, clientId);
     // The next packer finds it in the state.
     else if (command.type === "write" && command.source.kind === "payload") this.#unpackedBytes += command.lengthBytes;
@@ -80,9 +80,9 @@ export class Engines {
     for (;;) {
       const [ports, changed] = [this.now, this.#changed.promise];
       try {
-        if (!ports.team.isOver || !ports.team.isByShard) return await work(ports);
+        if (!ports.team.isOver) return await work(ports);
       } catch (reason) {
-        if (!ports.team.isOver || !ports.team.isByShard) throw reason;
+        if (!ports.team.isOver) throw reason;
       }
       await changed;
       if (this.#isClosed) throw new CfsError("AGAIN", "this server does not serve any more");

@@ -106,7 +106,7 @@ export class Front implements TenureListener {
       tenants: () => replicas.machine(firstGroup).state.trust().tenants,
       pace: (connection) => this.rates.pace(connection),
     });
-    if (tenures.cluster !== null) tenures.listener = this;
+    tenures.listener = this;
     tenures.licence.onGap = () => this.#distrust();
   }
 
@@ -128,8 +128,8 @@ export class Front implements TenureListener {
   static async #open(parts: FrontParts, options: FrontOptions): Promise<Front> {
     const { shards, clock, logger } = parts;
     const { team, tenures } = shards;
-    const table = new DriveTable(parts, { ...options, term: team.isByShard ? termByShard : team.epoch });
-    if (team.isByShard) table.segments.termOf = (segment) => tenures.termOf(segment);
+    const table = new DriveTable(parts, { ...options, term: termByShard });
+    table.segments.termOf = (segment) => tenures.termOf(segment);
     await using stack = new AsyncDisposableStack();
     stack.defer(() => table.others.close());
     // The engine of the next roster may be open already, and watches the same states.
@@ -179,17 +179,17 @@ export class Front implements TenureListener {
   /** In the turn in which the engine is built, because its workers take leases too. */
   enter(ports: EnginePorts, arrivals: Arrivals, legacies: readonly Legacy[]): void {
     const { team } = ports;
-    if (team.isByShard && !this.#tenures.licence.isValid) this.#distrust();
+    if (!this.#tenures.licence.isValid) this.#distrust();
     for (const [tenure, recorded] of arrivals) {
       this.#logs[tenure.number] = logOfTenure(tenure, team.epoch, this.#logs.length);
       // Each term has one leader, so nobody has served the shard in between.
       const legacy = legacies.find(({ shard, term }) => shard === tenure.number && term + 1 === tenure.term && tenure.isFirstOfTerm);
-      if (team.isByShard) this.sharing.takeShard(tenure.number, recorded, legacy?.holdings ?? null);
+      this.sharing.takeShard(tenure.number, recorded, legacy?.holdings ?? null);
     }
-    if (team.isByShard) for (const other of this.table.others.list) if (!team.present.includes(other.node)) other.forgetSpace();
+    for (const other of this.table.others.list) if (!team.present.includes(other.node)) other.forgetSpace();
     this.#peers.follow(team);
     this.#engines.enter(ports);
-    if (team.isByShard) this.sessions.follow(new Map([...arrivals].map(([{ number }, recorded]) => [number, recorded])));
+    this.sessions.follow(new Map([...arrivals].map(([{ number }, recorded]) => [number, recorded])));
   }
 
   #distrust(): void {
@@ -223,13 +223,9 @@ export class Front implements TenureListener {
       : closing.then(() => this.rates.close()));
   }
 
-  async closeDrives(): Promise<void> {
-    await Promise.all([this.capacity.close(), this.table.others.close()]);
-  }
-
   async close(): Promise<void> {
     this.sessions.distrust();
-    await Promise.all([this.closeSessions(), this.closeDrives()]);
+    await Promise.all([this.closeSessions(), this.capacity.close(), this.table.others.close()]);
   }
 }
 

@@ -40,7 +40,7 @@ export class LastingTier implements TierAdmission {
   get isAway(): boolean {
     const { engines, isSet } = this.#parts;
     const { team, tier } = engines.now;
-    if (!team.isByShard || !engines.isOpen) return false;
+    if (!engines.isOpen) return false;
     if (!team.isOver && (tier() !== null || team === this.#tierless)) return false;
     this.#tierless = isSet() ? null : team;
     return this.#tierless === null;
@@ -63,9 +63,9 @@ export class LastingTier implements TierAdmission {
   whenAcknowledgeable(): Promise<void> | null {
     if (this.#mustWait) return (this.#return ??= this.#awaitReturn());
     const { team, tier } = this.#parts.engines.now;
-    if (team.isByShard && team.isOver) return null;
+    if (team.isOver) return null;
     const held = tier()?.whenAcknowledgeable() ?? null;
-    if (held === null || !team.isByShard) return held;
+    if (held === null) return null;
     // A tier that closes ends its waits.
     return held.then(() => (team.isOver ? this.whenAcknowledgeable() : null) ?? undefined);
   }

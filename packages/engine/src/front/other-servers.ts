@@ -4,17 +4,7 @@ import type { ClientId, Clock } from "@cfs/core";
 import { ownerOf, shardOf } from "@cfs/namespace";
 import type { Missing, RecordCopy, Usage } from "@cfs/namespace";
 import { Deadlocks, leaseMs, OrphanReviews } from "@cfs/session/server";
-import type {
-  ByShard,
-  FenceWait,
-  LockedFile,
-  OtherServers,
-  SessionServer,
-  ShardLogs,
-  Sharing,
-  Summon,
-  TakenLocks,
-} from "@cfs/session/server";
+import type { FenceWait, LockedFile, OtherServers, RelayedLocks, SessionServer, ShardLogs, Sharing, Summon, TakenLocks } from "@cfs/session/server";
 import type { Called, Team } from "../shards/team.ts";
 import type { Tenures } from "../shards/tenures.ts";
 import type { Engines } from "./engines.ts";
@@ -32,13 +22,15 @@ export interface SessionPeersParts {
 
 interface SessionCalls {
   hasSession(clientId: ClientId, isJoining?: boolean): boolean;
-  /** A coordinator of an older release ignores the last argument, and ends the session. */
-  endSession(clientId: ClientId, why: string, maySuspend?: boolean): Promise<void>;
+  /** Despite its name, it only asks for a suspension. */
+  endSession(clientId: ClientId, why: string): void;
   fenceSession(clientId: ClientId, why: string, isSuspended?: boolean): Promise<number>;
   suspendedSession(clientId: ClientId, takenLocks: TakenLocks): void;
   noteTaken(clientIds: readonly ClientId[], file: LockedFile): Promise<void>;
   forgetSession(clientId: ClientId): Promise<void>;
   summon(summons: readonly Summon[]): Promise<readonly ClientId[]>;
+  generationOfMount(clientId: ClientId): number | null;
+  relayLocks(locks: RelayedLocks): void;
 }
 
 const lookMs = 100;
@@ -54,26 +46,37 @@ export class SessionPeers implements OtherServers {
     throw new CfsError("AGAIN", "this server does not serve yet");
   };
   #reservations: SpreadReservations | null = null;
-  readonly byShard: (ByShard & { coordinator: string }) | undefined;
+  coordinator = "";
   map: OtherServers["map"] = { epoch: 0, others: [], servers: [] };
+  readonly earlierMounts: OtherServers["earlierMounts"] = {
+    admit: () => this.#parts.tenures.cluster.admitEarlierMount(),
+    generationOf: (clientId) => this.#callsOf(this.#parts.engines.now.team.coordinator).generationOfMount(clientId),
+    relay: async (server, locks) => {
+      const node = this.#parts.engines.now.team.present[server];
+      if (node === undefined) throw new CfsError("AGAIN", "the shards have other leaders now");
+      const calls = this.#callsOf(node);
+      // An earlier NFS gateway does not ask to spread its reservation before it gives locks up.
+      await this.#reservations?.tell([node]);
+      await calls.relayLocks(locks);
+    },
+  };
 
   constructor(parts: SessionPeersParts) {
-    const { tenures, engines, logs } = parts;
     this.#parts = parts;
-    if (tenures.cluster === null) return;
     parts.sharing.reservations.spread = () => this.#lead(async () => this.#reservations?.tell());
-    this.byShard = {
-      coordinator: "",
-      // The coordinator has its Raft lease instead (confirmed-connection.ts).
-      get isLicensed() {
-        return logs.list[0] !== null || tenures.licence.isValid;
-      },
-      get isMapOld() {
-        return tenures.team.epoch !== engines.now.team.epoch;
-      },
-      summon: (summons) => this.#callsOf(engines.now.team.coordinator).summon(summons),
-      needEpochs: tenures.cluster.needEpochs,
-    };
+  }
+
+  /** The coordinator has its Raft lease instead (confirmed-connection.ts). */
+  get isLicensed(): boolean {
+    return this.isCoordinator || this.#parts.tenures.licence.isValid;
+  }
+
+  get isMapOld(): boolean {
+    return this.#parts.tenures.team.epoch !== this.map.epoch;
+  }
+
+  summon(summons: readonly Summon[]): Promise<readonly ClientId[]> {
+    return this.#callsOf(this.#parts.engines.now.team.coordinator).summon(summons);
   }
 
   get isCoordinator(): boolean {
@@ -82,17 +85,16 @@ export class SessionPeers implements OtherServers {
 
   follow(team: Team): void {
     const { sessions, sharing, logs, addressOf } = this.#parts;
-    const { epoch, present, dark, others, isByShard } = team;
+    const { epoch, present, dark } = team;
     this.#callsOf = team.offer<SessionCalls>({
       hasSession: (clientId, isJoining) => sessions().admits(clientId, isJoining === true),
-      endSession: async (clientId, why, maySuspend) => {
-        if (isByShard) return sessions().departures.giveUp(clientId, why);
-        return maySuspend === true ? sessions().departures.suspend(clientId, why) : sessions().evict(clientId, why);
-      },
+      endSession: (clientId, why) => sessions().departures.giveUp(clientId, why),
       fenceSession: (clientId, why, isSuspended) => sessions().departures.fence(clientId, why, isSuspended === true),
       suspendedSession: (clientId, takenLocks) => sharing.suspend(clientId, takenLocks),
       noteTaken: (clientIds, file) => sessions().departures.suspensions.noteTaken(clientIds, file),
       forgetSession: (clientId) => sessions().departures.forget(clientId),
+      generationOfMount: (clientId) => sessions().earlierMounts.generationOf(clientId),
+      relayLocks: (locks) => sessions().earlierMounts.take(locks),
       summon: async (summons) => {
         const ended = await sessions().summons.deliver(summons);
         if (ended.length > 0) await this.#reservations?.tell();
@@ -100,10 +102,9 @@ export class SessionPeers implements OtherServers {
       },
     });
     this.#share(team);
-    const length = others.length === 0 && team.isWhole && !isByShard ? 0 : logs.list.length;
-    const servers = Array.from({ length }, (_, shard) => (team.isDark(shard) ? 0 : present.indexOf(team.ownerOf(shard))));
+    const servers = logs.list.map((_, shard) => (team.isDark(shard) ? 0 : present.indexOf(team.ownerOf(shard))));
     this.map = { epoch, others: present.slice(1).map((node) => addressOf(node) ?? ""), servers, ...(!team.isWhole && { dark }) };
-    if (this.byShard !== undefined) this.byShard.coordinator = addressOf(team.coordinator) ?? "";
+    this.coordinator = addressOf(team.coordinator) ?? "";
   }
 
   /** The work on locks and orphans that lasts as long as the roster. */
@@ -111,11 +112,10 @@ export class SessionPeers implements OtherServers {
     const { sharing, engines, clock } = this.#parts;
     const reviews = new OrphanReviews({
       ...this.#parts,
-      summon: this.byShard?.summon.bind(this.byShard),
+      summon: (summons) => this.summon(summons),
       isOver: () => team.isOver || !engines.isOpen,
     });
     stopWith(team, reviews);
-    if (!team.isByShard) return;
     this.#reservations = new SpreadReservations(this.#parts, team);
     const deadlocks: Deadlocks = new Deadlocks({ team, callsOf: (node) => callsOf(node), waits: sharing.lockWaits, clock });
     const callsOf = team.offer(deadlocks.calls);
@@ -139,7 +139,7 @@ export class SessionPeers implements OtherServers {
   #ask<Result>(call: (calls: Called<SessionCalls>) => Promise<Result>): Promise<Result> {
     return this.#parts.engines.insist(({ team }) =>
       call(this.#callsOf(team.coordinator)).catch(async (reason: unknown) => {
-        if (team.isByShard) await team.over;
+        await team.over;
         throw reason;
       }),
     );
@@ -160,7 +160,7 @@ export class SessionPeers implements OtherServers {
   }
 
   suspendSession(clientId: ClientId, why: string): Promise<unknown> {
-    return this.#callsOf(this.#parts.engines.now.team.coordinator).endSession(clientId, why, true);
+    return this.#callsOf(this.#parts.engines.now.team.coordinator).endSession(clientId, why);
   }
 
   noteTaken(clientIds: readonly ClientId[], file: LockedFile): Promise<unknown> {
@@ -181,8 +181,8 @@ export class SessionPeers implements OtherServers {
       if (!leasedUntilMs.has(node)) leasedUntilMs.set(node, wait === "leases" ? clock.monotonicMs() + leftMs : 0);
     };
     return this.#lead(async (team) => {
-      await Promise.all((cluster === null ? team.others : team.present).map(fenceAt));
-      if (cluster === null || wait === "nothing") return;
+      await Promise.all(team.present.map(fenceAt));
+      if (wait === "nothing") return;
       const absentMs = (): number => cluster.licensedUntilMs([...leasedUntilMs.keys()]) + (wait === "leases" ? leaseMs : 0);
       while (!team.isOver && clock.monotonicMs() < Math.max(absentMs(), ...leasedUntilMs.values()))
         await waitAtMost(clock, lookMs, team.over);

@@ -7,8 +7,8 @@
  * there: so each change of it is one entry of one log.
  */
 import { CfsError } from "@cfs/core";
-import type { Clock } from "@cfs/core";
-import { rulesVersionMax } from "@cfs/namespace";
+import type { Clock, Random } from "@cfs/core";
+import { drawStamp, rulesVersionMax, rulesVersionMin } from "@cfs/namespace";
 import type { DriveRecord } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { firstGroup } from "./replicas.ts";
@@ -50,6 +50,15 @@ export async function formatOrCheck({ shards, drives, clock }: FormatParts, opti
       0,
       drives.map(({ driveId }, index) => ({ index, id: driveId, node: 1, state: "ok" })),
     );
+}
+
+/** Old rules only replay. No server beside this one lacks the new ones, and no hold keeps them. */
+export async function raiseOldRules({ list }: Pick<Shards, "list">, random: Random): Promise<void> {
+  const version = rulesVersionMin;
+  const old = list.filter(({ state }) => (state.superblock()?.rulesVersion ?? 1) < version);
+  await Promise.all(
+    old.map((one) => one.commit({ type: "raiseRules", version, salt: drawStamp(random, version) }, `shard ${one.id - 1} rejected rules ${version}`)),
+  );
 }
 
 function mustBe(found: string, clusterId: string): void {

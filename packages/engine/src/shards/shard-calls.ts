@@ -14,7 +14,7 @@ export interface TransactionCalls {
   confirm(shard: number): Promise<void>;
 }
 
-export function callsTo(own: (shard: number) => ShardAccess): TransactionCalls {
+function callsTo(own: (shard: number) => ShardAccess): TransactionCalls {
   return {
     read: (shard, wanted) => own(shard).read(wanted),
     run: (shard, command) => own(shard).run(decodeCommand(command)),
@@ -30,13 +30,6 @@ function accessBy(shard: number, call: (name: keyof TransactionCalls, ...args: r
     fateOf: (id) => call("fateOf", id) as Promise<Fate>,
     confirm: () => call("confirm", shard) as Promise<void>,
   };
-}
-
-/** The calls end with the team. Each one to a dark shard rejects. */
-export function accessInTeam(team: Team, own: (shard: number) => ShardAccess): (shard: number) => ShardAccess {
-  const callsOf = team.offer(callsTo(own), ["run", "fateOf"]);
-  return (shard) =>
-    team.isOwn(shard) ? own(shard) : accessBy(shard, async (name, ...args) => (callsOf(team.ownerOf(shard))[name] as Handler)(...args));
 }
 
 type Handler = (...args: readonly unknown[]) => Promise<unknown>;

@@ -53,6 +53,7 @@ class Node {
     const shards = await openAllShards({ replicas, ...parts });
     const close = async (): Promise<void> => {
       await shards.close();
+      await shards.tenures.close();
       await replicas.close();
       await log.close();
     };

@@ -13,14 +13,13 @@ import type { ProposalBarrier, Shard, ShardAccess } from "@cfs/replication";
 import { pagesOf, segmentPages } from "./walk/pages.ts";
 import type { Replicas } from "./replicas.ts";
 import type { Team } from "./team.ts";
-import { Tenures } from "./tenures.ts";
+import type { Tenures } from "./tenures.ts";
 import type { TransactionGate } from "./transaction-gate.ts";
 
 export interface ShardsParts {
   readonly replicas: Replicas;
   readonly team: Team;
-  /** Default: new ones, which end with the team. */
-  readonly tenures?: Tenures | undefined;
+  readonly tenures: Tenures;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -56,7 +55,7 @@ export class Shards {
     this.#replicas = replicas;
     this.#all = replicas.groups.map((id) => {
       const tenure = tenures.at(id - 1) ?? null;
-      if (tenure === null || tenures.cluster === null) return tenure;
+      if (tenure === null) return null;
       const shard = tenure.shard.during(team);
       return { shard, transactions: new Transactions({ shard, beside: tenure.transactions, access, clock, random, logger }) };
     });
@@ -65,7 +64,7 @@ export class Shards {
 
   /** Takes over the leadership of the shards. AGAIN when the roster is over. */
   static async open(parts: ShardsParts, options: ShardsOptions = {}): Promise<Shards> {
-    const { team, tenures = new Tenures(parts, team) } = parts;
+    const { team, tenures } = parts;
     await tenures.take(team);
     return new Shards(parts, tenures, options);
   }
@@ -139,8 +138,7 @@ export class Shards {
   /** The replicas stay. */
   async close(): Promise<void> {
     this.team.end();
-    if (this.tenures.cluster === null) return this.tenures.close();
-    this.tenures.calls?.review();
+    this.tenures.calls.review();
     await Promise.all(this.list.map(({ id }) => this.transactionsOf(id - 1).close()));
     await Promise.all(this.list.map((shard) => shard.close()));
   }

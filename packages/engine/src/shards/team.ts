@@ -14,8 +14,6 @@ export interface Roster {
   readonly epoch: number;
   /** The node of each shard, or 0 for a dark one. That of the first shard is the coordinator. */
   readonly owners: readonly number[];
-  /** Sessions and shards outlive it. Otherwise it is an epoch, and everything ends with it. */
-  readonly isByShard?: boolean;
   /** Nodes without a shard that transfer what they still lead. */
   readonly givers?: readonly number[];
 }
@@ -72,7 +70,6 @@ export class Team {
    */
   readonly present: readonly number[];
   readonly others: readonly number[];
-  readonly isByShard: boolean;
   readonly givers: readonly number[];
   isOver = false;
   readonly #owners: readonly number[];
@@ -85,9 +82,8 @@ export class Team {
   constructor(
     { send, clock }: { readonly send: SendCall; readonly clock: Pick<Clock, "after"> },
     self: number,
-    { epoch, owners, isByShard = false, givers = [] }: Roster,
+    { epoch, owners, givers = [] }: Roster,
   ) {
-    this.isByShard = isByShard;
     this.givers = givers;
     this.#send = send;
     this.#clock = clock;

@@ -14,7 +14,7 @@ import type { Holdings } from "@cfs/session/server";
 import type { ShardTerm } from "@cfs/storage";
 import { Licence } from "./licence.ts";
 import type { Replicas } from "./replicas.ts";
-import { accessInTeam, ShardCalls } from "./shard-calls.ts";
+import { ShardCalls } from "./shard-calls.ts";
 import type { SendCall, Team } from "./team.ts";
 import { TransactionGate } from "./transaction-gate.ts";
 
@@ -24,7 +24,8 @@ export interface ClusterPorts {
   readonly send: SendCall;
   /** On the coordinator: until when any node but these may have a licence. */
   readonly licensedUntilMs: (except: readonly number[]) => number;
-  readonly needEpochs: () => void;
+  /** On the coordinator: a mount before 0.3.0 has come. False while it has to wait. */
+  readonly admitEarlierMount: () => boolean;
   /** By shard: the Raft term of the last tenure of this process. */
   readonly lastTerms: Map<number, number>;
 }
@@ -67,13 +68,11 @@ export class Tenures {
   /** By shard, while proposals of its last tenure are under way. */
   readonly #ending = new Map<number, Promise<unknown>>();
   readonly #legacies = new Map<number, Legacy>();
-  #inTeam: ((shard: number) => ShardAccess) | null = null;
   /** The last roster whose shards this node has taken. */
   #ledEpoch = -1;
   #closing: Promise<void> | null = null;
-  /** Null in an epoch. */
-  readonly cluster: ClusterPorts | null;
-  readonly calls: ShardCalls | null;
+  readonly cluster: ClusterPorts;
+  readonly calls: ShardCalls;
   readonly barrier: ProposalBarrier = new ProposalBarrier();
   readonly gate: TransactionGate;
   readonly licence: Licence;
@@ -84,15 +83,15 @@ export class Tenures {
   vet: (command: Command) => void = () => undefined;
   isOver = false;
 
-  constructor(parts: TenuresParts, team: Team, cluster: ClusterPorts | null = null) {
+  constructor(parts: TenuresParts, team: Team, cluster: ClusterPorts) {
     const { replicas, clock, random } = parts;
     this.#parts = parts;
     this.team = team;
     this.cluster = cluster;
     this.licence = new Licence(replicas.machineClock, random);
     this.gate = new TransactionGate({ shards: () => this.list.map(({ shard }) => shard), clock });
-    this.calls = cluster && new ShardCalls({ team: () => this.team, own: (shard) => this.#own(shard), send: cluster.send, clock });
-    if (cluster !== null) replicas.onLost = (group) => this.#end(this.list.filter(({ shard }) => group === null || shard.id === group));
+    this.calls = new ShardCalls({ team: () => this.team, own: (shard) => this.#own(shard), send: cluster.send, clock });
+    replicas.onLost = (group) => this.#end(this.list.filter(({ shard }) => group === null || shard.id === group));
   }
 
   /** In ascending order. */
@@ -119,7 +118,7 @@ export class Tenures {
 
   /** Any shard of the file system. The calls give up when `caller` is over. */
   access(shard: number, caller: { readonly isOver: boolean } = this): ShardAccess {
-    return this.calls?.access(shard, caller) ?? this.#inTeam?.(shard) ?? this.#own(shard);
+    return this.calls.access(shard, caller);
   }
 
   /** Ends the tenures that the roster gives to others. Returns what those should know. */
@@ -144,7 +143,6 @@ export class Tenures {
     team.mustLast();
     this.#ledEpoch = team.epoch;
     for (const shard of own) if (!this.#all.has(shard)) this.#all.set(shard, this.#begin(shard));
-    if (this.cluster === null) this.#inTeam = accessInTeam(team, (shard) => this.#own(shard));
     const open = (): void => {
       this.barrier.open();
       this.gate.open();
@@ -155,24 +153,23 @@ export class Tenures {
   #begin(number: number): Tenure {
     const { replicas, clock, random, logger } = this.#parts;
     const [ended, team] = [Promise.withResolvers<void>(), (): Team => this.team];
-    const own = {
+    const leadership = {
       isOver: false,
       over: ended.promise,
       get dark() {
         return team().dark;
       },
     };
-    const leadership = this.cluster === null ? this.team : own;
     const shared = { driver: replicas.driver, clock, window: this.#window, barrier: this.barrier, vet: (one: Command) => this.vet(one) };
     const shard = new Shard(number + 1, { ...shared, leadership, machine: replicas.machine(number + 1) });
     const access = (other: number): ShardAccess => this.gate.through(this.access(other, leadership));
     const end = (): void => {
-      own.isOver = true;
+      leadership.isOver = true;
       ended.resolve();
     };
     const { term } = shard;
-    const isFirstOfTerm = this.cluster?.lastTerms.get(number) !== term;
-    this.cluster?.lastTerms.set(number, term);
+    const isFirstOfTerm = this.cluster.lastTerms.get(number) !== term;
+    this.cluster.lastTerms.set(number, term);
     return {
       number,
       term,
@@ -196,7 +193,7 @@ export class Tenures {
       );
     }
     if (tenures.length > 0) for (const legacy of this.listener?.lose(tenures) ?? []) this.#legacies.set(legacy.shard, legacy);
-    this.calls?.review();
+    this.calls.review();
   }
 
   /** Resolves when no proposal is under way. The replicas stay. */

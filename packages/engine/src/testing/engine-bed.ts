@@ -270,7 +270,10 @@ export class EngineBed implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#clients.map((client) => client.close()));
+    const { tenures } = this.engine.shards;
+    await this.engine.sessions.close();
     await this.engine.close();
+    await Promise.all([tenures.close(), tenures.listener?.close()]);
     await this.#node.rebuilder.close();
     await this.#node.own.close();
     await this.#node.replicas.close();

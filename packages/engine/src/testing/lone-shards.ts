@@ -5,17 +5,22 @@ import type { Replicas } from "../shards/replicas.ts";
 import { Shards } from "../shards/shards.ts";
 import type { ShardsOptions, ShardsParts } from "../shards/shards.ts";
 import { epochsPerTerm, Team } from "../shards/team.ts";
+import { Tenures } from "../shards/tenures.ts";
 
-export async function openAllShards(parts: Omit<ShardsParts, "team">, options: ShardsOptions = {}): Promise<Shards> {
+const send = (): Promise<never> => Promise.reject(new CfsError("AGAIN", "no other node serves"));
+
+/** The caller closes their tenures too. */
+export async function openAllShards(parts: Omit<ShardsParts, "team" | "tenures">, options: ShardsOptions = {}): Promise<Shards> {
   const { replicas, clock } = parts;
   if (replicas.isOnlyVoter) await replicas.elect();
-  const shards = await Shards.open({ ...parts, team: loneTeam(replicas, clock) }, options);
+  const team = loneTeam(replicas, clock);
+  const tenures = new Tenures(parts, team, { send, licensedUntilMs: () => 0, admitEarlierMount: () => true, lastTerms: new Map() });
+  const shards = await Shards.open({ ...parts, team, tenures }, options);
   await shards.settle();
   return shards;
 }
 
-/** An epoch in which one node has all shards. */
+/** A roster in which one node has all shards. */
 export function loneTeam({ self, term, groups }: Replicas, clock: Clock, owner: number = self): Team {
-  const send = (): Promise<never> => Promise.reject(new CfsError("AGAIN", "no other node serves"));
   return new Team({ clock, send }, self, { epoch: term * epochsPerTerm, owners: groups.map(() => owner) });
 }

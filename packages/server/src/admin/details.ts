@@ -48,15 +48,16 @@ export interface DarkDetails extends Readonly<DarkPaths> {
   readonly servers: readonly number[];
 }
 
-/** Who makes each fail-over pause all mounts. Both lists are empty shortly before that ends. */
+/** The mounts of releases before 0.3.0. Each fail-over pauses them. */
 export interface EpochDetails {
+  /** Always empty. Scripts may still read it. */
   readonly servers: readonly number[];
-  /** `isAlone`: it has a write-back cache. The others run an older release. */
+  /** `isAlone`: it has a write-back cache. */
   readonly mounts: readonly { readonly clientId: string; readonly host: string; readonly mountpoint: string; readonly isAlone: boolean }[];
 }
 
 export interface NodeDetails {
-  /** Absent for one server, and while each shard fails over by itself. */
+  /** Absent for one server, and without such mounts. */
   readonly epochs?: EpochDetails;
   /** Absent while all shards work. With it, the other figures lack the dark shards. */
   readonly dark?: DarkDetails;

@@ -1,17 +1,15 @@
 import { expect, test } from "vitest";
 import { epochDetails, epochReasons } from "./epoch-status.ts";
 
-const servers = ["0.3.0", "0.2.0"].map((version, at) => ({ number: at + 1, version, isUp: true }));
-const mount = { clientId: "ab".repeat(16), host: "h", mountpoint: "/m" };
+const mount = { clientId: "ab".repeat(16), host: "h", mountpoint: "/m", isAlone: false };
 
-function textOf({ isByShard = false, rulesVersion = 8, epochMounts = [] as object[], count = 2 }): string | undefined {
-  const engine = { shards: { team: { isByShard }, map: { rulesVersion } }, sessions: { epochMounts } };
-  return epochReasons(epochDetails(engine as never, servers.slice(0, count) as never, "0.3.0"))[0]?.text;
+function textOf(mountCount: number, serverCount: number): string | undefined {
+  const mounts = Array.from({ length: mountCount }, () => mount);
+  return epochReasons(epochDetails(mounts, serverCount))[0]?.text;
 }
 
-test("the status names who keeps several servers in epochs", () => {
-  expect([textOf({ isByShard: true }), textOf({ count: 1 })]).toEqual([undefined, undefined]);
-  expect(textOf({})).toBe("a fail-over pauses all mounts");
-  expect(textOf({ rulesVersion: 7 })).toMatch(/: server 2 has not reported this release$/);
-  expect(textOf({ epochMounts: [{ ...mount, isAlone: false }] })).toMatch(/\/m.* runs an older release/);
+test("the status of several servers names the mounts that each fail-over pauses", () => {
+  expect([textOf(0, 2), textOf(1, 1)]).toEqual([undefined, undefined]);
+  expect(textOf(1, 2)).toMatch(/before 0.3.0: .*\/m/);
+  expect(textOf(5, 2)).toMatch(/, and 2 more$/);
 });

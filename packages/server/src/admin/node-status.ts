@@ -309,7 +309,7 @@ export class NodeStatus {
   }
 
   get epochs(): EpochDetails | null {
-    return epochDetails(this.#parts.engine, this.#servers, this.#options.version);
+    return epochDetails(this.#parts.engine.sessions.adaptedMounts, this.#servers.length);
   }
 
   get tier(): TierStatus | null {

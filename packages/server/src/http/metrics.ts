@@ -289,7 +289,7 @@ export class Metrics {
       status.nodes.map(({ number, address, maintenanceUntilSec }) => [{ node: number, address }, Number(maintenanceUntilSec > 0)]),
     );
     this.#set.gauge("cfs_dark_shards", "Shards that lack a majority", () => this.#engine.shards.team.dark.length);
-    this.#set.gauge("cfs_in_epochs", "1 while a server or a mount makes each fail-over pause all mounts", () =>
+    this.#set.gauge("cfs_in_epochs", "1 while a mount before 0.3.0 is there, which each fail-over pauses", () =>
       Number(status.epochs !== null),
     );
     this.#set.gauge("cfs_certificate_issuers", "Servers that answer and can issue certificates", () => status.issuerCount);

@@ -41,8 +41,7 @@ function epochText({ shards: { team }, table }: Ports<"shards" | "table">): stri
   if (table.nodes.length <= 1) return `server ${team.self} serves, with ${version}`;
   const nodes = team.present.toSorted((one, other) => one - other);
   const serving = nodes.length > namedServersMax ? `${nodes.length} servers serve` : `servers ${nodes.join(", ")} serve`;
-  const what = team.isByShard ? "the shards have their leaders" : "a new epoch begins";
-  return `${what}: server ${team.self} (${version}) coordinates, and ${nodes.length > 1 ? serving : "serves"} the shards`;
+  return `the shards have their leaders: server ${team.self} (${version}) coordinates, and ${nodes.length > 1 ? serving : "serves"} the shards`;
 }
 
 async function space(status: NodeStatus, chronicle: Chronicle, isPoll?: boolean): Promise<SpaceReply> {

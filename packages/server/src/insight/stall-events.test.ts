@@ -12,7 +12,7 @@ test("a loss of shards has its reason, and only a long pause is a stall", () => 
     { kind: "shards-lost", level: "note", subject: "3", text: "server 3 has lost its shards, because it is in maintenance" },
   ]);
   expect(epochEvents({ losses: [], pausedMs: 25_000 })).toMatchObject([{ kind: "stall", text: expect.stringContaining("25 s") as string }]);
-  expect(epochEvents({ losses: [], pausedMs: 25_000, isByShard: true })[0]?.text).toContain("programs in shards that have moved");
+  expect(epochEvents({ losses: [], pausedMs: 25_000 })[0]?.text).toContain("programs in shards that have moved");
 });
 
 test("the CPU time tells a busy server from a starved one", () => {

@@ -10,13 +10,13 @@ const stallSec = 5;
 /** The leases of mounts end in this time, so their programs wait from here on. */
 const blockedMsMin = 3_000;
 
-export function epochEvents({ losses, pausedMs, isByShard = false }: EpochChange): Happening[] {
+export function epochEvents({ losses, pausedMs }: EpochChange): Happening[] {
   const events = losses.map(({ node, why, isPlanned }): Happening => {
     const text = `server ${node} has lost its shards, because it ${why}`;
     return { kind: "shards-lost", level: isPlanned ? "note" : "warning", subject: String(node), text };
   });
   if (pausedMs < stallSec * 1000) return events;
-  const who = isByShard ? "admin commands, and programs in shards that have moved," : "programs";
+  const who = "admin commands, and programs in shards that have moved,";
   const text = `${who} have waited for ${formatDuration(pausedMs / 1000)}, until all shards had their leaders again`;
   return [...events, { kind: "stall", level: "warning", text }];
 }

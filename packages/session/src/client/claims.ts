@@ -5,6 +5,7 @@
  * coordinator resumes the session, and the vfs redoes the commands that no server has applied.
  */
 import type { GrantedLease, Logger } from "@cfs/core";
+import { FixedLanes } from "../earlier/fixed-lanes.ts";
 import type { CommandStream, SessionNow } from "./command-stream.ts";
 import type { SessionMessage } from "./connections.ts";
 import type { Lane } from "./lane.ts";
@@ -48,10 +49,11 @@ export class Claims {
     session.listener?.onSuspended?.(stream.unsettled.hasLate);
   }
 
-  claim(isResuming = false): void {
+  claimAll(lanes: FixedLanes, isResuming = false): void {
     const { stream, session, locks } = this.#parts;
     const { hasLate } = stream.unsettled;
-    stream.inOrder()?.claim(session.listener?.claim() ?? { leases: [], openFiles: [] }, locks.claim(), {
+    stream.openWrite?.end();
+    lanes.claim(session.listener?.claim() ?? { leases: [], openFiles: [] }, locks.claim(), {
       ...(isResuming && { isResuming }),
       ...(hasLate && { hasLate }),
     });
@@ -59,7 +61,7 @@ export class Claims {
 
   /** The leases have ended while the lanes stayed. The claim frees them on the server too. */
   claimAgain(lanes: Lanes): void {
-    if (lanes.router === null) return this.claim();
+    if (lanes instanceof FixedLanes) return this.claimAll(lanes);
     for (const lane of lanes.list) {
       const shards = [...lane.shards].flatMap(([shard, state]) => (state === "unclaimed" ? [] : shard));
       this.claimShards(lane, shards, false);

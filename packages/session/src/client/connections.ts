@@ -1,13 +1,13 @@
 /**
  * The connections of a session from one welcome of the coordinator on.
  *
- * If that comes with routes, further lanes come and go (shard-routes.ts). Otherwise the servers
- * work in epochs: the mount connects to all of them, and all connections end together.
+ * Further lanes come and go (shard-routes.ts), unless the servers send no routes (fixed-lanes.ts).
  */
 import { CfsError, waitAtMost } from "@cfs/core";
 import type { QuotaNews } from "@cfs/namespace";
 import type { ReceivedFrame } from "@cfs/rpc";
 import type { Backlog } from "@cfs/vfs";
+import { FixedLanes } from "../earlier/fixed-lanes.ts";
 import { decodeServerMessage } from "../format/server-format.ts";
 import { encodeClientMessage } from "../format/session-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
@@ -52,7 +52,7 @@ export class Connections {
   readonly #lanes = new Map<Lane, (reason: CfsError) => void>();
   /** The newest that any lane has brought. */
   #newest: Routes | null = null;
-  /** Null in an epoch, and before `onOpen`. */
+  /** Null with fixed lanes, and before `onOpen`. */
   routes: ShardRoutes | null = null;
   readonly #stop = new AbortController();
   readonly #ended: PromiseWithResolvers<CfsError> = Promise.withResolvers();
@@ -80,7 +80,7 @@ export class Connections {
     const [{ map, placement, isSuspended }, routes] = [welcome, this.#newest];
     const { used } = this.#events;
     this.mayHaveSession = true;
-    // Neither an epoch nor an earlier process has kept track.
+    // Neither fixed lanes nor an earlier process have kept track.
     if (routes === null || (this.#hello().isReturning && used.size === 0))
       for (let shard = 0; shard < placement.shardCount; shard++) used.add(shard);
     // Only its shard knows whether a command of a suspended session is late.
@@ -89,7 +89,7 @@ export class Connections {
     const others = await Promise.all(addresses.map(async (address) => (await this.#greet(map.epoch, address))[0]));
     while ([first, ...others].some((lane) => this.#isOld(lane))) await this.#pingAll();
     if (this.#stop.signal.aborted) return;
-    const lanes = new Lanes(first, routes === null ? others : [], map);
+    const lanes = routes === null ? new FixedLanes(first, others, map) : new Lanes(map);
     const isBlocked = !lanes.dark.isEmpty && lanes.dark.block(this.#events.unsettled(), isSuspended);
     if (routes !== null && !isBlocked) {
       this.#route(

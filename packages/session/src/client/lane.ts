@@ -45,7 +45,7 @@ export class Lane {
   voidingClaims = 0;
   /** Messages `closed` that were sent here, and that the server has not confirmed. */
   readonly openCloses: Fifo<Ordered> = new Fifo();
-  /** The leases count from here, if each shard fails over by itself. */
+  /** The leases count from here. */
   leasedMs: number = Number.NEGATIVE_INFINITY;
   /** From the last `routes` of its server. */
   told: { readonly epoch: number; readonly served: ReadonlySet<number> } = { epoch: 0, served: new Set() };

@@ -5,7 +5,7 @@ import type { Connection, Frame } from "@cfs/rpc";
 import { expect, test } from "vitest";
 import { decodeClientMessage } from "../format/session-format.ts";
 import { Lane } from "./lane.ts";
-import { Lanes } from "./lanes.ts";
+import { FixedLanes } from "../earlier/fixed-lanes.ts";
 
 function twoLanes() {
   const sent: string[] = [];
@@ -14,7 +14,7 @@ function twoLanes() {
     const send = ({ head }: Frame): void => void sent.push(`${name} ${head.length === 1 ? head[0] : decodeClientMessage(head).type}`);
     return new Lane(parts, { send, flush: () => undefined, queuedBytes: 0 } as unknown as Connection);
   };
-  const lanes = new Lanes(laneOf("a"), [laneOf("b")], { servers: [0, 1] });
+  const lanes = new FixedLanes(laneOf("a"), [laneOf("b")], { servers: [0, 1] });
   return {
     lanes,
     command: (seq: number, slot: number, isCrossing = false) =>

@@ -8,9 +8,7 @@
  */
 import { currentSpan, Fifo, shardKeyCount, withTrace } from "@cfs/core";
 import type { FileLock, GrantedLease, InodeNumber, ReleaseDetails } from "@cfs/core";
-import type { Claim } from "@cfs/vfs";
 import type { Frame } from "@cfs/rpc";
-import type { LockMessage } from "../format/lease-format.ts";
 import { splitLists } from "../format/long-lists.ts";
 import type { ShardMap } from "../format/map-format.ts";
 import { isUnordered } from "../format/quota-format.ts";
@@ -25,7 +23,7 @@ import type { UnsettledCommand } from "./unsettled-commands.ts";
 
 export type ClaimFlags = Pick<ClientMessage & { readonly type: "claim" }, "isResuming" | "hasLate">;
 
-/** Opens and ends lanes while each shard fails over by itself. */
+/** Opens and ends lanes. */
 export interface Router {
   /** The shard needs a lane and a claim. Neither comes inside this call. */
   need(shard: number): void;
@@ -35,11 +33,10 @@ export interface Router {
 const listLengthMax = 32_768;
 
 export class Lanes {
-  list: readonly Lane[];
+  list: readonly Lane[] = [];
   readonly dark: DarkShards;
-  /** Null in an epoch, whose lanes begin and end together. */
-  router: Router | null = null;
-  #byShard: readonly (Lane | null)[];
+  router: Router = { need: () => undefined };
+  #byShard: readonly (Lane | null)[] = [];
   /** By rank. */
   readonly #held: Fifo<Ordered> = new Fifo();
   /** Their turn has come, and their shards have no lane. None has the order "all". */
@@ -53,10 +50,14 @@ export class Lanes {
   #holdId: number | null = null;
   #isHolding = false;
 
-  constructor(first: Lane, others: readonly Lane[], map: Pick<ShardMap, "servers" | "dark">) {
+  /** It has no lane before `route`. */
+  constructor(map: Pick<ShardMap, "servers" | "dark">) {
     this.dark = new DarkShards(map);
-    this.list = [first, ...others];
-    this.#byShard = others.length === 0 ? [first] : map.servers.map((server) => this.list[server] as Lane);
+  }
+
+  /** The leases count from the newest answer, because a suspension waits for those of all nodes. */
+  get leasedMs(): number {
+    return Math.max(...this.list.map(({ leasedMs }) => leasedMs));
   }
 
   /** That of the coordinator. */
@@ -73,9 +74,9 @@ export class Lanes {
     return this.#byShard[this.shardOf(place)] ?? null;
   }
 
-  /** In an epoch the coordinator has all fcntl locks. It also answers for dark shards. */
-  ofLock({ kind, ino }: Pick<FileLock, "kind" | "ino">): Lane | null {
-    return (kind === "range" && this.router === null) || this.dark.has(ino) ? this.first : this.of(ino);
+  /** The coordinator answers for dark shards. */
+  ofLock({ ino }: Pick<FileLock, "kind" | "ino">): Lane | null {
+    return this.dark.has(ino) ? this.first : this.of(ino);
   }
 
   ofRequest(request: Request): Lane | null {
@@ -85,7 +86,6 @@ export class Lanes {
   /** Null until the claim of the shard is on its way. That claim will say all that has changed. */
   #claiming(place: number): Lane | null {
     const lane = this.of(place);
-    if (this.router === null) return lane;
     if (lane !== null) lane.idleCount = 0;
     if ((lane?.shards.get(this.shardOf(place)) ?? "unclaimed") !== "unclaimed") return lane;
     this.router.need(this.shardOf(place));
@@ -95,16 +95,12 @@ export class Lanes {
   /** False while the request has to wait in the mount. */
   takes(request: Request): boolean {
     const place = request.kind === "snapshots" && this.dark.has(request.ino) ? request.ino : placeOf(request);
-    // One dark directory must not hold up the others. No server gives its page.
-    if (this.router === null) return request.kind === "firstPages" || !this.dark.has(place);
-    return this.#claiming(place)?.shards.get(this.shardOf(place)) === "claimed";
+    return this.#claiming(place)?.shards.get(this.shardOf(place)) === "claimed" && !this.dark.has(place);
   }
 
   /** The command is durable, or was given up. */
   isSettled(command: UnsettledCommand): boolean {
-    if (command.isDurable === true) return true;
-    if (this.dark.has(command.slot)) return isDispensable(command);
-    return this.router === null && command.seq <= (this.of(command.slot)?.durableSeq ?? 0);
+    return command.isDurable === true || (this.dark.has(command.slot) && isDispensable(command));
   }
 
   request(id: number, request: Request): void {
@@ -119,19 +115,6 @@ export class Lanes {
   /** For a request that no earlier command can affect. */
   requestAhead(id: number, request: Request): void {
     this.ofRequest(request)?.frames.sendAhead(frameOf({ type: "request", id, request }));
-  }
-
-  /** Tells each server what the mount has there. Others get the rest, and must see all changes. */
-  claim({ leases, openFiles }: Claim, locks: readonly LockMessage[], flags: ClaimFlags = {}): void {
-    for (const lane of this.list) {
-      lane.voidingClaims = ++lane.openClaims;
-      const own = {
-        leases: leases.filter(({ key }) => this.of(key) === lane && !this.dark.has(key)),
-        openFiles: openFiles.filter((ino) => this.of(ino) === lane && !this.dark.has(ino)),
-        locks: locks.filter((lock) => this.ofLock(lock) === lane && !this.dark.has(lock.ino)),
-      };
-      this.send(lane, { type: "claim", ...own, ...flags }, "all");
-    }
   }
 
   /**
@@ -231,7 +214,7 @@ export class Lanes {
     const [lane, { to, frame, command, packable = null }] = [this.#laneOf(item), item];
     if (lane === null) return void this.#aside.push(item);
     if (frame === null) return;
-    const state = this.router === null || typeof to !== "number" ? "claimed" : lane.shards.get(to);
+    const state = typeof to !== "number" ? "claimed" : lane.shards.get(to);
     if (state === undefined) lane.shards.set(to as number, "unclaimed");
     if (item.isClose === true) {
       this.#heldCloses--;
@@ -240,7 +223,7 @@ export class Lanes {
     this.#isHolding = item.flushId === this.#holdId;
     if (command === undefined) return lane.writes.pass(frame, false);
     lane.sentSeq = command.seq;
-    if (this.router !== null) lane.underWay.push(item);
+    lane.underWay.push(item);
     if (item.order === "all") this.#crossing = { lane, seq: command.seq };
     // Packing needs requests, which wait for the claim, which waits for this command.
     if (packable === null || state !== "claimed") lane.writes.pass(frame, true);

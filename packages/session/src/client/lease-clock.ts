@@ -47,15 +47,9 @@ export class LeaseClock {
     return true;
   }
 
-  /**
-   * In an epoch any server can suspend the session, so leases count from the oldest answer.
-   * Otherwise a suspension waits for the last answer of all servers, so the newest one counts.
-   * Returns true when the leases had ended and count again.
-   */
-  renew({ list, router }: Lanes): boolean {
-    const sinceMs =
-      router === null ? Math.min(...list.map(({ answeredMs }) => answeredMs ?? 0)) : Math.max(...list.map(({ leasedMs }) => leasedMs));
-    this.#untilMs = Math.max(this.#untilMs, sinceMs + leaseMs);
+  /** Returns true when the leases had ended and count again. */
+  renew({ leasedMs }: Lanes): boolean {
+    this.#untilMs = Math.max(this.#untilMs, leasedMs + leaseMs);
     if (!this.isExpired || !this.isRunning) return false;
     this.isExpired = false;
     return true;

@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { decodeBlockNames, encodeBlockNames, readBlockNamesRequest, writeBlockNamesRequest } from "../format/block-names-format.ts";
 import type { WantedBlocks } from "../format/block-names-format.ts";
 import type { Lane } from "./lane.ts";
-import { Lanes } from "./lanes.ts";
+import { FixedLanes } from "../earlier/fixed-lanes.ts";
 import { isMisrouted, NameRequests } from "./name-requests.ts";
 
 const name: string = "n".repeat(16);
@@ -19,7 +19,7 @@ test.each([
   ["unclaimed", 3, [[0]], "waits"],
   ["dark", 4, [[0]], [null]],
 ])("a shard that is %s holds up no other", async (_what, shard, requests, result) => {
-  const lanes = new Lanes(laneOf(0, 1), [laneOf(2)], { servers: [0, 0, 1, 0, 0], dark: [4] });
+  const lanes = new FixedLanes(laneOf(0, 1), [laneOf(2)], { servers: [0, 0, 1, 0, 0], dark: [4] });
   lanes.router = { need: () => undefined };
   const sent: number[][] = [];
   const names = new NameRequests({

@@ -7,7 +7,7 @@ import type { Connection, Frame } from "@cfs/rpc";
 import { expect, test, vi } from "vitest";
 import { decodeClientMessage } from "../format/session-format.ts";
 import { Lane } from "./lane.ts";
-import { Lanes } from "./lanes.ts";
+import { FixedLanes } from "../earlier/fixed-lanes.ts";
 import type { SegmentSender } from "./packed-writes.ts";
 
 const flags = { setTimes: true, killSetId: false, spill: false, caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } };
@@ -74,7 +74,7 @@ test("the last writes leave although nobody waits, and none leaves after the end
 
 test("no order of a batch leaves before the others", () => {
   const { lane } = bed();
-  const [lanes, flush] = [new Lanes(lane, [], { servers: [0] }), vi.spyOn(lane.connection, "flush")];
+  const [lanes, flush] = [new FixedLanes(lane, [], { servers: [0] }), vi.spyOn(lane.connection, "flush")];
   for (let id = 1; id <= 8; id++) lanes.request(id, { kind: "store", ino: inodeNumber(1, 0), token: "a" });
   expect(flush).not.toHaveBeenCalled();
 });

@@ -13,6 +13,7 @@ import { CfsError, noLoad, Periodic, waitAtMost } from "@cfs/core";
 import type { ClientId, FileLock, GrantedLease, InodeNumber, ReleaseDetails } from "@cfs/core";
 import type { CacheReport } from "../format/cache-report-format.ts";
 import type { FrontReport } from "../format/front-report-format.ts";
+import { FixedLanes } from "../earlier/fixed-lanes.ts";
 import { Claims } from "./claims.ts";
 import { CommandStream } from "./command-stream.ts";
 import { decodeOrphans, orphansReplyId } from "../format/orphans-format.ts";
@@ -296,7 +297,7 @@ export class SessionClient extends ClusterFacts implements Remote {
     this.#leaseClock.ping(lanes);
     for (const command of this.#stream.unsettled.plain) lanes.command(command);
     // Files stay open when a session is lost, so the next session names them too.
-    if (lanes.router === null && (wasHere || this.listener !== null || isSuspended)) this.#claims.claim(isSuspended);
+    if (lanes instanceof FixedLanes && (wasHere || this.listener !== null || isSuspended)) this.#claims.claimAll(lanes, isSuspended);
     this.#requests.sendRest();
     this.checkLeases();
     this.#pings.start();

@@ -46,7 +46,7 @@ export type ServerMessage =
       /** Only for a tenant, and only with `rulesVersion`: its directory, with the path as bytes. */
       readonly top?: { readonly root: InodeNumber; readonly path: string };
     }
-  /** Before the welcome, and after each change. A server that works in epochs never sends it. */
+  /** Before the welcome, and after each change. See also earlier/fixed-lanes.ts. */
   | ({ readonly type: "routes" } & Routes)
   /** Others wait for the claim of this session in these shards. */
   | { readonly type: "summon"; readonly shards: readonly number[] }

@@ -82,7 +82,7 @@ export type ClientMessage =
       readonly isSupervised?: boolean | undefined;
       /** It answers `askVersion`. An older server could not read a hello with more fields. */
       readonly tellsVersion?: boolean | undefined;
-      /** It takes `routes`, so it needs no epochs. */
+      /** It takes `routes`. Mounts before 0.3.0 do not. */
       readonly knowsRoutes?: boolean | undefined;
       /** It adds a connection to those that it has, and believes that it is not suspended. */
       readonly isJoining?: boolean | undefined;

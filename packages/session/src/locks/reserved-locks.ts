@@ -32,7 +32,7 @@ export class Reservations {
   copy: readonly Reservation[] = [];
   /** Those that keep others out now. */
   binding: () => readonly Reservation[] = () => this.copy;
-  /** Resolves when all nodes have them. Null in an epoch, where one node has all range locks. */
+  /** Resolves when all nodes have them. Null in a store without a cluster. */
   spread: (() => Promise<unknown>) | null = null;
 
   get needsNews(): boolean {

@@ -32,8 +32,6 @@ export interface ActiveSession {
   /** Sent to the client, which has not yet said that it got them: sent again when it comes back. */
   rejections: Rejected[];
   link: SessionLink | null;
-  /** All commands up to this one were applied when its last connection ended. */
-  durableSeq: number;
   /** When an earlier connection last heard it. Its leases may count from then. */
   heardMs: number;
   /** Null while it has a connection, and when nobody has to wait for the next one. */
@@ -77,10 +75,6 @@ export function mustFit({ isAlone }: Pick<Hello, "isAlone">, other: Neighbour | 
       ? `${who} has mounted this file system, and only one mount at a time is possible; unmount it there first (after a lazy unmount: end the programs that still use it)`
       : `${who} has mounted this file system for itself alone; unmount it there first`,
   );
-}
-
-export function needsEpochs({ knowsRoutes }: Pick<Hello, "knowsRoutes">): boolean {
-  return knowsRoutes !== true;
 }
 
 export function mustHaveRoom(count: number): void {

@@ -6,7 +6,6 @@
  */
 import { CfsError, Periodic, starvationOf } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
-import { rulesWithSuspension } from "@cfs/namespace";
 import { sessionVersion, sessionVersionMin } from "../format/session-format.ts";
 import type { TakenLocks } from "../locks/suspended-locks.ts";
 import { keptUntilMs, leaseMs, patienceOf } from "./active-session.ts";
@@ -14,7 +13,7 @@ import type { SessionLinkParts } from "./link-owner.ts";
 import type { Eviction } from "./session-info.ts";
 import type { SessionLink } from "./session-link.ts";
 import type { SessionTable } from "./session-table.ts";
-import { logAt, rulesVersionOf } from "./shard-logs.ts";
+import { logAt } from "./shard-logs.ts";
 import { keepMsDefault, Suspensions } from "./suspensions.ts";
 import type { FenceWait } from "./ports.ts";
 
@@ -84,10 +83,10 @@ export class Departures {
     this.#ending.set(clientId, ending);
   }
 
-  /** The coordinator has changed. In an epoch nobody comes to this server any more. */
+  /** The coordinator has changed. */
   #postpone(what: string, reason: unknown, giveUp?: () => void): void {
     this.#parts.logger.warn(`${what} later`, { reason: CfsError.from(reason).message });
-    if (this.#parts.others.byShard !== undefined) giveUp?.();
+    giveUp?.();
   }
 
   /**
@@ -135,7 +134,7 @@ export class Departures {
     if (all.length + this.#table.returning.size < 2) return "done";
     // Who came back waits for these: nobody gets anything new before.
     if (all.length > 0) this.#suspendLate();
-    const needsLink = this.#parts.others.isCoordinator || this.#parts.others.byShard === undefined;
+    const needsLink = this.#parts.others.isCoordinator;
     for (const active of all) {
       const { clientId, link } = active;
       const isSilent =
@@ -168,11 +167,11 @@ export class Departures {
   }
 
   #maySuspend(clientId: ClientId): boolean {
-    return rulesVersionOf(this.#parts.shards) >= rulesWithSuspension && this.#table.get(clientId)?.hello.version !== sessionVersionMin;
+    return this.#table.get(clientId)?.hello.version !== sessionVersionMin;
   }
 
   /**
-   * Frees the leases of a silent client. Its session ends if it, or a server, is too old for that.
+   * Frees the leases of a silent client. Its session ends if it is too old for that.
    */
   async suspend(clientId: ClientId, why: string): Promise<void> {
     this.#suspend(clientId, why);
@@ -215,7 +214,6 @@ export class Departures {
         hasSupervisor: false,
         rejections: [],
         link: null,
-        durableSeq: 0,
         heardMs: 0,
         lastLink: null,
       };

@@ -27,3 +27,4 @@ export { RateScheduler } from "../rates/rate-scheduler.ts";
 export { barName } from "./quota-guard.ts";
 export type { Holdings } from "./holdings.ts";
 export { leaseMs } from "./active-session.ts";
+export type { RelayedLocks } from "../earlier/lock-relay.ts";

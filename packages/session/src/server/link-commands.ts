@@ -17,23 +17,18 @@ export class LinkCommands {
   readonly queue: CommandQueue;
   readonly #parts: SessionLinkParts;
   readonly #link: OpenLink;
-  /** A client that comes back gives its late changes new numbers, and never sends the old ones. */
-  readonly #maySkip: boolean;
   #lastSeq: number;
-  /** All commands up to this one are applied. */
-  durableSeq = 0;
   #acknowledgedSeq = 0;
   /** The command whose way to durability is timed; 0 for none. */
   #timedSeq = 0;
   #timedMs = 0;
 
-  constructor(parts: SessionLinkParts, link: OpenLink, lastSeq: number, maySkip: boolean) {
+  constructor(parts: SessionLinkParts, link: OpenLink, lastSeq: number) {
     this.#parts = parts;
     this.#link = link;
     this.#lastSeq = lastSeq;
-    this.#maySkip = maySkip;
     this.queue = new CommandQueue(parts, link.clientId, {
-      onDurable: (seq) => this.durable(seq),
+      onDurable: (seq) => this.#durable(seq),
       onRejected: link.onRejected,
       onFailed: (error) => link.drop(link.rules.standBy(link.clientId, error)),
       onRoom: () => link.wire.resumeIfRoom(this.queue.queuedBytes),
@@ -72,11 +67,10 @@ export class LinkCommands {
   }
 
   #mustBeNext(seq: number, command: ClientCommand): void {
-    const { shards, others } = this.#parts;
+    const { shards } = this.#parts;
     logAt(shards, homeShardOf(command, shards.list.length));
     // The numbers in between may have gone to other servers.
-    if (seq <= this.#lastSeq || (seq !== this.#lastSeq + 1 && !this.#maySkip && others.map.others.length === 0))
-      throw new CfsError("INVALID", `command ${seq} came after command ${this.#lastSeq}`);
+    if (seq <= this.#lastSeq) throw new CfsError("INVALID", `command ${seq} came after command ${this.#lastSeq}`);
   }
 
   /** The time to durability is taken of one command at a time: a sample, for almost nothing. */
@@ -90,9 +84,8 @@ export class LinkCommands {
     this.#timedMs = clock.monotonicMs();
   }
 
-  durable(seq: number): void {
+  #durable(seq: number): void {
     assert(seq <= this.#lastSeq, "a durable command has arrived");
-    this.durableSeq = seq;
     const { figures, clock, space } = this.#parts;
     if (this.#timedSeq !== 0 && seq >= this.#timedSeq) {
       figures.commit.observeMs(clock.monotonicMs() - this.#timedMs);

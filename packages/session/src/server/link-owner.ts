@@ -1,5 +1,6 @@
 /** What a connection of a client needs from the sessions of its server. */
 import type { CfsError, ClientId, Clock, Logger } from "@cfs/core";
+import type { EarlierMounts } from "../earlier/earlier-mounts.ts";
 import type { ServerMessage } from "../format/server-format.ts";
 import type { ClientMessage } from "../format/session-format.ts";
 import type { Allotments } from "./allotments.ts";
@@ -20,6 +21,7 @@ export interface SessionLinkParts extends CommandQueueParts {
   readonly sharing: Sharing;
   readonly others: OtherServers;
   readonly mountSegments: MountSegments;
+  readonly earlierMounts: Pick<EarlierMounts, "adapt">;
   readonly handler: RequestHandler;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -32,8 +34,6 @@ export type Notice = Extract<ClientMessage, { readonly type: "version" | "died" 
 export type Rejected = ServerMessage & { readonly type: "rejected" };
 
 export interface Admission {
-  /** The last command of the client that the log has. */
-  readonly seq: number;
   readonly rejections: readonly Rejected[];
   readonly isSuspended: boolean;
   /** Where the servers of the cluster are. */

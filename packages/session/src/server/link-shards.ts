@@ -1,5 +1,5 @@
 /**
- * The shards that one connection uses, while each shard fails over by itself.
+ * The shards that one connection uses.
  *
  * Invariants: a connection ends when its node loses a shard that it has used. It gets a lease or a
  * lock only in a shard that it has claimed, and that shard has committed a record of its session

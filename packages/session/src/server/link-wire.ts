@@ -2,6 +2,7 @@
 import { assert, CfsError, Periodic, wallMs } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import type { Connection } from "@cfs/rpc";
+import type { MountAdapter } from "../earlier/mount-adapter.ts";
 import { encodeServerMessage } from "../format/server-format.ts";
 import type { PongTime, ServerMessage } from "../format/server-format.ts";
 import { Pongs } from "./pongs.ts";
@@ -13,7 +14,7 @@ const queuedBytesMax = 24 << 20;
 /** So many replies leave before the turn ends: the mount works on them while the server goes on. */
 const repliesPerMessage = 4;
 
-type LinkWireParts = Readonly<{ shards: ShardLogs; clock: Clock; logger: Logger; others?: Pick<OtherServers, "byShard"> }>;
+type LinkWireParts = Readonly<{ shards: ShardLogs; clock: Clock; logger: Logger; others: Pick<OtherServers, "isLicensed"> }>;
 
 /** Files follow clocks that were set back by less, as after a wrong time zone. */
 const setBackMsMax = 86_400_000;
@@ -29,8 +30,9 @@ export class LinkWire {
   readonly #connection: Connection;
   readonly #onFull: () => void;
   readonly #pongs: Pongs = new Pongs((sentMs) => {
-    // A pong renews all leases of the mount, also those of other nodes.
-    if (this.#parts.others?.byShard?.isLicensed !== false)
+    // A pong renews all leases of the mount, also those of other nodes. An earlier mount needs one of
+    // each node, so that of the coordinator decides.
+    if (this.#parts.others.isLicensed || this.adapter !== null)
       this.send({ type: "pong", sentMs, rulesVersion: rulesVersionOf(this.#parts.shards), ...timeOf(this.#parts.clock) });
   });
   readonly #whilePaused: Periodic;
@@ -39,6 +41,8 @@ export class LinkWire {
   #isPaused = false;
   /** Nothing leaves any more. */
   isEnded = false;
+  /** Null unless the mount runs an earlier release. */
+  adapter: MountAdapter | null = null;
 
   constructor(parts: LinkWireParts, connection: Connection, onFull: () => void) {
     this.#parts = parts;
@@ -58,6 +62,10 @@ export class LinkWire {
     return this.#isPaused && !this.isEnded ? this.#parts.clock.monotonicMs() : this.#heardMs;
   }
 
+  get #heldBytes(): number {
+    return this.adapter?.heldBytes ?? 0;
+  }
+
   beginFrames(): void {
     this.#heardMs = this.#parts.clock.monotonicMs();
   }
@@ -68,14 +76,14 @@ export class LinkWire {
 
   endFrames(queuedBytes: number): void {
     this.#pongs.heard(this.#heardMs);
-    if (queuedBytes <= queuedBytesMax || this.#isPaused) return;
+    if (queuedBytes + this.#heldBytes <= queuedBytesMax || this.#isPaused) return;
     this.#isPaused = true;
     this.#connection.pause();
     this.#whilePaused.start();
   }
 
   resumeIfRoom(queuedBytes: number): void {
-    if (!this.#isPaused || queuedBytes >= queuedBytesMax / 2) return;
+    if (!this.#isPaused || queuedBytes + this.#heldBytes >= queuedBytesMax / 2) return;
     this.#isPaused = false;
     this.#heardMs = this.#parts.clock.monotonicMs();
     this.#connection.resume();
@@ -87,7 +95,8 @@ export class LinkWire {
   }
 
   send(message: ServerMessage): void {
-    if (!this.isEnded) this.#transmit(encodeServerMessage(message), [], null);
+    const sent = this.adapter === null || this.isEnded ? message : this.adapter.translate(message);
+    if (sent !== null && !this.isEnded) this.#transmit(encodeServerMessage(sent), [], null);
   }
 
   /**

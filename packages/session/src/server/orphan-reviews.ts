@@ -15,8 +15,7 @@ import type { Sharing } from "./sharing.ts";
 export interface OrphanReviewsParts {
   readonly logs: ShardLogs;
   readonly sharing: Sharing;
-  /** Absent in an epoch, where all mounts come by themselves. */
-  readonly summon?: ((summons: readonly Summon[]) => Promise<unknown>) | undefined;
+  readonly summon: (summons: readonly Summon[]) => Promise<unknown>;
   readonly isOver: () => boolean;
   readonly clock: Pick<Clock, "after">;
 }
@@ -72,7 +71,7 @@ export class OrphanReviews {
       }
       after = page[orphansMax - 1]?.ino;
     }
-    if (absent.size > 0) await summon?.([...absent].map((clientId) => ({ clientId, shards: [shard] })));
+    if (absent.size > 0) await summon([...absent].map((clientId) => ({ clientId, shards: [shard] })));
     return absent.size === 0;
   }
 

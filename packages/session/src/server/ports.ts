@@ -27,6 +27,7 @@ import type {
   WatchEvent,
   WatchQuery,
 } from "@cfs/namespace";
+import type { EarlierMountPeers } from "../earlier/earlier-mounts.ts";
 import type { Allotment } from "../format/allotment-format.ts";
 import type { ShardMap } from "../format/map-format.ts";
 import type { PlanPiece } from "../format/plan-format.ts";
@@ -92,20 +93,6 @@ export interface Summon {
   readonly shards: readonly number[];
 }
 
-/** What sessions need while each shard fails over by itself (docs/internals/fail-over.md). */
-export interface ByShard {
-  /** HOST:PORT. */
-  readonly coordinator: string;
-  /** No session can be suspended or evicted now without this node. */
-  readonly isLicensed: boolean;
-  /** Other nodes may serve under a later map than this one has. */
-  readonly isMapOld: boolean;
-  /** Calls `Summons.deliver` on the coordinator. */
-  summon(summons: readonly Summon[]): Promise<readonly ClientId[]>;
-  /** A client has come that works only in epochs. */
-  needEpochs(): void;
-}
-
 /** What a fence waits for: the licences of absent nodes, and then also the leases of the mount. */
 export type FenceWait = "nothing" | "licences" | "leases";
 
@@ -114,11 +101,18 @@ export interface OtherServers {
   /** This node decides which sessions exist. */
   readonly isCoordinator: boolean;
   readonly map: ShardMap;
-  /** Absent in an epoch. */
-  readonly byShard?: ByShard | undefined;
+  readonly earlierMounts: EarlierMountPeers;
+  /** HOST:PORT. */
+  readonly coordinator: string;
+  /** No session can be suspended or evicted now without this node. */
+  readonly isLicensed: boolean;
+  /** Other nodes may serve under a later map than this one has. */
+  readonly isMapOld: boolean;
+  /** Calls `Summons.deliver` on the coordinator. */
+  summon(summons: readonly Summon[]): Promise<readonly ClientId[]>;
   /** Calls `SessionServer.admits` on the coordinator. */
   hasSession(clientId: ClientId, isJoining: boolean): Promise<boolean>;
-  /** Calls `Departures.suspend` on the coordinator. */
+  /** Calls `Departures.giveUp` on the coordinator. */
   suspendSession(clientId: ClientId, why: string): Promise<unknown>;
   /** Calls `Suspensions.noteTaken` on the coordinator. */
   noteTaken(clientIds: readonly ClientId[], file: LockedFile): Promise<unknown>;

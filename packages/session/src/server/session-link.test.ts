@@ -17,6 +17,7 @@ import { Sharing } from "./sharing.ts";
 
 const clientId = "a".repeat(32) as ClientId;
 const ino = inodeNumber(9, 4);
+const claim = { type: "claim", leases: [], openFiles: [], locks: [], scope: { epoch: 1, shards: [0] } } as const;
 const nothing = (): null => null;
 
 /** The log of this link never takes a command. */
@@ -24,7 +25,7 @@ async function linked(onDropped = (reason: string): void => expect.unreachable(r
   const [clock, pause] = [new ManualClock(), vi.fn<() => void>()];
   const sent: ServerMessage[] = [];
   const log = {
-    state: { superblock: nothing, session: nothing, inode: nothing },
+    state: { superblock: nothing, session: () => ({ seq: 0, failures: [] }), inode: nothing },
     whenRoom: () => new Promise(nothing),
     whenUnlocked: vi.fn<() => Promise<void> | null>(nothing),
   };
@@ -34,7 +35,7 @@ async function linked(onDropped = (reason: string): void => expect.unreachable(r
     random: { fill: nothing },
     sharing: new Sharing(),
     shards: { list: [log], placement: { shardCount: 1, isScattered: false } },
-    others: { map: { epoch: 1, others: [], servers: [] } },
+    others: { isLicensed: true, coordinator: "", map: { epoch: 1, others: [], servers: [0] } },
     space: { availableBytes: 2 ** 40 },
     figures: { countOperation: nothing },
     unlinked: { closed: nothing },
@@ -42,7 +43,7 @@ async function linked(onDropped = (reason: string): void => expect.unreachable(r
   const send = ({ head }: Frame): void => void sent.push(decodeServerMessage(head));
   const connection = { identity: null, send, pause, flush: nothing, close: nothing } as unknown as Connection;
   const link = new SessionLink({ ...parts, handler: new RequestHandler(parts) }, connection, {
-    admit: () => Promise.resolve({ seq: 0, rejections: [], isSuspended: false, servers: [], coordinator: "" }),
+    admit: () => Promise.resolve({ rejections: [], isSuspended: false, servers: [], coordinator: "" }),
     onEnded: nothing,
     onClosed: nothing,
     onRejected: nothing,
@@ -54,9 +55,10 @@ async function linked(onDropped = (reason: string): void => expect.unreachable(r
   link.listen();
   const say = (message: ClientMessage, payload = new Uint8Array(0)): void =>
     connection.onFrames([{ head: encodeClientMessage(message), payload }]);
-  const mount = { host: "", mountpoint: "", isAlone: false, isReturning: false };
+  const mount = { host: "", mountpoint: "", isAlone: false, isReturning: false, knowsRoutes: true };
   say({ type: "hello", version: sessionVersion, clientId, durableSeq: 0, epoch: 0, ...mount });
   await clock.run(1);
+  say(claim);
   sent.length = 0;
   return { clock, link, log, say, sent, pause };
 }
@@ -92,7 +94,7 @@ test("a slow reply does not carry a lease that a claim has freed", async () => {
   log.whenUnlocked.mockResolvedValueOnce();
   const request = { kind: "inode", ino, withInline: false, lease: "read" } as const;
   say({ type: "request", id: 1, request });
-  say({ type: "claim", leases: [], openFiles: [], locks: [] });
+  say(claim);
   await clock.run(1);
   say({ type: "request", id: 2, request });
   expect(sent).toMatchObject([{ type: "leased" }, { id: 1, leases: [] }, { id: 2, leases: [{ key: 4 }] }]);

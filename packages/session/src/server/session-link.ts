@@ -8,6 +8,8 @@ import { assert, CfsError, tenantIdOf } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import type { ClientCommand } from "@cfs/namespace";
 import type { Connection, ReceivedFrame } from "@cfs/rpc";
+import { isEarlierMount } from "../earlier/earlier-mounts.ts";
+import type { AdaptedLink, MountAdapter } from "../earlier/mount-adapter.ts";
 import { orphansReply } from "../format/orphans-format.ts";
 import { closedReplyId, releasedReplyId } from "../format/reply-format.ts";
 import { decodeClientMessage } from "../format/session-format.ts";
@@ -44,8 +46,7 @@ export class SessionLink {
   readonly #owner: LinkOwner;
   readonly #rules: LinkRules;
   readonly #traces: LinkTraces;
-  /** Null in an epoch. */
-  readonly shards: LinkShards | null;
+  readonly shards: LinkShards;
   /** They leave together with the next pong. */
   owesRoutes = false;
   #tellsVersion = false;
@@ -54,8 +55,6 @@ export class SessionLink {
   readonly load: LinkLoad = new LinkLoad((message) => this.#wire.send(message));
   /** Its hello has come. */
   #isGreeted = false;
-  /** The client had a connection before, and has not yet named what it has. */
-  #isBack = false;
   #clientId: ClientId | null = null;
   #welcomed: Welcomed | null = null;
   readonly #settled: PromiseWithResolvers<void> = Promise.withResolvers<void>();
@@ -75,7 +74,7 @@ export class SessionLink {
     this.certificate = connection.identity?.id ?? "";
     this.tenantId = tenantIdOf(connection.identity?.grants);
     this.#traces = new LinkTraces(parts.shards);
-    this.shards = parts.others.byShard === undefined ? null : new LinkShards(parts.shards);
+    this.shards = new LinkShards(parts.shards);
     this.#rules = new LinkRules(parts, connection.identity);
     this.#wire = new LinkWire(parts, connection, () => this.#end(false));
   }
@@ -98,11 +97,6 @@ export class SessionLink {
     return this.#wire.isEnded;
   }
 
-  /** All commands up to this one are applied. */
-  get durableSeq(): number {
-    return this.#welcomed?.commands.durableSeq ?? 0;
-  }
-
   get clientId(): ClientId | null {
     return this.#clientId;
   }
@@ -116,19 +110,45 @@ export class SessionLink {
         this.#traces.takes(frame.head);
         const sent = decodeClientMessage(frame.head);
         const message = sent.type === "claim" || sent.type === "release" ? this.#lists.join(sent) : sent;
-        this.shards?.take(message);
-        this.#take(message, payload);
+        // The version comes while the client still greets other servers.
+        if (message.type !== "version") this.isConnecting = message.type === "hello";
+        if (this.#wire.adapter === null) this.#take(message, payload);
+        else this.#wire.adapter.take(message, payload, frame.head);
       } catch (reason) {
-        if (payload) this.#parts.pool.release(payload);
-        if (!this.isEnded) this.drop(CfsError.from(reason));
+        this.#refuse(reason, payload);
       }
     }
     this.#wire.endFrames(this.#welcomed?.commands.queue.queuedBytes ?? 0);
   }
 
+  #refuse(reason: unknown, payload: Uint8Array | null): void {
+    if (payload) this.#parts.pool.release(payload);
+    if (!this.isEnded) this.drop(CfsError.from(reason));
+  }
+
+  /** Null for a mount that knows routes, and after the end. */
+  get adapter(): MountAdapter | null {
+    return this.isEnded ? null : this.#wire.adapter;
+  }
+
+  get #adapted(): AdaptedLink {
+    return {
+      pass: (message, payload) => {
+        try {
+          if (this.isEnded) throw new CfsError("INVALID", "the session has ended");
+          this.#take(message, payload);
+        } catch (reason) {
+          this.#refuse(reason, payload);
+        }
+      },
+      inOrder: (work) => this.#greeted().commands.queue.request(() => (this.isEnded ? undefined : work())),
+      onRoom: () => this.#wire.resumeIfRoom(this.#greeted().commands.queue.queuedBytes),
+      end: () => this.end(),
+    };
+  }
+
   #take(message: ClientMessage, payload: Uint8Array | null): void {
-    // The version comes while the client still greets other servers.
-    if (message.type !== "version") this.isConnecting = message.type === "hello";
+    this.shards.take(message);
     if (message.type === "command") return this.#command(message.seq, message.command as ClientCommand, payload);
     if (payload) throw new CfsError("INVALID", `a ${message.type} has no payload`);
     if (message.type === "hello") {
@@ -147,7 +167,7 @@ export class SessionLink {
   #command(seq: number, command: ClientCommand, payload: Uint8Array | null): void {
     const { clientId, commands } = this.#greeted();
     const made = command.type === "makeNode" ? command.ino : command.type === "rename" ? command.whiteout : 0;
-    if (made !== 0) this.shards?.noteMade(this.#parts.sharing, clientId, made);
+    if (made !== 0) this.shards.noteMade(this.#parts.sharing, clientId, made);
     commands.take(seq, command, payload);
   }
 
@@ -169,7 +189,7 @@ export class SessionLink {
       case "lists":
         return this.#lists.add(message);
       case "claim": {
-        const record = this.shards?.recording(message, clientId) ?? null;
+        const record = this.shards.recording(message, clientId);
         if (record !== null) queue.waitFor(record);
         return queue.request(() => this.#claim(this.#rules.held(message), clientId));
       }
@@ -184,7 +204,7 @@ export class SessionLink {
       case "release":
         if (message.details?.isAhead === true) return sharing.release(clientId, this.#rules.held(message));
         return queue.request(() => {
-          if (this.shards !== null && this.isEnded) return;
+          if (this.isEnded) return;
           sharing.release(clientId, this.#rules.held(message));
           if (message.details !== undefined)
             this.#wire.send({ type: "reply", id: releasedReplyId, errno: 0, leases: [], body: new Uint8Array(0) });
@@ -212,17 +232,9 @@ export class SessionLink {
   }
 
   #claim(message: ClientMessage & { readonly type: "claim" }, clientId: ClientId): void {
-    if (!this.isEnded) this.#parts.sharing.orphanAskers.set(clientId, (inos) => this.recall(orphansReply(inos)));
-    if (this.shards !== null) return this.#claimShards(this.shards, message, clientId);
-    if (message.scope !== undefined) return this.drop(new CfsError("INVALID", "a claim in an epoch names no shards"));
-    const isBack = this.#isBack;
-    this.#isBack = false;
-    this.#greeted().requests.voidLeasesUpTo(this.#parts.sharing.leases.lastNumber);
-    this.#parts.sharing.claim(clientId, message, isBack, (leases, lostLocks) => this.#wire.send({ type: "leased", leases, lostLocks }));
-  }
-
-  #claimShards({ claimed }: LinkShards, message: ClientMessage & { readonly type: "claim" }, clientId: ClientId): void {
     if (this.isEnded) return;
+    const { claimed } = this.shards;
+    this.#parts.sharing.orphanAskers.set(clientId, (inos) => this.recall(orphansReply(inos)));
     const shards = message.scope?.shards ?? [];
     // The leases of the mount have ended on this connection. Its locks are as they were.
     const isRepeated = shards.some((shard) => claimed.has(shard));
@@ -258,29 +270,25 @@ export class SessionLink {
   }
 
   async #hello(message: Hello): Promise<void> {
-    const { space } = this.#parts;
     this.#rules.greet(message);
     this.#clientId = message.clientId;
     this.load.version = message.version;
-    this.#isBack = message.isReturning;
-    const { seq, rejections, isSuspended, servers, coordinator } = await this.#owner.admit(message);
+    if (isEarlierMount(message)) this.#wire.adapter = await this.#parts.earlierMounts.adapt(this.#adapted, message);
+    if (this.isEnded) return;
+    const { rejections, isSuspended, servers, coordinator } = await this.#owner.admit(message);
     if (this.isEnded) return;
     this.#parts.sharing.leases.reaches.set(message.clientId, this.#rules.reach);
     assert(this.#welcomed === null, "a connection is welcomed once");
-    this.#welcomed = this.#open(message, seq);
-    // The welcome acknowledges too. It cannot wait, so it leaves out what has to wait.
-    const isHeld = seq > message.durableSeq && (space.whenAcknowledgeable?.() ?? null) !== null;
-    // Before the welcome, which says that everything up to `seq` is settled.
+    this.#welcomed = this.#open(message);
     for (const rejected of rejections) this.#wire.send(rejected);
     this.#tellsVersion = message.tellsVersion === true;
     this.tellRoutes();
     this.greetAsCoordinator();
-    this.#wire.send(welcomeOf(this.#parts, message, { seq: isHeld ? message.durableSeq : seq, isSuspended }, this.#rules.tenant));
-    if (isHeld) this.#welcomed.commands.durable(seq);
+    this.#wire.send(welcomeOf(this.#parts, message, isSuspended, this.#rules.tenant));
     if (servers.length > 1 && this.#parts.others.isCoordinator) this.tellServers(servers, coordinator);
   }
 
-  #open({ clientId, isReturning }: Hello, lastSeq: number): Welcomed {
+  #open({ clientId, durableSeq }: Hello): Welcomed {
     const link: OpenLink = {
       clientId,
       wire: this.#wire,
@@ -291,7 +299,7 @@ export class SessionLink {
       drop: (error) => this.drop(error),
       onRejected: (seq, command, error) => this.#rejected(seq, command, error),
     };
-    const commands = new LinkCommands(this.#parts, link, lastSeq, isReturning || this.shards !== null);
+    const commands = new LinkCommands(this.#parts, link, durableSeq);
     return { clientId, commands, requests: new LinkRequests(this.#parts.handler, link, commands.queue) };
   }
 
@@ -309,11 +317,11 @@ export class SessionLink {
 
   tellRoutes(): void {
     const { others, shards } = this.#parts;
-    if (others.byShard === undefined || this.#welcomed === null) return;
+    if (this.#welcomed === null) return;
     this.owesRoutes = false;
     const served: number[] = [];
     shards.list.forEach((log, shard) => log !== null && served.push(shard));
-    this.#wire.send({ type: "routes", map: others.map, coordinator: others.byShard.coordinator, served });
+    this.#wire.send({ type: "routes", map: others.map, coordinator: others.coordinator, served });
   }
 
   summon(shards: readonly number[]): void {
@@ -351,6 +359,7 @@ export class SessionLink {
   #end(isGoodbye: boolean): void {
     if (this.isEnded) return;
     this.#wire.end();
+    for (const payload of this.#wire.adapter?.close() ?? []) this.#parts.pool.release(payload);
     this.#settled.resolve();
     this.flushes.end();
     this.#traces.end();

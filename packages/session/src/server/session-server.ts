@@ -10,8 +10,9 @@
 import { CfsError, waitAtMost } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import type { Connection } from "@cfs/rpc";
+import { EarlierMounts, isEarlierMount } from "../earlier/earlier-mounts.ts";
 import { mustKnowVersion, sessionVersionMin } from "../format/session-format.ts";
-import { impliedVersion, mustFit, mustHaveRoom, needsEpochs } from "./active-session.ts";
+import { impliedVersion, mustFit, mustHaveRoom } from "./active-session.ts";
 import { Departures } from "./departures.ts";
 import type { SessionEnds } from "./departures.ts";
 import { whileFlushed } from "./flushes.ts";
@@ -34,7 +35,7 @@ const rejectionsMax = 4_096;
 /** Reasons that the log has already. */
 const reportedMax = 100;
 
-export interface SessionServerParts extends Omit<SessionLinkParts, "handler" | "unlinked">, AnswerPorts, SessionEnds {
+export interface SessionServerParts extends Omit<SessionLinkParts, "handler" | "unlinked" | "earlierMounts">, AnswerPorts, SessionEnds {
   /** Puts the connection under the rate limits. */
   readonly pace?: (connection: Connection) => Connection;
   readonly onConflict?: ((report: ConflictReport) => void) | undefined;
@@ -47,7 +48,8 @@ export class SessionServer {
   readonly #table: SessionTable;
   readonly departures: Departures;
   readonly summons: Summons;
-  /** The last hello of each client. In an epoch all clients share one turn. */
+  readonly earlierMounts: EarlierMounts;
+  /** The last hello of each client. */
   readonly #admissions = new Map<string, Promise<unknown>>();
   /**
    * Why connections were closed since the last client was admitted. A mount whose place is taken
@@ -59,13 +61,13 @@ export class SessionServer {
   #coordinator = "";
   /** The coordinator of the last map. */
   #followed: string | undefined;
-  #hasAdmitted = false;
   #isClosed = false;
   onEvicted: (eviction: Eviction) => void = () => undefined;
 
   constructor(parts: SessionServerParts) {
     this.#parts = parts;
-    this.#linkParts = { ...parts, handler: new RequestHandler(parts), unlinked: new UnlinkedFiles(parts) };
+    this.earlierMounts = new EarlierMounts(parts.others.earlierMounts, (clientId) => this.#table.get(clientId)?.link?.adapter ?? null);
+    this.#linkParts = { ...parts, earlierMounts: this.earlierMounts, handler: new RequestHandler(parts), unlinked: new UnlinkedFiles(parts) };
     this.#table = new SessionTable(parts);
     this.departures = new Departures({ ...parts, links: this.#links, onEvicted: (eviction) => this.onEvicted(eviction) }, this.#table);
     parts.sharing.leases.nowMs = () => parts.clock.monotonicMs();
@@ -73,11 +75,10 @@ export class SessionServer {
     this.summons = new Summons(parts, this.#table, this.departures);
     parts.sharing.leases.onRecall = (clientId, lease) => this.#linkFor(clientId, lease.key)?.recall({ type: "recall", lease });
     parts.sharing.delegations.onRecall = (clientId, file) => this.#linkFor(clientId, file.ino)?.recall({ type: "recallDelegation", file });
-    if (parts.others.byShard === undefined) return;
     parts.sharing.shardCount = parts.shards.list.length;
     parts.sharing.hears = (clientId, key) => {
       const link = this.#table.get(clientId)?.link;
-      return link?.isEnded === false && link.shards?.claimed.has(parts.sharing.shardOf(key)) === true;
+      return link?.isEnded === false && link.shards.claimed.has(parts.sharing.shardOf(key));
     };
   }
 
@@ -94,9 +95,9 @@ export class SessionServer {
     this.#parts.sharing.onStandby.clear();
     if (all !== undefined) this.#table.coordinate(all);
     // Each mount hears the coordinator, so others need not hurry unless they have more to say.
-    const { isCoordinator, byShard } = this.#parts.others;
-    const isUrgent = isCoordinator || taken.size > 0 || byShard?.coordinator !== this.#followed;
-    this.#followed = byShard?.coordinator;
+    const { isCoordinator, coordinator } = this.#parts.others;
+    const isUrgent = isCoordinator || taken.size > 0 || coordinator !== this.#followed;
+    this.#followed = coordinator;
     for (const link of this.#links) {
       if (isUrgent) link.tellRoutes();
       else link.owesRoutes = true;
@@ -113,7 +114,7 @@ export class SessionServer {
     if (shards.includes(0)) this.#table.resign();
     for (const link of this.#links) {
       if (link.isEnded) continue;
-      if (shards.some((shard) => shard === 0 || link.shards?.used.has(shard) === true)) link.end();
+      if (shards.some((shard) => shard === 0 || link.shards.used.has(shard))) link.end();
       else link.tellRoutes();
     }
   }
@@ -124,14 +125,9 @@ export class SessionServer {
     for (const link of this.#links) link.end();
   }
 
-  /** A mount keeps the cluster in epochs. */
-  get needsEpochs(): boolean {
-    return this.#parts.others.byShard === undefined && this.#table.present.some(({ hello }) => needsEpochs(hello));
-  }
-
-  /** The mounts that work only in epochs. */
-  get epochMounts(): (NamedMount & { readonly isAlone: boolean })[] {
-    const found = this.#table.present.filter(({ hello }) => needsEpochs(hello));
+  /** The mounts of earlier releases, which pause whenever a shard moves. */
+  get adaptedMounts(): (NamedMount & { readonly isAlone: boolean })[] {
+    const found = this.#table.present.filter(({ hello }) => isEarlierMount(hello));
     return found.map(({ clientId, hello: { host, mountpoint, isAlone } }) => ({ clientId, host, mountpoint, isAlone }));
   }
 
@@ -218,7 +214,7 @@ export class SessionServer {
   }
 
   #admitInTurn(link: SessionLink, hello: Hello): Promise<Admission> {
-    const key = this.#parts.others.byShard === undefined ? "" : hello.clientId;
+    const key = hello.clientId;
     const admission = Promise.resolve(this.#admissions.get(key))
       .then(() => this.#admit(link, hello))
       .finally(() => this.#table.entering.delete(hello.clientId));
@@ -239,7 +235,7 @@ export class SessionServer {
   /** A node with a licence has heard of each fence, so it can do without the coordinator. */
   async #mustMayJoin(clientId: ClientId): Promise<void> {
     const { others } = this.#parts;
-    const isKnown = !others.isCoordinator && others.byShard?.isLicensed === true && this.has(clientId);
+    const isKnown = !others.isCoordinator && others.isLicensed && this.has(clientId);
     if (!isKnown && !(others.isCoordinator ? this.admits(clientId, true) : await others.hasSession(clientId, true)))
       throw new CfsError("NOT_FOUND", "the session of this client is suspended, or has ended");
   }
@@ -256,10 +252,9 @@ export class SessionServer {
     mustFit(hello, this.#table.neighbourOf(clientId));
     if (!hello.isReturning) mustHaveRoom(this.#table.size);
     this.#table.entering.set(clientId, { hello, link });
-    const { byShard } = this.#parts.others;
-    if (byShard === undefined || !needsEpochs(hello)) return;
-    byShard.needEpochs();
-    throw new CfsError("AGAIN", "the servers get ready for a mount of this kind");
+    if (!isEarlierMount(hello) || this.#parts.others.earlierMounts.admit()) return;
+    this.departures.suspensions.putOff(clientId);
+    throw new CfsError("AGAIN", "servers of 0.3.0 still have shards, and cannot serve this mount now; upgrade them, or cfs on this machine");
   }
 
   /** Decides whether a client may have a session, and where it goes on. Throws BUSY. */
@@ -271,19 +266,19 @@ export class SessionServer {
     if (link.tenantId !== "" && this.has(clientId) && this.#table.get(clientId)?.tenantId !== link.tenantId)
       throw new CfsError("NOT_PERMITTED", `client ${clientId} does not belong to the tenant of this machine`);
     const isJoining = hello.isJoining === true;
-    if (isJoining ? others.byShard === undefined : hello.epoch !== (others.isCoordinator ? 0 : others.map.epoch)) {
+    if (!isJoining && hello.epoch !== (others.isCoordinator ? 0 : others.map.epoch)) {
       link.tellServers(this.#servers, this.#coordinator);
       throw new CfsError("AGAIN", "the client does not have the present shard map");
     }
     this.departures.mustNotBeSuspending(clientId);
     // The mount begins with this map, and may have claimed under a later one.
-    if (hello.isReturning && hello.epoch === 0 && others.byShard?.isMapOld === true) {
+    if (hello.isReturning && hello.epoch === 0 && others.isMapOld) {
       this.departures.suspensions.putOff(clientId);
       throw new CfsError("AGAIN", "some shards are moving to other servers");
     }
     if (isJoining) await this.#mustMayJoin(clientId);
     if (others.isCoordinator) this.#mustFit(link, hello);
-    else if (!isJoining && !this.#table.returning.has(clientId) && !(await others.hasSession(clientId, false)))
+    else if (!isJoining && !(await others.hasSession(clientId, false)))
       throw new CfsError("AGAIN", "the coordinator does not know this client");
     const before = this.#table.get(clientId);
     // What it still had under way has been applied when its old connection has ended: only then the
@@ -297,35 +292,19 @@ export class SessionServer {
       throw new CfsError("STALE_HANDLE", `the server no longer knows client ${clientId}: it was evicted, or away for too long`);
     this.departures.mustNotBeSuspending(clientId);
     if (link.isEnded) throw new CfsError("UNREACHABLE", "the client closed the connection");
-    // No mount can reach this node before the coordinator takes mounts.
-    if (!others.isCoordinator && !this.#hasAdmitted && others.byShard === undefined) this.expectReturn([...this.#table.returning.keys()]);
-    this.#hasAdmitted = true;
     // A client that was never welcomed has nothing, so nobody must wait for its claim.
     if (this.#table.stopExpecting(clientId) && !hello.isReturning) sharing.drop(clientId);
     this.#reported.clear();
     const rejections = (before?.rejections ?? []).filter(({ seq }) => seq > hello.durableSeq);
     const sinceMs = before?.sinceMs ?? clock.monotonicMs();
-    const seq = this.#lastSeq(hello, before?.durableSeq ?? 0);
     const named = { clientId, hello, tenantId: link.tenantId, version: impliedVersion(hello), hasSupervisor: hello.isSupervised === true };
-    this.#table.put({ ...named, isSuspended: false, sinceMs, rejections, link, durableSeq: seq, heardMs: link.heardMs, lastLink: null });
+    this.#table.put({ ...named, isSuspended: false, sinceMs, rejections, link, heardMs: link.heardMs, lastLink: null });
     this.departures.watch();
-    return { seq, rejections, isSuspended, servers: this.#servers, coordinator: this.#coordinator };
+    return { rejections, isSuspended, servers: this.#servers, coordinator: this.#coordinator };
   }
 
   has(clientId: ClientId): boolean {
     return this.#table.has(clientId);
-  }
-
-  /**
-   * Returns the last command of the client that is applied together with all before it. One shard
-   * can lack a command while another has a later one, so the highest number of the shards proves
-   * nothing. The client sends the rest again, and each shard skips what it has.
-   */
-  #lastSeq({ clientId, durableSeq }: Hello, appliedSeq: number): number {
-    const { list } = this.#parts.shards;
-    // The last connection may have carried other shards.
-    if (this.#parts.others.byShard !== undefined) return durableSeq;
-    return list.length > 1 ? Math.max(durableSeq, appliedSeq) : (list[0]?.state.session(clientId)?.seq ?? 0);
   }
 
   #ended(link: SessionLink, isGoodbye: boolean): void {
@@ -334,9 +313,8 @@ export class SessionServer {
     active.link = null;
     active.heardMs = link.heardMs;
     this.summons.soon();
-    if (link.shards !== null && this.#parts.sharing.onStandby.has(active.clientId))
+    if (this.#parts.sharing.onStandby.has(active.clientId))
       this.departures.giveUp(active.clientId, "a change of this client waits for a shard that lacks a majority");
-    active.durableSeq = Math.max(active.durableSeq, link.durableSeq);
     const { isConnecting, hasTimedOut } = link;
     if (!isGoodbye) active.lastLink = { isConnecting, hasTimedOut, endedMs: this.#parts.clock.monotonicMs() };
     else if (this.#parts.others.isCoordinator) this.departures.end(active.clientId, "its mount has gone");
@@ -347,10 +325,6 @@ export class SessionServer {
     if (isNews) this.departures.evict(clientId, why);
     else this.departures.end(clientId, why);
     await this.departures.endOf(clientId);
-  }
-
-  expectReturn(clientIds: readonly ClientId[]): void {
-    this.#table.expectReturn(clientIds);
   }
 
   /**

@@ -18,10 +18,7 @@ const followMs = 5_000;
 export class SessionTable {
   readonly #parts: SessionTableParts;
   readonly #active: Map<ClientId, ActiveSession> = new Map();
-  /**
-   * Sessions from before the start whose clients have not come back yet, and until when others wait
-   * for them. One that names this epoch has passed the coordinator, and a fence removes it here.
-   */
+  /** On the coordinator: sessions that have not come to it yet, and until when others wait. */
   readonly #returning: Map<ClientId, number> = new Map();
   readonly returning: ReadonlyMap<ClientId, number> = this.#returning;
   /** On the coordinator: hellos that fit beside the others, while the log gets their records. */
@@ -117,16 +114,6 @@ export class SessionTable {
       return { mount, flushes, isComing: !isSuspended && (link?.isConnecting ?? nowMs < keptUntilMs(active)) };
     });
     return [...known, ...[...this.#returning].map(([clientId, untilMs]) => notBackYet(clientId, nowMs < untilMs))];
-  }
-
-  /**
-   * Sessions in the log that nobody has since the server started: their clients get time to come
-   * back.
-   */
-  expectReturn(clientIds: readonly ClientId[]): void {
-    this.#parts.sharing.expect(clientIds);
-    const untilMs = this.#parts.clock.monotonicMs() + returnMs;
-    for (const clientId of clientIds) this.#returning.set(clientId, untilMs);
   }
 
   /** False if the client was not expected. */

@@ -51,7 +51,7 @@ export class Sharing {
    * conflict.
    */
   readonly #graces: Map<number, { readonly expected: Set<ClientId>; readonly waiting: (() => void)[] }> = new Map();
-  /** In an epoch all shards of the node count as one. */
+  /** A store without a cluster has one. */
   shardCount = 1;
   /** False until the client has claimed the shard of the key on its present connection. */
   hears: (client: ClientId, key: LeaseKey) => boolean = () => true;

@@ -35,7 +35,7 @@ export class Summons {
 
   /** Somebody may be needed. */
   soon(): void {
-    if (this.#isClosed || this.#parts.others.byShard === undefined) return;
+    if (this.#isClosed) return;
     this.#cancelSoon ??= this.#parts.clock.after(0, () => {
       this.#cancelSoon = null;
       if (this.#look() !== "done") this.#repeats.start();
@@ -81,8 +81,8 @@ export class Summons {
       await this.#departures.fence(clientId, "the session of this client has ended", false);
       await this.#departures.forget(clientId);
     };
-    others.byShard
-      ?.summon(summons)
+    others
+      .summon(summons)
       .then((ended) => Promise.all(ended.map(forget)))
       .catch((reason: unknown) => logger.debug("mounts were not called", { reason: CfsError.from(reason).message }));
   }

@@ -8,14 +8,15 @@ import { appliedAfter, rulesVersionOf } from "./shard-logs.ts";
 export function welcomeOf(
   { shards, space, others }: { readonly shards: ShardLogs; readonly space: Space; readonly others: Pick<OtherServers, "map"> },
   { version, clientId, durableSeq }: Hello,
-  { seq, isSuspended }: { readonly seq: number; readonly isSuspended: boolean },
+  isSuspended: boolean,
   tenant: Tenant | null,
 ): ServerMessage {
   return {
     type: "welcome",
     version,
     clusterId: shards.list[0]?.state.superblock()?.clusterId ?? "",
-    seq,
+    // The client sends the rest again, and each shard skips what it has.
+    seq: durableSeq,
     availableBytes: space.windowBytes ?? space.availableBytes,
     placement: shards.placement,
     map: others.map,

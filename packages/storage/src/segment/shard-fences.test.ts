@@ -3,7 +3,7 @@ import { ShardFences } from "./shard-fences.ts";
 
 function after(...rosters: number[][]): ShardFences {
   const fences = new ShardFences();
-  rosters.forEach((owners, at) => fences.follow({ epoch: 10 + at, owners, isByShard: true }));
+  rosters.forEach((owners, at) => fences.follow({ epoch: 10 + at, owners }));
   return fences;
 }
 
@@ -23,7 +23,7 @@ test("a change tells of a successor, and a shard that comes back revives no old 
 test("epochs and terms of shards end each other", () => {
   const fences = after([1]);
   expect(() => fences.admit(9)).toThrow("STALE_HANDLE");
-  fences.follow({ epoch: 11, owners: [1] });
+  fences.admit(11);
   expect(() => fences.admit({ shard: 0, node: 1, term: 10 })).toThrow("STALE_HANDLE");
   fences.admit({ shard: 0, node: 1, term: 12 });
   expect(() => fences.admit(11)).toThrow("STALE_HANDLE");

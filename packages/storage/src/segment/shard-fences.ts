@@ -14,7 +14,7 @@ export interface ShardTerm {
   readonly term: number;
 }
 
-/** The right to change a drive: an epoch, or the term of one shard. */
+/** The right to change a drive: the term of one shard, or the epoch of a server of 0.3.0. */
 export type WriterTerm = number | ShardTerm;
 
 /** The term of a link or a drive whose changes each bring their `ShardTerm`. */
@@ -35,11 +35,9 @@ export class ShardFences {
   /** The newest term of any shard ends all earlier epochs. */
   #newestTerm = 0;
 
-  follow(roster: { readonly epoch: number; readonly owners: readonly number[]; readonly isByShard?: boolean }): void {
-    const { epoch: term, owners, isByShard = false } = roster;
-    if (!isByShard) this.#epoch = Math.max(this.#epoch, term);
+  follow({ epoch: term, owners }: { readonly epoch: number; readonly owners: readonly number[] }): void {
     // A dark shard has no successor.
-    else for (const [shard, node] of owners.entries()) if (node !== 0) this.#note({ shard, node, term });
+    for (const [shard, node] of owners.entries()) if (node !== 0) this.#note({ shard, node, term });
   }
 
   #note({ shard, node, term }: ShardTerm): Fence {

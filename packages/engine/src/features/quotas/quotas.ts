@@ -113,7 +113,7 @@ export class Quotas implements QuotaPort {
     const { shards, trees } = this.#parts;
     for await (const { items } of pagesOf<Quota>(pageQuotas, (last) => shards.first.state.quotas.list(last, pageQuotas)))
       for (const quota of items) this.#keep(quota);
-    if (shards.team.isByShard) this.#inherit();
+    this.#inherit();
     const known = await trees.list();
     for (const { root, uses } of shards.team.isWhole ? known : [])
       if (uses.includes("quota") && !this.#ledgers.has(accountName({ kind: "directory", id: root }))) await trees.release(root, "quota");

@@ -137,7 +137,7 @@ export class Overview {
     const { table, reserved } = this.#parts;
     const reservedOf = (node: number): number => this.#summaries.get(node)?.usage.reservedBytes ?? 0;
     // Mounts write meanwhile, and the space of a node would count twice there.
-    const isEarly = this.#team.isByShard && this.#summaries.size < this.#team.others.length;
+    const isEarly = this.#summaries.size < this.#team.others.length;
     const ask = async (node: number): Promise<void> => {
       const waitCount = this.#leaseWaits.get(node) ?? 0;
       const news = {

@@ -50,8 +50,7 @@ const drivesInParallel = 8;
 export class Sweeper {
   readonly #callsOf: CallsOf<SweeperCalls>;
   readonly #parts: SweeperParts;
-  /** Undefined in an epoch. */
-  readonly #by: ShardTerm | undefined;
+  readonly #by: ShardTerm;
   /** One for each walk that is under way. */
   readonly #dropWatchers = new Set<(id: SegmentId) => void>();
   #isClosed = false;
@@ -60,8 +59,8 @@ export class Sweeper {
   constructor(parts: SweeperParts) {
     this.#parts = parts;
     this.#callsOf = parts.shards.team.offer<SweeperCalls>({ usedRanges: () => this.#used() });
-    const { isByShard, self, epoch } = parts.shards.team;
-    this.#by = isByShard ? { shard: 0, node: self, term: epoch } : undefined;
+    const { self, epoch } = parts.shards.team;
+    this.#by = { shard: 0, node: self, term: epoch };
   }
 
   /** The record of a segment went. */
@@ -102,8 +101,7 @@ export class Sweeper {
   async #used(): Promise<Record<string, number[]> | null> {
     const used: Record<string, number[]> = {};
     const { shards, unnamed } = this.#parts;
-    // An epoch stores nothing before its seal.
-    if (shards.team.isByShard) await unnamed.settle(() => this.#mustLast());
+    await unnamed.settle(() => this.#mustLast());
     await Promise.race([shards.team.over, Promise.all(shards.list.map((shard) => this.confirm(shard)))]);
     this.#mustLast();
     for (const shard of shards.list) if (!(await this.#walk(shard, used))) return null;

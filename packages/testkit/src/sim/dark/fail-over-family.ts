@@ -26,8 +26,8 @@ const plantedBugs: Readonly<Record<string, Partial<MountRules>>> = {
       };
     },
   },
-  /** The shards do not record the sessions of the last epoch. */
-  forgetStrangers: { holders: (holders, { team }) => (team.isByShard ? { ...holders, clientIds: [] } : holders) },
+  /** The shards do not record the sessions that an earlier release has left. */
+  forgetStrangers: { holders: (holders) => ({ ...holders, clientIds: [] }) },
   /** A connection goes on when its node loses a shard that it has used. */
   laneOutlivesShard: { engine: ({ sessions }) => void (sessions.lose = nothing) },
   /** No node calls a mount that has closed its lane. */

@@ -77,24 +77,16 @@ async function absentReader(site: DarkSite): Promise<void> {
   await expectSize(site, reader, path, "newer");
 }
 
-/** The same mount is away when epochs end. The shard has got a new term in them. */
-export async function endOfEpochs(site: DarkSite): Promise<void> {
-  const [[writer, reader, , { node, session }], { shard, path }] = [site.mounts, await farFile(site)];
-  await site.finish("a mount ends", session.close());
-  node.crash();
-  node.needsEpochs = true;
-  node.start();
-  await site.until("an older mount works", () => node.mounted !== null);
-  site.server(site.engine.shards.team.ownerOf(shard)).replicas?.driver.steer(shard + 1, (raft) => raft.resign());
-  await site.settled();
+/** The same, but its lease is from a release that has left no record of it in the shard. */
+async function unrecordedReader(site: DarkSite): Promise<void> {
+  const [[writer, reader], { shard, leader, path }] = [site.mounts, await farFile(site)];
   await expectSize(site, reader, path, "old");
-  await site.finish("it ends", site.mounts[3].session.close());
-  const { team } = site.engine.shards;
-  site.check("an older mount gets epochs", team.isByShard, false);
-  await site.sim.run(site.sim.nowUs + 60e6, () => team.isOver);
+  const log = (site.server(leader).service as SimService).engine.shards.at(shard);
+  await site.finish("the record is gone", log.run({ type: "closeSession", clientId: reader.session.clientId }));
+  await site.finish("the first shard knows", site.engine.shards.first.run({ type: "recordHolders", areRecorded: false }));
   cutOff(site, reader.node.process.id);
+  site.server(leader).crash("kill");
   await write(site, writer, path, "newer");
-  site.check("epochs end", site.engine.shards.team.isByShard, true);
   cutOff(site);
   await expectSize(site, reader, path, "newer");
 }
@@ -180,7 +172,7 @@ async function newFile(site: DarkSite): Promise<void> {
 export const stories: readonly ((site: DarkSite) => Promise<void>)[] = [
   island,
   absentReader,
-  endOfEpochs,
+  unrecordedReader,
   sameLeader,
   idleHolder,
   oldMap,

@@ -9,7 +9,7 @@ import { standardMountRules } from "../mount/mount-rules.ts";
 import type { MountRules } from "../mount/mount-rules.ts";
 import { superuser } from "../mount/mount-user.ts";
 import { DarkSite } from "./dark-site.ts";
-import { endOfEpochs, farFile } from "./fail-over-stories.ts";
+import { farFile } from "./fail-over-stories.ts";
 
 async function start(rules: Partial<MountRules> = {}): Promise<DarkSite> {
   const site = new DarkSite(new Simulation({ seed: 1 }), { ...standardMountRules, ...rules }, 5);
@@ -54,49 +54,6 @@ test("a new directory goes back with its recalled slot, which is on another node
   const durable = making.then(() => maker.session.takeLeases([{ key: parent, mode: "write" }]));
   await site.finish("the slot is taken", Promise.all([taken, durable.then(() => maker.node.process.after(1_000, forget))]));
   expect(maker.vfs.leases.heldIn(slot.key)).toEqual([]);
-});
-
-test("a leader takes no table of the term before if it has served in an epoch since", async () => {
-  const inEpochs = new Set<string>();
-  const holdings = { leases: [], openFiles: [], locks: [], unknown: [] };
-  let broughtCount = 0;
-  const site = await start({
-    // Adds what a former leader brings that was cut off during the epochs.
-    holders: (holders, { team, tenures }) => {
-      const missed = tenures.list.filter(({ number, term }) => team.isByShard && inEpochs.delete(`${number} ${term}`));
-      if (!team.isByShard) for (const { number, term } of tenures.list) inEpochs.add(`${number} ${term}`);
-      broughtCount += missed.length;
-      return {
-        ...holders,
-        legacies: [...holders.legacies, ...missed.map(({ number, term }) => ({ shard: number, term: term - 1, holdings }))],
-      };
-    },
-  });
-  broughtCount = 0;
-  await endOfEpochs(site);
-  expect(broughtCount).toBe(site.engine.shards.count);
-});
-
-test("a server that was frozen after the last older mount does not bring epochs back", async () => {
-  const site = await start();
-  const [, , , { node, session }] = site.mounts;
-  await site.finish("a mount ends", session.close());
-  node.crash();
-  node.needsEpochs = true;
-  node.start();
-  await site.until("an older mount works", () => node.mounted !== null);
-  await site.settled();
-  await site.finish("it ends", site.mounts[3].session.close());
-  await site.pass(1);
-  const { process } = site.server(site.engine.shards.team.others[0] as number);
-  site.faultCount++;
-  process.pause();
-  await site.pass(40);
-  expect(site.engine.shards.team.isByShard).toBe(true);
-  process.resume();
-  await site.pass(10);
-  expect(site.engine.shards.team.present.length).toBe(5);
-  expect(site.engine.shards.team.isByShard).toBe(true);
 });
 
 test("a coordinator whose licence had a gap trusts no session when it is replaced", async () => {

@@ -25,7 +25,6 @@ class Bed extends DarkSite {
   static async open(seed: number, serverCount = 5): Promise<Bed> {
     const bed = new Bed(new Simulation({ seed }), standardMountRules, serverCount);
     await bed.start();
-    await bed.until("shards fail over alone", () => bed.servers.engine?.shards.team.isByShard === true);
     return bed;
   }
 

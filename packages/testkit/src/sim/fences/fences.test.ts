@@ -55,7 +55,6 @@ async function start(bug?: keyof typeof planted) {
     const checks = await finish(Promise.allSettled(segment.places.map((_, at) => engineOf(1).segments.checkFragment(segment, at))));
     return checks.filter(({ status }) => status === "fulfilled").length;
   };
-  expect(engineOf(1).shards.team.isByShard).toBe(true);
   return { sim, wires: cluster.wires, servers, mount, finish, until, engineOf, fileOn, nextRoster, orphanOf, storedCount };
 }
 
@@ -121,19 +120,4 @@ test("a frozen node is soon left out, the other links stay, and its orphans go",
   expect(await storedCount(orphan)).toBe(0);
   servers.list[2].process.resume();
   await until(() => servers.list[2].fragmentBytes <= 8192);
-});
-
-test("drives go to epochs and back", async () => {
-  const { sim, servers, mount, finish, until, engineOf, fileOn, nextRoster, orphanOf, storedCount } = await start();
-  for (const isByShard of [false, true]) {
-    const orphan = await orphanOf(2);
-    expect(await storedCount(orphan)).toBe(3);
-    await nextRoster(() => engineOf(1).shards.tenures.cluster?.needEpochs());
-    await until(() => servers.engine?.shards.team.isByShard === isByShard);
-    await finish(saveFile(mount, fileOn(2, `${isByShard}`)));
-    expect(engineOf(2).segments.counts.fragmentsWritten).toBe(3);
-    await sim.run(sim.nowUs + 2e6);
-    expect(await storedCount(orphan)).toBe(0);
-  }
-  await finish(servers.check());
 });

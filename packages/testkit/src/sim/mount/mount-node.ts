@@ -81,7 +81,9 @@ export class MountNode {
   /** The users that its vfs believes it may act as. The simulated servers allow all. */
   ids: IdRange | null = null;
   /** It greets as a mount of release 0.2.0. */
-  needsEpochs = false;
+  isEarlier = false;
+  /** It greets as a mount with a write-back cache. */
+  isAlone = false;
   /** The last one to each server. */
   readonly #connections = new Map<number, Connection>();
   #left: ArrayBuffer | null = null;
@@ -115,7 +117,7 @@ export class MountNode {
   async #connect(server: number, signal: AbortSignal): Promise<Connection> {
     const connection = await this.#parts.wires.connect(this.process, server, "Session", signal);
     this.#connections.set(server, connection);
-    if (!this.needsEpochs) return connection;
+    if (!this.isEarlier) return connection;
     const send = connection.send.bind(connection);
     connection.send = (frame, ...rest) => {
       const first = decodeClientMessage(frame.head);
@@ -178,7 +180,7 @@ export class MountNode {
       onConflict: (conflict: Conflict) => this.inherited.push(conflict),
     };
     const newClientId = (): ClientId => Buffer.from(names.bytes(new Uint8Array(16))).toString("hex") as ClientId;
-    const options = { server: "server:1", host: `host${process.id}`, mountpoint: "/mnt", retryMs, isAlone: false };
+    const options = { server: "server:1", host: `host${process.id}`, mountpoint: "/mnt", retryMs, isAlone: this.isAlone };
     const pages = { reserve: () => true, release: () => undefined };
     for (;;) {
       try {

@@ -49,8 +49,8 @@ export interface MountPlan {
   readonly snapshots?: SnapshotPlan;
   /** With it, somebody reads the feed from before the first mount. */
   readonly hasFeed?: boolean;
-  /** When a mount is there that needs epochs. After "before", they end during the trouble. */
-  readonly olderMount?: "always" | "before" | "during" | undefined;
+  /** When a mount of 0.2.0 is there. */
+  readonly olderMount?: "always" | "during" | undefined;
   /** Programs and faults rest once, for so long that idle lanes close. */
   readonly hasLull?: boolean;
   /** Segments get stamps. They make entries longer, which would change what older seeds mean. */
@@ -187,10 +187,10 @@ export function withLostAnswers(plan: MountPlan, random: SimRandom): MountPlan {
   return { ...plan, fileRate: 0.3, meanUsBetween: new Map(plan.meanUsBetween).set("loseAnswer", 4e6) };
 }
 
-/** Adds planned moves, idle lanes and epochs to the plan of a cluster. */
+/** Adds planned moves, idle lanes and earlier mounts to the plan of a cluster. */
 export function withMoves(plan: MountPlan, random: SimRandom): MountPlan {
   const own = random.fork("moves");
-  const olderMount = own.chance(0.35) ? own.pick(["always", "before", "during"] as const) : undefined;
+  const olderMount = own.chance(0.35) ? own.pick(["always", "always", "during"] as const) : undefined;
   const meanUsBetween = new Map([...plan.meanUsBetween, ...drawMeans(own, moveTroubles, 3e6)]);
   if (random.fork("half dead").chance(0.25)) meanUsBetween.set("halfDead", 5e6);
   const hasLull = olderMount === undefined && Math.min(plan.serverCount, plan.placement.shardCount) > 3 && own.chance(0.6);

@@ -147,7 +147,7 @@ class MountRun {
     if (!this.#observed.has(sharing)) {
       this.#locks.observe(sharing);
       this.#observeWaits(sharing);
-      this.moves.observe(shards, sharing, () => this.#phase === "trouble");
+      this.moves.observe(sharing, () => this.#phase === "trouble");
     }
     this.#observed.add(sharing);
     // A node that has stood still may open its engine after the next epoch has begun.
@@ -196,8 +196,7 @@ class MountRun {
     for (const server of list.slice(0, serverCount - lateCount)) server.start();
     if (lateCount === 0) await until(this.#sim, beginMaxUs, () => this.#servers.unsettled);
     if (this.#feed !== null) await within(this.#sim, beginMaxUs, "the feed is to start", this.#feed.start());
-    await this.moves.prepare();
-    first.needsEpochs = this.#plan.olderMount === "always";
+    first.isEarlier = this.#plan.olderMount === "always";
     first.start();
     await until(this.#sim, beginMaxUs, () => (this.#places === null ? "the files are not there" : null));
     this.#phase = "trouble";

@@ -1,5 +1,4 @@
 /** Leads a run to the rare paths of fail-over by shard, and notes which ones it has reached. */
-import type { Shards } from "@cfs/engine";
 import type { Command } from "@cfs/namespace";
 import type { Sharing } from "@cfs/session/server";
 
@@ -17,8 +16,6 @@ const nothing = (): void => undefined;
 const visitorId = 99;
 /** A lane closes after 10 idle seconds. */
 const lullUs = 14e6;
-/** Epochs stay for 30 s after the visitor. */
-const afterVisitUs = 25e6;
 
 export class Moves {
   readonly covered: Set<string> = new Set();
@@ -27,7 +24,6 @@ export class Moves {
   readonly #servers: ServerGroup;
   readonly #random: SimRandom;
   #losesAnswer = false;
-  #wasByShard = false;
 
   constructor(parts: MovesParts, servers: ServerGroup) {
     this.#parts = parts;
@@ -35,20 +31,12 @@ export class Moves {
     this.#random = parts.sim.random.fork("moves");
   }
 
-  /** Before the first mount. */
-  async prepare(): Promise<void> {
-    const { sim, plan } = this.#parts;
-    if (plan.olderMount !== "before") return;
-    this.#visit();
-    await sim.run(sim.nowUs + afterVisitUs);
-  }
-
-  /** A mount that needs epochs comes, and goes at once. */
+  /** A mount of 0.2.0 comes, and goes at once. */
   #visit(): void {
     const history = { submitted: nothing, promised: nothing };
     const onMounted = ({ session, node }: Mounted): void => void session.close().then(() => node.process.after(0, () => node.crash()));
     const visitor = new MountNode({ ...this.#parts, random: this.#random.fork("visitor"), history, onMounted }, visitorId);
-    visitor.needsEpochs = true;
+    visitor.isEarlier = true;
     visitor.start();
   }
 
@@ -110,11 +98,8 @@ export class Moves {
   }
 
   /** Once for each front. */
-  observe({ team }: Shards, sharing: Sharing, isTrouble: () => boolean): void {
+  observe(sharing: Sharing, isTrouble: () => boolean): void {
     const note = (word: string): void => void (isTrouble() && this.covered.add(word));
-    if (team.isByShard !== this.#wasByShard) note(team.isByShard ? "epochs end" : "epochs begin");
-    else if (!team.isByShard) note("an epoch follows another");
-    this.#wasByShard = team.isByShard;
     const [take, needed] = [sharing.takeShard.bind(sharing), sharing.needed.bind(sharing)];
     sharing.takeShard = (shard, recorded, holdings, ...rest) => {
       note(holdings === null ? "a shard waits for claims" : "a shard moves with its table");

@@ -28,7 +28,7 @@ async function start() {
   const plan = { ...drawMountPlan(sim.random), ...shape };
   const cluster = new SimCluster({ sim, plan, rules: standardMountRules, openTier: (...all) => gates.tier.then(() => tier.open(...all)) });
   const engine = (): OpenEngine => cluster.servers.engine as OpenEngine;
-  const served = () => cluster.until(() => (engine()?.shards.team.isByShard ? null : "no roster"));
+  const served = () => cluster.until(() => (engine() ? null : "no roster"));
   await cluster.start();
   await served();
   const mounts = await cluster.finish("mounts", Promise.all([cluster.mount(), cluster.mount()]));

@@ -28,7 +28,7 @@ test("a server survives a read from the bucket whose shard has left it", async (
   const engine = (): OpenEngine => cluster.servers.engine as OpenEngine;
   const pass = (seconds: number) => sim.run(sim.nowUs + seconds * 1e6);
   await cluster.start();
-  await cluster.until(() => (engine()?.shards.team.isByShard ? null : "no roster"));
+  await cluster.until(() => (engine() ? null : "no roster"));
   const [writer, reader] = await cluster.finish("mounts", Promise.all([cluster.mount(), cluster.mount()]));
   const directories = await cluster.finish("directories", makeDirectories(writer, 12, 12));
   const files = directories.map((directory) => ({ directory, name: "cold" as Name, sizeBytes: 20_000 }));
