@@ -6,7 +6,7 @@ import { execFileSync } from "node:child_process";
 import { closeSync, cpSync, mkdirSync, mkdtempSync, openSync, readSync, rmSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { assert, CfsError, formatAddress, silentLogger, systemClock, systemRandom } from "@cfs/core";
-import { MemoryKv } from "@cfs/namespace";
+import { MemoryKv, rulesVersionMax } from "@cfs/namespace";
 import { crc32c, NativeAppends } from "@cfs/native";
 import { encodeEnvelope, FileGroupLog, MultiRaft } from "@cfs/replication";
 import type { AppliedCommand, PeerItem } from "@cfs/replication";
@@ -40,7 +40,7 @@ function openLog(root: string, names: string[], options = {}, through = io) {
   return FileGroupLog.open({ ...parts, io: through }, { clusterId, nodeId: "d".repeat(32), drives, ...sizes, ...options });
 }
 
-async function openLinks(number: number, rulesVersion: number, appends?: NativeAppends) {
+async function openLinks(number: number, appends?: NativeAppends) {
   const marks = await JournalMarks.open(
     { ...parts, log: { durableIndex: 0 }, store: new MemoryKv(), onFailed: expect.unreachable },
     { nodeId: `id${number}` },
@@ -49,7 +49,7 @@ async function openLinks(number: number, rulesVersion: number, appends?: NativeA
   const links = new PeerLinks({ ...parts, transport, marks, appends, release: "0.3.0" }, () => ({
     clusterId,
     number,
-    rulesVersion,
+    rulesVersion: rulesVersionMax,
     address,
   }));
   const listener = await transport.listen({ host: "127.0.0.1", port: 0 }, (connection) => links.accept(connection));
@@ -83,11 +83,11 @@ class Bed {
   votes: boolean[] = [];
   #timers = new Set<() => void>();
 
-  async open({ rulesVersion = 8, through = io, stallMs = 60_000 } = {}) {
+  async open({ through = io, stallMs = 60_000 } = {}) {
     onTestFinished(() => rmSync(this.root, { recursive: true }));
     this.log = await openLog(this.root, ["a", "b"], { stallMs }, through);
     onTestFinished(() => this.log.close());
-    const follower = await openLinks(2, 8, new NativeAppends());
+    const follower = await openLinks(2, new NativeAppends());
     const after = (_ms: number, run: () => void) => {
       this.#timers.add(run);
       return () => this.#timers.delete(run);
@@ -115,7 +115,7 @@ class Bed {
     for (const group of groups)
       await this.driver.createGroup(group, { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false });
     follower.links.events.onBatch = (from, batch) => this.driver.receive(from, batch);
-    this.leader = (await openLinks(1, rulesVersion)).links;
+    this.leader = (await openLinks(1)).links;
     this.leader.events.onBatch = (_from, batch) => batch.map((item) => this.#heard(item));
     this.leader.connect(2, follower.address);
     while (!this.leader.isOpen(2) || !follower.links.isOpen(1)) await nextTurn();
@@ -221,13 +221,6 @@ describe.skipIf(io.kind !== "io_uring")("a follower with native appends", { time
     bed.leader.send(2, [{ type: "raft", group: 2, gate: 0, held: 0, message }]);
     await expect.poll(() => bed.votes).toEqual([false]);
     expect((await bed.afterKill("a")).groups.get(2)?.hardState.term).toBe(2);
-  });
-
-  test("leaves the appends of an older release to JavaScript", async () => {
-    const bed = await new Bed().open({ rulesVersion: 6 });
-    await bed.write(10);
-    bed.log.recall();
-    expect(bed.log.statistics.journal.nativeCount).toBe(0);
   });
 
   test("writes again what has failed on one drive", async () => {

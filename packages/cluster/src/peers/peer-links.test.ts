@@ -37,7 +37,7 @@ async function node(
     advertised = number,
     drives = new Drives(),
     acceptsOldDrives = false,
-    rulesVersion = 1,
+    rulesVersion = 10,
     release = "",
     holdsUpgrade = false,
   } = {},
@@ -164,12 +164,16 @@ test("a node on old drives hears nothing, is not heard, and stops until an opera
 
 test("a node knows the release of each other one, also of those that do not tell it", async () => {
   const transport = new MemoryTransport();
-  const { links } = await node(transport, 1, { rulesVersion: 7, release: "0.3.0" });
-  await node(transport, 2, { rulesVersion: 7, release: "0.3.1" });
+  const { links } = await node(transport, 1, { release: "0.3.0" });
+  await node(transport, 2, { release: "0.3.1" });
   await node(transport, 3, { rulesVersion: 6 });
+  const refusals = new Set<string>();
+  links.onOutdated = ({ text }) => refusals.add(text.slice(0, "server 3".length));
   const oldest = await node(transport, 4, { rulesVersion: 4 });
   for (const peer of [2, 3, 4]) links.connect(peer, `n${peer}:1`);
   await expect.poll(() => [1, 2, 3, 4, 5].map((peer) => links.releaseOf(peer))).toEqual(["0.3.0", "0.3.1", "0.2.0", "0.1.0", ""]);
+  expect([...refusals].sort()).toEqual(["server 3", "server 4"]);
+  expect(links.rulesVersionOf(3)).toBe(0);
   await oldest.links.close();
   await expect.poll(() => links.rulesVersionOf(4)).toBe(0);
   expect(links.releaseOf(4)).toBe("0.1.0");
@@ -181,7 +185,7 @@ test("a node holds an upgrade until its present process has said otherwise", asy
   const drives = new Drives();
   const { links } = await node(transport, 1, { rulesVersion, release: "0.4.0" });
   const holder = await node(transport, 2, { rulesVersion, release: "0.4.0", holdsUpgrade: true });
-  await node(transport, 3, { rulesVersion: 6 });
+  await node(transport, 3, { release: "0.3.0" });
   await node(transport, 4, { rulesVersion, release: "0.4.0", drives });
   for (const peer of [2, 3, 4]) links.connect(peer, `n${peer}:1`);
   await expect.poll(() => [2, 3, 4].every((peer) => links.releaseOf(peer) !== "" && links.rulesVersionOf(peer) > 0)).toBe(true);

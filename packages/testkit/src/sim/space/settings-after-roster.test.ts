@@ -9,7 +9,7 @@ import { standardMountRules } from "../mount/mount-rules.ts";
 import { makeDirectories, saveFile } from "../mount/saved-files.ts";
 import { SimCluster } from "../mount/sim-cluster.ts";
 
-test.each(["roster", "epoch"] as const)("a new file has the parity of its directory right after a new %s", async (kind) => {
+test.each(["roster", "start"] as const)("a new file has the parity of its directory right after a new %s", async (kind) => {
   const sim = new Simulation({ seed: 1 });
   const sizes = { logFileBytes: 4 << 20, logChunkBytes: 2 << 20, sessionKeepMs: undefined, defragments: false };
   const plan = { ...drawMountPlan(sim.random.fork("plan")), ...sizes, serverCount: 3, placement: { shardCount: 3, isScattered: true } };
@@ -28,11 +28,15 @@ test.each(["roster", "epoch"] as const)("a new file has the parity of its direct
     return (await finish(Promise.all(found))).flat().map(({ m }) => m);
   };
   expect(await parities("before")).toEqual([2]);
-  // As with a long table of trees. An epoch has no earlier engine to learn from.
+  // As with a long table of trees. A new process has no earlier engine to learn from.
   using spy = vi.spyOn(Object.getPrototypeOf(goals) as OpenEngine["goals"], "refresh");
-  if (kind === "roster") spy.mockResolvedValue(0);
-  else shards.tenures.cluster?.needEpochs();
-  shards.team.end();
+  if (kind === "roster") {
+    spy.mockResolvedValue(0);
+    shards.team.end();
+  } else {
+    for (const server of servers.list) server.crash("kill");
+    for (const server of servers.list) server.start();
+  }
   await cluster.until(() => ((servers.engine?.shards.team.epoch ?? 0) > shards.team.epoch ? null : "the next roster serves"));
   expect(await parities("after")).toEqual([2, 2]);
 });
