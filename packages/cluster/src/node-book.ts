@@ -5,7 +5,6 @@
  * (docs/internals/cluster.md).
  */
 import { CfsError, Serial } from "@cfs/core";
-import { rulesWithClasses } from "@cfs/namespace";
 import type { DriveRecord, NodeRecord, Superblock } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 
@@ -87,11 +86,6 @@ export class NodeBook {
     });
   }
 
-  /** Servers of earlier releases cannot read a record with a class. */
-  get hasClasses(): boolean {
-    return this.#map.rulesVersion >= rulesWithClasses;
-  }
-
   /** A drive that the table has keeps its class. */
   enterDrive(id: string, node: number, driveClass = ""): Promise<DriveRecord> {
     return this.#turns.run(() => this.#enterDrive(id, node, driveClass));
@@ -100,7 +94,7 @@ export class NodeBook {
   /** `classOf` returns the class that a drive shall have, or nothing to leave it as it is. */
   changeClasses(classOf: (drive: DriveRecord) => string | undefined): Promise<void> {
     return this.#turns.run(async () => {
-      const changed = (this.hasClasses ? this.#map.drives : []).flatMap((drive) => {
+      const changed = this.#map.drives.flatMap((drive) => {
         const driveClass = drive.state === "removed" ? undefined : classOf(drive);
         return driveClass === undefined || driveClass === drive.driveClass ? [] : [{ ...drive, driveClass }];
       });
@@ -139,7 +133,7 @@ export class NodeBook {
 
   async #enterDrive(id: string, node: number, driveClass = ""): Promise<DriveRecord> {
     const { drives } = this.#map;
-    const withClass = driveClass !== "" && this.hasClasses && { driveClass };
+    const withClass = driveClass !== "" && { driveClass };
     return drives.find((drive) => drive.id === id) ?? this.#setDrive({ index: drives.length, id, node, state: "ok", ...withClass });
   }
 

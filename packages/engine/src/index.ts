@@ -18,7 +18,7 @@ export { differenceTexts } from "./upkeep/check/replica-verdict.ts";
 export { scrub } from "./upkeep/check/scrub.ts";
 export type { ScrubFigures } from "./upkeep/check/scrubber.ts";
 export { DriveTable } from "./io/placement/drive-table.ts";
-export { failureDomains, hostsInRacks, sharedHosts, withOneLevel } from "./io/placement/failure-domains.ts";
+export { failureDomains, hostsInRacks, sharedHosts } from "./io/placement/failure-domains.ts";
 export type { PackItem } from "./upkeep/pack/pack-queue.ts";
 export { DriveFill, writeThroughShare } from "./io/placement/drive-fill.ts";
 export { FileLayouts } from "./features/layout/file-layouts.ts";

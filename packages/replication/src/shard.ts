@@ -7,7 +7,7 @@
  */
 import { CfsError, currentSpan, pause } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
-import { isLocked, payloadKey, rulesWithBundles } from "@cfs/namespace";
+import { isLocked, payloadKey } from "@cfs/namespace";
 import type { Command, KvSnapshot, KvState, Outcome, SentCommand } from "@cfs/namespace";
 import { Bundler } from "./bundler.ts";
 import type { Committed } from "./bundler.ts";
@@ -200,7 +200,7 @@ export class Shard {
 
   /** The server names its own commands by their index, and so does a trace. */
   #mayShare({ clientId }: Proposal): boolean {
-    return clientId !== null && currentSpan() === null && (this.state.superblock()?.rulesVersion ?? 1) >= rulesWithBundles;
+    return clientId !== null && currentSpan() === null;
   }
 
   /** A command of the server's own. Resolves with its outcome, whatever it is. */

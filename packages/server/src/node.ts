@@ -20,7 +20,7 @@ import { decodeSettings, loadTierEarly, mustBeRestored } from "@cfs/tier";
 import type { StartTier } from "@cfs/tier";
 import type { Health } from "./admin/health.ts";
 import { nodesOf, ownCalls } from "./admin/own-calls.ts";
-import { isOlderRelease, ownHealth, withOwnVerdict } from "./admin/own-health.ts";
+import { ownHealth, withOwnVerdict } from "./admin/own-health.ts";
 import type { OwnFacts } from "./admin/own-health.ts";
 import { withVisibleWaits } from "./admin/waits.ts";
 import { RestoreHost } from "./files/restore-host.ts";
@@ -251,7 +251,6 @@ export class Node {
       replicas: this.#replicas,
       figures: this.#log.figures,
       drives: () => this.#parts.drives.list,
-      isOld: (node) => isOlderRelease(this.#links.rulesVersionOf(node)),
       lostMajority: () => this.#lostMajority,
       coordinator: () => this.#serving.current?.admin?.status ?? null,
       sessions: () => this.#serving.current?.engine.sessions ?? null,
@@ -438,11 +437,7 @@ export class Node {
     const [replicas, { fatal }] = [this.#replicas, this];
     const own = { drives: this.#upkeep.driveSet.list(), stoppedWorkers: [...this.#parts.guard.stopped.keys()], fatal };
     const nodes: OwnFacts["nodes"] = () => nodesOf({ ...this.#view, replicas });
-    const coordinator = {
-      hasCoordinator: replicas.leader !== 0,
-      isCoordinatorOld: isOlderRelease(this.#links.rulesVersionOf(replicas.leader)),
-    };
-    return { ...own, ...coordinator, self: replicas.self, lostMajority: this.#lostMajority, nodes };
+    return { ...own, hasCoordinator: replicas.leader !== 0, self: replicas.self, lostMajority: this.#lostMajority, nodes };
   }
 
   /** `fatal`: why no program can work through this node now; null while one can. */

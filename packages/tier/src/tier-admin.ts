@@ -3,7 +3,6 @@ import type { TierSetRequest } from "@cfs/api";
 import { CfsError, formatBytes, inParallel, pause, rootInode } from "@cfs/core";
 import type { Name, SegmentId } from "@cfs/core";
 import { filesIn, heldFiles } from "@cfs/engine";
-import { rulesWithSnapshots, rulesWithTier } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import type { TierOptions } from "./bucket/catalog.ts";
 import { rotatedKeys } from "./bucket/keyring.ts";
@@ -73,10 +72,6 @@ export class TierAdmin {
 
   async #create(address: BucketAddress, key: string, options: TierOptions): Promise<void> {
     const host = this.#host;
-    if ((host.parts.engine.shards.map?.rulesVersion ?? 0) < rulesWithTier)
-      throw new CfsError("NOT_SUPPORTED", "the file system still uses the rules of a release without an S3 tier", {
-        details: { next: "upgrade and start all servers, then run: cfs admin tier set" },
-      });
     await inParallel(host.parts.engine.shards.team.nodes, 8, (node) =>
       host
         .callsOf(node)
@@ -100,8 +95,7 @@ export class TierAdmin {
     lead.flushCount++;
     try {
       // "Everything" includes what the mounts and their kernels still hold.
-      const { shards, snapshots } = this.#host.parts.engine;
-      if ((shards.map?.rulesVersion ?? 0) >= rulesWithSnapshots) await snapshots.flushMounts();
+      await this.#host.parts.engine.snapshots.flushMounts();
       const before = await lead.currentStatus();
       beginPhase(job, "upload", before.atRiskBytes);
       const synced = this.#uploadAll(lead).then(() => true);

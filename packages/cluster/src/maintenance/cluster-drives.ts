@@ -187,8 +187,6 @@ export class ClusterDrives {
     const { engine, book } = this.#parts;
     const [name, { members }] = [classNamed(text), this];
     if (words.length === 0) throw new CfsError("INVALID", "name at least one drive; see: cfs admin drive list");
-    if (!book.hasClasses)
-      throw new CfsError("NOT_SUPPORTED", "drives have no classes while a server runs an earlier release; upgrade all servers first");
     const classes = new Map<number, string>();
     for (const member of words.map((word) => memberNamed(members, word))) {
       const driveClass = name === "auto" ? this.#kernelClassOf(member.node, member.driveId) : name;

@@ -8,7 +8,6 @@ import type { MaintenanceReply, MaintenanceStartRequest } from "@cfs/api";
 import { CfsError, pause } from "@cfs/core";
 import { failureDomains, hostsInRacks } from "@cfs/engine";
 import type { Ports, Replicas } from "@cfs/engine";
-import { rulesWithMaintenance } from "@cfs/namespace";
 import type { ReplicaOverview } from "../replicas/replica-overview.ts";
 import type { ServingCalls } from "../serving-calls.ts";
 import { settleMs } from "./cluster-nodes.ts";
@@ -61,8 +60,6 @@ export async function checkMaintenance(
     new CfsError(code, `${named(numbers)} cannot go into maintenance: ${why}`, { details: { next } });
   const added = numbers.filter((one) => book.node(one).maintenanceUntilSec === undefined);
   if (durationSec < 1 || durationSec > durationMaxSec) throw refusal("INVALID", `it would last ${durationSec} s`, "say 1s to 168h");
-  if ((replicas.map?.rulesVersion ?? 0) < rulesWithMaintenance)
-    throw refusal("NOT_SUPPORTED", "some servers run an earlier release", "upgrade them first; a restart also works without maintenance");
   const lost = numbers.find((one) => engine.others.isGivenUp(one));
   if (lost !== undefined)
     throw refusal(

@@ -13,7 +13,7 @@ import type { PeerId } from "@cfs/replication";
 import type { Members, Seeds } from "../members.ts";
 import { isEntered } from "../node-book.ts";
 import type { NodeCard } from "../node-book.ts";
-import { metadataNodes, metadataSeats, nodesToPlan } from "../replicas/replica-plan.ts";
+import { metadataNodes, metadataNodesMax } from "../replicas/replica-plan.ts";
 import type { PeerLinks } from "./peer-links.ts";
 
 export interface NeighboursParts {
@@ -153,16 +153,15 @@ export class Neighbours {
   #connect(): void {
     const { replicas, links, onAddresses } = this.#parts;
     const { map, voters, heldGroups, self } = replicas;
-    const { nodes = [], mapEpoch = -1, rulesVersion = 0 } = map ?? {};
-    const nodesMax = metadataSeats(rulesVersion);
-    const needsAll = nodes.length <= nodesMax || heldGroups.length > 1 || voters.includes(self);
-    const facts = [mapEpoch, nodesMax, needsAll, voters].join();
+    const { nodes = [], mapEpoch = -1 } = map ?? {};
+    const needsAll = nodes.length <= metadataNodesMax || heldGroups.length > 1 || voters.includes(self);
+    const facts = [mapEpoch, needsAll, voters].join();
     if (facts === this.#connectedFor) return;
     this.#connectedFor = facts;
     // Payloads go to other nodes, so that no commit waits when one of these stops.
     for (const node of replicas.inMaintenance) replicas.driver.ranks.noteLate(node);
     // Two nodes that only store fragments have nothing to say to each other.
-    const needed = new Set([...voters, ...metadataNodes(nodesToPlan({ nodes, rulesVersion }), () => false, nodesMax)]);
+    const needed = new Set([...voters, ...metadataNodes(nodes, () => false, metadataNodesMax)]);
     let hasChanged = false;
     for (const { id, number, address, state } of nodes) {
       const now = state !== "removed" ? address : "";

@@ -4,7 +4,7 @@ import { Planner } from "@cfs/storage";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { riskOfStopping } from "../maintenance/stop-risk.ts";
-import { chooseVoters, metadataNodes, nodesToPlan, planGroups } from "./replica-plan.ts";
+import { chooseVoters, metadataNodes, planGroups } from "./replica-plan.ts";
 
 interface Host {
   readonly nodeCount: number;
@@ -89,18 +89,4 @@ test("a host in a rack counts once in a maintenance", () => {
   const hosts = hostsInRacks(nodesOf([1, 1, 2].map((rack) => ({ nodeCount: 2, rack }))));
   const facts = { voterSets: [], isWorking: () => true, tolerance: { nodes: 1, domains: 0 }, domainOf: () => "rack=1", hosts };
   expect([riskOfStopping(facts, [1, 2]), riskOfStopping(facts, [2, 3])]).toEqual([null, expect.stringContaining("too few fragments")]);
-});
-
-test("beside servers of 0.2.0, the plan of voters overlooks the hosts that they overlook", () => {
-  const votersOf = (nodes: readonly NodeRecord[]): unknown =>
-    planGroups(nodes, 8, 32).map((group, shard) =>
-      chooseVoters({ nodes, group, voters: [1], leader: 1, isUp: () => true, isLost: () => false }, shard),
-    );
-  for (const hosts of [plain(4, 1, 1, 1, 1), [1, 1, 2, 2].map((rack) => ({ nodeCount: 4, rack }))]) {
-    const nodes = nodesOf(hosts);
-    const old = votersOf(nodes.map((node) => ({ ...node, labels: node.labels.filter((one) => !one.startsWith("host=")) })));
-    expect(votersOf(nodesToPlan({ nodes, rulesVersion: 6 }))).toEqual(old);
-    expect(votersOf(nodesToPlan({ nodes, rulesVersion: 8 }))).not.toEqual(old);
-  }
-  expect(new Set(failureDomains(nodesToPlan({ nodes: nodesOf(plain(4, 4, 4)), rulesVersion: 6 })).values()).size).toBe(3);
 });

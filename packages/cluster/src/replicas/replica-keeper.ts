@@ -8,7 +8,6 @@ import { CfsError, Periodic, starvationOf } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { firstGroup } from "@cfs/engine";
 import type { PackItem, Replicas } from "@cfs/engine";
-import { rulesWithDarkShards } from "@cfs/namespace";
 import type { Superblock } from "@cfs/namespace";
 import type { GroupId, GroupStatus, LogPosition } from "@cfs/replication";
 import { basisOf } from "../epoch-calls.ts";
@@ -16,7 +15,7 @@ import type { Beat, ReplicaReport, ShardReport } from "../epoch-calls.ts";
 import { assertKeepsQuorum } from "./kept-quorum.ts";
 import { LagWatch } from "./lag-watch.ts";
 import { usesPayloadsUpTo } from "./old-payloads.ts";
-import { areVotersSpread, chooseVoters, metadataNodes, metadataSeats, nextSteps, nodesToPlan, planGroups } from "./replica-plan.ts";
+import { areVotersSpread, chooseVoters, metadataNodes, metadataNodesMax, nextSteps, planGroups } from "./replica-plan.ts";
 import type { GroupGoal } from "./replica-plan.ts";
 
 export interface ReplicaKeeperParts {
@@ -88,7 +87,7 @@ export class ReplicaKeeper {
 
   /** Takes one step in each shard. Returns true when nothing is left to do or to report. */
   async #move(map: Superblock, beat: Beat, basis: string): Promise<boolean> {
-    const [{ shardCount, rulesVersion }, nodes] = [map, nodesToPlan(map)];
+    const { shardCount, nodes } = map;
     const { replicas, groups, areOthersMoving } = this.#parts;
     const { driver, self } = replicas;
     const everybody = nodes.filter(({ state }) => state !== "removed").map(({ number }) => number);
@@ -96,10 +95,8 @@ export class ReplicaKeeper {
     const few = everybody.filter((node, at) => at < 8 || this.#isUp(node));
     const { voterCountMax } = beat;
     const view = { nodes, voterCountMax, leader: self, isUp: this.#isUp, isLost: (node: number) => beat.lost.includes(node) };
-    const nodesMax = metadataSeats(rulesVersion);
-    const wanted = metadataNodes(nodes, view.isLost, nodesMax);
-    // A leader of an older release would move the voters back.
-    const planned = rulesVersion >= rulesWithDarkShards ? planGroups(nodes, shardCount, nodesMax, voterCountMax) : [];
+    const wanted = metadataNodes(nodes, view.isLost, metadataNodesMax);
+    const planned = planGroups(nodes, shardCount, metadataNodesMax, voterCountMax);
     const changes: (readonly [GroupId, GroupGoal])[] = [];
     let isBehind = false;
     const shards = groups.map((group): ShardReport => {

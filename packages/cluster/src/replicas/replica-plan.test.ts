@@ -1,6 +1,6 @@
 /** Who votes while nodes come and go, and which steps a group takes. */
 import { expect, test } from "vitest";
-import { chooseVoters, metadataNodes, metadataSeats, nextSteps } from "./replica-plan.ts";
+import { chooseVoters, metadataNodes, nextSteps } from "./replica-plan.ts";
 
 interface Troubles {
   readonly removed?: readonly number[];
@@ -60,9 +60,9 @@ test("under rules 7, 32 of 200 nodes have the shards, evenly over the racks, and
     labels: [`rack=${rackOf(number)}`],
     state: "ok" as const,
   }));
-  const wanted = metadataNodes(nodes, () => false, metadataSeats(7));
+  const wanted = metadataNodes(nodes, () => false, 32);
   expect([...Map.groupBy(wanted, rackOf).values()].map(({ length }) => length)).toEqual([8, 8, 8, 8]);
-  expect([...metadataNodes(nodes, (node) => node === 52, metadataSeats(7))].filter((node) => !wanted.has(node))).toEqual([59]);
+  expect([...metadataNodes(nodes, (node) => node === 52, 32)].filter((node) => !wanted.has(node))).toEqual([59]);
   const view = { nodes, voters: [1, 2, 20], leader: 20, isUp: () => true, isLost: () => false, wanted };
   expect(new Set(Array.from({ length: 255 }, (_, at) => chooseVoters(view, at + 1)).flat())).toEqual(wanted);
 });

@@ -5,9 +5,8 @@
  * metadata nodes (voter-groups.ts). Every node has a replica of the first shard, which has the
  * cluster map.
  */
-import { failureDomains, sharedHosts, withOneLevel } from "@cfs/engine";
-import { rulesWithTenures } from "@cfs/namespace";
-import type { NodeRecord, Superblock } from "@cfs/namespace";
+import { failureDomains, sharedHosts } from "@cfs/engine";
+import type { NodeRecord } from "@cfs/namespace";
 import type { Configuration, ConfigurationStep } from "@cfs/replication";
 import { groupsOfShards, hostsInTurn, rankOf, voterGroups } from "./voter-groups.ts";
 import type { VoterGroup } from "./voter-groups.ts";
@@ -28,19 +27,7 @@ export interface ClusterView {
   readonly voterCountMax?: number | undefined;
 }
 
-const metadataNodesMax = 256;
-/** Leaders of older releases plan with this number, and would move other voters back. */
-const earlierNodesMax = 32;
-
-/** So many nodes at most have shards under these rules. */
-export function metadataSeats(rulesVersion: number): number {
-  return rulesVersion >= rulesWithTenures ? metadataNodesMax : Math.min(metadataNodesMax, earlierNodesMax);
-}
-
-/** Leaders of older releases overlook hosts, and two plans would pass a shard back and forth. */
-export function nodesToPlan({ nodes, rulesVersion }: Pick<Superblock, "nodes" | "rulesVersion">): readonly NodeRecord[] {
-  return rulesVersion >= rulesWithTenures ? nodes : withOneLevel(nodes);
-}
+export const metadataNodesMax = 256;
 
 /**
  * Returns the nodes that should have the shards (docs/adr/0014-metadata-nodes.md): the oldest ones

@@ -5,13 +5,12 @@ import { voterCountMax } from "./voter-count.ts";
 
 function racks(count: number, rest: Partial<Superblock> = { isAuto: true }): Superblock {
   const nodes = Array.from({ length: 2 * count }, (_, at) => ({ number: at + 1, state: "ok", labels: [`rack=${at % count}`] }));
-  return { nodes, rulesVersion: 8, ...rest } as Superblock;
+  return { nodes, ...rest } as Superblock;
 }
 
 test("auto has seven voters from 13 domains on, where it is in force", () => {
   expect([12, 13].map((count) => voterCountMax(racks(count), []))).toEqual([5, 7]);
   expect([voterCountMax(racks(20, {}), []), voterCountMax(racks(20, {}), ["auto"])]).toEqual([5, 7]);
-  expect(voterCountMax(racks(20, { isAuto: true, rulesVersion: 7 }), [])).toBe(5);
 });
 
 test("a code that was set by hand needs three parity fragments and seven domains", () => {

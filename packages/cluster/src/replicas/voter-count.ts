@@ -6,7 +6,6 @@ import { CfsError } from "@cfs/core";
 import type { Logger, Redundancy } from "@cfs/core";
 import { failureDomains, firstGroup, treeTableOf } from "@cfs/engine";
 import type { Replicas } from "@cfs/engine";
-import { rulesWithClasses } from "@cfs/namespace";
 import type { Superblock } from "@cfs/namespace";
 import { autoCode } from "@cfs/storage";
 
@@ -17,13 +16,13 @@ export interface VoterCountParts {
 
 /** `settings`: those of all directories. */
 export function voterCountMax(
-  { nodes, rulesVersion, isAuto }: Pick<Superblock, "nodes" | "rulesVersion" | "isAuto">,
+  { nodes, isAuto }: Pick<Superblock, "nodes" | "isAuto">,
   settings: readonly Redundancy[],
 ): number {
   const domains = failureDomains(nodes);
   const { size } = new Set(nodes.filter(({ state }) => state !== "removed").map(({ number }) => domains.get(number) ?? number));
   // Seven voters in five domains survive the loss of one domain, and five voters that of two.
-  if (rulesVersion < rulesWithClasses || size < 7) return 5;
+  if (size < 7) return 5;
   const hasThree = (setting: Redundancy): boolean => ((setting === "auto" ? autoCode(size) : setting)?.m ?? 0) >= 3;
   return settings.some(hasThree) || (isAuto === true && hasThree("auto")) ? 7 : 5;
 }

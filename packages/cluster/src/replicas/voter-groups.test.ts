@@ -1,7 +1,7 @@
 /** What the loss of several nodes costs, and how many replicas move when nodes come and go. */
 import type { NodeRecord } from "@cfs/namespace";
 import { expect, test } from "vitest";
-import { chooseVoters, metadataNodes, metadataSeats, planGroups } from "./replica-plan.ts";
+import { chooseVoters, metadataNodes, metadataNodesMax, planGroups } from "./replica-plan.ts";
 
 type Plan = readonly (readonly number[])[];
 
@@ -10,20 +10,20 @@ interface Cluster {
   readonly removed?: readonly number[];
   readonly lost?: readonly number[];
   readonly hasGroups?: boolean;
-  readonly rules?: number;
+  readonly nodesMax?: number;
 }
 
 const shardCount = 256;
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at + 1);
 
-function planOf(count: number, { rackOf, removed = [], lost = [], hasGroups = true, rules = 8 }: Cluster = {}): Plan {
+function planOf(count: number, { rackOf, removed = [], lost = [], hasGroups = true, nodesMax = metadataNodesMax }: Cluster = {}): Plan {
   const nodes = upTo(count).map((number): NodeRecord => {
     const labels = rackOf === undefined ? [] : [`rack=${rackOf(number)}`];
     return { number, id: "", address: "", labels, state: removed.includes(number) ? "removed" : "ok" };
   });
   const isLost = (node: number): boolean => lost.includes(node);
-  const view = { nodes, voters: [1], leader: 1, isUp: () => true, isLost, wanted: metadataNodes(nodes, isLost, metadataSeats(rules)) };
-  return planGroups(nodes, shardCount, metadataSeats(rules)).map((group, shard) =>
+  const view = { nodes, voters: [1], leader: 1, isUp: () => true, isLost, wanted: metadataNodes(nodes, isLost, nodesMax) };
+  return planGroups(nodes, shardCount, nodesMax).map((group, shard) =>
     chooseVoters(hasGroups && shard > 0 ? { ...view, group } : view, shard),
   );
 }
@@ -79,7 +79,7 @@ test("a cluster that grows gives votes to each node, and moves at most the share
     expect(copiesBetween(old, plan)).toBeLessThan(((count % 5 === 0 ? 10 : 4) * 5 * shardCount) / count);
     old = plan;
   }
-  expect(planOf(40, { rules: 7 })).toEqual(old);
+  expect(planOf(40, { nodesMax: 32 })).toEqual(old);
 });
 
 test.each([50, 100, 200])("each of %i nodes gets votes, and none more than its share", (count) => {

@@ -9,7 +9,6 @@ import type { Clock, Logger, Patience, Random } from "@cfs/core";
 import { crc32c } from "@cfs/native";
 import { ChangedKeys, MultiRaft, NamespaceMachine } from "@cfs/replication";
 import type { DriverRules, GroupId, GroupLog, LogPosition, MultiRaftListener, Peers, SoftState } from "@cfs/replication";
-import { rulesWithShortLease } from "@cfs/namespace";
 import type { KvStateOptions, Outcome, SnapshotKv, Superblock } from "@cfs/namespace";
 import { beginSuccession, leaseTicks } from "./succession.ts";
 import { TakeOver } from "./take-over.ts";
@@ -297,9 +296,8 @@ export class Replicas {
   succeed(order: number, isBack: () => boolean): void {
     if (this.#isClosed) return;
     const { driver, patience } = this;
-    const isLeaseShort = (this.map?.rulesVersion ?? 0) >= rulesWithShortLease;
     this.#cancelSuccession();
-    this.#cancelSuccession = beginSuccession({ driver, patience, clock: this.#clock, group: firstGroup, isLeaseShort, order, isBack });
+    this.#cancelSuccession = beginSuccession({ driver, patience, clock: this.#clock, group: firstGroup, order, isBack });
   }
 
   /** Meanwhile this node lets others coordinate, and learns who does without its drives. */

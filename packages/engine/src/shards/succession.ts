@@ -12,8 +12,6 @@ export interface SuccessionParts extends Pick<Clock, "patience"> {
   readonly driver: Pick<MultiRaft<unknown>, "broken" | "campaign" | "status" | "steer">;
   readonly clock: Clock;
   readonly group: GroupId;
-  /** False while a coordinator can be of a release whose lease needs the whole faith. */
-  readonly isLeaseShort: boolean;
   /** The place of this node among the voters that are left. They ask one after the other. */
   readonly order: number;
   readonly isBack: () => boolean;
@@ -21,17 +19,16 @@ export interface SuccessionParts extends Pick<Clock, "patience"> {
 
 export const leaseTicks = 5;
 const leaseMs = 500;
-const faithMs = 1_000;
 /** An election takes less. */
 const turnMs = 250;
 const lookMs = 25;
 
 /** The result ends the attempts. */
 export function beginSuccession(parts: SuccessionParts): () => void {
-  const { driver, clock, group, isLeaseShort, order, isBack } = parts;
+  const { driver, clock, group, order, isBack } = parts;
   const before = driver.status(group);
   // Faith is counted in ticks, which come late under load.
-  const freeMs = clock.monotonicMs() + (isLeaseShort ? leaseMs : faithMs) * stretchOf(parts);
+  const freeMs = clock.monotonicMs() + leaseMs * stretchOf(parts);
   let askMs = order === 0 ? 0 : freeMs + order * turnMs * stretchOf(parts);
   let seenTerm = before.term;
   const look = (): void => {
@@ -41,7 +38,7 @@ export function beginSuccession(parts: SuccessionParts): () => void {
     const nowMs = clock.monotonicMs();
     const isEarly = nowMs < freeMs + turnMs;
     // Each time, because the last words of the leader may come after the news of its end.
-    if (isLeaseShort) driver.steer(group, (raft) => raft.doubtLeader());
+    driver.steer(group, (raft) => raft.doubtLeader());
     // An election is under way.
     if (term !== seenTerm) askMs = nowMs + (order + 2) * turnMs * stretchOf(parts);
     seenTerm = term;

@@ -9,7 +9,7 @@ import { CfsError, Serial, shownText } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { firstGroup } from "@cfs/engine";
 import type { Ports, Replicas } from "@cfs/engine";
-import { accessKeysMax, rulesWithTenants } from "@cfs/namespace";
+import { accessKeysMax } from "@cfs/namespace";
 import type { AccessKeyChange, AccessKeyRecord, TrustBook } from "@cfs/namespace";
 import { accessKeyPattern, personHash, callingTenant, needsRole } from "@cfs/trust";
 import { weakestEncryption } from "./encryption-calls.ts";
@@ -74,8 +74,6 @@ export function keyCalls({
     shards.first.commit({ type: "changeTrust", nowSec: clock.wallTime().sec, change: one }, "the access keys were not changed");
   return {
     keyCreate: async (request, context) => {
-      if ((shards.first.state.superblock()?.rulesVersion ?? 1) < rulesWithTenants)
-        throw new CfsError("NOT_SUPPORTED", "access keys need this release on all servers", { details: { next: "finish the upgrade" } });
       return creations.run(async () => {
         const own = callingTenant(context);
         if (own !== null) mustFitTenant(book(), own, request);

@@ -4,11 +4,9 @@
  *
  * Invariant: `Health` answers within a few seconds, also without a majority.
  */
-import { verdictOf } from "@cfs/api";
-import type { AdminService, HealthRequest, Node, Reason, Verdict } from "@cfs/api";
+import type { AdminService, Node, Reason, Verdict } from "@cfs/api";
 import { isDefect } from "@cfs/core";
-import { rulesWithSnapshots } from "@cfs/namespace";
-import type { CallContext, Handlers } from "@cfs/rpc";
+import type { Handlers } from "@cfs/rpc";
 import { withCauses } from "./causes.ts";
 import { driveReasons, healthOf, workerReasons } from "./health.ts";
 import type { Health, HealthFacts } from "./health.ts";
@@ -19,7 +17,6 @@ export interface OwnFacts {
   /** Says who is missing; null while there is a majority. */
   readonly lostMajority: string | null;
   readonly hasCoordinator: boolean;
-  readonly isCoordinatorOld: boolean;
   readonly nodes: () => readonly Pick<Node, "number" | "address" | "state">[];
   readonly drives: HealthFacts["drives"];
   readonly stoppedWorkers: readonly string[];
@@ -29,11 +26,6 @@ export interface OwnFacts {
 
 const forwardMs = 5_000;
 const namedServersMax = 10;
-
-/** It has neither `Health` nor a history. The version is 0 while a node is not connected. */
-export function isOlderRelease(rulesVersion: number): boolean {
-  return rulesVersion > 0 && rulesVersion < rulesWithSnapshots;
-}
 
 export function noMajority(lost: string): Reason {
   return reason("no-majority", `no server serves: ${lost}`, {
@@ -60,10 +52,6 @@ export function ownHealth({ self, lostMajority, hasCoordinator, nodes, drives, s
 
 type Calls = Pick<Handlers<AdminService>, "health" | "status">;
 
-async function ofCoordinator(calls: Calls, isOld: boolean, request: HealthRequest, context: CallContext): Promise<Verdict> {
-  return isOld ? verdictOf(await calls.status({}, context)) : (await calls.health(request, context)).verdict;
-}
-
 export function withOwnVerdict<All extends Calls>(calls: All, facts: () => OwnFacts): All {
   const own = (): Verdict => {
     const { reasons } = ownHealth({ ...facts(), hasCoordinator: false });
@@ -72,10 +60,10 @@ export function withOwnVerdict<All extends Calls>(calls: All, facts: () => OwnFa
     return { level: "critical", reasons: raised, isServing: false, mayFail: null };
   };
   const health: Calls["health"] = async (request, context) => {
-    const { lostMajority, isCoordinatorOld } = facts();
+    const { lostMajority } = facts();
     if (lostMajority !== null) return { verdict: own() };
     const signal = AbortSignal.any([context.signal, AbortSignal.timeout(forwardMs)]);
-    const verdict = await ofCoordinator(calls, isCoordinatorOld, request, { ...context, signal }).catch((failure: unknown) => {
+    const verdict = await calls.health(request, { ...context, signal }).then((reply) => reply.verdict).catch((failure: unknown) => {
       if (isDefect(failure)) throw failure;
       return own();
     });

@@ -27,7 +27,6 @@ const recordOf = (report: QuotaReport): QuotaRecord => ({ ...report, path: shown
 async function accountOf({ snapshots }: Ports<"snapshots">, target: Target): Promise<Account & { readonly path: string }> {
   const kind = accountKinds.find((one) => one === target?.kind);
   if (!target || kind === undefined) throw new CfsError("INVALID", "a quota is for a directory, a user or a group");
-  snapshots.mustBeSupported();
   if (kind !== "directory") return { kind, id: target.id, path: "" };
   const { root, path } = await snapshots.directoryNow(target.path);
   return { kind, id: root, path };

@@ -5,7 +5,7 @@ import { CfsError, Serial, shownText } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { backgroundEntry } from "@cfs/engine";
 import type { Ports } from "@cfs/engine";
-import { rateEntriesMax, rulesWithTenants, setsNothing } from "@cfs/namespace";
+import { rateEntriesMax, setsNothing } from "@cfs/namespace";
 import type { RateEntry, TrustBook } from "@cfs/namespace";
 import { clientKey, isClientKey, ownerOfKey } from "@cfs/session/server";
 import { checkedLimits, noLimits } from "./checked-limits.ts";
@@ -99,8 +99,6 @@ export function rateCalls({ engine, status, clock }: RateCallsParts): Pick<Servi
     rateSet: (request) =>
       changes.run(async () => {
         const { first } = engine.shards;
-        if ((first.state.superblock()?.rulesVersion ?? 1) < rulesWithTenants)
-          throw new CfsError("NOT_SUPPORTED", "rate limits need this release on all servers", { details: { next: "finish the upgrade" } });
         const entry = entryOf(first.state.trust(), status.clients, request);
         await first.commit(
           { type: "changeTrust", nowSec: clock.wallTime().sec, change: { kind: "setRate", entry } },

@@ -135,7 +135,6 @@ export function retentionCalls(engine: RetentionPorts, policies: Policies): Rete
       return infoOf(engine, target);
     },
     retentionList: async () => {
-      snapshots.mustBeSupported();
       return {
         defaults: await Promise.all(keep.directories.settings.defaults.map((setting) => defaultInfo(engine, setting))),
         snapshots: (await snapshots.list()).filter(({ lock }) => lock !== undefined).map(snapshotInfo),

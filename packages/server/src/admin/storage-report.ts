@@ -6,7 +6,6 @@ import { rawCostOf, safetyChoices } from "@cfs/drives";
 import type { SafetyChoice } from "@cfs/drives";
 import { lowerOf, shownName } from "@cfs/engine";
 import type { Ports } from "@cfs/engine";
-import { rulesWithClasses } from "@cfs/namespace";
 import type { Planner, Tolerance } from "@cfs/storage";
 import type { HealthFacts } from "./health.ts";
 import { reason } from "./reasons.ts";
@@ -108,8 +107,8 @@ export function storageReport(engine: StoragePorts): Omit<StorageReport, "mayFai
   };
 }
 
-function autoReasons({ cost: { rootSetting }, storage, shards, overview }: StoragePorts): Reason[] {
-  if (rootSetting.redundancy !== undefined || (shards.map?.rulesVersion ?? 1) < rulesWithClasses) return [];
+function autoReasons({ cost: { rootSetting }, storage, overview }: StoragePorts): Reason[] {
+  if (rootSetting.redundancy !== undefined) return [];
   const [usual, auto] = [storage.finalTarget({}), storage.finalTarget({ ...rootSetting, redundancy: "auto" })];
   if (!auto.hasOwnCode) return [];
   const share = 1 - rawCostOf(auto) / rawCostOf(usual);

@@ -5,7 +5,7 @@ import { CfsError, rootInode, Serial, shownText, tenantBehind } from "@cfs/core"
 import type { Clock, Random } from "@cfs/core";
 import { shownName } from "@cfs/engine";
 import type { Ports } from "@cfs/engine";
-import { rulesWithMovedTenants, tenantsMax } from "@cfs/namespace";
+import { tenantsMax } from "@cfs/namespace";
 import type { Tenant, TenantChange, TrustBook } from "@cfs/namespace";
 import { checkedLimits, noLimits } from "./checked-limits.ts";
 
@@ -69,8 +69,6 @@ export async function moveTenant(
 ): Promise<void> {
   const { shards, trees } = engine;
   const { state } = shards.first;
-  if ((state.superblock()?.rulesVersion ?? 1) < rulesWithMovedTenants)
-    throw new CfsError("NOT_SUPPORTED", "a server runs an earlier release; upgrade it, and restore again");
   const other = [...state.trust().tenants.values()].find((one) => one.root === root);
   if (other !== undefined) throw new CfsError("EXISTS", `tenant ${other.name} has the directory now`);
   await makeTree(engine, { ...old, root, path }).catch(async (reason: unknown) => {

@@ -21,7 +21,6 @@ export function feedCalls({ feed, snapshots }: Ports<"snapshots" | "feed">, webh
   const show = async (): Promise<FeedReply> => ({ ...(await feed.keeper.report()), webhooks: webhooks.list });
   // A mistyped path would be silent for ever.
   const existing = async (path: string): Promise<string> => {
-    feed.mustBeSupported();
     return snapshots.directoryNow(path || "/").then(() => bytesOf(path));
   };
   return {
@@ -29,7 +28,6 @@ export function feedCalls({ feed, snapshots }: Ports<"snapshots" | "feed">, webh
       feed.watch({ caller: root, path: since === "" ? await existing(path) : bytesOf(path), since }, { waitMs: 1_000, signal }),
     feedShow: show,
     feedSet: async ({ keepMs, eventsMax, turnOff }) => {
-      feed.mustBeSupported();
       if (!isUnsetOrIn(keepMs, 1_000, 365 * 86_400_000)) throw new CfsError("INVALID", "the feed keeps events for one second to 365 days");
       if (!isUnsetOrIn(eventsMax, 1_000, 1e10)) throw new CfsError("INVALID", "the feed keeps 1,000 to 10,000,000,000 events");
       if (turnOff && webhooks.list.length > 0)

@@ -92,7 +92,6 @@ export class Reach {
   }
 
   static async of(engine: ReachPorts, caller: Caller): Promise<Reach> {
-    engine.snapshots.mustBeSupported();
     const realm = await TenantRealm.of(engine, caller);
     if (realm === null) return new Reach(engine, null, "");
     if (realm.path !== null) return new Reach(engine, realm.tenant, realm.path);

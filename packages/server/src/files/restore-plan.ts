@@ -4,7 +4,7 @@ import { CfsError, isReservedName, serviceFolderOn, serviceFolderRefusal, shellW
 import type { Name } from "@cfs/core";
 import { isTopAt } from "@cfs/engine";
 import type { Ports } from "@cfs/engine";
-import { isCached, isRetained, live, rulesWithRestoreJobs } from "@cfs/namespace";
+import { isCached, isRetained, live } from "@cfs/namespace";
 import type { Inode, Snapshot } from "@cfs/namespace";
 import type { ListedTrash } from "@cfs/session/server";
 import type { Caller } from "@cfs/trust";
@@ -130,8 +130,6 @@ function mustBeNoCopy(engine: Ports<"shards">, { present }: Places): void {
 }
 
 export async function planRestore(engine: ReachPorts, asked: RestoreRequest, caller: Caller): Promise<Plan> {
-  if ((engine.shards.first.state.superblock()?.rulesVersion ?? 1) < rulesWithRestoreJobs)
-    throw new CfsError("NOT_SUPPORTED", "not all servers can run restores", { details: { next: "upgrade all servers, and start them" } });
   if (asked.snapshot === "" ? asked.path === "" : asked.entryId !== "" || asked.sinceMs !== 0)
     throw new CfsError("INVALID", "a restore needs either a snapshot, or the path of something in the trash");
   const reach = await Reach.of(engine, caller);

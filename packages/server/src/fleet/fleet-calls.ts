@@ -1,10 +1,9 @@
 /** The admin calls about hosts, gateways and volumes, on the coordinator. */
 import type { Gateway, GatewayListReply, Load, Node } from "@cfs/api";
 import type { NodeReports, ServingCalls } from "@cfs/cluster";
-import { CfsError, rootInode } from "@cfs/core";
+import { rootInode } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { Ports } from "@cfs/engine";
-import { rulesWithStamps } from "@cfs/namespace";
 import { frontEndsOf } from "./front-ends.ts";
 import type { FrontEnd } from "./front-ends.ts";
 import { byName, hostList } from "./host-list.ts";
@@ -52,11 +51,6 @@ export function fleetCalls({ engine, status, reports, hosts, loads, clock }: Fle
     gatewayList: ({ isPoll = false }) => gatewayList(fronts(), loads, isPoll),
     volumeList: async (request) => {
       const { state } = engine.shards.first;
-      // An older server would never answer for its shards.
-      if ((state.superblock()?.rulesVersion ?? 0) < rulesWithStamps)
-        throw new CfsError("NOT_SUPPORTED", "the list of volumes needs this release on all servers", {
-          details: { next: "finish the upgrade, or run: cfs volume list" },
-        });
       const owners = [{ id: "", name: "", root: rootInode }, ...state.trust().tenants.values()];
       return await volumeList(engine.views, owners, fronts(), request);
     },

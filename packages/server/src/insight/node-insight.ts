@@ -25,8 +25,6 @@ import type { TrafficSums } from "./traffic-sums.ts";
 export interface NodeInsightParts extends NodeCallsParts, Pick<ChronicleParts, "drives" | "keys" | "coordinator"> {
   readonly replicas: Pick<Replicas, "self" | "voters" | "map">;
   readonly isUp: (node: number) => boolean;
-  /** It is known to run an older release. */
-  readonly isOld: (node: number) => boolean;
   readonly lostMajority: () => string | null;
   readonly figures: Port<"figures">;
   readonly loopWatch: Pick<LoopWatch, "onBlocked">;
@@ -95,9 +93,7 @@ export class NodeInsight {
     for (const event of epochEvents(change)) this.chronicle.record(event);
   }
 
-  /** An older release would write the unknown method to its audit log, as a rejection. */
   async #call<Request, Reply>(node: number, method: UnaryMethod<Request, Reply>, request: Request): Promise<Reply> {
-    if (this.#parts.isOld(node)) throw new CfsError("NOT_SUPPORTED", `server ${node} runs an older release`);
     return await this.#calls.call(node, method, request, callTimeoutMs);
   }
 

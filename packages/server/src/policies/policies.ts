@@ -144,8 +144,7 @@ export class Policies {
   }
 
   async show(text: string, isPoll = false): Promise<PolicyShowReply> {
-    if (isPoll) this.#engine.snapshots.mustBeSupported();
-    else await this.#engine.snapshots.flushMounts();
+    if (!isPoll) await this.#engine.snapshots.flushMounts();
     const directory = await this.#directoryOf(pathOfSpelling(text));
     const line = await lineOf(this.#engine, directory);
     const sources: Omit<PolicySource, "excluded">[] = [];

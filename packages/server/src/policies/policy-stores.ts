@@ -115,7 +115,6 @@ export const policyStores: Readonly<Record<PolicyName, PolicyStore>> = {
       })),
     write: ({ storage }, { root, path }, settings) => storage.set(root, path, storageOf(settings)),
     remove: ({ storage }, { root, path }) => storage.set(root, path, {}),
-    check: async ({ storage }) => storage.mustBeSupported(),
   },
   trash: {
     room: roomFor(trashRootsMax, "directories with a trash"),

@@ -167,13 +167,6 @@ test("a renewed certificate keeps its tenant, and ends with it", async () => {
   expect(refusal(renewed)).toBe("KEY_REVOKED");
 });
 
-test("nobody gets a role while an older server could coordinate, and ignore it", async () => {
-  const log = { book: trust.book, rulesVersion: 9, auditLine: () => null, run: () => Promise.resolve({ errno: 0 }) };
-  const clock = { wallTime: () => ({ sec: nowSec, nsec: 0 }) };
-  const mixed = new ClusterTrust({ log, clock, random, addresses: () => [] }, trust.secrets, { keyOf: () => null });
-  await expect(mixed.createToken("client", ["operator"], lifetimes.token)).rejects.toThrow("upgrade all servers first");
-});
-
 const yearSec = 365 * 86_400;
 
 async function renewedFrom({ identity, certificate }: IssuedCertificate): Promise<IssuedCertificate> {

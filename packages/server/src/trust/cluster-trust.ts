@@ -7,7 +7,7 @@
  */
 import { CfsError, errnoByCode, isTenantGrant } from "@cfs/core";
 import type { Clock, ErrorCode, Random } from "@cfs/core";
-import { rulesWithIssuers, rulesWithKerberos, rulesWithLastingMembers, rulesWithRoles } from "@cfs/namespace";
+import { rulesWithLastingMembers } from "@cfs/namespace";
 import type { ChangeTrust, Enrolment, NodeRecord, Outcome, TicketRecord, TokenRecord, TrustBook, TrustChange } from "@cfs/namespace";
 import {
   enrolledUntil,
@@ -99,23 +99,6 @@ export class ClusterTrust {
     return this.#parts.log.nodes?.some((node) => node.id === id && node.state !== "removed") === true;
   }
 
-  get knowsKerberos(): boolean {
-    return (this.#parts.log.rulesVersion ?? rulesWithKerberos) >= rulesWithKerberos;
-  }
-
-  /** An older node can read neither such a command nor such a certificate. */
-  mustKnowIssuers(what: string): void {
-    if ((this.#parts.log.rulesVersion ?? rulesWithIssuers) < rulesWithIssuers)
-      throw new CfsError("NOT_SUPPORTED", `some servers run a release without ${what}; upgrade all servers first`);
-  }
-
-  mustBeGrantable(grants: readonly Grant[]): void {
-    mustFitTogether(grants);
-    if (limitedRoleOf(grants) !== null && (this.#parts.log.rulesVersion ?? rulesWithRoles) < rulesWithRoles)
-      throw new CfsError("NOT_SUPPORTED", "some servers run a release without roles; upgrade all servers first");
-    if (grants.some(isManageGrant)) this.mustKnowIssuers("the grant manage:PATH");
-  }
-
   /** This node can issue certificates. */
   get isUnlocked(): boolean {
     return this.#keys.keyOf(this.#issuerFor("client").key) !== null;
@@ -199,7 +182,7 @@ export class ClusterTrust {
     if (ttlSec < 1 || ttlSec > lifetimes.tokenMax)
       throw new CfsError("INVALID", `a token is good for 1 second to ${lifetimes.tokenMax / 86_400} days`);
     if (role === "node" && grants.length > 0) throw new CfsError("INVALID", "grants are for clients; a node has all that it needs");
-    this.mustBeGrantable(grants);
+    mustFitTogether(grants);
     const secret = newSecret(this.#parts.random);
     const createdSec = this.nowSec;
     const token: TokenRecord = {
@@ -337,7 +320,7 @@ export class ClusterTrust {
   }
 }
 
-function mustFitTogether(grants: readonly Grant[]): void {
+export function mustFitTogether(grants: readonly Grant[]): void {
   const [role] = grants.flatMap((grant) => limitedRoleOf([grant]) ?? []);
   if (role !== undefined && new Set(grants).size > 1) {
     const next = "give one role alone; a machine that also mounts needs a second certificate, under another user";

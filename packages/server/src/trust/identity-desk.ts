@@ -103,7 +103,6 @@ export class IdentityDesk {
   }
 
   async #change(change: IssuerChange): Promise<ErrorCode | null> {
-    this.#parts.cluster.mustKnowIssuers("issuers");
     return this.#parts.cluster.change(change);
   }
 

@@ -3,7 +3,7 @@ import { CfsError } from "@cfs/core";
 import { ruleOfTicket } from "@cfs/namespace";
 import type { PrincipalRule, TicketRecord, TrustBook } from "@cfs/namespace";
 import { grantKinds, isGrant } from "@cfs/trust";
-import { labelOf, revokedPeer } from "./cluster-trust.ts";
+import { labelOf, mustFitTogether, revokedPeer } from "./cluster-trust.ts";
 import type { ClusterTrust, IssuedCertificate } from "./cluster-trust.ts";
 
 export interface ShortWish {
@@ -36,7 +36,7 @@ export async function enrolShortly(cluster: ClusterTrust, wish: ShortWish): Prom
 export function checkedRule(cluster: ClusterTrust, { pattern, grants, isDenied }: PrincipalRule): PrincipalRule {
   if (!grants.every(isGrant)) throw new CfsError("INVALID", `a grant is unknown; there are ${grantKinds}`);
   const distinct = isDenied ? [] : [...new Set(grants)].sort();
-  cluster.mustBeGrantable(distinct);
+  mustFitTogether(distinct);
   return { pattern, grants: distinct, isDenied };
 }
 

@@ -94,9 +94,6 @@ export class TicketDesk {
 
   async #change(change: PrincipalChange, missing: string): Promise<void> {
     const { cluster } = this.#parts;
-    // An older node cannot read such a command, so it must not get into the log.
-    if (!cluster.knowsKerberos)
-      throw new CfsError("NOT_SUPPORTED", "some servers run a release without Kerberos; upgrade all servers first");
     const refusal = await cluster.change(change);
     if (refusal === "NOT_FOUND") throw new CfsError(refusal, `the cluster has ${missing}`);
     if (refusal !== null) throw new CfsError(refusal, `the cluster has ${principalRulesMax} rules already; let one with * replace several`);

@@ -1,9 +1,7 @@
 /** What a command must be, so that a server takes it from a client. */
 import { CfsError } from "@cfs/core";
-import { clientCommandTypes, homeShardOf, makesDraftOfFile, rulesWithSnapshots } from "@cfs/namespace";
+import { clientCommandTypes, makesDraftOfFile } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
-import type { ShardLogs } from "./ports.ts";
-import { logAt } from "./shard-logs.ts";
 
 export function mustBeOfClient({ type }: ClientCommand): void {
   if (!clientCommandTypes.has(type)) throw new CfsError("NOT_PERMITTED", `a client may not send ${type}`);
@@ -13,14 +11,6 @@ export function mustBeOfClient({ type }: ClientCommand): void {
 export function refusalOfDraftName(command: ClientCommand): CfsError | null {
   if (command.type !== "rename" || !makesDraftOfFile(command)) return null;
   return new CfsError("NOT_PERMITTED", "rename: only unfinished work of cfs can have the name of a draft");
-}
-
-/** A node of an older release could not read the entry. */
-export function mustFitRules(shards: ShardLogs, command: ClientCommand): void {
-  const isNew = command.type === "copyRange" ? command.cut !== undefined : command.type === "link" && command.restores !== undefined;
-  if (!isNew || (logAt(shards, homeShardOf(command, shards.list.length)).state.superblock()?.rulesVersion ?? 1) >= rulesWithSnapshots)
-    return;
-  throw new CfsError("NOT_SUPPORTED", `${command.type} from a snapshot or the trash, but not all servers know snapshots`);
 }
 
 export function mustFitPayload(seq: number, command: ClientCommand, payload: Uint8Array | null): void {

@@ -8,7 +8,7 @@ import { assert, CfsError } from "@cfs/core";
 import { homeShardOf } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import type { PackedMessage } from "../format/allotment-format.ts";
-import { mustBeOfClient, mustFitPayload, mustFitRules } from "./client-commands.ts";
+import { mustBeOfClient, mustFitPayload } from "./client-commands.ts";
 import { CommandQueue } from "./command-queue.ts";
 import type { OpenLink, SessionLinkParts } from "./link-owner.ts";
 import { logAt } from "./shard-logs.ts";
@@ -39,7 +39,6 @@ export class LinkCommands {
   take(seq: number, command: ClientCommand, payload: Uint8Array | null): void {
     const { rules, clientId } = this.#link;
     mustBeOfClient(command);
-    mustFitRules(this.#parts.shards, command);
     if (seq <= this.#lastSeq) {
       // Sent again after a reconnect, though it had arrived.
       if (payload) this.#parts.pool.release(payload);

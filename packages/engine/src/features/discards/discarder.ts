@@ -7,7 +7,7 @@
  */
 import { counted, discardsInode, isDefect } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
-import { live, rulesWithDiscards } from "@cfs/namespace";
+import { live } from "@cfs/namespace";
 import { shownName } from "../../shards/views/paths.ts";
 import type { Shards } from "../../shards/shards.ts";
 import type { Views } from "../../shards/views/views.ts";
@@ -73,7 +73,6 @@ export class Discarder {
   /** A step of the worker. A tree that fails does not stop the others. */
   async round(): Promise<void> {
     const { shards, views, clock } = this.#parts;
-    if ((shards.first.state.superblock()?.rulesVersion ?? 1) < rulesWithDiscards) return;
     if ((await this.#countTrees()) === 0) return this.#stuck.clear();
     const gone = new Set(this.#stuck.keys());
     let failure: { readonly reason: unknown } | undefined;

@@ -5,7 +5,7 @@
  */
 import { bucketFolder, CfsError, discardsInode, isDraftPath, rootInode, Serial, serviceFolderOn } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { isCached, isKeptTop, isStash, live, lostFoundNames, rulesWithDiscards } from "@cfs/namespace";
+import { isCached, isKeptTop, isStash, live, lostFoundNames } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { shownName } from "../../shards/views/paths.ts";
 import type { Quotas } from "../quotas/quotas.ts";
@@ -53,8 +53,6 @@ export class Discards {
   /** Durable when it resolves. `text` is a path from the root of the file system. */
   async discard(text: string): Promise<Discarded> {
     const { shards, views, snapshots, trash } = this.#parts;
-    if ((shards.first.state.superblock()?.rulesVersion ?? 1) < rulesWithDiscards)
-      refuse("NOT_SUPPORTED", "a server of this cluster still runs an older release", "finish the upgrade of all servers");
     // The path then means what programs see.
     await snapshots.flushMounts();
     // An entry that is judged later would count as a part of the discard, and be purged.

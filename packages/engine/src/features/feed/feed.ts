@@ -6,7 +6,7 @@
  */
 import { CfsError, RecentMap } from "@cfs/core";
 import type { Clock } from "@cfs/core";
-import { BatchReader, EventPlaces, FeedGap, rulesWithSnapshots, watchEventOf } from "@cfs/namespace";
+import { BatchReader, EventPlaces, FeedGap, watchEventOf } from "@cfs/namespace";
 import type { FeedEvent, FeedPage, WatchEvent, WatchQuery } from "@cfs/namespace";
 import type { Inspection } from "../../shards/inspection.ts";
 import type { PathSearch } from "../../shards/views/path-search.ts";
@@ -88,14 +88,8 @@ export class Feed {
     })(shards.team.coordinator);
   }
 
-  mustBeSupported(): void {
-    if ((this.#parts.shards.map?.rulesVersion ?? 1) >= rulesWithSnapshots) return;
-    throw new CfsError("NOT_SUPPORTED", "not all servers know the feed", { details: { next: "upgrade all servers, and start them" } });
-  }
-
   /** Turns the feed on. Each change that the live state lacks then lies behind the position. */
   async start(): Promise<string> {
-    this.mustBeSupported();
     return positionOf(await this.#keeper.feedStart());
   }
 
@@ -105,7 +99,6 @@ export class Feed {
   }
 
   async watch(query: WatchQuery, options: FeedReadOptions): Promise<FeedPage<WatchEvent>> {
-    this.mustBeSupported();
     if (query.since === "") return { events: [], next: await this.start(), isGap: false, completeUntilMs: 0 };
     const [, time] = /^t(\d{1,15})$/.exec(query.since) ?? [];
     const position = time === undefined ? query.since : positionOf(await this.#keeper.feedBatchAt(Number(time)));
@@ -131,7 +124,6 @@ export class Feed {
   }
 
   async #read<Event>(position: string, options: FeedReadOptions, shape: Shape<Event>): Promise<FeedPage<Event>> {
-    this.mustBeSupported();
     const [id, offset] = parsePosition(position);
     const { batches, completeUntilMs } = await this.#whenBatches(id, options, shape.hasPaths);
     const page = { events: [] as Event[], next: position, isGap: false, completeUntilMs: 0 };

@@ -1,7 +1,7 @@
 /** The settings for codes and classes, on the coordinator. They are lines of the table of trees. */
-import { CfsError, codeText } from "@cfs/core";
+import { codeText } from "@cfs/core";
 import type { InodeNumber, StorageSetting } from "@cfs/core";
-import { live, rulesWithClasses } from "@cfs/namespace";
+import { live } from "@cfs/namespace";
 import type { SegmentStore, Target } from "@cfs/storage";
 import type { Shards } from "../../shards/shards.ts";
 import type { CallsOf } from "../../shards/team.ts";
@@ -37,17 +37,8 @@ export class StorageSettings {
     this.#callsOf = parts.shards.team.offer<StorageCalls>({ storageRefresh: () => parts.goals.refresh() });
   }
 
-  /** Older servers cannot read such a line, nor the segments that follow from it. */
-  mustBeSupported(): void {
-    if ((this.#parts.shards.first.state.superblock()?.rulesVersion ?? 1) >= rulesWithClasses) return;
-    throw new CfsError("NOT_SUPPORTED", "a server of this cluster still runs an older release", {
-      details: { next: "finish the upgrade of all servers" },
-    });
-  }
-
   /** Replaces the directory's own setting. Its data follows in the background. */
   async set(root: InodeNumber, path: string, setting: StorageSetting): Promise<void> {
-    this.mustBeSupported();
     await this.#parts.trees.setStorage(root, path, setting);
     await this.#callsOf.everywhere((calls) => calls.storageRefresh());
   }

@@ -7,7 +7,7 @@
  */
 import { CfsError, latestMs, RecentMap, Serial, waitAtMost } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
-import { cutMax, listSnapshots, live, rulesWithSnapshots, snapshotsMax, treesMax } from "@cfs/namespace";
+import { cutMax, listSnapshots, live, snapshotsMax, treesMax } from "@cfs/namespace";
 import type { Snapshot, SnapshotChange } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { NamedMount, SessionServer } from "@cfs/session/server";
@@ -128,15 +128,8 @@ export class Snapshots {
     return newest !== undefined;
   }
 
-  /** Throws NOT_SUPPORTED while a server of an older release is in the cluster. */
-  mustBeSupported(): void {
-    if ((this.#parts.shards.first.state.superblock()?.rulesVersion ?? 1) >= rulesWithSnapshots) return;
-    throw new CfsError("NOT_SUPPORTED", "not all servers know snapshots", { details: { next: "upgrade all servers, and start them" } });
-  }
-
   /** Afterwards the live tree has what the mounts had done before, except for the silent ones. */
   flushMounts(): Promise<readonly NamedMount[]> {
-    this.mustBeSupported();
     return (this.#nextFlush ??= this.#turns.run(() => {
       this.#nextFlush = null;
       return this.#parts.sessions().whileFlushed(async () => undefined, this.#over.signal);
@@ -145,7 +138,6 @@ export class Snapshots {
 
   /** Resolves a path without a cut. A mount may have made the directory, and not have sent that. */
   async directoryNow(path: string): Promise<Directory> {
-    this.mustBeSupported();
     const find = (): Promise<Directory> => directoryAt(this.#parts.views, live, path);
     return find().catch((reason: unknown) => {
       if (!["NOT_FOUND", "NOT_DIRECTORY"].includes(CfsError.from(reason).code)) throw reason;
@@ -183,7 +175,6 @@ export class Snapshots {
   }
 
   async #mustFit(name: Name): Promise<void> {
-    this.mustBeSupported();
     const all = await this.#list();
     const old = all.find((one) => one.name === name);
     if (old !== undefined) {

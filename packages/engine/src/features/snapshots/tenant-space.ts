@@ -1,7 +1,7 @@
 /** No quota stops what snapshots hold, so further ones would let a tenant store any amount. */
 import { CfsError, formatBytes } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { live, rulesWithRoles } from "@cfs/namespace";
+import { live } from "@cfs/namespace";
 import type { Quotas } from "../quotas/quotas.ts";
 import type { Shards } from "../../shards/shards.ts";
 import type { HeldSpace } from "./held-space.ts";
@@ -17,7 +17,7 @@ export interface TenantSpaceParts {
 /** On the coordinator. Throws if the directory is of a tenant that may get no further snapshot. */
 export async function mustFitTenantQuota({ shards, views, quotas, heldSpace }: TenantSpaceParts, directory: InodeNumber): Promise<void> {
   const { state } = shards.first;
-  if (state.trust().tenants.size === 0 || (state.superblock()?.rulesVersion ?? 1) < rulesWithRoles) return;
+  if (state.trust().tenants.size === 0) return;
   const { tenant: root } = state.trees.reductionOf((await views.inode(live, directory))?.tree ?? directory);
   const tenant = [...state.trust().tenants.values()].find((one) => one.root === root);
   if (tenant === undefined) return;

@@ -6,7 +6,7 @@
  */
 import { CfsError, isDraftPath, mayActAs, rootInode, Serial } from "@cfs/core";
 import type { IdRange, InodeNumber, Name } from "@cfs/core";
-import { isEntryOf, live, nameBytesMax, rulesWithTrashShrink, trashRootsMax } from "@cfs/namespace";
+import { isEntryOf, live, nameBytesMax, trashRootsMax } from "@cfs/namespace";
 import type { TrashId, TrashRoot, TrashSettings, TrashSums } from "@cfs/namespace";
 import type { ListedTrash, TrashPage, TrashPort, TrashQuery } from "@cfs/session/server";
 import type { Shards } from "../../shards/shards.ts";
@@ -89,9 +89,7 @@ export class Trash implements TrashPort {
    */
   async shrink(bytes: number): Promise<void> {
     const { heldBytes } = await this.sums();
-    // Nodes of older releases do not know the call.
-    const isKnown = (this.#shards.first.state.superblock()?.rulesVersion ?? 1) >= rulesWithTrashShrink;
-    if (!isKnown || bytes <= 0 || heldBytes < bytes || (await this.hasTier())) return;
+    if (bytes <= 0 || heldBytes < bytes || (await this.hasTier())) return;
     const restBytes = bytes - (await this.excess.takeBack(bytes, "short"));
     if (restBytes > 0) await this.#all.shrink(restBytes / heldBytes);
   }

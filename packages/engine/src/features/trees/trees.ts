@@ -7,7 +7,7 @@
  */
 import { allEnded, CfsError, discardsInode, rootInode, Serial } from "@cfs/core";
 import type { Clock, InodeNumber, StorageSetting } from "@cfs/core";
-import { live, rulesWithSnapshots, treeItemsMax, treesMax } from "@cfs/namespace";
+import { live, treeItemsMax, treesMax } from "@cfs/namespace";
 import type { ReduceSetting, Sighting, Tree, TreeChange, Amount, TreeUse } from "@cfs/namespace";
 import type { ServerLeases } from "../keep/server-leases.ts";
 import type { Shards } from "../../shards/shards.ts";
@@ -155,11 +155,6 @@ export class Trees {
 
   async #make(root: InodeNumber, changed: (tree: Tree) => Tree): Promise<void> {
     const { shards, views } = this.#parts;
-    if ((shards.first.state.superblock()?.rulesVersion ?? 1) < rulesWithSnapshots) {
-      throw new CfsError("NOT_SUPPORTED", "a server of this cluster still runs an older release", {
-        details: { next: "finish the upgrade of all servers" },
-      });
-    }
     // A new directory has its name before another shard has carried out its part. This waits.
     await shards.access(this.#all.shardOf(root)).read({ kind: "inode", ino: root, withInline: false });
     const top = await views.inode(live, root);

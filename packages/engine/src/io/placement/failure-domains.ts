@@ -52,17 +52,3 @@ export function sharedHosts(nodes: Nodes): ReadonlyMap<number, number> {
 export function hostsInRacks(nodes: Nodes): ReadonlyMap<number, number> {
   return racksOf(nodes) === undefined ? new Map() : sharedHosts(nodes);
 }
-
-/**
- * The nodes with labels that give the failure domains of release 0.2.0, and no hosts. It knows only
- * the first of three labels in which the nodes differ.
- */
-export function withOneLevel(nodes: readonly NodeRecord[]): readonly NodeRecord[] {
-  // Groups of voters also count removed nodes, which can differ in a larger unit.
-  const [ever, now] = [nodes.map((node): NodeRecord => ({ ...node, state: "ok" })), nodes].map((some) =>
-    ["zone", "rack", "host"].find((name) => differ(labelsNamed(name, some))),
-  );
-  const renamed = (label: string): string[] =>
-    Object.entries({ zone: ever, rack: now }).flatMap(([to, from]) => (label.split("=")[0] === from ? `${to}=${label}` : []));
-  return nodes.map((node) => ({ ...node, labels: node.labels.flatMap(renamed) }));
-}

@@ -6,7 +6,6 @@
  */
 import { CfsError, RecentMap, rootInode } from "@cfs/core";
 import type { Clock, InodeNumber, SegmentId, StorageSetting } from "@cfs/core";
-import { rulesWithClasses } from "@cfs/namespace";
 import type { Inode, KvState, Segment } from "@cfs/namespace";
 import { crc32c } from "@cfs/native";
 import { isSameCode } from "@cfs/storage";
@@ -139,11 +138,9 @@ export class Goals {
         ? [0 as const]
         : files.flatMap(({ ino }) => treesOfNames(state.inode(ino) ?? state.inode(this.#parents.get(ino) ?? ino))),
     );
-    // Servers of older releases cannot read the record of a segment with an own code.
-    const parity = (shards.map?.rulesVersion ?? 1) < rulesWithClasses ? 0 : parityMin;
     const safestOf = (settings: readonly StorageSetting[]): Target =>
       settings
-        .map((one) => targets.fresh(this.wishOf(one, false), parity))
+        .map((one) => targets.fresh(this.wishOf(one, false), parityMin))
         .reduce((best, one) => (this.#compare(one, best) > 0 ? one : best));
     const settings = Array.from(trees, (tree) => this.settingOf(state, tree ?? 0));
     if (!trees.has(null)) return safestOf(settings);

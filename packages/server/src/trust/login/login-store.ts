@@ -1,7 +1,7 @@
 /** The logins in the trust book, as one node reads and changes them. */
 import { CfsError, pause } from "@cfs/core";
 import type { Clock, ErrorCode, Logger, Random } from "@cfs/core";
-import { endOfLogin, loginsMax, rulesWithLogins } from "@cfs/namespace";
+import { endOfLogin, loginsMax } from "@cfs/namespace";
 import type { Login, LoginBook, LoginStep } from "@cfs/namespace";
 import type { AuditLog } from "../audit-log.ts";
 import { readSecrets } from "../authority-secret.ts";
@@ -49,9 +49,7 @@ export class LoginStore {
    * copy may be behind the coordinator's. So it waits a while until that `isShown`.
    */
   async change(step: LoginStep, isShown: (people: LoginBook) => boolean): Promise<ErrorCode | null> {
-    const { cluster, clock, log } = this.#parts;
-    if ((log.rulesVersion ?? rulesWithLogins) < rulesWithLogins)
-      throw new CfsError("NOT_SUPPORTED", "some servers run a release without logins; upgrade all servers first");
+    const { cluster, clock } = this.#parts;
     const refusal = await cluster.change({ kind: "login", step });
     if (refusal !== null) return refusal;
     const untilMs = clock.monotonicMs() + copyWaitMs;
