@@ -130,7 +130,7 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "upgrade-unfinished": { level: "warning", page: "upgrade.md#who-runs-which-release", command: nodes },
   "mixed-releases": { level: "note", page: "upgrade.md#who-runs-which-release", command: nodes },
   "upgrade-held": { level: "note", page: "upgrade.md#the-hold", command: "cfs admin upgrade show", story: lasting("the upgrade is no longer held") },
-  "in-epochs": { level: "note", page: "servers.md#a-fail-over-pauses-all-mounts", command: "" },
+  "in-epochs": { level: "note", page: "servers.md#a-fail-over-pauses-old-mounts", command: "" },
   "server-silent": { level: "warning", page: fails, command: "dmesg", story: unlessDown(lasting("the drives of server % do not hang any more")) },
   "drive-lost": { level: "warning", page: fails, command: drives, story: sudden(driveEnd("works again", "DRIVE_SUSPECT")) },
   "drive-suspect": { level: "warning", page: fails, command: drives, story: sudden(driveEnd("is not suspect any more")) },
