@@ -164,23 +164,12 @@ describe.skipIf(whySkipped("traces") !== null)("traces", { timeout }, () => {
     });
   });
 
-  test("do not disturb servers and mounts of the last release", { timeout: 2_000_000 }, async () => {
+  test("do not disturb a mount of release 0.1.0", { timeout: 2_000_000 }, async () => {
     const old = await builtRelease("e887cd6e");
     using collector = await Collector.start();
     traceInto(collector);
-    let current: readonly string[] = [];
-    const prepare = (node: TestNode): void => {
-      [current, node.program] = [node.program, ["--conditions=cfs-source", join(dirname(old), "packages/cli/src/main.ts")]];
-    };
-    await withNodes({ serverFlags: ["--shards", "1"], prepare }, async (cluster) => {
+    await withNodes({ serverFlags: ["--shards", "1"] }, async (cluster) => {
       const last = cluster.nodes[2] as TestNode;
-      const restart = async (node: TestNode, program: readonly string[]): Promise<void> => {
-        await node.end("SIGTERM");
-        node.program = program;
-        await cluster.serving();
-        await cluster.restart(node);
-      };
-      for (const node of cluster.nodes) await restart(node, node === last ? node.program : current);
       const oldMount = join(cluster.base, "old");
       await mkdir(oldMount);
       const env = { ...process.env, [testbedVariable]: cluster.base };
@@ -195,17 +184,8 @@ describe.skipIf(whySkipped("traces") !== null)("traces", { timeout }, () => {
           expect(bytes.equals(await readFile(join(to, "file")))).toBe(true);
         }
       };
-      const [early, loggedBytes] = [await cluster.mount("early"), (await readFile(last.logPath)).length];
-      await repeatUntil(collector, "mount: read > direct read", () => exchange(early.path));
-      await received(collector, directWrite.replace(/ > server: remote.*/, ""));
-      await received(collector, `${commit("write")} > journal write`);
-      expect((await readFile(last.logPath)).subarray(loggedBytes).toString()).not.toContain("closing");
-      expect(collector.texts.filter((text) => /server: (direct|remote|raft)/.test(text))).toEqual([]);
-
-      await restart(last, current);
-      await repeatUntil(collector, directWrite, () => exchange(early.path));
-      const late = await cluster.mount("late");
-      await repeatUntil(collector, directRead, () => exchange(late.path));
+      const { path } = await cluster.mount("present");
+      for (const trace of [directWrite, directRead]) await repeatUntil(collector, trace, () => exchange(path));
     });
   });
 });

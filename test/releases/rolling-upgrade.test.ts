@@ -51,16 +51,48 @@ function hasNewRules({ servers }: Site): boolean {
   return servers.some((server) => server.logged("the shards of this node use new rules").length > 0);
 }
 
+async function upgradeOneByOne(site: Site, release: readonly string[], [first, second]: readonly [Load, Load]): Promise<void> {
+  const step = async (what: string, server: Server, program: readonly string[]): Promise<void> => {
+    expect(hasNewRules(site), "new rules while a node has the old release").toBe(false);
+    report(`stall ${what}`, await first.stallMs(() => restart(site, server, program)));
+    await second.goesOn();
+  };
+  const oldServers = (): Server[] => site.servers.filter(({ program }) => program === release);
+  const follower = site.followers[0] as Server;
+  await step("in the first upgrade", follower, thisProgram);
+  await step("on the way back", follower, release);
+  // The coordinator goes first, so the service moves most often.
+  for (let left = oldServers(); left.length > 0; left = oldServers()) {
+    if (left.length === 1) expect(await site.admin("admin", "scrub")).toMatchObject({ findings: [] });
+    await step("in an upgrade", left.find((server) => server === site.serving) ?? (left[0] as Server), thisProgram);
+  }
+}
+
+/** One server alone refuses the new release, and can go back. */
+async function upgradeTogether(site: Site, release: readonly string[]): Promise<void> {
+  const follower = site.followers[0] as Server;
+  await follower.end("SIGTERM");
+  await site.settled();
+  follower.program = thisProgram;
+  await expect(follower.startAndFail()).resolves.toMatch(/before 0.3.0.*stop all servers/s);
+  follower.program = release;
+  await follower.start();
+  await site.settled();
+  await Promise.all(site.servers.map((server) => server.end("SIGTERM")));
+  for (const server of site.servers) server.program = thisProgram;
+  await Promise.all(site.servers.map((server) => server.start()));
+}
+
 const olderState = "has format 4, this cfs reads 3; start the cfs that wrote it";
 const releases = [
-  { commit: "e887cd6e", tooNew: ["snapshot create / --name early", "trash set / --keep 1d"], refusal: olderState },
-  { commit: "04833741", tooNew: [], refusal: olderState },
-  { commit: "83892ea5", tooNew: [], refusal: "uses rules version 11, and this release knows only 10" },
+  { commit: "e887cd6e", upgrade: upgradeTogether, refusal: olderState },
+  { commit: "04833741", upgrade: upgradeTogether, refusal: olderState },
+  { commit: "83892ea5", upgrade: upgradeOneByOne, refusal: "uses rules version 11, and this release knows only 10" },
 ];
 /** The programs write all the time, so a slow run also has more to verify. */
 const options = { timeout: 3 * testTimeoutMs, skip: isSkipped() };
 
-test.for(releases)("a cluster of $commit is upgraded node by node under load", options, async ({ commit, tooNew, refusal }) => {
+test.for(releases)("a cluster of $commit is upgraded under load", options, async ({ commit, upgrade, refusal }) => {
   const release = [await builtRelease(commit)];
   await withSite(async (site) => {
     site.program = release;
@@ -72,24 +104,8 @@ test.for(releases)("a cluster of $commit is upgraded node by node under load", o
     const before = await manifestOf(site, resting);
     const loads = [new Load(site, one, ["small", "large"]), new Load(site, other, ["small", "reread", "clone"])] as const;
     const sharing = share(site, [one, other]);
-    const step = async (what: string, server: Server, program: readonly string[]): Promise<void> => {
-      expect(hasNewRules(site), "new rules while a node has the old release").toBe(false);
-      report(`stall ${what}`, await loads[0].stallMs(() => restart(site, server, program)));
-      await loads[1].goesOn();
-    };
-    const oldServers = (): Server[] => site.servers.filter(({ program }) => program === release);
-
     const first = site.followers[0] as Server;
-    await step("in the first upgrade", first, thisProgram);
-    const { host, environment } = site.servers[0] as Server;
-    const early = tooNew.map((words) => [...thisProgram, "admin", ...words.split(" ")]);
-    for (const words of early) await expect(host.must(words, environment)).rejects.toThrow(/NOT_SUPPORTED/);
-    await step("on the way back", first, release);
-    // The coordinator goes first, so the service moves most often.
-    for (let left = oldServers(); left.length > 0; left = oldServers()) {
-      if (left.length === 1) expect(await site.admin("admin", "scrub")).toMatchObject({ findings: [] });
-      await step("in an upgrade", left.find((server) => server === site.serving) ?? (left[0] as Server), thisProgram);
-    }
+    await upgrade(site, release, loads);
     await site.until("the shards use the new rules", () => hasNewRules(site));
 
     site.program = thisProgram;
@@ -123,5 +139,43 @@ test.for(releases)("a cluster of $commit is upgraded node by node under load", o
     await first.end("SIGTERM");
     first.program = release;
     await expect(first.start()).rejects.toThrow(refusal);
+  });
+});
+
+const inEpochs = [
+  { kind: "of 0.2.0", commit: "04833741", flags: [] },
+  { kind: "with a write-back cache", commit: "83892ea5", flags: ["--cache-mode", "writeback"] },
+];
+
+test.for(inEpochs)("a mount $kind keeps 0.3.0 in epochs, and works during the upgrade", options, async ({ commit, flags }) => {
+  const [release, ofMount] = [await builtRelease("83892ea5"), await builtRelease(commit)];
+  await withSite(async (site) => {
+    site.program = [release];
+    site.flags = ["--no-index"];
+    await site.growTo(3);
+    site.program = [ofMount];
+    const load = new Load(site, await site.mount(["root"], flags), ["small", "large"]);
+    const upgrade = async (server: Server): Promise<void> => {
+      await server.end("SIGTERM");
+      await site.settled();
+      server.program = thisProgram;
+      await server.start();
+      await site.settled();
+      await load.goesOn();
+    };
+    await site.settled();
+    const { serving, followers } = site;
+    for (const server of followers) await upgrade(server);
+    expect(followers.flatMap((server) => server.logged("this server takes no shards for now"))).not.toEqual([]);
+    // Now a new server coordinates, beside one of 0.3.0.
+    await serving.end("SIGKILL");
+    await load.goesOn();
+    await serving.start();
+    await site.settled();
+    await load.goesOn();
+    await upgrade(serving);
+    site.program = thisProgram;
+    await load.verify();
+    await site.admin("fsck");
   });
 });

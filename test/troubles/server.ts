@@ -60,6 +60,14 @@ export class Server {
     this.#isWanted = true;
   }
 
+  /** For a server that ends by itself, during its start or soon after. Returns its last words. */
+  async startAndFail(): Promise<string> {
+    await Promise.allSettled([this.start()]);
+    this.#isWanted = false;
+    if (this.#child !== null && this.isRunning) await once(this.#child, "exit");
+    return tail(this.logPath, 10);
+  }
+
   signal(name: NodeJS.Signals): void {
     this.#child?.kill(name);
   }

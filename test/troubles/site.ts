@@ -98,16 +98,16 @@ export class Site {
     if (count > 1) await this.settled();
   }
 
-  async mount(grants: readonly string[] = ["root"]): Promise<Mount> {
+  async mount(grants: readonly string[] = ["root"], flags: readonly string[] = []): Promise<Mount> {
     const host = await this.network.addHost();
     const environment = this.#environmentOf(host);
     const path = join(this.base, `mount-${host.address}`);
     const cfs = (...args: string[]): Promise<string> => host.must([...this.program, ...args, path], environment);
     mkdirSync(path);
-    await cfs("mount", "--log", `${path}.log`, "--token", await this.#token("--client", ...grants.flatMap((grant) => ["--grant", grant])));
+    await cfs("mount", ...flags, "--log", `${path}.log`, "--token", await this.#token("--client", ...grants.flatMap((grant) => ["--grant", grant])));
     const remount = async (named: readonly Server[] = this.servers): Promise<void> => {
       await cfs("umount");
-      await cfs("mount", "--log", `${path}.log`, "--server", named.map(({ address }) => address).join());
+      await cfs("mount", ...flags, "--log", `${path}.log`, "--server", named.map(({ address }) => address).join());
     };
     const ask = async (...args: string[]): Promise<string> =>
       (await run("nsenter", host.enter([...this.program, ...args]), { env: environment, timeoutMs: patienceMs })).stdout;

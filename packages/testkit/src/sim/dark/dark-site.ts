@@ -72,7 +72,7 @@ export class DarkSite {
   async start(): Promise<void> {
     const { list } = this.servers;
     for (const server of list.slice(0, 5)) server.start();
-    await this.until("five servers vote", () => list[0]?.replicas?.voters.length === 5);
+    await this.until("five servers vote", () => list[0]?.replicas?.voters.length === Math.min(5, list.length));
     for (const node of [...list.slice(5), ...this.#mounts]) node.start();
     await this.settled();
   }
