@@ -1,5 +1,5 @@
 /** Joins the sessions of this node with those of the other nodes that serve. */
-import { CfsError, waitAtMost } from "@cfs/core";
+import { assert, CfsError, waitAtMost } from "@cfs/core";
 import type { ClientId, Clock } from "@cfs/core";
 import { ownerOf, shardOf } from "@cfs/namespace";
 import type { Missing, RecordCopy, Usage } from "@cfs/namespace";
@@ -86,6 +86,7 @@ export class SessionPeers implements OtherServers {
   follow(team: Team): void {
     const { sessions, sharing, logs, addressOf } = this.#parts;
     const { epoch, present, dark } = team;
+    assert(epoch >= this.map.epoch, "the map of a node never goes back");
     this.#callsOf = team.offer<SessionCalls>({
       hasSession: (clientId, isJoining) => sessions().admits(clientId, isJoining === true),
       endSession: (clientId, why) => sessions().departures.giveUp(clientId, why),
@@ -181,6 +182,7 @@ export class SessionPeers implements OtherServers {
       if (!leasedUntilMs.has(node)) leasedUntilMs.set(node, wait === "leases" ? clock.monotonicMs() + leftMs : 0);
     };
     return this.#lead(async (team) => {
+      assert(team.isCoordinator, "only the coordinator fences a session everywhere");
       await Promise.all(team.present.map(fenceAt));
       if (wait === "nothing") return;
       const absentMs = (): number => cluster.licensedUntilMs([...leasedUntilMs.keys()]) + (wait === "leases" ? leaseMs : 0);

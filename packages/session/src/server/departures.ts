@@ -4,7 +4,7 @@
  * Invariant: others get what a session had only when all servers have fenced it, and the log
  * knows.
  */
-import { CfsError, Periodic, starvationOf } from "@cfs/core";
+import { assert, CfsError, Periodic, starvationOf } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import { sessionVersion, sessionVersionMin } from "../format/session-format.ts";
 import type { TakenLocks } from "../locks/suspended-locks.ts";
@@ -98,6 +98,7 @@ export class Departures {
     const first = logAt(shards, 0);
     await Promise.all([this.fence(clientId, why, false), this.#suspending.get(clientId), others.fence(clientId, why, false, wait)]);
     await first.whenRoom(0);
+    assert(!this.#table.has(clientId), "a session is fenced before it ends");
     await first.run({ type: "closeSession", clientId });
     await Promise.all([this.forget(clientId), others.forget(clientId)]);
   }
@@ -201,6 +202,7 @@ export class Departures {
     const isNew = this.suspensions.of(clientId) === null;
     await Promise.all([fenced, others.fence(clientId, why, true, isNew ? "leases" : "nothing")]);
     if (shards.list[0] !== first) throw new CfsError("AGAIN", "another server has coordinated meanwhile");
+    assert(!this.#table.has(clientId), "a session is fenced before it is suspended");
     await this.suspensions.suspend(clientId, this.#table.get(clientId)?.hello ?? { host: "", mountpoint: "" });
     const suspension = this.suspensions.of(clientId);
     if (suspension === null || this.#ending.has(clientId)) return;

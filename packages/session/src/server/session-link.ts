@@ -236,6 +236,10 @@ export class SessionLink {
     const { claimed } = this.shards;
     this.#parts.sharing.orphanAskers.set(clientId, (inos) => this.recall(orphansReply(inos)));
     const shards = message.scope?.shards ?? [];
+    assert(
+      shards.every((shard) => this.#parts.shards.list[shard] !== null),
+      "a connection ends with each shard that it has named",
+    );
     // The leases of the mount have ended on this connection. Its locks are as they were.
     const isRepeated = shards.some((shard) => claimed.has(shard));
     if (isRepeated) this.#greeted().requests.voidLeasesUpTo(this.#parts.sharing.leases.lastNumber);
