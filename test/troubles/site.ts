@@ -104,7 +104,14 @@ export class Site {
     const path = join(this.base, `mount-${host.address}`);
     const cfs = (...args: string[]): Promise<string> => host.must([...this.program, ...args, path], environment);
     mkdirSync(path);
-    await cfs("mount", ...flags, "--log", `${path}.log`, "--token", await this.#token("--client", ...grants.flatMap((grant) => ["--grant", grant])));
+    await cfs(
+      "mount",
+      ...flags,
+      "--log",
+      `${path}.log`,
+      "--token",
+      await this.#token("--client", ...grants.flatMap((grant) => ["--grant", grant])),
+    );
     const remount = async (named: readonly Server[] = this.servers): Promise<void> => {
       await cfs("umount");
       await cfs("mount", ...flags, "--log", `${path}.log`, "--server", named.map(({ address }) => address).join());

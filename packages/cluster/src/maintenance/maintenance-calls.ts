@@ -55,7 +55,7 @@ export async function checkMaintenance(
   numbers: readonly number[],
   { durationSec, force }: Pick<MaintenanceStartRequest, "durationSec" | "force">,
 ): Promise<void> {
-  const { engine, replicas, book, isUp } = parts;
+  const { engine, book, isUp } = parts;
   const refusal = (code: CfsError["code"], why: string, next: string): CfsError =>
     new CfsError(code, `${named(numbers)} cannot go into maintenance: ${why}`, { details: { next } });
   const added = numbers.filter((one) => book.node(one).maintenanceUntilSec === undefined);

@@ -15,10 +15,7 @@ export interface VoterCountParts {
 }
 
 /** `settings`: those of all directories. */
-export function voterCountMax(
-  { nodes, isAuto }: Pick<Superblock, "nodes" | "isAuto">,
-  settings: readonly Redundancy[],
-): number {
+export function voterCountMax({ nodes, isAuto }: Pick<Superblock, "nodes" | "isAuto">, settings: readonly Redundancy[]): number {
   const domains = failureDomains(nodes);
   const { size } = new Set(nodes.filter(({ state }) => state !== "removed").map(({ number }) => domains.get(number) ?? number));
   // Seven voters in five domains survive the loss of one domain, and five voters that of two.

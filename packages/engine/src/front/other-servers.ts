@@ -4,7 +4,17 @@ import type { ClientId, Clock } from "@cfs/core";
 import { ownerOf, shardOf } from "@cfs/namespace";
 import type { Missing, RecordCopy, Usage } from "@cfs/namespace";
 import { Deadlocks, leaseMs, OrphanReviews } from "@cfs/session/server";
-import type { FenceWait, LockedFile, OtherServers, RelayedLocks, SessionServer, ShardLogs, Sharing, Summon, TakenLocks } from "@cfs/session/server";
+import type {
+  FenceWait,
+  LockedFile,
+  OtherServers,
+  RelayedLocks,
+  SessionServer,
+  ShardLogs,
+  Sharing,
+  Summon,
+  TakenLocks,
+} from "@cfs/session/server";
 import type { Called, Team } from "../shards/team.ts";
 import type { Tenures } from "../shards/tenures.ts";
 import type { Engines } from "./engines.ts";

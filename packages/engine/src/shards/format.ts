@@ -57,7 +57,9 @@ export async function raiseOldRules({ list }: Pick<Shards, "list">, random: Rand
   const version = rulesVersionMin;
   const old = list.filter(({ state }) => (state.superblock()?.rulesVersion ?? 1) < version);
   await Promise.all(
-    old.map((one) => one.commit({ type: "raiseRules", version, salt: drawStamp(random, version) }, `shard ${one.id - 1} rejected rules ${version}`)),
+    old.map((one) =>
+      one.commit({ type: "raiseRules", version, salt: drawStamp(random, version) }, `shard ${one.id - 1} rejected rules ${version}`),
+    ),
   );
 }
 

@@ -63,10 +63,13 @@ export function withOwnVerdict<All extends Calls>(calls: All, facts: () => OwnFa
     const { lostMajority } = facts();
     if (lostMajority !== null) return { verdict: own() };
     const signal = AbortSignal.any([context.signal, AbortSignal.timeout(forwardMs)]);
-    const verdict = await calls.health(request, { ...context, signal }).then((reply) => reply.verdict).catch((failure: unknown) => {
-      if (isDefect(failure)) throw failure;
-      return own();
-    });
+    const verdict = await calls
+      .health(request, { ...context, signal })
+      .then((reply) => reply.verdict)
+      .catch((failure: unknown) => {
+        if (isDefect(failure)) throw failure;
+        return own();
+      });
     return { verdict };
   };
   return { ...calls, health };

@@ -9,7 +9,6 @@ import { CfsError, codeText } from "@cfs/core";
 import type { Redundancy } from "@cfs/core";
 import { planCopies, rankDrives, reserveOf, restingSpace, safetyChoices } from "@cfs/drives";
 import { failureDomains, lowerOf, rebuildBytesPerSecondDefault } from "@cfs/engine";
-import { rulesVersionMax } from "@cfs/namespace";
 import type { NodeRecord } from "@cfs/namespace";
 import { Planner } from "@cfs/storage";
 import type { Tolerance } from "@cfs/storage";
@@ -95,7 +94,7 @@ function drivesOf(nodes: readonly NodeRecord[], groups: readonly DriveGroup[]): 
 
 function metadataToleranceOf(nodes: NodeRecord[], planner: Planner, redundancy: Redundancy): Tolerance {
   const domains = failureDomains(nodes);
-  const countMax = voterCountMax({ nodes, rulesVersion: rulesVersionMax, isAuto: true }, [redundancy]);
+  const countMax = voterCountMax({ nodes, isAuto: true }, [redundancy]);
   const voters = chooseVoters({ nodes, voterCountMax: countMax, voters: [1], leader: 1, isUp: () => true, isLost: () => false });
   const ofHost = planner.writable.filter(({ node }) => node === 1).map(({ driveClass = "" }) => ({ driveId: "", driveClass, isFit: true }));
   const copiesMin = copiesFor(planner.targets.ideal({ redundancy }).m, voters.length, nodes.length >= 6);

@@ -1,7 +1,14 @@
 /** What a client knows of its cluster, as the server says when it welcomes the client. */
 import { assert, blockNamesMax, rulesWithViewHolds } from "@cfs/core";
 import type { BlockNames, InodeNumber } from "@cfs/core";
-import { rulesWithFirstPages, rulesWithRepeatedClaims, rulesWithStamps, rulesWithTraces, rulesWithWasteLists, shardOf } from "@cfs/namespace";
+import {
+  rulesWithFirstPages,
+  rulesWithRepeatedClaims,
+  rulesWithStamps,
+  rulesWithTraces,
+  rulesWithWasteLists,
+  shardOf,
+} from "@cfs/namespace";
 import type { Placement } from "@cfs/namespace";
 import type { VfsWait } from "@cfs/vfs";
 import { decodeNumbersReply } from "../format/reply-format.ts";

@@ -9,16 +9,22 @@ import { homeShardOf, shardOf } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import type { NumberedWrite } from "../format/allotment-format.ts";
 import type { Request } from "../format/session-format.ts";
+import type { ShardLogs } from "./ports.ts";
 
 /** Of requests, and of commands. */
 const openMax = 1_024;
 
 export class LinkTraces {
+  readonly #shards: ShardLogs;
   readonly #requests: Map<number, Span> = new Map();
   /** In their order, until they are acknowledged. */
   readonly #commands: { readonly seq: number; readonly span: Span }[] = [];
   /** Of the frame that is being taken. */
   #context: Uint8Array | null = null;
+
+  constructor(shards: ShardLogs) {
+    this.#shards = shards;
+  }
 
   /** To be called first for each frame. */
   takes(head: Uint8Array): void {

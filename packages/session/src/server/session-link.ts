@@ -73,7 +73,7 @@ export class SessionLink {
     this.peer = connection.peer;
     this.certificate = connection.identity?.id ?? "";
     this.tenantId = tenantIdOf(connection.identity?.grants);
-    this.#traces = new LinkTraces();
+    this.#traces = new LinkTraces(parts.shards);
     this.shards = new LinkShards(parts.shards);
     this.#rules = new LinkRules(parts, connection.identity);
     this.#wire = new LinkWire(parts, connection, () => this.#end(false));

@@ -67,7 +67,12 @@ export class SessionServer {
   constructor(parts: SessionServerParts) {
     this.#parts = parts;
     this.earlierMounts = new EarlierMounts(parts.others.earlierMounts, (clientId) => this.#table.get(clientId)?.link?.adapter ?? null);
-    this.#linkParts = { ...parts, earlierMounts: this.earlierMounts, handler: new RequestHandler(parts), unlinked: new UnlinkedFiles(parts) };
+    this.#linkParts = {
+      ...parts,
+      earlierMounts: this.earlierMounts,
+      handler: new RequestHandler(parts),
+      unlinked: new UnlinkedFiles(parts),
+    };
     this.#table = new SessionTable(parts);
     this.departures = new Departures({ ...parts, links: this.#links, onEvicted: (eviction) => this.onEvicted(eviction) }, this.#table);
     parts.sharing.leases.nowMs = () => parts.clock.monotonicMs();
@@ -254,7 +259,10 @@ export class SessionServer {
     this.#table.entering.set(clientId, { hello, link });
     if (!isEarlierMount(hello) || this.#parts.others.earlierMounts.admit()) return;
     this.departures.suspensions.putOff(clientId);
-    throw new CfsError("AGAIN", "servers of 0.3.0 still have shards, and cannot serve this mount now; upgrade them, or cfs on this machine");
+    throw new CfsError(
+      "AGAIN",
+      "servers of 0.3.0 still have shards, and cannot serve this mount now; upgrade them, or cfs on this machine",
+    );
   }
 
   /** Decides whether a client may have a session, and where it goes on. Throws BUSY. */

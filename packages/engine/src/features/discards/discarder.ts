@@ -72,7 +72,7 @@ export class Discarder {
 
   /** A step of the worker. A tree that fails does not stop the others. */
   async round(): Promise<void> {
-    const { shards, views, clock } = this.#parts;
+    const { views, clock } = this.#parts;
     if ((await this.#countTrees()) === 0) return this.#stuck.clear();
     const gone = new Set(this.#stuck.keys());
     let failure: { readonly reason: unknown } | undefined;

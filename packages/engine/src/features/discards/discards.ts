@@ -52,7 +52,7 @@ export class Discards {
 
   /** Durable when it resolves. `text` is a path from the root of the file system. */
   async discard(text: string): Promise<Discarded> {
-    const { shards, views, snapshots, trash } = this.#parts;
+    const { views, snapshots, trash } = this.#parts;
     // The path then means what programs see.
     await snapshots.flushMounts();
     // An entry that is judged later would count as a part of the discard, and be purged.

@@ -95,7 +95,10 @@ describe("a mount of 0.2.0", { timeout: 120_000 }, () => {
     await bed.on(earlier, "a file is made", (shell) => shell.write(`${name}/file`, "old"));
     const { barrier } = bed.engine.shards;
     barrier.hold();
-    await bed.finish("it is removed", bed.begin(earlier, (shell) => shell.remove(`${name}/file`)));
+    await bed.finish(
+      "it is removed",
+      bed.begin(earlier, (shell) => shell.remove(`${name}/file`)),
+    );
     const unlocked = earlier.session.unlock(lockOn(ino));
     await bed.pass(0.5);
     expect(await bed.tries(present, ino)).toBe("AGAIN");
