@@ -448,10 +448,10 @@ export class Serving<Service extends Served> {
     const coordinating = Promise.all([this.coordinator.close(), this.checkups.close()]);
     try {
       // A node that needs nobody else completes its work first.
-      if (this.#parts.replicas.isOnlyVoter) {
+      if (current !== null && this.#parts.replicas.isOnlyVoter) {
         // Before the tier: a mount repeats a read without an answer, but not one that has failed.
         await Front.serving(this.#tenures)?.closeSessions();
-        await current?.close();
+        await current.close();
       }
     } finally {
       this.#leave();

@@ -13,6 +13,7 @@ import { SessionClient } from "@cfs/session/client";
 import { Ballast, MemoryIo, seededRandom } from "@cfs/storage";
 import { Engine } from "../engine.ts";
 import type { EngineOptions, EngineParts } from "../engine.ts";
+import { Front } from "../front/front.ts";
 import { Rebuilder } from "../upkeep/repair/rebuilder.ts";
 import type { SegmentWork } from "../segment-work.ts";
 import { openNodeLog, openReplicas } from "../shards/node-log.ts";
@@ -270,8 +271,8 @@ export class EngineBed implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#clients.map((client) => client.close()));
-    const { tenures } = this.engine.shards;
-    await this.engine.sessions.close();
+    const { team, tenures } = this.engine.shards;
+    if (!team.isOver) await Front.serving(tenures)?.closeSessions();
     await this.engine.close();
     await Promise.all([tenures.close(), tenures.listener?.close()]);
     await this.#node.rebuilder.close();

@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { decodeBlockNames, encodeBlockNames, readBlockNamesRequest, writeBlockNamesRequest } from "../format/block-names-format.ts";
 import type { WantedBlocks } from "../format/block-names-format.ts";
 import type { Lane } from "./lane.ts";
-import { FixedLanes } from "../earlier/fixed-lanes.ts";
+import { Lanes } from "./lanes.ts";
 import { isMisrouted, NameRequests } from "./name-requests.ts";
 
 const name: string = "n".repeat(16);
@@ -19,8 +19,10 @@ test.each([
   ["unclaimed", 3, [[0]], "waits"],
   ["dark", 4, [[0]], [null]],
 ])("a shard that is %s holds up no other", async (_what, shard, requests, result) => {
-  const lanes = new FixedLanes(laneOf(0, 1), [laneOf(2)], { servers: [0, 0, 1, 0, 0], dark: [4] });
-  lanes.router = { need: () => undefined };
+  const near = laneOf(0, 1);
+  const far = laneOf(2);
+  const lanes = new Lanes({ servers: [0, 0, 1, 0, 0], dark: [4] });
+  lanes.route([near, far], [near, near, far, near, null]);
   const sent: number[][] = [];
   const names = new NameRequests({
     shardOf: (ino) => ino,
