@@ -1,5 +1,5 @@
 /** Several nodes as one file system: their links, their replicas, and the coordinator. */
-export type { Served } from "./duty.ts";
+export type { NodeService, Served } from "./engine-host.ts";
 export { enter } from "./enrolment.ts";
 export type { Enrolment, JoinOptions } from "./enrolment.ts";
 export type { Beat } from "./epoch-calls.ts";
@@ -36,7 +36,6 @@ export { Serving } from "./serving.ts";
 export { packetVersion as gossipFormat } from "@cfs/membership";
 export { copiesFor } from "./maintenance/copy-need.ts";
 export { voterCountMax } from "./replicas/voter-count.ts";
-export type { Holders } from "./duty.ts";
 export { Upgrade } from "./upgrade.ts";
 export { ClusterTime } from "./time/cluster-time.ts";
 export { stepMsMax } from "./time/time-rules.ts";

@@ -7,7 +7,7 @@ import type { Keep } from "./features/keep/keep.ts";
 import type { Quotas } from "./features/quotas/quotas.ts";
 import type { SavingsCounts } from "./features/reduce/savings-counts.ts";
 import type { SegmentWork } from "./segment-work.ts";
-import type { Team } from "./shards/team.ts";
+import type { Shards } from "./shards/shards.ts";
 import type { HeldSpace } from "./features/snapshots/held-space.ts";
 import type { Schedules } from "./features/snapshots/schedules.ts";
 import type { Snapshots } from "./features/snapshots/snapshots.ts";
@@ -18,7 +18,7 @@ import type { Worker, WorkerPlan } from "./shards/workers/worker.ts";
 import type { Workers } from "./shards/workers/workers.ts";
 
 export interface Features {
-  readonly team: Pick<Team, "isCoordinator">;
+  readonly shards: Pick<Shards, "team">;
   readonly keep: Keep;
   readonly feed: Feed;
   readonly trash: Trash;
@@ -42,7 +42,7 @@ type Add = (name: string, plan: Omit<WorkerPlan, "name">) => Worker;
 
 /** Those that decide how long files and their history stay. */
 function addHistoryWorkers(add: Add, features: Features, { versionSweeper }: SegmentWork): HistoryWorkers {
-  const { team, keep, feed, trash, trashPurger, discarder, schedules, snapshots, heldSpace } = features;
+  const { shards, keep, feed, trash, trashPurger, discarder, schedules, snapshots, heldSpace } = features;
   return {
     retention: add("retention", {
       task: "locks new files, and ends the locks whose date has come",
@@ -61,22 +61,22 @@ function addHistoryWorkers(add: Add, features: Features, { versionSweeper }: Seg
     feed: add("feed", {
       task: "cuts the feed of changes into batches, and drops old events",
       intervalMs: 250,
-      step: () => (team.isCoordinator ? feed.keeper.round() : "done"),
+      step: () => (shards.team.isCoordinator ? feed.keeper.round() : "done"),
     }),
     trash: add("trash", {
       task: "purges the trash by age, and when space is short",
       intervalMs: 500,
       step: async () => {
-        if (team.isCoordinator) await trash.settle();
+        if (shards.team.isCoordinator) await trash.settle();
         await trashPurger.round();
-        if (team.isCoordinator) await trash.followPaths();
+        if (shards.team.isCoordinator) await trash.followPaths();
       },
       walk: trashPurger.walk,
     }),
     discarder: add("discarder", {
       task: "deletes discarded directories",
       intervalMs: 500,
-      step: () => (team.isCoordinator ? discarder.round() : "done"),
+      step: () => (shards.team.isCoordinator ? discarder.round() : "done"),
       waitingCount: () => discarder.treeCount,
       walk: discarder.walk,
       close: async () => keep.leases.close(),
@@ -84,14 +84,15 @@ function addHistoryWorkers(add: Add, features: Features, { versionSweeper }: Seg
     scheduler: add("scheduler", {
       task: "makes and deletes the snapshots of schedules",
       intervalMs: 1_000,
-      step: () => (team.isCoordinator ? schedules.step() : Promise.resolve("done" as const)),
+      step: () => (shards.team.isCoordinator ? schedules.step() : Promise.resolve("done" as const)),
       close: async () => schedules.close(),
     }),
     versions: add("versions", {
       task: "frees what deleted snapshots have held",
+      isByTenure: true,
       intervalMs: 500,
       step: async () => {
-        if (team.isCoordinator) await snapshots.dropVoidCuts();
+        if (shards.team.isCoordinator && !shards.team.isOver) await snapshots.dropVoidCuts();
         await versionSweeper.round();
       },
       walk: versionSweeper.walk,
@@ -106,10 +107,15 @@ function addHistoryWorkers(add: Add, features: Features, { versionSweeper }: Seg
   };
 }
 
-function addTreeWorkers(add: Add, { team, savings, quotas, trees }: Features, { mover, deduper, recompressor }: SegmentWork): TreeWorkers {
+function addTreeWorkers(
+  add: Add,
+  { shards, savings, quotas, trees }: Features,
+  { mover, deduper, recompressor }: SegmentWork,
+): TreeWorkers {
   return {
     mover: add("mover", {
       task: "gives resting data the code and the class of its directory",
+      isByTenure: true,
       intervalMs: 1_000,
       step: () => mover.step(),
       progress: () => ({ doneBytes: mover.figures.movedBytes, remainingBytes: mover.figures.dueBytes }),
@@ -117,6 +123,7 @@ function addTreeWorkers(add: Add, { team, savings, quotas, trees }: Features, { 
     }),
     deduper: add("deduper", {
       task: "stores equal chunks only once",
+      isByTenure: true,
       intervalMs: 500,
       step: () => deduper.step(),
       progress: () => ({ doneBytes: deduper.bytesExamined, remainingBytes: deduper.waitingBytes }),
@@ -124,6 +131,7 @@ function addTreeWorkers(add: Add, { team, savings, quotas, trees }: Features, { 
     }),
     recompressor: add("recompressor", {
       task: "stores old data with zstd, and similar chunks as deltas",
+      isByTenure: true,
       intervalMs: 500,
       step: () => recompressor.step(),
       progress: () => ({ doneBytes: recompressor.bytesMoved, remainingBytes: recompressor.waitingBytes }),
@@ -132,19 +140,19 @@ function addTreeWorkers(add: Add, { team, savings, quotas, trees }: Features, { 
     savings: add("savings", {
       task: "counts what dedupe and compression save",
       intervalMs: 5_000,
-      step: () => (team.isCoordinator ? savings.countIfDue() : "done"),
+      step: () => (shards.team.isCoordinator ? savings.countIfDue() : "done"),
       close: async () => savings.close(),
     }),
     quotas: add("quotas", {
       task: "follows grace periods, and stops mounts that ignore a quota",
       needsAllShards: false,
       intervalMs: 250,
-      step: () => (team.isCoordinator ? quotas.round() : "done"),
+      step: () => (shards.team.isCoordinator ? quotas.round() : "done"),
     }),
     trees: add("trees", {
       task: "counts the directories that have a quota or another setting",
       intervalMs: 250,
-      step: () => (team.isCoordinator ? trees.round().then(() => quotas.countOwners()) : "done"),
+      step: () => (shards.team.isCoordinator ? trees.round().then(() => quotas.countOwners()) : "done"),
       walk: trees.walk,
     }),
   };
@@ -154,6 +162,7 @@ function addRepairWorkers(add: Add, { scrubber, comparer, repairer, healer }: Se
   return {
     scrubber: add("scrubber", {
       task: "reads and verifies all data once in a period",
+      isByTenure: true,
       needsAllShards: false,
       intervalMs: scrubLookMs,
       step: () => scrubber.step(),
@@ -169,6 +178,7 @@ function addRepairWorkers(add: Add, { scrubber, comparer, repairer, healer }: Se
     }),
     repairer: add("repairer", {
       task: "rebuilds and moves fragments",
+      isByTenure: true,
       needsAllShards: false,
       intervalMs: 10_000,
       step: () => repairer.addDue().then(() => "done"),
@@ -177,6 +187,7 @@ function addRepairWorkers(add: Add, { scrubber, comparer, repairer, healer }: Se
     }),
     healer: add("healer", {
       task: "finds data that has to move",
+      isByTenure: true,
       needsAllShards: false,
       intervalMs: 250,
       step: () => healer.tick(),
@@ -185,19 +196,20 @@ function addRepairWorkers(add: Add, { scrubber, comparer, repairer, healer }: Se
   };
 }
 
-function addSpaceWorkers(add: Add, { team }: Features, work: SegmentWork): SpaceWorkers {
+function addSpaceWorkers(add: Add, { shards }: Features, work: SegmentWork): SpaceWorkers {
   const { sweeper, reclaimer, defragmenter, compactor, healer, references, packer, packQueue } = work;
   return {
     sweeper: add("sweeper", {
       task: "frees unused space of earlier starts",
       // Long enough for a burst of deletes to end.
       intervalMs: 3_000,
-      step: async () => (!team.isCoordinator || (await sweeper.sweep()) ? "done" : undefined),
+      step: async () => (!shards.team.isCoordinator || (await sweeper.sweep()) ? "done" : undefined),
       progress: () => ({ doneBytes: sweeper.bytesGivenBack, remainingBytes: 0 }),
       close: async () => sweeper.close(),
     }),
     reclaimer: add("reclaimer", {
       task: "frees deleted data",
+      isByTenure: true,
       needsAllShards: false,
       intervalMs: 500,
       step: () => reclaimer.round(),
@@ -206,6 +218,7 @@ function addSpaceWorkers(add: Add, { team }: Features, work: SegmentWork): Space
     }),
     defragmenter: add("defragmenter", {
       task: "puts overwritten parts of files together again",
+      isByTenure: true,
       needsAllShards: false,
       // At most 12 MiB/s.
       intervalMs: 500,
@@ -214,6 +227,7 @@ function addSpaceWorkers(add: Add, { team }: Features, work: SegmentWork): Space
     }),
     compactor: add("compactor", {
       task: "compacts, joins and re-encodes segments",
+      isByTenure: true,
       needsAllShards: false,
       // At most 32 MiB/s are re-encoded, unless the safety of data waits for it.
       intervalMs: 500,
@@ -223,6 +237,7 @@ function addSpaceWorkers(add: Add, { team }: Features, work: SegmentWork): Space
     }),
     references: add("references", {
       task: "finds the files that share a segment",
+      isByTenure: true,
       needsAllShards: false,
       intervalMs: 500,
       step: () => references.walkIfDue(),
@@ -230,9 +245,10 @@ function addSpaceWorkers(add: Add, { team }: Features, work: SegmentWork): Space
     }),
     packer: add("packer", {
       task: "moves data from the journal to segments",
+      isByTenure: true,
       needsAllShards: false,
       intervalMs: 2_000,
-      step: () => packer.requeue().then(() => "done"),
+      step: () => packer.takeOver().then(() => "done"),
       progress: () => ({ doneBytes: packer.bytesPacked, remainingBytes: packQueue.bytes }),
       close: () => packer.close(),
     }),

@@ -1,20 +1,27 @@
 /**
- * The engine of a node under one roster: the features, and the background work on its shards. Reads
- * like a parts list, in start order; stop is the reverse.
+ * The engine of a node: its drives, its sessions, the features, and the background work. Reads like
+ * a parts list, in start order; stop is the reverse.
  *
- * Much of that work is right only if it has seen each shard exactly once, so each roster has
- * another engine. Mounts do not wait for that: the front serves them meanwhile.
+ * It lives as long as the node serves any shard. Tenures come and go, and a roster only tells it
+ * which node has the other shards (docs/internals/workers.md).
  *
  * No part knows the engine: each one names its own ports.
  */
 import { assert, CfsError, Serial, stopStep } from "@cfs/core";
-import type { ClientId } from "@cfs/core";
-import type { Capacity, EngineDrive, OtherNodes } from "@cfs/drives";
-import { homeShardOf, listSchedules, shardOf } from "@cfs/namespace";
-import type { SetXattr } from "@cfs/namespace";
+import { Capacity, payloadPool } from "@cfs/drives";
+import type { EngineDrive, OtherNodes } from "@cfs/drives";
+import { listSchedules } from "@cfs/namespace";
 import type { FileGroupLog } from "@cfs/replication";
-import type { SessionServer, Sharing } from "@cfs/session/server";
+import { Sharing } from "@cfs/session/server";
+import type { SessionServer } from "@cfs/session/server";
+import { termByShard } from "@cfs/storage";
 import type { DrivePresence, FragmentDrive, SegmentStore } from "@cfs/storage";
+import { sessionPorts } from "./front/session-ports.ts";
+import type { SessionPortsParts } from "./front/session-ports.ts";
+import type { DriveTableOptions } from "./io/placement/drive-table.ts";
+import { ReservedSpace } from "./io/write/reserved-space.ts";
+import { UnnamedSegments } from "./io/write/unnamed-segments.ts";
+import type { Team } from "./shards/team.ts";
 import type { Comparer } from "./upkeep/check/comparer.ts";
 import type { ScrubLedger } from "./upkeep/check/scrub-ledger.ts";
 import { scrubLookMs, scrubResumeMs } from "./upkeep/check/scrubber.ts";
@@ -22,10 +29,9 @@ import type { Goals } from "./io/placement/goals.ts";
 import { StorageSettings } from "./features/layout/storage-settings.ts";
 import { ReduceSettings } from "./features/dedupe/reduce-settings.ts";
 import { Discards } from "./features/discards/discards.ts";
-import type { DriveTable } from "./io/placement/drive-table.ts";
+import { DriveTable } from "./io/placement/drive-table.ts";
 import { Feed } from "./features/feed/feed.ts";
 import { formatOrCheck, raiseOldRules } from "./shards/format.ts";
-import type { EnginePorts } from "./front/engines.ts";
 import { Front } from "./front/front.ts";
 import type { FrontOptions, FrontParts } from "./front/front.ts";
 import { Inspection } from "./shards/inspection.ts";
@@ -34,32 +40,27 @@ import type { OperationFigures } from "./shards/operation-figures.ts";
 import { DataCost } from "./io/placement/data-cost.ts";
 import { StorageOutlook } from "./features/layout/storage-outlook.ts";
 import { Overview } from "./features/status/overview.ts";
-import { pathEntriesMax, PathSearch } from "./shards/views/path-search.ts";
-import type { Rates } from "./io/rates.ts";
+import { PathSearch } from "./shards/views/path-search.ts";
+import { Rates } from "./io/rates.ts";
 import { Quotas } from "./features/quotas/quotas.ts";
 
 import type { ReadPath } from "./io/read/read-path.ts";
-import { ReadPlanner } from "./io/read/read-planner.ts";
 
 import type { Recompressor } from "./features/reduce/recompressor.ts";
 import { SavingsCounts } from "./features/reduce/savings-counts.ts";
-import type { OpenEngine, Ports } from "./ports.ts";
+import type { Holders, NodeEngine, OpenEngine } from "./ports.ts";
 import { SegmentWork } from "./segment-work.ts";
-import type { EpochPorts, SegmentWorkOptions, SegmentWorkParts, WorkView } from "./segment-work.ts";
-import type { AllShards } from "./upkeep/check/all-shards.ts";
-import { InodeLoans } from "./shards/inode-loans.ts";
-import type { Legacy } from "./shards/tenures.ts";
+import type { SegmentWorkOptions, SegmentWorkParts, UpkeepPorts, WorkView } from "./segment-work.ts";
+import { AllShards } from "./upkeep/check/all-shards.ts";
 import type { Shards } from "./shards/shards.ts";
 import { Diffs } from "./features/snapshots/diffs.ts";
 import { HeldSpace } from "./features/snapshots/held-space.ts";
 import { Schedules } from "./features/snapshots/schedules.ts";
-import { SnapshotFolders } from "./features/snapshots/snapshot-folders.ts";
 import { changeSnapshotsIn, Snapshots } from "./features/snapshots/snapshots.ts";
 import { mustFitTenantQuota } from "./features/snapshots/tenant-space.ts";
 import { Views } from "./shards/views/views.ts";
 import { summaryOf } from "./features/status/summary.ts";
 import type { Summary } from "./features/status/summary.ts";
-import { SessionSpace } from "./io/tier-hooks.ts";
 import type { TierHooks } from "./io/tier-hooks.ts";
 import { TrashPurger } from "./features/trash/trash-purger.ts";
 import { Trash } from "./features/trash/trash.ts";
@@ -70,33 +71,31 @@ import { WorkerGuard } from "./shards/workers/worker-guard.ts";
 import type { Worker } from "./shards/workers/worker.ts";
 import { Workers } from "./shards/workers/workers.ts";
 
-export interface EngineParts extends SegmentWorkParts, Pick<FrontParts, "sharing" | "onConflict"> {
+export interface EngineParts extends SegmentWorkParts, Pick<FrontParts, "onConflict">, Pick<SessionPortsParts, "onLock"> {
+  /** Default: a new one. The simulator watches its own. */
+  readonly sharing?: Sharing;
   /** Default: no worker is stopped. */
   readonly guard?: WorkerGuard;
   /** Drives come and go while the engine runs. */
   readonly drives: readonly EngineDrive[];
-
-  /** A program has given a file a date or a legal hold. That can come before `open` resolves. */
-  readonly onLock?: (command: SetXattr, clientId: ClientId, engine: Ports<"paths" | "sessions">) => void;
 }
 
-export interface EngineOptions extends SegmentWorkOptions, FrontOptions {
+export interface EngineOptions extends SegmentWorkOptions, FrontOptions, Pick<DriveTableOptions, "nodeGraceMs"> {
   /** Owner of the root directory of a new file system. */
   readonly rootUid: number;
   readonly rootGid: number;
-  /** The sessions that may hold something in any shard, also without a record there. */
-  readonly clientIds: readonly ClientId[];
-  /** From the nodes that have given shards to this one. */
-  readonly legacies?: readonly Legacy[];
 }
 
-/** A mount that ends waits for its requests, so they are short. */
-const watchWaitMs = 1_000;
 /** The first scans of all shards would slow the mounts down that come back in this time. */
 const reconnectMs = 300;
-const lastGoals = new WeakMap<Front, Goals>();
 
-export class Engine implements OpenEngine {
+interface Drives {
+  readonly table: DriveTable;
+  readonly capacity: Capacity;
+  readonly reserved: ReservedSpace;
+}
+
+export class Engine implements NodeEngine {
   // What the cluster, the tier and the reports of the server build on.
   readonly log: FileGroupLog;
   readonly shards: Shards;
@@ -106,6 +105,7 @@ export class Engine implements OpenEngine {
   readonly others: OtherNodes;
   readonly capacity: Capacity;
   readonly reads: ReadPath;
+  readonly front: Front;
   readonly sessions: SessionServer;
   readonly sharing: Sharing;
   readonly figures: OperationFigures;
@@ -120,7 +120,7 @@ export class Engine implements OpenEngine {
   // The features, for the admin calls.
   readonly inspection: Inspection;
   readonly paths: PathSearch;
-  readonly allShards: AllShards;
+  allShards: AllShards;
   readonly scrubLedger: ScrubLedger;
   readonly comparer: Pick<Comparer, "compareAll">;
   readonly views: Views;
@@ -142,36 +142,36 @@ export class Engine implements OpenEngine {
   readonly savings: SavingsCounts;
 
   readonly #parts: EngineParts;
+  readonly #options: EngineOptions;
   readonly #work: SegmentWork;
-  readonly #front: Front;
+  readonly #tenured: Shards;
   readonly #own: EngineWorkers;
   readonly #background: Serial = new Serial();
   #isClosed = false;
   #closing: Promise<void> | null = null;
 
-  private constructor(parts: EngineParts, front: Front, options: EngineOptions) {
-    const { shards, clock, logger, guard = new WorkerGuard() } = parts;
-    const { table, capacity, reserved, sharing } = front;
-    this.#front = front;
-    this.sessions = front.sessions;
+  private constructor(parts: EngineParts, { table, capacity, reserved }: Drives, options: EngineOptions) {
+    const { clock, logger, guard = new WorkerGuard(), sharing = new Sharing() } = parts;
+    const shards = (this.shards = parts.shards.lasting("present"));
+    this.#tenured = parts.shards.lasting("tenured");
     this.#parts = parts;
+    this.#options = options;
     this.log = parts.log.log;
     this.figures = parts.log.figures;
-    [this.shards, this.sharing] = [shards, sharing];
+    this.sharing = sharing;
     this.table = table;
     this.segments = table.segments;
     this.others = table.others;
     this.capacity = capacity;
-    this.rates = front.rates;
-    this.rates.follow(shards);
-    reserved.follow(shards.list.map(({ state }) => state));
-    this.workers = new Workers({ guard, clock, logger }, shards.team);
+    this.rates = new Rates({ shards, sharing, pool: payloadPool(parts.io.pool), clock, logger });
+    shards.onRoster(() => reserved.follow(shards.list.map(({ state }) => state)));
+    this.workers = new Workers({ guard, clock, logger }, shards);
 
     const work = this.#openWork(options);
     this.#work = work;
     this.work = work;
     this.reads = work.reads;
-    this.allShards = work.allShards;
+    this.allShards = new AllShards({ shards: parts.shards, segments: table.segments, repairer: work.repairer });
     this.scrubLedger = work.scrubLedger;
     this.comparer = work.comparer;
     this.recompressor = work.recompressor;
@@ -191,8 +191,6 @@ export class Engine implements OpenEngine {
     this.quotas = new Quotas({ shards, trees: this.trees, views, snapshots, sharing, sessions, clock, logger });
     this.reduction = new ReduceSettings({ shards, trees: this.trees, views });
     this.goals = work.goals;
-    work.goals.inherit(lastGoals.get(front) ?? work.goals);
-    lastGoals.set(front, work.goals);
     this.storage = new StorageSettings({ shards, store: table.segments, goals: work.goals, trees: this.trees, views });
     this.savings = new SavingsCounts({ shards, views, clock });
     this.diffs = new Diffs({ shards, views, clock });
@@ -203,32 +201,26 @@ export class Engine implements OpenEngine {
     const { keep, feed, trash, schedules, heldSpace, savings, quotas, trees } = this;
     const summary = (countsLeases?: boolean): Summary =>
       summaryOf({ shards, table, work, trash, trashPurger, keep, inspection, sessions: sessions(), heldSpace, guard }, countsLeases);
-    this.overview = new Overview({
-      table,
-      capacity,
-      reserved,
-      shards,
-      healer: work.healer,
-      repairer: work.repairer,
-      summary,
-      clock,
-      logger,
-    });
+    const { healer, repairer } = work;
+    this.overview = new Overview({ table, capacity, reserved, shards, healer, repairer, summary, clock, logger });
     this.cost = new DataCost(this);
     this.outlook = new StorageOutlook(this, clock);
-    const features = { team: shards.team, keep, feed, trash, trashPurger, schedules, snapshots, heldSpace, savings, quotas, trees };
+    const features = { shards, keep, feed, trash, trashPurger, schedules, snapshots, heldSpace, savings, quotas, trees };
     this.#own = addEngineWorkers(this.workers, { ...features, discarder: this.discards.worker }, work, scrubLookMs(options.scrubPeriodMs));
-  }
-
-  static workOf(engine: Engine): SegmentWork {
-    return engine.#work;
+    this.front = this.#openFront(options);
+    this.sessions = this.front.sessions;
   }
 
   #openWork(options: SegmentWorkOptions): SegmentWork {
-    const epoch: EpochPorts = {
+    const { tenures } = this.shards;
+    const unnamed = new UnnamedSegments(tenures, this.#parts.clock);
+    tenures.vet = (command) => unnamed.vet(command);
+    const ports: UpkeepPorts = {
+      shards: this.#tenured,
+      present: this.shards,
       table: this.table,
       rates: this.rates,
-      unnamed: this.#front.unnamed,
+      unnamed,
       availableBytes: () => this.capacity.availableBytes,
       capacity: this.capacity,
       canEvict: () => (this.tier?.creditBytes() ?? 0) > 0,
@@ -237,13 +229,14 @@ export class Engine implements OpenEngine {
       healerCount: () => this.overview.healerCount,
       workers: () => this.#own,
     };
-    return new SegmentWork({ ...this.#parts, ...epoch }, options);
+    return new SegmentWork({ ...this.#parts, ...ports }, options);
   }
 
   #openSchedules(): Schedules {
     const { shards, snapshots, views } = this;
     const { clock, logger } = this.#parts;
     return new Schedules({
+      shards,
       snapshots,
       views,
       read: () => listSchedules(shards.first.state),
@@ -261,94 +254,79 @@ export class Engine implements OpenEngine {
     return new Discards({ shards, views, snapshots, schedules, trash, quotas, leases, directories, clock: this.#parts.clock });
   }
 
-  get #ports(): EnginePorts {
-    const { shards, capacity, segments: store } = this;
-    const { directReads } = this.#parts;
-    const { writer, pushed, packQueue, defragmenter, reclaimer } = this.#work;
-    const loans = new InodeLoans(shards);
-    const snapshotFolders = new SnapshotFolders({ views: this.views, snapshots: this.snapshots });
-    return {
-      team: shards.team,
-      usages: () => this.overview.usages(),
-      planner: new ReadPlanner({ shards, store, ...directReads, onLocated: (...found) => defragmenter.located(...found) }),
-
-      reader: { read: (ino, offsetBytes, lengthBytes, cut) => (this.tier ?? this.reads).read(ino, offsetBytes, lengthBytes, cut) },
-
-      writer,
-      mountSegments: pushed,
-      space: new SessionSpace(capacity, { tier: this.#front.tier, cost: this.cost, admission: this.#work.admission }),
-      tier: () => this.tier,
-      serves: (ino) => shards.team.isOwn(shardOf(ino, shards.count)),
-
-      onApplied: (command, entryIndex) => {
-        // A proposal can settle after its shard has moved.
-        if (!shards.team.isOwn(homeShardOf(command, shards.count))) return;
-        // The queue would grow without a limit. The packer finds these writes when it starts again.
-        if (!this.#own.packer.isStopped) packQueue.addApplied(shards, command, entryIndex);
-        defragmenter.applied(command);
-        if (command.type === "write" && command.source.kind === "payload") this.#work.journal.written(command.lengthBytes);
-      },
-      onLock: (command, clientId) => this.#parts.onLock?.(command, clientId, this),
-      endSession: (clientId) => reclaimer.endSession(clientId),
-      borrowCounts: (shard) => loans.borrow(shard),
-      findPath: (ino) => this.paths.ofInode(ino, { entries: pathEntriesMax }),
-      findSnapshots: (directory, tenant) =>
-        tenant === undefined ? snapshotFolders.of(directory) : snapshotFolders.ofTenant(directory, tenant, this.shards.first.state),
-      findStep: (cut, directory) => snapshotFolders.stepAt(cut, directory),
-      holdView: async (cut) => this.snapshots.holds.answered(cut),
-
-      trash: this.trash,
-      onCacheUse: (ino) => this.keep.cacheFiles.used(ino),
-      quotas: this.quotas,
-      watch: (query) => this.feed.watch(query, { waitMs: watchWaitMs }),
+  #openFront(options: FrontOptions): Front {
+    const { shards, table, sharing } = this;
+    const ports = { ...this.#parts, engine: this, work: this.#work, tenured: this.#tenured, packer: this.#own.packer };
+    const own = { shards, table, sharing, portsOf: sessionPorts.bind(null, ports), usages: () => this.overview.usages() };
+    const front = new Front({ ...this.#parts, ...own }, options);
+    shards.tenures.onEnd = (tenures) => {
+      this.#work.lose(tenures);
+      return front.lose(tenures);
     };
+    return front;
   }
 
+  /** It serves nothing before `serve`. */
   static async open(parts: EngineParts, options: EngineOptions): Promise<Engine> {
-    const { shards, clock, drives } = parts;
-    const { team, tenures } = shards;
+    const { tenures } = parts.shards;
+    // A new file system gets its table of drives here.
+    await formatOrCheck(parts, options);
+    const table = new DriveTable(parts, { ...options, term: termByShard });
+    table.segments.termOf = (segment) => tenures.termOf(segment);
     await using stack = new AsyncDisposableStack();
+    stack.defer(() => table.others.close());
+    const reserved = new ReservedSpace([]);
+    const measuring = { measure: () => table.measure(), promisedBytes: () => reserved.bytes, idleStride: () => table.idleStride };
+    const capacity = stack.adopt(await Capacity.open({ ...measuring, clock: parts.clock, logger: parts.logger }), (open) => open.close());
+    if (tenures.isOver) throw new CfsError("AGAIN", "this server does not serve any more");
+    stack.move();
+    return new Engine(parts, { table, capacity, reserved }, options);
+  }
 
-    stack.defer(() => shards.close());
-
-    await formatOrCheck({ shards, drives, clock }, options);
-    await raiseOldRules(shards, parts.random);
-    const front = await Front.of(parts, options);
+  async serve(shards: Shards, { clientIds, legacies = [] }: Holders): Promise<OpenEngine> {
+    const { table, segments, front } = this;
+    const { team, tenures } = shards;
+    await formatOrCheck({ ...this.#parts, shards }, this.#options);
+    await raiseOldRules(shards, this.#parts.random);
     // Segments of a new shard may lie on drives that this node has not used yet.
-    if (front.table.plannedEpoch !== shards.map?.mapEpoch) await front.table.follow();
-    const arrivals = await front.prepare(shards, options.clientIds);
+    if (table.plannedEpoch !== shards.map?.mapEpoch) await table.follow();
+    const arrivals = await front.prepare(shards, clientIds);
     team.mustLast();
     for (const shard of [...shards.list, ...tenures.list.map((tenure) => tenure.shard)])
-      shard.fetchPayload = (index, term) => front.table.others.payloads.read(shard.id, index, term);
-    const engine = new Engine(parts, front, options);
-    front.enter(engine.#ports, arrivals, options.legacies ?? []);
-    stack.move();
-    try {
-      await engine.#start();
-      return engine;
-    } catch (reason) {
-      await engine.close();
-      throw reason;
+      shard.fetchPayload = (index, term) => table.others.payloads.read(shard.id, index, term);
+
+    // All in one turn, so no call of another node finds a part of the engine behind.
+    this.#tenured.follow(shards);
+    this.shards.follow(shards);
+    const allShards = (this.allShards = new AllShards({ shards, segments, repairer: this.#work.repairer }));
+    front.enter(arrivals, legacies);
+    this.#resumeWork(team, arrivals.size > 0);
+
+    if (team.isCoordinator) {
+      await this.#work.reclaimer.dropOrphans(shards.first, null);
+      team.mustLast();
+      await this.overview.start();
+      await this.rates.start();
     }
+    team.mustLast();
+    return { ...(this as OpenEngine), shards, allShards };
   }
 
-  async #start(): Promise<void> {
-    const { team } = this.shards;
-    // New data needs the settings. The mover reads them only after a second, and not beside a dark
-    // shard.
-    this.#inBackground(this.#own.packer, async () => void (await this.goals.refresh()));
-    if (team.isCoordinator) await this.#work.reclaimer.dropOrphans(this.shards.first, null);
-    team.mustLast();
+  #resumeWork(team: Team, hasArrivals: boolean): void {
+    const { repairer: _startedByHealer, defragmenter: _startedByWrites, packer, sweeper, scrubber, ...later } = this.#own;
+    const soonMs = team.others.length > 0 ? reconnectMs : 0;
     this.others.onPresence = (drive, before) => this.#drivePresence(drive, before);
     this.table.onOwnDrive = (drive) => this.#drivePresence(drive, "lost");
-    const { repairer: _startedByHealer, defragmenter: _startedByWrites, packer, sweeper, scrubber, ...later } = this.#own;
-    scrubber.start(Math.min(scrubResumeMs, scrubber.intervalMs));
-    for (const worker of [packer, sweeper]) worker.start(this.shards.team.others.length > 0 ? reconnectMs : 0);
-    for (const worker of Object.values(later)) worker.start();
-    for (const [index, before] of this.#front.returnedDrives) this.#drivePresence({ index, presence: "here" }, before);
-    if (!this.shards.team.isCoordinator) return;
-    await this.overview.start();
-    await this.rates.start();
+    // New data needs the settings. The mover reads them only after a second, and not beside a dark
+    // shard.
+    this.#hear(packer.run(() => this.goals.refresh()));
+    this.#hear(team.over.then(() => this.inspection.dropAll()));
+    if (hasArrivals) {
+      scrubber.resume(Math.min(scrubResumeMs, scrubber.intervalMs));
+      packer.resume(soonMs);
+    }
+    sweeper.resume(soonMs);
+    for (const worker of Object.values(later)) worker.resume();
   }
 
   /**
@@ -357,29 +335,20 @@ export class Engine implements OpenEngine {
   #drivePresence({ index, presence }: Pick<FragmentDrive, "index" | "presence">, before: DrivePresence): void {
     this.table.plan();
     if (presence !== "here") return;
-    const { team } = this.shards;
-    const { returnedDrives } = this.#front;
-    const wasLost = before === "lost" || returnedDrives.get(index) === "lost";
-    returnedDrives.set(index, wasLost ? "lost" : before);
-    if (team.isOver) return;
     this.#own.sweeper.start(0);
     this.#inBackground(this.#own.sweeper, () => this.segments.freeOwed(index));
-    if (!wasLost) return void returnedDrives.delete(index);
-    // The return of a node soon ends the roster, and the next engine has to begin again.
-    this.#inBackground(this.#own.repairer, async () => {
-      await this.#work.repairer.addWrong(index);
-      if (!team.isOver) returnedDrives.delete(index);
-    });
+    if (before === "lost") this.#inBackground(this.#own.repairer, () => this.#work.repairer.addWrong(index));
   }
 
   /** One thing after the other, none of them unheard. */
   #inBackground(worker: Worker, work: () => Promise<void>): void {
-    if (this.#isClosed) return;
-    this.#background
-      .run(() => worker.run(work))
-      .catch((reason: unknown) => {
-        this.#parts.logger[this.#isClosed ? "debug" : "error"]("background work failed", { reason: CfsError.from(reason).message });
-      });
+    if (!this.#isClosed) this.#hear(this.#background.run(() => worker.run(work)));
+  }
+
+  #hear(work: Promise<unknown>): void {
+    work.catch((reason: unknown) => {
+      this.#parts.logger[this.#isClosed ? "debug" : "error"]("background work failed", { reason: CfsError.from(reason).message });
+    });
   }
 
   /** Log and replicas stay. */
@@ -390,30 +359,32 @@ export class Engine implements OpenEngine {
   async #close(): Promise<void> {
     this.#isClosed = true;
     this.#work.close();
-    const { shards, overview, inspection } = this;
+    const { front: sessions, rates, overview, inspection, capacity, others: drives } = this;
+    const shards = this.shards.pinned;
     const closing = (parts: Readonly<Record<string, { close(): Promise<void> }>>) =>
       Object.entries(parts).map(([what, part]) => [what, () => part.close()] as const);
     const steps: readonly (readonly [what: string, step: () => Promise<void>])[] = [
-      ...closing({ ...this.#own }),
+      ...closing({ sessions, rates, ...this.#own }),
       ["background work", () => this.#background.ended()],
-      ...closing({ shards, overview, inspection }),
+      ...closing({ shards, overview, capacity, drives }),
+      ["inspection", () => inspection.dropAll()],
     ];
     const failures: unknown[] = [];
     const run = ([what, step]: (typeof steps)[number]): Promise<unknown> =>
       stopStep(this.#parts, what, step()).catch((reason: unknown) => failures.push(reason));
-    // After the end of the epoch no work can be completed, so no part waits for another one.
+    // Without a roster no work can be completed, so no part waits for another one.
     if (shards.team.isOver) await Promise.all(steps.map(run));
     else for (const step of steps) await run(step);
     if (failures.length > 0) throw new AggregateError(failures, "the engine did not close cleanly");
   }
 }
 
-export function openEngine(parts: EngineParts, options: EngineOptions): Promise<OpenEngine> {
+export function openEngine(parts: EngineParts, options: EngineOptions): Promise<NodeEngine> {
   return Engine.open(parts, options);
 }
 
 /** Only for tests and the simulator, which drive single steps and plant bugs. */
 export function segmentWorkOf(engine: OpenEngine): SegmentWork {
-  assert(engine instanceof Engine, "openEngine has made the engine");
-  return Engine.workOf(engine);
+  assert(engine.work instanceof SegmentWork, "openEngine has made the engine");
+  return engine.work;
 }

@@ -1,7 +1,7 @@
 /** What a node that serves does with names and file data: shards, segments, and their upkeep. */
 export { Rebuilder } from "./upkeep/repair/rebuilder.ts";
 export { smallClusterNodesMax } from "./io/placement/drive-table.ts";
-export type { Port, Ports } from "./ports.ts";
+export type { Holders, NodeEngine, Port, Ports } from "./ports.ts";
 export { openEngine, segmentWorkOf } from "./engine.ts";
 export type { EngineOptions, EngineParts } from "./engine.ts";
 export { rebuildBytesPerSecondDefault } from "./segment-work.ts";
@@ -53,7 +53,7 @@ export { ViewTree } from "./shards/views/view-tree.ts";
 export { tableOf as treeTableOf } from "./shards/views/tree-table.ts";
 export { findDarkPaths } from "./shards/views/dark-paths.ts";
 export type { DarkPaths } from "./shards/views/dark-paths.ts";
-export { Front } from "./front/front.ts";
+export { RosterTurns } from "./shards/roster-turns.ts";
 export { licenceMs } from "./shards/licence.ts";
 export type { Stamp } from "./shards/licence.ts";
 export { Tenures } from "./shards/tenures.ts";

@@ -2,6 +2,7 @@
  * What other packages can ask of the engine. Each user names the parts that it needs, such as
  * `Ports<"snapshots" | "views">`. So it does not know who owns them, and it can reach no others.
  */
+import type { ClientId } from "@cfs/core";
 import type { Capacity, OtherNodes } from "@cfs/drives";
 import type { FileGroupLog } from "@cfs/replication";
 import type { SessionServer, Sharing } from "@cfs/session/server";
@@ -22,6 +23,7 @@ import type { Snapshots } from "./features/snapshots/snapshots.ts";
 import type { Overview } from "./features/status/overview.ts";
 import type { Trash } from "./features/trash/trash.ts";
 import type { Trees } from "./features/trees/trees.ts";
+import type { Front } from "./front/front.ts";
 import type { DataCost } from "./io/placement/data-cost.ts";
 import type { DriveTable } from "./io/placement/drive-table.ts";
 import type { Goals } from "./io/placement/goals.ts";
@@ -32,6 +34,7 @@ import type { WorkView } from "./segment-work.ts";
 import type { Inspection } from "./shards/inspection.ts";
 import type { OperationFigures } from "./shards/operation-figures.ts";
 import type { Shards } from "./shards/shards.ts";
+import type { Legacy } from "./shards/tenures.ts";
 import type { PathSearch } from "./shards/views/path-search.ts";
 import type { Views } from "./shards/views/views.ts";
 import type { Workers } from "./shards/workers/workers.ts";
@@ -89,7 +92,24 @@ export type Port<Name extends keyof PortTable> = PortTable[Name];
 export type Ports<Names extends keyof PortTable> = Pick<PortTable, Names>;
 
 /** Only who opens the engine has all ports, and hands them out: a server, or the simulator. */
-export interface OpenEngine extends PortTable {
+export type OpenEngine = PortTable;
+
+/** Who may hold something in the shards that the node takes. */
+export interface Holders {
+  /** The sessions that may hold something in any shard, also without a record there. */
+  readonly clientIds: readonly ClientId[];
+  /** From the nodes that have given shards to this one. */
+  readonly legacies?: readonly Legacy[];
+}
+
+/** It lives as long as its node serves any shard. */
+export interface NodeEngine extends PortTable {
+  readonly front: Pick<Front, "isOpen" | "isCoordinator" | "insist" | "close">;
+  /**
+   * Begins a roster, and serves the shards that have come. The result is for work that must end with
+   * that roster, such as an admin call: its `shards` are pinned.
+   */
+  serve(shards: Shards, holders: Holders): Promise<OpenEngine>;
   /** Log and replicas stay. */
   close(): Promise<void>;
 }

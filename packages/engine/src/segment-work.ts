@@ -1,5 +1,5 @@
 /**
- * What reads, writes, moves, verifies and frees the segments of a node in one epoch. It is a parts
+ * What reads, writes, moves, verifies and frees the segments of a node. It is a parts
  * list, and private to the engine: other packages get a `WorkView`.
  */
 import type { RebuildRequest } from "@cfs/api";
@@ -10,6 +10,7 @@ import { drawStamp, shardOf, shardOfSegment } from "@cfs/namespace";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import { NativePacker } from "@cfs/storage";
 import type { SegmentPacker } from "@cfs/storage";
+import type { Tenure } from "./shards/tenures.ts";
 import { Comparer } from "./upkeep/check/comparer.ts";
 import { checkAtDrive } from "./upkeep/check/drive-verifier.ts";
 import type { RemoteCheckParts } from "./upkeep/check/drive-verifier.ts";
@@ -39,7 +40,6 @@ import { Recompressor } from "./features/reduce/recompressor.ts";
 import { Healer } from "./upkeep/repair/healer.ts";
 import { RateLimit } from "./upkeep/repair/rate-limit.ts";
 import { Repairer } from "./upkeep/repair/repairer.ts";
-import { AllShards } from "./upkeep/check/all-shards.ts";
 import type { NodeLog } from "./shards/node-log.ts";
 import type { Shards } from "./shards/shards.ts";
 import { VersionSweeper } from "./features/snapshots/version-sweeper.ts";
@@ -52,7 +52,7 @@ import { WriteAdmission } from "./io/write/write-admission.ts";
 /** What the node gives. */
 export interface SegmentWorkParts extends DriveTableParts, Pick<ScrubberParts, "onScrubDamage">, Pick<RemoteCheckParts, "verifyAt"> {
   readonly log: NodeLog;
-  /** The engine closes them. */
+  /** Of the roster in which the engine opens. */
   readonly shards: Shards;
   /** Default: a `NativePacker` with threads. */
   readonly packer?: SegmentPacker;
@@ -66,7 +66,11 @@ export interface SegmentWorkParts extends DriveTableParts, Pick<ScrubberParts, "
 }
 
 /** What the engine gives. The functions work only after all its parts are built. */
-export interface EpochPorts extends Pick<ReclaimerParts, "heirOf" | "isHeld"> {
+export interface UpkeepPorts extends Pick<ReclaimerParts, "heirOf" | "isHeld"> {
+  /** The tenured ones. */
+  readonly shards: Shards;
+  /** For the work that needs other nodes. */
+  readonly present: Shards;
   readonly table: Pick<DriveTable, "segments" | "others" | "records">;
   readonly rates: Pick<Rates, "inBackground">;
   readonly unnamed: UnnamedSegments;
@@ -109,7 +113,7 @@ export const rebuildBytesPerSecondDefault: number = 200 << 20;
 const moveShare = 1 / 4;
 
 export class SegmentWork implements WorkView {
-  readonly #parts: SegmentWorkParts & EpochPorts;
+  readonly #parts: SegmentWorkParts & UpkeepPorts;
   readonly #rate: RateLimit;
   readonly unnamed: UnnamedSegments;
   readonly reads: ReadPath;
@@ -128,7 +132,6 @@ export class SegmentWork implements WorkView {
   readonly reclaimer: Reclaimer;
   readonly repairer: Repairer;
   readonly healer: Healer;
-  readonly allShards: AllShards;
   readonly scrubLedger: ScrubLedger;
   readonly scrubber: Scrubber;
   readonly comparer: Comparer;
@@ -137,7 +140,7 @@ export class SegmentWork implements WorkView {
   readonly goals: Goals;
   readonly mover: Mover;
 
-  constructor(parts: SegmentWorkParts & EpochPorts, options: SegmentWorkOptions) {
+  constructor(parts: SegmentWorkParts & UpkeepPorts, options: SegmentWorkOptions) {
     const { clusterId, scrubPeriodMs, rebuildBytesPerSecond = rebuildBytesPerSecondDefault } = options;
     const { pool } = parts.io;
     const { shards, rates, availableBytes, workers, onScrubDamage, clock, logger, packer = new NativePacker(pool, clusterId) } = parts;
@@ -166,7 +169,7 @@ export class SegmentWork implements WorkView {
     const { compactor, repairer } = this;
     const startRepairs = (): void => workers().repairer.start(0);
     this.healer = new Healer({ shards, store, unnamed, repairer, startRepairs, compactor, clock, logger });
-    this.sweeper = new Sweeper({ shards, store, unnamed, isNodeAway: () => others.isAnyAway, logger });
+    this.sweeper = new Sweeper({ shards: parts.present, store, unnamed, isNodeAway: () => others.isAnyAway, logger });
     this.versionSweeper = new VersionSweeper(shards);
     this.reclaimer = new Reclaimer({
       ...parts,
@@ -176,11 +179,11 @@ export class SegmentWork implements WorkView {
       compact: async (segments) => this.collector.takesThin || workers().compactor.run(() => compactor.compact(segments)),
     });
 
-    this.allShards = new AllShards({ shards, segments: store, repairer });
     store.checkAtDrive = checkAtDrive.bind(null, { ...parts, store });
     this.scrubLedger = new ScrubLedger({ shards, clock, logger });
-    this.comparer = new Comparer({ ...parts, others }, scrubPeriodMs);
-    const { allShards, healer, comparer, scrubLedger: ledger } = this;
+    this.comparer = new Comparer({ ...parts, shards: parts.present, others }, scrubPeriodMs);
+    const allShards = { segment: async (id: SegmentId) => shards.segment(id) };
+    const { healer, comparer, scrubLedger: ledger } = this;
     const checking = { segments: store, allShards, ledger, comparer, repairer, onScrubDamage };
     this.scrubber = new Scrubber({ ...checking, figures, healer, rates, clock, logger }, scrubPeriodMs);
 
@@ -190,16 +193,17 @@ export class SegmentWork implements WorkView {
     const journal = (this.journal = new JournalWaste({ ...parts, queue }));
     this.collector = new GarbageCollector({ ...parts, ...rewriting, walk, journal, writtenBytes: () => figures.bytesWritten });
     this.admission = new WriteAdmission({ ...parts, journal, collector: this.collector });
-    this.deduper = new Deduper({ ...rewriting, packer, figures, logger });
-    this.recompressor = new Recompressor({ ...rewriting, packer, rates, walk, deduper: this.deduper, logger });
+    // Beside a dark shard, a shard may lack the newest settings.
+    const bySettings = { ...rewriting, isTroubled: () => isTroubled() || !shards.team.isWhole };
+    this.deduper = new Deduper({ ...bySettings, packer, figures, logger });
+    this.recompressor = new Recompressor({ ...bySettings, packer, rates, walk, deduper: this.deduper, logger });
     const rate = new RateLimit(clock, () => rebuildBytesPerSecond * moveShare);
     const [hasOwnCodes, isStopped] = [() => healer.census.hasOwnCodes || writer.hasOwnCodes, () => workers().mover.isStopped];
-    this.mover = new Mover({ ...rewriting, references: walk, rate, hasOwnCodes, isStopped, logger });
+    this.mover = new Mover({ ...bySettings, references: walk, rate, hasOwnCodes, isStopped, logger });
   }
 
   #newStamp(id: SegmentId): string | undefined {
     const { shards, random, stampRandom = random } = this.#parts;
-    // The writes of mounts outlive an engine, so its own list of shards may be old.
     const superblock = shards.tenures.at(shardOfSegment(id))?.shard.state.superblock();
     if (stampRandom === null) return undefined;
     if (!superblock) throw new CfsError("AGAIN", `the shard of segment ${id} has another leader`);
@@ -209,19 +213,27 @@ export class SegmentWork implements WorkView {
   async #rebuild(segment: Segment, fragment: number, to: number): Promise<FragmentPlace | null> {
     const { id, generation, k, fragmentBytes, places } = segment;
     const { records, segments } = this.#parts.table;
-    const { team } = this.#parts.shards;
-    const by = { term: team.epoch, leader: team.self };
+    const { term, node: leader } = this.#parts.shards.tenures.termOf(id);
     const sources = places.filter(({ drive }) => drive !== to && segments.isHere(drive));
     const drives = [to, ...sources.map(({ drive }) => drive)].flatMap((index) => records[index] ?? []);
     const node = records[to]?.node;
     if (node === undefined) return null;
     segments.onSpent?.(to, fragmentBytes);
     try {
-      return await this.#parts.rebuildAt(node, { ...by, segment: id, generation, k, fragmentBytes, places, fragment, to, drives });
+      return await this.#parts.rebuildAt(node, { term, leader, segment: id, generation, k, fragmentBytes, places, fragment, to, drives });
     } catch (reason) {
       // This node may reach sources that the other one does not reach.
       if (CfsError.from(reason).code !== "IO" || this.#rate.isClosed) throw reason;
       return segments.repair(segment, fragment, to);
+    }
+  }
+
+  /** These tenures have ended. The work on all others goes on. */
+  lose(tenures: readonly Tenure[]): void {
+    this.#parts.shards.dropEnded();
+    for (const { number, shard } of tenures) {
+      for (const part of [this.packQueue, this.references, this.repairer]) part.drop(number);
+      this.mover.drop(shard);
     }
   }
 

@@ -138,7 +138,7 @@ export { isLocked, isSameTransaction, transactionText } from "./transaction/tran
 export type { Decision, TransactionId } from "./transaction/transactions.ts";
 export { isAtimeUpdate } from "./operations/attributes.ts";
 export { CopiedRecords, ScratchState } from "./transaction/scratch-state.ts";
-export { decodeSuperblock, decodeUsage, encodeUsage } from "./format/system-format.ts";
+export { decodeSuperblock, decodeUsage, emptyUsage, encodeUsage } from "./format/system-format.ts";
 export type { TierChange } from "./tier/change-tier.ts";
 export { policyName, policyOf } from "./tier/policy.ts";
 export type { TierPolicy } from "./tier/policy.ts";

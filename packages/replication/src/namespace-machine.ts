@@ -102,6 +102,8 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   readonly deferred: DeferredCommands;
   /** They keep `state` over waits. While there is one, this replica runs all commands. */
   readonly users: Set<object> = new Set();
+  /** Background work reads the state, so the replica must stay (`Shard.turn`). */
+  turnCount = 0;
   onBatch?: (make: () => StateBatch | null) => void;
 
   private constructor(parts: NamespaceMachineParts, group: GroupId, head: StateHead) {

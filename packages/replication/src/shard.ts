@@ -5,7 +5,7 @@
  * Invariants: proposals are applied in the order of the calls; what a promise has resolved for is
  * durable, and `state` shows it.
  */
-import { CfsError, currentSpan, pause } from "@cfs/core";
+import { CfsError, currentSpan, isDefect, pause } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { isLocked, payloadKey } from "@cfs/namespace";
 import type { Command, KvSnapshot, KvState, Outcome, SentCommand } from "@cfs/namespace";
@@ -126,6 +126,29 @@ export class Shard {
    */
   whenUnlocked(ino: InodeNumber): Promise<void> | null {
     return isLocked(this.state.transactions(), ino) ? this.#parts.machine.whenReleased() : null;
+  }
+
+  /** False from the end of the leadership on, also if this node leads the shard again. */
+  get isLed(): boolean {
+    return this.#parts.leadership?.isOver !== true;
+  }
+
+  /**
+   * The turn of this shard in work on several. Resolves with nothing if the leadership has ended
+   * before the work, which then may have failed or have read anything. So the other shards go on.
+   */
+  async turn<Result>(work: () => Promise<Result>): Promise<Result | undefined> {
+    if (!this.isLed) return undefined;
+    this.machine.turnCount++;
+    try {
+      const result = await work();
+      return this.isLed ? result : undefined;
+    } catch (reason) {
+      if (this.isLed || isDefect(reason)) throw reason;
+      return undefined;
+    } finally {
+      this.machine.turnCount--;
+    }
   }
 
   /** Throws AGAIN when the leadership is over, which ends all loops that would try again. */

@@ -6,7 +6,7 @@ import { adminService, maintenanceService } from "@cfs/api";
 import type { AdminService, Client } from "@cfs/api";
 import { withCheckedCallers } from "@cfs/catalog";
 import { callsOfNode, directProbe, enterBy, JournalMarks, lostMajority, Members, Neighbours, PeerLinks, Serving } from "@cfs/cluster";
-import type { Holders, MembersParts, NodeCard, ReplicaOverview, Seeds, ServingCallsParts } from "@cfs/cluster";
+import type { MembersParts, NodeCard, NodeService, Seeds, ServingCallsParts } from "@cfs/cluster";
 import { CfsError, ownVersion, stopStep } from "@cfs/core";
 import type { DrivePresence } from "@cfs/drives";
 import { BlockService, logFileBytes, measureDrives, OwnDrives, payloadPool } from "@cfs/drives";
@@ -28,7 +28,7 @@ import { NodeMetrics } from "./http/node-metrics.ts";
 import { NodeInsight } from "./insight/node-insight.ts";
 import type { MemberView } from "./member-check.ts";
 import type { NodeOptions, NodeParts } from "./node-parts.ts";
-import { openService } from "./service.ts";
+import { openNodeService } from "./node-service.ts";
 import type { Service, ServiceParts } from "./service.ts";
 import { SiteHost } from "./sites/site-host.ts";
 import type { SiteHostParts } from "./sites/site-host.ts";
@@ -122,7 +122,7 @@ export class Node {
       connect: (node, signal) => this.#connect(node, signal, "Shards"),
       rulesVersionOf: (node) => links.rulesVersionOf(node),
       mayHoldUpgrade: (nodes) => links.mayHoldUpgrade(nodes),
-      open: (shards, holders, overview) => this.#openService(shards, holders, overview),
+      open: (shards) => this.#openService(shards),
     });
     links.onOutdated = (refusal) => {
       // Until the rules have risen, this node is the one that can go back.
@@ -257,7 +257,7 @@ export class Node {
     });
   }
 
-  #openService(shards: Shards, holders: Holders, keeper: ReplicaOverview | null): Promise<Service> {
+  #openService(shards: Shards): Promise<NodeService<Service>> {
     const connectDrives = (node: number, signal: AbortSignal): Promise<Connection> => this.#connect(node, signal, "Drives");
     const parts = {
       ...this.#parts,
@@ -269,7 +269,6 @@ export class Node {
       restores: this.#restores,
       ...this.#view,
       shards,
-      keeper,
       directReads: { tickets: this.#parts.tickets, addressOf: (node: number) => this.#addressOf(node) },
       replicas: this.#replicas,
       connectDrives,
@@ -278,7 +277,7 @@ export class Node {
       hasCalls: () => this.#callCount > 0,
       fatal: () => this.fatal,
     };
-    return openService(parts, { ...this.#options, ...holders });
+    return openNodeService(parts, this.#options);
   }
 
   async #connect(node: number, signal: AbortSignal, service: StreamService): Promise<Connection> {

@@ -2,7 +2,7 @@
 import { CfsError, inParallel, slicesOf, wallMs } from "@cfs/core";
 import type { Clock, Logger, SegmentId } from "@cfs/core";
 import { DriveFill, writeThroughShare } from "@cfs/engine";
-import type { Ports } from "@cfs/engine";
+import type { Ports, Shards, Team } from "@cfs/engine";
 import type { TierChange } from "@cfs/namespace";
 import type { Bucket } from "./bucket/bucket.ts";
 import { leaseLeftMs, Ownership } from "./ownership.ts";
@@ -44,6 +44,8 @@ export class TierContext {
   /** Asks the bucket now, by way of the coordinator. */
   readonly mustOwn: () => Promise<void>;
   settings: TierSettings;
+  /** The roster whose coordinator has confirmed the settings. Under any other, nothing changes. */
+  team: Team;
   isClosed = false;
 
   constructor(host: TierHostParts, bucket: Bucket, settings: TierSettings) {
@@ -55,13 +57,17 @@ export class TierContext {
     this.fill = new DriveFill(host.engine.capacity);
     this.settings = settings;
     this.ownership = new Ownership(this);
-    const { team } = host.engine.shards;
-    const coordinator = team.offer({ tierOwn: () => this.ownership.check(), tierLease: () => this.ownership.leaseMs() })(team.coordinator);
-    this.mustOwn = coordinator.tierOwn;
+    this.team = host.engine.shards.team;
+    const ownership = (): Ownership => {
+      this.mustBeOpen();
+      return this.ownership;
+    };
+    const callsOf = host.engine.shards.offer({ tierOwn: () => ownership().check(), tierLease: () => ownership().leaseMs() });
+    this.mustOwn = () => callsOf.ofShard(0).tierOwn();
     let leaseEndMs = Number.NEGATIVE_INFINITY;
     bucket.mustOwn = async () => {
       const askedMs = this.machineMs;
-      if (leaseLeftMs(leaseEndMs, askedMs) === 0) leaseEndMs = askedMs + (await coordinator.tierLease());
+      if (leaseLeftMs(leaseEndMs, askedMs) === 0) leaseEndMs = askedMs + (await callsOf.ofShard(0).tierLease());
     };
   }
 
@@ -91,11 +97,11 @@ export class TierContext {
   }
 
   get isActive(): boolean {
-    return this.settings.state === "active" && !this.isClosed && !this.engine.shards.team.isOver;
+    return this.settings.state === "active" && !this.isClosed && !this.team.isOver;
   }
 
   mustBeOpen(): void {
-    this.engine.shards.team.mustLast();
+    this.team.mustLast();
     if (this.isClosed) throw new CfsError("INTERRUPTED", "the S3 tier is closing");
   }
 
@@ -109,10 +115,10 @@ export class TierContext {
       });
   }
 
-  /** Sends each change to the shard of its segment. */
-  commit(all: readonly SegmentChange[]): Promise<void> {
+  /** Sends each change to the shard of its segment. Work that has waited names its own `shards`. */
+  commit(all: readonly SegmentChange[], shards: Shards = this.engine.shards): Promise<void> {
     return inParallel(
-      Map.groupBy(all, ({ segment }) => this.engine.shards.ofSegment(segment)),
+      Map.groupBy(all, ({ segment }) => shards.ofSegment(segment)),
       32,
       async ([shard, own]) => {
         for (const changes of slicesOf(own, changesPerCommand))

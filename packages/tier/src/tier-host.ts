@@ -2,19 +2,22 @@
  * Joins an engine with its S3 tier. A server without a tier loads neither its parts nor the AWS
  * SDK.
  *
- * The coordinator reads the settings and hands them to all nodes of the epoch.
+ * The coordinator reads the settings and hands them to all nodes, in each roster.
+ *
+ * Invariant: a node that has lost the first shard closes its bucket, and opens it again. So no
+ * request of its time as the coordinator is repeated beside its successor.
  */
 import type { AdminService, TierProgress, TierReply } from "@cfs/api";
-import { CfsError, Serial } from "@cfs/core";
+import { CfsError, Periodic, Serial } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
-import type { Called } from "@cfs/engine";
-import { reportWhile } from "@cfs/engine";
-import { shardOfSegment } from "@cfs/namespace";
+import type { Called, Team } from "@cfs/engine";
+import { reportWhile, RosterTurns } from "@cfs/engine";
 import type { KvState } from "@cfs/namespace";
 import type { CallContext, Handlers } from "@cfs/rpc";
 import type { BufferPool } from "@cfs/storage";
 import { newProgress } from "./job.ts";
 import type { Job } from "./job.ts";
+import { openingTier } from "./opening-tier.ts";
 import { decodeSettings, encodeSettings } from "./settings.ts";
 import type { BucketAddress, TierSettings } from "./settings.ts";
 import type { TierAdmin } from "./tier-admin.ts";
@@ -47,14 +50,18 @@ interface HostCalls {
   tierCheck(address: BucketAddress): Promise<void>;
 }
 
+const doubtMs = 1_000;
+
 export class TierHost {
   readonly parts: TierHostParts;
   readonly callsOf: (node: number) => Called<HostCalls>;
   /** Changes of the settings. */
-  readonly turns: Serial = new Serial();
+  readonly turns: RosterTurns;
   readonly #follows = new Serial();
   #known = Promise.withResolvers<void>();
   #node: TierNode | null = null;
+  readonly #doubts: Periodic;
+  #closing: Promise<unknown> = Promise.resolve();
   #isClosed = false;
   /** Null without a tier, and unless this node coordinates. */
   lead: TierLead | null = null;
@@ -62,19 +69,37 @@ export class TierHost {
   constructor(parts: TierHostParts) {
     const { segments, shards } = parts.engine;
     this.parts = parts;
-    this.callsOf = shards.team.offer<HostCalls>({
-      tierFollow: (settings) => this.#follows.run(() => this.#follow(settings)),
+    this.turns = new RosterTurns(shards);
+    this.#doubts = new Periodic(parts, { intervalMs: doubtMs, failure: "closing the S3 tier failed" }, () =>
+      this.#follows.run(() => this.#endIfRemoved()),
+    );
+    shards.onRoster(() => this.#beginRoster());
+    this.callsOf = shards.offer<HostCalls>({
+      tierFollow: (settings) => this.#follows.run(this.#follow.bind(this, settings, shards.team)),
       tierCheck: async (address) => (await import("./open-bucket.ts")).checkBucket(parts, address, parts.clusterId),
     });
-    // The store outlives the roster, and may have the next tier already.
-    if (shards.team.isOver) return;
     segments.readCopy = async (segment, ...range) => {
-      // A read of a mount can outlast the roster in which it began.
-      if (!shards.team.isOwn(shardOfSegment(segment.id))) throw new CfsError("AGAIN", `the shard of segment ${segment.id} has moved`);
       if (this.#node === null) await this.#known.promise;
       if (this.#node === null) throw new CfsError("IO", "the S3 tier is closed");
       return this.#node.cold.readCopy(segment, ...range);
     };
+  }
+
+  #beginRoster(): void {
+    const { engine, clock } = this.parts;
+    if (this.#isClosed) return;
+    if (this.#node !== null) this.#node.beginRoster();
+    else if (engine.shards.firstReplica.state.tierSettings() !== null) engine.tier ??= openingTier(engine, clock);
+    if (engine.tier !== null) this.#doubts.start();
+  }
+
+  /** A coordinator without a tier sends nothing, and this node may have missed the removal. */
+  async #endIfRemoved(): Promise<void | "done"> {
+    const { shards, tier } = this.parts.engine;
+    if (tier === null || this.#node?.tier.team === shards.team) return "done";
+    const { state, appliedIndex } = shards.firstReplica;
+    const hasSeenSettings = appliedIndex > (this.#node?.tier.settings.revision ?? 0);
+    if (hasSeenSettings && state.tierSettings() === null) await this.#end();
   }
 
   /** For the coordinator. */
@@ -89,7 +114,7 @@ export class TierHost {
 
   /** Resolves when all nodes follow the new settings. */
   async change(settings: Omit<TierSettings, "revision"> | null): Promise<void> {
-    const { first } = this.parts.engine.shards;
+    const { first } = this.turns.shards;
     const bytes = settings && encodeSettings({ ...settings, revision: first.appliedIndex });
     await first.commit(
       { type: "changeTier", changes: [{ kind: "settings", settings: bytes }] },
@@ -103,26 +128,54 @@ export class TierHost {
     this.lead?.start();
   }
 
-  async #follow(settings: TierSettings | null): Promise<void> {
-    if (this.#isClosed || settings?.endpoint !== this.#node?.tier.settings.endpoint) {
-      if (this.#node !== null) this.#known = Promise.withResolvers();
-      const closing = [this.lead, this.#node].map(async (part) => part?.close());
-      [this.lead, this.#node] = [null, null];
-      await Promise.all(closing);
-    }
-    if (settings === null || this.#isClosed) return this.#known.resolve();
+  async #follow(settings: TierSettings | null, team: Team): Promise<void> {
+    team.mustLast();
+    if (settings === null || this.#isClosed) return this.#end();
+    const { url, endpoint } = this.#node?.tier.settings ?? settings;
+    if (url !== settings.url || endpoint !== settings.endpoint) this.#closeNode();
+    const { TierNode, TierLead, openBucket } = this.parts.code ?? (await import("./tier-code.ts"));
     if (this.#node === null) {
-      const { TierNode, TierLead, openBucket } = this.parts.code ?? (await import("./tier-code.ts"));
       const bucket = await openBucket(this.parts, settings, settings.dataKeys);
-      this.#node = TierNode.open(this.parts, bucket, settings, async () => this.lead?.sets.sync());
-      if (this.parts.engine.shards.team.isCoordinator) this.lead = new TierLead(this.#node);
-    } else this.#node.follow(settings);
+      if (team.isOver) bucket.close();
+      team.mustLast();
+      this.#node = TierNode.open(this.parts, bucket, settings, () => this.#sync());
+    }
     this.#known.resolve();
+    team.mustLast();
+    this.#node.follow(settings, team);
+    if (!team.isCoordinator || this.lead !== null) return;
+    const lead = (this.lead = new TierLead(this.#node));
+    const end = (): void => (this.lead === lead ? this.#closeNode() : undefined);
+    this.parts.engine.shards.tenures.at(0)?.over.then(end, end);
   }
 
+  /** Its answer lets a node acknowledge writes. */
+  async #sync(): Promise<void> {
+    if (this.lead === null) throw new CfsError("AGAIN", "the coordinator has not opened the S3 tier yet");
+    await this.lead.sets.sync();
+  }
+
+  /** Mounts wait for the next one. */
+  #closeNode(): void {
+    if (this.#node === null) return;
+    this.#known = Promise.withResolvers();
+    this.#closing = Promise.all([this.#closing, this.lead?.close(), this.#node.close()]);
+    this.lead = null;
+    this.#node = null;
+    this.parts.engine.tier = openingTier(this.parts.engine, this.parts.clock);
+  }
+
+  async #end(): Promise<void> {
+    this.#closeNode();
+    this.parts.engine.tier = null;
+    this.#known.resolve();
+    await this.#closing;
+  }
+
+  /** The sessions have ended before: a mount repeats a read without an answer, but no failed one. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    await this.#follows.run(() => this.#follow(null));
+    await Promise.all([this.#doubts.close(), this.#follows.run(() => this.#end())]);
   }
 }
 

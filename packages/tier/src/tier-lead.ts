@@ -2,7 +2,7 @@
 import type { TierStatus } from "@cfs/api";
 import { CfsError, formatBytes, formatDuration, inParallel, isDefect, pause, Periodic, Serial, waitAtMost } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
-import { sumOf } from "@cfs/engine";
+import { isPassing, sumOf } from "@cfs/engine";
 import type { Worker, WorkerPlan } from "@cfs/engine";
 import { snapshotAgeOf } from "./bucket/catalog.ts";
 import { Collector } from "./data/collector.ts";
@@ -90,9 +90,15 @@ export class TierLead {
     ];
   }
 
-  /** All nodes have opened their tier. */
+  /** All nodes of a roster have the settings. They have dropped the policies of the last one. */
   start(): void {
-    for (const rounds of this.#rounds) rounds.start(0);
+    this.#walked = { changeCount: -1, nextMs: 0 };
+    // A node that has left the last roster is no outage of the store.
+    if (isPassing(this.sets.problem)) this.sets.problem = null;
+    for (const rounds of this.#rounds) {
+      if (rounds instanceof Periodic) rounds.start(0);
+      else rounds.resume(0);
+    }
   }
 
   /** Another cluster has had the bucket, and may have deleted objects. */
@@ -130,8 +136,13 @@ export class TierLead {
         ? [nowMs - this.#startedMs, firstCollectMsMax]
         : [clock.monotonicMs() - this.#lastMs.collect, collectMsMax];
     if (!isActive || this.#problem !== null || sinceMs < Math.min(waitMsMax, settings.options.retentionMs / 4)) return;
+    const { team } = this.node.tier;
+    const beforeMs = this.#lastMs.collect;
     this.#lastMs.collect = clock.monotonicMs();
-    await this.#collector.round();
+    await this.#collector.round().catch((reason: unknown) => {
+      if (team.isOver) this.#lastMs.collect = beforeMs;
+      throw reason;
+    });
   }
 
   async #walkPolicies(): Promise<void> {
@@ -171,9 +182,11 @@ export class TierLead {
     const job = { progress, signal: AbortSignal.any([signal, this.#closed.signal]) };
     return this.#drills.run(async () => {
       if (this.sets.mark === null) await this.sets.sync();
+      const { team } = tier;
       const findings = await runDrill(this.node, job, sampleCount).catch(async (reason: unknown) => {
         job.signal.throwIfAborted();
         tier.mustBeOpen();
+        team.mustLast();
         const { code, text } = CfsError.from(reason);
         if (code === "CORRUPT") await this.sets.startAnew();
         return [`the restore failed: ${text}`];
@@ -259,7 +272,7 @@ export class TierLead {
 
   async close(): Promise<void> {
     this.#closed.abort(new CfsError("INTERRUPTED", "the S3 tier is closing"));
-    // A round may wait for another node, which ends only with the epoch. It changes nothing more.
+    // A round may wait for another node, which ends only with the roster. It changes nothing more.
     await waitAtMost(this.node.tier.clock, 500, Promise.all([...this.#rounds.map((rounds) => rounds.close()), this.#drills.ended()]));
   }
 }

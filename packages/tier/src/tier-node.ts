@@ -1,10 +1,10 @@
 /**
- * The tier on one node in one epoch. It uploads, evicts and fetches for the shards that this node
+ * The tier on one node. It uploads, evicts and fetches for the shards that this node
  * leads, and answers the calls of the coordinator.
  */
 import { CfsError, inParallel, slicesOf, waitAtMost } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
-import type { Called, CallsOf, Worker } from "@cfs/engine";
+import type { Called, CallsOf, Team, Worker } from "@cfs/engine";
 import { parseNumberKey, shardOfSegment } from "@cfs/namespace";
 import type { Segment, TierPolicy } from "@cfs/namespace";
 import type { Shard, StateWatcher } from "@cfs/replication";
@@ -32,7 +32,7 @@ import type { Visit } from "./tree-walk.ts";
 
 export interface NodeFigures extends Holdings {
   readonly changeCount: number;
-  /** By mounts, in this epoch. */
+  /** By mounts, since the tier of the node has opened. */
   readonly writtenBytes: number;
   readonly uploadedBytes: number;
   readonly downloadedBytes: number;
@@ -84,7 +84,7 @@ export class TierNode {
   readonly #inventory: Inventory;
   readonly #roots: PolicyRoots;
   readonly #rounds: readonly Worker[];
-  readonly #stack = new DisposableStack();
+  #watchers = new DisposableStack();
   readonly #writtenBefore: number;
   #firstNew = new Map<Shard, number>();
   #isUrgent = false;
@@ -101,7 +101,7 @@ export class TierNode {
     this.#roots = new PolicyRoots(tier);
     this.cold = new ColdReader(tier, this.#evictor);
     this.#admission = new Admission({ tier, evictor: this.#evictor, sync: () => this.callsOf(shards.team.coordinator).tierSync() });
-    this.callsOf = shards.team.offer(this.#calls(sync), ["tierBegin", "tierCut", "tierShip", "tierSync"]);
+    this.callsOf = shards.offer(this.#calls(sync), ["tierBegin", "tierCut", "tierShip", "tierSync"]);
     this.#rounds = [
       workers.add({
         name: "tier-evictor",
@@ -131,10 +131,9 @@ export class TierNode {
 
   /** `sync` is for the coordinator: it resolves when the bucket has a new set. */
   static open(parts: TierHostParts, bucket: Bucket, settings: TierSettings, sync: () => Promise<void>): TierNode {
-    // The tier of the next epoch may watch the same states already.
-    parts.engine.shards.team.mustLast();
     const node = new TierNode(new TierContext(parts, bucket, settings), sync);
     node.#attach();
+    node.beginRoster();
     return node;
   }
 
@@ -147,17 +146,34 @@ export class TierNode {
       windowBytes: () => this.#admission.windowBytes(),
       whenAcknowledgeable: () => this.#admission.whenAcknowledgeable(),
     };
-    for (const shard of engine.shards.list) {
+  }
+
+  /** The counts and the fetched data of the shards that stay go on. A cut ends with its roster. */
+  beginRoster(): void {
+    const { list, team } = this.tier.engine.shards;
+    this.#evictor.beginRoster();
+    this.#inventory.beginRoster();
+    this.#uploader.unreadable.clear();
+    this.#admission.isStoreUp = true;
+    this.#watchers.dispose();
+    this.#watchers = new DisposableStack();
+    const end = (): void => {
+      this.#shipper.drop();
+      this.#isHolding = false;
+      this.#admission.release();
+    };
+    team.over.then(end, end);
+    for (const shard of list) {
       const watcher: StateWatcher = {
         stored: (batch) => this.#roots.stored(batch),
         needsPayload: (index) => this.#shipper.needsPayload(shard, index),
       };
       shard.machine.watcher = watcher;
-      this.#stack.defer(() => {
+      this.#watchers.defer(() => {
         if (shard.machine.watcher === watcher) shard.machine.watcher = null;
       });
     }
-    for (const rounds of this.#rounds) rounds.start();
+    for (const rounds of this.#rounds) rounds.resume();
   }
 
   #calls(tierSync: () => Promise<void>): TierNodeCalls {
@@ -168,7 +184,11 @@ export class TierNode {
       tierSync,
       tierFigures: (news) => this.#figures(news),
       tierSnapshotShare: () => this.#evictor.snapshots.share,
-      tierMark: () => this.#mark,
+      tierMark: () => {
+        // Each set begins here, and so waits until all nodes have the settings.
+        tier.mustBeOpen();
+        return this.#mark;
+      },
       tierHold: (isHeld) => this.#hold(isHeld),
       tierCut: () => this.#cut(),
       tierShip: () => {
@@ -263,8 +283,9 @@ export class TierNode {
     await inParallel(thin.slice(0, thinSegmentsMax), 4, ({ id }) => this.cold.recall(id, fullness.evictionBegins));
   }
 
-  follow(settings: TierSettings): void {
+  follow(settings: TierSettings, team: Team): void {
     const { tier } = this;
+    tier.team = team;
     if (settings.revision < tier.settings.revision) return;
     if (settings.options.mode !== tier.settings.options.mode) this.#shipper.isSearchDue = true;
     tier.settings = settings;
@@ -284,7 +305,7 @@ export class TierNode {
     this.tier.isClosed = true;
     this.tier.engine.tier = null;
     this.tier.bucket.close();
-    this.#stack.dispose();
+    this.#watchers.dispose();
     // A snapshot may hold the barrier.
     if (this.#isHolding) this.#hold(false);
     await Promise.all([this.#shipper.close(), this.cold.close(), ...this.#rounds.map((rounds) => rounds.close())]);

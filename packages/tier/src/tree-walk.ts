@@ -71,7 +71,8 @@ export async function segmentsBelow(node: TierNode, root: InodeNumber, isForPoli
 export class PolicyRoots {
   readonly #tier: TierContext;
   readonly #inodes = new Set<InodeNumber>();
-  #isScanned = false;
+  /** From its scan on, each change of such a shard has come to `stored`. */
+  readonly #scanned = new WeakSet<object>();
 
   constructor(tier: TierContext) {
     this.#tier = tier;
@@ -82,15 +83,18 @@ export class PolicyRoots {
   }
 
   async list(): Promise<[InodeNumber, TierPolicy][]> {
-    const { shards } = this.#tier.engine;
-    for (const { machine } of shards.list) {
+    const shards = this.#tier.engine.shards.pinned;
+    for (const { id, machine } of shards.list) {
       this.#tier.mustBeOpen();
       machine.store();
-      if (!this.#isScanned) for await (const page of recordPages(machine.space, "X")) this.stored(page);
+      const tenure = shards.tenures.at(id - 1);
+      if (tenure === undefined || this.#scanned.has(tenure)) continue;
+      for await (const page of recordPages(machine.space, "X")) this.stored(page);
+      this.#scanned.add(tenure);
     }
-    this.#isScanned = true;
+    shards.team.mustLast();
     return [...this.#inodes].flatMap((ino): [InodeNumber, TierPolicy][] => {
-      const policy = policyOf(shards.ofInode(ino).state.xattr(ino, policyName));
+      const policy = shards.hasInode(ino) ? policyOf(shards.ofInode(ino).state.xattr(ino, policyName)) : null;
       if (policy === null) this.#inodes.delete(ino);
       return policy === null || policy === "auto" ? [] : [[ino, policy]];
     });

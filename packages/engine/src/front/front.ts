@@ -1,49 +1,46 @@
 /**
- * What the mounts of a node depend on: sessions, leases, locks, rate limits and the drives. It
- * lives as long as the node serves. It takes a shard and gives one up, and the others notice
- * nothing.
+ * What the mounts of a node depend on: sessions, leases and locks. It takes a shard and gives one
+ * up, and the others notice nothing.
  *
  * Invariant: a shard is served only after all that it has committed is applied, and after its table
  * of leases has come or its sessions are expected.
  */
-import { CfsError, errnoByCode, inParallel } from "@cfs/core";
+import { assert, CfsError, errnoByCode, inParallel, isDefect } from "@cfs/core";
 import type { ClientId, Clock, Logger, Random } from "@cfs/core";
-import { Capacity, payloadPool } from "@cfs/drives";
+import { payloadPool } from "@cfs/drives";
 import { shardOf } from "@cfs/namespace";
-import { openSessionIn, SessionServer, Sharing } from "@cfs/session/server";
-import type { ConflictReport, FileReader, ShardLog } from "@cfs/session/server";
-import { termByShard } from "@cfs/storage";
-import { DriveTable } from "../io/placement/drive-table.ts";
-import type { DriveTableOptions, DriveTableParts } from "../io/placement/drive-table.ts";
-import { DriveFill } from "../io/placement/drive-fill.ts";
-import { Rates } from "../io/rates.ts";
+import { openSessionIn, SessionServer } from "@cfs/session/server";
+import type { ConflictReport, FileReader, OtherServers, SessionServerParts, ShardLog, Sharing } from "@cfs/session/server";
+import type { DriveTable } from "../io/placement/drive-table.ts";
+import type { DriveTableParts } from "../io/placement/drive-table.ts";
 import { PatientReader } from "../io/read/patient-reader.ts";
+import type { Team } from "../shards/team.ts";
 import { endTruncations } from "../upkeep/reclaim/truncations.ts";
-import type { NodeLog } from "../shards/node-log.ts";
-import { firstGroup } from "../shards/replicas.ts";
 import { clientsOf } from "../shards/shards.ts";
 import type { Shards } from "../shards/shards.ts";
-import type { Legacy, Tenure, TenureListener, Tenures } from "../shards/tenures.ts";
-import { ReservedSpace } from "../io/write/reserved-space.ts";
-import { UnnamedSegments } from "../io/write/unnamed-segments.ts";
-import { Engines, followingPorts } from "./engines.ts";
-import type { EnginePorts } from "./engines.ts";
-import { LastingTier } from "./lasting-tier.ts";
+import type { Legacy, Tenure, Tenures } from "../shards/tenures.ts";
 import { SessionPeers } from "./other-servers.ts";
-import type { DrivePresence } from "@cfs/storage";
 
-export interface FrontParts extends DriveTableParts {
+type OwnParts = "shards" | "others" | "sharing" | "pool" | "clock" | "random" | "logger";
+/** What the rest of the engine does for mounts. */
+export type SessionPorts = Omit<SessionServerParts, OwnParts>;
+
+export interface FrontParts {
   readonly shards: Shards;
-  readonly log: NodeLog;
+  readonly table: DriveTable;
+  readonly sharing: Sharing;
+  readonly portsOf: (front: Pick<Front, "insist">) => SessionPorts;
+  readonly usages: OtherServers["usages"];
+  readonly io: DriveTableParts["io"];
   readonly directReads: { readonly addressOf: (node: number) => string | null };
-  /** Default: a new one. The simulator watches its own. */
-  readonly sharing?: Sharing;
+  readonly clock: Clock;
+  readonly logger: Logger;
   /** A mount has reported a late change that it could not apply. */
   readonly onConflict?: (report: ConflictReport) => void;
   readonly random: Random;
 }
 
-export interface FrontOptions extends Omit<DriveTableOptions, "term"> {
+export interface FrontOptions {
   /** After so long the session of a silent mount ends. Default: 24 hours. */
   readonly sessionKeepMs?: number | undefined;
   /** This node has a key for its drives. */
@@ -54,108 +51,86 @@ export interface FrontOptions extends Omit<DriveTableOptions, "term"> {
 export type Arrivals = ReadonlyMap<Tenure, readonly ClientId[]>;
 
 const recordsInParallel = 16;
-const fronts = new WeakMap<Tenures, Promise<Front>>();
 
-export class Front implements TenureListener {
+export class Front {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #tenures: Tenures;
   /** By shard; null for one that mounts do not get here. */
   readonly #logs: (ShardLog | null)[];
-  readonly #engines = new Engines();
+  readonly #shards: Shards;
+  readonly #table: DriveTable;
+  readonly #sharing: Sharing;
+  #nextRoster: PromiseWithResolvers<void> = Promise.withResolvers();
+  #state: "opening" | "open" | "closed" = "opening";
   readonly #peers: SessionPeers;
   /** The licence had a gap while this node coordinated, or only believed so. */
   #hadGap = false;
-  readonly table: DriveTable;
-  readonly capacity: Capacity;
-  readonly reserved: ReservedSpace;
-  readonly unnamed: UnnamedSegments;
-  readonly sharing: Sharing;
-  readonly rates: Rates;
-  readonly tier: LastingTier;
   readonly sessions: SessionServer;
-  /** By index: drives that have come back, and how they were, until an engine has checked them. */
-  readonly returnedDrives: Map<number, DrivePresence> = new Map();
 
-  private constructor(parts: FrontParts, built: Pick<Front, "table" | "capacity" | "reserved">, options: FrontOptions) {
-    const { sessionKeepMs, isEncrypted = false } = options;
-    const { shards, replicas, clock, random, logger, onConflict, sharing = new Sharing() } = parts;
-    const [{ tenures, placement }, engines, pool] = [shards, this.#engines, payloadPool(parts.io.pool)];
+  constructor(parts: FrontParts, { sessionKeepMs, isEncrypted = false }: FrontOptions) {
+    const { shards, sharing, usages, clock, random, logger, onConflict } = parts;
+    const { tenures, placement } = shards;
     this.#clock = clock;
     this.#logger = logger;
     this.#tenures = tenures;
-    this.#logs = replicas.groups.map(() => null);
-    this.table = built.table;
-    this.capacity = built.capacity;
-    this.reserved = built.reserved;
-    this.sharing = sharing;
-    this.unnamed = new UnnamedSegments(tenures, clock);
-    tenures.vet = (command) => this.unnamed.vet(command);
-    this.rates = new Rates({ shards, sharing, pool, clock, logger });
-    const isSet = (): boolean => replicas.machine(firstGroup).state.tierSettings() !== null;
-    this.tier = new LastingTier({ engines, fill: new DriveFill(built.capacity), isSet, clock });
-    const [logs, { addressOf }] = [{ placement, list: this.#logs }, parts.directReads];
-    this.#peers = new SessionPeers({ tenures, engines, logs, sessions: () => this.sessions, sharing, addressOf, clock });
+    this.#shards = shards;
+    this.#table = parts.table;
+    this.#sharing = sharing;
+    this.#logs = Array.from({ length: shards.count }, () => null);
+    const logs = { placement, list: this.#logs };
+    const { addressOf } = parts.directReads;
+    const ports = parts.portsOf(this);
+    this.#peers = new SessionPeers({ tenures, front: this, usages, logs, sessions: () => this.sessions, sharing, addressOf, clock });
     this.sessions = new SessionServer({
-      ...followingPorts(engines),
-      ...{ sharing, pool, clock, random, logger, sessionKeepMs, isEncrypted, onConflict },
+      ...ports,
+      ...{ sharing, clock, random, logger, sessionKeepMs, isEncrypted, onConflict },
+      pool: payloadPool(parts.io.pool),
       shards: logs,
       others: this.#peers,
-      reader: this.#openReader(),
-      figures: parts.log.figures,
-      tenants: () => replicas.machine(firstGroup).state.trust().tenants,
-      pace: (connection) => this.rates.pace(connection),
+      reader: this.#openReader(ports.reader),
     });
-    tenures.listener = this;
     tenures.licence.onGap = () => this.#distrust();
   }
 
-  /** The same one for all rosters of these tenures. */
-  static of(parts: FrontParts, options: FrontOptions): Promise<Front> {
-    const { tenures } = parts.shards;
-    const front = fronts.get(tenures) ?? Front.#open(parts, options);
-    fronts.set(tenures, front);
-    front.catch(() => fronts.delete(tenures));
-    return front;
+  /** It takes mounts. */
+  get isOpen(): boolean {
+    return this.#state === "open";
   }
 
-  /** Null unless it takes mounts from roster to roster. */
-  static serving(tenures: Tenures | null): Front | null {
-    const front = tenures?.listener;
-    return front instanceof Front && front.#engines.isOpen ? front : null;
+  get team(): Team {
+    return this.#shards.team;
   }
 
-  static async #open(parts: FrontParts, options: FrontOptions): Promise<Front> {
-    const { shards, clock, logger } = parts;
-    const { team, tenures } = shards;
-    const table = new DriveTable(parts, { ...options, term: termByShard });
-    table.segments.termOf = (segment) => tenures.termOf(segment);
-    await using stack = new AsyncDisposableStack();
-    stack.defer(() => table.others.close());
-    // The engine of the next roster may be open already, and watches the same states.
-    team.mustLast();
-    const reserved = new ReservedSpace(shards.list.map(({ state }) => state));
-    const measuring = { measure: () => table.measure(), promisedBytes: () => reserved.bytes, idleStride: () => table.idleStride };
-    const capacity = stack.adopt(await Capacity.open({ ...measuring, clock, logger }), (open) => open.close());
-    if (tenures.isOver) throw new CfsError("AGAIN", "this server does not serve any more");
-    stack.move();
-    return new Front(parts, { table, capacity, reserved }, options);
+  /** For work that needs other nodes. It begins again if its roster ends before it. */
+  async insist<Result>(work: (team: Team) => Promise<Result>): Promise<Result> {
+    for (;;) {
+      const { team } = this;
+      const next = this.#nextRoster.promise;
+      try {
+        if (!team.isOver) return await work(team);
+      } catch (reason) {
+        if (!team.isOver || isDefect(reason)) throw reason;
+      }
+      await next;
+      if (!this.isOpen) throw new CfsError("AGAIN", "this server does not serve any more");
+    }
   }
 
   get isCoordinator(): boolean {
     return this.#peers.isCoordinator;
   }
 
-  #openReader(): FileReader {
+  #openReader(reader: FileReader): FileReader {
     const logOf = (ino: Parameters<FileReader["read"]>[0]): ShardLog | null => this.#logs[shardOf(ino, this.#logs.length)] ?? null;
     const moved = (): Promise<never> => Promise.reject(new CfsError("STALE_HANDLE", "the shard has moved"));
     return new PatientReader({
-      reader: { read: (ino, ...range) => (logOf(ino) === null ? moved() : this.#engines.now.reader.read(ino, ...range)) },
-      isNodeAway: () => this.table.others.isAnyAway || this.#engines.now.team.isOver || this.tier.isAway,
-      roster: () => this.#engines.now.team.epoch,
+      reader: { read: (ino, ...range) => (logOf(ino) === null ? moved() : reader.read(ino, ...range)) },
+      isNodeAway: () => this.#table.others.isAnyAway || this.team.isOver,
+      roster: () => this.team.epoch,
       // This command changes nothing.
       writeLog: (ino) => logOf(ino)?.run({ type: "refuse", errno: errnoByCode.IO }) ?? moved(),
-      isClosed: () => !this.#engines.isOpen,
+      isClosed: () => !this.isOpen,
       clock: this.#clock,
     });
   }
@@ -176,19 +151,22 @@ export class Front implements TenureListener {
     return new Map(await Promise.all(arriving.map(prepare)));
   }
 
-  /** In the turn in which the engine is built, because its workers take leases too. */
-  enter(ports: EnginePorts, arrivals: Arrivals, legacies: readonly Legacy[]): void {
-    const { team } = ports;
+  /** In the turn in which the engine begins the roster, because its workers take leases too. */
+  enter(arrivals: Arrivals, legacies: readonly Legacy[]): void {
+    const { team } = this;
+    assert(this.#state !== "closed", "a closed front takes no shard");
     if (!this.#tenures.licence.isValid) this.#distrust();
     for (const [tenure, recorded] of arrivals) {
       this.#logs[tenure.number] = logOfTenure(tenure, team.epoch, this.#logs.length);
       // Each term has one leader, so nobody has served the shard in between.
       const legacy = legacies.find(({ shard, term }) => shard === tenure.number && term + 1 === tenure.term && tenure.isFirstOfTerm);
-      this.sharing.takeShard(tenure.number, recorded, legacy?.holdings ?? null);
+      this.#sharing.takeShard(tenure.number, recorded, legacy?.holdings ?? null);
     }
-    for (const other of this.table.others.list) if (!team.present.includes(other.node)) other.forgetSpace();
+    for (const other of this.#table.others.list) if (!team.present.includes(other.node)) other.forgetSpace();
     this.#peers.follow(team);
-    this.#engines.enter(ports);
+    this.#state = "open";
+    this.#nextRoster.resolve();
+    this.#nextRoster = Promise.withResolvers();
     this.sessions.follow(new Map([...arrivals].map(([{ number }, recorded]) => [number, recorded])));
   }
 
@@ -206,7 +184,7 @@ export class Front implements TenureListener {
     if (shards.length === 0) return [];
     for (const shard of shards) this.#logs[shard] = null;
     // Before the connections end, which would serve the requests behind theirs.
-    const all = this.sharing.giveShards(shards);
+    const all = this.#sharing.giveShards(shards);
     this.sessions.lose(shards);
     if (this.#hadGap) this.#distrust();
     return served.flatMap(({ number: shard, term }) => {
@@ -215,17 +193,12 @@ export class Front implements TenureListener {
     });
   }
 
-  async closeSessions(): Promise<void> {
-    const closing = this.sessions.close();
-    this.#engines.close();
-    await (this.#tenures.team.isOver || this.#tenures.isOver
-      ? Promise.all([closing, this.rates.close()])
-      : closing.then(() => this.rates.close()));
-  }
-
   async close(): Promise<void> {
-    this.sessions.distrust();
-    await Promise.all([this.closeSessions(), this.capacity.close(), this.table.others.close()]);
+    if (this.#tenures.isOver) this.sessions.distrust();
+    const closing = this.sessions.close();
+    this.#state = "closed";
+    this.#nextRoster.resolve();
+    await closing;
   }
 }
 

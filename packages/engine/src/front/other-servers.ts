@@ -17,12 +17,12 @@ import type {
 } from "@cfs/session/server";
 import type { Called, Team } from "../shards/team.ts";
 import type { Tenures } from "../shards/tenures.ts";
-import type { Engines } from "./engines.ts";
 import { SpreadReservations } from "./spread-reservations.ts";
 
 export interface SessionPeersParts {
   readonly tenures: Tenures;
-  readonly engines: Engines;
+  readonly front: { readonly team: Team; readonly isOpen: boolean; insist<Result>(work: (team: Team) => Promise<Result>): Promise<Result> };
+  readonly usages: OtherServers["usages"];
   readonly logs: ShardLogs;
   readonly sessions: () => SessionServer;
   readonly sharing: Sharing;
@@ -60,9 +60,9 @@ export class SessionPeers implements OtherServers {
   map: OtherServers["map"] = { epoch: 0, others: [], servers: [] };
   readonly earlierMounts: OtherServers["earlierMounts"] = {
     admit: () => this.#parts.tenures.cluster.admitEarlierMount(),
-    generationOf: (clientId) => this.#callsOf(this.#parts.engines.now.team.coordinator).generationOfMount(clientId),
+    generationOf: (clientId) => this.#callsOf(this.#parts.front.team.coordinator).generationOfMount(clientId),
     relay: async (server, locks) => {
-      const node = this.#parts.engines.now.team.present[server];
+      const node = this.#parts.front.team.present[server];
       if (node === undefined) throw new CfsError("AGAIN", "the shards have other leaders now");
       const calls = this.#callsOf(node);
       // An earlier NFS gateway does not ask to spread its reservation before it gives locks up.
@@ -86,7 +86,7 @@ export class SessionPeers implements OtherServers {
   }
 
   summon(summons: readonly Summon[]): Promise<readonly ClientId[]> {
-    return this.#callsOf(this.#parts.engines.now.team.coordinator).summon(summons);
+    return this.#callsOf(this.#parts.front.team.coordinator).summon(summons);
   }
 
   get isCoordinator(): boolean {
@@ -120,11 +120,11 @@ export class SessionPeers implements OtherServers {
 
   /** The work on locks and orphans that lasts as long as the roster. */
   #share(team: Team): void {
-    const { sharing, engines, clock } = this.#parts;
+    const { sharing, front, clock } = this.#parts;
     const reviews = new OrphanReviews({
       ...this.#parts,
       summon: (summons) => this.summon(summons),
-      isOver: () => team.isOver || !engines.isOpen,
+      isOver: () => team.isOver || !front.isOpen,
     });
     stopWith(team, reviews);
     this.#reservations = new SpreadReservations(this.#parts, team);
@@ -148,7 +148,7 @@ export class SessionPeers implements OtherServers {
 
   /** A coordinator that has lost its shard can fail in any way before this node hears of that. */
   #ask<Result>(call: (calls: Called<SessionCalls>) => Promise<Result>): Promise<Result> {
-    return this.#parts.engines.insist(({ team }) =>
+    return this.#parts.front.insist((team) =>
       call(this.#callsOf(team.coordinator)).catch(async (reason: unknown) => {
         await team.over;
         throw reason;
@@ -158,9 +158,9 @@ export class SessionPeers implements OtherServers {
 
   /** Repeats the work under each roster until it is complete, while this node coordinates. */
   #lead<Result>(work: (team: Team) => Promise<Result>): Promise<Result> {
-    const { engines, logs } = this.#parts;
+    const { front, logs } = this.#parts;
     const [first] = logs.list;
-    return engines.insist(async ({ team }) => {
+    return front.insist(async (team) => {
       if (first === null || logs.list[0] !== first) throw new CfsError("AGAIN", "this server does not coordinate any more");
       return work(team);
     });
@@ -171,7 +171,7 @@ export class SessionPeers implements OtherServers {
   }
 
   suspendSession(clientId: ClientId, why: string): Promise<unknown> {
-    return this.#callsOf(this.#parts.engines.now.team.coordinator).endSession(clientId, why);
+    return this.#callsOf(this.#parts.front.team.coordinator).endSession(clientId, why);
   }
 
   noteTaken(clientIds: readonly ClientId[], file: LockedFile): Promise<unknown> {
@@ -216,6 +216,6 @@ export class SessionPeers implements OtherServers {
   }
 
   usages(): Promise<readonly Usage[]> {
-    return this.#lead(() => this.#parts.engines.now.usages());
+    return this.#lead(() => this.#parts.usages());
   }
 }

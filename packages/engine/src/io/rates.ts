@@ -15,7 +15,7 @@ import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
 
 export interface RatesParts {
-  readonly shards: Pick<Shards, "team" | "first">;
+  readonly shards: Pick<Shards, "team" | "first" | "offer" | "onRoster">;
   readonly sharing: Sharing;
   readonly pool: PayloadPool;
   readonly clock: Clock;
@@ -45,8 +45,8 @@ function keysOf(identity: PeerIdentity | null, host: string): string[] {
 }
 
 export class Rates {
-  #parts: RatesParts;
-  #callsOf: (node: number) => Called<RateCalls>;
+  readonly #parts: RatesParts;
+  readonly #callsOf: (node: number) => Called<RateCalls>;
   readonly #scheduler: RateScheduler;
   readonly #book: RateBook;
   readonly #background: ReturnType<RateScheduler["open"]>;
@@ -62,6 +62,7 @@ export class Rates {
     this.#parts = parts;
     this.#book = new RateBook(parts.clock);
     this.#callsOf = this.#offer();
+    parts.shards.onRoster(() => this.#review());
     const team = (): Shards["team"] => this.#parts.shards.team;
     this.#scheduler = new RateScheduler({
       ...parts,
@@ -81,10 +82,8 @@ export class Rates {
     };
   }
 
-  /** A new roster counts. */
-  follow(shards: RatesParts["shards"]): void {
-    this.#parts = { ...this.#parts, shards };
-    this.#callsOf = this.#offer();
+  #review(): void {
+    const { shards } = this.#parts;
     if (!this.#scheduler.isOn) return;
     this.#callsOf(shards.team.coordinator)
       .ratesReview()
@@ -92,7 +91,7 @@ export class Rates {
   }
 
   #offer(): (node: number) => Called<RateCalls> {
-    return this.#parts.shards.team.offer<RateCalls>(
+    return this.#parts.shards.offer<RateCalls>(
       {
         ratesSet: (rules) => this.#scheduler.setRules(rules),
         ratesSettle: (node, uses) => this.#book.settle(node, uses),

@@ -17,10 +17,8 @@ export interface TierHooks extends FileReader {
   whenAcknowledgeable(): Promise<void> | null;
 }
 
-export type TierAdmission = Pick<TierHooks, "creditBytes" | "windowBytes" | "whenAcknowledgeable">;
-
 interface SpaceOwner {
-  readonly tier: TierAdmission;
+  readonly tier: () => TierHooks | null;
   readonly cost: DataCost;
   readonly admission: WriteAdmission;
 }
@@ -44,11 +42,11 @@ export class SessionSpace implements Space {
   }
 
   get #usualBytes(): number {
-    return Math.max(this.#capacity.availableBytes, this.#engine.tier.creditBytes());
+    return Math.max(this.#capacity.availableBytes, this.#engine.tier()?.creditBytes() ?? 0);
   }
 
   get windowBytes(): number {
-    return Math.min(this.availableBytes, this.#engine.tier.windowBytes());
+    return Math.min(this.availableBytes, this.#engine.tier()?.windowBytes() ?? Infinity);
   }
 
   get report(): Space["report"] {
@@ -76,6 +74,6 @@ export class SessionSpace implements Space {
   }
 
   whenAcknowledgeable(): Promise<void> | null {
-    return this.#engine.tier.whenAcknowledgeable();
+    return this.#engine.tier()?.whenAcknowledgeable() ?? null;
   }
 }

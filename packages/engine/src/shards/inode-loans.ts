@@ -41,7 +41,8 @@ export class InodeLoans {
 
   constructor(shards: Shards) {
     this.#shards = shards;
-    this.#callsOf = shards.team.offer<LoanCalls>({
+    shards.onRoster(() => this.#lowestStripes.clear());
+    this.#callsOf = shards.offer<LoanCalls>({
       loanOffer: (countMin) => lowestOf(shards.list.map((shard) => offerOf(shard, countMin))),
       loanTake: async ({ shard, begin, end }) => (await shards.at(shard).run({ type: "lendInodes", begin, end })).granted ?? null,
     });
@@ -56,6 +57,7 @@ export class InodeLoans {
 
   async #borrow(number: number): Promise<boolean> {
     const { team } = this.#shards;
+    team.mustLast();
     if (!team.isOwn(number)) throw new CfsError("AGAIN", "the shard has moved");
     const shard = this.#shards.at(number);
     for (;;) {

@@ -6,7 +6,7 @@ import { CfsError, Serial } from "@cfs/core";
 import { checkedShard } from "@cfs/namespace";
 import type { CheckedShard, KvKey, KvRange, KvReader, KvSnapshot } from "@cfs/namespace";
 import type { Shards } from "./shards.ts";
-import type { CallsOf } from "./team.ts";
+import type { Called, CallsOf } from "./team.ts";
 import { closeAll } from "./transaction-gate.ts";
 
 interface InspectionCalls {
@@ -42,7 +42,7 @@ export class Inspection {
 
   constructor(shards: Shards) {
     this.#shards = shards;
-    this.#callsOf = shards.team.offer<InspectionCalls>(
+    this.#callsOf = shards.offer<InspectionCalls>(
       {
         quiet: () => shards.gate.quiet(),
         takeSnapshots: (id) => this.#take(id),
@@ -61,21 +61,22 @@ export class Inspection {
   /** `work` gets all shards by number. */
   async with<Result>(signal: AbortSignal, work: (shards: readonly CheckedShard[]) => Promise<Result>): Promise<Result> {
     const id = ++this.#lastId;
+    const { team } = this.#shards;
+    const callsOf = this.#callsOf.pinned();
     const aborted = Promise.withResolvers<never>();
     const abort = (): void => aborted.reject(signal.reason);
     try {
-      await this.whileQuiet(() => this.#callsOf.everywhere((calls) => calls.takeSnapshots(id)));
+      await this.whileQuiet(() => callsOf.everywhere((calls) => calls.takeSnapshots(id)));
       signal.throwIfAborted();
       signal.addEventListener("abort", abort);
-      return await Promise.race([aborted.promise, work(this.#shards.team.owners.map((node, shard) => this.#remote(id, node, shard)))]);
+      return await Promise.race([aborted.promise, work(team.owners.map((node, shard) => this.#remote(id, callsOf(node), shard)))]);
     } finally {
       signal.removeEventListener("abort", abort);
-      await this.#callsOf.everywhere((calls) => calls.dropSnapshots(id));
+      await callsOf.everywhere((calls) => calls.dropSnapshots(id));
     }
   }
 
-  #remote(id: number, node: number, shard: number): CheckedShard {
-    const calls = this.#callsOf(node);
+  #remote(id: number, calls: Called<InspectionCalls>, shard: number): CheckedShard {
     return {
       get: (key) => calls.get(id, shard, key),
       scan: (range) => calls.scan(id, shard, range),
@@ -84,17 +85,18 @@ export class Inspection {
     };
   }
 
-  /** Runs `work` while no shard has a transaction. */
+  /** Runs `work` while no shard has a transaction. It fails unless the present roster lasts. */
   whileQuiet(work: () => Promise<unknown>): Promise<void> {
-    return this.#turns.run(() => this.#whileQuiet(work));
+    const callsOf = this.#callsOf.pinned();
+    return this.#turns.run(() => this.#whileQuiet(callsOf, work));
   }
 
-  async #whileQuiet(work: () => Promise<unknown>): Promise<void> {
+  async #whileQuiet(callsOf: CallsOf<InspectionCalls>, work: () => Promise<unknown>): Promise<void> {
     try {
-      for (let round = 0; round < quietRounds; round++) await this.#callsOf.everywhere((calls) => calls.quiet());
+      for (let round = 0; round < quietRounds; round++) await callsOf.everywhere((calls) => calls.quiet());
       await work();
     } finally {
-      await this.#callsOf.everywhere((calls) => calls.openGate());
+      await callsOf.everywhere((calls) => calls.openGate());
     }
   }
 
@@ -113,8 +115,9 @@ export class Inspection {
       };
       shards.set(shard, checkedShard({ get: (key) => snapshot.get(key), scan }, shard, count));
     }
-    this.#taken.set(id, { snapshots, shards });
-    if (team.isOver) await this.#drop(id);
+    // The next coordinator may use this id already.
+    if (team.isOver) await closeAll(snapshots);
+    else this.#taken.set(id, { snapshots, shards });
   }
 
   #own(id: number, shard: number): CheckedShard {
@@ -129,7 +132,8 @@ export class Inspection {
     await closeAll(snapshots);
   }
 
-  async close(): Promise<void> {
+  /** At the end of each roster. */
+  async dropAll(): Promise<void> {
     await Promise.all([...this.#taken.keys()].map((id) => this.#drop(id)));
   }
 }

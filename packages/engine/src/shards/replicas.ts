@@ -174,6 +174,7 @@ export class Replicas {
 
   /** Frees state, entries and payloads of a shard that has not needed this node since the floor. */
   release(group: GroupId, floor: LogPosition): Promise<boolean> {
+    if (this.machine(group).turnCount > 0) return Promise.resolve(false);
     return this.driver.release(group, floor, () => this.machine(group).stageEmpty(floor));
   }
 

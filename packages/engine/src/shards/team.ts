@@ -32,6 +32,8 @@ export type Called<Calls> = {
 
 export interface CallsOf<Calls> {
   (node: number): Called<Calls>;
+  /** The same calls under the present roster only: all fail when it is over. */
+  pinned(): CallsOf<Calls>;
   /** Of the node that serves it. Throws if the shard is dark. */
   ofShard(shard: number): Called<Calls>;
   ofInode(ino: InodeNumber): Called<Calls>;
@@ -55,6 +57,10 @@ export function servingNodes(owners: Roster["owners"]): number[] {
   return [...new Set(owners)].filter((node) => node !== 0);
 }
 
+function overError(): CfsError {
+  return new CfsError("AGAIN", "a server has come or gone, and the shards have other leaders now", { details: { next: "try again" } });
+}
+
 function darkError(text: string): CfsError {
   return new CfsError("UNREACHABLE", text, { details: { next: "start the servers that are down; see: cfs admin status" } });
 }
@@ -74,6 +80,7 @@ export class Team {
   isOver = false;
   readonly #owners: readonly number[];
   readonly #over: PromiseWithResolvers<void> = Promise.withResolvers();
+  readonly #ending = new AbortController();
   readonly #send: SendCall;
   readonly #clock: Pick<Clock, "after">;
   readonly #handlers = new Map<string, Handler>();
@@ -103,6 +110,11 @@ export class Team {
   /** Resolves when this node has left the epoch. */
   get over(): Promise<void> {
     return this.#over.promise;
+  }
+
+  /** Aborts with AGAIN when the roster is over. */
+  get signal(): AbortSignal {
+    return this.#ending.signal;
   }
 
   get isWhole(): boolean {
@@ -156,7 +168,8 @@ export class Team {
     const stubs = new Map<number, Called<Calls>>();
     // Most nodes call only the coordinator, so a stub is made at its first use.
     const callsOf = (node: number): Called<Calls> => {
-      if (stubs.has(node) || !this.present.includes(node)) return stubs.get(node) as Called<Calls>;
+      if (stubs.has(node)) return stubs.get(node) as Called<Calls>;
+      if (!this.present.includes(node)) throw overError();
       const stubOf = (name: string): Handler =>
         node === this.self || once.includes(name as keyof Calls)
           ? (...args) => this.#call(node, name, args)
@@ -167,14 +180,18 @@ export class Team {
     const everywhere: CallsOf<Calls>["everywhere"] = (call) => Promise.all(this.nodes.map((node) => call(callsOf(node), node)));
     const ofShard = (shard: number): Called<Calls> => callsOf(this.ownerOf(shard));
     const ofInode = (ino: InodeNumber): Called<Calls> => ofShard(shardOf(ino, this.#owners.length));
-    return Object.assign(callsOf, { ofShard, ofInode, everywhere });
+    const all: CallsOf<Calls> = Object.assign(callsOf, { ofShard, ofInode, everywhere, pinned: () => all });
+    return all;
   }
 
   async answer(name: string, args: readonly unknown[]): Promise<unknown> {
     this.mustLast();
     const handler = this.#handlers.get(name);
     if (handler === undefined) throw new CfsError("AGAIN", `server ${this.self} does not answer ${name} yet`);
-    return await handler(...args);
+    const result = await handler(...args);
+    // The handler may have seen the shards of two rosters.
+    if (this.isOver) throw new CfsError("TIMED_OUT", "the shards have got other leaders during a call", { details: { next: "try again" } });
+    return result;
   }
 
   #call(node: number, name: string, args: readonly unknown[]): Promise<unknown> {
@@ -205,14 +222,14 @@ export class Team {
   }
 
   mustLast(): void {
-    if (this.isOver)
-      throw new CfsError("AGAIN", "a server has come or gone, and the shards have other leaders now", { details: { next: "try again" } });
+    if (this.isOver) throw overError();
   }
 
   /** This node proposes nothing more in this epoch. */
   end(): void {
     this.isOver = true;
     this.#over.resolve();
+    this.#ending.abort(overError());
     for (const reject of this.#waiting) reject(new CfsError("TIMED_OUT", "the epoch has ended during a call"));
     this.#waiting.clear();
   }

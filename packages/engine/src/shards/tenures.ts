@@ -44,6 +44,7 @@ export interface Tenure {
   readonly isFirstOfTerm: boolean;
   readonly shard: Shard;
   readonly transactions: Transactions;
+  readonly over: Promise<void>;
   readonly end: () => void;
 }
 
@@ -52,13 +53,6 @@ export interface Legacy {
   readonly shard: number;
   readonly term: number;
   readonly holdings: Holdings;
-}
-
-/** Serves the mounts. */
-export interface TenureListener {
-  /** Returns nothing for a shard that it has not served. */
-  lose(tenures: readonly Tenure[]): readonly Legacy[];
-  close(): Promise<void>;
 }
 
 export class Tenures {
@@ -78,7 +72,8 @@ export class Tenures {
   readonly licence: Licence;
   /** Of the newest roster that this node knows. */
   team: Team;
-  listener: TenureListener | null = null;
+  /** In the turn in which tenures end. It returns nothing for a shard that was not served. */
+  onEnd: (tenures: readonly Tenure[]) => readonly Legacy[] = () => [];
   /** See `ShardParts`. */
   vet: (command: Command) => void = () => undefined;
   isOver = false;
@@ -175,6 +170,7 @@ export class Tenures {
       term,
       isFirstOfTerm,
       shard,
+      over: ended.promise,
       end,
       transactions: new Transactions({ shard, access, clock, random, logger }),
     };
@@ -192,7 +188,7 @@ export class Tenures {
           .finally(() => this.#ending.delete(number)),
       );
     }
-    if (tenures.length > 0) for (const legacy of this.listener?.lose(tenures) ?? []) this.#legacies.set(legacy.shard, legacy);
+    if (tenures.length > 0) for (const legacy of this.onEnd(tenures)) this.#legacies.set(legacy.shard, legacy);
     this.calls.review();
   }
 

@@ -11,9 +11,8 @@ import type { Command, FragmentPlace, Segment, Write } from "@cfs/namespace";
 import { MemoryTransport } from "@cfs/rpc";
 import { SessionClient } from "@cfs/session/client";
 import { Ballast, MemoryIo, seededRandom } from "@cfs/storage";
-import { Engine } from "../engine.ts";
+import { Engine, segmentWorkOf } from "../engine.ts";
 import type { EngineOptions, EngineParts } from "../engine.ts";
-import { Front } from "../front/front.ts";
 import { Rebuilder } from "../upkeep/repair/rebuilder.ts";
 import type { SegmentWork } from "../segment-work.ts";
 import { openNodeLog, openReplicas } from "../shards/node-log.ts";
@@ -69,7 +68,7 @@ export class EngineBed implements AsyncDisposable {
 
   private constructor(engine: Engine, io: MemoryIo, node: BedNode) {
     this.engine = engine;
-    this.work = Engine.workOf(engine);
+    this.work = segmentWorkOf(engine);
     this.io = io;
     this.#node = node;
   }
@@ -109,8 +108,9 @@ export class EngineBed implements AsyncDisposable {
     const shards = await openAllShards({ replicas, clock, random, logger });
     const engine = await Engine.open(
       { io, log, replicas, shards, downMs: () => 0, drives, own, directReads, connectDrives, rebuildAt, clock, random, logger },
-      { clusterId, rootUid: 0, rootGid: 0, clientIds: [], nodeGraceMs: options.graceMs, defragmenter: options.defragmenter },
+      { clusterId, rootUid: 0, rootGid: 0, nodeGraceMs: options.graceMs, defragmenter: options.defragmenter },
     );
+    await engine.serve(shards, { clientIds: [] });
     const bed = new EngineBed(engine, io, { log, own, replicas, rebuilder });
     await bed.#transport.listen(address, (connection) => engine.sessions.accept(connection));
     for (const shard of engine.shards.list.keys()) await bed.#open(shard);
@@ -272,9 +272,10 @@ export class EngineBed implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#clients.map((client) => client.close()));
     const { team, tenures } = this.engine.shards;
-    if (!team.isOver) await Front.serving(tenures)?.closeSessions();
+    // Without a roster, sessions could not complete their work.
+    if (team.isOver) await tenures.close();
     await this.engine.close();
-    await Promise.all([tenures.close(), tenures.listener?.close()]);
+    await tenures.close();
     await this.#node.rebuilder.close();
     await this.#node.own.close();
     await this.#node.replicas.close();

@@ -53,20 +53,28 @@ const storeMs = 30_000;
 
 export class Webhooks {
   readonly #parts: WebhooksParts;
-  readonly #worker: ReturnType<Port<"workers">["add"]>;
+  /** Null unless this node has the first shard. */
+  #worker: ReturnType<Port<"workers">["add"]> | null = null;
+  #closing: Promise<unknown> = Promise.resolve();
   readonly #senders = new Map<string, Sender>();
   readonly #turns = new Serial();
 
   constructor(parts: WebhooksParts) {
-    const { workers, shards } = parts.engine;
     this.#parts = parts;
+  }
+
+  /** For the coordinator, in each roster. The senders last as long as its tenure. */
+  start(): void {
+    const { workers, shards } = this.#parts.engine;
+    if (this.#worker !== null) return this.#worker.resume();
+    const end = (): void => this.#end();
+    shards.tenures.at(0)?.over.then(end, end);
     for (const hook of shards.first.state.feed.webhooks) this.#follow(hook);
     this.#worker = workers.add({
       name: "webhooks",
       task: "sends the feed of changes to the webhooks",
       intervalMs: 250,
       step: () => this.#step(),
-      isQuiet: () => shards.team.isOver,
       close: async () => void (await Promise.all([...this.#senders.values()].map(stop))),
     });
     this.#worker.start();
@@ -93,7 +101,7 @@ export class Webhooks {
       await changeFeedIn(shards.first, { kind: "webhook", webhook: hook });
       this.#parts.notices.begin(name);
       const sender = this.#follow(hook);
-      this.#worker.start(0);
+      this.#worker?.start(0);
       return { webhook: infoOf(sender), secret: shownSecret(hook.secret) };
     });
   }
@@ -120,7 +128,7 @@ export class Webhooks {
 
   #step(): "done" | undefined {
     for (const sender of this.#senders.values()) {
-      if (sender.running !== null || this.#parts.clock.monotonicMs() < sender.notBeforeMs) continue;
+      if (this.#worker === null || sender.running !== null || this.#parts.clock.monotonicMs() < sender.notBeforeMs) continue;
       sender.running = this.#worker.run(() => this.#send(sender)).finally(() => (sender.running = null));
     }
     return this.#senders.size === 0 ? "done" : undefined;
@@ -185,8 +193,15 @@ export class Webhooks {
     });
   }
 
-  close(): Promise<void> {
-    return this.#worker.close();
+  #end(): void {
+    this.#closing = Promise.all([this.#closing, this.#worker?.close()]);
+    this.#worker = null;
+    this.#senders.clear();
+  }
+
+  async close(): Promise<void> {
+    this.#end();
+    await this.#closing;
   }
 }
 

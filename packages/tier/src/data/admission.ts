@@ -52,7 +52,7 @@ export class Admission {
   creditBytes(): number {
     const { tier } = this.#parts;
     this.#isStuck &&= tier.fullness >= fullness.writeThrough;
-    if (this.#isStuck || !this.isStoreUp || !tier.isActive) return 0;
+    if (this.#isStuck || !this.isStoreUp || tier.settings.state !== "active") return 0;
     return tier.fill.creditBytes;
   }
 
@@ -93,5 +93,6 @@ export class Admission {
     }
     this.isWritingThrough = false;
     await this.#cut?.promise;
+    if (tier.isClosed) await tier.engine.tier?.whenAcknowledgeable();
   }
 }

@@ -39,6 +39,7 @@ export class Collector {
   async round(): Promise<void> {
     const node = this.#node;
     const sizes = await this.#list();
+    const { team } = node.tier.engine.shards;
     const reports = await node.callsOf.everywhere((calls) => calls.tierUses());
     const uses = Map.groupBy(
       reports.flatMap(({ blobs }) => blobs),
@@ -47,6 +48,7 @@ export class Collector {
     const open = new Set(reports.flatMap((report) => report.open));
     // This set is cut after the count, so it uses no listed blob that the count has not found.
     await this.#sets.sync();
+    team.mustLast();
     const garbageBytes =
       this.listingProblem === null ? await this.#collect(sizes, new Set([...open, ...[...uses.keys()].map(blobKey)])) : 0;
     const lostBytes = await this.#replaceLost(sizes, uses);

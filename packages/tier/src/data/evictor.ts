@@ -72,6 +72,13 @@ export class Evictor {
     this.#forced = [...policies.forced];
   }
 
+  /** The policies lack the shards that have come, so nothing is evicted before the next ones. */
+  beginRoster(): void {
+    this.#policies = null;
+    this.#nextRankMs = 0;
+    this.snapshots.beginRoster();
+  }
+
   isForced(id: SegmentId): boolean {
     return this.#policies?.forced.has(id) === true && !this.#policies.pinned.has(id);
   }
@@ -154,7 +161,8 @@ export class Evictor {
     let [leftBytes, uploadBytes] = [Math.min(batchBytesMax, excessBytes / engine.shards.team.present.length), 0];
     const ids: SegmentId[] = [];
     while (leftBytes > 0 && uploadBytes < uploadBatchBytesMax && this.#queue.length > 0) {
-      const segment = engine.shards.segment((this.#queue.pop() as AgedSegment).id);
+      const { id } = this.#queue.pop() as AgedSegment;
+      const segment = engine.shards.hasSegment(id) ? engine.shards.segment(id) : null;
       if (segment === null || !this.#mayEvict(segment)) continue;
       ids.push(segment.id);
       leftBytes -= segment.segmentBytes;
@@ -165,14 +173,20 @@ export class Evictor {
 
   async #evict(ids: readonly SegmentId[], isDue = (segment: Segment): boolean => this.#mayEvict(segment)): Promise<void> {
     const tier = this.#tier;
-    const { shards, segments, capacity } = tier.engine;
-    const due = (): Segment[] => ids.flatMap((id) => shards.segment(id) ?? []).filter(isDue);
+    const { segments, capacity } = tier.engine;
+    const shards = tier.engine.shards.pinned;
+    const due = (): Segment[] =>
+      ids
+        .filter((id) => shards.hasSegment(id))
+        .flatMap((id) => shards.segment(id) ?? [])
+        .filter(isDue);
     if (due().length === 0) return;
     await this.#upload(due().flatMap(({ id, copy }) => (copy === undefined ? id : [])));
     const checked = due();
     const lost = await absentCopies(tier.bucket, checked);
     // The upload may have waited for hours, and a new owner deletes the blobs of this cluster.
     await tier.mustOwn();
+    shards.team.mustLast();
     await forgetCopies(tier, lost);
     tier.mustBeActive();
     const found = new Set(checked.map(({ id }) => id));
@@ -180,13 +194,14 @@ export class Evictor {
     const leaving = due().filter(({ id }) => found.has(id));
     await tier.commit(
       leaving.flatMap(({ id, copy }) => (copy === undefined ? [] : { kind: "evict" as const, segment: id, blob: copy.blob })),
+      shards,
     );
     const evicted = leaving.filter(({ id, generation }) => {
       const now = shards.segment(id);
       if (now?.places.length === 0 && now.liveBytes > 0) assert(now.copy !== undefined, "data leaves the drives only with a copy");
       return now === null || now.places.length === 0 || now.generation > generation;
     });
-    // The sweeper of the next epoch frees what is left when this one ends.
+    // The next sweep frees what is left when a tenure ends.
     for (let waitedMs = 0; waitedMs < freeDelayMs && !tier.isClosed; waitedMs += 100) await pause(tier.clock, 100);
     await inParallel(evicted, 8, async (segment) => (tier.isClosed ? undefined : segments.freeAll(segment)));
     if (!tier.isClosed) await capacity.refresh();

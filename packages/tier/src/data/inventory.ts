@@ -31,11 +31,16 @@ const shortPauseMs = 20_000;
 export class Inventory {
   readonly #tier: TierContext;
   readonly #turns = new Serial();
-  readonly #counted = new Map<Shard, { readonly index: number; readonly holdings: Holdings }>();
+  #counted = new Map<Shard, { readonly index: number; readonly holdings: Holdings }>();
   #nextMs = 0;
 
   constructor(tier: TierContext) {
     this.#tier = tier;
+  }
+
+  beginRoster(): void {
+    this.#counted = this.#tier.engine.shards.carry(this.#counted);
+    this.#nextMs = 0;
   }
 
   get holdings(): Holdings {
@@ -50,7 +55,10 @@ export class Inventory {
       this.#nextMs = clock.monotonicMs();
       for (const shard of engine.shards.list) {
         const index = shard.appliedIndex;
-        if (this.#counted.get(shard)?.index !== index) this.#counted.set(shard, { index, holdings: await this.#count(shard.state) });
+        if (this.#counted.get(shard)?.index === index) continue;
+        const holdings = await this.#count(shard.state);
+        shard.mustLead();
+        this.#counted.set(shard, { index, holdings });
       }
     });
   }
@@ -91,6 +99,7 @@ export class Inventory {
 
   /** Forgets the copies in these blobs, or in all. Returns the segments that have nothing else. */
   async forget(blobs: readonly string[] | null): Promise<Pick<Segment, "id" | "segmentBytes">[]> {
+    const { team } = this.#tier.engine.shards;
     const wanted = blobs && new Set(blobs);
     const isWanted = ({ copy }: Segment): boolean => copy !== undefined && (wanted?.has(copy.blob) ?? true);
     // The state protects only evicted segments, because it does not know which drives answer.
@@ -99,7 +108,9 @@ export class Inventory {
       throw new CfsError("BUSY", "too many drives are missing, so only the bucket has some data", {
         details: { next: "bring the drives back, or run cfs admin tier resume and wait until cfs admin status shows no unreadable data" },
       });
-    await forgetCopies(this.#tier, await this.find((segment) => isWanted(segment) && !needsCopy(segment)));
+    const spare = await this.find((segment) => isWanted(segment) && !needsCopy(segment));
+    team.mustLast();
+    await forgetCopies(this.#tier, spare);
     return this.find(isWanted);
   }
 

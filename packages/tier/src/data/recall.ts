@@ -9,7 +9,8 @@ import { decodeOrigin, decodeSegmentTable, fragmentBlocksMax, nativeCodec } from
 import type { TierContext } from "../tier-context.ts";
 
 export async function storeAgain(tier: TierContext, id: SegmentId, payload: Uint8Array): Promise<void> {
-  const { shards, segments: store, goals, capacity, work } = tier.engine;
+  const { segments: store, goals, capacity, work } = tier.engine;
+  const shards = tier.engine.shards.pinned;
   await goals.refresh();
   const segment = shards.segment(id);
   if (segment?.copy === undefined || segment.places.length > 0 || segment.liveBytes === 0) return;
@@ -38,7 +39,7 @@ export async function storeAgain(tier: TierContext, id: SegmentId, payload: Uint
   capacity.spend(payload.length);
   const places = await work.unnamed.whilePlacing(async () => {
     const stored = await store.write(id, target, fragmentBytes, fragments);
-    await tier.commit([{ kind: "recall", segment: id, fragments: { ...shape, places: stored } }]);
+    await tier.commit([{ kind: "recall", segment: id, fragments: { ...shape, places: stored } }], shards);
     return stored;
   });
   // The caller stores a segment only once at a time, so this generation can only be its own.

@@ -84,7 +84,7 @@ export function sumOfShares(all: readonly BucketShare[]): BucketShare {
 export class SnapshotData {
   readonly #tier: TierContext;
   readonly #segmentsMax: number;
-  readonly #counts = new Map<Shard, Count>();
+  #counts = new Map<Shard, Count>();
   #nextMs = 0;
   /** On the drives at the last pass. The evictor takes them from the end. */
   old: OldSegment[] = [];
@@ -93,6 +93,10 @@ export class SnapshotData {
   constructor(tier: TierContext, segmentsMax = 100_000) {
     this.#tier = tier;
     this.#segmentsMax = segmentsMax;
+  }
+
+  beginRoster(): void {
+    this.#counts = this.#tier.engine.shards.carry(this.#counts);
   }
 
   /** As of the last pass. */
@@ -115,7 +119,11 @@ export class SnapshotData {
     for (const shard of this.#tier.engine.shards.list) {
       const mark = `${shard.appliedIndex} ${lastOldCut}`;
       if (shard.state.versions.newest === 0) this.#counts.delete(shard);
-      else if (this.#counts.get(shard)?.mark !== mark) this.#counts.set(shard, await this.#count(shard.state, mark, lastOldCut, old));
+      else if (this.#counts.get(shard)?.mark !== mark) {
+        const count = await this.#count(shard.state, mark, lastOldCut, old);
+        shard.mustLead();
+        this.#counts.set(shard, count);
+      }
     }
     this.old = old;
   }

@@ -4,6 +4,7 @@
  */
 import { CfsError, inParallel, pause, Serial } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
+import type { Shards } from "@cfs/engine";
 import { isCacheOnly } from "@cfs/namespace";
 import type { BlobCopy, Segment } from "@cfs/namespace";
 import { BlobBuilder, blobBytesMax, blobKey } from "../bucket/blob.ts";
@@ -29,6 +30,8 @@ export interface UploadOrder {
 
 /** What the blobs of one upload share. */
 interface Line {
+  /** The collector of a later roster may not have asked this node for its open blobs. */
+  readonly shards: Shards;
   /** Of blobs that have arrived. */
   readonly memory: ArrayBufferLike[];
   travellingCount: number;
@@ -57,7 +60,13 @@ export class Uploader {
   }
 
   async upload(ids: readonly SegmentId[], order: UploadOrder): Promise<void> {
-    const line: Line = { memory: [], travellingCount: 0, msPerByte: 0, last: { atMs: 0, sizeBytes: 0 } };
+    const line: Line = {
+      shards: this.#tier.engine.shards.pinned,
+      memory: [],
+      travellingCount: 0,
+      msPerByte: 0,
+      last: { atMs: 0, sizeBytes: 0 },
+    };
     if (ids.length > 0)
       await this.#turns.run(() => inParallel(this.#batches(ids, order), blobsAtOnce, (batch) => this.#uploadBlob(batch, order, line)));
   }
@@ -85,6 +94,7 @@ export class Uploader {
 
   async #uploadBlob(segments: readonly Segment[], order: UploadOrder, line: Line): Promise<void> {
     const { bucket } = this.#tier;
+    line.shards.team.mustLast();
     const blob = new BlobBuilder(bucket, segments, line.memory.pop());
     const changes: { kind: "copy"; segment: SegmentId; copy: BlobCopy }[] = [];
     await this.#fills.run(() =>
@@ -99,7 +109,7 @@ export class Uploader {
     try {
       await this.#send(blob, line);
       this.#tier.mustBeActive();
-      await this.#tier.commit(changes);
+      await this.#tier.commit(changes, line.shards);
     } finally {
       this.unnamed.delete(blob.id);
     }

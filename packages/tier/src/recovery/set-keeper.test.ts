@@ -71,7 +71,7 @@ function keeperOf(first: Member, second: Member, between: () => Promise<void>): 
     };
     return { ...calls, tierCut, tierShip: async () => (member.shipped = [await calls.tierShip()])[0] as Shipped };
   };
-  vi.spyOn(first.node.callsOf, "everywhere").mockImplementation(async (call) => [
+  vi.spyOn(first.node.callsOf.pinned(), "everywhere").mockImplementation(async (call) => [
     await call(callsOf(first), 1),
     await call(callsOf(second), 2),
   ]);

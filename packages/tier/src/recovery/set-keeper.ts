@@ -5,8 +5,8 @@
  * At a cut no transaction is open, and all nodes hold their proposals back. So a set has a change
  * only together with all changes that any mount could have seen before it was sent.
  */
-import { assert, CfsError, earliestMs, latestMs, Serial } from "@cfs/core";
-import { sumOf } from "@cfs/engine";
+import { assert, CfsError, earliestMs, latestMs } from "@cfs/core";
+import { RosterTurns, sumOf } from "@cfs/engine";
 import { isSnapshotDue, retained } from "../bucket/catalog.ts";
 import type { ConsistentSet, DrillResult, Head } from "../bucket/catalog.ts";
 import { readChains } from "../bucket/stream.ts";
@@ -19,7 +19,7 @@ const headCheckMs = 60_000;
 
 export class SetKeeper {
   readonly #node: TierNode;
-  readonly #turns = new Serial();
+  readonly #turns: RosterTurns;
   #next: Promise<void> | null = null;
   #checkedMs = 0;
   #revision = 0;
@@ -29,7 +29,7 @@ export class SetKeeper {
   isStampDue = false;
   /** As the store has confirmed it; null before it was read. */
   head: Head | null = null;
-  /** Of the newest set of this epoch. */
+  /** Of the newest set of this roster. */
   mark: CutMark | null = null;
   /** Since 1970: the bucket has everything that was acknowledged before. 0 when nobody knows. */
   safeMs = 0;
@@ -40,6 +40,14 @@ export class SetKeeper {
 
   constructor(node: TierNode) {
     this.#node = node;
+    this.#turns = new RosterTurns(node.tier.engine.shards, () => this.#beginRoster());
+  }
+
+  /** All nodes have given up their streams. */
+  #beginRoster(): void {
+    this.mark = null;
+    if (this.#base === "streams") this.#base = "set";
+    this.doubt();
   }
 
   /** Resolves when the bucket has everything that was acknowledged before the call. */
@@ -55,6 +63,7 @@ export class SetKeeper {
         this.problem = null;
       } catch (reason) {
         tier.mustBeActive();
+        this.#turns.mustLast();
         const error = CfsError.from(reason);
         if (before?.code !== error.code)
           tier.logger.warn("an upload to the S3 tier failed; the server tries again", { reason: error.message });
@@ -136,6 +145,7 @@ export class SetKeeper {
     if (last === undefined || isSnapshotDue(last)) this.#base = "none";
     if (this.#base !== "streams") {
       const chains = last === undefined || this.#base === "none" ? [] : await readChains(bucket, last).catch(nullIfDamaged);
+      this.#turns.mustLast();
       const byNode = Map.groupBy(chains ?? [], ({ shard }) => engine.shards.team.ownerOf(shard));
       await this.#node.callsOf.everywhere((calls, node) => calls.tierBegin(byNode.get(node) ?? []));
     }
@@ -147,19 +157,21 @@ export class SetKeeper {
     const node = this.#node;
     let [marks, shipped, timeMs]: [CutMark[], Shipped[], number] = [[], [], 0];
     await this.#beginStreams();
+    this.#turns.mustLast();
+    const callsOf = node.callsOf.pinned();
     try {
       await node.tier.engine.inspection.whileQuiet(async () => {
         try {
-          await node.callsOf.everywhere((calls) => calls.tierHold(true));
+          await callsOf.everywhere((calls) => calls.tierHold(true));
           timeMs = latestMs(node.tier.clock);
-          marks = await node.callsOf.everywhere((calls) => calls.tierCut());
+          marks = await callsOf.everywhere((calls) => calls.tierCut());
         } finally {
-          await node.callsOf.everywhere((calls) => calls.tierHold(false));
+          await callsOf.everywhere((calls) => calls.tierHold(false));
         }
       });
-      shipped = await node.callsOf.everywhere((calls) => calls.tierShip());
+      shipped = await callsOf.everywhere((calls) => calls.tierShip());
     } catch (reason) {
-      await node.callsOf.everywhere((calls) => calls.tierDrop());
+      await callsOf.everywhere((calls) => calls.tierDrop());
       throw reason;
     }
     await this.#writeHead([nextSet(this.head?.sets.at(-1), shipped, timeMs)]);
@@ -173,7 +185,7 @@ export class SetKeeper {
 
   async #writeHead(added: readonly ConsistentSet[]): Promise<void> {
     const { tier } = this.#node;
-    const { shards } = tier.engine;
+    const { shards } = this.#turns;
     const sets = this.#retained([...(this.head?.sets ?? []), ...added]);
     assert(sets.at(-1) === (added.at(-1) ?? this.head?.sets.at(-1)), "the newest set never expires");
     this.isStampDue = false;
@@ -191,6 +203,7 @@ export class SetKeeper {
     // The upload may have taken hours.
     await tier.mustOwn();
     await shards.first.confirm();
+    shards.team.mustLast();
     tier.mustBeActive();
     await tier.bucket.writeHead(tier.host.clusterId, head);
     this.head = head;

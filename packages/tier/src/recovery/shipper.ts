@@ -118,7 +118,9 @@ export class Shipper {
   /** Takes all shards of this node in one turn. Returns their `changeCount`. */
   async cut(): Promise<number> {
     const { engine, clock } = this.#tier;
+    const { team } = engine.shards;
     while (engine.shards.list.some(({ machine }) => machine.isCutting)) await pause(clock, 2);
+    team.mustLast();
     this.#tier.mustBeActive();
     const stream = this.#stream;
     if (stream === null || this.#cut !== null) throw new CfsError("INTERRUPTED", "the upload of a set was given up");

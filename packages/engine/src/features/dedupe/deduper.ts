@@ -64,7 +64,7 @@ async function commit(shard: Shard, change: DedupeChange): Promise<void> {
 
 export class Deduper {
   readonly #parts: DeduperParts;
-  readonly #places = new Map<Shard, Place>();
+  readonly #places = new WeakMap<Shard, Place>();
   /** The shards with work, in the order of their next turns. */
   readonly #due = new Set<Shard>();
   #writtenBytes = 0;
@@ -98,11 +98,12 @@ export class Deduper {
       const { waitingFiles, searchedTo } = shard.state.dedupe.head;
       if (waitingFiles > 0 || searchedTo !== null) this.#due.add(shard);
     }
+    for (const shard of this.#due) if (!shard.isLed) this.#due.delete(shard);
     let batchCount = 0;
     for (const shard of this.#due) {
       if (this.#isTroubled || !compactor.hasSpace) return;
       this.#due.delete(shard);
-      if (!(await this.#search(shard)) && !(await this.#batch(shard))) continue;
+      if ((await shard.turn(async () => (await this.#search(shard)) || this.#batch(shard))) !== true) continue;
       this.#due.add(shard);
       const isBusy = figures.bytesWritten - this.#writtenBytes > busyBytes;
       this.#writtenBytes = figures.bytesWritten;
@@ -135,6 +136,7 @@ export class Deduper {
     const files = page.filter(({ arrival }) => arrival <= lastQuiet);
     if (files.length === 0) return place.after !== 0;
     return compactor.inTurn(async () => {
+      shard.mustLead();
       const canCopy = (segment: Segment): boolean => goals.canCopy(segment) && !needsAwayNode(store, segment);
       const room = { sizeBytes: batchBytesMax, extentCount: batchExtentsMax, canCopy };
       const windows: FileWindow[] = [];
@@ -182,7 +184,7 @@ export class Deduper {
 
   /** Each chunk is a piece, so the record joins none, and each can die by itself. */
   async #store(shard: Shard, load: readonly FoundChunk[]): Promise<void> {
-    this.#parts.shards.team.mustLast();
+    shard.mustLead();
     const pieces = load.map(({ bytes, uses: [{ ino, offsetBytes, lengthBytes }] }) => ({ views: [bytes], ino, offsetBytes, lengthBytes }));
     const references = load.flatMap(({ uses }) => uses.flatMap((use) => use.references));
     const { segment, extents } = await this.#parts.writer.write(pieces, {

@@ -74,7 +74,7 @@ export class ReduceSettings {
 
   constructor(parts: ReduceSettingsParts) {
     const { shards } = (this.#parts = parts);
-    this.#callsOf = shards.team.offer<DedupeCalls>({
+    this.#callsOf = shards.offer<DedupeCalls>({
       dedupePending: () => pendingIn(shards),
       dedupeStrayBytes: (trees) => trees.reduce((sum: number, tree) => sum + strayBytesIn(shards, tree), 0),
     });

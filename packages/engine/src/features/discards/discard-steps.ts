@@ -60,7 +60,7 @@ export class DiscardSteps {
 
   constructor(parts: DiscardStepsParts) {
     this.#parts = parts;
-    this.#callsOf = parts.shards.team.offer<StepCalls>(
+    this.#callsOf = parts.shards.offer<StepCalls>(
       {
         discardMove: (parent, top) => this.#move(parent, top),
         discardNames: (way, entries) => this.#remove(way, entries),
@@ -129,23 +129,23 @@ export class DiscardSteps {
   #along<Result>(
     way: Way,
     entries: readonly Entry[],
-    work: (present: readonly Entry[], open: ReadonlySet<InodeNumber>) => Promise<Result>,
+    work: (present: readonly Entry[], open: ReadonlySet<InodeNumber>, shards: Shards) => Promise<Result>,
   ): Promise<Result | null> {
-    const { shards, leases } = this.#parts;
+    const { leases } = this.#parts;
     const parent = endOf(way);
-    return leases.during([parent, ...[...way, ...entries].map(({ ino }) => ino)], async (open) => {
+    return leases.during([parent, ...[...way, ...entries].map(({ ino }) => ino)], async (open, shards) => {
       const links = await Promise.all(way.map((entry, level) => this.#has(way[level - 1]?.ino ?? discardsInode, entry)));
       if (links.includes(false)) return null;
       const { state } = shards.ofInode(parent);
       const present = entries.filter(({ name, ino }) => state.dirent(parent, name)?.ino === ino);
-      return work(present, open);
+      return work(present, open, shards);
     });
   }
 
   #remove(way: Way, entries: readonly Entry[]): Promise<Tally | null> {
-    const { shards, views } = this.#parts;
+    const { views } = this.#parts;
     const parent = endOf(way);
-    return this.#along(way, entries, async (present, open) => {
+    return this.#along(way, entries, async (present, open, shards) => {
       const tally = { removedCount: 0, openCount: 0, lockedCount: 0 };
       const due: Entry[] = [];
       for (const [ino, names] of Map.groupBy(present, (entry) => entry.ino)) {
@@ -157,15 +157,14 @@ export class DiscardSteps {
       // Transactions in one directory would only hinder each other.
       const isHere = ({ ino }: Entry): boolean => shardOf(ino, shards.count) === shardOf(parent, shards.count);
       // No unlink may be under way when the leases go.
-      for (const end of await Promise.allSettled(due.filter(isHere).map((entry) => this.#unlink(parent, entry, tally))))
+      for (const end of await Promise.allSettled(due.filter(isHere).map((entry) => this.#unlink(shards, parent, entry, tally))))
         if (end.status === "rejected") throw end.reason;
-      for (const entry of due) if (!isHere(entry)) await this.#unlink(parent, entry, tally);
+      for (const entry of due) if (!isHere(entry)) await this.#unlink(shards, parent, entry, tally);
       return tally;
     });
   }
 
-  async #unlink(parent: InodeNumber, { name, kind }: Entry, tally: Tally): Promise<void> {
-    const { shards } = this.#parts;
+  async #unlink(shards: Shards, parent: InodeNumber, { name, kind }: Entry, tally: Tally): Promise<void> {
     const command = { type: "unlink", parent, name, directory: kind === "directory", ...this.#change } as const;
     const refusal = await refusalOf(shards.commit(shardOf(parent, shards.count), command, "a discarded file stays"));
     if (refusal === null) tally.removedCount++;

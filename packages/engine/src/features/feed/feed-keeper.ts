@@ -4,11 +4,12 @@
  * Invariants: the first shard is on only while all others are. A batch is logged only after its
  * shards are sealed, and dropped before its pages.
  */
-import { earliestMs, latestMs, Serial, waitAtMost, wallMs } from "@cfs/core";
+import { earliestMs, latestMs, waitAtMost, wallMs } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { feedDropBatchesMax } from "@cfs/namespace";
 import type { FeedBatch, FeedSettings, KvState } from "@cfs/namespace";
 import type { Inspection } from "../../shards/inspection.ts";
+import { RosterTurns } from "../../shards/roster-turns.ts";
 import type { Shards } from "../../shards/shards.ts";
 import { changeFeedIn } from "./feed-shards.ts";
 import type { FeedShards } from "./feed-shards.ts";
@@ -42,7 +43,7 @@ const cutShare = 1 / 50;
 const sealGapMs = 50;
 const cutGapMs = { min: 250, max: 5_000 };
 const batchesMax = 64;
-/** Readers need a moment to come back in a new epoch. */
+/** Readers need a moment to come back in a new roster. */
 const graceMs = 60_000;
 
 const sumOf = ({ counts }: FeedBatch): number => counts.reduce((sum, count) => sum + count, 0);
@@ -51,8 +52,8 @@ const weightOf = (batch: FeedBatch): number => sumOf(batch) + (batch.number * ba
 
 export class FeedKeeper {
   readonly #parts: FeedKeeperParts;
-  readonly #turns = new Serial();
-  readonly #beganMs: number;
+  readonly #turns: RosterTurns;
+  #beganMs: number;
   /** Resolves at the end of a cut that has not begun yet. */
   #nextCut: PromiseWithResolvers<void> = Promise.withResolvers();
   /** Resolves at the end of the next cut that ends. */
@@ -70,11 +71,26 @@ export class FeedKeeper {
 
   constructor(parts: FeedKeeperParts) {
     this.#parts = parts;
+    this.#turns = new RosterTurns(parts.shards);
     this.#beganMs = parts.clock.monotonicMs();
+    parts.shards.onRoster(({ hasKeptFirst }) => {
+      this.#beganMs = parts.clock.monotonicMs();
+      this.#hasLeftovers = true;
+      if (hasKeptFirst) return;
+      this.#oldestId = 0;
+      this.#completeUntilMs = 0;
+      this.eventCount = 0;
+    });
   }
 
   get #feed(): KvState["feed"] {
     return this.#parts.shards.first.state.feed;
+  }
+
+  /** In a turn. */
+  get #all(): FeedShards {
+    this.#turns.mustLast();
+    return this.#parts.all;
   }
 
   get #nowMs(): number {
@@ -96,8 +112,8 @@ export class FeedKeeper {
       if (this.#feed.newestBatch !== null) return;
       await this.#setSettings({ readMs: this.#readMs });
       while (await this.#dropBatches(() => true));
-      await this.#parts.all.turn(true);
-      await changeFeedIn(this.#parts.shards.first, { kind: "on" });
+      await this.#all.turn(true);
+      await changeFeedIn(this.#turns.shards.first, { kind: "on" });
       await this.#cut();
     });
   }
@@ -108,7 +124,7 @@ export class FeedKeeper {
     this.#isWatched ||= isUrgent;
     if (waitMs > 0 && id === this.#feed.newestBatch?.id) await waitAtMost(this.#parts.clock, waitMs, this.#endOfCut);
     const newest = this.#feed.newestBatch;
-    // Before the first cut of an epoch, a reader must not think that more is waiting.
+    // Before the first cut of a tenure, a reader must not think that more is waiting.
     const completeUntilMs = this.#completeUntilMs || (newest?.id ?? 0);
     if (id === newest?.id) return { batches: [newest], completeUntilMs };
     const batches = await this.#feed.batches(Math.max(id, this.#oldestId), batchesMax);
@@ -136,7 +152,7 @@ export class FeedKeeper {
   }
 
   #setSettings(settings: Partial<FeedSettings>): Promise<void> {
-    return changeFeedIn(this.#parts.shards.first, { kind: "settings", settings: { ...this.#feed.settings, ...settings } });
+    return changeFeedIn(this.#turns.shards.first, { kind: "settings", settings: { ...this.#feed.settings, ...settings } });
   }
 
   /** The next reader turns it on again. */
@@ -145,7 +161,7 @@ export class FeedKeeper {
   }
 
   async #turnOff(): Promise<void> {
-    if (this.#feed.isOn) await changeFeedIn(this.#parts.shards.first, { kind: "off" });
+    if (this.#feed.isOn) await changeFeedIn(this.#turns.shards.first, { kind: "off" });
     this.eventCount = 0;
     this.#hasLeftovers = true;
   }
@@ -173,21 +189,22 @@ export class FeedKeeper {
   }
 
   async #cut(): Promise<void> {
-    const { shards, all, inspection, clock } = this.#parts;
+    const { inspection, clock } = this.#parts;
+    const { shards } = this.#turns;
     const { resolve } = this.#nextCut;
     this.#nextCut = Promise.withResolvers();
     this.#isWatched = false;
     try {
       const [timeMs, newest] = [this.#nowMs, this.#feed.newestBatch];
-      let counts = await all.counts();
+      let counts = await this.#all.counts();
       let gapMs = 0;
       if (newest === null || counts.some((count, shard) => count !== newest.counts[shard])) {
         await inspection.whileQuiet(async () => {
-          counts = await all.counts();
+          counts = await this.#all.counts();
         });
         const changedCount = counts.filter((count, shard) => count !== (newest?.counts[shard] ?? count)).length;
         gapMs = Math.min(Math.max((this.#nowMs - timeMs) / cutShare, changedCount * sealGapMs, cutGapMs.min), cutGapMs.max);
-        await all.seal();
+        await this.#all.seal();
         const { id: previousId = 0, number = -1 } = newest ?? {};
         const batch = { id: Math.max(latestMs(clock), previousId + 1), previousId, number: number + 1, counts };
         await changeFeedIn(shards.first, { kind: "batch", batch });
@@ -208,7 +225,7 @@ export class FeedKeeper {
     const batches = await this.#feed.batches(first.id, feedDropBatchesMax + 1);
     const keptAt = batches.findIndex((_, at) => at === feedDropBatchesMax || !isDue(batches[at + 1]));
     const ids = batches.slice(0, keptAt < 0 ? undefined : keptAt).map(({ id }) => id);
-    await changeFeedIn(this.#parts.shards.first, { kind: "dropBatches", ids });
+    await changeFeedIn(this.#turns.shards.first, { kind: "dropBatches", ids });
     this.#oldestId = batches[keptAt]?.id ?? 0;
     this.#hasLeftovers = true;
     return true;
@@ -225,13 +242,13 @@ export class FeedKeeper {
     const [oldest] = await this.#feed.batches(this.#oldestId, 1);
     if (oldest === undefined || newestBatch === null) return;
     this.eventCount = sumOf(newestBatch) - sumOf(oldest);
-    if (this.#hasLeftovers) this.#hasLeftovers = !(await this.#parts.all.drop(oldest.counts));
+    if (this.#hasLeftovers) this.#hasLeftovers = !(await this.#all.drop(oldest.counts));
   }
 
   async #clear(): Promise<void> {
     await this.#turnOff();
-    await this.#parts.all.turn(false);
+    await this.#all.turn(false);
     const hasDropped = await this.#dropBatches(() => true);
-    this.#hasLeftovers = hasDropped || !(await this.#parts.all.drop([]));
+    this.#hasLeftovers = hasDropped || !(await this.#all.drop([]));
   }
 }

@@ -46,7 +46,7 @@ export class FeedShards implements PlaceSource {
       void (await Promise.all(shards.list.filter(isDue).map((shard) => changeFeedIn(shard, change))));
     this.shardCount = shards.count;
     this.#paths = paths;
-    this.#callsOf = shards.team.offer<FeedShardCalls>({
+    this.#callsOf = shards.offer<FeedShardCalls>({
       feedCounts: () => shards.list.map(({ id, state }) => [id - 1, state.feed.count]),
       feedTurn: (isOn) => changeWhere(({ id, state }) => id > 1 && state.feed.isOn !== isOn, { kind: isOn ? "on" : "off" }),
       feedSeal: () => changeWhere(({ state }) => state.feed.needsSeal, { kind: "seal" }),

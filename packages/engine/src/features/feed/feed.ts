@@ -11,7 +11,7 @@ import type { FeedEvent, FeedPage, WatchEvent, WatchQuery } from "@cfs/namespace
 import type { Inspection } from "../../shards/inspection.ts";
 import type { PathSearch } from "../../shards/views/path-search.ts";
 import type { Shards } from "../../shards/shards.ts";
-import type { Called } from "../../shards/team.ts";
+import type { Called, CallsOf } from "../../shards/team.ts";
 import { FeedKeeper } from "./feed-keeper.ts";
 import type { FoundBatches } from "./feed-keeper.ts";
 import { FeedShards } from "./feed-shards.ts";
@@ -72,7 +72,7 @@ export class Feed {
   readonly keeper: FeedKeeper;
   readonly #parts: FeedParts;
   readonly #all: FeedShards;
-  readonly #keeper: Called<KeeperCalls>;
+  readonly #callsOf: CallsOf<KeeperCalls>;
   /** By position. They spare the next page the start of its batch, and its directories. */
   readonly #parked = new RecentMap<string, Reading[]>(parkedMax);
 
@@ -81,11 +81,15 @@ export class Feed {
     const all = (this.#all = new FeedShards(shards, paths));
     const keeper = (this.keeper = new FeedKeeper({ ...parts, all }));
     this.#parts = parts;
-    this.#keeper = shards.team.offer<KeeperCalls>({
+    this.#callsOf = shards.offer<KeeperCalls>({
       feedStart: () => keeper.start(),
       feedBatches: (id, waitMs, isUrgent) => keeper.batchesFrom(id, waitMs, isUrgent),
       feedBatchAt: (timeMs) => keeper.batchAt(timeMs),
-    })(shards.team.coordinator);
+    });
+  }
+
+  get #keeper(): Called<KeeperCalls> {
+    return this.#callsOf.ofShard(0);
   }
 
   /** Turns the feed on. Each change that the live state lacks then lies behind the position. */

@@ -49,7 +49,7 @@ export class CacheFiles {
 
   constructor(parts: CacheFilesParts) {
     this.#parts = parts;
-    this.#callsOf = parts.shards.team.offer<CacheCalls>(
+    this.#callsOf = parts.shards.offer<CacheCalls>(
       { cacheFacts: (inos) => inos.map((ino) => this.#factsOf(ino)), removeCached: (parent, files) => this.#remove(parent, files) },
       ["removeCached"],
     );
@@ -57,13 +57,15 @@ export class CacheFiles {
 
   /** A mount has opened a file of this node. */
   used(ino: InodeNumber): void {
+    if (!this.#parts.shards.hasInode(ino)) return;
     const inode = this.#parts.shards.ofInode(ino).state.inode(ino);
     if (inode !== null && isCached(inode) && this.#uses.size < usesMax) this.#uses.set(ino, this.#parts.clock.wallTime());
   }
 
-  /** A step of the worker: the uses become access times, which outlive the epoch. */
+  /** A step of the worker: the uses become access times, which outlive the tenure. */
   async storeUses(): Promise<void> {
     const { shards } = this.#parts;
+    for (const ino of this.#uses.keys()) if (!shards.hasInode(ino)) this.#uses.delete(ino);
     const all = [...this.#uses].map(([ino, time]) => ({ ino, time }));
     const byShard = [...Map.groupBy(all, ({ ino }) => shardOf(ino, shards.count))];
     await Promise.all(
@@ -114,21 +116,21 @@ export class CacheFiles {
   #remove(parent: InodeNumber, files: readonly CacheFile[]): Promise<CacheFile[]> {
     const { shards, leases } = this.#parts;
     const { state } = shards.ofInode(parent);
-    return leases.during([parent, ...files.map(({ ino }) => ino)], async (open) => {
+    return leases.during([parent, ...files.map(({ ino }) => ino)], async (open, pinned) => {
       const chosenMs = new Map(files.map(({ ino, usedMs }) => [ino, usedMs]));
       const due = (await this.look(files)).filter(
         ({ ino, name, usedMs }) => !open.has(ino) && usedMs === chosenMs.get(ino) && state.dirent(parent, name)?.ino === ino,
       );
       // No unlink may be under way when the leases go.
-      const ends = await Promise.allSettled(due.map((file) => this.#unlink(file)));
+      const ends = await Promise.allSettled(due.map((file) => this.#unlink(pinned, file)));
       for (const end of ends) if (end.status === "rejected" && CfsError.from(end.reason).code !== "NOT_PERMITTED") throw end.reason;
       return due.filter((_, index) => ends[index]?.status === "fulfilled");
     });
   }
 
   /** NOT_PERMITTED if the file or its directory is immutable. */
-  #unlink({ parent, name }: PlacedDirent): Promise<void> {
-    const { shards, clock } = this.#parts;
+  #unlink(shards: Shards, { parent, name }: PlacedDirent): Promise<void> {
+    const { clock } = this.#parts;
     const command = { type: "unlink", parent, name, directory: false, caller: root, time: clock.wallTime() } as const;
     return shards.commit(shardOf(parent, shards.count), command, "a file of a cache stays");
   }

@@ -26,13 +26,13 @@ export interface CachesParts {
 }
 
 export interface CacheFigures {
-  /** Of the end of the last pass; 0 before the first one of this epoch. */
+  /** Of the end of the last pass; 0 before the first one of this node. */
   countedMs: number;
   bytes: number;
   fileCount: number;
-  /** Removed in this epoch for their age. */
+  /** Removed by this node for their age. */
   expiredCount: number;
-  /** Removed in this epoch for the size of the cache. */
+  /** Removed by this node for the size of the cache. */
   evictedCount: number;
 }
 

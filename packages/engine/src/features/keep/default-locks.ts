@@ -59,7 +59,7 @@ export class DefaultLocks {
   constructor(parts: DefaultLocksParts) {
     const { shards } = parts;
     this.#parts = parts;
-    this.#callsOf = shards.team.offer<ArrivalCalls>({
+    this.#callsOf = shards.offer<ArrivalCalls>({
       arriveIn: (shard, directory, inos) => changeKeepIn(shards, shard, { kind: "arrive", directory, inos }),
     });
   }
@@ -89,7 +89,7 @@ export class DefaultLocks {
   async round(): Promise<void> {
     const { shards, retention } = this.#parts;
     if (retention.beginSec === null) return;
-    for (const { id, state } of shards.list) await retention.walkDue(state, "waiting", (due) => this.#workOn(id - 1, state, due));
+    for (const shard of shards.list) await retention.walkDue(shard, "waiting", (due) => this.#workOn(shard.id - 1, shard.state, due));
   }
 
   async #workOn(shard: number, state: KvState, listed: readonly Due[]): Promise<void> {

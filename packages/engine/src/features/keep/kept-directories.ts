@@ -44,7 +44,7 @@ export class KeptDirectories {
   constructor(parts: KeptDirectoriesParts) {
     const { shards, leases } = parts;
     this.#parts = parts;
-    this.#callsOf = shards.team.offer<DirectoryCalls>({
+    this.#callsOf = shards.offer<DirectoryCalls>({
       settleKeep: async (settings) => {
         const behind = shards.list.filter(({ state }) => state.keep.settings.number < settings.number);
         await Promise.all(behind.map(({ id }) => changeKeepIn(shards, id - 1, { kind: "settings", settings })));

@@ -7,7 +7,8 @@
 import { CfsError, earliestMs, latestMs, slotOfKey, wallMs } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { keepItemsMax, lockOf, noLock, shardOf } from "@cfs/namespace";
-import type { Due, KeepSums, KvState, RetentionLock } from "@cfs/namespace";
+import type { Due, KeepSums, RetentionLock } from "@cfs/namespace";
+import type { Shard } from "@cfs/replication";
 import { sumOf } from "../../shards/shards.ts";
 import type { Shards } from "../../shards/shards.ts";
 import type { CallsOf } from "../../shards/team.ts";
@@ -56,7 +57,7 @@ export class Retention {
       const inode = state.inode(ino);
       return inode === null ? noLock : lockOf(state, inode);
     };
-    this.#callsOf = shards.team.offer<RetentionCalls>({ retainFile, retentionSums: () => this.ownSums });
+    this.#callsOf = shards.offer<RetentionCalls>({ retainFile, retentionSums: () => this.ownSums });
   }
 
   /** Where a new period begins. Null while that could make a lock far too long, for good. */
@@ -97,8 +98,12 @@ export class Retention {
   }
 
   /** The step takes its files off the list, or gives them a later time. */
-  async walkDue({ keep }: KvState, list: "locked" | "waiting", step: (due: readonly Due[]) => Promise<void>): Promise<void> {
-    const listDue = async (): Promise<Due[]> => (await keep.list(list, null, keepItemsMax)).filter(({ dueSec }) => dueSec <= this.nowSec);
+  async walkDue(shard: Shard, list: "locked" | "waiting", step: (due: readonly Due[]) => Promise<void>): Promise<void> {
+    const listDue = async (): Promise<Due[]> => {
+      const page = await shard.state.keep.list(list, null, keepItemsMax);
+      shard.mustLead();
+      return page.filter(({ dueSec }) => dueSec <= this.nowSec);
+    };
     await this.walk.run({ pages: pagesOf(keepItemsMax, listDue), step: ({ items }) => step(items), pagesMax });
   }
 
@@ -106,8 +111,8 @@ export class Retention {
   async endDates(): Promise<void> {
     const { shards, leases, snapshots } = this.#parts;
     const { nowSec } = this;
-    for (const { state } of shards.list) {
-      await this.walkDue(state, "locked", async (files) => {
+    for (const shard of shards.list) {
+      await this.walkDue(shard, "locked", async (files) => {
         const due = files.map(({ ino }) => ino);
         for (const inos of Map.groupBy(due, slotOfKey).values())
           await leases.during(inos, () => Promise.all(inos.map((ino) => this.commit(ino, end).catch(unlessChanged))));

@@ -26,8 +26,6 @@ interface LeaseCalls {
 
 /** Longer than a silent mount keeps its leases. */
 const leaseWaitMs = 20_000;
-/** The table of leases outlives a roster, and the node of a holder may be gone. */
-const lastOf = new WeakMap<Sharing, ServerLeases>();
 
 export class ServerLeases {
   readonly #parts: ServerLeasesParts;
@@ -38,21 +36,26 @@ export class ServerLeases {
   #isClosed = false;
 
   constructor(parts: ServerLeasesParts) {
-    const { team } = parts.shards;
     this.#parts = parts;
-    this.#callsOf = team.offer<LeaseCalls>(
+    this.#callsOf = parts.shards.offer<LeaseCalls>(
       { takeServerLeases: (holder, inos) => this.#take(holder, inos), dropServerLeases: (holder) => this.#drop(holder) },
       ["takeServerLeases"],
     );
     // Only now have all nodes settled what they proposed under the leases of the last roster.
-    const last = lastOf.get(parts.sharing);
-    if (last !== undefined) for (const holder of last.#holders.keys()) last.#drop(holder);
-    lastOf.set(parts.sharing, this);
+    parts.shards.onRoster(() => {
+      for (const holder of this.#holders.keys()) this.#drop(holder);
+    });
   }
 
-  /** The leases are taken in the order that mounts keep, so nobody waits in a circle. */
-  async during<Result>(inos: readonly InodeNumber[], work: (open: ReadonlySet<InodeNumber>) => Promise<Result>): Promise<Result> {
-    const { team, count } = this.#parts.shards;
+  /**
+   * The leases are taken in the order that mounts keep, so nobody waits in a circle. They end with
+   * the roster, so `work` gets its shards.
+   */
+  async during<Result>(
+    inos: readonly InodeNumber[],
+    work: (open: ReadonlySet<InodeNumber>, shards: Shards) => Promise<Result>,
+  ): Promise<Result> {
+    const { team, count, pinned } = this.#parts.shards;
     const holder = `${hex(team.epoch, 14)}${hex(team.self, 6)}${hex(++this.#holderCount, 12)}` as ClientId;
     const sorted = [...new Set(inos)].sort((one, other) => slotOfKey(one) - slotOfKey(other) || one - other);
     const nodes = new Set<number>();
@@ -63,7 +66,7 @@ export class ServerLeases {
         nodes.add(node);
         for (const ino of await this.#callsOf(node).takeServerLeases(holder, ofSlot)) open.add(ino);
       }
-      return await work(open);
+      return await work(open, pinned);
     } finally {
       if (!team.isOver) await Promise.all([...nodes].map((node) => this.#callsOf(node).dropServerLeases(holder)));
     }
@@ -71,14 +74,17 @@ export class ServerLeases {
 
   /** The inodes are of one slot. */
   async #take(holder: ClientId, inos: readonly InodeNumber[]): Promise<InodeNumber[]> {
-    const { shards, sharing, clock } = this.#parts;
+    const { sharing, clock } = this.#parts;
+    const { team } = this.#parts.shards;
     const ended = Promise.withResolvers<unknown>();
     const wanted = inos.map((key, index): WantedLease => (index === 0 ? { key, mode: "write" } : { key, mode: "write", isUrgent: true }));
     this.#holders.set(holder, () => ended.resolve(null));
     const cancel = sharing.take(holder, wanted, ended.resolve);
+    team.signal.addEventListener("abort", ended.resolve);
     if (!this.#isClosed) await waitAtMost(clock, leaseWaitMs, ended.promise);
+    team.signal.removeEventListener("abort", ended.resolve);
     cancel();
-    shards.team.mustLast();
+    team.mustLast();
     const ino = inos.find((one) => sharing.leases.held(holder, one) !== "write");
     if (ino !== undefined)
       throw new CfsError("BUSY", "a mount does not give its lease back", { details: { ino, next: "see: cfs admin client list" } });

@@ -66,7 +66,7 @@ export class FileLayouts {
     this.#parts = parts;
     this.#clock = clock;
     this.#regionsMax = regionsMax;
-    this.#callsOf = parts.shards.team.offer<LayoutCalls>({ fileLayout: (question) => this.#examine(question) });
+    this.#callsOf = parts.shards.offer<LayoutCalls>({ fileLayout: (question) => this.#examine(question) });
   }
 
   /** Servers of older releases do not answer, so the caller first checks the rules version. */

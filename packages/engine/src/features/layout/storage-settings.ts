@@ -10,7 +10,7 @@ import type { Trees } from "../trees/trees.ts";
 import type { Goals } from "../../io/placement/goals.ts";
 
 export interface StorageSettingsParts {
-  readonly shards: Pick<Shards, "first" | "team">;
+  readonly shards: Pick<Shards, "first" | "offer">;
   readonly store: Pick<SegmentStore, "planner">;
   readonly goals: Goals;
   readonly trees: Trees;
@@ -34,7 +34,7 @@ export class StorageSettings {
 
   constructor(parts: StorageSettingsParts) {
     this.#parts = parts;
-    this.#callsOf = parts.shards.team.offer<StorageCalls>({ storageRefresh: () => parts.goals.refresh() });
+    this.#callsOf = parts.shards.offer<StorageCalls>({ storageRefresh: () => parts.goals.refresh() });
   }
 
   /** Replaces the directory's own setting. Its data follows in the background. */

@@ -53,10 +53,8 @@ export class QuotaLedger {
   }
 
   /** Mounts go on under a new roster. They could not report since the last one. */
-  inherit(last: QuotaLedger, nowMs: number): void {
-    for (const [clientId, { amount }] of last.#holds) this.#holds.set(clientId, { amount, untilMs: nowMs + holdMs });
-    Object.assign(this.#excused, last.#excused);
-    this.#unknown = last.#unknown;
+  renewHolds(nowMs: number): void {
+    for (const [clientId, { amount }] of this.#holds) this.#holds.set(clientId, { amount, untilMs: nowMs + holdMs });
   }
 
   /** So many mounts may hold something that this coordinator has not heard of. */

@@ -60,7 +60,9 @@ export class QuotaShards {
   constructor(shards: Shards, walk: Walk, clock: Clock) {
     this.#shards = shards;
     this.#clock = clock;
-    this.#callsOf = shards.team.offer<QuotaCalls>({
+    // A coordinator begins each roster without bars.
+    shards.onRoster(() => (this.bars = { full: new Set(), overdrawn: new Set() }));
+    this.#callsOf = shards.offer<QuotaCalls>({
       quotaUsages: async (accounts) => {
         // A mount counts a transaction as durable before all its shards have finished it.
         await Promise.all(shards.list.map(whenFinished));
@@ -85,9 +87,11 @@ export class QuotaShards {
   async usages(groups: readonly (readonly Account[])[]): Promise<Amount[]> {
     const [accounts, amounts] = [groups.flat(), [] as Amount[]];
     const { accountsPerCall } = this;
+    const { team } = this.#shards;
     for (let first = 0; first < accounts.length; first += accountsPerCall) {
       // A call to this node itself would give the event loop no turn.
       if (first > 0) await pause(this.#clock, 0);
+      team.mustLast();
       const page = accounts.slice(first, first + accountsPerCall);
       const byNode = await this.#everywhere((calls) => calls.quotaUsages(page));
       for (const at of page.keys()) amounts.push(sumOfUsages(byNode.flatMap((own) => own[at] ?? [])));

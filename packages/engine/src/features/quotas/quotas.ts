@@ -8,11 +8,12 @@ import { CfsError, pause, Serial } from "@cfs/core";
 import type { ClientId, Clock, InodeNumber, Logger } from "@cfs/core";
 import { accountName, limitInForce, live, measures, noAmount, quotasMax } from "@cfs/namespace";
 import type { Account, Amount, CreditAnswer, CreditWish, Quota, QuotaNews, QuotaReport } from "@cfs/namespace";
+import type { Shard } from "@cfs/replication";
 import { barName } from "@cfs/session/server";
 import type { QuotaBars, QuotaPort, SessionServer, Sharing } from "@cfs/session/server";
+import { RosterTurns } from "../../shards/roster-turns.ts";
 import type { Shards } from "../../shards/shards.ts";
-import type { Called } from "../../shards/team.ts";
-import type { Tenure } from "../../shards/tenures.ts";
+import type { CallsOf, Team } from "../../shards/team.ts";
 import type { Snapshots } from "../snapshots/snapshots.ts";
 import { isDiscarded } from "../../shards/views/view-paths.ts";
 import type { Views } from "../../shards/views/views.ts";
@@ -43,22 +44,22 @@ const pageQuotas = 1024;
 const sweptMax = 32;
 /** And it reads so many of their sums again, in case a change was not told. Each shard has one. */
 const rereadSumsMax = 512;
-/** By tenure of the first shard: the ledgers of the last roster that has loaded them. */
-const lastLedgers = new WeakMap<Tenure, ReadonlyMap<string, QuotaLedger>>();
 
 export class Quotas implements QuotaPort {
   readonly #parts: QuotasParts;
   readonly #all: QuotaShards;
   readonly #credits: QuotaCredits;
-  readonly #coordinator: Called<RoomCalls>;
+  readonly #callsOf: CallsOf<RoomCalls>;
   /** For changes of the records. */
-  readonly #turns = new Serial();
+  readonly #turns: RosterTurns;
   /** A reading that began earlier must not overwrite a later one. */
   readonly #readings = new Serial();
   readonly #ledgers = new Map<string, QuotaLedger>();
   /** Their directory is gone. They are kept out of sight, while a snapshot can bring it back. */
   readonly #dormant = new WeakSet<QuotaLedger>();
   #loading: Promise<void> | null = null;
+  /** In this tenure of the first shard. */
+  #hasLedgers = false;
   #sweep: Iterator<QuotaLedger, undefined> = this.#ledgers.values();
   #reread: Iterator<QuotaLedger, undefined> = this.#ledgers.values();
   /** The next round looks at them. */
@@ -71,6 +72,7 @@ export class Quotas implements QuotaPort {
 
   constructor(parts: QuotasParts) {
     this.#parts = parts;
+    this.#turns = new RosterTurns(parts.shards);
     this.#all = new QuotaShards(parts.shards, parts.trees.walk, parts.clock);
     this.#credits = new QuotaCredits({
       ledgerOf: (account) => this.#ledgers.get(accountName(account)),
@@ -78,9 +80,20 @@ export class Quotas implements QuotaPort {
       hasSession: (clientId) => parts.sessions().has(clientId),
       now: () => this.#now,
     });
-    const { team } = parts.shards;
-    this.#coordinator = team.offer<RoomCalls>({ quotaTooFull: (accounts, bytes) => this.#tooFull(accounts, bytes) })(team.coordinator);
+    parts.shards.onRoster(({ hasKeptFirst }) => this.#beginRoster(hasKeptFirst));
+    this.#callsOf = parts.shards.offer<RoomCalls>({ quotaTooFull: (accounts, bytes) => this.#tooFull(accounts, bytes) });
     parts.trees.onChange = () => parts.sessions().tellQuotas();
+  }
+
+  /** All nodes begin without bars, and a shard that has moved does not report its changes. */
+  #beginRoster(hasKeptFirst: boolean): void {
+    this.#loading = null;
+    this.#areBarsSent = true;
+    for (const set of [this.#bars.full, this.#bars.overdrawn, this.#due]) set.clear();
+    if (hasKeptFirst && this.#hasLedgers) return;
+    this.#ledgers.clear();
+    this.#hasLedgers = false;
+    this.#owners = "unwanted";
   }
 
   get bars(): QuotaBars {
@@ -102,35 +115,40 @@ export class Quotas implements QuotaPort {
 
   async #loaded(): Promise<void> {
     if (!this.#parts.shards.team.isCoordinator) throw new CfsError("INVALID", "only the coordinator answers for quotas");
-    await (this.#loading ??= this.#load().catch((reason: unknown) => {
-      this.#loading = null;
-      throw reason;
-    }));
+    await (this.#loading ??= this.#turns
+      .run(() => this.#load())
+      .catch((reason: unknown) => {
+        this.#loading = null;
+        throw reason;
+      }));
   }
 
-  /** An epoch can end between the change of a tree and that of its quota. */
+  /** Once in each roster, which can end between the change of a tree and that of its quota. */
   async #load(): Promise<void> {
-    const { shards, trees } = this.#parts;
-    for await (const { items } of pagesOf<Quota>(pageQuotas, (last) => shards.first.state.quotas.list(last, pageQuotas)))
-      for (const quota of items) this.#keep(quota);
-    this.#inherit();
+    const { trees, clock } = this.#parts;
+    const { shards } = this.#turns;
+    if (!this.#hasLedgers) await this.#readLedgers(shards.first);
+    for (const ledger of this.#ledgers.values()) {
+      ledger.renewHolds(clock.monotonicMs());
+      this.#due.add(ledger);
+    }
     const known = await trees.list();
-    for (const { root, uses } of shards.team.isWhole ? known : [])
+    for (const { root, uses } of shards.team.isWhole ? known : []) {
+      shards.team.mustLast();
       if (uses.includes("quota") && !this.#ledgers.has(accountName({ kind: "directory", id: root }))) await trees.release(root, "quota");
+    }
+    shards.team.mustLast();
   }
 
-  #inherit(): void {
-    const { shards, sessions, clock } = this.#parts;
-    shards.team.mustLast();
-    const tenure = shards.tenures.at(0);
-    if (tenure === undefined) return;
-    for (const [name, ledger] of this.#ledgers) {
-      const last = lastLedgers.get(tenure)?.get(name);
-      // The mount that asks tells its own part.
-      if (last === undefined) ledger.expect(Math.max(0, sessions().count - 1), clock.monotonicMs());
-      else ledger.inherit(last, clock.monotonicMs());
+  async #readLedgers(first: Shard): Promise<void> {
+    const { sessions, clock } = this.#parts;
+    for await (const { items } of pagesOf<Quota>(pageQuotas, (last) => first.state.quotas.list(last, pageQuotas))) {
+      first.mustLead();
+      for (const quota of items) this.#keep(quota);
     }
-    lastLedgers.set(tenure, this.#ledgers);
+    // The mount that asks tells its own part.
+    for (const ledger of this.#ledgers.values()) ledger.expect(Math.max(0, sessions().count - 1), clock.monotonicMs());
+    this.#hasLedgers = true;
   }
 
   #keep(quota: Quota): void {
@@ -153,20 +171,24 @@ export class Quotas implements QuotaPort {
 
   /** Mounts of the last epoch first send again what its credits have paid for. */
   async credit(clientId: ClientId, wishes: readonly CreditWish[]): Promise<(CreditAnswer | null)[]> {
+    const { team } = this.#parts.shards;
     await this.#loaded();
     await new Promise<void>((resolve) => this.#parts.sharing.whenSettled(resolve));
+    team.mustLast();
     const answers = await this.#credits.ask(clientId, wishes);
     // No server may refuse what this credit pays for.
     const isBarred = (account: Account): boolean => measures.some((measure) => this.#bars.overdrawn.has(barName(account, measure)));
     if (!this.#areBarsSent || wishes.some(isBarred))
-      await this.#judgeAll(wishes.flatMap((wish) => this.#ledgers.get(accountName(wish)) ?? []));
+      await this.#judgeAll(
+        team,
+        wishes.flatMap((wish) => this.#ledgers.get(accountName(wish)) ?? []),
+      );
     return answers;
   }
 
   /** `quotaOf` gets the quota so far, and may throw. `path`: of a directory. */
   async set(account: Account, path: string, quotaOf: (old: Quota | null) => Quota): Promise<void> {
-    await this.#loaded();
-    await this.#turns.run(async () => {
+    await this.#change(async () => {
       const old = this.#ledgers.get(accountName(account))?.quota ?? null;
       if (old === null && this.#ledgers.size >= quotasMax) throw new CfsError("NO_SPACE", `a cluster has ${quotasMax} quotas at most`);
       const quota = quotaOf(old);
@@ -178,17 +200,25 @@ export class Quotas implements QuotaPort {
     this.#parts.sessions().tellQuotas();
   }
 
+  async #change<Result>(work: () => Promise<Result>): Promise<Result> {
+    const { team } = this.#parts.shards;
+    await this.#loaded();
+    return this.#turns.run(() => {
+      team.mustLast();
+      return work();
+    });
+  }
+
   async #store(quota: Quota): Promise<void> {
-    await changeQuotasIn(this.#parts.shards.first, { kind: "set", quota });
+    await changeQuotasIn(this.#turns.shards.first, { kind: "set", quota });
     this.#keep(quota);
   }
 
   /** False if there was none. */
   async remove(account: Account): Promise<boolean> {
-    await this.#loaded();
-    const wasThere = await this.#turns.run(async () => {
+    const wasThere = await this.#change(async () => {
       if (!this.#ledgers.has(accountName(account))) return false;
-      await changeQuotasIn(this.#parts.shards.first, { kind: "remove", account });
+      await changeQuotasIn(this.#turns.shards.first, { kind: "remove", account });
       this.#ledgers.delete(accountName(account));
       for (const measure of measures) for (const list of Object.values(this.#bars)) this.#bar(list, barName(account, measure), false);
       await this.#sendBars();
@@ -226,7 +256,7 @@ export class Quotas implements QuotaPort {
   }
 
   tooFullFor(accounts: readonly Account[], bytes: number): Promise<Account | null> {
-    return this.#coordinator.quotaTooFull(accounts, bytes);
+    return this.#callsOf.ofShard(0).quotaTooFull(accounts, bytes);
   }
 
   async #tooFull(accounts: readonly Account[], bytes: number): Promise<Account | null> {
@@ -279,11 +309,12 @@ export class Quotas implements QuotaPort {
   /** A step of the worker: grace periods, bars, and quotas whose directory is gone. */
   async round(): Promise<void> {
     if ((this.#parts.shards.first.state.quotas.count ?? 0) === 0) return;
+    const { team } = this.#parts.shards;
     await this.#loaded();
     await this.#findDue();
     const swept = this.#swept();
     const due = [...new Set([...(await this.#readDue()), ...swept])];
-    await this.#judgeAll(due);
+    await this.#judgeAll(team, due);
     if (!this.#parts.shards.team.isWhole) return;
     // A file with a name outside still counts when its directory is gone. So one other is tried.
     const { value: other } = this.#search.next();
@@ -331,8 +362,10 @@ export class Quotas implements QuotaPort {
     return due;
   }
 
-  #judgeAll(ledgers: readonly QuotaLedger[]): Promise<void> {
+  /** `team` has read their usage. Another roster may have other dark shards. */
+  #judgeAll(team: Team, ledgers: readonly QuotaLedger[]): Promise<void> {
     return this.#turns.run(async () => {
+      team.mustLast();
       for (const ledger of ledgers) if (this.#ledgers.get(accountName(ledger.quota)) === ledger) await this.#judge(ledger);
       await this.#sendBars();
     });

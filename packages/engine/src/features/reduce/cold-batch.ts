@@ -119,7 +119,7 @@ export class ColdBatch {
     const { shards, reads, packer } = this.#parts;
     const found: { chunk: ColdChunk; bytes: Uint8Array }[] = [];
     for (const { piece, tenant } of wanted) {
-      shards.team.mustLast();
+      shards.ofSegment(segment.id).mustLead();
       const start = { kind: "chunk", segment: segment.id, chunkIndex: piece.chunkIndex, rawOffsetBytes: piece.rawOffsetBytes } as const;
       const range = await reads.readChunk(start, piece.lengthBytes);
       const bytes = Buffer.concat(range.parts);
@@ -133,7 +133,7 @@ export class ColdBatch {
     }
     const chunks = found.map(({ chunk }) => chunk);
     if (isCold(segment)) return { segment, chunks, gainBytes: 0 };
-    shards.team.mustLast();
+    shards.ofSegment(segment.id).mustLead();
     const trial = found.filter((_, at) => at % Math.ceil(found.length / trialChunks) === 0);
     const tried = await packer.tryCold(trial.map(({ bytes }) => bytes));
     const gainShare = 1 - total(tried.chunks, ({ storedBytes }) => storedBytes) / total(trial, ({ chunk }) => chunk.storedBytes);

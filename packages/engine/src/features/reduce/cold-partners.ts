@@ -37,7 +37,7 @@ export class ColdPartners {
   readonly #store: SegmentStore;
   readonly #mustYield: () => boolean;
   readonly #index = new SketchIndex();
-  readonly #indexedTo = new Map<KvState, SegmentId | 0>();
+  readonly #indexedTo = new WeakMap<KvState, SegmentId | 0>();
 
   constructor(store: SegmentStore, mustYield: () => boolean) {
     this.#store = store;

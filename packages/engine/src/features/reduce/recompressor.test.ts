@@ -151,7 +151,7 @@ test("a write and a copy in the middle of a batch keep their bytes", async () =>
   expect(await bed.check()).toEqual([]);
 });
 
-test.each(["examines", "moves"])("the end of the epoch stops a batch that %s its data, before it packs any", async (stage) => {
+test.each(["examines", "moves"])("the end of its tenure stops a batch that %s its data, before it packs any", async (stage) => {
   await using cold = await start();
   const { engine, io } = cold.bed;
   for (const seed of [1, 2]) await cold.put(text(seed));
@@ -161,17 +161,18 @@ test.each(["examines", "moves"])("the end of the epoch stops a batch that %s its
   const worker = new Recompressor({ ...portsOf(cold.bed), packer, clock: new ManualClock(), logger: silentLogger });
   const [readChunk, readChunks] = [engine.reads.readChunk.bind(engine.reads), engine.reads.readChunks.bind(engine.reads)];
   let lateReadCount = 0;
+  let closing: Promise<unknown> | undefined;
   const noted = <Read>(read: Read): Read => {
-    if (engine.shards.team.isOver) lateReadCount++;
-    if (stage === "examines" || worker.waitingBytes > 0) engine.shards.team.end();
+    if (engine.shards.tenures.isOver) lateReadCount++;
+    if (stage === "examines" || worker.waitingBytes > 0)
+      closing = Promise.all([engine.shards.pinned.close(), engine.shards.tenures.close()]);
     return read;
   };
   vi.spyOn(engine.reads, "readChunk").mockImplementation((...what) => noted(readChunk)(...what));
   vi.spyOn(engine.reads, "readChunks").mockImplementation((...what) => noted(readChunks)(...what));
   const write = vi.spyOn(cold.bed.work.writer, "write");
-  await expect(async () => {
-    for (let count = 0; count < 100; count++) await worker.step();
-  }).rejects.toThrow("AGAIN");
+  for (let count = 0; count < 100; count++) await worker.step();
+  expect(await closing).toBeDefined();
   expect([lateReadCount, write.mock.calls.length]).toEqual([0, 0]);
 });
 

@@ -60,9 +60,9 @@ const nextSegmentOf = (state: KvState): number => state.superblock()?.nextSegmen
 export class Recompressor {
   readonly #parts: RecompressorParts;
   readonly #callsOf: CallsOf<ColdCalls>;
-  readonly #cursors = new Map<Shard, ColdCursors>();
+  #cursors = new WeakMap<Shard, ColdCursors>();
   /** Since when the deduper has had work in the shard. */
-  readonly #dedupingSinceMs = new Map<Shard, number>();
+  readonly #dedupingSinceMs = new WeakMap<Shard, number>();
   #partners: ColdPartners | null = null;
   #isClosed = false;
   /** Before compression. */
@@ -73,16 +73,16 @@ export class Recompressor {
   constructor(parts: RecompressorParts) {
     const { shards, deduper } = parts;
     this.#parts = parts;
-    this.#callsOf = shards.team.offer<ColdCalls>({
+    this.#callsOf = shards.offer<ColdCalls>({
       coldWork: () => ({
         busyShards: shards.list.filter((shard) => !this.#isSettled(shard)).length,
         doneBytes: this.bytesMoved + deduper.bytesExamined,
         waitingBytes: this.waitingBytes,
       }),
       coldRestart: async () => {
-        this.#cursors.clear();
+        this.#cursors = new WeakMap();
         await Promise.all(shards.list.map((shard) => this.#save(shard, [])));
-        this.#cursors.clear();
+        this.#cursors = new WeakMap();
       },
     });
   }
@@ -116,21 +116,26 @@ export class Recompressor {
   }
 
   async step(): Promise<void> {
-    const { shards, clock } = this.#parts;
-    for (const shard of shards.list) {
-      const { state } = shard;
-      if (!state.dedupe.wasEverSet || this.#isClosed) return;
-      const known = this.#cursors.get(shard);
-      const cursors = known?.tableNumber === state.trees.number ? known : await loadCursors(state);
-      this.#cursors.set(shard, cursors);
-      if (!cursors.isCounted || this.#awaitsDeduper(shard)) continue;
-      const before = numbersOf(cursors).join();
-      for (const cursor of cursors.list)
-        if (!this.#mustYield() && clock.monotonicMs() >= (cursor.restUntilMs ?? 0))
-          await this.#advance(state, cursor).finally(() => (this.waitingBytes = 0));
-      const numbers = numbersOf(cursors);
-      if (numbers.join() !== before && this.#cursors.get(shard) === cursors) await this.#save(shard, numbers);
+    for (const shard of this.#parts.shards.list) {
+      if (!shard.isLed) continue;
+      if (!shard.state.dedupe.wasEverSet || this.#isClosed) return;
+      await shard.turn(() => this.#stepIn(shard));
     }
+  }
+
+  async #stepIn(shard: Shard): Promise<void> {
+    const { clock } = this.#parts;
+    const { state } = shard;
+    const known = this.#cursors.get(shard);
+    const cursors = known?.tableNumber === state.trees.number ? known : await loadCursors(state);
+    this.#cursors.set(shard, cursors);
+    if (!cursors.isCounted || this.#awaitsDeduper(shard)) return;
+    const before = numbersOf(cursors).join();
+    for (const cursor of cursors.list)
+      if (!this.#mustYield() && clock.monotonicMs() >= (cursor.restUntilMs ?? 0))
+        await this.#advance(state, cursor).finally(() => (this.waitingBytes = 0));
+    const numbers = numbersOf(cursors);
+    if (numbers.join() !== before && this.#cursors.get(shard) === cursors) await this.#save(shard, numbers);
   }
 
   async #save(shard: Shard, numbers: readonly number[]): Promise<void> {

@@ -7,12 +7,12 @@
  */
 import { pause } from "@cfs/core";
 import type { Clock, InodeNumber, SegmentId } from "@cfs/core";
-import { listSegments, live, regionBytes, shardOf } from "@cfs/namespace";
+import { listSegments, live, regionBytes } from "@cfs/namespace";
 import { addChunk, plainSizes, savingsOf } from "@cfs/storage";
 import type { Savings, StepSizes } from "@cfs/storage";
 import { sumOf } from "../../shards/shards.ts";
 import type { Shards } from "../../shards/shards.ts";
-import type { Called } from "../../shards/team.ts";
+import type { CallsOf } from "../../shards/team.ts";
 import { ViewTree } from "../../shards/views/view-tree.ts";
 import type { Views } from "../../shards/views/views.ts";
 import { Rest } from "../../shards/walk/walk.ts";
@@ -40,7 +40,7 @@ const restTimes = 50;
 
 export class SavingsCounts {
   readonly #parts: SavingsCountsParts;
-  readonly #callsOf: (node: number) => Called<SavingsCalls>;
+  readonly #callsOf: CallsOf<SavingsCalls>;
   readonly #rest: Rest;
   #isClosed = false;
   /** Of the whole file system at the last count, on the coordinator. */
@@ -49,7 +49,7 @@ export class SavingsCounts {
   constructor(parts: SavingsCountsParts) {
     this.#parts = parts;
     this.#rest = new Rest(parts.clock, restTimes);
-    this.#callsOf = parts.shards.team.offer<SavingsCalls>({
+    this.#callsOf = parts.shards.offer<SavingsCalls>({
       sizesOfSegments: (shard, after) => this.#sizesOfSegments(shard, after),
       sizesOfFiles: (files) => this.#sizesOfFiles(files),
     });
@@ -92,11 +92,11 @@ export class SavingsCounts {
   async *ofAll(): AsyncGenerator<Savings, void, void> {
     const { shards, clock } = this.#parts;
     let total = plainSizes(0);
-    for (const [shard, node] of shards.team.owners.entries()) {
+    for (const shard of shards.team.owners.keys()) {
       const bytesBefore = total.logicalBytes;
       let page = { sizes: total, next: 0 as SegmentId | 0, fileBytes: 0 };
       do {
-        page = await this.#callsOf(node).sizesOfSegments(shard, page.next);
+        page = await this.#callsOf.ofShard(shard).sizesOfSegments(shard, page.next);
         yield savingsOf((total = sumOf([total, page.sizes])));
         await pause(clock, 0);
       } while (page.next !== 0);
@@ -109,14 +109,14 @@ export class SavingsCounts {
 
   /** Yields the sums so far. */
   async *below(directory: InodeNumber): AsyncGenerator<Savings, void, void> {
-    const { shards, views, clock } = this.#parts;
+    const { views, clock } = this.#parts;
     let total = plainSizes(0);
     for await (const { entries, enter } of new ViewTree(views, live, directory).walk(directory, "")) {
       enter.push(...entries.filter(({ kind }) => kind === "directory"));
       const files = entries.filter(({ kind }) => kind === "file").map(({ ino }): FileRest => ({ ino, region: 0 }));
-      for (const [node, own] of Map.groupBy(files, ({ ino }) => shards.team.ownerOf(shardOf(ino, shards.count)))) {
+      for (const [calls, own] of Map.groupBy(files, ({ ino }) => this.#callsOf.ofInode(ino))) {
         for (let rest = own; rest.length > 0;) {
-          const page = await this.#callsOf(node).sizesOfFiles(rest);
+          const page = await calls.sizesOfFiles(rest);
           rest = page.rest;
           yield savingsOf((total = sumOf([total, page.sizes])));
           await pause(clock, 0);

@@ -26,7 +26,7 @@ class Bed {
   constructor() {
     const { state } = this;
     const team = new Team({ send: () => expect.unreachable(), clock }, 1, { epoch: 1, owners: [1] });
-    const shards = { team, count: 1, at: () => ({ state }), ofInode: () => ({ state }) } as unknown as Shards;
+    const shards = { team, offer: team.offer.bind(team), count: 1, at: () => ({ state }), ofInode: () => ({ state }) } as unknown as Shards;
     this.diffs = new Diffs({ shards, views: new Views(shards), clock });
     const drives = [{ index: 0, id: "drive", node: 1, state: "ok" }] as const;
     this.run({ type: "format", clusterId: "test", shard: 0, shardCount: 1, drives, uid: 0, gid: 0, time: this.time() });

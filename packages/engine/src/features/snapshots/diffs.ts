@@ -47,7 +47,7 @@ export class Diffs {
   constructor(parts: DiffsParts) {
     const { shards } = parts;
     this.#parts = parts;
-    this.#callsOf = shards.team.offer<DiffCalls>({
+    this.#callsOf = shards.offer<DiffCalls>({
       changedRecords: (shard, cuts, after) => listChangedRecords(shards.at(shard).state, cuts, after, versionsPerPage),
       changedSpans: (ino, cuts, from) => listChangedSpans(shards.ofInode(ino).state, ino, cuts, from),
       isModified: (ino, cuts) => isModified(shards.ofInode(ino).state, ino, cuts),

@@ -88,7 +88,7 @@ function measure(state: KvState, key: KvKey): Measured[] {
 export class HeldSpace {
   readonly #parts: HeldSpaceParts;
   readonly #callsOf: CallsOf<HeldCalls>;
-  readonly #counts = new Map<Shard, Count>();
+  #counts = new Map<Shard, Count>();
   readonly #turns = new Serial();
   /** The pass that has not begun yet. */
   #next: Promise<void> | null = null;
@@ -98,9 +98,10 @@ export class HeldSpace {
 
   constructor(parts: HeldSpaceParts) {
     this.#parts = parts;
+    parts.shards.onRoster(() => (this.#counts = parts.shards.carry(this.#counts)));
     this.#rest = new Rest(parts.clock, restTimes);
     this.#tenants = new SnapshotTenants(parts.views);
-    this.#callsOf = parts.shards.team.offer<HeldCalls>({
+    this.#callsOf = parts.shards.offer<HeldCalls>({
       heldBySnapshots: (waitMs) => this.#own(waitMs),
       heldByTenant: (root) =>
         [...this.#counts].reduce(
@@ -181,6 +182,7 @@ export class HeldSpace {
     const chunks = new SharedChunks();
     const list = (last: KvKey | null): Promise<KvKey[]> => listVersionedKeys(state, last === null ? "E" : keyAfter(last), "G", keysPerPage);
     for await (const { items } of pagesOf(keysPerPage, list)) {
+      shard.mustLead();
       const unshown: VersionId[] = [];
       for (const key of items) {
         const measured = measure(state, key);
@@ -198,7 +200,7 @@ export class HeldSpace {
     }
     if (state.trees.number > 0) yield* this.#countXattrs(shard, count, named);
     await this.#addShared(count, chunks, state);
-    if (!this.walk.isClosed) this.#counts.set(shard, count);
+    if (!this.walk.isClosed && shard.isLed) this.#counts.set(shard, count);
   }
 
   /** Old values of attributes are no file data, so only the quota of a tenant counts them. */
@@ -206,6 +208,7 @@ export class HeldSpace {
     const { state } = shard;
     const list = (last: KvKey | null): Promise<KvKey[]> => listVersionedKeys(state, last === null ? "X" : keyAfter(last), "Y", keysPerPage);
     for await (const { items } of pagesOf(keysPerPage, list)) {
+      shard.mustLead();
       for (const key of items) {
         for (const one of measure(state, key)) {
           const tenant = await this.#tenants.holderOf(state, one, named);

@@ -2,10 +2,12 @@
  * Keeps and runs the schedules of snapshots, on the coordinator. A schedule follows its directory,
  * and if that is deleted, passes to the next one with its path.
  */
-import { assert, CfsError, earliestMs, isDefect, latestMs, nameByTime, rootInode, Serial } from "@cfs/core";
+import { assert, CfsError, earliestMs, isDefect, latestMs, nameByTime, rootInode } from "@cfs/core";
 import type { Clock, InodeNumber, Logger } from "@cfs/core";
 import { live, rulesWithFullCharges, snapshotsMax } from "@cfs/namespace";
 import type { Schedule, Snapshot, SnapshotChange } from "@cfs/namespace";
+import { RosterTurns } from "../../shards/roster-turns.ts";
+import type { Shards } from "../../shards/shards.ts";
 import { shownName } from "../../shards/views/paths.ts";
 import { expiredAtOnce, isDue, madeBy, replacedNext, succeeding, surelyExpired } from "./schedule-plan.ts";
 import type { Snapshots } from "./snapshots.ts";
@@ -15,6 +17,7 @@ import type { ViewReader } from "../../shards/views/view-tree.ts";
 
 export interface SchedulesParts {
   readonly snapshots: Pick<Snapshots, "list" | "create" | "remove">;
+  readonly shards: Pick<Shards, "pinned" | "onRoster">;
   readonly views: ViewReader;
   /** The records in the first shard. */
   readonly read: () => Promise<readonly Schedule[]>;
@@ -45,8 +48,8 @@ function lastPathOf(schedule: Schedule, snapshots: readonly Snapshot[]): string 
 
 export class Schedules {
   readonly #parts: SchedulesParts;
-  readonly #turns = new Serial();
-  /** Only this object changes the records, so it reads them once. */
+  readonly #turns: RosterTurns;
+  /** Only this object changes the records, so it reads them once in a tenure. */
   #known: readonly Schedule[] | null = null;
   readonly #failures = new Map<InodeNumber, { readonly path: string; readonly text: string; readonly retryAtMs: number }>();
   /** So a snapshot that somebody deletes does not come back at once. */
@@ -55,10 +58,20 @@ export class Schedules {
 
   constructor(parts: SchedulesParts) {
     this.#parts = parts;
+    this.#turns = new RosterTurns(parts.shards);
+    parts.shards.onRoster(({ hasKeptFirst }) => {
+      if (hasKeptFirst) return;
+      this.#known = null;
+      this.#failures.clear();
+      this.#madeMs.clear();
+    });
   }
 
   async #all(): Promise<readonly Schedule[]> {
-    const read = this.#known ?? (await this.#parts.read());
+    if (this.#known !== null) return this.#known;
+    const { team } = this.#parts.shards.pinned;
+    const read = await this.#parts.read();
+    team.mustLast();
     return (this.#known ??= read);
   }
 
@@ -123,6 +136,7 @@ export class Schedules {
     const others = (await this.#all()).filter((one) => one.root !== root);
     // Servers of older releases cannot read the moment, so beside them it stays in memory.
     const stored = schedule === null || this.#parts.rulesVersion() >= rulesWithFullCharges ? schedule : { ...schedule, resumesMs: 0 };
+    this.#turns.mustLast();
     await this.#parts.change(stored === null ? { kind: "unschedule", root } : { kind: "schedule", schedule: stored });
     this.#known = schedule === null ? others : [...others, schedule];
     this.#failures.delete(root);
@@ -146,6 +160,7 @@ export class Schedules {
       this.#failures.delete(root);
     } catch (reason) {
       if (isDefect(reason)) throw reason;
+      this.#turns.mustLast();
       const { text: what, details } = CfsError.from(reason);
       const text = details["next"] === undefined ? what : `${what}; ${String(details["next"])}`;
       if (text !== failure?.text && !this.#isClosed) logger.warn("a schedule failed", { path: shownName(path), reason: text });
@@ -175,6 +190,7 @@ export class Schedules {
   async #delete(schedule: Schedule, snapshot: Snapshot, all: readonly Snapshot[]): Promise<void> {
     assert(snapshot.isScheduled && snapshot.root === schedule.root, "a schedule deletes only its own snapshots");
     assert(snapshot !== madeBy(schedule, all).at(-1), "a schedule keeps its newest snapshot");
+    this.#turns.mustLast();
     await this.#parts.snapshots.remove(snapshot.name, snapshot.cut);
   }
 

@@ -2,8 +2,8 @@
  * Makes and deletes snapshots, on the coordinator (docs/internals/snapshots.md).
  *
  * Invariants: the first shard names a snapshot only when all shards keep its cut, and a shard drops
- * a cut only when no snapshot names it. A cut that an epoch has left without a name is void, and
- * the next coordinator has it dropped.
+ * a cut only when no snapshot names it. A cut that a roster has left without a name is void, and the
+ * next roster drops it.
  */
 import { CfsError, latestMs, RecentMap, Serial, waitAtMost } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
@@ -11,6 +11,7 @@ import { cutMax, listSnapshots, live, snapshotsMax, treesMax } from "@cfs/namesp
 import type { Snapshot, SnapshotChange } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { NamedMount, SessionServer } from "@cfs/session/server";
+import { RosterTurns } from "../../shards/roster-turns.ts";
 import { shownName } from "../../shards/views/paths.ts";
 import type { Inspection } from "../../shards/inspection.ts";
 import type { LockStep } from "../keep/retention.ts";
@@ -52,11 +53,10 @@ export class Snapshots {
   readonly holds: ViewHolds;
   readonly #parts: SnapshotsParts;
   readonly #callsOf: CallsOf<SnapshotCalls>;
-  readonly #turns = new Serial();
+  readonly #turns: RosterTurns;
   /** The flush that has not begun yet. Callers share it, so that they cannot starve schedules. */
   #nextFlush: Promise<readonly NamedMount[]> | null = null;
-  readonly #over = new AbortController();
-  /** Only this object changes the records, so it reads them once. */
+  /** Only this object changes the records, so it reads them once in a roster. */
   #known: readonly Snapshot[] | null = null;
   readonly #reads = new Serial();
   /** Shards may keep a cut that no snapshot names. */
@@ -68,9 +68,15 @@ export class Snapshots {
   constructor(parts: SnapshotsParts) {
     const { shards } = parts;
     this.#parts = parts;
+    this.#turns = new RosterTurns(shards);
     this.holds = new ViewHolds(parts.clock);
-    shards.team.over.then(() => shards.team.mustLast()).catch((reason: unknown) => this.#over.abort(reason));
-    this.#callsOf = shards.team.offer<SnapshotCalls>(
+    shards.onRoster(() => {
+      this.holds.beginRoster();
+      this.#hasVoidCuts = true;
+      // The list decides which cuts are dropped, so it comes from the records again.
+      this.#known = null;
+    });
+    this.#callsOf = shards.offer<SnapshotCalls>(
       {
         snapshotList: () => this.#list(),
         holdProposals: () => shards.barrier.hold(),
@@ -97,7 +103,13 @@ export class Snapshots {
   }
 
   #list(): Promise<readonly Snapshot[]> {
-    return this.#reads.run(async () => (this.#known ??= await listSnapshots(this.#parts.shards.first.state)));
+    return this.#reads.run(async () => {
+      const { first } = this.#parts.shards;
+      if (this.#known !== null) return this.#known;
+      const found = await listSnapshots(first.state);
+      first.mustLead();
+      return (this.#known = found);
+    });
   }
 
   /** On the coordinator, without waiting. */
@@ -132,7 +144,7 @@ export class Snapshots {
   flushMounts(): Promise<readonly NamedMount[]> {
     return (this.#nextFlush ??= this.#turns.run(() => {
       this.#nextFlush = null;
-      return this.#parts.sessions().whileFlushed(async () => undefined, this.#over.signal);
+      return this.#parts.sessions().whileFlushed(async () => undefined, this.#turns.shards.team.signal);
     }));
   }
 
@@ -151,7 +163,8 @@ export class Snapshots {
     findRoot: (cut: number, unflushed: Created["unflushed"]) => Promise<Directory>,
   ): Promise<Created> {
     return this.#turns.run(async () => {
-      const { shards, sessions, clock } = this.#parts;
+      const { sessions, clock } = this.#parts;
+      const { shards } = this.#turns;
       await this.#mustFit(name);
       const cut = shards.first.state.versions.cuts.lastReserved + 1;
       if (cut >= cutMax)
@@ -163,11 +176,11 @@ export class Snapshots {
       const unflushed = await sessions().whileFlushed(() => {
         timeMs = latestMs(clock);
         return this.#cut(cut);
-      }, this.#over.signal);
+      }, this.#turns.shards.team.signal);
       const { root, path } = await findRoot(cut, unflushed);
       const snapshot = { name, cut, root, path, timeMs, isScheduled };
       await changeSnapshotsIn(shards.first, { kind: "add", snapshot });
-      this.#known = [...(await this.#list()), snapshot];
+      this.#known &&= [...this.#known, snapshot];
       this.#hasVoidCuts = hadVoidCuts;
       this.onChange("made", snapshot);
       return { snapshot, unflushed };
@@ -189,12 +202,14 @@ export class Snapshots {
 
   /** No node goes on before all hold. Each one goes on as soon as its logs have the cut. */
   #cut(cut: number): Promise<void> {
+    this.#turns.mustLast();
+    const callsOf = this.#callsOf.pinned();
     return this.#parts.inspection.whileQuiet(async () => {
       try {
-        await this.#callsOf.everywhere((calls) => calls.holdProposals());
-        await this.#callsOf.everywhere((calls) => calls.keepCut(cut));
+        await callsOf.everywhere((calls) => calls.holdProposals());
+        await callsOf.everywhere((calls) => calls.keepCut(cut));
       } finally {
-        await this.#callsOf.everywhere((calls) => calls.releaseProposals());
+        await callsOf.everywhere((calls) => calls.releaseProposals());
       }
     });
   }
@@ -214,7 +229,8 @@ export class Snapshots {
   /** Its space comes back in the background. With `cut`, a newer one of this name is safe. */
   remove(name: Name, cut?: number): Promise<Snapshot> {
     return this.#turns.run(async () => {
-      const { shards, inspection } = this.#parts;
+      const { inspection } = this.#parts;
+      const { shards } = this.#turns;
       const snapshot = await this.named(name);
       if (cut !== undefined && snapshot.cut !== cut) throw new CfsError("NOT_FOUND", `${shownName(name)} is another snapshot now`);
       if (snapshot.lock !== undefined)
@@ -223,9 +239,12 @@ export class Snapshots {
         });
       this.#hasVoidCuts = true;
       // So no recovery point and no check has the name in one shard, and lacks the cut in another.
-      await inspection.whileQuiet(() => changeSnapshotsIn(shards.first, { kind: "remove", name }));
-      this.#known = (await this.#list()).filter((one) => one.name !== name);
-      this.onChange("deleted", snapshot);
+      await inspection.whileQuiet(async () => {
+        await changeSnapshotsIn(shards.first, { kind: "remove", name });
+        // Here, because the end of the roster can still make the call fail.
+        this.#known &&= this.#known.filter((one) => one.name !== name);
+        this.onChange("deleted", snapshot);
+      });
       await this.#dropVoidCuts();
       return snapshot;
     });
@@ -249,12 +268,14 @@ export class Snapshots {
   async #dropVoidCuts(): Promise<void> {
     const { lastReserved } = this.#parts.shards.first.state.versions.cuts;
     const cuts = lastReserved === 0 ? [] : (await this.#list()).map(({ cut }) => cut);
+    this.#turns.mustLast();
     if (lastReserved > 0) await this.#callsOf.everywhere((calls) => calls.keepOnlyCuts(cuts, lastReserved));
     this.#hasVoidCuts = false;
   }
 
   async #keepOnly(named: readonly number[], last: number): Promise<void> {
-    const { shards, clock } = this.#parts;
+    const { clock } = this.#parts;
+    const shards = this.#parts.shards.pinned;
     const stay = new Set(named);
     const isDropped = (cut: number): boolean => cut <= last && !stay.has(cut);
     const dropped = new Set(this.holds.cuts.filter(isDropped));

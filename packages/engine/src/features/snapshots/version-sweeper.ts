@@ -20,7 +20,7 @@ const adoptPagesMax = 64;
 
 export class VersionSweeper {
   readonly #shards: Pick<Shards, "list">;
-  readonly #adopting = new Map<Shard, KvKey>();
+  readonly #adopting = new WeakMap<Shard, KvKey>();
   readonly walk: Walk = new Walk();
 
   constructor(shards: Pick<Shards, "list">) {
@@ -28,8 +28,9 @@ export class VersionSweeper {
   }
 
   async round(): Promise<void> {
-    for (const shard of this.#shards.list) for (const cut of shard.state.versions.cuts.dropped) await this.#sweep(shard, cut);
-    await this.walk.run({ pages: this.#unadopted(), step: (page) => this.#adopt(page), pagesMax: adoptPagesMax });
+    for (const shard of this.#shards.list)
+      for (const cut of shard.isLed ? shard.state.versions.cuts.dropped : []) await shard.turn(() => this.#sweep(shard, cut));
+    await this.walk.run({ pages: this.#unadopted(), step: (page) => page.shard.turn(() => this.#adopt(page)), pagesMax: adoptPagesMax });
   }
 
   async #sweep(shard: Shard, cut: number): Promise<void> {
@@ -38,6 +39,7 @@ export class VersionSweeper {
     await this.walk.run({
       pages: pagesOf<VersionId>(changeItemsMax, (last) => listVersions(state, range, last, changeItemsMax)),
       step: async ({ items, isLast }) => {
+        shard.mustLead();
         const versions = items.filter((id) => !isVersionNeeded(state, state.versions, id));
         if (versions.length > 0) await changeSnapshotsIn(shard, { kind: "sweep", versions });
         if (isLast) await changeSnapshotsIn(shard, { kind: "swept", cut });
@@ -48,8 +50,9 @@ export class VersionSweeper {
   /** A name that the store does not have yet is younger than the homes. */
   async *#unadopted(): AsyncGenerator<NamePage, void, void> {
     for (const shard of this.#shards.list) {
+      if (!shard.isLed) continue;
       const { versions, feed } = shard.state;
-      while ((versions.newest > 0 || feed.isOn) && !versions.cuts.isAdopted) {
+      while (shard.isLed && (versions.newest > 0 || feed.isOn) && !versions.cuts.isAdopted) {
         shard.machine.store();
         const { dirents, next } = await listAllDirents(shard.machine.space, this.#adopting.get(shard) ?? null, changeItemsMax);
         yield { shard, items: dirents, next };

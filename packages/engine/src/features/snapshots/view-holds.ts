@@ -9,12 +9,17 @@ import type { Clock } from "@cfs/core";
 export class ViewHolds {
   readonly #clock: Clock;
   readonly #answeredMs = new Map<number, number>();
-  /** Until then an earlier roster may have answered, and its notes are gone. */
-  readonly #beganMs: number;
+  /** Until then another node may have answered for the shards of this one. */
+  #beganMs: number;
 
   constructor(clock: Clock) {
     this.#clock = clock;
     this.#beganMs = clock.monotonicMs();
+  }
+
+  beginRoster(): void {
+    this.#beganMs = this.#clock.monotonicMs();
+    this.#answeredMs.clear();
   }
 
   /** The cut is new, so nobody holds it. */

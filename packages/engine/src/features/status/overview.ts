@@ -7,7 +7,6 @@
 import { CfsError, jointProgress, Periodic } from "@cfs/core";
 import type { Clock, ErrorCode, Logger, Progress } from "@cfs/core";
 import type { Capacity } from "@cfs/drives";
-import { shardOfSegment } from "@cfs/namespace";
 import type { FragmentPlace, Usage } from "@cfs/namespace";
 import type { Damage } from "@cfs/storage";
 import type { MoverFigures } from "../../upkeep/classes/mover.ts";
@@ -21,7 +20,7 @@ import type { Counts, Summary } from "./summary.ts";
 import type { ReservedSpace } from "../../io/write/reserved-space.ts";
 
 export interface OverviewParts {
-  readonly shards: Pick<Shards, "team" | "map" | "usage" | "segment">;
+  readonly shards: Pick<Shards, "team" | "offer" | "onRoster" | "map" | "usage" | "segment" | "hasSegment">;
   readonly table: DriveTable;
   readonly capacity: Pick<Capacity, "availableBytes" | "refresh">;
   readonly healer: Healer;
@@ -58,7 +57,6 @@ const shortBytes = 1 << 30;
 
 export class Overview {
   readonly #parts: OverviewParts;
-  readonly #team: Team;
   readonly #callsOf: (node: number) => Called<OverviewCalls>;
   readonly #summaries = new Map<number, Summary>();
   /** By node: the rounds until it counts its leases again. */
@@ -73,16 +71,16 @@ export class Overview {
     const { shards } = parts;
     const { segments } = parts.table;
     this.#parts = parts;
-    this.#team = shards.team;
-    this.#callsOf = shards.team.offer<OverviewCalls>(
+    shards.onRoster(() => {
+      // They are of other shards now.
+      this.#summaries.clear();
+      this.#leaseWaits.clear();
+    });
+    this.#callsOf = shards.offer<OverviewCalls>(
       { summary: (news, wish) => this.#answer(news, wish), damaged: (place, code) => this.onDamaged(place, code) },
       ["damaged"],
     );
-    this.#rounds = new Periodic(parts, { intervalMs, failure: "asking the other nodes for their figures failed" }, () =>
-      this.#askOthers("nothing").catch((reason: unknown) => {
-        if (!shards.team.isOver) throw reason;
-      }),
-    );
+    this.#rounds = new Periodic(parts, { intervalMs, failure: "asking the other nodes for their figures failed" }, () => this.#round());
     const repair = segments.onDamage;
     segments.onDamage = (damage) => {
       if (this.#hasMoved(damage)) return;
@@ -91,7 +89,19 @@ export class Overview {
     };
   }
 
-  /** For the coordinator. Resolves when all nodes have reported. */
+  get #team(): Team {
+    return this.#parts.shards.team;
+  }
+
+  async #round(): Promise<void | "done"> {
+    const team = this.#team;
+    if (!team.isCoordinator || team.others.length === 0 || team.isOver) return "done";
+    await this.#askOthers("nothing").catch((reason: unknown) => {
+      if (!team.isOver) throw reason;
+    });
+  }
+
+  /** For the coordinator, in each roster. Resolves when all nodes have reported. */
   async start(): Promise<void> {
     if (this.#team.others.length === 0) return void (this.#parts.reserved.elsewhereBytes = 0);
     await this.#askOthers("nothing");
@@ -102,7 +112,7 @@ export class Overview {
 
   /** A read can outlast the old place of a fragment, because a sweep frees that without a delay. */
   #hasMoved({ segment, fragment }: Damage): boolean {
-    if (this.#team.isOver || !this.#team.isOwn(shardOfSegment(segment.id))) return false;
+    if (!this.#parts.shards.hasSegment(segment.id)) return false;
     const [old, now] = [segment.places[fragment], this.#parts.shards.segment(segment.id)?.places[fragment]];
     return old?.drive !== now?.drive || old?.container !== now?.container || old?.offsetBytes !== now?.offsetBytes;
   }
@@ -223,6 +233,8 @@ export class Overview {
   }
 
   isEmpty(drive: number): boolean {
+    // A shard that has left this node is in no census yet.
+    if (this.#team.isOver) return false;
     return this.#team.isWhole && this.#parts.healer.isEmpty(drive) && this.#allOthersSay(({ emptyDrives }) => emptyDrives.includes(drive));
   }
 

@@ -43,7 +43,7 @@ export interface SummaryParts {
   readonly guard: Pick<WorkerGuard, "stopped">;
 }
 
-/** Counters begin with the epoch. */
+/** Counters begin when the node begins to serve. */
 export type Counts = Readonly<
   Record<
     | "appliedIndex"

@@ -139,7 +139,7 @@ export class TrashExcess {
 
   constructor(parts: TrashExcessParts) {
     const { shards } = (this.#parts = parts);
-    this.#callsOf = shards.team.offer<ExcessCalls>({
+    this.#callsOf = shards.offer<ExcessCalls>({
       trashShares: async () => ({
         all: sumOfTrash(shards.list.map(({ state }) => state.trash.sums)),
         largest: await largestShares(shards.list),

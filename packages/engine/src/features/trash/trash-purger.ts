@@ -55,7 +55,7 @@ async function isWork({ state }: Shard, places: WorkPlaces, { ino, parent, name 
 export class TrashPurger {
   readonly #parts: TrashPurgerParts;
   /** Nothing is due in the shard before this moment, unless its log has grown. */
-  readonly #idle = new Map<Shard, { readonly appliedIndex: number; readonly isInDoubt: boolean; readonly untilMs: number }>();
+  readonly #idle = new WeakMap<Shard, { readonly appliedIndex: number; readonly isInDoubt: boolean; readonly untilMs: number }>();
   readonly #turns = new Serial();
   #freeing = { bytes: 0, untilMs: 0 };
   #shrinkAtMs = 0;

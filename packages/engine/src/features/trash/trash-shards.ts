@@ -107,7 +107,7 @@ export class TrashShards {
 
   constructor(shards: Shards, purger: OwnPurger) {
     this.#shards = shards;
-    this.#callsOf = shards.team.offer<TrashCalls>({
+    this.#callsOf = shards.offer<TrashCalls>({
       trashOfShard: (shard, after, limit) => scan(shards.at(shard), 0, after, limit),
       trashOfDirectory: (parent, after, limit) => Promise.all(shards.list.map((shard) => scan(shard, parent, after, limit))),
       trashEntry: (id) => listed(shards.ofInode(id.ino).state, id),

@@ -81,7 +81,7 @@ export class NameSearch {
   constructor(parts: NameSearchParts) {
     const { shards } = parts;
     this.#parts = parts;
-    this.#callsOf = shards.team.offer<SearchCalls>({
+    this.#callsOf = shards.offer<SearchCalls>({
       nameSearches: () =>
         shards.list.every(({ state }) => hasRules(state))
           ? shards.list.flatMap(({ id, state }) => (state.trees.search === null ? [] : { ...state.trees.search, shard: id - 1 }))

@@ -73,9 +73,11 @@ export class TreeShards {
 
   constructor(shards: Shards) {
     this.#shards = shards;
-    this.#callsOf = shards.team.offer<TreeCalls>({
+    // The numbers of another coordinator begin anew.
+    shards.onRoster(() => (this.#latestTurn = 0));
+    this.#callsOf = shards.offer<TreeCalls>({
       treesPage: (after) => shards.first.state.trees.list(after, pageTrees),
-      treesCopy: (change, isWhole) => this.#copies.run(() => this.#copy(change, isWhole)),
+      treesCopy: (change, isWhole) => this.#copies.run(this.#copy.bind(this, shards.list, change, isWhole)),
       treesStep: async (turn, shard, change) => {
         if (turn < this.#latestTurn) return;
         this.#latestTurn = turn;
@@ -98,10 +100,10 @@ export class TreeShards {
     });
   }
 
-  async #copy(change: TableChange, isWhole: boolean): Promise<void> {
+  async #copy(list: readonly Shard[], change: TableChange, isWhole: boolean): Promise<void> {
     const isNext = ({ state }: Shard): boolean => !isWhole && state.trees.number === change.number - 1;
-    await Promise.all(this.#shards.list.filter(isNext).map((shard) => changeTreesIn(shard, { kind: "table", ...change })));
-    const behind = this.#shards.list.filter(({ state }) => state.trees.number < change.number);
+    await Promise.all(list.filter(isNext).map((shard) => changeTreesIn(shard, { kind: "table", ...change })));
+    const behind = list.filter(({ state }) => state.trees.number < change.number);
     if (behind.length === 0) return;
     const original = await wholeTable((after) => this.#callsOf.ofShard(0).treesPage(after));
     await Promise.all(behind.map((shard) => this.#catchUp(shard, original, change.number)));

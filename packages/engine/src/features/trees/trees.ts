@@ -5,10 +5,11 @@
  * Invariant: only this class ends walks, one turn after the other. So when a turn finds no walk in
  * any shard, there was none at its start, and every inode has its tree.
  */
-import { allEnded, CfsError, discardsInode, rootInode, Serial } from "@cfs/core";
+import { allEnded, CfsError, discardsInode, rootInode } from "@cfs/core";
 import type { Clock, InodeNumber, StorageSetting } from "@cfs/core";
 import { live, treeItemsMax, treesMax } from "@cfs/namespace";
 import type { ReduceSetting, Sighting, Tree, TreeChange, Amount, TreeUse } from "@cfs/namespace";
+import { RosterTurns } from "../../shards/roster-turns.ts";
 import type { ServerLeases } from "../keep/server-leases.ts";
 import type { Shards } from "../../shards/shards.ts";
 import type { Snapshots } from "../snapshots/snapshots.ts";
@@ -37,7 +38,7 @@ export class Trees {
   readonly #parts: TreesParts;
   readonly #all: TreeShards;
   readonly #search: NameSearch;
-  readonly #turns = new Serial();
+  readonly #turns: RosterTurns;
   /** That of the first shard. Null until all shards are known to have it. */
   #table: Map<InodeNumber, Tree> | null = null;
   /** By tree: those directly inside it. */
@@ -54,10 +55,11 @@ export class Trees {
 
   constructor(parts: TreesParts) {
     this.#parts = parts;
+    this.#turns = new RosterTurns(parts.shards, () => (this.#table = null));
     this.#all = new TreeShards(parts.shards);
     this.#search = new NameSearch({
       ...parts,
-      step: (shard, change) => this.#all.step(this.#turn, shard, change),
+      step: (shard, change) => this.#stepIn(shard, change),
       adopt: (shard, change) => this.#adoptIn(shard, change),
     });
   }
@@ -66,11 +68,12 @@ export class Trees {
     return this.#parts.shards.list.some(({ state }) => state.trees.number > 0);
   }
 
-  /** An epoch can end when only the first shard has a change, or before a top has its number. */
+  /** A roster can end when only the first shard has a change, or before a top has its number. */
   async #settled(): Promise<Map<InodeNumber, Tree>> {
     if (this.#table !== null) return this.#table;
     const { state } = this.#parts.shards.first;
     const table = await tableOf(state);
+    this.#turns.mustLast();
     if (this.#parts.shards.team.isWhole) {
       if (state.trees.number > 0) await this.#all.settle(state.trees.number);
       for (const { root, isCounted } of table.values()) if (!isCounted) await this.#plant(root);
@@ -111,7 +114,7 @@ export class Trees {
   }
 
   async #change(trees: readonly Tree[], dropped: readonly InodeNumber[] = []): Promise<void> {
-    const { first, team } = this.#parts.shards;
+    const { first, team } = this.#turns.shards;
     team.mustBeWhole();
     const change = { number: first.state.trees.number + 1, trees, dropped };
     await changeTreesIn(first, { kind: "table", ...change });
@@ -125,8 +128,13 @@ export class Trees {
     this.onChange();
   }
 
+  #stepIn(shard: number, change: TreeChange): Promise<void> {
+    this.#turns.mustLast();
+    return this.#all.step(this.#turn, shard, change);
+  }
+
   #step(ino: InodeNumber, change: TreeChange): Promise<void> {
-    return this.#all.step(this.#turn, this.#all.shardOf(ino), change);
+    return this.#stepIn(this.#all.shardOf(ino), change);
   }
 
   /** A directory that has been removed meanwhile has nothing to count. */
@@ -269,7 +277,7 @@ export class Trees {
    */
   async #adoptIn(shard: number, change: Sighting): Promise<void> {
     const slots = await this.#all.crossing(shard, change.inos, change.tree);
-    await this.#parts.leases.during(slots as InodeNumber[], () => this.#all.step(this.#turn, shard, change));
+    await this.#parts.leases.during(slots as InodeNumber[], () => this.#stepIn(shard, change));
   }
 
   /** Looks at one tree without a use. It goes when its directory and all its inodes are gone. */

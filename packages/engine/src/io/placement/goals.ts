@@ -67,17 +67,15 @@ export class Goals {
     this.#parts = parts;
   }
 
-  /** Mounts write while a roster begins, and a large table of trees takes a while to read. */
-  inherit(last: Goals): void {
-    this.#table = { ...this.#table, settings: last.settings };
-  }
-
   /** To be called before `of`. Resolves with a number that changes with the settings. */
   async refresh(): Promise<number> {
-    const state = this.#parts.shards.list[0]?.state;
-    if (state !== undefined && state.trees.number !== this.#table.number) {
+    const shard = this.#parts.shards.list.find(({ isLed }) => isLed);
+    if (shard !== undefined && shard.state.trees.number !== this.#table.number) {
+      const { state } = shard;
       const { number } = state.trees;
-      const trees = [...(await tableOf(state)).values()].filter(({ storage }) => storage !== undefined);
+      const table = await shard.turn(() => tableOf(state));
+      if (table === undefined) return this.refresh();
+      const trees = [...table.values()].filter(({ storage }) => storage !== undefined);
       const settings = trees.map(({ root }) => this.settingOf(state, root));
       const distinct = new Map(settings.map((one) => [JSON.stringify(one), one]));
       const stamp = crc32c(Buffer.from(JSON.stringify([trees.map(({ root, isCounted }) => [root, isCounted]), settings])));

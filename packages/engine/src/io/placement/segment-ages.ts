@@ -1,6 +1,6 @@
 /**
  * Dates the data of files that keep changing. Segments have no time, but their numbers rise with
- * it. The marks are only in memory, so in a new epoch such data rests once more.
+ * it. The marks are only in memory, so on another node such data rests once more.
  */
 import type { SegmentId } from "@cfs/core";
 import { shardOfSegment } from "@cfs/namespace";

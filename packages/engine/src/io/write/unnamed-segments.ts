@@ -3,7 +3,8 @@
  * them. So a drive does not count as empty, and a fragment is no orphan, while one of them may
  * still get its record.
  *
- * It lives as long as the front, because the writes of mounts outlive an engine.
+ * Invariant: only the tenure that has numbered a segment proposes it. A sweep between two tenures
+ * does not wait for this node.
  */
 import { CfsError, pause, stretchOf } from "@cfs/core";
 import type { Clock, SegmentId } from "@cfs/core";
@@ -28,7 +29,8 @@ export class UnnamedSegments {
   readonly #beganMs = new Map<SegmentId, number>();
   /** By shard. Invariant: it only rises, also when the shard leaves and comes back. */
   readonly #nextNumbers = new Map<number, number>();
-  readonly #writers = new WeakSet<Tenure>();
+  /** Lower numbers are of earlier tenures. */
+  readonly #floors = new WeakMap<Tenure, number>();
   /** By shard. Invariant: a segment below it is proposed only while it is in `#beganMs`. */
   #sweptBelow: ReadonlyMap<number, number> = new Map();
   /** Work that stores fragments for a record that exists. */
@@ -44,11 +46,16 @@ export class UnnamedSegments {
   nextNumber(shard: number): SegmentId {
     const tenure = this.#tenures.at(shard);
     if (tenure === undefined) throw new CfsError("UNREACHABLE", `shard ${shard} has left this server`);
-    const least = this.#writers.has(tenure) ? 0 : (tenure.shard.state.superblock()?.nextSegment ?? 1) + segmentGap;
+    const least = this.#floors.has(tenure) ? 0 : (tenure.shard.state.superblock()?.nextSegment ?? 1) + segmentGap;
     const id = Math.max(least, this.#nextNumbers.get(shard) ?? 0);
-    this.#writers.add(tenure);
+    this.#floors.set(tenure, this.#floorOf(shard));
     this.#nextNumbers.set(shard, id + 1);
     return id as SegmentId;
+  }
+
+  #floorOf(shard: number): number {
+    const tenure = this.#tenures.at(shard);
+    return (tenure && this.#floors.get(tenure)) ?? this.#nextNumbers.get(shard) ?? 0;
   }
 
   add(id: SegmentId): void {
@@ -106,7 +113,9 @@ export class UnnamedSegments {
   /** Throws AGAIN if a sweep may have freed what the command names. A mount then writes again. */
   vet(command: Command): void {
     const id = newSegmentOf(command)?.id;
-    if (id === undefined || this.#beganMs.has(id) || id >= (this.#sweptBelow.get(shardOfSegment(id)) ?? 0)) return;
+    if (id === undefined) return;
+    if (id < this.#floorOf(shardOfSegment(id))) throw new CfsError("AGAIN", `segment ${id} was written before its shard left this server`);
+    if (this.#beganMs.has(id) || id >= (this.#sweptBelow.get(shardOfSegment(id)) ?? 0)) return;
     throw new CfsError("AGAIN", `segment ${id} has waited too long for its record`);
   }
 }

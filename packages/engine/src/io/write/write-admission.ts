@@ -10,7 +10,7 @@ import type { Shards } from "../../shards/shards.ts";
 import type { CallsOf } from "../../shards/team.ts";
 
 export interface WriteAdmissionParts {
-  readonly shards: Pick<Shards, "team" | "map">;
+  readonly shards: Pick<Shards, "team" | "offer" | "map">;
   readonly capacity: Pick<Capacity, "availableBytes" | "report" | "refresh">;
   readonly collector: { readonly isBehind: boolean; hurry(): void; comingBytes(): Promise<number> };
   readonly journal: { pace(): Promise<void> | null };
@@ -45,7 +45,7 @@ export class WriteAdmission {
   constructor(parts: WriteAdmissionParts) {
     const { shards, collector } = parts;
     this.#parts = parts;
-    this.#callsOf = shards.team.offer<GarbageCalls>({
+    this.#callsOf = shards.offer<GarbageCalls>({
       comingBytes: (isAwaited) => {
         if (isAwaited) collector.hurry();
         return collector.comingBytes();
@@ -111,7 +111,7 @@ export class WriteAdmission {
       return coming.reduce((sum, bytes) => sum + bytes, 0);
     } catch (reason) {
       if (isDefect(reason)) throw reason;
-      // The engine of the next roster will know.
+      // The nodes of the next roster will know.
       return team.isOver ? Infinity : 0;
     }
   }

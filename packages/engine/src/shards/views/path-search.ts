@@ -63,7 +63,7 @@ export class PathSearch {
       pathOfSlot: (slot, entries) => this.#directoryOf(slot, { entries }),
     };
     // A node of an older release never answers them.
-    this.#callsOf = shards.team.offer(calls, ["pathFacts", "pathLeadsTo", "pathLink", "pathOfSlot"]);
+    this.#callsOf = shards.offer(calls, ["pathFacts", "pathLeadsTo", "pathLink", "pathOfSlot"]);
   }
 
   /** Null if the inode has no name, or the budget is spent. */

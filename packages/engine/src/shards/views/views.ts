@@ -46,7 +46,7 @@ export class Views {
 
   constructor(shards: Shards) {
     const stateOf = (ino: InodeNumber): KvState => shards.ofInode(ino).state;
-    this.#callsOf = shards.team.offer<ViewCalls>({
+    this.#callsOf = shards.offer<ViewCalls>({
       viewInode: (cut, ino) => structuredClone(stateOf(ino).at(cut).inode(ino)),
       viewText: (cut, ino, name) => {
         const bytes = stateOf(ino).at(cut).xattr(ino, name);

@@ -9,7 +9,7 @@ import type { WorkerPlan } from "./worker.ts";
 function workerOf(plan: Pick<WorkerPlan, "step" | "progress">, guard = new WorkerGuard()) {
   const clock = new ManualClock();
   const worker = new Worker(
-    { guard, scheduler: new Scheduler(clock), clock, logger: silentLogger },
+    { guard, shards: { team: { isOver: false, isWhole: true } }, scheduler: new Scheduler(clock), clock, logger: silentLogger },
     { name: "mover", task: "moves", intervalMs: 100, ...plan },
   );
   return { clock, worker };

@@ -2,14 +2,16 @@
  * One kind of background work: repeats its step, slows down after failures, and tells how it is.
  */
 import type { WorkerReport } from "@cfs/api";
-import { BackOff, CfsError, isDefect, Periodic, progressOf, wallMs } from "@cfs/core";
+import { BackOff, CfsError, isDefect, progressOf, wallMs } from "@cfs/core";
 import type { Clock, Logger, PeriodicWork, Progress } from "@cfs/core";
+import type { Team } from "../team.ts";
 import type { Walk } from "../walk/walk.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { WorkerGuard } from "./worker-guard.ts";
 
 export interface WorkerParts {
   readonly guard: WorkerGuard;
+  readonly shards: { readonly team: Pick<Team, "isOver" | "isWhole"> };
   readonly scheduler: Scheduler;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -26,7 +28,12 @@ export interface WorkerPlan {
   readonly step: PeriodicWork;
   /** False only for work that is right while some shards are dark. All other work waits then. */
   readonly needsAllShards?: false;
-  /** Since the epoch began. Absent where the work has no size. */
+  /**
+   * Its steps give each tenure a turn, and go on between two rosters. The step of any other worker
+   * is a pass under one roster, and such a worker rests from the end of that roster to its `resume`.
+   */
+  readonly isByTenure?: true;
+  /** Since this node began to serve. Absent where the work has no size. */
   readonly progress?: () => Pick<Progress, "doneBytes" | "remainingBytes">;
   /** Jobs that have not ended, where the work has no size in bytes. */
   readonly waitingCount?: () => number;
@@ -44,10 +51,13 @@ export class Worker {
   readonly name: string;
   readonly #parts: WorkerParts;
   readonly #plan: WorkerPlan;
-  readonly #waitsForShards: boolean;
-  readonly #steps: Periodic;
   readonly #pauses: BackOff;
-  readonly #pace: { intervalMs: number; readonly failure: string };
+  #next: { readonly dueMs: number; readonly cancel: () => void } | null = null;
+  #running: Promise<void> | null = null;
+  /** The roster under which the last step began. */
+  #team: WorkerParts["shards"]["team"] | null = null;
+  /** The delay of a `resume` that has come during the step. */
+  #resumeMs: number | null = null;
   /** Pieces of work under way. The rate counts only time in which there is one. */
   #busyCount = 0;
   #busySinceMs = 0;
@@ -57,14 +67,11 @@ export class Worker {
   #isFailing = false;
   isClosed = false;
 
-  constructor(parts: WorkerParts, plan: WorkerPlan, waitsForShards = false) {
-    this.#waitsForShards = waitsForShards;
+  constructor(parts: WorkerParts, plan: WorkerPlan) {
     this.name = plan.name;
     this.#parts = parts;
     this.#plan = plan;
     this.#pauses = new BackOff(plan.intervalMs, Math.max(plan.intervalMs, pauseMsMax));
-    this.#pace = { intervalMs: plan.intervalMs, failure: "a worker failed" };
-    this.#steps = new Periodic({ clock: parts.scheduler, logger: parts.logger }, this.#pace, () => this.#step());
   }
 
   get intervalMs(): number {
@@ -75,16 +82,48 @@ export class Worker {
     return this.#parts.guard.stopped.has(this.name);
   }
 
-  /** Does nothing while a step runs or waits for its time. */
-  start(delayMs?: number): void {
-    if (!this.isStopped && !this.#waitsForShards) this.#steps.start(delayMs);
+  get #waitsForShards(): boolean {
+    return this.#plan.needsAllShards !== false && !this.#parts.shards.team.isWhole;
   }
 
-  async #step(): Promise<void | "done"> {
+  /** A pass still runs whose roster is over. It may read any shard of that roster. */
+  get isLate(): boolean {
+    return this.#running !== null && this.#plan.isByTenure !== true && this.#team?.isOver === true;
+  }
+
+  /** Does nothing while a step runs or waits for its time. */
+  start(delayMs: number = this.intervalMs): void {
+    if (this.isClosed || this.isStopped || this.#running !== null || this.#next !== null) return;
+    const { scheduler, clock } = this.#parts;
+    const cancel = scheduler.after(delayMs, () => this.#begin(), delayMs >= this.intervalMs ? "loose" : undefined);
+    this.#next = { dueMs: clock.monotonicMs() + delayMs, cancel };
+  }
+
+  /** A roster has begun, and may bring work. A further step follows, also if one runs now. */
+  resume(delayMs: number = this.intervalMs): void {
+    if (this.#running !== null) return void (this.#resumeMs = delayMs);
+    const isSoonEnough = (this.#next?.dueMs ?? Infinity) <= this.#parts.clock.monotonicMs() + delayMs;
+    if (isSoonEnough && this.#plan.isByTenure === true) return;
+    this.#next?.cancel();
+    this.#next = null;
+    this.start(delayMs);
+  }
+
+  #begin(): void {
+    this.#next = null;
+    this.#team = this.#parts.shards.team;
+    if (this.#waitsForShards || (this.#team.isOver && this.#plan.isByTenure !== true)) return;
+    // A defect stays an unhandled rejection, which ends the process.
+    this.#running = this.#step();
+  }
+
+  async #step(): Promise<void> {
     const result = await this.run(this.#plan.step);
     if (!this.#isFailing) this.#pauses.reset();
-    this.#pace.intervalMs = this.#pauses.next();
-    return result;
+    const pauseMs = this.#pauses.next();
+    this.#running = null;
+    if (result !== "done" || this.#resumeMs !== null) this.start(this.#resumeMs ?? pauseMs);
+    this.#resumeMs = null;
   }
 
   /**
@@ -94,6 +133,7 @@ export class Worker {
   async run<Result>(work: () => Result | Promise<Result>): Promise<Result | undefined> {
     if (this.isStopped || this.#waitsForShards) return undefined;
     const { guard, clock, logger } = this.#parts;
+    const { team } = this.#parts.shards;
     const failuresBefore = this.#failureCount;
     if (this.#busyCount++ === 0) this.#busySinceMs = clock.monotonicMs();
     try {
@@ -102,6 +142,8 @@ export class Worker {
       return result;
     } catch (reason) {
       if (isDefect(reason)) throw reason;
+      // The end of a roster is no fault of the worker. Any other cause shows in its next step.
+      if (team.isOver) return undefined;
       const error = CfsError.from(reason);
       this.noteFailure(error);
       if (!this.isClosed && this.#plan.isQuiet?.() !== true)
@@ -143,6 +185,7 @@ export class Worker {
   async close(): Promise<void> {
     this.isClosed = true;
     this.#plan.walk?.close();
-    await Promise.all([this.#steps.close(), this.#plan.close?.()]);
+    this.#next?.cancel();
+    await Promise.all([this.#running, this.#plan.close?.()]);
   }
 }

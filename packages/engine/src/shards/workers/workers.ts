@@ -3,7 +3,8 @@
  */
 import type { WorkerListReply, WorkerReport } from "@cfs/api";
 import { CfsError, shownText } from "@cfs/core";
-import type { Called, Team } from "../team.ts";
+import type { Shards } from "../shards.ts";
+import type { Called } from "../team.ts";
 import { Scheduler } from "./scheduler.ts";
 import type { WorkerGuard } from "./worker-guard.ts";
 import { Worker } from "./worker.ts";
@@ -18,16 +19,16 @@ interface WorkersCalls {
 export class Workers {
   readonly guard: WorkerGuard;
   readonly #parts: WorkerParts;
-  readonly #team: Team;
+  readonly #shards: Shards;
   readonly #callsOf: (node: number) => Called<WorkersCalls>;
   #list: readonly Worker[] = [];
 
-  constructor(parts: Omit<WorkerParts, "scheduler">, team: Team) {
+  constructor(parts: Omit<WorkerParts, "scheduler" | "shards">, shards: Shards) {
     this.guard = parts.guard;
-    this.#parts = { ...parts, scheduler: new Scheduler(parts.clock) };
-    this.#team = team;
+    this.#parts = { ...parts, shards, scheduler: new Scheduler(parts.clock) };
+    this.#shards = shards;
     // Not repeated, because a node of an older release never answers them.
-    this.#callsOf = team.offer<WorkersCalls>({ workerReports: () => this.reports, workerStart: (name) => this.#start(name) }, [
+    this.#callsOf = shards.offer<WorkersCalls>({ workerReports: () => this.reports, workerStart: (name) => this.#start(name) }, [
       "workerReports",
       "workerStart",
     ]);
@@ -35,7 +36,7 @@ export class Workers {
 
   /** It is on the list until it is closed. */
   add(plan: WorkerPlan): Worker {
-    const worker = new Worker(this.#parts, plan, !this.#team.isWhole && plan.needsAllShards !== false);
+    const worker = new Worker(this.#parts, plan);
     this.#list = [...this.list, worker];
     return worker;
   }
@@ -49,7 +50,7 @@ export class Workers {
     const absent = [...this.guard.stopped.keys()]
       .filter((stopped) => !this.list.some(({ name }) => name === stopped))
       .map((name) => new Worker(this.#parts, { name, task: "has no work on this server now", intervalMs: 0, step: () => "done" }));
-    return [...this.list, ...absent].map(({ report }) => ({ node: this.#team.self, ...report }));
+    return [...this.list, ...absent].map(({ report }) => ({ node: this.#shards.team.self, ...report }));
   }
 
   async #start(name: string): Promise<boolean> {
@@ -60,7 +61,7 @@ export class Workers {
   }
 
   async everywhere(): Promise<WorkerListReply> {
-    const nodes = this.#team.present;
+    const nodes = this.#shards.team.present;
     const answers = await Promise.allSettled(nodes.map((node) => this.#callsOf(node).workerReports()));
     return {
       workers: answers

@@ -1,5 +1,6 @@
 /**
  * The segments and repairs of all shards, for scrub and fsck. Each call goes to the shard's node.
+ * It is for one roster, so a check repairs nothing after another coordinator may have done so.
  */
 import { CfsError } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";

@@ -10,7 +10,7 @@ import { inParallel, isFromTheFuture, scrubDueMs, scrubPeriodMsDefault, Serial, 
 import type { Clock, Logger, Random } from "@cfs/core";
 import { rulesWithComparison } from "@cfs/namespace";
 import type { CompareReplicas, Comparison } from "@cfs/namespace";
-import type { Shard } from "@cfs/replication";
+import type { GroupId, Shard } from "@cfs/replication";
 import { RateLimit } from "../repair/rate-limit.ts";
 import type { Replicas } from "../../shards/replicas.ts";
 import type { Shards } from "../../shards/shards.ts";
@@ -70,16 +70,16 @@ export class Comparer {
   readonly #callsOf: CallsOf<ComparerCalls>;
   readonly #limit: RateLimit;
   /** By shard. Each record depends on the one before it. */
-  readonly #changes: Map<Shard, Serial> = new Map();
+  readonly #changes: Map<GroupId, Serial> = new Map();
   /** A replica that always fails must not make the others read all the time. */
-  readonly #retryAtMs: Map<Shard, number> = new Map();
+  readonly #retryAtMs: Map<GroupId, number> = new Map();
 
   constructor(parts: ComparerParts, periodMs: number = scrubPeriodMsDefault) {
     const { shards } = parts;
     this.#parts = parts;
     this.#periodMs = periodMs;
     this.#limit = new RateLimit(parts.clock, () => bytesPerSecond);
-    this.#callsOf = shards.team.offer<ComparerCalls>(
+    this.#callsOf = shards.offer<ComparerCalls>(
       {
         replicasOf: (shard) => this.#factsOf(shards.at(shard)),
         markReplicas: (shard, mark) => this.#commit(shards.at(shard), { mark }),
@@ -139,8 +139,8 @@ export class Comparer {
 
   /** A shard without a record gets one, and its period begins. */
   #change(shard: Shard, change: (before: Comparison) => Comparison): Promise<void> {
-    const changes = this.#changes.get(shard) ?? new Serial();
-    this.#changes.set(shard, changes);
+    const changes = this.#changes.get(shard.id) ?? new Serial();
+    this.#changes.set(shard.id, changes);
     return changes.run(() =>
       this.#commit(shard, change(shard.state.comparison() ?? { comparedMs: this.#nowMs, differing: [], hasMajority: true })),
     );
@@ -197,7 +197,7 @@ export class Comparer {
 
   #isDue(shard: Shard): boolean {
     const stored = shard.state.comparison();
-    if (stored === null || this.#parts.clock.monotonicMs() < (this.#retryAtMs.get(shard) ?? 0)) return false;
+    if (stored === null || this.#parts.clock.monotonicMs() < (this.#retryAtMs.get(shard.id) ?? 0)) return false;
     // A node that has left the shard gets a new replica if it returns.
     if (stored.differing.length > this.#differingIn(shard).length || isFromTheFuture(stored.comparedMs, this.#nowMs)) return true;
     return this.#nowMs >= scrubDueMs([{ checkedMs: stored.comparedMs, bytes: 0 }], this.#periodMs, bytesPerSecond);
@@ -214,7 +214,7 @@ export class Comparer {
       if (this.#limit.isClosed) return;
       if (!this.#isDue(shard) || this.#expectedIn(shard).some((node) => others.isAway(node))) continue;
       await this.#compare(round, shard.id - 1);
-      this.#retryAtMs.set(shard, clock.monotonicMs() + this.#periodMs / triesPerPeriod);
+      this.#retryAtMs.set(shard.id, clock.monotonicMs() + this.#periodMs / triesPerPeriod);
     }
   }
 

@@ -171,7 +171,7 @@ test("a run of log entries that has lost its counters keeps its payloads, until 
   // The walk frees the runs that no file uses, so damage does not fill the drives.
   await vi.waitFor(() => expect(machine.isPayloadInUse(index + entriesPerRun)).toBe(false), soon);
   expect([machine.isPayloadInUse(index), [...state.damage].join()]).toEqual([true, expect.stringContaining("log runs add up to less")]);
-  await bed.work.packer.requeue();
+  await bed.work.packer.requeue(bed.engine.shards.first);
   bed.work.packer.hurry();
   await vi.waitFor(() => expect(machine.isPayloadInUse(index)).toBe(false), soon);
   expect(await bed.check()).toEqual([]);

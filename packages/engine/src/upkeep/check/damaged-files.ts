@@ -5,10 +5,12 @@ import type { Snapshot } from "@cfs/namespace";
 import type { Inspection } from "../../shards/inspection.ts";
 import type { Views } from "../../shards/views/views.ts";
 import { findPaths, inodesMax } from "../../shards/views/paths.ts";
+import type { AllShards } from "./all-shards.ts";
 import { SnapshotPaths } from "./snapshot-paths.ts";
 import type { FragmentSource } from "./verify-fragment.ts";
 
 export interface CheckedFiles extends FragmentSource {
+  readonly allShards: AllShards;
   readonly inspection: Inspection;
   readonly snapshots: { listIfSound(): Promise<readonly Snapshot[]> };
   readonly views: Views;

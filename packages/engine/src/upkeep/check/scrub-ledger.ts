@@ -3,7 +3,7 @@
  * scrubs in the shard.
  *
  * A shard without fragments has no record, so an empty cluster writes nothing. Data without a
- * record counts from the last look that did not find it, or from the start of the epoch. So the
+ * record counts from the last look that did not find it, or from the start of the engine. So the
  * data of an earlier release is not overdue after an upgrade.
  */
 import { CfsError, isFromTheFuture, Serial, wallMs } from "@cfs/core";
@@ -43,7 +43,7 @@ export class ScrubLedger {
   constructor(parts: ScrubLedgerParts) {
     this.#parts = parts;
     this.#lookedMs = this.nowMs;
-    this.#callsOf = parts.shards.team.offer<LedgerCalls>({ scrubbed: (beganMs) => this.#ownScrubbed(beganMs) }, ["scrubbed"]);
+    this.#callsOf = parts.shards.offer<LedgerCalls>({ scrubbed: (beganMs) => this.#ownScrubbed(beganMs) }, ["scrubbed"]);
   }
 
   get nowMs(): number {
@@ -66,7 +66,7 @@ export class ScrubLedger {
     return this.#changes.run(async () => {
       const { list } = this.#parts.shards;
       const { nowMs } = this;
-      await Promise.all(list.map((shard) => this.#set(shard, hasFragments(shard) ? this.of(shard) : null)));
+      await Promise.all(list.map((shard) => shard.turn(() => this.#set(shard, hasFragments(shard) ? this.of(shard) : null))));
       if (list.every(keepsScrub)) this.#lookedMs = nowMs;
     });
   }

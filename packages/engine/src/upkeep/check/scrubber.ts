@@ -71,7 +71,7 @@ const inParallelMax = 8;
 /** While mounts work, the drives get this many times as long for them as the scrub has taken. */
 const restTimes = 9;
 const restMsMax = 5_000;
-/** After the start of an epoch, the mounts come back first. */
+/** When a shard has come, the mounts come back first. */
 export const scrubResumeMs: number = 5_000;
 
 /** The time between two looks for work that is due. */
@@ -123,14 +123,14 @@ export class Scrubber {
   }
 
   async step(): Promise<void> {
-    // The first step only goes on with the work of the last epoch. So a start writes nothing.
+    // The first step only goes on with the work of earlier leaders. So a start writes nothing.
     if (!this.#isFirstStep) await this.#parts.ledger.look();
     this.#isFirstStep = false;
     const waiting = new Set<Shard>();
     try {
       for (let shard = this.#due(waiting); shard !== null && !this.#mustWait(shard); shard = this.#due(waiting)) {
         this.#isRunning = true;
-        if (!(await this.#pass(shard))) waiting.add(shard);
+        if ((await shard.turn(this.#pass.bind(this, shard))) !== true) waiting.add(shard);
       }
     } finally {
       this.#isRunning = false;
@@ -161,7 +161,7 @@ export class Scrubber {
 
   #mustWait(shard: Shard): boolean {
     const { healer } = this.#parts;
-    return this.#limit.isClosed || (healer.progress !== null && !this.#isLate(shard));
+    return this.#limit.isClosed || !shard.isLed || (healer.progress !== null && !this.#isLate(shard));
   }
 
   /** Returns false if the pass has to go on later. */

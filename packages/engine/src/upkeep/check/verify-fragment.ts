@@ -6,7 +6,7 @@ import type { AllShards } from "./all-shards.ts";
 
 export interface FragmentSource {
   readonly segments: SegmentStore;
-  readonly allShards: AllShards;
+  readonly allShards: Pick<AllShards, "segment">;
 }
 
 const movesMax = 3;

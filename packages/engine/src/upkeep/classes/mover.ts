@@ -41,7 +41,7 @@ export interface MoverFigures {
   readonly dueBytes: number;
   /** The drives that it needs are full or missing, or it cannot be read. */
   readonly blockedBytes: number;
-  /** In this epoch. */
+  /** Since this node began to serve. */
   readonly movedBytes: number;
 }
 
@@ -79,6 +79,10 @@ export class Mover {
     this.#overruled = new RestingSegments(parts.clock);
   }
 
+  drop(shard: Shard): void {
+    this.#surveys.delete(shard);
+  }
+
   get figures(): MoverFigures {
     const sumOf = (verdict: Goal["verdict"]): number =>
       [...this.#surveys.values()].reduce((sum, { survey }) => sum + survey.bytes[verdict], 0);
@@ -108,24 +112,29 @@ export class Mover {
     if (clock.monotonicMs() >= this.#pauseUntilMs) await this.#surveyAll();
     const isIdle = this.figures.dueBytes === 0 || this.#mustYield;
     this.#work = isIdle ? null : (this.#work ?? { beganMs: clock.monotonicMs(), movedBytes: this.#movedBytes });
-    for (const [shard, { survey }] of this.#surveys) if (survey.due.size > 0 && !this.#mustYield) await this.#moveAll(shard, survey);
+    for (const [shard, { survey }] of this.#surveys)
+      if (survey.due.size > 0 && !this.#mustYield) await shard.turn(() => this.#moveAll(shard, survey));
   }
 
   async #surveyAll(): Promise<void> {
     const { shards, store, goals, clock } = this.#parts;
     const [beganMs, countBefore] = [clock.monotonicMs(), this.walk.doneCount];
     for (const shard of shards.list) {
+      if (!shard.isLed) continue;
       const [last, { appliedIndex, state }, { planner }] = [this.#surveys.get(shard), shard, store];
       if (last?.appliedIndex === appliedIndex && last.planner === planner && clock.wallTime().sec < last.survey.dueSec) continue;
       const survey: Survey = new Survey(state, goals, store.rooms.fragmentBytesMax, (id) => {
         if (this.#overruled.has(id)) this.#retryLater(survey);
         return this.#overruled.has(id);
       });
-      await this.walk.run({
-        pages: regionPages(state, regionsPerPage),
-        step: async ({ items }) => items.forEach((one) => survey.add(one)),
-      });
-      this.#surveys.set(shard, { survey, appliedIndex, planner });
+      await shard.turn(() =>
+        this.walk.run({
+          pages: regionPages(state, regionsPerPage),
+          step: async ({ items }) => items.forEach((one) => survey.add(one)),
+          isWanted: () => shard.isLed,
+        }),
+      );
+      if (shard.isLed) this.#surveys.set(shard, { survey, appliedIndex, planner });
     }
     const tookMs = Math.min(clock.monotonicMs() - beganMs, (this.walk.doneCount - countBefore) * regionMsMax);
     this.#pauseUntilMs = clock.monotonicMs() + Math.max(pauseMsMin, pauseTimes * tookMs);
@@ -138,7 +147,7 @@ export class Mover {
   async #moveAll(shard: Shard, survey: Survey): Promise<void> {
     const { compactor, references, goals, store, rate } = this.#parts;
     const copy = compactor.newCopy((piece) => (this.#movedBytes += piece.lengthBytes));
-    const isOutdated = async (): Promise<boolean> => this.#mustYield || (await goals.refresh()) !== this.#settingsNumber;
+    const isOutdated = async (): Promise<boolean> => this.#mustYield || (await goals.refresh()) !== this.#settingsNumber || !shard.isLed;
     // They count as due until their copy is stored.
     let taken: SegmentId[] = [];
     let postponedCount = 0;

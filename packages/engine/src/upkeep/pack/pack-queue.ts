@@ -113,6 +113,15 @@ export class PackQueue {
     return taken;
   }
 
+  /** The shard has left. Its next leader finds these writes in the state. */
+  drop(shard: number): void {
+    for (const { lengthBytes } of this.itemsOf(shard)) {
+      this.#length--;
+      this.#bytes -= lengthBytes;
+    }
+    this.#items.delete(shard);
+  }
+
   /** Puts items of one `take` back in front: their packing failed and is tried again. */
   putBack(items: readonly PackItem[]): void {
     const [first] = items;

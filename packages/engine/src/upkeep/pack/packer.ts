@@ -84,7 +84,8 @@ export class Packer {
   #cancelTimer: (() => void) | null = null;
   /** The items of the present round, with the number of their shard. */
   readonly #packing: Map<readonly PackItem[], number> = new Map();
-  readonly #aside: PackItem[] = [];
+  readonly #aside: { readonly shard: Shard; readonly item: PackItem }[] = [];
+  readonly #requeued = new WeakSet<Shard>();
   #cancelAside: (() => void) | null = null;
   #isClosed = false;
   /** So many items are packed whatever the pace says. */
@@ -99,18 +100,23 @@ export class Packer {
   }
 
   /**
-   * What still lies in the log from before the start, or from a stop of the packer, is queued.
+   * Queues what earlier leaders have left in the log, once in each tenure.
    */
-  async requeue(): Promise<void> {
-    for (const { state } of this.#parts.shards.list) await this.#requeueOf(state);
+  async takeOver(): Promise<void> {
+    for (const shard of this.#parts.shards.list) {
+      if (!this.#requeued.has(shard)) await shard.turn(() => this.requeue(shard));
+      this.#requeued.add(shard);
+    }
   }
 
-  async #requeueOf(state: KvState): Promise<void> {
+  async requeue(shard: Shard): Promise<void> {
+    const { state } = shard;
     if (this.#isClosed) return;
     // Both counters must say that nothing is there, because either may be damaged.
     const isCounted = state.usage().journalLiveBytes > 0;
     if (!isCounted && (await listLogRuns(state, -1, 10_000)).every(({ liveExtents }) => liveExtents === 0)) return;
     for await (const { items } of regionPages(state, 1_000)) {
+      shard.mustLead();
       for (const { ino, index, region } of items) {
         const beginBytes = index * regionBytes;
         const placed = region.extents.map((extent) => ({ ...extent, offsetBytes: beginBytes + extent.offsetBytes }));
@@ -180,7 +186,7 @@ export class Packer {
     const { queue } = this.#parts;
     this.#pace.begin(this.#load());
     while (queue.length > 0 && !this.#isClosed && (this.#urgentCount > 0 || this.#pace.goesOn(this.#load()))) {
-      await allEnded(this.#takeRound().map((items) => this.#pack(items)));
+      await allEnded(this.#takeRound().map((items) => this.#packInTurn(items)));
     }
   }
 
@@ -199,9 +205,13 @@ export class Packer {
     return round;
   }
 
-  async #pack(items: readonly PackItem[]): Promise<void> {
-    const { queue, shards, writer } = this.#parts;
-    const shard = shards.ofInode((items[0] as PackItem).ino);
+  async #packInTurn(items: readonly PackItem[]): Promise<void> {
+    const shard = this.#parts.shards.ofInode((items[0] as PackItem).ino);
+    await shard.turn(() => this.#pack(shard, items));
+  }
+
+  async #pack(shard: Shard, items: readonly PackItem[]): Promise<void> {
+    const { queue, writer } = this.#parts;
     this.#packing.set(items, shard.id - 1);
     try {
       const { sources, unreadable } = await gather(shard, items);
@@ -209,8 +219,9 @@ export class Packer {
       const loads = [...segmentLoads({ rawBytesMax: writer.rawBytesMax }, sorted, piecesMax, ({ piece }) => piece.lengthBytes)];
       for (let at = 0; at < loads.length && !this.#isClosed; at += inParallel)
         await allEnded(loads.slice(at, at + inParallel).map((load) => this.#segmentTurns.run(1, () => this.#publish(shard, load))));
-      for (const [item, reason] of unreadable) this.#setAside(item, reason);
+      for (const [item, reason] of unreadable) this.#setAside(shard, item, reason);
     } catch (reason) {
+      shard.mustLead();
       queue.putBack(items);
       // A close does not wait for the whole pause: this node may have to serve again.
       for (let waitedMs = 0; waitedMs < retryMs && !this.#isClosed; waitedMs += retryStepMs) await pause(this.#parts.clock, retryStepMs);
@@ -231,15 +242,15 @@ export class Packer {
     for (const { piece } of sources) this.bytesPacked += piece.lengthBytes;
   }
 
-  #setAside(item: PackItem, reason: unknown): void {
+  #setAside(shard: Shard, item: PackItem, reason: unknown): void {
     const { queue, clock, logger } = this.#parts;
-    if (this.#isClosed || this.#aside.push(item) > 1) return;
+    if (this.#isClosed || !shard.isLed || this.#aside.push({ shard, item }) > 1) return;
     logger.warn("a write in the journal cannot be read; the server packs the others, and tries again", {
       ...item,
       reason: CfsError.from(reason).message,
     });
     this.#cancelAside = clock.after(retryMs, () => {
-      for (const again of this.#aside.splice(0)) queue.add(again);
+      for (const again of this.#aside.splice(0)) if (again.shard.isLed) queue.add(again.item);
     });
   }
 

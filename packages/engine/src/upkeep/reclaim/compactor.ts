@@ -49,7 +49,7 @@ const retryMs = 5_000;
 const [blockedMs, unjoinableMs] = [60_000, 86_400_000];
 
 export interface CompactorParts {
-  readonly shards: Pick<Shards, "ofSegment" | "usage" | "team">;
+  readonly shards: Pick<Shards, "ofSegment" | "usage" | "hasSegment">;
   readonly store: SegmentStore;
   readonly reads: ReadPath;
   readonly writer: SegmentWriter;
@@ -148,7 +148,6 @@ export class Compactor {
 
   async #addForGain(copy: SegmentCopy, id: SegmentId, isJoin: boolean): Promise<boolean> {
     const { shards, store, goals, walk } = this.#parts;
-    shards.team.mustLast();
     const segment = shards.ofSegment(id).state.segment(id);
     if (segment === null || segment.liveBytes === 0 || segment.places.length === 0 || this.isResting(id) || walk.isWanted(id)) return false;
     const references = await this.referencesOf(segment);
@@ -186,10 +185,8 @@ export class Compactor {
 
   /** Other work that swaps chunks. Beside a compaction, one of both would copy in vain. */
   inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
-    const { rates, shards } = this.#parts;
+    const { rates } = this.#parts;
     const begin = async (): Promise<Result> => {
-      // Turns that have waited beyond the end of the epoch could commit nothing.
-      shards.team.mustLast();
       await this.#parts.goals.refresh();
       return await work();
     };
@@ -202,6 +199,7 @@ export class Compactor {
     let count = 0;
     for (const segment of segments) {
       if (count >= segmentsMax) break;
+      if (!this.#parts.shards.hasSegment(segment.id)) continue;
       if (this.#resting.has(segment.id) || this.#parts.walk.isWanted(segment.id)) continue;
       count++;
       const references = await this.referencesOf(segment);

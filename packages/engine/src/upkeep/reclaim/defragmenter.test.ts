@@ -97,7 +97,7 @@ test("a read finds what was fragmented before; clones and evicted data stay", as
   await bed.copy(cloned, 0, clone, 0, 2 * mebi);
   const { shards } = bed.engine;
   const segment: typeof shards.segment = (id) => ({ ...(shards.segment(id) ?? expect.unreachable()), places: [] });
-  const evicted = manual(bed, { shards: { ofInode: (ino) => shards.ofInode(ino), segment } });
+  const evicted = manual(bed, { shards: { hasInode: () => true, ofInode: (ino) => shards.ofInode(ino), segment } });
   await bed.check();
   expect(evicted.defragmenter.waitingBytes).toBe(6 * mebi);
   await evicted.finish();

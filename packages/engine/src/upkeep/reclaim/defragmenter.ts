@@ -94,10 +94,16 @@ export class Defragmenter {
 
   /** Looks at the next regions of one quiet file. A region that fails is not tried again. */
   async step(): Promise<void | "done"> {
-    const { compactor, isTroubled } = this.#parts;
+    const { shards, compactor, isTroubled } = this.#parts;
+    this.#files.drop((ino) => !shards.hasInode(ino));
     if (this.#files.regionCount === 0) return "done";
     const ino = this.#files.findQuiet(this.#options.quietMs);
     if (ino === null || isTroubled() || !compactor.hasSpace) return;
+    await shards.ofInode(ino).turn(() => this.#defragment(ino));
+  }
+
+  async #defragment(ino: InodeNumber): Promise<void> {
+    const { compactor } = this.#parts;
     const moved = await compactor.inTurn(() => this.#moveSome(ino));
     // The reclaimer would leave a segment that has lost exactly one of its two regions.
     const left = [...bytesBySegment(moved)].flatMap(([id, bytes]) => (bytes >= heldBytesMax ? (this.#movable(id) ?? []) : []));
@@ -183,11 +189,12 @@ export class Defragmenter {
   async #publish(ino: InodeNumber, load: readonly { readonly stretch: Stretch; readonly piece: Piece }[]): Promise<void> {
     if (load.length === 0) return;
     const { writer, goals, shards } = this.#parts;
+    const shard = shards.ofInode(ino);
     const pieces = load.map(({ piece }) => piece);
     const references = load.flatMap(({ stretch }) => stretch.references);
     const { segment, extents } = await writer.write(pieces, { isHashed: true, isBackground: true, ...goals.forCopyOf(references) });
     const swaps = load.flatMap(({ stretch }, at) => swapsOfStretch(stretch, extents[at] ?? []));
-    await shards.ofInode(ino).commit({ type: "publish", segment, swaps }, `the state rejected segment ${segment.id}`);
+    await shard.commit({ type: "publish", segment, swaps }, `the state rejected segment ${segment.id}`);
     this.bytesMoved += bytesOf(pieces);
   }
 }

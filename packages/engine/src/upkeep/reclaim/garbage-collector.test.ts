@@ -74,7 +74,7 @@ test("the collector removes a wrong entry, and a check finds a missing one", asy
 test("writers get a quarter of the free space in a second while the collector is behind", () => {
   const [collector, after] = [{ isBehind: false }, vi.fn<(delayMs: number) => () => void>(() => () => undefined)];
   const parts = {
-    shards: { team: { offer: () => null, present: [1] } },
+    shards: { offer: () => null, team: { present: [1] } },
     journal: { pace: () => null },
     capacity: { availableBytes: 400 * mebi },
     clock: { monotonicMs: () => 0, after },

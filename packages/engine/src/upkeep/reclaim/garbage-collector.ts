@@ -10,6 +10,7 @@ import type { SegmentId } from "@cfs/core";
 import type { Capacity } from "@cfs/drives";
 import { listCandidates, listZombies, rulesWithWasteLists, smallList } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
+import type { Shard } from "@cfs/replication";
 import type { Shards } from "../../shards/shards.ts";
 import type { Compactor } from "./compactor.ts";
 import type { JournalWaste } from "./journal-waste.ts";
@@ -20,7 +21,7 @@ import { footprintOf, gradeMinOf, sumOfLive, thinGrade, untouchedBytesOf } from 
 import type { SpaceFigures } from "./waste-rules.ts";
 
 export interface GarbageCollectorParts extends ShardWasteParts {
-  readonly shards: Pick<Shards, "list" | "map" | "team" | "usage" | "segment">;
+  readonly shards: Pick<Shards, "list" | "map" | "team" | "usage" | "segment" | "hasSegment">;
   readonly compactor: Pick<Compactor, "isResting" | "compactForGain">;
   readonly journal: Pick<JournalWaste, "comingBytes" | "trim">;
   readonly walk: Pick<ReferenceWalk, "pageCount">;
@@ -60,7 +61,7 @@ const vagueBytes = 1 << 30;
 
 export class GarbageCollector {
   readonly #parts: GarbageCollectorParts;
-  readonly #shards: readonly ShardWaste[];
+  readonly #wastes = new WeakMap<Shard, ShardWaste>();
   /** A shard has one cursor for each list. */
   readonly #looks: Serial = new Serial();
   /** The last round, while it keeps much of the free space. */
@@ -71,13 +72,12 @@ export class GarbageCollector {
   #wantedUntilMs = 0;
   #writtenBytes = 0;
   #lastChange = { figures: "", atMs: 0 };
-  #wasClosed = false;
+  #isClosed = false;
   /** Space is short, and copies are making more. */
   isBehind = false;
 
   constructor(parts: GarbageCollectorParts) {
     this.#parts = parts;
-    this.#shards = parts.shards.list.map((shard) => new ShardWaste(parts, shard));
     this.#nextJoinMs = this.#nowMs + joinEveryMs;
   }
 
@@ -95,8 +95,11 @@ export class GarbageCollector {
     return this.#loan === null ? 0 : this.#loan.copiedBytes + (this.#isCopying ? turnBytesMax : 0);
   }
 
-  get #isClosed(): boolean {
-    return this.#wasClosed || this.#parts.shards.team.isOver;
+  get #shards(): ShardWaste[] {
+    return this.#parts.shards.list.map((shard) => {
+      if (!this.#wastes.has(shard)) this.#wastes.set(shard, new ShardWaste(this.#parts, shard));
+      return this.#wastes.get(shard) as ShardWaste;
+    });
   }
 
   get #nowMs(): number {
@@ -158,7 +161,8 @@ export class GarbageCollector {
 
   async #listOld(): Promise<void> {
     const endMs = this.#nowMs + calmRoundMs;
-    for (const shard of this.#shards) while (!this.#isClosed && shard.hasOld && this.#nowMs < endMs) await shard.listOld();
+    for (const shard of this.#shards)
+      while (!this.#isClosed && shard.hasOld && this.#nowMs < endMs) await shard.turn(() => shard.listOld());
   }
 
   async #settle({ sources, endMs }: Round): Promise<void> {
@@ -166,7 +170,7 @@ export class GarbageCollector {
     const { freeBytes, reserveBytes } = this.#space;
     // Sources can stay for long. Loans on top of each other would then use the reserve up.
     const mayGoOn = this.#nowMs >= endMs + patienceMs / 2 && freeBytes > 0.75 * reserveBytes;
-    if (!mayGoOn && sources.some((id) => shards.segment(id)?.liveBytes === 0)) return;
+    if (!mayGoOn && sources.some((id) => shards.hasSegment(id) && shards.segment(id)?.liveBytes === 0)) return;
     await capacity.refresh();
     [this.#loan, this.#nextRoundMs] = [null, this.#nowMs + showMs];
   }
@@ -174,7 +178,7 @@ export class GarbageCollector {
   #offers(ask: (shard: ShardWaste) => Promise<Offer | null>, shards: readonly ShardWaste[] = this.#shards): Promise<Offer[]> {
     return this.#looks.run(async () => {
       const offers: (Offer | null)[] = [];
-      for (const shard of shards) if (!this.#isClosed) offers.push(await ask(shard));
+      for (const shard of shards) if (!this.#isClosed) offers.push((await shard.turn(() => ask(shard))) ?? null);
       return offers.filter((offer) => offer !== null);
     });
   }
@@ -191,7 +195,7 @@ export class GarbageCollector {
       // Own codes avoid drives that have lost much of their reserve.
       if (round.copiedBytes > round.leftBytes && taken.some(({ hasOwnCode }) => hasOwnCode)) continue;
       const sizes = new Map(taken.map(({ id, liveBytes }) => [id, liveBytes]));
-      const copied = await compactor.compactForGain([...sizes.keys()], isJoin);
+      const copied = (await shard.turn(() => compactor.compactForGain([...sizes.keys()], isJoin))) ?? [];
       if (copied.length === 0 || this.#isClosed) continue;
       const bytes = copied.reduce((sum, id) => sum + (sizes.get(id) ?? 0), 0);
       round.sources.push(...copied);
@@ -216,7 +220,6 @@ export class GarbageCollector {
   async comingBytes(): Promise<number> {
     const { shards, walk } = this.#parts;
     const bytes = await this.#wasteBytes();
-    shards.team.mustLast();
     const { segmentStoredBytes, segmentLiveBytes } = shards.usage();
     const figures = [
       bytes > 0,
@@ -239,8 +242,9 @@ export class GarbageCollector {
     // hold.
     if (paddingBytes >= joinGainBytesMin) return fragmentBytes;
     let isAny = this.#loan !== null || (await this.#offers((shard) => shard.emptiest(1))).length > 0;
-    for (const { state } of shards.list) {
-      shards.team.mustLast();
+    for (const shard of shards.list) {
+      if (!shard.isLed) continue;
+      const { state } = shard;
       const isUncounted = state.wasteCursor() !== null || state.versions.cuts.dropped.length > 0;
       if (isUncounted || (await listZombies(state, 0, 1)).length > 0) return fragmentBytes;
       isAny ||= (await listCandidates(state, 0, 1)).length > 0;
@@ -250,7 +254,7 @@ export class GarbageCollector {
   }
 
   close(): void {
-    this.#wasClosed = true;
+    this.#isClosed = true;
   }
 }
 

@@ -5,7 +5,7 @@ import { JournalWaste } from "./journal-waste.ts";
 test("writers pause until all is packed, once for four files, and only when space is short", async () => {
   const [log, capacity] = [{ fileCount: 9 }, { availableBytes: 1 << 30 }];
   let unpackedCount = 3;
-  const shards = { team: { isOver: false }, usage: () => ({ journalLiveBytes: --unpackedCount }) };
+  const shards = { usage: () => ({ journalLiveBytes: --unpackedCount }) };
   const clock = { after: (_ms: number, run: () => void) => (setImmediate(run), () => {}) };
   const journal = new JournalWaste({ log: { log, fileBytes: 4 << 20 }, capacity, shards, clock } as never);
   expect(journal.pace()).toBeNull();

@@ -15,7 +15,7 @@ export interface JournalWasteParts {
   readonly replicas: Pick<Replicas, "driver">;
   readonly queue: Pick<PackQueue, "bytes">;
   readonly capacity: Pick<Capacity, "availableBytes" | "spend">;
-  readonly shards: Pick<Shards, "usage" | "team">;
+  readonly shards: Pick<Shards, "usage">;
   readonly clock: Clock;
 }
 
@@ -66,9 +66,9 @@ export class JournalWaste {
 
   async #awaitRelease(): Promise<void> {
     const { shards, clock } = this.#parts;
-    const isPacking = (): boolean => !shards.team.isOver && shards.usage().journalLiveBytes > 0;
+    const isPacking = (): boolean => shards.usage().journalLiveBytes > 0;
     for (let look = 0; look < packLooksMax && isPacking(); look++) await pause(clock, packLookMs);
-    if (!shards.team.isOver) await pause(clock, releaseMs);
+    await pause(clock, releaseMs);
   }
 
   /** Space for file data that old journal files may soon give back. */

@@ -1,8 +1,7 @@
 /**
  * The regions that may be fragmented, by file, until their file has been quiet for a while.
  *
- * It is only a hint, in memory and bounded. A region that it forgets, or that an earlier epoch
- * knew, comes back when a read finds it in many pieces.
+ * It is only a hint, in memory and bounded. A region that it forgets, or that another node knew, comes back when a read finds it in many pieces.
  */
 import type { Clock, InodeNumber } from "@cfs/core";
 import { regionBytes } from "@cfs/namespace";
@@ -50,6 +49,10 @@ export class OverwrittenFiles {
       file.isSorted = false;
       this.regionCount++;
     }
+  }
+
+  drop(isGone: (ino: InodeNumber) => boolean): void {
+    for (const [ino, { indexes }] of this.#files) if (isGone(ino) && this.#files.delete(ino)) this.regionCount -= indexes.size;
   }
 
   /** The file that was noted first among those that nobody has written for so long. */

@@ -9,7 +9,7 @@
  * What is to be done stands in the state (orphan, zombie and candidate records), so nothing is
  * forgotten over a restart.
  */
-import { inParallel } from "@cfs/core";
+import { assert, inParallel } from "@cfs/core";
 import type { ClientId, Clock, InodeNumber, Logger, SegmentId } from "@cfs/core";
 import { listCandidates, listOrphans, listZombies } from "@cfs/namespace";
 import type { Command, Segment } from "@cfs/namespace";
@@ -47,8 +47,12 @@ const segmentsInParallel = 8;
 /** Shards whose leftovers of an ended session are dropped at once. */
 const shardsInParallel = 16;
 
-/** Where the rounds are in one shard. */
+/** What the rounds know of one shard. It ends with the tenure. */
 interface Place {
+  /** When a candidate was first seen without live bytes, on the monotonic clock. */
+  readonly deadSince: Map<SegmentId, { readonly sinceMs: number; readonly sizeBytes: number }>;
+  /** A node that is away still has fragments of these, so their records stay. */
+  readonly halfFreed: Set<SegmentId>;
   /** Where the next round of candidates begins. */
   cursor: SegmentId | 0;
   /**
@@ -60,14 +64,8 @@ interface Place {
 
 export class Reclaimer {
   readonly #parts: ReclaimerParts;
-  /** When a candidate was first seen without live bytes, on the monotonic clock. */
-  readonly #deadSince = new Map<SegmentId, { readonly sinceMs: number; readonly sizeBytes: number }>();
-  /**
-   * Those of which a node that is away still has fragments: the record stays until that is settled.
-   */
-  readonly #halfFreed = new Set<SegmentId>();
   #isClosed = false;
-  readonly #places = new Map<Shard, Place>();
+  readonly #places = new WeakMap<Shard, Place>();
   segmentsDropped = 0;
   bytesDropped = 0;
 
@@ -75,24 +73,28 @@ export class Reclaimer {
     this.#parts = parts;
   }
 
+  get #ownPlaces(): Place[] {
+    return this.#parts.shards.list.flatMap((shard) => this.#places.get(shard) ?? []);
+  }
+
   get deadSegments(): number {
-    return this.#deadSince.size;
+    return this.#ownPlaces.reduce((sum, { deadSince }) => sum + deadSince.size, 0);
   }
 
   get deadBytes(): number {
-    return [...this.#deadSince.values()].reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+    return this.#ownPlaces.flatMap(({ deadSince }) => [...deadSince.values()]).reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   }
 
   /** One shard after the other. */
   async round(): Promise<void> {
-    for (const shard of this.#parts.shards.list) if (!this.#isClosed) await this.#roundOf(shard);
+    for (const shard of this.#parts.shards.list)
+      if (!this.#isClosed && this.#places.get(shard)?.idleIndex !== shard.appliedIndex) await shard.turn(() => this.#roundOf(shard));
   }
 
   async #roundOf(shard: Shard): Promise<void> {
     let place = this.#places.get(shard);
-    if (place === undefined) this.#places.set(shard, (place = { cursor: 0, idleIndex: -1 }));
+    if (place === undefined) this.#places.set(shard, (place = { cursor: 0, idleIndex: -1, deadSince: new Map(), halfFreed: new Set() }));
     const { appliedIndex } = shard;
-    if (place.idleIndex === appliedIndex) return;
     const zombies = await this.#dropZombies(shard);
     const candidates = await this.#dropSegments(shard, place);
     place.idleIndex = zombies + candidates === 0 && place.cursor === 0 ? appliedIndex : -1;
@@ -104,7 +106,7 @@ export class Reclaimer {
    */
   async endSession(clientId: ClientId): Promise<void> {
     const used = this.#parts.shards.list.filter(({ id, state }) => id === firstGroup || state.session(clientId) !== null);
-    await inParallel(used, shardsInParallel, (shard) => this.#endSessionIn(shard, clientId));
+    await inParallel(used, shardsInParallel, (shard) => shard.turn(() => this.#endSessionIn(shard, clientId)));
   }
 
   /**
@@ -165,40 +167,41 @@ export class Reclaimer {
       const segment = shard.state.segment(id);
       if (!segment) continue;
       if (segment.liveBytes > 0) {
-        this.#deadSince.delete(id);
-        this.#halfFreed.delete(id);
+        place.deadSince.delete(id);
+        place.halfFreed.delete(id);
         if (segment.places.length > 0) thin.push(segment);
         continue;
       }
-      const since = this.#deadSince.get(id)?.sinceMs;
-      if (since === undefined) this.#deadSince.set(id, { sinceMs: now, sizeBytes: segment.segmentBytes });
+      const since = place.deadSince.get(id)?.sinceMs;
+      if (since === undefined) place.deadSince.set(id, { sinceMs: now, sizeBytes: segment.segmentBytes });
       else if (now - since >= graceMs) due.push(segment);
     }
-    await inParallel(due, segmentsInParallel, async (segment) => (this.#isClosed ? undefined : this.#dropSegment(shard, segment)));
+    await inParallel(due, segmentsInParallel, async (segment) => (this.#isClosed ? undefined : this.#dropSegment(shard, place, segment)));
     if (!this.#isClosed && thin.length > 0) await this.#parts.compact(thin);
     return page.length;
   }
 
-  async #dropSegment(shard: Shard, segment: Segment): Promise<void> {
+  async #dropSegment(shard: Shard, place: Place, segment: Segment): Promise<void> {
     const { proof, store, onDropped } = this.#parts;
     const { id } = segment;
     if (this.#parts.isHeld?.(segment) === true) return;
     const isAway = segment.places.some(({ drive }) => store.isAway(drive));
     // A proof stays true, and the table that gave it is gone with the first fragments.
-    if (this.#halfFreed.has(id) ? isAway : !(await proof.isUnneeded(segment))) return;
+    if (place.halfFreed.has(id) ? isAway : !(await proof.isUnneeded(segment))) return;
     const now = shard.state.segment(id);
     if (now === null || now.liveBytes > 0) return;
-    // The next engine may hold the segment, and the drives cannot tell the two engines apart.
+    // A replica that does not lead can be replaced during a proof, which then finds no user.
     shard.mustLead();
+    assert(this.#places.get(shard) === place && place.deadSince.has(id), "this tenure has seen the whole grace time");
     await store.freeAll(now);
     if (isAway) {
-      this.#halfFreed.add(id);
+      place.halfFreed.add(id);
       return;
     }
-    this.#halfFreed.delete(id);
+    place.halfFreed.delete(id);
     await this.#run(shard, { type: "dropSegment", segment: id });
     onDropped(id);
-    this.#deadSince.delete(id);
+    place.deadSince.delete(id);
     this.segmentsDropped++;
     this.bytesDropped += now.segmentBytes;
   }

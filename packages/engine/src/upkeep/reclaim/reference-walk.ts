@@ -12,8 +12,9 @@
  */
 import { pause } from "@cfs/core";
 import type { Clock, SegmentId } from "@cfs/core";
-import { regionBytes } from "@cfs/namespace";
-import type { KvState, ListedRegion } from "@cfs/namespace";
+import { regionBytes, shardOfSegment } from "@cfs/namespace";
+import type { ListedRegion } from "@cfs/namespace";
+import type { Shard } from "@cfs/replication";
 import type { Shards } from "../../shards/shards.ts";
 import { regionPages } from "../../shards/walk/pages.ts";
 import type { Reference } from "./moves.ts";
@@ -37,7 +38,7 @@ const waitingShareMax = 1 / 8;
 const idleMsMin = 2_000;
 
 export interface ReferenceWalkParts {
-  readonly shards: Pick<Shards, "ofSegment">;
+  readonly shards: Pick<Shards, "list">;
   /** User data that still fits the drives. */
   readonly availableBytes: () => number;
   readonly clock: Clock;
@@ -103,7 +104,7 @@ export class ReferenceWalk {
     this.#underWalk = new Set(this.#suspects);
     this.#suspects.clear();
     const isSoon = this.#underWalk.size * suspectBytesMax > this.#parts.availableBytes() * waitingShareMax;
-    await this.#walk(this.#looksFor, new Set(this.#underWalk)).finally(() => {
+    await this.#walk(this.#looksFor, this.#underWalk).finally(() => {
       const nowMs = clock.monotonicMs();
       this.#restUntilMs = nowMs + Math.max(idleMsMin, (isSoon ? 1 : idleTimes) * (nowMs - begunMs));
       this.#looksFor = new Set();
@@ -111,35 +112,44 @@ export class ReferenceWalk {
     });
   }
 
-  async #walk(wanted: ReadonlySet<SegmentId>, suspects: Set<SegmentId>): Promise<void> {
-    const found = new Map<SegmentId, Reference[] | null>([...wanted].map((id) => [id, []]));
-    const states = new Set([...wanted, ...suspects].map((id) => this.#parts.shards.ofSegment(id).state));
+  /** Invariant: what it has seen of a shard counts only if the tenure has lasted to the end. */
+  async #walk(wanted: ReadonlySet<SegmentId>, suspected: ReadonlySet<SegmentId>): Promise<void> {
+    const byShard = Map.groupBy([...wanted, ...suspected], shardOfSegment);
+    for (const shard of this.#parts.shards.list) {
+      const ids = byShard.get(shard.id - 1);
+      if (ids === undefined) continue;
+      const found = new Map<SegmentId, Reference[] | null>(ids.filter((id) => wanted.has(id)).map((id) => [id, []]));
+      const suspects = new Set(ids.filter((id) => suspected.has(id)));
+      if ((await shard.turn(() => this.#walkIn(shard, found, suspects))) !== true) continue;
+      this.#keep(found);
+      for (const id of suspects) this.#unneeded.add(id);
+    }
+    this.walks++;
+  }
+
+  /** Gives way to others after each page, for as long as it took. True if it has seen all. */
+  async #walkIn(shard: Shard, found: Map<SegmentId, Reference[] | null>, suspects: Set<SegmentId>): Promise<boolean> {
+    const { clock } = this.#parts;
     let count = 0;
-    for await (const page of this.#pages(states)) {
-      if (this.#isClosed) return;
-      for (const listed of page) {
+    let begunMs = clock.monotonicMs();
+    for await (const { items, isLast } of regionPages(shard.state, regionsPerPage)) {
+      if (this.#isClosed || !shard.isLed) return false;
+      this.pageCount++;
+      for (const listed of items) {
         count += collect(listed, found, count);
         for (const { source } of listed.region.extents)
           if (source.kind === "chunk" && suspects.delete(source.segment)) this.onNeeded(source.segment);
       }
+      if (!isLast) await pause(clock, Math.ceil(clock.monotonicMs() - begunMs));
+      begunMs = clock.monotonicMs();
     }
-    this.#keep(found);
-    for (const id of suspects) this.#unneeded.add(id);
-    this.walks++;
+    return true;
   }
 
-  /** Gives way to others after each page, for as long as it took. */
-  async *#pages(states: Iterable<KvState>): AsyncGenerator<readonly ListedRegion[]> {
-    const { clock } = this.#parts;
-    for (const state of states) {
-      let begunMs = clock.monotonicMs();
-      for await (const { items, isLast } of regionPages(state, regionsPerPage)) {
-        this.pageCount++;
-        yield items;
-        if (!isLast) await pause(clock, Math.ceil(clock.monotonicMs() - begunMs));
-        begunMs = clock.monotonicMs();
-      }
-    }
+  /** The shard has left, so nobody would take its results. */
+  drop(shard: number): void {
+    for (const results of [this.#found, this.#unneeded])
+      for (const id of results.keys()) if (shardOfSegment(id) === shard) results.delete(id);
   }
 
   /** Until they are taken; the oldest go when they are too many. */

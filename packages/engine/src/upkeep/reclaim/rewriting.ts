@@ -9,7 +9,7 @@ import type { SegmentWriter } from "../../io/write/segment-writer.ts";
 import type { Compactor } from "./compactor.ts";
 
 export interface Rewriting {
-  readonly shards: Pick<Shards, "list" | "team" | "ofInode" | "segment">;
+  readonly shards: Pick<Shards, "list" | "offer" | "hasInode" | "ofSegment" | "ofInode" | "segment">;
   readonly store: SegmentStore;
   readonly reads: Pick<ReadPath, "readChunk" | "readChunks">;
   readonly writer: Pick<SegmentWriter, "write" | "rawBytesMax">;

@@ -19,7 +19,7 @@ import { joinReferences, planPieces, swapsOf } from "./moves.ts";
 import type { MovedPiece, Reference } from "./moves.ts";
 
 export interface SegmentCopyParts {
-  readonly shards: Pick<Shards, "ofSegment" | "team">;
+  readonly shards: Pick<Shards, "ofSegment">;
   readonly reads: Pick<ReadPath, "readChunks">;
   readonly writer: Pick<SegmentWriter, "write" | "rawBytesMax">;
   readonly store: Pick<SegmentStore, "rooms">;
@@ -84,7 +84,7 @@ export class SegmentCopy {
   async add(segment: Segment, chunks: readonly CopiedChunk[], coldOwner: ColdOwner = this.#coldOwnerOf(segment, chunks)): Promise<void> {
     const spans = chunks.flatMap(spanOf);
     while (spans.length > 0) {
-      this.#parts.shards.team.mustLast();
+      this.#parts.shards.ofSegment(segment.id).mustLead();
       let sumBytes = 0;
       const count = spans.findIndex(({ lengthBytes }, at) => (sumBytes += lengthBytes) > readBytesMax && at > 0);
       for (const [span, bytes] of await this.#read(spans.splice(0, count < 0 ? spans.length : count)))
@@ -158,8 +158,8 @@ export class SegmentCopy {
     const { writer, shards, onMoved } = this.#parts;
     const { pieces, coldOwner, target, isResting, keepsChunks } = this.#loads.get(key) as Load;
     this.#loads.delete(key);
-    // Nothing can interrupt the packing, and zstd takes seconds on a loaded machine.
-    shards.team.mustLast();
+    // This tenure publishes the copy, or nobody does.
+    const shard = shards.ofSegment(pieces[0]?.piece.segment as SegmentId);
     // The usual layout follows the drives, also if one fails during this write.
     const isExact = this.isExact || isResting || target.hasOwnCode === true || target.driveClass !== undefined;
     const effort = { isHashed: true, isBackground: true, isCold: coldOwner !== null, ...(isExact && { target }) };
@@ -168,7 +168,7 @@ export class SegmentCopy {
     const stored = await (keepsChunks ? writer.write(apart, effort) : writeJoined(apart, (joined) => writer.write(joined, effort)));
     const swaps = pieces.flatMap(({ piece }, index) => swapsOf(piece, stored.extents[index] ?? []));
     const { id } = stored.segment;
-    await shards.ofSegment(id).commit({ type: "publish", segment: stored.segment, swaps }, `the state rejected segment ${id}`);
+    await shard.commit({ type: "publish", segment: stored.segment, swaps }, `the state rejected segment ${id}`);
     for (const { piece } of pieces) onMoved(piece);
     this.onStored(id);
   }

@@ -65,9 +65,13 @@ export class ShardWaste {
     this.#shard = shard;
   }
 
+  turn<Result>(work: () => Promise<Result>): Promise<Result | undefined> {
+    return this.#shard.turn(work);
+  }
+
   /** Older rules have left segments that may be missing from the lists. */
   get hasOld(): boolean {
-    return this.#shard.state.wasteCursor() !== null;
+    return this.#shard.isLed && this.#shard.state.wasteCursor() !== null;
   }
 
   async listOld(): Promise<void> {

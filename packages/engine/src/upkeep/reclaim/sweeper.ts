@@ -13,7 +13,7 @@
  * result stays true, however late it is used. A drive that was away is looked at when it is back.
  * Complete or nothing: each walk must find as many segments as its shard counts.
  */
-import { CfsError, errnoByCode, inParallel } from "@cfs/core";
+import { assert, CfsError, errnoByCode, inParallel } from "@cfs/core";
 import type { Logger, SegmentId } from "@cfs/core";
 import { shardOfSegment } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
@@ -22,12 +22,12 @@ import type { FragmentDrive, SegmentStore, ShardTerm } from "@cfs/storage";
 import { fragmentBlockBytes } from "@cfs/storage";
 import { smallClusterNodesMax } from "../../io/placement/drive-table.ts";
 import type { Shards } from "../../shards/shards.ts";
-import type { CallsOf } from "../../shards/team.ts";
+import type { CallsOf, Team } from "../../shards/team.ts";
 import { segmentPages } from "../../shards/walk/pages.ts";
 import type { UnnamedSegments } from "../../io/write/unnamed-segments.ts";
 
 export interface SweeperParts {
-  readonly shards: Pick<Shards, "list" | "map" | "team">;
+  readonly shards: Pick<Shards, "list" | "map" | "team" | "offer">;
   readonly store: SegmentStore;
   readonly unnamed: Pick<UnnamedSegments, "settle" | "watch">;
   /** A node does not answer, and its grace time is not over. */
@@ -50,7 +50,6 @@ const drivesInParallel = 8;
 export class Sweeper {
   readonly #callsOf: CallsOf<SweeperCalls>;
   readonly #parts: SweeperParts;
-  readonly #by: ShardTerm;
   /** One for each walk that is under way. */
   readonly #dropWatchers = new Set<(id: SegmentId) => void>();
   #isClosed = false;
@@ -58,9 +57,7 @@ export class Sweeper {
 
   constructor(parts: SweeperParts) {
     this.#parts = parts;
-    this.#callsOf = parts.shards.team.offer<SweeperCalls>({ usedRanges: () => this.#used() });
-    const { self, epoch } = parts.shards.team;
-    this.#by = { shard: 0, node: self, term: epoch };
+    this.#callsOf = parts.shards.offer<SweeperCalls>({ usedRanges: () => this.#used() });
   }
 
   /** The record of a segment went. */
@@ -82,34 +79,39 @@ export class Sweeper {
     const { shards, isNodeAway, logger } = this.#parts;
     // A sweep wakes all shards, and the return of the node begins one anyway.
     if ((shards.map?.nodes.length ?? 0) > smallClusterNodesMax && isNodeAway?.() === true) return false;
+    const { team } = shards;
+    const callsOf = this.#callsOf.pinned();
     const before = new Map<FragmentDrive, readonly number[]>();
-    await inParallel(this.#drives, drivesInParallel, async (drive) => void before.set(drive, await drive.oldContainers(this.#by)));
-    const used = await this.#callsOf.everywhere((calls) => calls.usedRanges());
+    await inParallel(this.#drives, drivesInParallel, async (drive) => void before.set(drive, await drive.oldContainers(termOf(team))));
+    const used = await callsOf.everywhere((calls) => calls.usedRanges());
     if (!used.every((ranges) => ranges !== null)) {
       logger.info("segments changed while they were counted; the search for unused space starts again later");
       return false;
     }
+    assert(team.isWhole && used.length === team.present.length, "each shard has reported what it uses");
+    const beforeBytes = this.bytesGivenBack;
     for (const [drive, numbers] of before) {
       for (const number of numbers)
-        await this.#sweepContainer(drive, number, rangesOf(used.flatMap((ranges) => ranges[`${drive.index}/${number}`] ?? [])));
+        await this.#sweepContainer(team, drive, number, rangesOf(used.flatMap((ranges) => ranges[`${drive.index}/${number}`] ?? [])));
     }
-    if (this.bytesGivenBack > 0) logger.info("freed space that no segment uses", { bytes: this.bytesGivenBack });
+    if (this.bytesGivenBack > beforeBytes) logger.info("freed space that no segment uses", { bytes: this.bytesGivenBack - beforeBytes });
     return this.#drives.every((drive) => before.has(drive));
   }
 
   /** Used ranges by drive and container; null when the walk cannot prove that it saw everything. */
   async #used(): Promise<Record<string, number[]> | null> {
     const used: Record<string, number[]> = {};
-    const { shards, unnamed } = this.#parts;
-    await unnamed.settle(() => this.#mustLast());
-    await Promise.race([shards.team.over, Promise.all(shards.list.map((shard) => this.confirm(shard)))]);
-    this.#mustLast();
-    for (const shard of shards.list) if (!(await this.#walk(shard, used))) return null;
+    const { unnamed } = this.#parts;
+    const { team, list } = this.#parts.shards;
+    await unnamed.settle(() => this.#mustLast(team));
+    await Promise.race([team.over, Promise.all(list.map((shard) => this.confirm(shard)))]);
+    this.#mustLast(team);
+    for (const shard of list) if (!(await this.#walk(shard, used))) return null;
     return used;
   }
 
-  #mustLast(): void {
-    this.#parts.shards.team.mustLast();
+  #mustLast(team: Team): void {
+    team.mustLast();
     if (this.#isClosed) throw new CfsError("AGAIN", "the engine closes");
   }
 
@@ -124,7 +126,8 @@ export class Sweeper {
   }
 
   /** True if each segment that the shard counts at the start was found, or dropped before that. */
-  async #walk({ id: group, state }: Shard, used: Record<string, number[]>): Promise<boolean> {
+  async #walk(shard: Shard, used: Record<string, number[]>): Promise<boolean> {
+    const { id: group, state } = shard;
     const [expected, newFrom] = [state.usage().segments, state.superblock()?.nextSegment ?? 1];
     const [late, droppedAhead] = [new Set<SegmentId>(), new Set<SegmentId>()];
     const isCounted = (id: SegmentId): boolean => id < newFrom && shardOfSegment(id) === group - 1 && !late.has(id);
@@ -142,27 +145,32 @@ export class Sweeper {
         if (isCounted(segment.id)) count++;
         addRanges(used, segment);
       }
-      if (this.#isClosed || this.#parts.shards.team.isOver) return false;
+      if (this.#isClosed || !shard.isLed) return false;
     }
     return count + droppedAhead.size === expected;
   }
 
-  async #sweepContainer(drive: FragmentDrive, number: number, ranges: Range[]): Promise<void> {
+  async #sweepContainer(team: Team, drive: FragmentDrive, number: number, ranges: Range[]): Promise<void> {
     // The next roster has a sweep of its own.
-    this.#mustLast();
+    this.#mustLast(team);
     ranges.sort((a, b) => a.begin - b.begin);
     let at = 0;
     for (const { begin, end } of ranges) {
-      if (begin > at) await this.#free(drive, number, at, begin);
+      if (begin > at) await this.#free(team, drive, number, at, begin);
       at = Math.max(at, end);
     }
-    await drive.trim(number, at, this.#by);
+    await drive.trim(number, at, termOf(team));
   }
 
-  async #free(drive: FragmentDrive, container: number, begin: number, end: number): Promise<void> {
-    await drive.free({ drive: drive.index, container, offsetBytes: begin }, end - begin, this.#by);
+  async #free(team: Team, drive: FragmentDrive, container: number, begin: number, end: number): Promise<void> {
+    await drive.free({ drive: drive.index, container, offsetBytes: begin }, end - begin, termOf(team));
     this.bytesGivenBack += end - begin;
   }
+}
+
+function termOf({ self, epoch, isCoordinator }: Team): ShardTerm {
+  assert(isCoordinator, "only the coordinator seals and sweeps");
+  return { shard: 0, node: self, term: epoch };
 }
 
 function rangesOf(bounds: readonly number[]): Range[] {

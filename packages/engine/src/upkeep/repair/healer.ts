@@ -2,11 +2,13 @@
  * Brings all data to where it belongs. It takes a census when the drives change, and sets the
  * repairer and the compactor to work until a census finds nothing to do.
  *
- * Rebuild, drain, growth and rebalance are all this one loop. It stores nothing, so the next node
+ * Rebuild, drain, growth and rebalance are all this one loop. A census counts only for the tenures
+ * with which it began. The healer stores nothing, so the next node
  * that serves goes on where this one has stopped.
  */
 import { progressOf } from "@cfs/core";
 import type { Clock, Logger, Progress } from "@cfs/core";
+import type { Shard } from "@cfs/replication";
 import { Balance } from "@cfs/storage";
 import type { Planner, SegmentStore } from "@cfs/storage";
 import type { Compactor } from "../reclaim/compactor.ts";
@@ -16,7 +18,7 @@ import { Census } from "./census.ts";
 import type { Repairer } from "./repairer.ts";
 
 export interface HealerParts {
-  readonly shards: Pick<Shards, "segments">;
+  readonly shards: Pick<Shards, "segments" | "list">;
   readonly store: Pick<SegmentStore, "planner" | "detours" | "nodeCount" | "rooms">;
   readonly unnamed: UnnamedSegments;
   readonly repairer: Repairer;
@@ -43,6 +45,7 @@ export class Healer {
   /** Writes of the engine before may still be on their way, to any drive. */
   readonly #startedMs: number;
   #census: Census;
+  #counted: ReadonlySet<Shard> = new Set();
   /** Of the last census. It has seen every write and every repair that began before `coversMs`. */
   #taken = { coversMs: Number.NEGATIVE_INFINITY, endedMs: 0, tookMs: 0, movedBytes: 0 };
   #taking: Promise<void> | null = null;
@@ -68,11 +71,19 @@ export class Healer {
     return this.#census;
   }
 
-  /** Whether the last census knew the drives as they are now. */
+  /** The simulator plants a bug here. */
+  get hasCountedAll(): boolean {
+    const { list } = this.#parts.shards;
+    return list.length === this.#counted.size && list.every((shard) => this.#counted.has(shard));
+  }
+
+  /** Whether the last census knew the drives and the shards as they are now. */
   get isCurrent(): boolean {
     const { store, repairer } = this.#parts;
     const { planner, isBalancing } = this.#census;
-    return Number.isFinite(this.#taken.coversMs) && planner === store.planner && (isBalancing || !repairer.isBalancing);
+    return (
+      Number.isFinite(this.#taken.coversMs) && this.hasCountedAll && planner === store.planner && (isBalancing || !repairer.isBalancing)
+    );
   }
 
   /** Resolves with a census that knows the drives as they were at the call, or later. */
@@ -90,7 +101,7 @@ export class Healer {
 
   /** One question looks at all drives of the cluster, so a lost rack must be asked for at once. */
   emptyAmong(drives: readonly number[]): number[] {
-    if (drives.length === 0) return [];
+    if (drives.length === 0 || !this.hasCountedAll) return [];
     this.#noteChanges();
     const writable = new Set(this.#seen.planner.writable.map(({ index }) => index));
     const { coversMs } = this.#taken;
@@ -147,6 +158,7 @@ export class Healer {
     const beganMs = clock.monotonicMs();
     const coversMs = Math.min(this.#parts.unnamed.prune(), repairer.oldestMs);
     const census = new Census(store.planner, repairer.isBalancing);
+    const { list } = shards;
     const wasMoving = repairer.progress.queued > 0;
     for await (const segment of shards.segments()) {
       if (this.#isClosed) return;
@@ -157,6 +169,9 @@ export class Healer {
     if (isBalanceNext) census.moveBytes = await this.#unevenBytes(census);
     const endedMs = clock.monotonicMs();
     this.#census = census;
+    // The repairs of a new shard must not wait behind all others.
+    if (list.some((shard) => !this.#counted.has(shard))) this.#queued = null;
+    this.#counted = new Set(list);
     this.#taken = {
       coversMs,
       endedMs,

@@ -11,7 +11,7 @@ import type { SegmentStore } from "@cfs/storage";
 import type { Shards } from "../../shards/shards.ts";
 
 export interface NarrowSegmentsParts {
-  readonly shards: Pick<Shards, "ofSegment">;
+  readonly shards: Pick<Shards, "ofSegment" | "hasSegment">;
   readonly store: Pick<SegmentStore, "planner">;
 }
 
@@ -63,7 +63,7 @@ export class NarrowSegments {
 
   #due(id: SegmentId): Segment | null {
     const { shards, store } = this.#parts;
-    const segment = shards.ofSegment(id).state.segment(id);
+    const segment = shards.hasSegment(id) ? shards.ofSegment(id).state.segment(id) : null;
     if (segment === null || segment.liveBytes === 0 || segment.places.length === 0) return null;
     return store.planner.mustReencode(segment) || store.planner.isTooWide(segment) ? segment : null;
   }

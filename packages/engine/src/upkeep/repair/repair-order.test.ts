@@ -29,7 +29,12 @@ async function repairAll(queueMax: number, onRepair?: (count: number, store: Seg
   const order: number[] = [];
   const parts = {
     ...{ store, logger, clock: new ManualClock(), rate: { take: () => undefined } },
-    shards: { segment: (id: number) => all[id], segments: () => all, ofSegment: () => ({ run: () => ({ errno: 0 }) }) },
+    shards: {
+      segment: (id: number) => all[id],
+      segments: () => all,
+      hasSegment: () => true,
+      ofSegment: () => ({ state: { segment: (id: number) => all[id] }, turn: (work: () => unknown) => work(), run: () => ({ errno: 0 }) }),
+    },
     worker: () => ({ run: (work: () => unknown) => work() }),
     unnamed: { whilePlacing: (work: () => unknown) => work() },
     rates: { inBackground: (_: number, work: () => unknown) => work() },

@@ -49,7 +49,7 @@ export interface RepairProgress {
 }
 
 export interface RepairerParts {
-  readonly shards: Pick<Shards, "ofSegment" | "segment" | "segments" | "team">;
+  readonly shards: Pick<Shards, "ofSegment" | "segment" | "segments" | "hasSegment">;
   readonly unnamed: Pick<UnnamedSegments, "whilePlacing">;
   readonly store: SegmentStore;
   /** Writes a fragment again on the drive `to`; null when that drive has gone. */
@@ -83,8 +83,6 @@ export class Repairer {
     this.#queue = new RepairQueue(queueMax);
     this.#parts = parts;
     parts.store.onDamage = ({ segment, fragment, reason }) => {
-      // A read can end after its shard has left.
-      if (!parts.shards.team.isOwn(shardOfSegment(segment.id))) return;
       // A drive or a node that is gone is dealt with as a whole.
       if (reason.code !== "NO_DEVICE" && reason.code !== "UNREACHABLE") this.add(segment.id, fragment);
     };
@@ -107,14 +105,25 @@ export class Repairer {
   add(segment: SegmentId, fragment: number, isDamaged = true): void {
     const task = { segment, fragment, isDamaged, attempts: 0 };
     if (this.#isClosed || this.#parts.worker().isStopped || this.#problems.has(keyOf(task))) return;
-    if (this.#underWay.get(segment)?.fragment === fragment || !this.#parts.shards.segment(segment)) return;
+    if (this.#underWay.get(segment)?.fragment === fragment || !this.#segment(segment)) return;
     this.#queue.add(task, this.#rankOf(task));
     this.#work();
   }
 
+  /** Null also if its shard has left: the next leader finds the work again. */
+  #segment(id: SegmentId): Segment | null {
+    const { shards } = this.#parts;
+    return shards.hasSegment(id) ? shards.segment(id) : null;
+  }
+
+  /** The shard has left. */
+  drop(shard: number): void {
+    for (const [key, { segment }] of this.#problems) if (shardOfSegment(segment) === shard) this.#problems.delete(key);
+  }
+
   readonly #rankOf = ({ segment, fragment, isDamaged }: Task): number => {
-    const { shards, store } = this.#parts;
-    const { m = 0, places = [] } = shards.segment(segment) ?? {};
+    const { store } = this.#parts;
+    const { m = 0, places = [] } = this.#segment(segment) ?? {};
     const lost = places.filter(({ drive, container }, at) => container === 0 || !store.isHere(drive) || (isDamaged && at === fragment));
     return lost.length === 0 ? wholeRank : Math.max(0, m - lost.length);
   };
@@ -243,8 +252,9 @@ export class Repairer {
   }
 
   async #run(task: Task): Promise<void> {
+    const { shards } = this.#parts;
     try {
-      await this.#repair(task);
+      if (shards.hasSegment(task.segment)) await shards.ofSegment(task.segment).turn(() => this.#repair(task));
     } catch (reason) {
       const error = CfsError.from(reason);
       task.attempts++;
@@ -269,7 +279,7 @@ export class Repairer {
 
   /** The segment as it is now; null when the task is not needed any more. */
   #due({ segment: id, fragment, isDamaged, to }: Task): Segment | null {
-    const segment = this.#parts.shards.segment(id);
+    const segment = this.#segment(id);
     if (this.#isClosed || segment === null || segment.liveBytes === 0 || fragment >= segment.places.length) return null;
     const { planner } = this.#parts.store;
     return isDamaged || !planner.stays(segment, fragment) || (to !== undefined && planner.mayMove(segment, fragment, to)) ? segment : null;
@@ -321,7 +331,7 @@ export class Repairer {
     this.repairedBytes += segment.fragmentBytes;
   }
 
-  /** The sweeper of the next term frees what is left when this one ends. */
+  /** The next sweep frees what is left when the tenure ends. */
   #freeLater(place: FragmentPlace, { id, fragmentBytes }: Segment): void {
     const { clock, store, logger } = this.#parts;
     if (this.#isClosed) return;

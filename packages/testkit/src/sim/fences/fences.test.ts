@@ -64,6 +64,7 @@ async function nameLate(delayUs: number, bug?: keyof typeof planted): Promise<nu
   const [file, { writer }, { counts }] = [fileOn(2), segmentWorkOf(engineOf(2)), engineOf(2).segments];
   const write = writer.write.bind(writer);
   writer.write = async (pieces) => {
+    writer.write = write;
     const stored = await write(pieces);
     await new Promise<void>((resolve) => servers.list[1].process.after(delayUs, resolve));
     return stored;

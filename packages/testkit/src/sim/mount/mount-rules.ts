@@ -2,9 +2,8 @@
  * Where wrong rules can be planted between a mount and the log; `standardMountRules` changes
  * nothing.
  */
-import type { Holders } from "@cfs/cluster";
 import type { Clock, Logger } from "@cfs/core";
-import type { SegmentWork, Shards } from "@cfs/engine";
+import type { Holders, SegmentWork, Shards } from "@cfs/engine";
 import type { OpenEngine } from "@cfs/engine/testing";
 import type { DriverRules, NamespaceMachine, Shard } from "@cfs/replication";
 import type { SessionClient } from "@cfs/session/client";

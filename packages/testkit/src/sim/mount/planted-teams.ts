@@ -1,6 +1,7 @@
 /** Bugs to plant in quotas, retention and tenants: proof that the tests here notice them. */
 import { isSlotKey } from "@cfs/core";
 import type { Shards } from "@cfs/engine";
+import { shardOf } from "@cfs/namespace";
 import { decodeEntries } from "@cfs/replication";
 import type { Sharing } from "@cfs/session/server";
 import type { MountRules } from "./mount-rules.ts";
@@ -53,12 +54,11 @@ export function trustMountTime(): Partial<MountRules> {
       };
     },
     engine: ({ keep: { retention }, shards }) => {
-      Object.defineProperty(retention, "nowSec", { get: () => newestSec });
-      const commit = shards.commit.bind(shards);
-      shards.commit = (shard, command, why) =>
-        command.type === "changeKeep" && command.change.kind === "date"
-          ? commit(shard, { ...command, change: { ...command.change, time: { sec: newestSec, nsec: 0 } } }, why)
-          : commit(shard, command, why);
+      Object.defineProperty(retention, "nowSec", { get: () => newestSec, configurable: true });
+      retention.commit = (target, step) => {
+        const change = { ...step, target, time: { sec: newestSec, nsec: 0 } };
+        return shards.commit(shardOf(target, shards.count), { type: "changeKeep", change }, "the lock stays");
+      };
     },
   };
 }

@@ -7,13 +7,13 @@
  */
 import assert from "node:assert";
 import { ClusterTime, JournalMarks, keepMaintenance, Neighbours, NodeBook, PeerLinks, searchAddresses, Serving } from "@cfs/cluster";
-import type { Holders, NodeCard, Served } from "@cfs/cluster";
+import type { NodeCard, NodeService, Served } from "@cfs/cluster";
 import { CfsError, formatAddress, Periodic, SteadyClock, stretchOf } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { BlockService, OwnDrives } from "@cfs/drives";
 import { openEngine, OperationFigures, Rebuilder, Replicas, segmentWorkOf } from "@cfs/engine";
 import type { OpenEngine } from "@cfs/engine/testing";
-import type { EngineParts, Shards } from "@cfs/engine";
+import type { EngineParts, Holders, NodeEngine, Shards } from "@cfs/engine";
 import { rulesVersionMax } from "@cfs/namespace";
 import type { Entry, Outcome } from "@cfs/namespace";
 import { crc32c, packSegmentSync, surveyChunksSync } from "@cfs/native";
@@ -58,7 +58,7 @@ export interface ServerNodeParts {
   /** The node is about to serve these shards. */
   readonly observe: (shards: Shards, sharing: Sharing) => void;
   /** Starts the S3 tier of an engine. Default: there is none. */
-  readonly openTier?: (engine: OpenEngine, parts: EngineParts, process: SimProcess) => Promise<{ close(): Promise<void> }>;
+  readonly openTier?: (engine: OpenEngine, parts: EngineParts, process: SimProcess) => { start(): Promise<void>; close(): Promise<void> };
   /** Stands between each incarnation and its disk, as encryption does. */
   readonly filterIo?: (io: Io, driveId: string) => Io;
   readonly logger: (who: number) => Logger;
@@ -86,7 +86,7 @@ export class ServerNode {
   time: ClusterTime | null = null;
   /** What its drive reports, unless the plan gives it a size. */
   freeBytes: number = endlessDriveBytes;
-  /** Each engine takes so much longer to open. */
+  /** It takes so much longer to serve under each roster. */
   openDelayUs = 0;
   onFailedStart: (reason: unknown) => void = (reason) => this.#parts.sim.fail(reason);
   #own: OwnDrives | null = null;
@@ -95,7 +95,6 @@ export class ServerNode {
   readonly #parts: ServerNodeParts;
   readonly #store: SimStore;
   #card: NodeCard;
-  readonly #sharings = new WeakMap<object, Sharing>();
   readonly #planted = new WeakSet<object>();
   readonly #entries = new WeakMap<NodeBook, Promise<unknown>>();
 
@@ -302,7 +301,7 @@ export class ServerNode {
       connect: (node, signal) => wires.connect(this.process, node, "Shards", signal),
       rulesVersionOf: (node) => links.rulesVersionOf(node),
       mayHoldUpgrade: () => false,
-      open: (shards, holders) => this.#serve({ ...parts, shards, downMs }, holders),
+      open: (shards) => this.#open({ ...parts, shards, downMs }),
       onFailed: (reason) => sim.fail(reason.cause ?? reason),
     });
     if (parts.replicas.isOnlyVoter) await serving.begin();
@@ -312,44 +311,45 @@ export class ServerNode {
     return serving;
   }
 
-  async #serve(parts: EngineParts, holders: Holders): Promise<SimService> {
+  async #open(parts: EngineParts): Promise<NodeService<SimService>> {
+    const { rules, plan } = this.#parts;
+    const sharing = new Sharing();
+    rules.sharing(sharing);
+    // The files of a run are tiny, and are never left alone for long.
+    const defragmenter = plan.defragments ? { quietMs: 0, stretchBytesMin: 1, changesMin: 1 } : undefined;
+    const times = { nodeGraceMs: plan.graceMs, sessionKeepMs: plan.sessionKeepMs };
+    const engine = await openEngine({ ...parts, sharing }, { clusterId, rootUid: 0, rootGid: 0, ...times, defragmenter });
+    const tier = this.#parts.openTier?.(engine, parts, this.process);
+    return {
+      engine,
+      serve: async (shards, holders) => {
+        const pinned = await this.#serve(engine, shards, holders);
+        await tier?.start();
+        const book = shards.team.isCoordinator ? new NodeBook(shards.first) : null;
+        const maintenance = book && keepMaintenance({ ...parts, book });
+        return { engine: pinned, book, isBusy: false, close: async () => maintenance?.close() };
+      },
+      close: async () => {
+        await tier?.close();
+        await engine.close();
+      },
+    };
+  }
+
+  async #serve(engine: NodeEngine, shards: Shards, holders: Holders): Promise<OpenEngine> {
     const { rules, plan, observe } = this.#parts;
-    const { shards } = parts;
-    const known = this.#sharings.get(shards.tenures);
-    const sharing = known ?? new Sharing();
-    this.#sharings.set(shards.tenures, sharing);
+    const { sharing } = engine;
     for (const shard of [...shards.list, ...shards.tenures.list.map((tenure) => tenure.shard)]) {
       if (!this.#planted.has(shard)) rules.shard(shard);
       this.#planted.add(shard);
     }
     if (plan.snapshots !== undefined) this.#delayCuts(shards, plan.snapshots.stepMeanUs);
     rules.shards(shards, sharing);
-    if (known === undefined) rules.sharing(sharing);
     observe(shards, sharing);
     if (this.openDelayUs > 0) await new Promise<void>((resolve) => this.process.after(this.openDelayUs, resolve));
-    // The files of a run are tiny, and are never left alone for long.
-    const defragmenter = plan.defragments ? { quietMs: 0, stretchBytesMin: 1, changesMin: 1 } : undefined;
-    const engine = await openEngine(
-      { ...parts, sharing },
-      {
-        clusterId,
-        rootUid: 0,
-        rootGid: 0,
-        ...rules.holders(holders, shards),
-        nodeGraceMs: plan.graceMs,
-        sessionKeepMs: plan.sessionKeepMs,
-        defragmenter,
-      },
-    );
-    rules.engine(engine, segmentWorkOf(engine));
-    const tier = await this.#parts.openTier?.(engine, parts, this.process);
-    const book = shards.team.isCoordinator ? new NodeBook(shards.first) : null;
-    const maintenance = book && keepMaintenance({ ...parts, book });
-    const close = async (): Promise<void> => {
-      await Promise.all([maintenance?.close(), tier?.close()]);
-      await engine.close();
-    };
-    return { engine, book, isBusy: false, close };
+    const pinned = await engine.serve(shards, rules.holders(holders, shards));
+    rules.engine(pinned, segmentWorkOf(engine));
+    return pinned;
   }
 
   /** A cut takes a few round trips. With slow nodes, work and faults get in between its steps. */

@@ -47,7 +47,7 @@ export const plantedServiceBugs: Readonly<Record<string, ServiceBug>> = {
   roundLacksRanges: {
     engine: ({ diffs }) => {
       const value = { ...diffs.history, spans: () => Promise.resolve({ spans: [], next: null }) };
-      Object.defineProperty(diffs, "history", { value });
+      Object.defineProperty(diffs, "history", { value, configurable: true });
     },
   },
   /** The journal of an encrypted drive is plain. */

@@ -18,15 +18,15 @@ export type TierBug = (bucket: Bucket, engine: OpenEngine) => void;
 export class SimTier {
   readonly store: SimBucket;
   readonly #bug: TierBug | undefined;
-  readonly #hosts = new WeakMap<OpenEngine, TierHost>();
+  readonly #hosts = new WeakMap<OpenEngine["workers"], TierHost>();
 
   constructor(sim: Simulation, bug?: TierBug) {
     this.store = new SimBucket(sim);
     this.#bug = bug;
   }
 
-  /** As `openService` does it. */
-  async open(engine: OpenEngine, parts: EngineParts, process: SimProcess): Promise<TierHost> {
+  /** As `openNodeService` does it. */
+  open(engine: OpenEngine, parts: EngineParts, process: SimProcess): TierHost {
     const openBucket: typeof tierCode.openBucket = async (_parts, _address, dataKeys) => {
       const bucket = bucketOn(this.store.connect(process), parts, dataKeys);
       this.#bug?.(bucket, engine);
@@ -34,21 +34,13 @@ export class SimTier {
     };
     const own = { engine, clusterId, startedMs: 0, pool: parts.io.pool, drivePath: () => "", code: { ...tierCode, openBucket } };
     const host = new TierHost({ ...parts, ...own });
-    this.#hosts.set(engine, host);
-    try {
-      await host.start();
-      return host;
-    } catch (reason) {
-      await using closing = new AsyncDisposableStack();
-      closing.defer(() => engine.close());
-      await host.close();
-      throw reason;
-    }
+    this.#hosts.set(engine.workers, host);
+    return host;
   }
 
   /** That of the coordinator. */
   hostIn({ engine }: ServerGroup): TierHost | undefined {
-    return engine && this.#hosts.get(engine);
+    return engine && this.#hosts.get(engine.workers);
   }
 
   /** The result opens the bucket as a total loss at that moment would leave it. */

@@ -1,4 +1,4 @@
-/** The features keep their promises to mounts that work while no engine, or no tier, is open. */
+/** The features keep their promises to mounts that work between two rosters, or before the tier. */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type { Name } from "@cfs/core";
@@ -20,22 +20,31 @@ const tierOptions = { mode: "cache", ageMs: 0, intervalMs: 300, retentionMs: 4_0
 
 afterEach(() => void vi.restoreAllMocks());
 
-async function start() {
+async function start(shardCount = 3) {
   const sim = new Simulation({ seed: 1 });
   const tier = new SimTier(sim);
-  const gates = { engine: Promise.resolve(), tier: Promise.resolve() };
-  const shape = { serverCount: 3, placement: { shardCount: 3, isScattered: true }, sessionKeepMs: undefined, logFileBytes: 4 << 20 };
+  const gates = { roster: Promise.resolve(), tier: Promise.resolve() };
+  const shape = { serverCount: 3, placement: { shardCount, isScattered: true }, sessionKeepMs: undefined, logFileBytes: 4 << 20 };
   const plan = { ...drawMountPlan(sim.random), ...shape };
-  const cluster = new SimCluster({ sim, plan, rules: standardMountRules, openTier: (...all) => gates.tier.then(() => tier.open(...all)) });
+  const cluster = new SimCluster({
+    sim,
+    plan,
+    rules: standardMountRules,
+    openTier: (...all) => {
+      const host = tier.open(...all);
+      return { start: () => gates.tier.then(() => host.start()), close: () => host.close() };
+    },
+  });
   const engine = (): OpenEngine => cluster.servers.engine as OpenEngine;
   const served = () => cluster.until(() => (engine() ? null : "no roster"));
   await cluster.start();
   await served();
   const mounts = await cluster.finish("mounts", Promise.all([cluster.mount(), cluster.mount()]));
-  const [directory] = await cluster.finish("directories", makeDirectories(mounts[0], 1));
+  const directories = await cluster.finish("directories", makeDirectories(mounts[0], shardCount > 3 ? 24 : 1));
+  const [directory] = directories;
   const { streams } = cluster.servers.list[engine().shards.team.self - 1]?.serving ?? expect.unreachable();
   const call = streams.call.bind(streams);
-  streams.call = (...all) => (all[2] === "serve" ? gates.engine.then(() => call(...all)) : call(...all));
+  streams.call = (...all) => (all[2] === "serve" ? gates.roster.then(() => call(...all)) : call(...all));
   const pass = (seconds: number) => sim.run(sim.nowUs + seconds * 1e6);
   /** Ends the roster. The next one stands still before this part, until the result is called. */
   const stopBefore = async (part: keyof typeof gates) => {
@@ -46,10 +55,10 @@ async function start() {
     return () => (resolve(), served());
   };
   const file = (name: string, sizeBytes = 20_000) => ({ directory, name: name as Name, sizeBytes });
-  return { cluster, tier, engine, mounts, pass, stopBefore, file, served };
+  return { cluster, tier, engine, mounts, pass, stopBefore, file, served, gates, directories };
 }
 
-test.each(["engine", "tier"] as const)("without the next %s, full drives wait for the bucket, and so do cold reads", async (part) => {
+test.each(["roster", "tier"] as const)("without the next %s, full drives wait for the bucket, and cold reads go on", async (part) => {
   const { cluster, tier, engine, mounts, pass, stopBefore, file } = await start();
   await cluster.finish("tier", tier.set(cluster.servers, tierOptions));
   await cluster.finish("save", saveFile(mounts[0], file("cold")));
@@ -57,12 +66,8 @@ test.each(["engine", "tier"] as const)("without the next %s, full drives wait fo
   await cluster.until(() => (tier.hostIn(cluster.servers)?.lead?.status.bucketOnlyBytes ? null : "nothing is evicted"));
   let goOn = await stopBefore(part);
   await cluster.finish("drives with space need no tier", saveFile(mounts[0], file("free")));
-  const reading = checkFile(mounts[1], file("cold"));
-  const hasRead = hasEnded(reading);
-  await pass(4);
-  expect(hasRead()).toBe(false);
+  await cluster.finish("read", checkFile(mounts[1], file("cold")));
   await goOn();
-  await cluster.finish("read", reading);
 
   share.mockReturnValue(1);
   vi.spyOn(Object.getPrototypeOf(engine().capacity), "availableBytes", "get").mockReturnValue(0);
@@ -78,21 +83,51 @@ test.each(["engine", "tier"] as const)("without the next %s, full drives wait fo
   await cluster.finish("saves", Promise.all([before, between]));
 });
 
-test("the journal takes a bounded amount without a packer, and the next one finds it", async () => {
-  const { cluster, engine, mounts, pass, stopBefore, file } = await start();
-  const free = vi.spyOn(Object.getPrototypeOf(engine().capacity), "availableBytes", "get").mockReturnValue(8 << 20);
-  const goOn = await stopBefore("engine");
-  let count = 0;
-  const saving = (async () => {
-    for (; count < 40; count++) await saveFile(mounts[0], file(`f${count}`, 32 << 10));
-  })();
-  await pass(8);
-  expect(count).toBe(32);
-  free.mockRestore();
-  await goOn();
-  await cluster.finish("saves", saving);
-  await pass(1);
-  await cluster.until(() => cluster.servers.unsettled);
+test("the tier outlives a roster; a former coordinator opens it again, and its mounts wait for that", async () => {
+  const { cluster, tier, engine, mounts, pass, stopBefore, file, served, gates, directories } = await start(6);
+  const { shards } = engine();
+  const directory = directories.find((ino) => shards.hasInode(ino) && shards.ofInode(ino).id > 1) ?? expect.unreachable();
+  await cluster.finish("tier", tier.set(cluster.servers, tierOptions));
+  await cluster.finish("save", saveFile(mounts[0], { ...file("cold"), directory }));
+  const share = vi.spyOn(DriveFill.prototype, "share", "get").mockReturnValue(0.9);
+  const lead = tier.hostIn(cluster.servers)?.lead ?? expect.unreachable();
+  await stopBefore("roster").then((goOn) => goOn());
+  await cluster.until(() => (lead.status.bucketOnlyBytes ? null : "nothing is evicted"));
+  expect(lead.node.tier.isClosed).toBe(false);
+
+  const { promise, resolve } = Promise.withResolvers<void>();
+  gates.tier = promise;
+  await cluster.finish("hand-over", cluster.servers.list[shards.team.self - 1].replicas.handOver(shards.team.others));
+  await pass(0.5);
+  share.mockReturnValue(0.96);
+  const work = [checkFile(mounts[1], { ...file("cold"), directory }), saveFile(mounts[0], { ...file("new"), directory })];
+  const hasAny = hasEnded(Promise.race(work));
+  await pass(3);
+  expect([lead.node.tier.isClosed, hasAny()]).toEqual([true, false]);
+  resolve();
+  await served();
+  await cluster.finish("the read and the save", Promise.all(work));
+});
+
+test("a node that has missed the removal of the tier closes its own", async () => {
+  const { cluster, tier, engine, pass, stopBefore } = await start();
+  await cluster.finish("tier", tier.set(cluster.servers, tierOptions));
+  await cluster.finish("removal", engine().shards.first.run({ type: "changeTier", changes: [{ kind: "settings", settings: null }] }));
+  await stopBefore("roster").then((goOn) => goOn());
+  await pass(2);
+  const names = cluster.servers.list.flatMap(({ service }) => service.engine.workers.list.map(({ name }) => name));
+  expect(names.filter((name) => name.startsWith("tier"))).toEqual([]);
+});
+
+test("the packer goes on between two rosters", async () => {
+  const { cluster, mounts, pass, stopBefore, file } = await start();
+  const { shards } = cluster.servers;
+  await stopBefore("roster");
+  await cluster.finish("save", saveFile(mounts[0], file("new")));
+  const hasJournal = (): boolean => shards.some(({ state }) => state.usage().journalLiveBytes > 0);
+  expect(hasJournal()).toBe(true);
+  await pass(2);
+  expect(hasJournal()).toBe(false);
 });
 
 test("what a mount holds of a quota is not given out again by the next roster or coordinator", async () => {
@@ -108,7 +143,7 @@ test("what a mount holds of a quota is not given out again by the next roster or
     return (await cluster.finish("credit", engine().quotas.credit(mounts[at].session.clientId, [wish])))[0]?.credit.bytes;
   };
   expect([await ask(0), await ask(1)]).toEqual([600, 0]);
-  await stopBefore("engine").then((goOn) => goOn());
+  await stopBefore("roster").then((goOn) => goOn());
   expect([await ask(1), await ask(0)]).toEqual([0, 600]);
   cluster.servers.list[engine().shards.team.self - 1].crash("kill");
   await served();
@@ -123,25 +158,25 @@ test("nodes drop the last rate rule if they have missed its end", async () => {
   const rule = { key: "gone", bytesPerSecond: 1, operationsPerSecond: 0, weight: 0, latencyTargetMs: 0 };
   const sets = vi.spyOn(RateScheduler.prototype, "setRules");
   await cluster.finish("rule", team.callNode(team.others[0], "ratesSet", [[rule]]));
-  await stopBefore("engine").then((goOn) => goOn());
+  await stopBefore("roster").then((goOn) => goOn());
   await pass(1);
   expect(sets.mock.contexts[0].isOn).toBe(false);
 });
 
-test("the engines of past rosters leave the memory", async () => {
+test("past rosters leave the memory", async () => {
   const { cluster, tier, mounts, pass, stopBefore, file } = await start();
   await cluster.finish("tier", tier.set(cluster.servers, tierOptions));
-  const past: WeakRef<OpenEngine>[] = [];
+  const past: WeakRef<object>[] = [];
   for (let round = 0; round < 6; round++) {
-    past.push(...cluster.servers.list.map(({ service }) => new WeakRef(service.engine)));
-    await stopBefore("engine").then((goOn) => goOn());
+    past.push(...cluster.servers.list.map(({ service }) => new WeakRef(service.engine.shards.team)));
+    await stopBefore("roster").then((goOn) => goOn());
     await cluster.finish("save", saveFile(mounts[0], file(`f${round}`)));
   }
   await pass(5);
   await new Promise(setImmediate);
   setFlagsFromString("--expose-gc");
   (runInNewContext("gc") as () => void)();
-  // A front keeps the parts with which it was built.
+  // An engine keeps the parts with which it was built.
   expect(past.slice(3).filter((one) => one.deref() !== undefined).length).toBe(0);
 });
 
@@ -162,7 +197,7 @@ test("the fragments of a lost drive that is back are checked, also if the roster
   expect(checked).not.toHaveBeenCalled();
 });
 
-test("the next engine looks for new drives, also if placement was planned since the map changed", async () => {
+test("the next roster looks for new drives, also if placement was planned since the map changed", async () => {
   const { cluster, engine } = await start();
   const { table, shards } = engine();
   // Each measurement would look for them too.
