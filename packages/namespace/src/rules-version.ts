@@ -63,8 +63,6 @@ export const rulesWithMovedTenants: number = 7;
 export const rulesWithBatches: number = 8;
 /** The first version in which a scrub compares the replicas of a shard. */
 export const rulesWithComparison: number = 8;
-/** The first version in which each node verifies the fragments on its drives for the others. */
-export const rulesWithRemoteVerify: number = 8;
 /** The first version in which all servers show their lineage to clients. */
 export const rulesWithLineage: number = 8;
 /** The first version in which a log entry may have several commands. */

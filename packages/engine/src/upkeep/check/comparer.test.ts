@@ -1,8 +1,6 @@
 /** When replicas are compared, and what nodes that fail do to a comparison. */
 import { CfsError, scrubPeriodMsDefault as periodMs, silentLogger } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
-import { rulesWithComparison } from "@cfs/namespace";
-import type { Superblock } from "@cfs/namespace";
 import type { HashStep } from "@cfs/replication";
 import { setImmediate } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
@@ -111,14 +109,4 @@ test("a manual scrub keeps its rate, and ends all hashes when it is stopped", as
   await expect(bed.hurry(bed.comparer.compareAll(2 << 20, stop.signal))).rejects.toThrow("INTERRUPTED");
   expect(Math.round((Math.max(...timesMs) - Math.min(...timesMs)) / 1000)).toBe(10);
   expect(bed.calls.mock.calls.filter(([, name]) => name === "endHash").map(([node]) => node)).toEqual([1, 2, 3]);
-});
-
-test("nothing is sent or written while a server may be too old for it", async () => {
-  await using bed = await cluster();
-  for (const { state } of bed.shards.list)
-    state.setSuperblock({ ...(state.superblock() as Superblock), rulesVersion: rulesWithComparison - 1 });
-  const before = bed.activity();
-  await bed.stepAfter(2);
-  expect(await bed.comparer.compareAll(0, never)).toEqual({ shardsCompared: 0, shardsIncomplete: 2, differingReplicas: [] });
-  expect(bed.activity()).toEqual(before);
 });

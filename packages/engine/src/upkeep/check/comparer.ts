@@ -8,7 +8,6 @@
 import type { DifferingReplica } from "@cfs/api";
 import { inParallel, isFromTheFuture, scrubDueMs, scrubPeriodMsDefault, Serial, wallMs } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
-import { rulesWithComparison } from "@cfs/namespace";
 import type { CompareReplicas, Comparison } from "@cfs/namespace";
 import type { GroupId, Shard } from "@cfs/replication";
 import { RateLimit } from "../repair/rate-limit.ts";
@@ -43,7 +42,8 @@ interface ShardResult {
 
 interface ShardFacts extends Pick<ShardResult, "differing"> {
   readonly members: readonly number[];
-  readonly knowsRules: boolean;
+  /** A coordinator of 0.3.0 compares nothing without it. */
+  readonly knowsRules: true;
 }
 
 interface ComparerCalls {
@@ -60,9 +60,6 @@ const bytesPerSecondMin = 1 << 20;
 const inParallelMax = 16;
 const triesPerPeriod = 8;
 
-function knowsRules({ state }: Shard): boolean {
-  return (state.superblock()?.rulesVersion ?? 1) >= rulesWithComparison;
-}
 
 export class Comparer {
   readonly #parts: ComparerParts;
@@ -119,7 +116,7 @@ export class Comparer {
   }
 
   #canCompare(shard: Shard): boolean {
-    return knowsRules(shard) && this.#expectedIn(shard).length > 1;
+    return this.#expectedIn(shard).length > 1;
   }
 
   #differingIn(shard: Shard): DifferingReplica[] {
@@ -130,7 +127,7 @@ export class Comparer {
   }
 
   #factsOf(shard: Shard): ShardFacts {
-    return { members: this.#expectedIn(shard), knowsRules: knowsRules(shard), differing: this.#differingIn(shard) };
+    return { members: this.#expectedIn(shard), knowsRules: true, differing: this.#differingIn(shard) };
   }
 
   async #commit(shard: Shard, step: CompareReplicas["step"]): Promise<void> {
@@ -170,7 +167,7 @@ export class Comparer {
     const facts = await owner.replicasOf(shard);
     if (facts.members.length < 2 && facts.differing.length === 0) return null;
     const up = facts.members.filter((node) => replicas.driver.ranks.isUp(node));
-    const digests = facts.knowsRules ? await round.digests(shard, up) : [];
+    const digests = await round.digests(shard, up);
     return digests.length < 2 ? { isComplete: false, differing: facts.differing } : owner.judgeReplicas(shard, digests);
   }
 
@@ -178,8 +175,6 @@ export class Comparer {
   async compareAll(bytesPerSecondMax: number, signal: AbortSignal): Promise<ComparedShards> {
     const { shards, clock } = this.#parts;
     const all: ComparedShards = { shardsCompared: 0, shardsIncomplete: 0, differingReplicas: [] };
-    // A server of an older release does not know the calls.
-    if (!knowsRules(shards.first)) return { ...all, shardsIncomplete: this.#membersOf(shards.first).length > 1 ? shards.count : 0 };
     signal.throwIfAborted();
     const limit = new RateLimit(clock, () => Math.max(bytesPerSecondMin, bytesPerSecondMax || Infinity));
     const round = this.#newRound(limit);

@@ -8,7 +8,6 @@
 import type { VerifyReply, VerifyRequest } from "@cfs/api";
 import { CfsError } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
-import { rulesWithRemoteVerify } from "@cfs/namespace";
 import type { FragmentPlace, Segment, Superblock } from "@cfs/namespace";
 import { ByteBudget, fragmentBlockBytes, fragmentBlocksMax, nativeCodec, pooledBytes } from "@cfs/storage";
 import type { BufferPool, NodeContainers, SegmentStore } from "@cfs/storage";
@@ -72,7 +71,7 @@ export class DriveVerifier {
 }
 
 export interface RemoteCheckParts {
-  readonly replicas: { readonly self: number; readonly map: Pick<Superblock, "drives" | "rulesVersion"> | null };
+  readonly replicas: { readonly self: number; readonly map: Pick<Superblock, "drives"> | null };
   readonly store: Pick<SegmentStore, "isHere">;
   /** Calls the verifier of another node. Without it, this node fetches the fragments. */
   readonly verifyAt?: ((node: number, request: VerifyRequest) => Promise<VerifyReply>) | undefined;
@@ -82,9 +81,9 @@ export interface RemoteCheckParts {
 export async function checkAtDrive({ replicas, store, verifyAt }: RemoteCheckParts, segment: Segment, fragment: number): Promise<boolean> {
   const { id, generation, k, m, fragmentBytes, places } = segment;
   const { drive, container, offsetBytes } = places[fragment] as FragmentPlace;
-  const { drives = [], rulesVersion = 0 } = replicas.map ?? {};
+  const { drives = [] } = replicas.map ?? {};
   const record = drives[drive];
-  if (verifyAt === undefined || rulesVersion < rulesWithRemoteVerify) return false;
+  if (verifyAt === undefined) return false;
   if (record === undefined || record.node === replicas.self || !store.isHere(drive)) return false;
   const request = { driveId: record.id, container, offsetBytes, segment: id, generation, k, m, fragmentBytes, fragment };
   const { errno, reason } = await verifyAt(record.node, request)

@@ -8,7 +8,6 @@
  */
 import { CfsError, isFromTheFuture, Serial, wallMs } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { rulesWithScrub } from "@cfs/namespace";
 import type { ShardScrub } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { Shards } from "../../shards/shards.ts";
@@ -28,10 +27,6 @@ function hasFragments({ state }: Shard): boolean {
   return state.usage().fragmentBytes > 0;
 }
 
-/** False until all servers run a release that knows the record. */
-export function keepsScrub({ state }: Shard): boolean {
-  return (state.superblock()?.rulesVersion ?? 1) >= rulesWithScrub;
-}
 
 export class ScrubLedger {
   readonly #parts: ScrubLedgerParts;
@@ -67,7 +62,7 @@ export class ScrubLedger {
       const { list } = this.#parts.shards;
       const { nowMs } = this;
       await Promise.all(list.map((shard) => shard.turn(() => this.#set(shard, hasFragments(shard) ? this.of(shard) : null))));
-      if (list.every(keepsScrub)) this.#lookedMs = nowMs;
+      this.#lookedMs = nowMs;
     });
   }
 
@@ -97,8 +92,7 @@ export class ScrubLedger {
 
   /** For a manual scrub, on the coordinator. Its findings stay valid if this fails. */
   async allScrubbed(beganMs: number): Promise<void> {
-    const { shards, logger } = this.#parts;
-    if (!keepsScrub(shards.first)) return;
+    const { logger } = this.#parts;
     try {
       await this.#callsOf.everywhere((calls) => calls.scrubbed(beganMs));
     } catch (reason) {
@@ -107,7 +101,7 @@ export class ScrubLedger {
   }
 
   async #set(shard: Shard, scrub: ShardScrub | null): Promise<void> {
-    if (!keepsScrub(shard) || JSON.stringify(scrub) === JSON.stringify(shard.state.scrub())) return;
+    if (JSON.stringify(scrub) === JSON.stringify(shard.state.scrub())) return;
     await shard.commit({ type: "setScrub", scrub }, `shard ${shard.id} rejected the progress of its scrub`);
   }
 }

@@ -1,7 +1,6 @@
 /** The automatic scrub: when it reads, what it repairs, and what the next epoch knows of it. */
 import { CfsError, scrubPeriodMsDefault as periodMs, silentLogger, systemClock } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
-import { rulesWithScrub } from "@cfs/namespace";
 import { expect, test, vi } from "vitest";
 import { EngineBed } from "../../testing/engine-bed.ts";
 import { ScrubLedger } from "./scrub-ledger.ts";
@@ -153,17 +152,6 @@ test("with the scrub off the age grows, and only a manual scrub of all drives re
   expect(await ageAfter(null)).toBe(0);
 });
 
-test("beside a server of an older release it writes no record", async () => {
-  await using bed = await bedWithData(1);
-  for (const { state } of bed.engine.shards.list)
-    state.setSuperblock({ ...(state.superblock() ?? expect.unreachable()), rulesVersion: rulesWithScrub - 1 });
-  const clock = new HurriedClock();
-  const applied = appliedOf(bed);
-  const { scrubber } = await epoch(bed, clock);
-  clock.advance(periodMs);
-  await scrubber.step();
-  expect([appliedOf(bed), scrubber.figures.ageMs]).toEqual([applied, periodMs]);
-});
 
 test("a record from a clock that was years ahead does not put off the scrub", async () => {
   await using bed = await bedWithData(1);

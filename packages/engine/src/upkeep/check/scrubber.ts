@@ -21,7 +21,6 @@ import type { Healer } from "../repair/healer.ts";
 import { RateLimit } from "../repair/rate-limit.ts";
 import type { Repairer } from "../repair/repairer.ts";
 import type { Comparer } from "./comparer.ts";
-import { keepsScrub } from "./scrub-ledger.ts";
 import type { ScrubLedger } from "./scrub-ledger.ts";
 import { verifyFragment } from "./verify-fragment.ts";
 import type { FragmentSource } from "./verify-fragment.ts";
@@ -143,7 +142,6 @@ export class Scrubber {
     const { ledger } = this.#parts;
     if (this.#periodMs === 0) return null;
     const work = ledger.shards
-      .filter(keepsScrub)
       .map((shard) => ({ ...ledger.of(shard), shard, bytes: costOf(shard) }))
       .sort((one, other) => one.checkedMs - other.checkedMs);
     const totalBytes = work.reduce((sum, { bytes }) => sum + bytes, 0);
