@@ -106,8 +106,8 @@ export interface Holders {
 export interface NodeEngine extends PortTable {
   readonly front: Pick<Front, "isOpen" | "isCoordinator" | "insist" | "close">;
   /**
-   * Begins a roster, and serves the shards that have come. The result is for work that must end with
-   * that roster, such as an admin call: its `shards` are pinned.
+   * Begins a roster, and serves the shards that have come. The result is for work that must end
+   * with that roster, such as an admin call: its `shards` are pinned.
    */
   serve(shards: Shards, holders: Holders): Promise<OpenEngine>;
   /** Log and replicas stay. */

@@ -172,7 +172,9 @@ export class TierHost {
     await this.#closing;
   }
 
-  /** The sessions have ended before: a mount repeats a read without an answer, but no failed one. */
+  /**
+   * The sessions have ended before: a mount repeats a read without an answer, but no failed one.
+   */
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.all([this.#doubts.close(), this.#follows.run(() => this.#end())]);

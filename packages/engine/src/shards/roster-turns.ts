@@ -2,7 +2,8 @@
  * Runs the changes of a feature one after the other, each under the roster in which it begins.
  *
  * A turn can wait for a drive or a timer while the roster changes, and while another node
- * coordinates. So it commits through `shards`, and calls `mustLast` before it acts on what it knows.
+ * coordinates. So it commits through `shards`, and calls `mustLast` before it acts on what it
+ * knows.
  */
 import { Serial } from "@cfs/core";
 import type { Shards } from "./shards.ts";

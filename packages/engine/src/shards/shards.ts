@@ -7,8 +7,8 @@
  *   present   those of the newest roster, for the parts of the engine, which outlive it
  *   tenured   as `present`, but each takes proposals for as long as its tenure lasts
  *
- * Invariant: a call, or a commit in pinned or present shards, returns only under the roster in which
- * it began. Work that waits for anything else can find another roster afterwards.
+ * Invariant: a call, or a commit in pinned or present shards, returns only under the roster in
+ * which it began. Work that waits for anything else can find another roster afterwards.
  */
 import { assert, CfsError } from "@cfs/core";
 import type { ClientId, Clock, InodeNumber, Logger, Random, SegmentId } from "@cfs/core";

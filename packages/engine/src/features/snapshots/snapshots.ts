@@ -2,8 +2,8 @@
  * Makes and deletes snapshots, on the coordinator (docs/internals/snapshots.md).
  *
  * Invariants: the first shard names a snapshot only when all shards keep its cut, and a shard drops
- * a cut only when no snapshot names it. A cut that a roster has left without a name is void, and the
- * next roster drops it.
+ * a cut only when no snapshot names it. A cut that a roster has left without a name is void, and
+ * the next roster drops it.
  */
 import { CfsError, latestMs, RecentMap, Serial, waitAtMost } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";

@@ -30,7 +30,8 @@ export interface WorkerPlan {
   readonly needsAllShards?: false;
   /**
    * Its steps give each tenure a turn, and go on between two rosters. The step of any other worker
-   * is a pass under one roster, and such a worker rests from the end of that roster to its `resume`.
+   * is a pass under one roster, and such a worker rests from the end of that roster to its
+   * `resume`.
    */
   readonly isByTenure?: true;
   /** Since this node began to serve. Absent where the work has no size. */

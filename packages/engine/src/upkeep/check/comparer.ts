@@ -60,7 +60,6 @@ const bytesPerSecondMin = 1 << 20;
 const inParallelMax = 16;
 const triesPerPeriod = 8;
 
-
 export class Comparer {
   readonly #parts: ComparerParts;
   readonly #periodMs: number;

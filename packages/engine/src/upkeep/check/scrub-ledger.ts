@@ -27,7 +27,6 @@ function hasFragments({ state }: Shard): boolean {
   return state.usage().fragmentBytes > 0;
 }
 
-
 export class ScrubLedger {
   readonly #parts: ScrubLedgerParts;
   readonly #callsOf: CallsOf<LedgerCalls>;

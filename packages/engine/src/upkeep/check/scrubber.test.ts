@@ -152,7 +152,6 @@ test("with the scrub off the age grows, and only a manual scrub of all drives re
   expect(await ageAfter(null)).toBe(0);
 });
 
-
 test("a record from a clock that was years ahead does not put off the scrub", async () => {
   await using bed = await bedWithData(1);
   await epoch(bed, new HurriedClock({ startMs: 4_000_000_000_000 }));

@@ -1,7 +1,8 @@
 /**
  * The regions that may be fragmented, by file, until their file has been quiet for a while.
  *
- * It is only a hint, in memory and bounded. A region that it forgets, or that another node knew, comes back when a read finds it in many pieces.
+ * It is only a hint, in memory and bounded. A region that it forgets, or that another node knew,
+ * comes back when a read finds it in many pieces.
  */
 import type { Clock, InodeNumber } from "@cfs/core";
 import { regionBytes } from "@cfs/namespace";

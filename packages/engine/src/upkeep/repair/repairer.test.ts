@@ -75,7 +75,7 @@ test("a repair whose outcome contradicts the record is a defect, and frees nothi
   const { repairer } = bed.work;
   await bed.write({ ino: await bed.create(), offsetBytes: 0, lengthBytes: 100_000 });
   const { id } = (await bed.segments())[0] ?? expect.unreachable();
-  const { shard } = shards.tenures.list[0];
+  const { shard } = shards.tenures.at(0) ?? expect.unreachable();
   const run = shard.run.bind(shard);
   using _twice = vi.spyOn(shard, "run").mockImplementation(async (command) => {
     if (command.type === "relocate") await run(command);
