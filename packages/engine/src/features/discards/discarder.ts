@@ -59,6 +59,11 @@ export class Discarder {
 
   constructor(parts: DiscarderParts) {
     this.#parts = parts;
+    parts.shards.onRoster(({ hasKeptFirst }) => {
+      if (hasKeptFirst) return;
+      this.#stuck.clear();
+      this.treeCount = 0;
+    });
   }
 
   get warnings(): string[] {

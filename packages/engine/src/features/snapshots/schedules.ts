@@ -60,9 +60,10 @@ export class Schedules {
     this.#parts = parts;
     this.#turns = new RosterTurns(parts.shards);
     parts.shards.onRoster(({ hasKeptFirst }) => {
+      // A node that has left may have caused them.
+      this.#failures.clear();
       if (hasKeptFirst) return;
       this.#known = null;
-      this.#failures.clear();
       this.#madeMs.clear();
     });
   }

@@ -8,11 +8,12 @@ import type { WorkerPlan } from "./worker.ts";
 
 function workerOf(plan: Pick<WorkerPlan, "step" | "progress">, guard = new WorkerGuard()) {
   const clock = new ManualClock();
+  const shards = { team: { isOver: false, isWhole: true } };
   const worker = new Worker(
-    { guard, shards: { team: { isOver: false, isWhole: true } }, scheduler: new Scheduler(clock), clock, logger: silentLogger },
+    { guard, shards, scheduler: new Scheduler(clock), clock, logger: silentLogger },
     { name: "mover", task: "moves", intervalMs: 100, ...plan },
   );
-  return { clock, worker };
+  return { clock, worker, shards };
 }
 
 async function runFor(clock: ManualClock, ms: number): Promise<void> {
@@ -84,4 +85,19 @@ test("a stopped worker does nothing, for no node, until it is released", async (
   await runFor(clock, 300);
   expect(count).toBe(3);
   await worker.close();
+});
+
+test("a pass that outlasts its roster is repeated, and an old failure does not show", async () => {
+  const passes: PromiseWithResolvers<"done">[] = [];
+  const { clock, worker, shards } = workerOf({ step: () => passes[passes.push(Promise.withResolvers()) - 1].promise });
+  worker.start();
+  await runFor(clock, 100);
+  worker.noteFailure(new CfsError("IO", "of a shard that leaves"));
+  shards.team.isOver = true;
+  shards.team = { isOver: false, isWhole: true };
+  worker.resume();
+  expect([worker.isLate, worker.report.state]).toEqual([true, "WORKER_BUSY"]);
+  passes[0].resolve("done");
+  await runFor(clock, 300);
+  expect([worker.isLate, passes.length]).toEqual([false, 2]);
 });

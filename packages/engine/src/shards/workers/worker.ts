@@ -65,7 +65,8 @@ export class Worker {
   #busyMs = 0;
   #failureCount = 0;
   #last: { readonly error: string; readonly timeMs: number } | null = null;
-  #isFailing = false;
+  /** A failure counts only under its roster, because its shard may have left since. */
+  #failedUnder: WorkerParts["shards"]["team"] | null = null;
   isClosed = false;
 
   constructor(parts: WorkerParts, plan: WorkerPlan) {
@@ -81,6 +82,10 @@ export class Worker {
 
   get isStopped(): boolean {
     return this.#parts.guard.stopped.has(this.name);
+  }
+
+  get #isFailing(): boolean {
+    return this.#failedUnder === this.#parts.shards.team;
   }
 
   get #waitsForShards(): boolean {
@@ -139,7 +144,7 @@ export class Worker {
     if (this.#busyCount++ === 0) this.#busySinceMs = clock.monotonicMs();
     try {
       const result = await guard.run(this.name, work);
-      if (this.#failureCount === failuresBefore) this.#isFailing = false;
+      if (this.#failureCount === failuresBefore) this.#failedUnder = null;
       return result;
     } catch (reason) {
       if (isDefect(reason)) throw reason;
@@ -158,7 +163,7 @@ export class Worker {
   /** For a failure that the work has dealt with by itself. */
   noteFailure(error: CfsError): void {
     this.#failureCount++;
-    this.#isFailing = true;
+    this.#failedUnder = this.#parts.shards.team;
     this.#last = { error: error.message, timeMs: wallMs(this.#parts.clock) };
   }
 
