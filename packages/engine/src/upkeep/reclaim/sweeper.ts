@@ -88,7 +88,7 @@ export class Sweeper {
       logger.info("segments changed while they were counted; the search for unused space starts again later");
       return false;
     }
-    assert(team.isWhole && used.length === team.present.length, "each shard has reported what it uses");
+    assert(used.length === team.nodes.length, "each shard has reported what it uses");
     const beforeBytes = this.bytesGivenBack;
     for (const [drive, numbers] of before) {
       for (const number of numbers)
