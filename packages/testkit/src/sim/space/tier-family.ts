@@ -25,10 +25,15 @@ const planted: Readonly<Record<string, TierBug>> = {
     store.put = (key, bytes) => put(key, bytes).catch(() => undefined);
   },
   /** The collector counts only the blobs of the coordinator. */
-  collectBlobsOfOthers: (_bucket, { shards: { team } }) => {
-    const answer = team.answer.bind(team);
-    if (!team.isCoordinator)
-      team.answer = (name, args) => (name === "tierUses" ? Promise.resolve({ blobs: [], open: [] }) : answer(name, args));
+  collectBlobsOfOthers: (_bucket, { shards }) => {
+    const plant = (): void => {
+      const { team } = shards;
+      const answer = team.answer.bind(team);
+      if (!team.isCoordinator)
+        team.answer = (name, args) => (name === "tierUses" ? Promise.resolve({ blobs: [], open: [] }) : answer(name, args));
+    };
+    plant();
+    shards.onRoster(plant);
   },
 };
 
