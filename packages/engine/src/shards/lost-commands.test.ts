@@ -4,7 +4,7 @@ import type { InodeNumber, Name } from "@cfs/core";
 import type { ClientCommand, Command } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { SessionClient } from "@cfs/session/client";
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { EngineBed } from "../testing/engine-bed.ts";
 
 const soon = { timeout: 20_000, interval: 10 };
@@ -14,6 +14,7 @@ const name = "new" as Name;
 /** A shard does this while its log is full, or while it transfers its leadership. */
 function refuseOnce(shard: Shard, type: Command["type"]): void {
   const propose = shard.propose.bind(shard);
+  onTestFinished(() => expect(Reflect.get(shard, "propose"), "the refusal has happened").toBe(propose));
   shard.propose = (proposal) => {
     if (proposal.command.type !== type) return propose(proposal);
     shard.propose = propose;
@@ -37,7 +38,7 @@ test("a later command in another shard does not acknowledge it", async () => {
   const { first } = bed.engine.shards;
   const client = await bed.connect();
   const other = first.state.dirent(rootInode, "d1" as Name)?.ino ?? expect.unreachable("the bed made it");
-  refuseOnce(first, "makeNode");
+  refuseOnce(bed.tenure(0).shard, "makeNode");
   await sync(client, await mkdir(client, rootInode, 0), await mkdir(client, other, 1));
   expect([first.state.dirent(rootInode, name)?.kind, bed.rejections]).toEqual(["directory", []]);
 });
@@ -46,7 +47,7 @@ test("a transaction whose decision was not taken runs again", async () => {
   await using bed = await EngineBed.start({ driveCount: 1, shardCount: 2 });
   const { first } = bed.engine.shards;
   const client = await bed.connect();
-  refuseOnce(first, "decide");
+  refuseOnce(bed.tenure(0).shard, "decide");
   await sync(client, await mkdir(client, rootInode, 1));
   expect([first.state.dirent(rootInode, name)?.kind, bed.rejections]).toEqual(["directory", []]);
 });

@@ -22,7 +22,7 @@ async function entriesOf(
   const client = await bed.connect();
   let count = (await client.takeGrant(shard)).begin;
   const commands = commandsOf(() => inodeNumber(count++, shard));
-  const propose = vi.spyOn(bed.engine.shards.first, "propose");
+  const propose = vi.spyOn(bed.tenure(0).shard, "propose");
   commands.forEach((command, index) => client.submit(index + 1, command, [], null));
   client.hurry();
   await expect.poll(() => client.durableSeq).toBe(commands.length);
@@ -83,7 +83,7 @@ test.for([
   };
   let newParent = rootInode;
   await entriesOf(bed, (newInode) => [node((newParent = newInode()), "target", "directory")]);
-  const transactions = bed.engine.shards.transactionsOf(0);
+  const { transactions } = bed.tenure(0);
   const crossing = vi.spyOn(transactions, "proposeCrossing");
   const [propose, name] = [transactions.propose.bind(transactions), `new${kinds.length - 1}` as Name];
   let isEarly = false;

@@ -18,6 +18,7 @@ import type { SegmentWork } from "../segment-work.ts";
 import { openNodeLog, openReplicas } from "../shards/node-log.ts";
 import type { NodeLog } from "../shards/node-log.ts";
 import type { Replicas } from "../shards/replicas.ts";
+import type { Tenure } from "../shards/tenures.ts";
 import { openAllShards } from "./lone-shards.ts";
 
 const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } } as const;
@@ -156,6 +157,11 @@ export class EngineBed implements AsyncDisposable {
     };
     this.#clients.push(client);
     return client;
+  }
+
+  /** The commands of clients go through it. */
+  tenure(shard: number): Tenure {
+    return this.engine.shards.tenures.at(shard) as Tenure;
   }
 
   get replicas(): Replicas {

@@ -26,7 +26,7 @@ test("a read passes writes of other bytes while the log stands still", async () 
   expect(await read(0, 8)).toBe("abcdefgh");
   const room = Promise.withResolvers<void>();
   using _release = { [Symbol.dispose]: room.resolve };
-  vi.spyOn(bed.engine.shards.first, "whenRoom").mockReturnValue(room.promise);
+  vi.spyOn(bed.tenure(0).shard, "whenRoom").mockReturnValue(room.promise);
 
   client.submit(2, write(ino, 2, 2), [Buffer.from("CD")], null);
   client.submit(3, write(ino, 10, 1), [Buffer.from("K")], null);
@@ -80,7 +80,7 @@ test("a mount reads and lists what it has not changed, and its last write, while
   await vfs.syncAll();
   const room = Promise.withResolvers<void>();
   using _release = { [Symbol.dispose]: room.resolve };
-  const whenRoom = vi.spyOn(bed.engine.shards.first, "whenRoom").mockReturnValue(room.promise);
+  const whenRoom = vi.spyOn(bed.tenure(0).shard, "whenRoom").mockReturnValue(room.promise);
 
   const copy = await make(vfs, rootInode, "copy", 10_000);
   await expect.poll(() => whenRoom.mock.calls.length).toBeGreaterThan(0);

@@ -11,7 +11,7 @@ const plantedBugs: Readonly<Record<string, Partial<MountRules>>> = {
   /** A node renews leases although it has not heard from a coordinator. */
   pongWithoutLicence: { shards: ({ tenures }) => void Object.defineProperty(tenures.licence, "isValid", { value: true }) },
   /** A suspension does not wait for the licences of the nodes that it cannot fence. */
-  suspendWithoutWait: { shards: ({ tenures }) => void Object.assign(tenures.cluster ?? {}, { licensedUntilMs: () => 0 }) },
+  suspendWithoutWait: { shards: ({ tenures }) => void Object.assign(tenures.cluster, { licensedUntilMs: () => 0 }) },
   /** A node believes its table of sessions after a gap in its licence. */
   trustAfterGap: { engine: ({ shards }) => void (shards.tenures.licence.onGap = nothing) },
   /** A suspended session gets a further lane. */
