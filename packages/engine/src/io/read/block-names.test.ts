@@ -82,6 +82,8 @@ test("calls of one go share requests, and files without names spoil no others", 
   const write = { type: "write", ino: logged, offsetBytes: 0, lengthBytes: 1, source: { kind: "payload" } } as const;
   const command = { ...write, setTimes: true, killSetId: false, spill: false, ...change };
   await bed.engine.shards.first.propose({ clientId: null, seq: 0, seqCount: 0, command, payload: Buffer.of(1) });
+  // Only shards that are claimed share a request.
+  await namesOf(client, other);
   const counted = vi.spyOn(bed.engine.figures, "countOperation");
   const files = [rootInode, one, logged, other, (2 ** 40) as InodeNumber];
   const rounds = await Promise.all(Array.from({ length: 120 }, () => Promise.all(files.map((ino) => namesOf(client, ino)))));

@@ -73,7 +73,7 @@ test("a read that loses the old place of a fragment to the sweep gets its bytes,
   const drive = segments.drive(from.drive) ?? expect.unreachable();
   // The next roster has sealed it.
   using _old = vi.spyOn(drive, "oldContainers").mockResolvedValue([from.container]);
-  using _trim = vi.spyOn(drive, "trim").mockImplementation((_, offsetBytes) => drive.free({ ...from, offsetBytes }, 1 << 20));
+  using _trim = vi.spyOn(drive, "trim").mockImplementation((_, offsetBytes, by) => drive.free({ ...from, offsetBytes }, 1 << 20, by));
   using blamed = vi.spyOn(overview, "onDamaged");
   repairer.add(old.id, 0);
   await repairer.drain();
