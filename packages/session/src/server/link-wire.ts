@@ -30,8 +30,8 @@ export class LinkWire {
   readonly #connection: Connection;
   readonly #onFull: () => void;
   readonly #pongs: Pongs = new Pongs((sentMs) => {
-    // A pong renews all leases of the mount, also those of other nodes. An earlier mount needs one of
-    // each node, so that of the coordinator decides.
+    // A pong renews all leases of the mount, also those of other nodes. An earlier mount needs one
+    // of each node, so that of the coordinator decides.
     if (this.#parts.others.isLicensed || this.adapter !== null)
       this.send({ type: "pong", sentMs, rulesVersion: rulesVersionOf(this.#parts.shards), ...timeOf(this.#parts.clock) });
   });

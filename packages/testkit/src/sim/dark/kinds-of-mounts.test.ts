@@ -84,9 +84,10 @@ describe("a mount of 0.2.0", { timeout: 120_000 }, () => {
     const name = await bed.directoryIn(0);
     const near = (await bed.on(present, "it is found", (shell) => shell.stat(name))).ino;
     await bed.tries(present, near);
-    void outcomeOf(present.session.lock(lockOn(ino), true));
+    const isOver = hasEnded(present.session.lock(lockOn(ino), true));
     await bed.pass(1);
     expect(await bed.finish("a wait fails", outcomeOf(earlier.session.lock(lockOn(near), true)))).toBe("DEADLOCK");
+    expect(isOver()).toBe(false);
   });
 
   test("unlocks only when its writes at the coordinator are applied", async () => {
