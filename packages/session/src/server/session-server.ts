@@ -98,7 +98,7 @@ export class SessionServer {
   follow(taken: ReadonlyMap<number, readonly ClientId[]>): void {
     const all = taken.get(0);
     this.#parts.sharing.onStandby.clear();
-    if (all !== undefined) this.#table.coordinate(all);
+    if (all !== undefined) this.#table.coordinate(all, this.#followed === undefined);
     // Each mount hears the coordinator, so others need not hurry unless they have more to say.
     const { isCoordinator, coordinator } = this.#parts.others;
     const isUrgent = isCoordinator || taken.size > 0 || coordinator !== this.#followed;

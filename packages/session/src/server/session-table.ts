@@ -1,7 +1,7 @@
 /** The sessions that a server has in memory, and those that it expects back. */
 import { assert, stretchOf } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
-import { sessionVersionWithSnapshots } from "../format/session-format.ts";
+import { sessionVersionMin, sessionVersionWithSnapshots } from "../format/session-format.ts";
 import { keptUntilMs, leaseMs, returnMs } from "./active-session.ts";
 import type { ActiveSession, Neighbour } from "./active-session.ts";
 import { notBackYet } from "./flushes.ts";
@@ -10,7 +10,7 @@ import type { SessionLinkParts } from "./link-owner.ts";
 import type { SessionInfo } from "./session-info.ts";
 import type { SessionLink } from "./session-link.ts";
 
-type SessionTableParts = Pick<SessionLinkParts, "clock" | "sharing" | "others">;
+type SessionTableParts = Pick<SessionLinkParts, "clock" | "sharing">;
 
 /** A mount whose leases have ended searches for the coordinator, and finds it within this time. */
 const followMs = 5_000;
@@ -42,16 +42,20 @@ export class SessionTable {
     return Math.max(0, (active?.link?.heardMs ?? active?.heardMs ?? this.#forgottenMs) + leaseMs - this.#parts.clock.monotonicMs());
   }
 
-  /** This node becomes the coordinator, which each of these sessions must connect to. */
-  coordinate(clientIds: readonly ClientId[]): void {
-    const { clock, others } = this.#parts;
+  /**
+   * This node becomes the coordinator, which each of these sessions must connect to. `isFirstMap`:
+   * it may have just started, so it knows no mount, and may not even listen yet.
+   */
+  coordinate(clientIds: readonly ClientId[], isFirstMap: boolean): void {
+    const { clock } = this.#parts;
+    // A mount of 0.1.0 that comes too late loses its unsent changes.
+    const isPatient = isFirstMap || this.all.some(({ hello }) => hello.version === sessionVersionMin);
     for (const { clientId, link, heardMs } of this.all) {
       if (link !== null) continue;
       this.#forgottenMs = Math.max(this.#forgottenMs, heardMs);
       this.#active.delete(clientId);
     }
-    // A single server does not even listen yet.
-    const untilMs = clock.monotonicMs() + (others.map.others.length === 0 ? returnMs : followMs) * stretchOf(clock);
+    const untilMs = clock.monotonicMs() + (isPatient ? returnMs : followMs) * stretchOf(clock);
     for (const clientId of clientIds) if (!this.has(clientId)) this.#returning.set(clientId, untilMs);
   }
 
