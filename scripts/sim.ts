@@ -76,6 +76,7 @@ const firstSeeds: Readonly<Record<string, number>> = {
   "snapshots swapOnlyLive": 4,
   "swim deathByHearsay": 14,
   "swim mixedValue": 12,
+  "tier collectBlobsOfOthers": 5,
   "tier trustUnansweredUploads": 11,
 };
 
