@@ -138,6 +138,7 @@ export type { Code, Placement, Redundancy, SafetyLimit, StorageSetting } from ".
 export { blockNameBytes, blockNamesMax, namedBlockBytes } from "./block-names.ts";
 export type { BlockName, BlockNames } from "./block-names.ts";
 export { rulesWithViewHolds, viewHoldMarginMs, viewHoldMs } from "./view-holds.ts";
+export { TokenBucket } from "./token-bucket.ts";
 export { HostMeter } from "./host-meter.ts";
 export type { HostFigures } from "./host-meter.ts";
 export { limitReaders, parseGrace, parseKeep, parseKeepDaily, problemOfLimits } from "./typed-changes.ts";

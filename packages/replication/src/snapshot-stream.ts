@@ -3,33 +3,28 @@
  *
  * Raft asks synchronously and is told "not yet" until the chunk is here; `onReady` tells it to ask again.
  */
-import { assert, CfsError } from "@cfs/core";
+import { assert, CfsError, TokenBucket } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { SnapshotMeta, SnapshotPart, SnapshotSource } from "raft-ts";
 import type { SnapshotReader } from "./state-machine.ts";
 
+const burstMs = 1_000;
+
 /** Bytes per second of all snapshots of a node together. */
 export class SnapshotBudget {
   readonly #clock: Clock;
-  readonly #bytesPerSecond: number;
-  #allowance: number;
-  #atMs: number;
+  readonly #bucket = new TokenBucket(burstMs);
 
   constructor(clock: Clock, bytesPerSecond: number) {
     this.#clock = clock;
-    this.#bytesPerSecond = bytesPerSecond;
-    this.#allowance = bytesPerSecond;
-    this.#atMs = clock.monotonicMs();
+    this.#bucket.set(bytesPerSecond, clock.monotonicMs());
   }
 
   /** True when a chunk may go now; a large one may overdraw, and what comes later waits longer. */
   take(sizeBytes: number): boolean {
-    const now = this.#clock.monotonicMs();
-    const earned = ((now - this.#atMs) / 1000) * this.#bytesPerSecond;
-    this.#allowance = Math.min(this.#bytesPerSecond, this.#allowance + earned);
-    this.#atMs = now;
-    if (this.#allowance <= 0) return false;
-    this.#allowance -= sizeBytes;
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#bucket.balance(nowMs) <= 0) return false;
+    this.#bucket.spend(sizeBytes, nowMs);
     return true;
   }
 }

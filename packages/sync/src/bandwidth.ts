@@ -1,4 +1,5 @@
 /** The limit of `--bwlimit`, for all files of a run together. */
+import { TokenBucket } from "@cfs/core";
 
 /** Resolves when so many more bytes may go. */
 export type Pace = (bytes: number) => Promise<void>;
@@ -12,9 +13,10 @@ export interface PaceTime {
 const creditMs = 100;
 
 export function paceOf(bytesPerSecond: number, { nowMs, sleep }: PaceTime): Pace {
-  let dueMs = nowMs();
+  const bucket = new TokenBucket(creditMs);
+  bucket.set(bytesPerSecond, nowMs(), 0);
   return async (bytes) => {
-    dueMs = Math.max(dueMs, nowMs() - creditMs) + (1000 * bytes) / bytesPerSecond;
-    if (dueMs > nowMs()) await sleep(dueMs - nowMs());
+    const waitMs = bucket.reserve(bytes, nowMs());
+    if (waitMs > 0) await sleep(waitMs);
   };
 }

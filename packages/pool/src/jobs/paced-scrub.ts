@@ -5,7 +5,7 @@
  * Invariants: the recorded progress passes a stripe only after its repairs, and only while all
  * drives are there. While nothing is due, it reads and writes nothing.
  */
-import { inParallel, scrubDueMs, scrubRate, wallMs } from "@cfs/core";
+import { inParallel, scrubDueMs, scrubRate, TokenBucket, wallMs } from "@cfs/core";
 import type { Body } from "../catalog/body.ts";
 import type { ScrubRecord } from "../catalog/catalog.ts";
 import type { Pool } from "../pool.ts";
@@ -36,8 +36,7 @@ export class PacedScrub {
   /** What this has read or written last. Another record means that a manual scrub has ended. */
   #record: ScrubRecord | undefined;
   /** What the rate allows now. A large stripe makes it negative. */
-  #creditBytes = 0;
-  #creditedMs = Number.NEGATIVE_INFINITY;
+  readonly #credit = new TokenBucket(sliceMsMax);
   #savedMs = 0;
   #seenRequests = 0;
 
@@ -98,13 +97,11 @@ export class PacedScrub {
     const isLate = scrubAgeOf(this.#pool).ageMs > config.scrubPeriodMs;
     const seenRequests = this.#seenRequests;
     const mustYield = (): boolean => !isLate && commits.requestCount !== seenRequests;
-    const earnedBytes = (ms: number): number => (this.#bytesPerSecond * ms) / (mustYield() ? 2_000 : 1_000);
-    this.#creditBytes = Math.min(earnedBytes(sliceMsMax), this.#creditBytes + earnedBytes(beganMs - this.#creditedMs));
-    this.#creditedMs = beganMs;
+    this.#credit.changeRate(this.#bytesPerSecond / (mustYield() ? 2 : 1), beganMs);
     this.#seenRequests = commits.requestCount;
     for (const index of catalog.stripes.records.indexes(begin)) {
-      if (this.#creditBytes <= 0 || clock.monotonicMs() - beganMs > (mustYield() ? busySliceMsMax : sliceMsMax)) return;
-      this.#creditBytes -= this.#stripeBytes;
+      if (this.#credit.balance(beganMs) <= 0 || clock.monotonicMs() - beganMs > (mustYield() ? busySliceMsMax : sliceMsMax)) return;
+      this.#credit.spend(this.#stripeBytes, beganMs);
       yield index;
     }
   }

@@ -1,9 +1,9 @@
 /**
  * What one node knows about one rule: its share of the limits, and the use since its last report.
  */
-import { isLimited, noCounts } from "./rate-rules.ts";
+import { TokenBucket } from "@cfs/core";
+import { burstMs, isLimited, noCounts } from "./rate-rules.ts";
 import type { RateBalance, RateCounts, RateRule, RateUse } from "./rate-rules.ts";
-import { TokenBucket } from "./token-bucket.ts";
 
 export interface Cost {
   readonly bytes: number;
@@ -26,8 +26,8 @@ export class RateAccount {
   loadBytes = 0;
   /** No report has been answered lately, so this node has the smallest share. */
   isGuessing = true;
-  readonly #bytes = new TokenBucket();
-  readonly #operations = new TokenBucket();
+  readonly #bytes = new TokenBucket(burstMs);
+  readonly #operations = new TokenBucket(burstMs);
   /** When each mount has sent something last. */
   readonly #mounts = new Map<object, number>();
 

@@ -5,10 +5,10 @@
  * debt of all of them. Only nodes whose work waits divide the rate, so it follows the load.
  * Invariant: in any time, all nodes together spend the rate of that time plus a bounded amount.
  */
+import { TokenBucket } from "@cfs/core";
 import type { Clock } from "@cfs/core";
-import { noCounts } from "./rate-rules.ts";
+import { burstMs, noCounts } from "./rate-rules.ts";
 import type { RateBalance, RateCounts, RateRule, RateUse } from "./rate-rules.ts";
-import { TokenBucket } from "./token-bucket.ts";
 
 export interface RateFigures {
   readonly rule: RateRule;
@@ -92,7 +92,8 @@ export class RateBook {
   /** A new limit forgives the debt of the old one, which could take long at a lower rate. */
   #entryFor(rule: RateRule): Entry {
     const [known, nowMs] = [this.#entries.get(rule.key), this.#clock.monotonicMs()];
-    const [bytes, operations] = [new TokenBucket(), new TokenBucket()];
+    const bytes = new TokenBucket(burstMs);
+    const operations = new TokenBucket(burstMs);
     const entry: Entry = known ?? { rule, bytes, operations, nodes: new Map(), total: noCounts(), bySecond: new Map() };
     if (known?.rule.bytesPerSecond !== rule.bytesPerSecond) entry.bytes.set(rule.bytesPerSecond, nowMs);
     if (known?.rule.operationsPerSecond !== rule.operationsPerSecond) entry.operations.set(rule.operationsPerSecond, nowMs);

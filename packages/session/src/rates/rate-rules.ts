@@ -68,3 +68,6 @@ export interface RateBalance {
   readonly nodeCount: number;
   readonly mountCount: number;
 }
+
+/** After a pause, the work of this time may begin at once. It covers two rounds of reports. */
+export const burstMs = 200;

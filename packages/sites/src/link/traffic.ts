@@ -1,4 +1,5 @@
 /** Counts the bytes of all lanes of a link, and keeps what they send below its limit. */
+import { TokenBucket } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { frameBytesMax } from "./frame-format.ts";
 
@@ -11,7 +12,7 @@ export class Traffic {
   sentBytes = 0;
   receivedBytes = 0;
   readonly #clock: Pick<Clock, "monotonicMs">;
-  #freeAtMs = -Infinity;
+  readonly #bucket = new TokenBucket(burstMs);
 
   constructor(clock: Pick<Clock, "monotonicMs">) {
     this.#clock = clock;
@@ -27,7 +28,7 @@ export class Traffic {
     this.sentBytes += bytes;
     if (this.bytesPerSec === 0) return 0;
     const nowMs = this.#clock.monotonicMs();
-    this.#freeAtMs = Math.max(this.#freeAtMs, nowMs - burstMs) + (1000 * bytes) / this.bytesPerSec;
-    return Math.max(0, this.#freeAtMs - nowMs);
+    this.#bucket.changeRate(this.bytesPerSec, nowMs);
+    return this.#bucket.reserve(bytes, nowMs);
   }
 }

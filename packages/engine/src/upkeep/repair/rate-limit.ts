@@ -1,4 +1,5 @@
 /** Holds background work to a rate, so that programs keep their share of drives and network. */
+import { TokenBucket } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 
 /** After a pause, the work of this time may begin at once. */
@@ -8,8 +9,7 @@ export class RateLimit {
   readonly #clock: Pick<Clock, "after" | "monotonicMs">;
   readonly #bytesPerSecond: () => number;
   readonly #waiting = new Set<() => void>();
-  /** When the work that was taken so far is paid for. */
-  #freeMs = Number.NEGATIVE_INFINITY;
+  readonly #bucket = new TokenBucket(burstMs);
   isClosed = false;
 
   constructor(clock: Pick<Clock, "after" | "monotonicMs">, bytesPerSecond: () => number) {
@@ -20,15 +20,17 @@ export class RateLimit {
   /** Resolves when so many bytes fit the rate. */
   take(bytes: number): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
-    this.#freeMs = Math.max(this.#freeMs, nowMs - burstMs) + (bytes * 1000) / this.#bytesPerSecond();
-    if (this.#freeMs <= nowMs || bytes === 0 || this.isClosed) return Promise.resolve();
+    const bytesPerSecond = this.#bytesPerSecond();
+    this.#bucket.changeRate(Number.isFinite(bytesPerSecond) ? bytesPerSecond : 0, nowMs);
+    const waitMs = this.#bucket.reserve(bytes, nowMs);
+    if (waitMs === 0 || bytes === 0 || this.isClosed) return Promise.resolve();
     return new Promise((resolve) => {
       const end = (): void => {
         cancel();
         this.#waiting.delete(end);
         resolve();
       };
-      const cancel = this.#clock.after(this.#freeMs - nowMs, end);
+      const cancel = this.#clock.after(waitMs, end);
       this.#waiting.add(end);
     });
   }
