@@ -14,6 +14,8 @@ export {
 } from "./format/blocks-format.ts";
 export type { BlocksRequest, PushedName } from "./format/blocks-format.ts";
 export type { PackedPiece, PlannedPlace, PlannedSegment, PlanPiece, StoredPiece } from "./format/plan-format.ts";
+export { groupThresholds } from "./write-group.ts";
+export type { GroupThresholds } from "./write-group.ts";
 export type { Allotment } from "./format/allotment-format.ts";
 export { version as keptChangesFormat } from "./client/kept-changes.ts";
 export { linesOfPage } from "./format/feed-lines.ts";

@@ -9,7 +9,8 @@ import { BackOff, CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import type { packSegment } from "@cfs/native";
 import type { PayloadPool } from "@cfs/rpc";
-import type { Allotment } from "@cfs/session";
+import { groupThresholds } from "@cfs/session";
+import type { Allotment, GroupThresholds } from "@cfs/session";
 import type { SegmentPiece, SegmentSender, SessionClient } from "@cfs/session/client";
 import { ByteBudget, fragmentBlockBytes, NativePacker } from "@cfs/storage/reading";
 import type { BlockLink } from "./block-link.ts";
@@ -24,11 +25,6 @@ export interface DirectWritesParts extends BlockLinksParts {
   readonly pack?: typeof packSegment;
 }
 
-export interface DirectWritesOptions {
-  readonly writeBytesMin: number;
-  readonly groupBytesMin: number;
-}
-
 type Pieces = readonly SegmentPiece[];
 
 /** The fragments of a segment, each of `sizeBytes`, with the link to the node of each. */
@@ -39,8 +35,6 @@ interface Packed {
   readonly sizeBytes: number;
 }
 
-/** The serving node lets the same writes skip its log. */
-const defaults: DirectWritesOptions = { writeBytesMin: 64 << 10, groupBytesMin: 512 << 10 };
 /** File data that is being packed and stored, for all serving nodes together. */
 const busyBytesMax = 48 << 20;
 /** After a failure, writes go through the serving node. The time doubles if it is soon repeated. */
@@ -62,7 +56,7 @@ export class DirectWrites implements SegmentSender {
   /** Since the start of the mount. */
   writtenBytes = 0;
 
-  constructor(parts: DirectWritesParts, options: DirectWritesOptions = defaults) {
+  constructor(parts: DirectWritesParts, options: GroupThresholds = groupThresholds) {
     const { packMemory: memory, remote, pack } = parts;
     this.#parts = parts;
     this.groupBytesMin = options.groupBytesMin;

@@ -9,10 +9,11 @@ import type { Span } from "@cfs/core";
 import { shardOf } from "@cfs/namespace";
 import type { Write } from "@cfs/namespace";
 import type { Frame } from "@cfs/rpc";
-import { allottedBytesMax, allottedWritesMax } from "../format/allotment-format.ts";
+import { allottedBytesMax } from "../format/allotment-format.ts";
 import { encodeClientMessage } from "../format/session-format.ts";
 import type { NumberedWrite } from "../format/allotment-format.ts";
 import type { SegmentPiece } from "../server/ports.ts";
+import { WriteGroup } from "../write-group.ts";
 import { lazyMs } from "./outgoing-frames.ts";
 import type { OutgoingFrames, OutgoingFramesParts } from "./outgoing-frames.ts";
 import { tracedFrame } from "./unsettled-commands.ts";
@@ -31,13 +32,15 @@ export interface SegmentSender {
   send(segments: readonly (readonly SegmentPiece[])[], signal: AbortSignal): Promise<readonly (string | null)[]>;
 }
 
-interface Group {
+class Group extends WriteGroup<NumberedWrite & { readonly frame: TracedFrame }> {
   readonly sender: SegmentSender;
-  readonly shard: number;
-  readonly writes: (NumberedWrite & { readonly frame: TracedFrame })[];
-  bytes: number;
   /** What leaves for the group; null until that is known. */
-  frames: readonly Frame[] | null;
+  frames: readonly Frame[] | null = null;
+
+  constructor(shard: number, sender: SegmentSender) {
+    super(shard, sender.groupBytesMin, allottedBytesMax);
+    this.sender = sender;
+  }
 }
 
 /** A write that may join a group. */
@@ -84,15 +87,14 @@ export class PackedWrites {
   add(seq: number, frame: Frame, { sender, command, shardCount }: Packable): void {
     if (command.lengthBytes > allottedBytesMax) return this.pass(frame, true);
     const shard = shardOf(command.ino, shardCount);
-    if (this.#open?.shard !== shard || this.#open.bytes + command.lengthBytes > allottedBytesMax) this.#seal();
+    if (this.#open?.takes(shard, command.lengthBytes) === false) this.#seal();
     if (this.#open === null) {
-      this.#open = { sender, shard, writes: [], bytes: 0, frames: null };
+      this.#open = new Group(shard, sender);
       this.#queue.push(this.#open);
       this.#cancelWait = this.#parts.clock.after(lazyMs, () => this.#endWait());
     }
-    this.#open.writes.push({ seq, command, frame });
-    this.#open.bytes += command.lengthBytes;
-    if (this.#open.bytes === allottedBytesMax || this.#open.writes.length === allottedWritesMax) this.#seal();
+    this.#open.add({ seq, command, frame }, command.lengthBytes);
+    if (this.#open.isFull) this.#seal();
     this.#advance(true);
   }
 
@@ -114,7 +116,8 @@ export class PackedWrites {
     if (group === null) return;
     this.#cancelWait?.();
     this.#open = null;
-    if (group.bytes >= group.sender.groupBytesMin) this.#ready.push(group);
+    group.seal();
+    if (group.skipsLog) this.#ready.push(group);
     else group.frames = group.writes.map(({ frame }) => frame);
   }
 

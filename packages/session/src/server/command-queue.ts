@@ -10,7 +10,7 @@
  */
 import { assert, CfsError, Fifo } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
-import { isHeavy, mayJoinSeries, seriesCountMaxOf } from "@cfs/namespace";
+import { homeShardOf, isHeavy, mayJoinSeries, seriesCountMaxOf } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import type { NumberedWrite } from "../format/allotment-format.ts";
 import type { PushedSegment } from "./ports.ts";
@@ -22,8 +22,9 @@ import { logOf, whenFilesExist } from "./shard-logs.ts";
 import { runSteps } from "./stepped-command.ts";
 import { UnappliedWrites } from "../unapplied-writes.ts";
 import type { ByteRange } from "../unapplied-writes.ts";
-import { groupWriteBytesMin, WriteGroups } from "./write-groups.ts";
-import type { PayloadWrite, PlacedWrites, WriteGroup } from "./write-groups.ts";
+import { groupThresholds } from "../write-group.ts";
+import { WriteGroups } from "./write-groups.ts";
+import type { PayloadWrite, PlacedWrites, PayloadGroup } from "./write-groups.ts";
 import { WriteSpace } from "./write-space.ts";
 
 const itemBytes = 1024;
@@ -70,7 +71,7 @@ export class CommandQueue {
     if (command.type === "makeNode" && refusal === null) this.#parts.writer.expectFile?.(command.ino, command.parent);
     this.#unapplied.add(seq, command);
     if (refusal !== null) this.#add({ kind: "judged", seq, command, payload, why: refusal });
-    else if (payload === null || command.type !== "write" || payload.length < groupWriteBytesMin)
+    else if (payload === null || command.type !== "write" || payload.length < groupThresholds.writeBytesMin)
       this.#add({ kind: "command", seq, command, payload });
     else this.#gather({ seq, command, payload });
     if (payload !== null) this.#endAtFailure(seq, command);
@@ -149,14 +150,10 @@ export class CommandQueue {
 
   #gather(write: PayloadWrite): void {
     const last = this.#items.last;
-    if (last?.kind === "group" && this.#areTogether(last.group, write) && this.#groups.join(last.group, write)) return;
+    const shard = homeShardOf(write.command, this.#parts.shards.list.length);
+    if (last?.kind === "group" && last.group.takes(shard, write.payload.length)) return this.#groups.add(last.group, write);
     this.#sealLast();
-    this.#items.push({ kind: "group", group: this.#groups.begin(write) });
-  }
-
-  /** A segment belongs to one shard. */
-  #areTogether({ writes }: WriteGroup, { command }: PayloadWrite): boolean {
-    return writes[0] !== undefined && this.#proposals.homeOf(writes[0].command) === this.#proposals.homeOf(command);
+    this.#items.push({ kind: "group", group: this.#groups.begin(shard, write) });
   }
 
   #sealLast(): void {
@@ -268,7 +265,7 @@ export class CommandQueue {
     this.#proposals.proposeSeries(log, series);
   }
 
-  async #proposeGroup(group: WriteGroup): Promise<void> {
+  async #proposeGroup(group: PayloadGroup): Promise<void> {
     let count = 0;
     for await (const placed of this.#groups.place(group)) {
       // Closed: the client is gone or came back elsewhere and sends these again; proposing them now

@@ -3,11 +3,11 @@ import type { CfsError } from "@cfs/core";
 import type { ClientCommand } from "@cfs/namespace";
 import type { NumberedWrite } from "../format/allotment-format.ts";
 import type { PushedSegment } from "./ports.ts";
-import type { WriteGroup } from "./write-groups.ts";
+import type { PayloadGroup } from "./write-groups.ts";
 
 export type Item =
   | { readonly kind: "packed"; readonly writes: readonly NumberedWrite[]; readonly take: () => PushedSegment }
-  | { readonly kind: "group"; readonly group: WriteGroup }
+  | { readonly kind: "group"; readonly group: PayloadGroup }
   | { readonly kind: "command"; readonly seq: number; readonly command: ClientCommand; readonly payload: Uint8Array | null }
   | {
       readonly kind: "judged";

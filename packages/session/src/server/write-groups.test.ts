@@ -10,7 +10,7 @@ test("a full group is stored when another one has ended, but not after the close
     writer: { rawBytesMax: payload.length, write: () => new Promise((resolve) => stores.push(resolve)) },
     space: { tryTake: () => true, whenTaken: () => null },
   });
-  const all = Array.from({ length: 20 }, (_, seq) => groups.begin({ seq, command: {} as Write, payload }));
+  const all = Array.from({ length: 20 }, (_, seq) => groups.begin(0, { seq, command: {} as Write, payload }));
   const end = async (index: number): Promise<number> => {
     stores[index]?.({} as StoredSegment);
     await all[index]?.stored;

@@ -1,6 +1,5 @@
 /**
- * Large writes that follow each other, gathered into groups of up to a segment, so that they go
- * past the log.
+ * Stores the groups of large writes that have reached the server, so that they go past the log.
  *
  * A group's bytes are packed and written to the drives as soon as it is full, while what came
  * before it is still being worked on; only its entry in the log waits for its turn. So a stream of
@@ -9,14 +8,11 @@
 import { CfsError, Fifo, withinSpan } from "@cfs/core";
 import type { Span } from "@cfs/core";
 import type { Write } from "@cfs/namespace";
+import { groupThresholds, WriteGroup } from "../write-group.ts";
 import type { SegmentWriter, StoredSegment } from "./ports.ts";
 import { fullError } from "./write-space.ts";
 import type { WriteSpace } from "./write-space.ts";
 
-/** A write of this size may go into a group. */
-export const groupWriteBytesMin: number = 64 << 10;
-/** A group of at least this size skips the log. */
-const groupBytesMin = 512 << 10;
 /** Groups being packed and written at once. Their fragments fit the pool beside a full queue. */
 const groupsInFlightMax = 9;
 
@@ -26,11 +22,9 @@ export interface PayloadWrite {
   readonly payload: Uint8Array;
 }
 
-export interface WriteGroup {
-  readonly writes: PayloadWrite[];
-  bytes: number;
+export class PayloadGroup extends WriteGroup<PayloadWrite> {
   /** Null while it may grow, and of a group that is too small to skip the log. */
-  stored: Promise<StoredSegment> | null;
+  stored: Promise<StoredSegment> | null = null;
 }
 
 /** Writes of a group, in their order, and where their bytes are now. */
@@ -48,7 +42,7 @@ export interface WriteGroupsParts {
 
 export class WriteGroups {
   readonly #parts: WriteGroupsParts;
-  readonly #sealed: Fifo<WriteGroup> = new Fifo();
+  readonly #sealed: Fifo<PayloadGroup> = new Fifo();
   #inFlight = 0;
   #isClosed = false;
 
@@ -56,31 +50,27 @@ export class WriteGroups {
     this.#parts = parts;
   }
 
-  /** Joins the write to the group; false when it has to begin another one. */
-  join(group: WriteGroup, write: PayloadWrite): boolean {
-    const { rawBytesMax } = this.#parts.writer;
-    if (group.stored !== null || group.bytes + write.payload.length > rawBytesMax) return false;
-    group.writes.push(write);
-    group.bytes += write.payload.length;
-    if (group.bytes >= rawBytesMax) this.seal(group);
-    return true;
-  }
-
-  begin(write: PayloadWrite): WriteGroup {
-    const group = { writes: [write], bytes: write.payload.length, stored: null };
-    if (group.bytes >= this.#parts.writer.rawBytesMax) this.seal(group);
+  begin(shard: number, write: PayloadWrite): PayloadGroup {
+    const group = new PayloadGroup(shard, groupThresholds.groupBytesMin, this.#parts.writer.rawBytesMax);
+    this.add(group, write);
     return group;
   }
 
+  add(group: PayloadGroup, write: PayloadWrite): void {
+    group.add(write, write.payload.length);
+    if (group.isFull) this.seal(group);
+  }
+
   /** Stores a group that does not grow any more, as soon as few enough are being stored. */
-  seal(group: WriteGroup): void {
-    if (group.stored === null && group.bytes >= groupBytesMin) this.#sealed.push(group);
+  seal(group: PayloadGroup): void {
+    group.seal();
+    if (group.stored === null && group.skipsLog) this.#sealed.push(group);
     this.#storeSealed();
   }
 
   #storeSealed(): void {
     while (!this.#isClosed && this.#inFlight < groupsInFlightMax && this.#sealed.length > 0)
-      this.#beginToStore(this.#sealed.shift() as WriteGroup);
+      this.#beginToStore(this.#sealed.shift() as PayloadGroup);
   }
 
   /** No further group begins, because the owner is about to free the payloads. */
@@ -88,8 +78,8 @@ export class WriteGroups {
     this.#isClosed = true;
   }
 
-  #beginToStore(group: WriteGroup): void {
-    if (group.stored !== null || group.bytes < groupBytesMin) return;
+  #beginToStore(group: PayloadGroup): void {
+    if (group.stored !== null || !group.skipsLog) return;
     this.#inFlight++;
     group.stored = this.#store(group).finally(() => {
       this.#inFlight--;
@@ -103,8 +93,9 @@ export class WriteGroups {
    * The turn of the group has come. One that could not be stored whole, because drives failed
    * meanwhile and the rest stores less at a time, comes write by write until `close`.
    */
-  async *place(group: WriteGroup): AsyncGenerator<PlacedWrites> {
+  async *place(group: PayloadGroup): AsyncGenerator<PlacedWrites> {
     const { writes } = group;
+    group.seal();
     this.#beginToStore(group);
     const stored = group.stored === null ? null : await orError(group.stored);
     const taken = stored === null ? this.#parts.space.whenTaken(writes.map(({ command }) => command)) : null;
@@ -120,7 +111,7 @@ export class WriteGroups {
   }
 
   /** Rejected without a trace on the drives when they are full up to the reserve. */
-  async #store({ writes }: Pick<WriteGroup, "writes">): Promise<StoredSegment> {
+  async #store({ writes }: Pick<PayloadGroup, "writes">): Promise<StoredSegment> {
     const { space, writer, spanOf } = this.#parts;
     const commands = writes.map(({ command }) => command);
     const taken = space.whenTaken(commands);
