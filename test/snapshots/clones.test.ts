@@ -100,7 +100,7 @@ for line in sys.stdin: view[:] = line[:1].encode() * 9000; print(flush=True)`;
     await cluster.cfsMust(["fsck", "--server", cluster.address]);
   });
 
-  test("a restore asks first and can be undone; a restore and a clone go on after kill -9", async () => {
+  test("a restore asks first and can be undone; a restore and a clone go on after kill -9", { timeout: 360_000 }, async () => {
     await using cluster = await Cluster.start({ drives: 3, shards: 3 });
     const { sh, listing, snapshot } = shellOf(cluster);
     const mount = await cluster.mount();

@@ -115,6 +115,37 @@ describe.skipIf(whyNot !== null)("files without a mount", () => {
     expect([await tree("data"), await tree("data-old")]).toEqual([before, before]);
   });
 
+  test("only root puts a whole snapshot into a distant or an empty directory, and that is a job too", async () => {
+    const asRoot = (line: string): Promise<string> => site.cfs("admin", "snapshot", "restore", ...line.split(" "), "--server", address);
+    await sh("mkdir public/empty; chown 7 public/empty");
+    for (const holder of [admin, operator]) {
+      expect(await holder.hear("restorePlan", { snapshot: "first", to: "/public/new" })).toContain("other people");
+      expect(await holder.hear("restorePlan", { snapshot: "first", to: "/public/empty" })).toMatch(/^EXISTS/);
+    }
+    await expect(asRoot("first --path /data/sub --to /public/new")).rejects.toThrow("other people");
+    await expect(asRoot("first --to /data")).rejects.toThrow("NOT_EMPTY");
+    expect(JSON.parse(await asRoot("first --to /public/empty --json"))).toEqual({
+      snapshot: "first",
+      path: "/public/empty",
+      undoSnapshot: null,
+      madeCount: 4,
+      changedCount: 0,
+      removedCount: 0,
+      unchangedCount: 0,
+      clonedBytes: expect.any(Number) as unknown,
+      problemCount: 0,
+      problems: [],
+      settings: [],
+      fetchedBytes: 0,
+      findings: [],
+    });
+    expect(await tree("public/empty")).toBe(await tree("data"));
+    expect((await jobsOf(operator))[0]).toMatchObject({ target: "/public/empty", state: "done" });
+    // Only the job sees that the mark is of another source, and its error keeps its code.
+    await sh(`python3 -c 'import os; os.setxattr("public/empty", "user.cfs.unfinished-clone", b"other")'`);
+    await expect(asRoot("first --to /public/empty")).rejects.toThrow("NOT_EMPTY: the restore is not complete");
+  });
+
   test("a restore that a quota has cut short is finished by its command", async () => {
     await sh("mkdir -p tight/tree; cd tight/tree; seq 30 | xargs touch");
     await set("/tight", "quota.inodes=100");
@@ -196,6 +227,7 @@ describe.skipIf(whyNot !== null)("files without a mount", () => {
     // A stopped process would outlive its server.
     onTestFailed(() => void process.kill(pid, "SIGCONT"));
     expect(await operator.hear("restoreStart", { ...request, path: "/data/file" })).toContain("another restore works");
+    expect((await operator.call<RestoreJobReply>("restoreStart", request)).job.id).toBe(job.id);
     expect(await typed(operator, `cfs admin restore stop ${job.id}`)).toMatch(/it was stopped\n.*snapshot restore second --path \/data/);
     await site.cfs("fsck", "--server", address);
   });

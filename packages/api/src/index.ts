@@ -12,7 +12,7 @@ export type * from "./generated/messages.ts";
 // @cfs/namespace and @cfs/trust have types with the names of these two.
 export type { Enrolment as EnrolmentRecord, Role as WireRole } from "./generated/messages.ts";
 export { adminCallNames, adminService, dashboardService, maintenanceService, mustBeRequestOf, trustService } from "./services.ts";
-export { firstUndoSnapshot } from "./restore-runs.ts";
+export { firstUndoSnapshot, restoresMax, restoresPerTenantMax, tooManyRestores } from "./restore-runs.ts";
 export { problemsOf, shownLevel } from "./problems.ts";
 export type { Problem } from "./problems.ts";
 export {

@@ -1,5 +1,11 @@
-/** Links the runs of a restore that was not complete at once. */
+/** What servers and clients know about the runs of restores: their limits, and their links. */
 import type { RestoreJob } from "./generated/messages.ts";
+
+export const restoresMax = 4;
+/** So that no tenant takes all places. */
+export const restoresPerTenantMax = 2;
+/** The text of the only BUSY at which a command waits for its turn. */
+export const tooManyRestores: string = `at most ${restoresMax} restores run at a time, and ${restoresPerTenantMax} for one tenant`;
 
 export type Run = Pick<RestoreJob, "state" | "target" | "undoSnapshot"> & { readonly request: { readonly snapshot: string } };
 

@@ -1,8 +1,9 @@
 /** Starts a restore on the servers, and waits for its end. */
 import { setTimeout as delay } from "node:timers/promises";
-import { firstUndoSnapshot } from "@cfs/api";
+import { firstUndoSnapshot, tooManyRestores } from "@cfs/api";
 import type { RestoreJob, RestoreRequest, RestoreResult } from "@cfs/api";
-import { CfsError, counted, formatBytes, shellWord, shownMoment } from "@cfs/core";
+import { BackOff, CfsError, counted, errnoByCode, formatBytes, shellWord, shownMoment } from "@cfs/core";
+import type { ErrorCode } from "@cfs/core";
 import { formatServers } from "../input/parse.ts";
 import type { ServerAddress } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
@@ -11,8 +12,20 @@ import { defaultServer, withAdmin } from "./admin-client.ts";
 import type { AdminClient } from "./admin-client.ts";
 import { insist, insistOnRepeatable } from "./insist.ts";
 
+interface JobParts {
+  readonly server: ServerAddress;
+  readonly ui: Ui;
+  readonly connect: typeof withAdmin;
+}
+
 const lookMs = 250;
 const stopTimeoutMs = 15_000;
+const retryMsMax = 10_000;
+/** So that a restore which brings its server down does not go on doing so. */
+const runsMax = 4;
+
+const isAway = ({ code }: CfsError): boolean => code === "UNREACHABLE" || code === "TIMED_OUT" || code === "AGAIN";
+const lacksTurn = ({ code, text }: CfsError): boolean => code === "BUSY" && text.includes(tooManyRestores);
 
 /** For the end of a command that is suggested. */
 export function serverFlag(server: ServerAddress): string {
@@ -52,27 +65,73 @@ function noteUndo(job: RestoreJob, server: ServerAddress, ui: Ui): void {
     ui.note(`the snapshot ${job.undoSnapshot} keeps what was there; to undo the restore: ${undoCommand(job, server)}`);
 }
 
-/** Ctrl-C stops the job. A command that is killed leaves it running. */
+/** Repeats the call for as long as its error `passes`, and says once why it waits. */
+async function waitingOut<Result>(passes: (error: CfsError) => boolean, ui: Ui, call: () => Promise<Result>): Promise<Result> {
+  const pauses = new BackOff(lookMs, retryMsMax);
+  for (let isFirst = true; ; isFirst = false) {
+    ui.signal.throwIfAborted();
+    try {
+      return await call();
+    } catch (reason) {
+      if (!(reason instanceof CfsError) || !passes(reason)) throw reason;
+      if (isFirst) ui.note(`the restore waits: ${reason.text}`);
+    }
+    await delay(pauses.next(), undefined, { signal: ui.signal });
+  }
+}
+
+/** Returns the id of the job. Ctrl-C does not cancel the call, because a stop needs that id. */
+async function start({ server, connect }: JobParts, request: RestoreRequest, mayAskAny: boolean): Promise<string> {
+  const repeat = request.snapshot === "" ? insist : insistOnRepeatable;
+  const { signal } = new AbortController();
+  const { job } = await repeat(() => connect(server, { signal }, (admin) => admin.restoreStart(request), { mayAskAny }));
+  return job.id;
+}
+
+async function stop({ server, ui, connect }: JobParts, id: string): Promise<void> {
+  const signal = AbortSignal.timeout(stopTimeoutMs);
+  try {
+    const { job } = await connect(server, { signal }, (admin) => admin.restoreStop({ id }), { mayAskAny: true });
+    noteUndo(job, server, ui);
+  } catch (reason) {
+    ui.note(`the restore ${id} may still run: ${CfsError.from(reason).text}`);
+  }
+}
+
+async function follow(parts: JobParts, id: string): Promise<RestoreJob> {
+  const { server, ui, connect } = parts;
+  try {
+    const job = await waitingOut(isAway, ui, () => connect(server, ui, (admin) => untilEnded(admin, id, ui), { mayAskAny: true }));
+    noteUndo(job, server, ui);
+    return job;
+  } catch (reason) {
+    ui.note(`the restore ${id} may not be complete; this says how to complete it: cfs admin restore list${serverFlag(server)}`);
+    if (ui.signal.aborted) await stop(parts, id);
+    throw reason;
+  }
+}
+
+/**
+ * Ctrl-C stops the job. A command that is killed leaves it running. The restore of a snapshot goes
+ * on after the loss of its coordinator, because each run of it leads to the same tree.
+ */
 export async function runRestoreJob(
   server: ServerAddress,
   request: RestoreRequest,
   ui: Ui,
+  connect: typeof withAdmin = withAdmin,
 ): Promise<RestoreJob & { readonly result: RestoreResult }> {
-  const { id } = (await insist(() => withAdmin(server, ui, (admin) => admin.restoreStart(request)))).job;
-  let job: RestoreJob;
-  try {
-    job = await insistOnRepeatable(() => withAdmin(server, ui, (admin) => untilEnded(admin, id, ui), { mayAskAny: true }));
-  } catch (reason) {
-    ui.note(`the restore ${id} may not be complete; this says how to complete it: cfs admin restore list${serverFlag(server)}`);
-    if (ui.signal.aborted) {
-      const stopped = await withAdmin(server, { signal: AbortSignal.timeout(stopTimeoutMs) }, (admin) => admin.restoreStop({ id }));
-      noteUndo(stopped.job, server, ui);
-    }
-    throw reason;
+  const parts = { server, ui, connect };
+  let job = await follow(parts, await waitingOut(lacksTurn, ui, () => start(parts, request, false)));
+  const passes = (error: CfsError): boolean => lacksTurn(error) || isAway(error);
+  for (let runCount = 1; job.problemCode === "AGAIN" && request.snapshot !== "" && runCount < runsMax; runCount++) {
+    ui.note(`the restore ${job.id} is not complete: ${job.problem}; it starts again`);
+    const planned = job.request;
+    job = await follow(parts, await waitingOut(passes, ui, () => start(parts, planned, true)));
   }
-  noteUndo(job, server, ui);
   if (job.result !== null) return { ...job, result: job.result };
-  throw new CfsError("IO", `the restore is not complete: ${job.problem}`, {
+  const code = Object.hasOwn(errnoByCode, job.problemCode) ? (job.problemCode as ErrorCode) : "IO";
+  throw new CfsError(code, `the restore is not complete: ${job.problem}`, {
     details: { next: `to complete it: ${job.command}${serverFlag(server)}` },
   });
 }

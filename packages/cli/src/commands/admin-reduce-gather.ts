@@ -1,7 +1,8 @@
 /** `cfs admin reduce gather`: moves stray files, in this process and with a session of its own. */
 import { setTimeout } from "node:timers/promises";
 import { connectGateway, gatherPath } from "@cfs/client";
-import { CfsError, formatBytes, formatCount, shellWord } from "@cfs/core";
+import { CfsError, formatBytes, formatCount, shellWord, shownText, silentLogger } from "@cfs/core";
+import type { Logger, Name } from "@cfs/core";
 import type { Command } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { AdminClient, ServerFlags } from "../admin/admin-client.ts";
@@ -13,7 +14,6 @@ import { reportProblems } from "../output/copy-report.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
-import { loggerOf, namesOf } from "./admin-snapshot-restore.ts";
 import { newCommand } from "./command.ts";
 
 interface GatherFlags extends ServerFlags {
@@ -23,6 +23,17 @@ interface GatherFlags extends ServerFlags {
 
 const pollMs = 200;
 const warning = 'the servers cannot see which files NFS clients have open; such a program gets "Stale file handle"';
+
+function namesOf(path: string): Name[] {
+  const names = Buffer.from(path).toString("latin1").split("/");
+  return names.filter((name) => name !== "") as Name[];
+}
+
+/** A user waits while a server is away, and must hear why. */
+function loggerOf(ui: Ui): Logger {
+  const note: Logger["warn"] = (message) => ui.note(shownText(message));
+  return { ...silentLogger, warn: note, error: note };
+}
 
 /** Waits until each inode knows its setting. */
 async function prepare(admin: AdminClient, path: string, ui: Ui): Promise<{ spared: Map<string, string>; totalBytes: number | null }> {

@@ -12,7 +12,8 @@ import type { ReachPorts } from "./reach.ts";
 export type JobPorts = RestoredSettingsPorts & ReachPorts;
 
 /** It is stored as JSON, so a later release may only add optional fields. */
-export interface StoredJob extends Omit<RestoreJob, "command" | "progress"> {
+export interface StoredJob extends Omit<RestoreJob, "command" | "progress" | "problemCode"> {
+  readonly problemCode?: string;
   /** That of the target; empty outside of tenants. */
   readonly tenantId: string;
   /** Of its process; empty before that has one. */

@@ -8,6 +8,8 @@ import { isDeleted, ViewTree } from "@cfs/engine";
 import type { Ports } from "@cfs/engine";
 import { accessAclName, live } from "@cfs/namespace";
 import type { Inode, Tenant } from "@cfs/namespace";
+import { callingGrants } from "@cfs/trust";
+import type { Caller } from "@cfs/trust";
 import { above, isWithin, namesOf, spelled, tenantsOf, wasOfTenant } from "./reach.ts";
 import type { Way } from "./reach.ts";
 
@@ -23,6 +25,11 @@ interface Move {
 
 function refusal(problem: string, advice: string): CfsError {
   return new CfsError("NOT_PERMITTED", problem, { details: { next: `${advice}; root on a mount can restore to any place` } });
+}
+
+/** No border holds such a caller on a mount either. A server without certificates trusts all. */
+export function isRootAdmin(caller: Caller): boolean {
+  return caller.identity === null || ["admin", "root"].every((grant) => callingGrants(caller).includes(grant));
 }
 
 export function tenantOn(engine: Ports<"shards">, line: readonly Inode[]): Tenant | undefined {

@@ -5,6 +5,7 @@
  * Invariant: no two jobs run on targets of which one lies in the other.
  */
 import { randomBytes } from "node:crypto";
+import { restoresMax, restoresPerTenantMax, tooManyRestores } from "@cfs/api";
 import type { RestoreJob, RestoreRequest } from "@cfs/api";
 import type { ServingCalls } from "@cfs/cluster";
 import { CfsError, pause, Serial, waitAtMost } from "@cfs/core";
@@ -29,9 +30,6 @@ export type RestorePorts = JobPorts & PairPorts;
 
 type RestoreCalls = Pick<ServingCalls, "restorePlan" | "restoreStart" | "restoreList" | "restoreStop">;
 
-const runningMax = 4;
-/** So that no tenant takes all places. */
-const runningPerTenantMax = 2;
 const epochWaitMs = 30_000;
 const epochLookMs = 100;
 const closeWaitMs = 1_000;
@@ -42,14 +40,16 @@ function mustHaveRoom(all: readonly StoredJob[], target: string, tenantId: strin
   const details = { next: "wait, or stop one; see: cfs admin restore list" };
   if (running.map((job) => parsePath(job.target)).some((other) => isWithin(other, target) || isWithin(target, other)))
     throw new CfsError("BUSY", `another restore works on ${spelled(target)}`, { details });
-  if (running.length >= runningMax || running.filter((job) => job.tenantId === tenantId).length >= runningPerTenantMax)
-    throw new CfsError("BUSY", `at most ${runningMax} restores run at a time, and ${runningPerTenantMax} for one tenant`, { details });
+  if (running.length >= restoresMax || running.filter((job) => job.tenantId === tenantId).length >= restoresPerTenantMax)
+    throw new CfsError("BUSY", tooManyRestores, { details });
+}
+
+function isRunOf(job: StoredJob, request: RestoreRequest): boolean {
+  return (["snapshot", "path", "to", "entryId"] as const).every((field) => job.request[field] === request[field]);
 }
 
 function isRepeatedBy(old: StoredJob, { request }: StoredJob): boolean {
-  return (
-    old.state === "incomplete" && (["snapshot", "path", "to", "entryId"] as const).every((field) => old.request[field] === request[field])
-  );
+  return old.state === "incomplete" && isRunOf(old, request);
 }
 
 export class RestoreHost {
@@ -88,7 +88,7 @@ export class RestoreHost {
 
   #shown({ tenantId: _tenantId, session: _session, ...job }: StoredJob): RestoreJob {
     const progress = job.state === "running" ? (this.#runs.get(job.id)?.run.progress ?? null) : null;
-    return { ...job, progress, command: commandOf(job.request) };
+    return { problemCode: "", ...job, progress, command: commandOf(job.request) };
   }
 
   /** Makes the book and the processes agree. Another node may have coordinated in between. */
@@ -96,13 +96,17 @@ export class RestoreHost {
     return this.#turns.run(async () => {
       const running = book.all.filter(({ state }) => state === "running").map(({ id }) => id);
       for (const [id, { run }] of this.#runs) if (!running.includes(id)) run.kill(serverLost);
-      for (const id of running.filter((one) => !this.#runs.has(one))) await this.#end(book, id, { problem: serverLost, result: null });
+      for (const id of running.filter((one) => !this.#runs.has(one)))
+        await this.#end(book, id, { problem: serverLost, problemCode: "AGAIN", result: null });
     });
   }
 
   async #start(book: JobBook, asked: RestoreRequest, caller: Caller): Promise<RestoreJob> {
     const { clock } = this.#parts;
     const plan = await planRestore(book.engine, asked, caller);
+    // A command that was killed has left its job running, and the same command must complete it.
+    const same = book.all.find((job) => job.state === "running" && isRunOf(job, plan.request));
+    if (same !== undefined && plan.snapshot !== null) return this.#shown(same);
     mustHaveRoom(book.all, plan.target, callingTenant(caller));
     const job: StoredJob = {
       id: randomBytes(4).toString("hex"),

@@ -11,15 +11,17 @@ import type { Caller } from "@cfs/trust";
 import { TenantRealm } from "../policies/tenant-realm.ts";
 import { pairsOf } from "../sites/pair-book.ts";
 import { deletedAt, entryIdOf, parseEntryId } from "./deleted-entries.ts";
-import { above, namesOf, Reach, spelled, wayTo } from "./reach.ts";
+import { above, namesOf, Reach, spelled, topOf, wayTo } from "./reach.ts";
 import type { ReachPorts, Way } from "./reach.ts";
-import { mustExposeNothing } from "./restore-borders.ts";
+import { isRootAdmin, mustExposeNothing } from "./restore-borders.ts";
 
 interface Places {
   readonly path: string;
   readonly target: string;
   /** To the target. */
   readonly present: Way;
+  /** Root restores a whole snapshot, and so chooses by itself who can read the result. */
+  readonly mayGoAnywhere: boolean;
 }
 
 interface Source {
@@ -44,7 +46,15 @@ function exists(target: string): CfsError {
   return new CfsError("EXISTS", `${spelled(target)} exists`, { details: { next: "restore it under another name (--to PATH)" } });
 }
 
-async function inSnapshot(reach: Reach, snapshot: Snapshot, { path, target, present }: Places): Promise<Source> {
+function mustBeUnused({ target, present: { end }, mayGoAnywhere }: Places): void {
+  if (end === null) return;
+  if (!mayGoAnywhere || end.kind !== "directory" || target === "") throw exists(target);
+  if (end.entryCount > 0)
+    throw new CfsError("NOT_EMPTY", `${spelled(target)} is not empty`, { details: { next: "name a new or an empty directory" } });
+}
+
+async function inSnapshot(reach: Reach, snapshot: Snapshot, places: Places): Promise<Source> {
+  const { path, target, present, mayGoAnywhere } = places;
   const { line, end: from } = await reach.wayIn(snapshot, path);
   if (from === null) {
     const next = `see what it has: cfs admin ls --snapshot ${snapshot.name}`;
@@ -56,8 +66,9 @@ async function inSnapshot(reach: Reach, snapshot: Snapshot, { path, target, pres
   if ((from.kind === "directory") !== (end.kind === "directory")) throw exists(target);
   if (target !== path) {
     // Anybody can set the mark on a directory of their own.
-    if (end.xattrNames.includes(unfinishedMark) && [0, from.uid].includes(end.uid)) return { ...source, effect: "fill" };
-    throw exists(target);
+    const isUnfinished = end.xattrNames.includes(unfinishedMark) && (mayGoAnywhere || [0, from.uid].includes(end.uid));
+    if (!isUnfinished) mustBeUnused(places);
+    return { ...source, effect: "fill" };
   }
   if (end.kind === "directory" || !isRetained(end)) return { ...source, effect: "replace" };
   throw new CfsError("NOT_PERMITTED", `retention has locked ${spelled(path)}`, { details: exists(target).details });
@@ -94,7 +105,7 @@ async function inTrash(reach: Reach, entryId: string, { path, target, present }:
   return { from, line, snapshot: null, entry, timeMs: Math.floor(entry.timeUs / 1000), effect: "create" };
 }
 
-function mustHavePlace({ path, target, present }: Places): void {
+function mustHavePlace({ path, target, present, mayGoAnywhere }: Places): void {
   const names = namesOf(target);
   const own = [...namesOf(path), ...names].find(isReservedName);
   if (own !== undefined || (target !== path && names.at(-1) === ".snapshots"))
@@ -107,7 +118,7 @@ function mustHavePlace({ path, target, present }: Places): void {
     throw new CfsError("NOT_DIRECTORY", `${reached} is a ${last?.kind} now`, { details: { next: "move it away first" } });
   if (target !== path && present.line.length < names.length)
     throw new CfsError("NOT_FOUND", `the directory of ${spelled(target)} does not exist`, { details: { next: "restore it in place" } });
-  if (present.line.some(isCached))
+  if (present.line.some(isCached) && !(mayGoAnywhere && target !== path))
     throw new CfsError("BUSY", `${spelled(target)} is in a cache, which would delete the restored files`, {
       details: { next: "make it an ordinary directory first: cfs admin cache remove" },
     });
@@ -138,9 +149,10 @@ export async function planRestore(engine: ReachPorts, asked: RestoreRequest, cal
   const snapshot = asked.snapshot === "" ? null : await reach.snapshot(asked.snapshot);
   const path = reach.path(asked.path, snapshot);
   const target = asked.to === "" ? path : reach.path(asked.to);
-  const places = { path, target, present: await wayTo(engine, live, target) };
+  const mayGoAnywhere = snapshot !== null && path === topOf(snapshot) && isRootAdmin(caller);
+  const places = { path, target, present: await wayTo(engine, live, target), mayGoAnywhere };
   // Who names a target expects that nothing is replaced.
-  if (asked.to !== "" && target === path && places.present.end !== null) throw exists(target);
+  if (asked.to !== "" && target === path) mustBeUnused(places);
   mustHavePlace(places);
   await mustSpareServices(engine, places);
   mustBeNoCopy(engine, places);
@@ -154,8 +166,9 @@ export async function planRestore(engine: ReachPorts, asked: RestoreRequest, cal
     sinceMs: asked.sinceMs,
   };
   const plan = { ...places, ...source, request };
-  // Otherwise each entry goes back into the very directory that it has left.
-  if (source.snapshot !== null || source.entry !== null) await mustExposeNothing(engine, plan);
+  // Without both, each entry goes back into the very directory that it has left.
+  const hasSource = source.snapshot !== null || source.entry !== null;
+  if (hasSource && !mayGoAnywhere) await mustExposeNothing(engine, plan);
   const keepsPresent = snapshot !== null && target === path && (source.effect === "replace" || source.from.kind === "directory");
   if (keepsPresent) await (await TenantRealm.of(engine, caller))?.mustHaveRoomForSnapshots(1);
   return plan;

@@ -33,7 +33,7 @@ export interface RestoreRunParts {
   readonly inEpoch: <Result>(work: (epoch: Epoch) => Promise<Result>) => Promise<Result>;
 }
 
-export type Ending = Pick<StoredJob, "problem" | "result">;
+export type Ending = Pick<StoredJob, "problem" | "problemCode" | "result">;
 
 const stopWaitMs = 5_000;
 const listedCharsMax = 16_000;
@@ -79,7 +79,7 @@ export class RestoreRun {
   #plan: Plan;
   #step: Step = { phase: "starting", doneCount: 0, totalCount: null };
   #phaseBegin = { timeMs: 0, doneCount: 0 };
-  #whyEnded: string | null = null;
+  #whyEnded: CfsError | null = null;
 
   constructor(parts: RestoreRunParts, id: string, plan: Plan, caller: Caller) {
     this.#parts = parts;
@@ -106,7 +106,8 @@ export class RestoreRun {
       const result = { ...copied, problems: firstOf(copied.problems), settings: firstOf(await this.#restoreSettings()) };
       return { result, problem: problemOf(result) };
     } catch (reason) {
-      return { result: null, problem: this.#whyEnded ?? CfsError.from(reason).text.slice(0, problemCharsMax) };
+      const { code, text } = this.#whyEnded ?? CfsError.from(reason);
+      return { result: null, problem: text.slice(0, problemCharsMax), problemCode: code };
     } finally {
       this.#child.kill("its work is over");
       await this.#child.ended;
@@ -170,13 +171,14 @@ export class RestoreRun {
   /** The process ends at its next entry, or is killed if it waits for something. */
   stop(): void {
     if (this.#whyEnded !== null) return;
-    this.#whyEnded = "it was stopped";
+    this.#whyEnded = new CfsError("IO", "it was stopped");
     const cancel = this.#parts.clock.after(stopWaitMs, () => this.#child.kill("it did not stop"));
     Promise.allSettled([this.#child.calls.stop(), this.#child.ended]).then(cancel, cancel);
   }
 
+  /** For the end of its coordinator. Another run can complete the work. */
   kill(why: string): void {
-    this.#whyEnded ??= why;
+    this.#whyEnded ??= new CfsError("AGAIN", why);
     this.#child.kill(why);
   }
 }
