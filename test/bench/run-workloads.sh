@@ -119,7 +119,7 @@ for chunk in $chunks; do
   B) random_blocks ;;
   C) small_files ;;
   D) source_tree ;;
-  M) ;; # several-mounts.py has these steps
+  M | R) ;; # several-mounts.py and shared-work.py have these steps
   *) echo "unknown chunk $chunk" >&2; exit 2 ;;
   esac
 done
