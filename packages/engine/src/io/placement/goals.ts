@@ -6,7 +6,7 @@
  */
 import { CfsError, RecentMap, rootInode } from "@cfs/core";
 import type { Clock, InodeNumber, SegmentId, StorageSetting } from "@cfs/core";
-import { rulesWithClasses } from "@cfs/namespace";
+import { rulesWithClasses, shardOf } from "@cfs/namespace";
 import type { Inode, KvState, Segment } from "@cfs/namespace";
 import { crc32c } from "@cfs/native";
 import { isSameCode } from "@cfs/storage";
@@ -22,7 +22,7 @@ interface CopiedExtent {
 }
 
 export interface GoalsParts {
-  readonly shards: Pick<Shards, "list" | "map" | "ofInode" | "ofSegment">;
+  readonly shards: Pick<Shards, "count" | "list" | "map" | "ofInode" | "ofSegment">;
   readonly store: Pick<SegmentStore, "planner">;
   readonly clock: Pick<Clock, "wallTime">;
 }
@@ -126,7 +126,10 @@ export class Goals {
   }
 
   expectFile(ino: InodeNumber, parent: InodeNumber): void {
-    if (this.#table.settings.length > 0) this.#parents.set(ino, parent);
+    if (this.#table.settings.length === 0) return;
+    const { count } = this.#parts.shards;
+    // The state of the file has no directory of another shard.
+    if (shardOf(ino, count) === shardOf(parent, count)) this.#parents.set(ino, parent);
   }
 
   /** For new data of files of one shard. */
