@@ -29,7 +29,11 @@ async function repairAll(queueMax: number, onRepair?: (count: number, store: Seg
   const order: number[] = [];
   const parts = {
     ...{ store, logger, clock: new ManualClock(), rate: { take: () => undefined } },
-    shards: { segment: (id: number) => all[id], segments: () => all, ofSegment: () => ({ run: () => ({ errno: 0 }) }) },
+    shards: {
+      segment: (id: number) => all[id],
+      segments: () => all,
+      ofSegment: () => ({ state: { segment: (id: number) => all[id] }, run: () => ({ errno: 0 }) }),
+    },
     worker: () => ({ run: (work: () => unknown) => work() }),
     unnamed: { whilePlacing: (work: () => unknown) => work() },
     rates: { inBackground: (_: number, work: () => unknown) => work() },
