@@ -3,7 +3,9 @@
  * nodes that have moved together must first find each other without it.
  *
  * A node asks its seeds whom they hear, and where. Without a leader it also asks the nodes that it
- * hears itself. So any chain of seeds is enough. Nothing is asked while all nodes are heard.
+ * hears itself. So any chain of seeds is enough. The first shard can have a leader whose followers
+ * miss each other, and the other shards need them. So a node asks that leader about those that it
+ * has never heard, more and more rarely. Nothing is asked while all nodes are heard.
  */
 import { adminService } from "@cfs/api";
 import type { Node, NodeListReply } from "@cfs/api";
@@ -29,22 +31,30 @@ interface HeardNodes extends Pick<NodeListReply, "heardAddresses"> {
 }
 
 const lookMs = 1_000;
+const strangerStrideMax = 32;
 const timeoutMs = 2_000;
 
 /** Returns what ends the search. */
 export function searchAddresses(parts: AddressSearchParts, seeds: readonly Address[]): () => Promise<void> {
   const { replicas, links } = parts;
   const [logger, stop] = [sparingLogger(parts.logger, parts.clock), new AbortController()];
+  const met = new Set<number>();
   let turn = 0;
+  let strangerLooks = 0;
   const looks = new Periodic(parts, { intervalMs: lookMs, failure: "the search for other servers failed" }, async () => {
     const lost = links.peers.filter((node) => !links.isOpen(node));
     // A node that catches up passes through old versions of the table.
     for (const node of lost) connect(parts, node, links.heardAt(node) ?? "");
-    const hasLeader = links.heardAt(replicas.leader) !== null;
-    if (hasLeader && (lost.length === 0 || seeds.length === 0)) return;
+    for (const node of links.peers) if (links.isOpen(node)) met.add(node);
+    const leader = links.heardAt(replicas.leader);
+    const hasLeader = leader !== null;
+    const hasStrangers = hasLeader && replicas.leader !== replicas.self && lost.some((node) => !met.has(node));
+    strangerLooks = hasStrangers ? strangerLooks + 1 : 0;
+    const asksLeader = strangerLooks > 1 && (Number.isInteger(Math.log2(strangerLooks)) || strangerLooks % strangerStrideMax === 0);
+    if (hasLeader && !asksLeader && (lost.length === 0 || seeds.length === 0)) return;
     const heard = links.peers.flatMap((node) => links.heardAt(node) ?? []);
     const silent = seeds.map(formatAddress).filter((seed) => !heard.includes(seed));
-    const next = hasLeader ? undefined : heard[turn++ % heard.length];
+    const next = hasLeader ? (asksLeader ? leader : undefined) : heard[turn++ % heard.length];
     const asked = [...silent, ...(next === undefined ? [] : [next])].map((address) =>
       ask(parts, address, stop.signal).catch((reason: unknown) => {
         if (!(reason instanceof CfsError)) throw reason;
