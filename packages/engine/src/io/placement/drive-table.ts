@@ -169,7 +169,9 @@ export class DriveTable {
     const { nodes } = this;
     const [domains, hosts] = [failureDomains(nodes), hostsInRacks(nodes)];
     const givenUp = new Set(this.others.list.filter(({ isGivenUp }) => isGivenUp).map(({ node }) => node));
-    const present = this.records.filter(({ state }) => state !== "removed");
+    const { present = [], removed = [] } = Object.groupBy(this.records, ({ state }) => (state === "removed" ? "removed" : "present"));
+    // A plan can come before `follow`, and the store writes to a drive that its table lacks.
+    for (const { index } of removed) this.segments.removeDrive(index);
     const spreading = this.#parts.replicas.map?.spreading;
     this.segments.setTable(
       present.map(({ index, id, node, state, driveClass }) => ({
