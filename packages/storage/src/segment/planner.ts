@@ -324,7 +324,12 @@ export class Planner {
    */
   isTooWide(segment: PlannedSegment): boolean {
     const { layout, fullLayout } = this;
-    if (segment.hasOwnCode || this.isAnyAway || layout === null || fullLayout === null) return false;
+    if (this.isAnyAway || layout === null || fullLayout === null) return false;
+    if (segment.hasOwnCode) {
+      if (!segment.places.some((_, fragment) => this.#mustGo(segment, fragment))) return false;
+      const { k, m } = this.targets.resting({ redundancy: segment }, segment.m);
+      return m >= segment.m && k < segment.k && this.moves(segment).some(({ to }) => to === null);
+    }
     if (layout.m < segment.m || layout.k >= segment.k || fullLayout.k < segment.k) return false;
     if (segment.places.some(({ drive }) => this.#spared.has(drive) && this.#byIndex.get(drive)?.isFull)) return true;
     if (!segment.places.some((_, fragment) => this.#mustGo(segment, fragment))) {

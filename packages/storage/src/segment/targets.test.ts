@@ -135,3 +135,13 @@ test("a segment gets a narrower layout if it fills a small server, or if only th
     planner.isTooWide({ id: 1, k: drives.length - 2, m: 2, places: drives.map((drive) => ({ drive, container: 1 })) });
   expect([isTooWide(0, 1, 3, 4, 6), isTooWide(0, 1, 2, 3, 4), isTooWide(0, 1, 3, 4)]).toEqual([true, true, false]);
 });
+
+test("a wide segment gets a narrower code if only full drives could take its lost fragment", () => {
+  const isTooWide = (fullFrom: number, lastDrive: number) => {
+    const planner = cluster(8, ["hdd"], ({ node }) => (node >= fullFrom ? { isTight: true, ...full } : {}));
+    const places = [0, 1, 2, 3, 4, 5, lastDrive].map((drive) => ({ drive, container: 1 }));
+    return planner.isTooWide({ id: 1, k: 5, m: 2, hasOwnCode: true, places });
+  };
+  const removed = 99;
+  expect([isTooWide(7, removed), isTooWide(8, removed), isTooWide(7, 6)]).toEqual([true, false, false]);
+});
