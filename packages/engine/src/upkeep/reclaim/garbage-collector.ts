@@ -21,7 +21,7 @@ import type { SpaceFigures } from "./waste-rules.ts";
 
 export interface GarbageCollectorParts extends ShardWasteParts {
   readonly shards: Pick<Shards, "list" | "map" | "team" | "usage" | "segment">;
-  readonly compactor: Pick<Compactor, "isResting" | "compactForGain">;
+  readonly compactor: Pick<Compactor, "isResting" | "compactForGain" | "hasSpace">;
   readonly journal: Pick<JournalWaste, "comingBytes" | "trim">;
   readonly walk: Pick<ReferenceWalk, "pageCount">;
   readonly capacity: Pick<Capacity, "availableBytes" | "report" | "refresh">;
@@ -127,9 +127,10 @@ export class GarbageCollector {
   }
 
   async step(): Promise<void> {
-    const { writtenBytes, canEvict, store } = this.#parts;
+    const { writtenBytes, canEvict, compactor, store } = this.#parts;
     // A copy gains nothing while a node that is away keeps a part of its source.
-    const isTroubled = (): boolean => this.#parts.isTroubled() || store.planner.isAnyAway;
+    // A re-encoding that lacks space waits for the collector, and so must not hold it back.
+    const isTroubled = (): boolean => (this.#parts.isTroubled() && compactor.hasSpace) || store.planner.isAnyAway;
     const isBusy = writtenBytes() - this.#writtenBytes > quietBytes;
     this.#writtenBytes = writtenBytes();
     if (!this.#isClosed) this.#parts.journal.trim();
