@@ -25,6 +25,8 @@ import type { UnsettledCommand } from "./unsettled-commands.ts";
  * second longer.
  */
 export const leaseMs = 2_500;
+/** A coordinator that is cut off from the other servers can wait for a commit without end. */
+const welcomeMs = 10_000;
 
 type Hello = Omit<ClientMessage & { readonly type: "hello" }, "epoch">;
 export type Welcome = ServerMessage & { readonly type: "welcome" };
@@ -171,7 +173,10 @@ export class Connections {
     if (signal.aborted) this.#closeLane(lane, CfsError.from(signal.reason));
     const kind = { isSupervised: this.#parts.handOver !== undefined, tellsVersion: this.#parts.programVersion !== undefined };
     lane.frames.send({ head: encodeClientMessage({ ...this.#hello(), ...kind, knowsRoutes: true, isJoining, epoch }), payload: [] });
+    const giveUp = (): void => this.endLane(lane, new CfsError("TIMED_OUT", `${connection.peer} does not answer the hello`));
+    const cancel = epoch === 0 && this.#hello().isReturning ? this.#parts.clock.after(welcomeMs, giveUp) : null;
     const answer = await promise;
+    cancel?.();
     if (answer instanceof CfsError) throw answer;
     return [lane, answer];
   }

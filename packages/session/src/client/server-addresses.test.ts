@@ -57,3 +57,13 @@ test("remembered servers are tried until a server says where all are", async () 
   servers.learn("n:2", ["n:2", "n:3"]);
   expect(servers.all).toEqual(["n:2", "n:3", "n:1"]);
 });
+
+test("a server that takes connections and never welcomes does not keep the mount from the others", async () => {
+  const servers = new ServerAddresses([at(1), at(2)], new ManualClock());
+  const ports = [];
+  for (let attempt = 0; attempt < 8; attempt++) {
+    ports.push(await tried(servers, 1, 2));
+    servers.learn(`n:${ports.at(-1)}`, ["n:1", "n:2"], ports.at(-1) === "2");
+  }
+  expect(ports.join(" ")).toBe("1 1 1 2 2 2 2 2");
+});

@@ -20,6 +20,8 @@ export function servedElsewhere(serving: string): CfsError {
 
 /** A server that has not answered for so long does not hold up the attempt at the next one. */
 const headStartMs = 250;
+/** A coordinator that is cut off from the other servers takes connections, and knows no successor. */
+const vainAttemptsMax = 3;
 
 function byText(addresses: readonly Address[]): Map<string, Address> {
   return new Map(addresses.map((address) => [formatAddress(address), address]));
@@ -36,6 +38,8 @@ export class ServerAddresses {
   #next: string;
   /** Each redirect in a row extends the head start, or a distant server could never be reached. */
   #redirectCount = 0;
+  /** The connections in a row to one server that have brought no welcome. */
+  #vain = { address: "", count: 0 };
 
   /** `told`: at least one. `remembered`: they are tried until a server says where all are. */
   constructor(told: readonly Address[], clock: Pick<Clock, "after">, remembered: readonly Address[] = []) {
@@ -51,6 +55,7 @@ export class ServerAddresses {
     const listed = all.join();
     if (listed !== this.#listed) [this.#listed, this.#all] = [listed, byText([...all.map(addressOf), ...this.#told])];
     if (serving !== "") this.#all.set(serving, addressOf(serving));
+    if (isWelcomed) this.#vain.count = 0;
     // A coordinator names itself while it begins an epoch.
     this.#redirectCount = isWelcomed || serving === "" || serving === this.#next ? 0 : this.#redirectCount + 1;
     this.#next = serving === "" ? this.#after(this.#next) : serving;
@@ -74,6 +79,7 @@ export class ServerAddresses {
 
   /** Connects to the coordinator, as far as it is known, or to any that is there. */
   async connect(connectTo: (address: Address) => Promise<Connection>): Promise<Connection> {
+    if (this.#next === this.#vain.address && this.#vain.count >= vainAttemptsMax) this.#next = this.#after(this.#next);
     const [all, first] = [[...this.#all.values()], Math.max(0, this.all.indexOf(this.#next))];
     const { address, connection } = await firstToConnect(this.#clock, {
       ways: [...all.slice(first), ...all.slice(0, first)],
@@ -82,6 +88,7 @@ export class ServerAddresses {
       discard: (surplus) => discardConnection(surplus.connection),
     });
     this.#next = formatAddress(address);
+    this.#vain = { address: this.#next, count: this.#next === this.#vain.address ? this.#vain.count + 1 : 1 };
     return connection;
   }
 }
