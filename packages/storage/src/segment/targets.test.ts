@@ -125,7 +125,11 @@ test("a small server keeps its last space for three copies, and is named when th
   const planner = withSmall({});
   expect(codeText(planner.layout)).toBe("2+2");
   expect([planner.toleranceOfNew(planner.targets.fresh(wish)).nodes, planner.targets.lackOfSpace(wish)]).toEqual([2, null]);
-  expect(withSmall(full).targets.lackOfSpace(wish)).toBe("copies:3 needs free space on 3 servers, and only 2 have some");
+  const borrowing = withSmall(full);
+  expect(borrowing.toleranceOfNew(borrowing.targets.fresh(wish)).nodes).toBe(2);
+  expect(withSmall({ ...full, isSpent: true }).targets.lackOfSpace(wish)).toBe(
+    "copies:3 needs free space on 3 servers, and only 2 have some",
+  );
 });
 
 test("a segment gets a narrower layout if it fills a small server, or if only that one could make it safe", () => {

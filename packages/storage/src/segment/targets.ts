@@ -132,6 +132,11 @@ export class Targets {
     return Math.floor(target.m / this.spreadOf(target)[this.unit === "server" ? "perHost" : "perDomain"]);
   }
 
+  /** A layout that full drives have narrowed is spread only as far as the usual one must be. */
+  sureLossesOf(target: Target): number {
+    return target.hasOwnCode ? target.m : Math.min(target.m, this.lossesOf(this.#usual));
+  }
+
   /** Where resting data belongs when all members work and have room. */
   ideal(wish: Wish): Target {
     return this.#cached("ideal", wish, () => {
@@ -159,7 +164,7 @@ export class Targets {
         const code = codes.find((one) => one.m >= parityMin && this.#holds(roomy, one, preferred));
         if (code !== undefined) return { ...code, driveClass };
       }
-      const left = this.#lastResort();
+      const left = this.#lastResort(wish);
       const code = this.#ownCode(wish, left);
       return this.#narrowed((code ?? this.#usual).m < parityMin ? { k: (code ?? usual).k, m: parityMin } : code, left, usual);
     });
@@ -212,7 +217,7 @@ export class Targets {
     const [code, roomyCount] = [this.ideal(wish), this.unitCount(writable.filter(({ isFull }) => !isFull))];
     if (wish.redundancy === "auto" || !code.hasOwnCode || roomyCount === this.unitCount(writable)) return null;
     const now = this.fresh(wish);
-    if (roomyCount > code.m || this.lossesOf(now.hasOwnCode ? now : this.#usual) >= code.m) return null;
+    if (roomyCount > code.m || this.sureLossesOf(now) >= code.m) return null;
     return `${codeText(code)} needs free space on ${code.m + 1} ${this.unit}s, and only ${roomyCount} have some`;
   }
 
@@ -234,11 +239,17 @@ export class Targets {
     return ofClass(this.#drives.writable, driveClass).filter(({ isAvoided, isTight }) => !isAvoided && !(keepsRoom && isTight));
   }
 
-  /** A nearly full file system gets space back only by copies, so they may borrow the reserve. */
-  #lastResort(): readonly ClassedDrive[] {
+  /**
+   * A nearly full file system gets space back only by copies, so they may borrow the reserve. So
+   * may a code that was set by hand, before it gives up parity.
+   */
+  #lastResort({ redundancy }: Wish): readonly ClassedDrive[] {
     const { writable, layout } = this.#drives;
     const { k, m } = layout ?? noParity;
     const withRoom = writable.filter(({ isFull }) => !isFull);
+    const parity = typeof redundancy === "object" ? redundancy.m : 0;
+    if (parity > this.lossesOf(this.#usual) && this.unitCount(withRoom) <= parity && this.unitCount(this.unspent) > parity)
+      return this.unspent;
     if (withRoom.filter(({ isTight }) => !isTight).length >= k + m) return withRoom;
     return this.unspent.length >= k + m ? this.unspent : writable;
   }
@@ -263,7 +274,7 @@ export class Targets {
     if (unitCount >= code.k + code.m) return own(code);
     const m = Math.min(code.m, unitCount - 1);
     const k = unitCount - m;
-    return m <= this.lossesOf(usual) && k <= usual.k ? usual : own({ k, m });
+    return m <= Math.min(this.lossesOf(usual), this.sureLossesOf(usual)) && k <= usual.k ? usual : own({ k, m });
   }
 }
 

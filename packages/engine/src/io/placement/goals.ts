@@ -195,7 +195,9 @@ export class Goals {
     const isRested = isUnlikeNew || wishes.some((one) => one.isRested);
     const parityMin = segment.hasOwnCode || ideal.hasOwnCode ? Math.min(segment.m, ideal.m) : 0;
     const now = isRested ? targets.resting(wish, parityMin) : fresh;
-    const target = now.m >= parityMin || planner.isUnfit(segment) ? now : null;
+    // 2+2 on two servers has the parity of three copies, and survives less.
+    const kept = segment.hasOwnCode && ideal.hasOwnCode ? targets.sureLossesOf(now) : now.m;
+    const target = kept >= parityMin || planner.isUnfit(segment) ? now : null;
     const goal = {
       target,
       parityMin: parityMin || segment.m,

@@ -89,7 +89,7 @@ export class Compactor {
     const { planner, rooms } = this.#parts.store;
     const { layout, targets } = planner;
     const [next] = this.narrow.take(1);
-    const isGain = next && layout && !next.hasOwnCode && (next.m < layout.m || next.k < layout.k || planner.isTooWide(next));
+    const isGain = next && layout && ((!next.hasOwnCode && (next.m < layout.m || next.k < layout.k)) || planner.isTooWide(next));
     if (isGain && this.#parts.availableBytes() >= lastShare * rooms.emptyBytes) return true;
     return this.hasSpaceFor(next, next?.hasOwnCode ? targets.resting({ redundancy: next }) : layout);
   }
