@@ -20,7 +20,7 @@ export function servedElsewhere(serving: string): CfsError {
 
 /** A server that has not answered for so long does not hold up the attempt at the next one. */
 const headStartMs = 250;
-/** A coordinator that is cut off from the other servers takes connections, and knows no successor. */
+/** A coordinator that is cut off takes connections, and knows no successor. */
 const vainAttemptsMax = 3;
 
 function byText(addresses: readonly Address[]): Map<string, Address> {
