@@ -13,8 +13,8 @@ function start() {
 
 test("only a thread that reads in bulk does, and only while it lasts", () => {
   const { clock, flushedOf } = start();
-  expect([flushedOf(1, 1_000), flushedOf(2, 1)]).toEqual([128, 1]);
-  clock.advance(5);
+  expect([flushedOf(1, 1_000), flushedOf(2, 1)]).toEqual([64, 1]);
+  clock.advance(500);
   expect(flushedOf(1, 1_000)).toBe(1);
 });
 
@@ -22,7 +22,7 @@ test("no thread that uses locks does, and none at all after a lock on such a fil
   const { closes, flushedOf } = start();
   flushedOf(1, 200);
   closes.locks(1, 1);
-  expect([flushedOf(1, 200), flushedOf(2, 200)]).toEqual([200, 128]);
+  expect([flushedOf(1, 200), flushedOf(2, 200)]).toEqual([200, 64]);
   closes.locks(3, 200);
   expect(flushedOf(2, 200)).toBe(200);
 });

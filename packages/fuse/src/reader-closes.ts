@@ -10,8 +10,8 @@ import { ChurnMap, RecentMap } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 
 /** A thread reads in bulk after so many opens, while it needs less than `openMs` for each. */
-const burstCount = 128;
-const openMs = 5;
+const burstCount = 64;
+const openMs = 500;
 const threadsMax = 4_096;
 
 export class ReaderCloses {
