@@ -37,7 +37,11 @@ async function receivedBytes(http: string): Promise<number> {
 
 /** Starts `cfs`, and calls `stop` as soon as the path exists. */
 async function stopAt(cluster: Cluster, words: string[], path: string, stop: (pid: number) => unknown): Promise<unknown> {
-  const child = spawn(process.execPath, programArguments(words), { env: cluster.environment, stdio: "ignore", timeout: 60_000 });
+  const child = spawn(process.execPath, programArguments(words), {
+    env: cluster.environment,
+    stdio: ["ignore", "ignore", "inherit"],
+    timeout: 60_000,
+  });
   const ended = once(child, "exit");
   const isRunning = (): boolean => child.exitCode === null && child.signalCode === null;
   while (isRunning() && !existsSync(path)) await setImmediate();
