@@ -219,6 +219,8 @@ export class SessionServer {
 
   #admitInTurn(link: SessionLink, hello: Hello): Promise<Admission> {
     const key = this.#parts.others.byShard === undefined ? "" : hello.clientId;
+    // It only gets the way to the coordinator. An earlier hello may wait for that one without end.
+    if (hello.epoch === 0 && hello.isJoining !== true && !this.#parts.others.isCoordinator) return this.#admit(link, hello);
     const admission = Promise.resolve(this.#admissions.get(key)).then(() => this.#admit(link, hello));
     const turn: Promise<unknown> = Promise.allSettled([admission]).then(
       () => this.#admissions.get(key) === turn && this.#admissions.delete(key),
