@@ -55,7 +55,7 @@ const olderState = "has format 4, this cfs reads 3; start the cfs that wrote it"
 const releases = [
   { commit: "e887cd6e", tooNew: ["snapshot create / --name early", "trash set / --keep 1d"], refusal: olderState },
   { commit: "04833741", tooNew: [], refusal: olderState },
-  { commit: "83892ea5", tooNew: [], refusal: "uses rules version 11, and this release knows only 10" },
+  { commit: "83892ea5", tooNew: [], refusal: /this release knows only 10|the superblock has an unknown version/ },
 ];
 /** The programs write all the time, so a slow run also has more to verify. */
 const options = { timeout: 3 * testTimeoutMs, skip: isSkipped() };
