@@ -36,7 +36,7 @@ export class ClusterWays {
   constructor({ certificate, ...parts }: ClusterWaysParts, server: ServerAddress) {
     this.#clock = parts.clock;
     this.#certificate = certificate;
-    this.#savedAddresses = new Set(certificate?.cluster.others?.map(formatAddress));
+    this.#savedAddresses = new Set(certificate?.knownAddresses.map(formatAddress));
     // The local stream shows no certificate, so the server would not know the tenant or the role.
     const options = certificate?.isConfined === true ? { isLocalPreferred: false } : {};
     const judgeLineage = lineageJudge({ ...parts, home: parts.nodeSecurity ? undefined : parts.home }, certificate?.clusterId);
@@ -76,7 +76,7 @@ export class ClusterWays {
 
   /** All servers may have moved, and another process of this user may have been told where to. */
   #takeNewAddresses(): void {
-    const saved = this.#certificate?.cluster.others ?? [];
+    const saved = this.#certificate?.knownAddresses ?? [];
     const added = saved.filter((address) => !this.#savedAddresses.has(formatAddress(address)));
     if (added.length > 0) this.servers.remember(added);
     this.#savedAddresses = new Set(saved.map(formatAddress));

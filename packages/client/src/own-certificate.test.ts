@@ -60,3 +60,19 @@ test.each([
   await OwnCertificate.open({ clock, logger: silentLogger }, home, gone, { timeoutMs: 10_000 });
   expect(validityOf(store.load(clusterId)?.certificate ?? "").untilSec === nowSec + 86_400).toBe(isRenewed);
 });
+
+test("a mount sees new addresses although its user has got another certificate", async () => {
+  const clock = systemClock();
+  const home = mkdtempSync(join(tmpdir(), "cfs-own-certificate-"));
+  onTestFinished(() => rmSync(home, { recursive: true }));
+  const authority = await TestAuthority.create(systemRandom(), clusterId, clock.wallTime().sec);
+  const save = async (ownId: string, address: string) => {
+    const known = { clusterId, id: ownId, grants: [], authorities: [authority.own.certificate] };
+    new CredentialStore(home).save({ ...known, ...(await authority.issue("client", ownId)), addresses: [address] });
+  };
+  await save(id, "127.0.0.1:1");
+  const options = { timeoutMs: 10_000, renewsLater: true };
+  const certificate = await OwnCertificate.open({ clock, logger: silentLogger }, home, { host: "127.0.0.1", port: 1 }, options);
+  await save("2c".repeat(16), "moved.invalid:1");
+  expect(certificate?.knownAddresses.map(formatAddress)).toEqual(["moved.invalid:1"]);
+});

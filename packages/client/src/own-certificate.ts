@@ -271,6 +271,13 @@ export class OwnCertificate {
     };
   }
 
+  /** Those in the file count too if it has another certificate of this cluster by now. */
+  get knownAddresses(): readonly Address[] {
+    this.#reload();
+    const all = new Set([...this.#credentials.addresses, ...(this.#saved?.addresses ?? [])]);
+    return [...all].map(addressOf).filter(({ host }) => !isLoopback(host));
+  }
+
   get #servers(): Address[] {
     const named = [this.#server, ...(this.#server.others ?? [])].map(formatAddress);
     return [...new Set([...named, ...this.#credentials.addresses])].map(addressOf);
