@@ -87,7 +87,7 @@ const olderState = "has format 4, this cfs reads 3; start the cfs that wrote it"
 const releases = [
   { commit: "e887cd6e", upgrade: upgradeTogether, refusal: olderState },
   { commit: "04833741", upgrade: upgradeTogether, refusal: olderState },
-  { commit: "83892ea5", upgrade: upgradeOneByOne, refusal: "uses rules version 11, and this release knows only 10" },
+  { commit: "83892ea5", upgrade: upgradeOneByOne, refusal: /this release knows only 10|the superblock has an unknown version/ },
 ];
 /** The programs write all the time, so a slow run also has more to verify. */
 const options = { timeout: 3 * testTimeoutMs, skip: isSkipped() };

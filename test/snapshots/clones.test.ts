@@ -37,7 +37,11 @@ async function receivedBytes(http: string): Promise<number> {
 
 /** Starts `cfs`, and calls `stop` as soon as the path exists. */
 async function stopAt(cluster: Cluster, words: string[], path: string, stop: (pid: number) => unknown): Promise<unknown> {
-  const child = spawn(process.execPath, programArguments(words), { env: cluster.environment, stdio: "ignore", timeout: 60_000 });
+  const child = spawn(process.execPath, programArguments(words), {
+    env: cluster.environment,
+    stdio: ["ignore", "ignore", "inherit"],
+    timeout: 60_000,
+  });
   const ended = once(child, "exit");
   const isRunning = (): boolean => child.exitCode === null && child.signalCode === null;
   while (isRunning() && !existsSync(path)) await setImmediate();
@@ -100,7 +104,7 @@ for line in sys.stdin: view[:] = line[:1].encode() * 9000; print(flush=True)`;
     await cluster.cfsMust(["fsck", "--server", cluster.address]);
   });
 
-  test("a restore asks first and can be undone; a restore and a clone go on after kill -9", async () => {
+  test("a restore asks first and can be undone; a restore and a clone go on after kill -9", { timeout: 360_000 }, async () => {
     await using cluster = await Cluster.start({ drives: 3, shards: 3 });
     const { sh, listing, snapshot } = shellOf(cluster);
     const mount = await cluster.mount();

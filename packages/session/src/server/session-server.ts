@@ -220,6 +220,8 @@ export class SessionServer {
 
   #admitInTurn(link: SessionLink, hello: Hello): Promise<Admission> {
     const key = hello.clientId;
+    // It only gets the way to the coordinator. An earlier hello may wait for that one without end.
+    if (hello.epoch === 0 && hello.isJoining !== true && !this.#parts.others.isCoordinator) return this.#admit(link, hello);
     const admission = Promise.resolve(this.#admissions.get(key))
       .then(() => this.#admit(link, hello))
       .finally(() => this.#table.entering.delete(hello.clientId));

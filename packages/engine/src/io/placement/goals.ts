@@ -6,6 +6,7 @@
  */
 import { CfsError, RecentMap, rootInode } from "@cfs/core";
 import type { Clock, InodeNumber, SegmentId, StorageSetting } from "@cfs/core";
+import { shardOf } from "@cfs/namespace";
 import type { Inode, KvState, Segment } from "@cfs/namespace";
 import { crc32c } from "@cfs/native";
 import { isSameCode } from "@cfs/storage";
@@ -21,7 +22,7 @@ interface CopiedExtent {
 }
 
 export interface GoalsParts {
-  readonly shards: Pick<Shards, "list" | "map" | "ofInode" | "ofSegment">;
+  readonly shards: Pick<Shards, "count" | "list" | "map" | "ofInode" | "ofSegment">;
   readonly store: Pick<SegmentStore, "planner">;
   readonly clock: Pick<Clock, "wallTime">;
 }
@@ -123,7 +124,10 @@ export class Goals {
   }
 
   expectFile(ino: InodeNumber, parent: InodeNumber): void {
-    if (this.#table.settings.length > 0) this.#parents.set(ino, parent);
+    if (this.#table.settings.length === 0) return;
+    const { count } = this.#parts.shards;
+    // The state of the file has no directory of another shard.
+    if (shardOf(ino, count) === shardOf(parent, count)) this.#parents.set(ino, parent);
   }
 
   /** For new data of files of one shard. */
@@ -187,7 +191,9 @@ export class Goals {
     const isRested = isUnlikeNew || wishes.some((one) => one.isRested);
     const parityMin = segment.hasOwnCode || ideal.hasOwnCode ? Math.min(segment.m, ideal.m) : 0;
     const now = isRested ? targets.resting(wish, parityMin) : fresh;
-    const target = now.m >= parityMin || planner.isUnfit(segment) ? now : null;
+    // 2+2 on two servers has the parity of three copies, and survives less.
+    const kept = segment.hasOwnCode && ideal.hasOwnCode ? targets.sureLossesOf(now) : now.m;
+    const target = kept >= parityMin || planner.isUnfit(segment) ? now : null;
     const goal = {
       target,
       parityMin: parityMin || segment.m,
