@@ -11,6 +11,7 @@ import { withNodes } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
 import { describe, expect, test, vi } from "vitest";
 import { whySkipped } from "../settings.ts";
+import { makeInFirstShard } from "./first-shard.ts";
 
 const reason = whySkipped("direct reads from several servers");
 const mebi = 1 << 20;
@@ -71,6 +72,7 @@ describe.skipIf(reason !== null)("direct reads from three servers", () => {
   test("give the latest bytes, whatever happens to the file and its places", { timeout: 170_000 }, async () => {
     await withNodes({ host: "127.0.0.2", serverFlags: ["--shards", "4"] }, async (cluster) => {
       const [here, there] = [await cluster.mount("here"), await cluster.mount("there")];
+      await makeInFirstShard(here.path, "file");
       // The mount reads ahead from 16 MiB on, in whole windows of 8 MiB.
       const expected = content(25 * mebi + 123);
       // After a slow start the mount sends its writes to the serving node for a while.
@@ -138,6 +140,7 @@ describe.skipIf(reason !== null)("direct reads from three servers", () => {
   test("outlive the worker of the mount, and the server that it was told", { timeout: 600_000 }, async () => {
     await withNodes({ host: "127.0.0.2", serverFlags: ["--shards", "4"] }, async (cluster) => {
       const [mount, expected] = [await cluster.mount(), randomBytes(8 * mebi)];
+      await makeInFirstShard(mount.path, "file");
       await writeFile(join(mount.path, "file"), expected);
       process.kill(mount.workerPid, "SIGKILL");
       await using file = await open(join(mount.path, "file"), constants.O_RDONLY | constants.O_DIRECT);

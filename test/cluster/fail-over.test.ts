@@ -15,6 +15,7 @@ import type { ClientMessage } from "@cfs/session";
 import { withNodes } from "@cfs/testkit";
 import { describe, expect, test } from "vitest";
 import { whySkipped } from "../settings.ts";
+import { makeInFirstShard } from "./first-shard.ts";
 
 const reason = whySkipped("a cluster of several servers");
 
@@ -155,8 +156,8 @@ describe.skipIf(reason !== null)("three servers", () => {
       const stopped = await cluster.serving();
       const mount = await cluster.mount("mnt", stopped);
       const path = join(mount.path, "f");
+      await makeInFirstShard(mount.path, "f");
       await write(path, "old ".repeat(5_000));
-      // Files of the root directory have its slot.
       const ino = inodeNumber((await stat(path)).ino, 0);
       await using reader = await Reader.open(stopped);
       expect(await reader.read(ino)).toMatch(/^old /);

@@ -5,6 +5,7 @@ import { basename, dirname, join } from "node:path";
 import { freePort, run, TestDrive, testbedVariable, whyNoDrives, withNodes } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { makeInFirstShard } from "../cluster/first-shard.ts";
 import { RawClient } from "../nfs/raw-client.ts";
 import { Site as NfsSite } from "../nfs/site.ts";
 import { builtRelease } from "../releases/built-release.ts";
@@ -53,6 +54,7 @@ const directWrite =
   "mount: write > session write > session store > server: session store > remote storePushed > server: remote storePushed > drive write";
 
 async function expectChanges(bed: TierBed, collector: Collector): Promise<void> {
+  await makeInFirstShard(bed.mnt, "secret-name");
   await bed.write("secret-name", randomBytes(20_000));
   await rename(join(bed.mnt, "secret-name"), join(bed.mnt, "secret-other"));
   bed.files.clear();

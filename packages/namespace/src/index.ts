@@ -34,6 +34,7 @@ export {
   rulesWithDarkShards,
   rulesWithMovedTenants,
   rulesWithLineage,
+  rulesWithRootFiles,
   rulesWithSpreading,
   rulesWithStamps,
   rulesWithSuspension,
@@ -70,7 +71,16 @@ export { KvState } from "./state/kv-state.ts";
 export type { KvStateOptions } from "./state/record-caches.ts";
 export { nameBytesMax, nameError, targetBytesMax } from "./names/names.ts";
 export { isInGroup, mayAccess, mayExecute, mayRead, mayWrite, modeWithoutSetId, setGid, setUid } from "./access/permission.ts";
-export { isOwnInode, isSpread, shardAfter, shardCountMax, shardOf, shardOfNewDirectory, shardOfSegment } from "./names/placement.ts";
+export {
+  isOwnInode,
+  isSpread,
+  rootFilesSlot,
+  shardAfter,
+  shardCountMax,
+  shardOf,
+  shardOfNewDirectory,
+  shardOfSegment,
+} from "./names/placement.ts";
 export type { Placement } from "./names/placement.ts";
 export { locate, promisedBytes, seek, seekData, seekHole } from "./state/queries.ts";
 export type { Piece } from "./state/queries.ts";

@@ -170,6 +170,8 @@ export interface Remote extends Partial<QuotaRemote> {
   listener: RemoteListener | null;
   /** How the file system is divided; fixed when it was made. */
   readonly placement: Placement;
+  /** New files of the root directory are better off in `rootFilesSlot`. */
+  readonly placesRootFiles?: boolean;
   /** The shards that nobody serves now. Requests for their inodes and slots wait. */
   readonly dark?: { readonly isEmpty: boolean; has(place: number): boolean };
   /** The directory of a tenant. The server shows it nothing above that. */

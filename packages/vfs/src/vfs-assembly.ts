@@ -13,6 +13,7 @@ import { Attempts } from "./commands/attempts.ts";
 import { CommandRunner } from "./commands/command-runner.ts";
 import { Durability } from "./commands/durability.ts";
 import { InodeNumbers } from "./commands/inode-numbers.ts";
+import { RootFiles } from "./commands/root-files.ts";
 import { SendWindow } from "./commands/send-window.ts";
 import { SpaceGate } from "./commands/space-gate.ts";
 import { WriteMemory } from "./commands/write-memory.ts";
@@ -105,7 +106,8 @@ export abstract class VfsAssembly {
       { ...parts, reader, state, commands, attempts, runs, space, leases, locks, seals, quotas, lazyAtimes },
       options,
     );
-    const tree = new Tree({ state, durability, commands, attempts, references, content, entries, seals, quotas, locks });
+    const rootFiles = new RootFiles({ remote, clock });
+    const tree = new Tree({ state, durability, commands, attempts, references, content, entries, seals, quotas, locks, rootFiles });
     const forgetting: SlotForgettingParts = (this.forgetting = {
       remote,
       state,

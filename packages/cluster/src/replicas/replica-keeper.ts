@@ -15,7 +15,7 @@ import type { Beat, ReplicaReport, ShardReport } from "../epoch-calls.ts";
 import { assertKeepsQuorum } from "./kept-quorum.ts";
 import { LagWatch } from "./lag-watch.ts";
 import { usesPayloadsUpTo } from "./old-payloads.ts";
-import { areVotersSpread, chooseVoters, metadataNodes, metadataNodesMax, nextSteps, planGroups } from "./replica-plan.ts";
+import { areVotersSpread, chooseVoters, metadataNodes, metadataNodesMax, nextSteps, planGroups, votesWithFirst } from "./replica-plan.ts";
 import type { GroupGoal } from "./replica-plan.ts";
 
 export interface ReplicaKeeperParts {
@@ -87,7 +87,7 @@ export class ReplicaKeeper {
 
   /** Takes one step in each shard. Returns true when nothing is left to do or to report. */
   async #move(map: Superblock, beat: Beat, basis: string): Promise<boolean> {
-    const { shardCount, nodes } = map;
+    const { shardCount, nodes, rulesVersion } = map;
     const { replicas, groups, areOthersMoving } = this.#parts;
     const { driver, self } = replicas;
     const everybody = nodes.filter(({ state }) => state !== "removed").map(({ number }) => number);
@@ -104,8 +104,8 @@ export class ReplicaKeeper {
       const status = driver.status(group);
       const { voters, learners } = status.configuration;
       const isFirst = group === firstGroup;
-      const chosen =
-        isFirst || !areVotersSpread(nodes) ? beat.voters : chooseVoters({ ...view, voters, wanted, group: planned[group - 1] }, group - 1);
+      const isWithFirst = !areVotersSpread(nodes) || votesWithFirst(group - 1, rulesVersion, beat.voters, wanted);
+      const chosen = isWithFirst ? beat.voters : chooseVoters({ ...view, voters, wanted, group: planned[group - 1] }, group - 1);
       // The next leader takes the vote of this node away. The second node is on its way to vote.
       const goal = { voters: [...new Set([...chosen, self])], learners: isFirst ? everybody : chosen.length < 3 ? few : [] };
       const isMoving = !this.#isAt(group, goal);

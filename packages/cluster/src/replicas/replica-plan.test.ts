@@ -1,6 +1,6 @@
 /** Who votes while nodes come and go, and which steps a group takes. */
 import { expect, test } from "vitest";
-import { chooseVoters, metadataNodes, nextSteps } from "./replica-plan.ts";
+import { chooseVoters, metadataNodes, nextSteps, votesWithFirst } from "./replica-plan.ts";
 
 interface Troubles {
   readonly removed?: readonly number[];
@@ -65,4 +65,10 @@ test("under rules 7, 32 of 200 nodes have the shards, evenly over the racks, and
   expect([...metadataNodes(nodes, (node) => node === 52, 32)].filter((node) => !wanted.has(node))).toEqual([59]);
   const view = { nodes, voters: [1, 2, 20], leader: 20, isUp: () => true, isLost: () => false, wanted };
   expect(new Set(Array.from({ length: 255 }, (_, at) => chooseVoters(view, at + 1)).flat())).toEqual(wanted);
+});
+
+test("the second shard has the voters of the first one from rules 11 on, unless one only stores data", () => {
+  const shardsOf = (rules: number, wanted: number[]) =>
+    [0, 1, 2].filter((shard) => votesWithFirst(shard, rules, [1, 2, 3], new Set(wanted)));
+  expect([shardsOf(11, [1, 2, 3, 4]), shardsOf(10, [1, 2, 3, 4]), shardsOf(11, [1, 2, 4])]).toEqual([[0, 1], [0], [0]]);
 });

@@ -6,6 +6,7 @@
  * cluster map.
  */
 import { failureDomains, sharedHosts } from "@cfs/engine";
+import { rootFilesSlot, rulesWithRootFiles } from "@cfs/namespace";
 import type { NodeRecord } from "@cfs/namespace";
 import type { Configuration, ConfigurationStep } from "@cfs/replication";
 import { groupsOfShards, hostsInTurn, rankOf, voterGroups } from "./voter-groups.ts";
@@ -58,6 +59,16 @@ export function planGroups(
 /** Whether each shard has voters of its own. */
 export function areVotersSpread(nodes: readonly NodeRecord[]): boolean {
   return nodes.filter(({ state }) => state === "ok").length > 6;
+}
+
+/**
+ * Whether the shard gets the voters of the first one also in a large cluster. A kernel keeps `/`
+ * locked while it waits for a file there, so the shard of these files must not go dark alone.
+ */
+export function votesWithFirst(shard: number, rulesVersion: number, firstVoters: readonly number[], wanted: ReadonlySet<number>): boolean {
+  if (shard === 0) return true;
+  // Only the first shard may have voters that are no metadata nodes.
+  return shard === rootFilesSlot && rulesVersion >= rulesWithRootFiles && firstVoters.every((node) => wanted.has(node));
 }
 
 /** Returns the nodes that should vote. A voter stays as long as no other node can replace it. */

@@ -24,6 +24,12 @@ const roundStep = 4_451;
 /** A whole gateway or bucket waits while one of these is dark, so they stay with their parent. */
 const unspreadNames: ReadonlySet<string> = new Set([...Object.values(gatewayFolders), bucketFolder]);
 
+/**
+ * Mounts of a cluster make files of the root directory in this slot, which is in the second shard.
+ * It is the same for all, because only files of one shard can share data.
+ */
+export const rootFilesSlot: number = 1;
+
 export interface Placement {
   /** 1 to `shardCountMax`; fixed when the file system is made. */
   readonly shardCount: number;

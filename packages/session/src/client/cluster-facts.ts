@@ -4,6 +4,7 @@ import type { BlockNames, InodeNumber } from "@cfs/core";
 import {
   rulesWithFirstPages,
   rulesWithRepeatedClaims,
+  rulesWithRootFiles,
   rulesWithStamps,
   rulesWithTraces,
   rulesWithWasteLists,
@@ -27,12 +28,14 @@ export abstract class ClusterFacts extends SessionQueries {
   namesBlocks: boolean = false;
   #awaitsSpace = false;
   protected mayRepeatClaims: boolean = false;
+  #knowsRootFiles = false;
   /** After a welcome the cluster may have another history, with other files under the same cuts. */
   welcomeCount: number = 0;
   readonly #names: NameRequests = new NameRequests({
     ask: (request) => this.ask(request),
     shardOf: (ino) => shardOf(ino, this.placement.shardCount),
   });
+  #hasOtherServers = false;
   #servers: readonly number[] = [];
   readonly dark: DarkShards = new DarkShards({ servers: [] });
 
@@ -40,6 +43,7 @@ export abstract class ClusterFacts extends SessionQueries {
     this.welcomeCount++;
     this.#awaitsSpace = rulesVersion >= rulesWithWasteLists;
     this.mayRepeatClaims = rulesVersion >= rulesWithRepeatedClaims;
+    this.#knowsRootFiles = rulesVersion >= rulesWithRootFiles;
     this.namesBlocks = rulesVersion >= rulesWithStamps;
     this.clusterId = clusterId;
     this.placement = placement;
@@ -53,14 +57,21 @@ export abstract class ClusterFacts extends SessionQueries {
   protected follow(map: Welcome["map"]): void {
     this.dark.follow(map);
     this.#servers = map.servers;
+    this.#hasOtherServers = map.others.length > 0;
   }
 
   /** Shards get new rules one by one, but only when all servers know them. */
   protected followRules(rulesVersion: number = 0): void {
     this.#awaitsSpace ||= rulesVersion >= rulesWithWasteLists;
     this.mayRepeatClaims ||= rulesVersion >= rulesWithRepeatedClaims;
+    this.#knowsRootFiles ||= rulesVersion >= rulesWithRootFiles;
     this.namesBlocks ||= rulesVersion >= rulesWithStamps;
     this.honorsViewHolds ||= rulesVersion >= rulesWithViewHolds;
+  }
+
+  /** On a single server the first shard is as fast as any other. */
+  get placesRootFiles(): boolean {
+    return this.#knowsRootFiles && this.#hasOtherServers && this.placement.shardCount > 1;
   }
 
   async awaitSpace(needBytes: number): Promise<boolean> {

@@ -37,8 +37,8 @@ export function appliedAfter(
 }
 
 /**
- * A file below lost+found is made by a transaction, which its own shard may finish after the client
- * has heard of it. Locks do not hold writes back, so these wait here. Null if none has to.
+ * A file in another shard than its directory is made by a transaction, which can finish after its
+ * answer. Locks do not hold writes back, so these wait here. Null if none has to.
  */
 export function whenFilesExist(shards: ShardLogs, commands: readonly { readonly command: ClientCommand }[]): Promise<void> | null {
   for (const { command } of commands) {

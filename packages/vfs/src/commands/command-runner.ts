@@ -211,7 +211,8 @@ export class CommandRunner {
   /** Like apply, with the next new inode number, which is used up only by success. */
   applyNew(node: Omit<NewPlace, "above">, make: (ino: InodeNumber) => ClientCommand): InodeNumber {
     const ino = this.#numbers.peek({ ...node, above: () => this.changing(() => this.#state.parentOf(node.parent)) });
-    if (node.beside !== undefined && !this.#numbers.isInOwnSlot(ino, node.parent)) this.changing(() => this.#state.inode(ino));
+    const isPlaced = node.beside !== undefined || node.slot !== undefined;
+    if (isPlaced && !this.#numbers.isInOwnSlot(ino, node.parent)) this.changing(() => this.#state.inode(ino));
     this.apply(make(ino));
     this.#numbers.take(ino);
     return ino;

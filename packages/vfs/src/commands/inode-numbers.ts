@@ -43,6 +43,8 @@ export interface NewPlace {
   readonly name: Name | null;
   /** See `NewNode.beside`. */
   readonly beside?: InodeNumber | undefined;
+  /** Exactly this slot, which other mounts may use too. */
+  readonly slot?: number | undefined;
   /** The directory that holds `parent`. Asked only where it matters. */
   readonly above: () => InodeNumber | 0;
 }
@@ -82,6 +84,7 @@ export class InodeNumbers {
     const wanted = beside === undefined ? null : shardOf(beside, shardCount);
     const isAway = beside !== undefined && wanted !== home;
     this.#peekedShard = null;
+    if (place.slot !== undefined) return nextOf(this.#ready(place.slot % shardCount), place.slot);
     if (kind === "directory" || isAway) {
       const shard = wanted ?? this.#shardFor(place, home);
       const numbers = this.#ready(wanted === null && this.#isDark(shard) ? home : shard);

@@ -5,6 +5,7 @@
  * What may be done is decided by the namespace (applyCommand); here are only the reads, and the
  * references that entries carry.
  */
+import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import {
   accessAclName,
@@ -32,6 +33,7 @@ import type { Attempts } from "../commands/attempts.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
 import type { Durability } from "../commands/durability.ts";
 import { quickError } from "../commands/quick-error.ts";
+import type { RootFiles } from "../commands/root-files.ts";
 import { NotLeased } from "../leases/leases.ts";
 import type { Seals } from "../leases/seals.ts";
 import type { Charge, QuotaGate } from "../quotas/quota-gate.ts";
@@ -55,6 +57,7 @@ export interface TreeParts {
   readonly seals: Seals;
   readonly quotas: QuotaGate;
   readonly locks: FileLocks;
+  readonly rootFiles: RootFiles;
 }
 
 const renameWhiteout = 4;
@@ -74,6 +77,7 @@ export class Tree {
   readonly #seals: Seals;
   readonly #quotas: QuotaGate;
   readonly #locks: FileLocks;
+  readonly #rootFiles: RootFiles;
   /**
    * This mount has seen a file with a label of SELinux. Until then it answers that there are none:
    * `ls -l` asks for each file, and remembers that answer for the whole file system.
@@ -91,6 +95,7 @@ export class Tree {
     this.#seals = parts.seals;
     this.#quotas = parts.quotas;
     this.#locks = parts.locks;
+    this.#rootFiles = parts.rootFiles;
   }
 
   /** Any inode, inside a step. */
@@ -225,10 +230,20 @@ export class Tree {
     });
     const charge = this.#quotas.isOn && !this.#isTaken(parent, name) ? this.#checkNew(parent, kind, caller, node.advance) : null;
     const beside = node.beside ?? (kind === "file" || kind === "directory" ? this.#quotas.dedupeHomeOf(parent) : undefined);
-    const ino = this.#commands.applyNew({ kind, parent, name, beside }, make);
+    // A file without a name is written once as a rule, and its link would be a second transaction.
+    const isRootFile = parent === rootInode && kind === "file" && name !== null && beside === undefined;
+    const slot = isRootFile ? this.#slotInRoot(name) : undefined;
+    const ino = this.#commands.applyNew({ kind, parent, name, beside, slot }, make);
+    if (isRootFile) this.#rootFiles.noteMade();
     charge?.();
     this.#quotas.placed(ino, parent);
     return this.inodeOf(ino);
+  }
+
+  /** A create that finds its name taken must not wait for another shard. */
+  #slotInRoot(name: Name): number | undefined {
+    const { slot } = this.#rootFiles;
+    return slot === undefined || this.#isTaken(rootInode, name) ? undefined : slot;
   }
 
   /** Then the command fails, and its error comes before that of a quota. */

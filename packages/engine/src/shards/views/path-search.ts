@@ -8,7 +8,7 @@
  */
 import { rootInode, shardKeyOf } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { accessAclName, directoriesOf, nameIn } from "@cfs/namespace";
+import { accessAclName, directoriesOf, nameIn, rootFilesSlot } from "@cfs/namespace";
 import type { FoundLink, Inode, KvState, SearchBudget } from "@cfs/namespace";
 import { shownName } from "./paths.ts";
 import type { Shards } from "../shards.ts";
@@ -90,7 +90,8 @@ export class PathSearch {
     if (slot === shardKeyOf(rootInode)) return this.ofInode(rootInode, budget);
     const { parent, entriesLeft } = await this.#callsOf.ofInode(slot as InodeNumber).pathOfSlot(slot, budget.entries);
     budget.entries = entriesLeft;
-    return parent === 0 ? null : this.ofInode(parent, budget);
+    if (parent !== 0) return this.ofInode(parent, budget);
+    return slot === rootFilesSlot ? this.ofInode(rootInode, budget) : null;
   }
 
   /** One of the names of the inode. `directory` is 0 if it is not known. */

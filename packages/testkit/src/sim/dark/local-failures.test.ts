@@ -23,7 +23,7 @@ async function start(seed: number) {
   const lanesOf = ({ node }: Mounted, to?: number): Connection[] =>
     [...lanes].filter(([, { mount, server }]) => mount === node.process.id && server === (to ?? server)).map(([lane]) => lane);
   const { owners, self } = site.engine.shards.team;
-  const shard = owners.findIndex((node) => node !== self && owners.indexOf(node) === owners.lastIndexOf(node));
+  const shard = owners.findIndex((node, at) => !site.votersOf(at).includes(self) && owners.indexOf(node) === owners.lastIndexOf(node));
   return { site, lanesOf, shard, owner: owners[shard] as number };
 }
 

@@ -1,6 +1,6 @@
 /** Twenty servers lose power at each step of a move to 16+3. */
 import { rootInode } from "@cfs/core";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { Simulation } from "../engine/simulation.ts";
 import { standardMountRules } from "../mount/mount-rules.ts";
 import type { MountRules } from "../mount/mount-rules.ts";
@@ -31,6 +31,8 @@ test.each(seeds)("data arrives whole, and then survives three servers: seed %i",
   const site: DarkSite = new DarkSite(new Simulation({ seed }), { ...standardMountRules, engine }, 20);
   await site.start();
   const [[writer, reader], text] = [site.mounts, Buffer.from(site.sim.random.bytes(new Uint8Array(30_000))).toString("hex")];
+  // The steps need a move that fails at the first crash. That of the second shard survives it.
+  vi.spyOn(writer.session, "placesRootFiles", "get").mockReturnValue(false);
   await site.on(writer, "a file is written", (shell) => shell.write("file", text));
   await site.settled();
   await site.finish("the age is set", site.engine.storage.set(rootInode, "/", { restSec: 1 }));

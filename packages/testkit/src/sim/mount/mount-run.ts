@@ -251,6 +251,8 @@ class MountRun {
       names.push(await make(number === 2 ? (names[0] as InodeNumber) : rootInode, `names${number}`, "directory"));
       folders.push(await make(rootInode, `files${number}`, "directory"));
     }
+    // In a cluster, files of the root lie in another shard than their names.
+    if (this.#plan.serverCount > 1 && this.#sim.random.fork("root").chance(0.25)) names[0] = folders[0] = rootInode;
     for (let file = 0; file < this.#plan.fileCount; file++)
       files.push(await make(folders[file % count] as InodeNumber, `file${file}`, "file"));
     await vfs.syncAll();

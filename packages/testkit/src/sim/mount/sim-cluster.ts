@@ -19,7 +19,7 @@ export class SimCluster {
   readonly mounts: MountNode[] = [];
   readonly #parts: Omit<MountNodeParts, "random" | "onMounted">;
 
-  constructor(parts: Pick<ServerNodeParts, "sim" | "plan" | "rules" | "openTier">) {
+  constructor(parts: Pick<ServerNodeParts, "sim" | "plan" | "rules" | "openTier" | "onApplied">) {
     const { sim } = parts;
     const logger = sim.logger.bind(sim);
     this.sim = sim;
