@@ -65,6 +65,24 @@ async function storeIn(term: number): Promise<number> {
   return container;
 }
 
+test.each([1, 256, 257])("after the loss of all %i containers, a free of a lost fragment spares the new ones", async (count) => {
+  const lost = [];
+  for (let term = 1; term <= count; term++) {
+    await containers.beginTerm(term);
+    lost.push(await storeIn(term));
+  }
+  await containers.close();
+  for (const name of await io.list("/d/segments")) await io.unlink(`/d/segments/${name}`);
+  containers = await Containers.open(io, "/d");
+  await containers.beginTerm(count);
+  const place = await containers.store(io.pool.take(4096).fill(7), count);
+  for (const container of lost) await containers.free({ container, offsetBytes: 0 }, 4096, count);
+  const read = io.pool.takeZeroed(4096);
+  await containers.read(place, 0, read);
+  expect(new Set(read)).toEqual(new Set([7]));
+  expect(await io.list("/d")).toEqual([`containers-below-${place.container + 256}`, "segments"]);
+});
+
 test("a later term ends the earlier one, whose containers are old from then on", async () => {
   await containers.beginTerm(3);
   const place = { container: await storeIn(3), offsetBytes: 0 };
@@ -193,8 +211,9 @@ test("drives share the spare descriptors, and writes and reads close only the ol
   const drive = await node.open("d", "/d");
   const numbers = Array.from({ length: 80 }, (_, at) => at + 1);
   const closed = (): number[] => numbers.filter((number) => drive.openFile(number) === undefined);
+  await drive.allocate(containerBytes);
   const closes = vi.spyOn(io, "close");
-  for (const _ of numbers) await drive.allocate(containerBytes);
+  for (const _ of numbers.slice(1)) await drive.allocate(containerBytes);
   expect(closed()).toEqual([1, 2, 3, 4]);
   await io.makeDirectory("/e");
   await node.open("e", "/e");

@@ -26,6 +26,7 @@ import type { Io, IoFile } from "../device/io.ts";
 import { lacksSpace } from "../device/lack-of-space.ts";
 import { newLane, unusedOf } from "./container-lane.ts";
 import type { ContainerPlace, Current, Lane, Run } from "./container-lane.ts";
+import { ContainerNumbers, listContainers } from "./container-numbers.ts";
 import { readServingTerm, writeServingTerm } from "./serving-term.ts";
 import type { ServingTerm } from "./serving-term.ts";
 import { ShardFences } from "./shard-fences.ts";
@@ -56,7 +57,7 @@ const runBytesMax = 6 << 20;
 export class Containers {
   readonly #io: Io;
   readonly #directory: string;
-  #nextNumber: number;
+  readonly #numbers: ContainerNumbers;
   readonly #new = newLane("newData");
   readonly #old = newLane("oldData");
   #allocating: Promise<unknown> = Promise.resolve();
@@ -92,11 +93,11 @@ export class Containers {
   /** Without those of background work, which may wait for their turn. */
   readonly stores: { begunCount: number; endedCount: number } = { begunCount: 0, endedCount: 0 };
 
-  private constructor(io: Io, directory: string, nextNumber: number, served: ServingTerm, isTermInDoubt: boolean) {
+  private constructor(io: Io, directory: string, numbers: ContainerNumbers, served: ServingTerm, isTermInDoubt: boolean) {
     this.#isTermInDoubt = isTermInDoubt;
     this.#io = io;
     this.#directory = directory;
-    this.#nextNumber = nextNumber;
+    this.#numbers = numbers;
     this.#served = served;
     this.#term = served.term;
   }
@@ -108,8 +109,8 @@ export class Containers {
     const served = await readServingTerm(io, directory);
     // The containers of the term may be gone: their numbers are not used for newer ones that would
     // then seem to be old.
-    const next = Math.max(served.firstContainer, ((await listContainers(io, directory)).at(-1) ?? 0) + 1);
-    return new Containers(io, directory, next, served, !served.isWhole && next > 1);
+    const numbers = await ContainerNumbers.open(io, drive, served.firstContainer);
+    return new Containers(io, directory, numbers, served, !served.isWhole && numbers.next > 1);
   }
 
   /**
@@ -137,7 +138,7 @@ export class Containers {
     await this.#endChanges();
     const firstOpen = await this.#inTurn(async () => {
       await Promise.all(this.#takeCurrent().map((one) => this.#use(one.number, () => this.#giveBackTail(one))));
-      return this.#nextNumber;
+      return this.#numbers.next;
     });
     // Leaders of shards have got places meanwhile.
     await this.#endChanges();
@@ -283,12 +284,13 @@ export class Containers {
   }
 
   async #beginContainer(neededBytes: number, lane: Lane): Promise<void> {
-    const number = this.#nextNumber++;
+    const number = this.#numbers.take();
     const path = `${this.#directory}/${containerName(number)}`;
     const file = await this.#io.open(path, { ...openPlain, direct: true, create: true, exclusive: true, lifetime: lane.lifetime });
     let sizeBytes = 0;
     try {
       sizeBytes = await this.#preallocate(file, neededBytes);
+      await this.#numbers.sync();
       await this.#io.syncDirectory(this.#directory);
     } catch (reason) {
       await this.#io.close(file);
@@ -476,13 +478,4 @@ export class Containers {
       }
     }
   }
-}
-
-async function listContainers(io: Io, directory: string): Promise<number[]> {
-  const numbers: number[] = [];
-  for (const name of await io.list(directory)) {
-    const match = /^c(\d{8,15})\.cfs$/.exec(name);
-    if (match) numbers.push(Number(match[1]));
-  }
-  return numbers.sort((a, b) => a - b);
 }
