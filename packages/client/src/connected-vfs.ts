@@ -27,6 +27,7 @@ import { PayloadMemory } from "./payload-memory.ts";
 import { resumeSession } from "./resumed-session.ts";
 import type { OpenedSession, Supervised } from "./resumed-session.ts";
 import { hasIdentityToken } from "./trade-identity.ts";
+import { untilAdmitted } from "./until-admitted.ts";
 
 export interface ConnectOptions extends TransportOptions {
   readonly server: ServerAddress;
@@ -86,12 +87,6 @@ export interface ConnectedVfs {
 const connectTimeoutMs = 5_000;
 const retryMs = 200;
 const enrolAgainMs = 2_000;
-/**
- * Longer than any lease (server: leaseMs), and shorter than the patience of the mounting process.
- */
-const leaseWaitMs = 12_000;
-/** The server was there a moment ago: another one of its cluster may take over. */
-const failOverMs = 5_000;
 
 /** Connects with clocks of its own. The process stays alive until the session is closed. */
 export async function connectGateway(logger: Logger, options: ConnectOptions): Promise<ConnectedVfs> {
@@ -214,17 +209,8 @@ function openVfs(
 async function openSession(parts: SessionClientParts & ReplayParts, told: ConnectOptions): Promise<OpenedSession> {
   const [options, own] = [sessionOptionsOf(told), { ...parts, handOver: told.supervised?.handOver }];
   if (told.supervised?.isResumed === true) return resumeSession(own, options, told.supervised);
-  const startMs = parts.clock.monotonicMs();
-  for (let isFirst = true; ; isFirst = false) {
-    try {
-      await replayLeft(parts, options);
-      return { remote: await SessionClient.open(own, options) };
-    } catch (reason) {
-      const { code, message } = CfsError.from(reason);
-      const waitMs = code === "AGAIN" ? leaseWaitMs : code === "UNREACHABLE" ? failOverMs : 0;
-      if (parts.clock.monotonicMs() >= startMs + waitMs) throw reason;
-      if (isFirst) parts.logger.info("waiting for a server that takes this mount", { reason: message });
-      await delay(retryMs);
-    }
-  }
+  return untilAdmitted({ ...parts, pause: () => delay(retryMs) }, async () => {
+    await replayLeft(parts, options);
+    return { remote: await SessionClient.open(own, options) };
+  });
 }

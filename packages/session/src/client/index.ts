@@ -12,3 +12,4 @@ export type { SegmentSender } from "./packed-writes.ts";
 export type { SegmentPiece } from "../server/ports.ts";
 export type { ListedTrash, TrashPage, TrashQuery } from "../format/trash-format.ts";
 export { finalCodes } from "./reconnects.ts";
+export { graceText } from "../format/grace-text.ts";

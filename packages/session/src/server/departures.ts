@@ -6,6 +6,7 @@
  */
 import { assert, CfsError, Periodic, starvationOf } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
+import { graceText } from "../format/grace-text.ts";
 import { sessionVersion, sessionVersionMin } from "../format/session-format.ts";
 import type { TakenLocks } from "../locks/suspended-locks.ts";
 import { keptUntilMs, leaseMs, patienceOf } from "./active-session.ts";
@@ -257,12 +258,7 @@ export class Departures {
     for (const active of this.#table.present)
       if (active.link === null && nowMs >= keptUntilMs(active)) this.#suspend(active.clientId, "its mount has gone");
     this.#suspendLate();
-    if (this.#table.returning.size > 0) {
-      throw new CfsError(
-        "AGAIN",
-        "a client from before the restart may still come back to its mount; it keeps its session for a few seconds",
-      );
-    }
+    if (this.#table.returning.size > 0) throw new CfsError("AGAIN", graceText);
   }
 
   /** Clients from before the start that did not come back in time hold nobody up any more. */

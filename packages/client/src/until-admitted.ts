@@ -1,0 +1,39 @@
+/** How long a new client asks for its first session. */
+import { CfsError } from "@cfs/core";
+import type { Clock, Logger } from "@cfs/core";
+import { graceText } from "@cfs/session/client";
+
+export interface AdmissionParts {
+  readonly clock: Pick<Clock, "monotonicMs">;
+  readonly logger: Pick<Logger, "info">;
+  /** Between two attempts. It keeps the process alive, which the timers of a Clock do not. */
+  readonly pause: () => Promise<unknown>;
+}
+
+/** Longer than any lease (server: leaseMs). */
+const leaseWaitMs = 12_000;
+/** The server was there a moment ago: another one of its cluster may take over. */
+const failOverMs = 5_000;
+/**
+ * A grace period begins after the election, and lasts up to eight times longer on a busy server, as
+ * after a power cut. This is still shorter than the patience of the mounting process.
+ */
+const graceWaitMs = 120_000;
+
+export async function untilAdmitted<Session>({ clock, logger, pause }: AdmissionParts, open: () => Promise<Session>): Promise<Session> {
+  const beganMs = clock.monotonicMs();
+  let sinceMs = beganMs;
+  for (let isFirst = true; ; isFirst = false) {
+    try {
+      return await open();
+    } catch (reason) {
+      const { code, message } = CfsError.from(reason);
+      const nowMs = clock.monotonicMs();
+      if (message.includes(graceText)) sinceMs = Math.min(nowMs, beganMs + graceWaitMs);
+      const waitMs = code === "AGAIN" ? leaseWaitMs : code === "UNREACHABLE" ? failOverMs : 0;
+      if (nowMs >= sinceMs + waitMs) throw reason;
+      if (isFirst) logger.info("waiting for a server that takes this mount", { reason: message });
+      await pause();
+    }
+  }
+}
