@@ -49,15 +49,26 @@ export class LinkRequests {
     this.#link.load.count(request.kind === "read" ? request.lengthBytes : 0, 0);
     const allowed = this.#link.rules.allowed(request);
     if (allowed instanceof CfsError) return this.#fail(id, allowed);
+    let hasWaited = false;
     const cancel = this.#handler.answer(allowed, this.#link.clientId, (reply, parts, release) => {
       isAnswered = true;
       this.#cancels.delete(id);
       // The shard is about to get another leader, and the client asks that one.
       if (request.kind === "grant" && leaderErrnos.includes(reply.errno))
         this.#link.drop(new CfsError("AGAIN", "the log did not take a grant"));
-      this.reply(id, reply, parts, release);
+      this.reply(id, hasWaited ? this.#judgedAgain(request, reply) : reply, parts, release);
     });
+    hasWaited = true;
     if (cancel !== null && !isAnswered) this.#cancels.set(id, cancel);
+  }
+
+  /** The file may not have existed before the wait for its lease, or for its transaction. */
+  #judgedAgain(request: RequestMessage["request"], reply: ReplyBody): ReplyBody {
+    if (request.kind !== "inode" && request.kind !== "xattr") return reply;
+    const allowed = this.#link.rules.allowed(request);
+    if (!(allowed instanceof CfsError) || allowed.code !== "ACCESS_DENIED") return reply;
+    // The leases stay in the reply, or the mount could never release them.
+    return { ...reply, errno: allowed.errno, body: Buffer.from(allowed.text) };
   }
 
   /** The replies for a batch of segments share one message, because the mount waits for all. */

@@ -4,7 +4,7 @@
  *
  * Invariant: what needs the inode of another node keeps its place in the order of the session.
  */
-import { CfsError, RecentMap, rootInode, shardKeyCount, tenantIdOf } from "@cfs/core";
+import { CfsError, RecentMap, rootInode, tenantIdOf } from "@cfs/core";
 import type { ClientId, InodeNumber } from "@cfs/core";
 import { live, makesLostFound } from "@cfs/namespace";
 import type { ClientCommand, Inode, QuotaNews, Tenant } from "@cfs/namespace";
@@ -21,7 +21,7 @@ import type { Hello } from "./link-owner.ts";
 import type { OtherServers, QuotaPort, ShardLogs, Tenants, TrashPort } from "./ports.ts";
 import { QuotaGuard } from "./quota-guard.ts";
 import { RootSquash, squashedTo } from "./root-squash.ts";
-import { findLog, isInTree } from "./shard-logs.ts";
+import { findLog, isGrantedTo, isInTree } from "./shard-logs.ts";
 import type { Sharing } from "./sharing.ts";
 
 export interface LinkRulesParts {
@@ -84,11 +84,7 @@ export class LinkRules {
         return inode === null ? null : inode !== undefined && isInTree(shards, inode, tenant.root);
       },
       isRelated: (tree) => isInTree(shards, { tree }, tenant.root) || isInTree(shards, { tree: tenant.root }, tree),
-      isGranted: (ino) => {
-        const count = Math.floor(ino / shardKeyCount);
-        const grants = findLog(shards, ino)?.state.session(clientId)?.grants ?? [];
-        return grants.some(({ begin, end }) => count >= begin && count < end);
-      },
+      isGranted: (ino) => isGrantedTo(shards, clientId, ino),
     };
     this.#confinement = new Confinement(parts);
     // A transaction can show the name of an inode before it has made the inode.

@@ -154,3 +154,12 @@ test("the trash is asked only as a user of the machine, and only its entries are
   expect((await judge.refusalOf({ ...link, ino: secret, restores }, clientId))?.code).toBe("NOT_PERMITTED");
   expect((await judge.refusalOf({ ...link, ino: secret }, clientId))?.text).toContain("deleted inode");
 });
+
+test("only its maker may change a file whose transaction is still open", async () => {
+  const session = (id: ClientId) => ({ grants: id === clientId ? [{ begin: 2, end: 3 }] : [] });
+  const log = { state: { inode: () => null, session }, whenUnlocked: () => Promise.resolve() };
+  const judge = new RootSquash({ list: [log] } as unknown as ShardLogs, { read: () => expect.unreachable() }, allButRoot);
+  const write = { type: "write", ino: secret, caller: { uid: 1000 } } as ClientCommand;
+  expect(judge.refusalOf(write, clientId)).toBeNull();
+  expect((await judge.refusalOf(write, "c".repeat(32) as ClientId))?.code).toBe("NOT_PERMITTED");
+});

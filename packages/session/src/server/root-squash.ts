@@ -10,8 +10,9 @@ import { CopiedRecords, isOpenToOthers, live, mayExecute, mayRead, mayWrite, nee
 import type { Caller, ClientCommand, RecordCopy, State, TrashId } from "@cfs/namespace";
 import type { PeerIdentity } from "@cfs/rpc";
 import type { Request } from "../format/session-format.ts";
+import { inodesOf } from "./confinement.ts";
 import type { OtherServers, ShardLogs, TrashPort } from "./ports.ts";
-import { findLog, logOf } from "./shard-logs.ts";
+import { findLog, isGrantedTo, logOf } from "./shard-logs.ts";
 
 /** `identity` null: a connection of this machine, which may do everything, as a node may. */
 export function squashedTo(identity: PeerIdentity | null): IdRange | null {
@@ -35,7 +36,9 @@ export class RootSquash {
   refusalOf(command: ClientCommand, clientId: ClientId, copies: readonly RecordCopy[] = []): Promise<CfsError | null> | null {
     const stateOf = (ino: InodeNumber): State => findLog(this.#shards, ino)?.state ?? new ScratchState(new CopiedRecords(copies).source);
     try {
-      const why = needsRoot({ stateOf, orphan: (ino) => logOf(this.#shards, ino).state.orphan(ino), clientId, ids: this.#ids }, command);
+      const why =
+        needsRoot({ stateOf, orphan: (ino) => logOf(this.#shards, ino).state.orphan(ino), clientId, ids: this.#ids }, command) ??
+        this.#usesUnfinished(command, clientId);
       if (why === null && command.type === "link" && command.restores !== undefined)
         return this.#refusalOfRestore({ ...command.restores, ino: command.ino }).catch((failure: unknown) => CfsError.from(failure));
       if (why === null) return null;
@@ -50,6 +53,19 @@ export class RootSquash {
         .then((copy) => this.refusalOf(command, clientId, [...copies, copy]))
         .catch((failure: unknown) => CfsError.from(failure));
     }
+  }
+
+  /**
+   * The rules take a missing inode for one of this client. But a transaction of another one shows
+   * the name first, and the command would wait for the inode. No ordinary mount sends that.
+   */
+  #usesUnfinished(command: ClientCommand, clientId: ClientId): string | null {
+    for (const ino of inodesOf(command)) {
+      const log = findLog(this.#shards, ino);
+      if (log === null || log.state.inode(ino) !== null || isGrantedTo(this.#shards, clientId, ino)) continue;
+      if (log.whenUnlocked(ino) !== null) return `inode ${ino}, which another machine is making`;
+    }
+    return null;
   }
 
   async #refusalOfRestore(id: TrashId): Promise<CfsError | null> {

@@ -1,5 +1,5 @@
 /** What the server sends on a connection while its log or a reply is slow. */
-import { inodeNumber, silentLogger } from "@cfs/core";
+import { errnoByCode, inodeNumber, silentLogger } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import type { Connection, Frame } from "@cfs/rpc";
@@ -21,7 +21,7 @@ const claim = { type: "claim", leases: [], openFiles: [], locks: [], scope: { ep
 const nothing = (): null => null;
 
 /** The log of this link never takes a command. */
-async function linked(onDropped = (reason: string): void => expect.unreachable(reason)) {
+async function linked(onDropped = (reason: string): void => expect.unreachable(reason), identity: Connection["identity"] = null) {
   const [clock, pause] = [new ManualClock(), vi.fn<() => void>()];
   const sent: ServerMessage[] = [];
   const log = {
@@ -41,7 +41,7 @@ async function linked(onDropped = (reason: string): void => expect.unreachable(r
     unlinked: { closed: nothing },
   } as unknown as SessionLinkParts & RequestHandlerParts;
   const send = ({ head }: Frame): void => void sent.push(decodeServerMessage(head));
-  const connection = { identity: null, send, pause, flush: nothing, close: nothing } as unknown as Connection;
+  const connection = { identity, send, pause, flush: nothing, close: nothing } as unknown as Connection;
   const link = new SessionLink({ ...parts, handler: new RequestHandler(parts) }, connection, {
     admit: () => Promise.resolve({ rejections: [], isSuspended: false, servers: [], coordinator: "" }),
     onEnded: nothing,
@@ -98,6 +98,23 @@ test("a slow reply does not carry a lease that a claim has freed", async () => {
   await clock.run(1);
   say({ type: "request", id: 2, request });
   expect(sent).toMatchObject([{ type: "leased" }, { id: 1, leases: [] }, { id: 2, leases: [{ key: 4 }] }]);
+});
+
+test.each([
+  [0o600, errnoByCode.ACCESS_DENIED],
+  [0o644, 0],
+])("without the grant root, the mode %i of a file counts that is made while requests wait", async (mode, errno) => {
+  const { clock, log, say, sent } = await linked(undefined, { role: "client", id: "", grants: [] });
+  Object.assign(log.state, { at: () => log.state, inodeWithInline: nothing, xattr: nothing });
+  log.whenUnlocked.mockResolvedValueOnce().mockResolvedValueOnce();
+  say({ type: "request", id: 1, request: { kind: "inode", ino, withInline: true, lease: "read" } });
+  say({ type: "request", id: 2, request: { kind: "xattr", ino, name: "user.key" } });
+  Object.assign(log.state, { inode: () => ({ ino, mode, uid: 0, gid: 0, xattrNames: [] }) });
+  await clock.run(1);
+  expect(sent).toMatchObject([
+    { id: 1, errno, leases: [{ key: 4 }] },
+    { id: 2, errno },
+  ]);
 });
 
 test("the server confirms a close", async () => {

@@ -1,5 +1,5 @@
 /** Finds the shard of an inode. */
-import { CfsError } from "@cfs/core";
+import { CfsError, shardKeyCount } from "@cfs/core";
 import type { ClientId, InodeNumber } from "@cfs/core";
 import { shardOf } from "@cfs/namespace";
 import type { ClientCommand, Inode, KvState } from "@cfs/namespace";
@@ -23,6 +23,13 @@ export function logAt<Log>({ list }: Pick<ShardLogs<Log>, "list">, shard: number
 /** A shard gets the record of a session when it first needs it. Null when it has the record. */
 export function openSessionIn(log: Pick<ShardLog, "state" | "run">, clientId: ClientId): Promise<unknown> | null {
   return log.state.session(clientId) === null ? log.run({ type: "openSession", clientId }) : null;
+}
+
+/** Only this session can make an inode with this number. False in a shard of another node. */
+export function isGrantedTo(shards: ShardLogs, clientId: ClientId, ino: InodeNumber): boolean {
+  const count = Math.floor(ino / shardKeyCount);
+  const grants = findLog(shards, ino)?.state.session(clientId)?.grants ?? [];
+  return grants.some(({ begin, end }) => count >= begin && count < end);
 }
 
 /**
