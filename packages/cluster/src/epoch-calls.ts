@@ -21,7 +21,10 @@ export interface ReplicaView {
 export interface Standing {
   /** For its next licence; absent while it serves no mount from roster to roster. */
   readonly stamp?: Stamp | undefined;
-  /** Always false, or a coordinator of 0.3.0 would order an epoch. Earlier releases lack it. */
+  /**
+   * It has a mount with a write-back cache. A coordinator of 0.3.0 then orders an epoch, because it
+   * would admit other mounts otherwise. Earlier releases lack the field.
+   */
   readonly needsEpochs?: boolean;
   /** For so long its drives have completed no write. Absent for 0. */
   readonly hungMs?: number;

@@ -203,7 +203,8 @@ export class Serving<Service extends Served> {
 
   get #standing(): Standing {
     const hungMs = this.checkups.hangs.look();
-    return { ...(hungMs > 0 && { hungMs }), stamp: this.#host.tenures?.licence.stamp, needsEpochs: false };
+    const needsEpochs = this.#host.engine?.sessions.hasLoneMount === true;
+    return { ...(hungMs > 0 && { hungMs }), stamp: this.#host.tenures?.licence.stamp, needsEpochs };
   }
 
   /** Each shard has got a record of the sessions that an earlier release or a restore has left. */

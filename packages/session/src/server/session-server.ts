@@ -136,6 +136,11 @@ export class SessionServer {
     return found.map(({ clientId, hello: { host, mountpoint, isAlone } }) => ({ clientId, host, mountpoint, isAlone }));
   }
 
+  /** A mount with a write-back cache has greeted this node. */
+  get hasLoneMount(): boolean {
+    return this.#table.hasLoneMount;
+  }
+
   /** With those that are expected back. */
   get count(): number {
     return this.#table.size;

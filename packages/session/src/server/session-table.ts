@@ -88,6 +88,12 @@ export class SessionTable {
     return undefined;
   }
 
+  /** A mount that must be alone has no neighbour, so one session tells. */
+  get hasLoneMount(): boolean {
+    for (const { isSuspended, hello } of this.#active.values()) if (!isSuspended) return hello.isAlone;
+    return false;
+  }
+
   get present(): ActiveSession[] {
     return this.all.filter(({ isSuspended }) => !isSuspended);
   }

@@ -166,6 +166,26 @@ describe.each([1, 3])("a mount with a write-back cache, at %i servers", { timeou
   });
 });
 
+test("the next coordinator is asked for an epoch only beside a write-back cache, as 0.3.0 needs it", async () => {
+  const bed = await Bed.open(3);
+  const asksAfterFailOver = async (): Promise<boolean> => {
+    const spies = bed.servers.list.map(({ serving }) => vi.spyOn(serving!.streams, "call").mockClear());
+    await bed.restart(bed.engine.shards.team.self);
+    await bed.settled();
+    const offers = spies.flatMap(({ mock }) => mock.settledResults.filter((_, at) => mock.calls[at]?.[2] === "offer"));
+    return offers.some(({ value }) => (value as { needsEpochs?: boolean } | undefined)?.needsEpochs === true);
+  };
+  expect(await asksAfterFailOver()).toBe(false);
+  const [first, ...others] = bed.mounts;
+  for (const other of others) await bed.unmount(other);
+  const alone = await bed.remount(first, "isAlone");
+  await bed.settled();
+  expect(await asksAfterFailOver()).toBe(true);
+  await bed.unmount(alone);
+  await bed.settled();
+  expect(await asksAfterFailOver()).toBe(false);
+}, 120_000);
+
 test("a mount waits on its connection while its only server stands still, and keeps its locks", async () => {
   const bed = await Bed.open(1);
   const [mount, other] = bed.mounts;
