@@ -8,8 +8,8 @@
  *     "s" segment generation tableHash index  →  a fragment      "p" inode begin end  →  a piece
  */
 import { CfsError, rootInode, silentLogger, systemClock } from "@cfs/core";
-import { keyAfter, kindRange, nameError, shardOfSegment } from "@cfs/namespace";
-import type { FragmentPlace, KvEntry, NewSegment, Write } from "@cfs/namespace";
+import { decodeCommands, keyAfter, kindRange, nameError, shardOfSegment } from "@cfs/namespace";
+import type { Command, FragmentPlace, KvEntry, NewSegment, Write } from "@cfs/namespace";
 import { crc32c } from "@cfs/native";
 import { decodeOrigin, MirroredKv } from "@cfs/storage";
 import { decodeSegmentTable, SegmentRemains } from "@cfs/storage/remains";
@@ -41,6 +41,15 @@ export async function recoverLoosePieces(parts: CopyParts, isWanted: (shard: num
   } finally {
     await lists.close();
   }
+}
+
+/** A file in another shard than its name, as most files of `/`, is made by a transaction. */
+export function namesIn(command: Command): { readonly ino: number; readonly parent: number; readonly name: string }[] {
+  if (command.type === "prepare")
+    return decodeCommands(command.crossing.commands).flatMap((one) => (one.type === "makeNode" && one.kind === "file" ? namesIn(one) : []));
+  if (command.type !== "makeNode" && command.type !== "link") return [];
+  const { ino, parent, name } = command;
+  return name === null || nameError(name) !== null ? [] : [{ ino, parent, name }];
 }
 
 class LoosePieces {
@@ -139,8 +148,7 @@ class LoosePieces {
   async copyJournal(shard: number): Promise<void> {
     const { source } = this.#parts;
     for (const { command, payloadOffsetBytes, ...position } of source.leftOver(shard)) {
-      if ((command.type === "makeNode" || command.type === "link") && command.name !== null && nameError(command.name) === null)
-        this.#names.set(command.ino, { parent: command.parent, name: command.name });
+      for (const named of namesIn(command)) this.#names.set(named.ino, named);
       if (command.type === "writeSegment") for (const write of command.writes) await this.#copyWrite(write, command.segment);
       if (command.type !== "write") continue;
       const payload = command.source.kind === "inline" ? command.source.bytes : await source.readPayload(shard, position);
