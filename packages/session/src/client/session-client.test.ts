@@ -26,7 +26,7 @@ async function connected(kept: KeptChanges | null = null, isRepeatable = false) 
   const clock = new ManualClock();
   const heard: ClientMessage[] = [];
   const leased: GrantedLease[] = [];
-  const delays = { welcomeMs: 0 };
+  const delays = { welcomeMs: 0, isSilent: false };
   let server: Connection | null = null;
   const say = (...messages: readonly ServerMessage[]): void => {
     for (const message of messages) server?.send({ head: encodeServerMessage(message), payload: [] });
@@ -38,6 +38,7 @@ async function connected(kept: KeptChanges | null = null, isRepeatable = false) 
       for (const { head } of frames) {
         const message = decodeClientMessage(head);
         heard.push(message);
+        if (delays.isSilent) continue;
         if (message.type === "hello") clock.advance(delays.welcomeMs);
         if (message.type === "hello")
           say({
@@ -110,6 +111,20 @@ test("a late welcome renews no lease, until the server answers a ping", async ()
   expect([client.state.kind, heard.at(-1)?.type]).toEqual(["connecting", "ping"]);
   say({ type: "pong", sentMs: clock.monotonicMs() });
   await expect.poll(() => client.state.kind).toBe("connected");
+  await listener.close();
+});
+
+test("a mount greets again when its hello has had no answer for 10 s", async () => {
+  const { transport, clock, heard, client, listener, delays } = await connected();
+  delays.isSilent = true;
+  transport.cut(address);
+  transport.heal(address);
+  heard.length = 0;
+  await clock.run(9_500);
+  expect(heard.map(({ type }) => type)).toEqual(["hello"]);
+  delays.isSilent = false;
+  await clock.run(1_500);
+  expect(client.state.kind).toBe("connected");
   await listener.close();
 });
 

@@ -1,7 +1,8 @@
 /** Moments that random faults do not bring about. lease-watch.ts fails on leases that conflict. */
 import { slotOfKey } from "@cfs/core";
-import type { Name } from "@cfs/core";
+import type { ClientId, Name } from "@cfs/core";
 import { firstGroup } from "@cfs/engine";
+import { decodeServerMessage, encodeClientMessage, sessionVersion } from "@cfs/session";
 import { expect, test, vi } from "vitest";
 import { Simulation } from "../engine/simulation.ts";
 import { plainFile } from "../mount/crowd-program.ts";
@@ -87,4 +88,24 @@ test("a mount that cannot reach one node holds nobody up for ever on another", a
   site.wires.partition(() => false);
   await site.on(mount, "the mount is back", (shell) => shell.stat(""), 5);
   for (const one of paths) expect(await site.on(other, "a read", (shell) => shell.tree(one))).toEqual({ [one]: "new" });
+});
+
+test("a node sends a mount on while an earlier hello of it waits for the coordinator", async () => {
+  const site = await start();
+  const { node } = site.mounts[0];
+  const { team } = site.engine.shards;
+  const other = team.others[0]!;
+  const mount = { clientId: "a".repeat(32) as ClientId, host: "", mountpoint: "", isAlone: false, isReturning: true, knowsRoutes: true };
+  const greet = async (epoch: number): Promise<string[]> => {
+    const connection = await site.finish("it connects", site.wires.connect(node.process, other, "Session", new AbortController().signal));
+    const heard: string[] = [];
+    connection.onClosed = () => undefined;
+    connection.onFrames = (frames) => void heard.push(...frames.map(({ head }) => decodeServerMessage(head).type));
+    const head = encodeClientMessage({ type: "hello", version: sessionVersion, durableSeq: 0, epoch, isJoining: epoch > 0, ...mount });
+    connection.send({ head, payload: [] });
+    await site.pass(0.2);
+    return heard;
+  };
+  site.wires.partition((...ends) => ends.includes(other) && !ends.includes(node.process.id));
+  expect([await greet(team.epoch), await greet(0)]).toEqual([[], ["servers", "rejected"]]);
 });
