@@ -213,3 +213,21 @@ test("a single server reports its ranges to a sweep only behind the open proposa
   goOn();
   await bed.finish("it reports", Promise.all([proposal, ranges]));
 });
+
+test("a single server restarts under a lock and an unsent write of a mount of 0.2.0", async () => {
+  const bed = await Bed.open(1);
+  const path = `${await bed.directoryIn(3)}/file`;
+  const present = bed.mounts[0];
+  const earlier = await bed.remount(bed.mounts[3], "isEarlier");
+  const { ino } = await bed.on(earlier, "a file is made", (shell) => shell.write(path, "old").then(() => shell.stat(path)));
+  await bed.tries(earlier, ino);
+  bed.cutOff(earlier);
+  const writing = bed.begin(earlier, (shell) => shell.write(path, "newer"));
+  await bed.finish("a write", writing, 1);
+  await bed.restart(1);
+  const reading = bed.begin(present, (shell) => shell.tree(path));
+  await bed.pass(6);
+  bed.cutOff();
+  expect(await bed.finish("a read", reading)).toEqual({ [path]: "newer" });
+  expect([await bed.tries(present, ino), earlier.suspensionCount]).toEqual(["AGAIN", 0]);
+});

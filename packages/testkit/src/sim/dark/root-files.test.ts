@@ -171,3 +171,19 @@ test("in a large cluster they need only the voters of the first shard", async ()
   const tree = await site.on(site.mounts[1], "work in the root", (shell) => shell.write("new", "text").then(() => shell.tree()));
   expect(tree).toEqual({ old: "text", new: "text" });
 });
+
+test("a suspended mount makes its new file later, and replaces another one with it", async () => {
+  const site = new DarkSite(new Simulation({ seed: 1 }), standardMountRules, 3);
+  await site.start();
+  const [late, other] = site.mounts;
+  await site.on(late, "a create", (shell) => shell.write("file", "old").then(() => shell.tree()));
+  site.wires.partition((...ends) => ends.includes(late.node.process.id));
+  const saving = site.begin(late, (shell) => shell.write("draft", block).then(() => shell.rename("draft", "file")));
+  await site.finish("the changes are made", saving, 1);
+  await site.on(other, "a create", (shell) => shell.write("other", "text"));
+  site.wires.partition(() => false);
+  const { ino } = await site.on(late, "it is back", (shell) => shell.stat("file"));
+  expect([shardOf(ino, shardCount), late.suspensionCount]).toEqual([1, 1]);
+  expect(await site.on(other, "a read", (shell) => shell.tree())).toEqual({ file: block, other: "text" });
+  await site.finish("the check", site.servers.check());
+});
