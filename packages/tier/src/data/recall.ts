@@ -12,7 +12,8 @@ export async function storeAgain(tier: TierContext, id: SegmentId, payload: Uint
   const { segments: store, goals, capacity, work } = tier.engine;
   const shards = tier.engine.shards.pinned;
   await goals.refresh();
-  const segment = shards.segment(id);
+  // The shard may have left during the download.
+  const segment = shards.hasSegment(id) ? shards.segment(id) : null;
   if (segment?.copy === undefined || segment.places.length > 0 || segment.liveBytes === 0) return;
   tier.mustBeOpen();
   if (store.layout === null) throw new CfsError("IO", "no drive is healthy");

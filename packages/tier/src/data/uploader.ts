@@ -74,8 +74,9 @@ export class Uploader {
   *#batches(ids: readonly SegmentId[], { isDue = ({ copy }) => copy === undefined }: UploadOrder): Generator<Segment[]> {
     let [batch, sizeBytes, count]: [Segment[], number, number] = [[], 0, 0];
     for (const id of ids) {
-      const segment = this.#tier.engine.shards.segment(id);
+      // First, or a segment whose shard has left would fail each later set.
       this.unreadable.delete(id);
+      const segment = this.#tier.engine.shards.segment(id);
       if (segment === null || !isDue(segment) || isCacheOnly(segment)) continue;
       // A blob travels at full speed, so a limit needs small ones. Small first ones start early.
       const bytesMax = Math.min(

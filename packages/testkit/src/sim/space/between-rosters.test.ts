@@ -5,6 +5,7 @@ import type { Name } from "@cfs/core";
 import { DriveFill } from "@cfs/engine";
 import type { OpenEngine } from "@cfs/engine/testing";
 import { noAmount } from "@cfs/namespace";
+import type { Segment } from "@cfs/namespace";
 import { RateScheduler } from "@cfs/session/server";
 import { afterEach, expect, test, vi } from "vitest";
 import { hasEnded } from "../dark/dark-site.ts";
@@ -107,6 +108,34 @@ test("the tier outlives a roster; a former coordinator opens it again, and its m
   resolve();
   await served();
   await cluster.finish("the read and the save", Promise.all(work));
+});
+
+test("a segment that comes from the bucket after its shard has left is not stored", async () => {
+  const { cluster, tier, engine, mounts, pass, file, directories } = await start(6);
+  const { servers } = cluster;
+  const { shards } = engine();
+  const leaving = servers.list[shards.team.others[0] - 1];
+  const { shards: before } = leaving.service.engine;
+  leaving.crash("kill");
+  await cluster.until(() => (engine()?.shards.team.others.length === 1 ? null : "no fail-over"));
+  const directory = directories.find((ino) => before.hasInode(ino) && engine().shards.hasInode(ino)) ?? expect.unreachable();
+  await cluster.finish("tier", tier.set(servers, tierOptions));
+  await cluster.finish("save", saveFile(mounts[0], { ...file("cold"), directory }));
+  const share = vi.spyOn(DriveFill.prototype, "share", "get").mockReturnValue(0.9);
+  const lead = tier.hostIn(servers)?.lead ?? expect.unreachable();
+  await cluster.until(() => (lead.status.bucketOnlyBytes ? null : "nothing is evicted"));
+  share.mockRestore();
+  const { id } = (await cluster.finish("segment", engine().shards.segments().next())).value as Segment;
+
+  const download = Promise.withResolvers<Uint8Array>();
+  vi.spyOn(lead.node.tier.bucket, "readSegment").mockReturnValue(download.promise);
+  const recalled = lead.node.cold.recall(id, 1);
+  await pass(0.1);
+  leaving.start();
+  await cluster.until(() => (engine()?.shards.hasSegment(id) === false ? null : "the shard has not gone back"));
+  download.resolve(new Uint8Array(0));
+  await cluster.finish("recall", recalled);
+  await cluster.finish("read", checkFile(mounts[1], { ...file("cold"), directory }));
 });
 
 test("a node that has missed the removal of the tier closes its own", async () => {
