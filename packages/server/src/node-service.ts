@@ -41,6 +41,8 @@ export async function openNodeService(parts: NodeServiceParts, options: ServiceO
     { ...options, clusterId, isEncrypted: parts.keys.isOn, ...ownerOfRoot(options.home) },
   );
   atStop("the engine", () => engine.close());
+  // Rebuilds on a frozen node would keep their places in the queue, and hold up the sweep.
+  engine.others.onAway = (node) => nodeCalls.drop(node);
   stack.defer(followOwnDrives(engine, parts));
   const scratch = { drivePath: () => open[0]?.path ?? "", stateKeyOf: (path: string) => parts.keys.stateKeyOf(path) };
   const tier = new TierHost({ ...parts, engine, clusterId, startedMs: options.startedMs, pool: parts.io.pool, ...scratch });

@@ -54,6 +54,14 @@ export class NodeCalls {
     return UnaryClient.open({ clock, security: security() }, addressOf(address), { timeoutMs: connectTimeoutMs, signal });
   }
 
+  /** The calls to this node fail at once. The next one connects again. */
+  drop(node: number): void {
+    const opening = this.#clients.get(node);
+    this.#clients.delete(node);
+    // The calls report a failure to connect.
+    opening?.then((client) => client.close()).catch(() => undefined);
+  }
+
   /** Calls that are under way fail at once. */
   async close(): Promise<void> {
     this.#stop.abort(new CfsError("UNREACHABLE", "this node does not serve any more"));

@@ -46,6 +46,8 @@ export class OtherNodes {
   #isClosed = false;
   /** Hears of a drive that can or cannot be used any more. */
   onPresence: ((drive: RemoteDrive, before: DrivePresence) => void) | null = null;
+  /** Hears of a node that has stopped answering, once for each of its drives. */
+  onAway: ((node: number) => void) | null = null;
 
   constructor(parts: OtherNodesParts, options: OtherNodesOptions) {
     this.#parts = parts;
@@ -141,8 +143,12 @@ export class OtherNodes {
     const node = new RemoteNode(
       { ...parts, connect: (signal) => connect(number, signal) },
       { ...this.#options, node: number, downMs: parts.downMs?.(number) ?? 0 },
-      // At the end all drives go away, and the listener would plan all drives anew for each.
-      (drive, before) => (this.#isClosed ? undefined : this.onPresence?.(drive, before)),
+      (drive, before) => {
+        // At the end all drives go away, and the listener would plan all drives anew for each.
+        if (this.#isClosed) return;
+        if (drive.presence === "away") this.onAway?.(number);
+        this.onPresence?.(drive, before);
+      },
     );
     this.#nodes.set(number, node);
     return { node, isNew: true };
