@@ -62,6 +62,8 @@ export class Inspection {
   async with<Result>(signal: AbortSignal, work: (shards: readonly CheckedShard[]) => Promise<Result>): Promise<Result> {
     const id = ++this.#lastId;
     const { team } = this.#shards;
+    // A late check would open the gates during a cut of the next coordinator, and use its ids.
+    if (!team.isCoordinator) throw new CfsError("AGAIN", "this server does not coordinate any more", { details: { next: "try again" } });
     const callsOf = this.#callsOf.pinned();
     const aborted = Promise.withResolvers<never>();
     const abort = (): void => aborted.reject(signal.reason);

@@ -5,7 +5,7 @@
  * coordinates. So it commits through `shards`, and calls `mustLast` before it acts on what it
  * knows.
  */
-import { Serial } from "@cfs/core";
+import { CfsError, Serial } from "@cfs/core";
 import type { Shards } from "./shards.ts";
 
 export class RosterTurns {
@@ -21,9 +21,12 @@ export class RosterTurns {
     this.#onRoster = onRoster;
   }
 
-  /** Those of the turn that runs, or else the present ones. */
+  /** Those of the turn that runs, or else the present ones. Only a coordinator gets them. */
   get shards(): Shards {
-    return (this.#isInTurn ? this.#last : null) ?? this.#shards.pinned;
+    const shards = (this.#isInTurn ? this.#last : null) ?? this.#shards.pinned;
+    if (shards.team.isCoordinator) return shards;
+    // The turn has waited behind another one until the first shard had left.
+    throw new CfsError("AGAIN", "this server does not coordinate any more", { details: { next: "try again" } });
   }
 
   mustLast(): void {

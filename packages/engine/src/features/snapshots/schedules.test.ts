@@ -50,7 +50,7 @@ class Bed {
       },
     };
     return new Schedules({
-      shards: { pinned: { team: { mustLast: () => undefined } } as never, onRoster: () => undefined },
+      shards: { pinned: { team: { isCoordinator: true, mustLast: () => undefined } } as never, onRoster: () => undefined },
       snapshots,
       views: {
         inode: async (_cut, ino) => (this.names.has(ino) ? ({ ino, nlink: 2, parent: rootInode } as Inode) : null),

@@ -145,3 +145,29 @@ test.each([false, true])("a cut that another coordinator has dropped gets no nam
   expect(engineOf(1).shards.first.state.versions.cuts.kept).toEqual([]);
   expect(commits.mock.calls.length).toBe(hasBug ? 1 : 0);
 });
+
+test("a change that has waited for its turn fails on a node that coordinates no more", async () => {
+  const { engineOf, finish, pass, makeCoordinator } = await start();
+  const { snapshots, feed, inspection } = engineOf(1);
+  await finish(snapshots.create(named("kept"), async () => root));
+  const found = Promise.withResolvers<typeof root>();
+  const waiting = Promise.allSettled([snapshots.create(named("slow"), () => found.promise), snapshots.remove("kept" as Name)]);
+  await pass(1);
+  await makeCoordinator(2);
+  const opened = vi.spyOn(inspection, "whileQuiet");
+  found.resolve(root);
+  const late = Promise.allSettled([feed.keeper.set({}), inspection.with(new AbortController().signal, async () => undefined)]);
+  const ends = [...(await finish(waiting)), ...(await finish(late))];
+  expect(ends).toMatchObject(Array(4).fill({ reason: { code: "AGAIN" } }));
+  // That would let transactions pass during a cut of the coordinator.
+  expect(opened).not.toHaveBeenCalled();
+});
+
+test("a node that freezes is reported as away, so that no rebuild waits for it", async () => {
+  const { servers, engineOf, until } = await start();
+  const away = new Set<number>();
+  engineOf(1).others.onAway = (node) => away.add(node);
+  servers.list[2].process.pause();
+  await until(() => away.size > 0);
+  expect([...away]).toEqual([3]);
+});
