@@ -64,3 +64,14 @@ test("a soft limit is enforced after its grace period, until the usage is down t
   const states = [stateAt(1000, 1), stateAt(1001, 2), stateAt(5000, 11), stateAt(1001, 12), stateAt(1000, 13), stateAt(1001, 14)];
   expect(states).toEqual(["ok", "soft", "soft", "full", "ok", "soft"]);
 });
+
+test("the usage of shards that come back from the dark bars nobody", () => {
+  const ledger = new QuotaLedger(quota);
+  const isOverdrawn = (usedMebi: number, sec: number): boolean => {
+    ledger.used = amount(usedMebi << 20);
+    return ledger.isOverdrawn("bytes", { sec, monotonicMs: sec * 1000 }, true);
+  };
+  expect([isOverdrawn(10, 0), isOverdrawn(90, 20)]).toEqual([false, false]);
+  ledger.beginRoster(21_000);
+  expect([isOverdrawn(170, 21), isOverdrawn(170, 40), isOverdrawn(200, 41)]).toEqual([false, false, true]);
+});

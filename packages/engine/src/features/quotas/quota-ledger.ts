@@ -53,8 +53,10 @@ export class QuotaLedger {
   }
 
   /** Mounts go on under a new roster. They could not report since the last one. */
-  renewHolds(nowMs: number): void {
+  beginRoster(nowMs: number): void {
     for (const [clientId, { amount }] of this.#holds) this.#holds.set(clientId, { amount, untilMs: nowMs + holdMs });
+    // Shards that were dark add their usage now, and no mount has broken a rule for that.
+    for (const measure of measures) this.#excused[measure] = null;
   }
 
   /** So many mounts may hold something that this coordinator has not heard of. */

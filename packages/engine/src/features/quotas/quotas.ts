@@ -129,7 +129,7 @@ export class Quotas implements QuotaPort {
     const { shards } = this.#turns;
     if (!this.#hasLedgers) await this.#readLedgers(shards.first);
     for (const ledger of this.#ledgers.values()) {
-      ledger.renewHolds(clock.monotonicMs());
+      ledger.beginRoster(clock.monotonicMs());
       this.#due.add(ledger);
     }
     const known = await trees.list();
