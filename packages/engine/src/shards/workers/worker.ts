@@ -55,7 +55,7 @@ export class Worker {
   readonly #pauses: BackOff;
   #next: { readonly dueMs: number; readonly cancel: () => void } | null = null;
   #running: Promise<void> | null = null;
-  /** The roster under which the last step began. */
+  /** The roster under which the running step began. */
   #team: WorkerParts["shards"]["team"] | null = null;
   /** The delay of a `resume` that has come during the step. */
   #resumeMs: number | null = null;
@@ -117,8 +117,9 @@ export class Worker {
 
   #begin(): void {
     this.#next = null;
-    this.#team = this.#parts.shards.team;
-    if (this.#waitsForShards || (this.#team.isOver && this.#plan.isByTenure !== true)) return;
+    const { team } = this.#parts.shards;
+    if (this.#waitsForShards || (team.isOver && this.#plan.isByTenure !== true)) return;
+    this.#team = team;
     // A defect stays an unhandled rejection, which ends the process.
     this.#running = this.#step();
   }
@@ -128,6 +129,7 @@ export class Worker {
     if (!this.#isFailing) this.#pauses.reset();
     const pauseMs = this.#pauses.next();
     this.#running = null;
+    this.#team = null;
     if (result !== "done" || this.#resumeMs !== null) this.start(this.#resumeMs ?? pauseMs);
     this.#resumeMs = null;
   }
