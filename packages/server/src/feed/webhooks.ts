@@ -69,6 +69,8 @@ export class Webhooks {
     if (this.#worker !== null) return this.#worker.resume();
     const end = (): void => this.#end();
     shards.tenures.at(0)?.over.then(end, end);
+    // An `add` can have ended after the last tenure, and its webhook may be gone by now.
+    this.#senders.clear();
     for (const hook of shards.first.state.feed.webhooks) this.#follow(hook);
     this.#worker = workers.add({
       name: "webhooks",
