@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import {
   chmodSync,
+  chownSync,
   existsSync,
   linkSync,
   mkdirSync,
@@ -76,6 +77,16 @@ test("--delete spares the folders of cfs at the top", async () => {
   await run({ deletes: true });
   expect(names("b")).toEqual([".cfs-conflicts", ".cfs-conflicts/loser", "d", "d/f"]);
 });
+
+test.skipIf(process.getuid?.() !== 0)(
+  "--delete spares the folders of tenants, also if the source lacks the tenant (needs root)",
+  async () => {
+    write({ "a/t/f": "", "b/t/.volumes/image": "", "b/u/.nfs-stores/share": "", "b/u/extra": "", "b/user/.volumes/f": "" });
+    chownSync(at("b/user/.volumes"), 7, 7);
+    await run({ deletes: true });
+    expect(names("b")).toEqual(["t", "t/.volumes", "t/.volumes/image", "t/f", "u", "u/.nfs-stores", "u/.nfs-stores/share"]);
+  },
+);
 
 test("without --delete nothing goes, and no link of the target is followed", async () => {
   write({ "a/file": "1", "a/out/f": "2", "b/file/inner": "3", "elsewhere/f": "mine" });

@@ -17,6 +17,11 @@ import { SpaceRefusals } from "./space-refusals.ts";
 
 /** What cfs keeps at the top of a file system. It can be the only copy of somebody's data. */
 const isOwnFolder = (path: string): boolean => path === "lost+found" || isServiceFolderName(path);
+/**
+ * A tenant has such folders in its directory, which a sync cannot tell from other directories. But
+ * cfs makes them as root.
+ */
+const mayBeOwnFolder = (entry: Entry): boolean => isDirectory(entry) && entry.uid === 0 && isOwnFolder(entry.name);
 const pageNames = 128;
 const wholeBytesMax: number = 256 << 10;
 const batchBytes: number = 1 << 20;
@@ -151,13 +156,13 @@ class TreeWalk {
     return await this.fill({ source, target }, from, there === null);
   }
 
-  /** False if something stays: what is excluded, and the directories above it. */
+  /** False if something stays: what is excluded or belongs to cfs, and the directories above it. */
   async #remove(folder: Folder, names: readonly string[]): Promise<boolean> {
     if (names.length === 0) return true;
     let removedCount = 0;
     const remove = async (there: Entry): Promise<void> => {
       if (isDirectory(there)) {
-        if (!this.#run.options.deletes) return;
+        if (!this.#run.options.deletes || mayBeOwnFolder(there)) return;
         await using inner = await folder.enter(there.name);
         if (!(await this.#remove(inner, await inner.names()))) return;
       }
