@@ -12,6 +12,7 @@ import type { Ports, Replicas } from "@cfs/engine";
 import { accessKeysMax } from "@cfs/namespace";
 import type { AccessKeyChange, AccessKeyRecord, TrustBook } from "@cfs/namespace";
 import { accessKeyPattern, personHash, callingTenant, needsRole } from "@cfs/trust";
+import { commitTrust } from "./trust-command.ts";
 import { weakestEncryption } from "./encryption-calls.ts";
 import type { EncryptionParts } from "./encryption-calls.ts";
 import { tenantNamed } from "./tenant-calls.ts";
@@ -70,8 +71,7 @@ export function keyCalls({
   const { shards } = engine;
   const creations = new Serial();
   const book = (): TrustBook => shards.first.state.trust();
-  const change = (one: AccessKeyChange): Promise<unknown> =>
-    shards.first.commit({ type: "changeTrust", nowSec: clock.wallTime().sec, change: one }, "the access keys were not changed");
+  const change = (one: AccessKeyChange): Promise<unknown> => commitTrust({ shards }, clock, one, "the access keys were not changed");
   return {
     keyCreate: async (request, context) => {
       return creations.run(async () => {

@@ -8,6 +8,7 @@ import type { Ports } from "@cfs/engine";
 import { rateEntriesMax, setsNothing } from "@cfs/namespace";
 import type { RateEntry, TrustBook } from "@cfs/namespace";
 import { clientKey, isClientKey, ownerOfKey } from "@cfs/session/server";
+import { commitTrust } from "./trust-command.ts";
 import { checkedLimits, noLimits } from "./checked-limits.ts";
 
 type Mount = Pick<Client, "clientId" | "host" | "mountpoint" | "certificate" | "isConnected">;
@@ -100,10 +101,7 @@ export function rateCalls({ engine, status, clock }: RateCallsParts): Pick<Servi
       changes.run(async () => {
         const { first } = engine.shards;
         const entry = entryOf(first.state.trust(), status.clients, request);
-        await first.commit(
-          { type: "changeTrust", nowSec: clock.wallTime().sec, change: { kind: "setRate", entry } },
-          "the rate was not set",
-        );
+        await commitTrust(engine, clock, { kind: "setRate", entry }, "the rate was not set");
         await engine.rates.publish();
         const owner = ownerOfKey(entry.key);
         return { rates: ratesOf(engine).filter(({ kind, id }) => kind === owner.kind && id === owner.id) };

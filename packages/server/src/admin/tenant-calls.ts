@@ -7,6 +7,7 @@ import { shownName } from "@cfs/engine";
 import type { Ports } from "@cfs/engine";
 import { tenantsMax } from "@cfs/namespace";
 import type { Tenant, TenantChange, TrustBook } from "@cfs/namespace";
+import { commitTrust } from "./trust-command.ts";
 import { checkedLimits, noLimits } from "./checked-limits.ts";
 
 export interface TenantCallsParts {
@@ -76,7 +77,7 @@ export async function moveTenant(
     throw reason;
   });
   const change = { kind: "moveTenant", id: old.id, root, path } as const;
-  await shards.first.commit({ type: "changeTrust", nowSec: clock.wallTime().sec, change }, "the tenants were not changed");
+  await commitTrust(engine, clock, change, "the tenants were not changed");
   await leaveOldDirectory(engine, old);
 }
 
@@ -113,8 +114,7 @@ export function tenantCalls(parts: TenantCallsParts): Pick<ServingCalls, "tenant
   const creations = new Serial();
   const book = (): TrustBook => engine.shards.first.state.trust();
   const replyOf = (tenant: Tenant): { tenant: TenantRecord } => ({ tenant: recordsOf(book(), [tenant])[0] as TenantRecord });
-  const change = (one: TenantChange): Promise<unknown> =>
-    engine.shards.first.commit({ type: "changeTrust", nowSec: clock.wallTime().sec, change: one }, "the tenants were not changed");
+  const change = (one: TenantChange): Promise<unknown> => commitTrust(engine, clock, one, "the tenants were not changed");
   return {
     tenantCreate: async ({ name, path, limits: wanted }) => {
       const limits = checkedLimits(wanted ?? noLimits);

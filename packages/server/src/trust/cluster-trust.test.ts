@@ -17,17 +17,20 @@ const random = { bytes: (target: Uint8Array) => randomFillSync(target) };
 const clusterId = "0a".repeat(16);
 const session = "/cfs.v1.Session/Stream";
 let nowSec: number;
+let doubtSec: number;
 let trust: ClusterTrust;
 let check: PeerCheck;
 
-beforeEach(async () => {
+async function open(rulesVersion: number): Promise<void> {
+  doubtSec = 0;
+  const bounds = () => ({ earliestMs: (nowSec - doubtSec) * 1000, latestMs: nowSec * 1000 });
   nowSec = 1_800_000_000;
-  const clock = { wallTime: () => ({ sec: nowSec, nsec: 0 }), monotonicMs: () => nowSec * 1000 };
+  const clock = { wallTime: () => ({ sec: nowSec, nsec: 0 }), monotonicMs: () => nowSec * 1000, bounds };
   const state = new KvState(new MemoryKv());
   const run = async (command: Parameters<typeof applyCommand>[1]): Promise<ReturnType<typeof applyCommand>> =>
     applyCommand(state, command, { clientId: null, payloadIndex: null });
   await run({ type: "format", clusterId, shard: 0, shardCount: 1, drives: [], uid: 0, gid: 0, time: { sec: 0, nsec: 0 } });
-  await run({ type: "raiseRules", version: rulesVersionMax });
+  await run({ type: "raiseRules", version: rulesVersion });
   const authority = await createAuthority(random, clusterId, nowSec);
   const secrets: NodeSecrets = {
     version: 1,
@@ -43,12 +46,15 @@ beforeEach(async () => {
     get book() {
       return state.trust();
     },
+    rulesVersion,
     auditLine: () => null,
     run: (command: ChangeTrust) => run(command),
   };
   trust = new ClusterTrust({ log, clock, random, addresses: () => ["10.0.0.1:9400"] }, secrets, { keyOf: () => authority.key });
   check = new PeerCheck({ trust, clock, audit: { reject: () => undefined } });
-});
+}
+
+beforeEach(() => open(rulesVersionMax));
 
 async function enrol(text: string, changes: Partial<EnrolWish> = {}): Promise<IssuedCertificate> {
   const { secret, role } = parseToken(text);
@@ -206,4 +212,19 @@ test("a client refuses a server only if its certificate had ended when the own o
   const later = await renewedFrom(client);
   expect(meeting(later, node, rightSec)).not.toThrow();
   expect(meeting(later, node, nowSec)).toThrow(/^KEY_EXPIRED/);
+});
+
+test("during a held upgrade, no change after a jump of the clocks ends an enrolment, and tokens still end", async () => {
+  await open(10);
+  const before = await enrol((await newClientToken()).text);
+  doubtSec = 90 * 86_400;
+  nowSec += doubtSec;
+  await trust.revoke((await enrol((await newClientToken()).text)).identity.id);
+  await expect(trust.change({ kind: "login", step: { kind: "revokePerson", subject: "ada" } })).rejects.toThrow("end too early");
+  expect(await trust.change({ kind: "login", step: { kind: "denyPerson", subject: "ada" } })).toBeNull();
+  const { text } = await newClientToken();
+  nowSec += lifetimes.token;
+  await expect(enrol(text)).rejects.toThrow(/^KEY_EXPIRED/);
+  nowSec -= doubtSec;
+  expect(refusal(before)).toBe("welcome");
 });

@@ -29,6 +29,7 @@ import {
 import type { Grant, JudgedPeer, Keyring, KeyringEntry, NodeSecrets, PeerIdentity, Role, Validity } from "@cfs/trust";
 import { loginStanding } from "./login/login-standing.ts";
 import type { AuthorityKeys } from "./authority-secret.ts";
+import { trustCommand } from "../admin/trust-command.ts";
 import { UnlistedNodes } from "./unlisted-nodes.ts";
 
 /** The first shard, as this node reaches it. */
@@ -47,7 +48,7 @@ export interface TrustLog {
 
 export interface ClusterTrustParts {
   readonly log: TrustLog;
-  readonly clock: Pick<Clock, "wallTime">;
+  readonly clock: Pick<Clock, "wallTime" | "bounds">;
   readonly random: Pick<Random, "bytes">;
   /** HOST:PORT at which other machines reach the cluster. */
   readonly addresses: () => readonly string[];
@@ -159,20 +160,9 @@ export class ClusterTrust {
     return Buffer.from(this.#parts.random.bytes(new Uint8Array(16))).toString("hex");
   }
 
-  /**
-   * The old rules delete the enrolments that have ended by this time. After a long pause, that
-   * would be all. So what machines send by themselves stays before the first such end.
-   */
-  #timeFor(change: TrustChange): number {
-    const isAutomatic = change.kind === "enrol" ? change.tokenHash === null : change.kind === "renew" || "ticket" in change;
-    if (this.hasLastingMembers || !isAutomatic) return this.nowSec;
-    const { enrolments, tickets } = this.book;
-    return [...enrolments.values()].reduce((sec, { id, untilSec }) => (tickets.has(id) ? sec : Math.min(sec, untilSec)), this.nowSec);
-  }
-
   /** Resolves with why the log has refused the change, or with null. */
   async change(change: TrustChange): Promise<ErrorCode | null> {
-    const { errno } = await this.#parts.log.run({ type: "changeTrust", nowSec: this.#timeFor(change), change });
+    const { errno } = await this.#parts.log.run(trustCommand(this, this.#parts.clock, change));
     if (errno === errnoByCode.BUSY) throw new CfsError("AGAIN", "the authorities of the cluster have just changed; try again");
     return errno === 0 ? null : CfsError.fromErrno(errno, "").code;
   }
@@ -216,6 +206,8 @@ export class ClusterTrust {
     const token = this.book.tokens.get(tokenHash);
     // Nobody makes this node sign anything without a token. The log judges it again.
     if (token === undefined) throw tokenError("NOT_FOUND", token);
+    // Under the old rules, the log can get an earlier date.
+    if (token.usedBy === "" && this.nowSec >= token.untilSec) throw tokenError("KEY_EXPIRED", token);
     const identity = { role, id: id ?? this.newId(), grants: token.grants.filter(isGrant) };
     return this.#admit(identity, name, request, token);
   }
