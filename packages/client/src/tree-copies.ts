@@ -5,7 +5,7 @@ import { clone, gather, inodeIn, resolvePath, restore, viewSource } from "@cfs/v
 import type { ApplyOptions, ApplyResult, Caller, Gathered, GatherRequest } from "@cfs/vfs";
 import type { ConnectedVfs } from "./connected-vfs.ts";
 
-export type CopyListener = Pick<ApplyOptions, "signal" | "onProgress">;
+export type CopyListener = Pick<ApplyOptions, "signal" | "onProgress" | "onFilled">;
 
 export interface SnapshotTop {
   readonly consistencyPoint: number;

@@ -8,7 +8,7 @@ import { runRestoreJob } from "./restore-job.ts";
 
 type Call = (request: object) => Promise<unknown>;
 
-const admin = { restoreStart: vi.fn<Call>(), restoreList: vi.fn<Call>(), restoreStop: vi.fn<Call>() };
+const admin = { restoreStart: vi.fn<Call>(), restoreList: vi.fn<Call>(), restoreStop: vi.fn<Call>(), nodeList: vi.fn<Call>() };
 const connect: typeof withAdmin = (_server, _ui, work) => work(admin as unknown as AdminClient);
 
 const request = { snapshot: "s", path: "/data", to: "", entryId: "", sinceMs: 0 };
@@ -56,4 +56,19 @@ test("Ctrl-C during the start asks for a stop, and stays an interruption if that
   keyboard.abort();
   await expect(running).rejects.toMatchObject({ name: "AbortError" });
   expect(admin.restoreStop).toHaveBeenCalledWith({ id: "1" });
+});
+
+test.each([
+  ["0.3.0", "with the cfs of their release"],
+  ["0.4.0", "another name"],
+])("root learns what to do when a server of %s refuses its target", async (version, advice) => {
+  admin.nodeList.mockResolvedValue({ nodes: [{ number: 1, version }] });
+  admin.restoreStart.mockRejectedValue(new CfsError("EXISTS", "/empty exists", { details: { next: "another name" } }));
+  const running = runRestoreJob(
+    defaultServer,
+    { ...request, path: "", to: "/empty" },
+    { signal: new AbortController().signal } as Ui,
+    connect,
+  );
+  await expect(running).rejects.toMatchObject({ code: "EXISTS", details: { next: expect.stringContaining(advice) as string } });
 });

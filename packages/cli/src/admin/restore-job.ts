@@ -2,7 +2,17 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { firstUndoSnapshot, tooManyRestores } from "@cfs/api";
 import type { RestoreJob, RestoreRequest, RestoreResult } from "@cfs/api";
-import { BackOff, CfsError, counted, errnoByCode, formatBytes, shellWord, shownMoment } from "@cfs/core";
+import {
+  BackOff,
+  CfsError,
+  compareReleases,
+  counted,
+  errnoByCode,
+  formatBytes,
+  serverReleasesText,
+  shellWord,
+  shownMoment,
+} from "@cfs/core";
 import type { ErrorCode } from "@cfs/core";
 import { formatServers } from "../input/parse.ts";
 import type { ServerAddress } from "../input/parse.ts";
@@ -11,6 +21,7 @@ import { PhaseBars } from "../output/progress.ts";
 import { defaultServer, withAdmin } from "./admin-client.ts";
 import type { AdminClient } from "./admin-client.ts";
 import { insist, insistOnRepeatable } from "./insist.ts";
+import { nodesWithReleases } from "./old-servers.ts";
 
 interface JobParts {
   readonly server: ServerAddress;
@@ -80,11 +91,29 @@ async function waitingOut<Result>(passes: (error: CfsError) => boolean, ui: Ui, 
   }
 }
 
+/** In 0.3.0 the command of root did the work itself, so those servers refuse some targets. */
+export async function withOldTargets<Reply>(admin: AdminClient, request: RestoreRequest, call: Promise<Reply>): Promise<Reply> {
+  try {
+    return await call;
+  } catch (reason) {
+    const isRoot = ["admin", "root"].every((grant) => admin.grants?.includes(grant) ?? true);
+    if (!(reason instanceof CfsError) || !isRoot || request.snapshot === "" || request.path !== "") throw reason;
+    if (reason.code !== "NOT_PERMITTED" && reason.code !== "EXISTS" && !reason.text.includes("is in a cache")) throw reason;
+    const nodes = await admin.nodeList().then(nodesWithReleases, () => []);
+    const old = nodes.filter(({ version }) => version !== "" && compareReleases(version, "0.4.0") < 0);
+    if (old.length === 0) throw reason;
+    const next = "servers before 0.4.0 accept fewer targets; run this command with the cfs of their release, or upgrade all servers first";
+    throw new CfsError(reason.code, `${reason.text} (${serverReleasesText(old)})`, { cause: reason, details: { next } });
+  }
+}
+
 /** Returns the id of the job. Ctrl-C does not cancel the call, because a stop needs that id. */
 async function start({ server, connect }: JobParts, request: RestoreRequest, mayAskAny: boolean): Promise<string> {
   const repeat = request.snapshot === "" ? insist : insistOnRepeatable;
   const { signal } = new AbortController();
-  const { job } = await repeat(() => connect(server, { signal }, (admin) => admin.restoreStart(request), { mayAskAny }));
+  const { job } = await repeat(() =>
+    connect(server, { signal }, (admin) => withOldTargets(admin, request, admin.restoreStart(request)), { mayAskAny }),
+  );
   return job.id;
 }
 

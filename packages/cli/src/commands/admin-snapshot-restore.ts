@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insistOnRepeatable } from "../admin/insist.ts";
-import { printPlan, runRestoreJob } from "../admin/restore-job.ts";
+import { printPlan, runRestoreJob, withOldTargets } from "../admin/restore-job.ts";
 import { exitCodes } from "../exit.ts";
 import { clusterPathHelp } from "../input/cluster-path.ts";
 import { confirm } from "../input/confirm.ts";
@@ -27,7 +27,9 @@ interface RestoreFlags extends ServerFlags {
 }
 
 async function askBeforeReplacing(server: ServerAddress, request: RestoreRequest, ui: Ui): Promise<void> {
-  const { effect, path, timeMs } = await insistOnRepeatable(() => withAdmin(server, ui, (admin) => admin.restorePlan(request)));
+  const { effect, path, timeMs } = await insistOnRepeatable(() =>
+    withAdmin(server, ui, (admin) => withOldTargets(admin, request, admin.restorePlan(request))),
+  );
   if (effect !== "replace") return;
   if (!process.stdin.isTTY)
     throw new UsageError(`a restore replaces what is in ${path} now`, "add --yes, or name a new directory with --to");

@@ -6,6 +6,7 @@
  */
 import type { RestoreJob } from "@cfs/api";
 import { CfsError, Serial } from "@cfs/core";
+import type { Filled } from "./restorer-protocol.ts";
 import type { RestoredSettingsPorts } from "../admin/restored-settings.ts";
 import type { ReachPorts } from "./reach.ts";
 
@@ -14,6 +15,8 @@ export type JobPorts = RestoredSettingsPorts & ReachPorts;
 /** It is stored as JSON, so a later release may only add optional fields. */
 export interface StoredJob extends Omit<RestoreJob, "command" | "progress" | "problemCode"> {
   readonly problemCode?: string;
+  /** Only in the last moment of a job that copies a directory. */
+  readonly filled?: Filled | undefined;
   /** That of the target; empty outside of tenants. */
   readonly tenantId: string;
   /** Of its process; empty before that has one. */

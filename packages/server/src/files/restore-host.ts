@@ -20,8 +20,8 @@ import type { JobPorts, StoredJob } from "./job-book.ts";
 import { isWithin, parsePath, spelled } from "./reach.ts";
 import { tenantOn } from "./restore-borders.ts";
 import { commandOf, planRestore } from "./restore-plan.ts";
-import { previewOf } from "./restore-preview.ts";
-import { RestoreRun } from "./restore-run.ts";
+import { copyNotes, previewOf } from "./restore-preview.ts";
+import { provenEnding, RestoreRun } from "./restore-run.ts";
 import type { Ending, Epoch } from "./restore-run.ts";
 import type { Entrance } from "./restorer-protocol.ts";
 import type { PairPorts } from "../sites/pair-book.ts";
@@ -76,7 +76,7 @@ export class RestoreHost {
         // A mount may still hold the delete.
         await engine.snapshots.flushMounts();
         await this.#review(book);
-        return { job: await this.#turns.run(() => this.#start(book, request, caller)) };
+        return { job: await this.#turns.run(() => this.#start(engine, book, request, caller)) };
       },
       restoreList: async (_request, caller) => ({
         jobs: book.all.filter((job) => job.tenantId === (callingTenant(caller) ?? job.tenantId)).map((job) => this.#shown(job)),
@@ -86,7 +86,7 @@ export class RestoreHost {
     return { calls, [Symbol.dispose]: () => void (this.#epoch?.book === book && (this.#epoch = null)) };
   }
 
-  #shown({ tenantId: _tenantId, session: _session, ...job }: StoredJob): RestoreJob {
+  #shown({ tenantId: _tenantId, session: _session, filled: _filled, ...job }: StoredJob): RestoreJob {
     const progress = job.state === "running" ? (this.#runs.get(job.id)?.run.progress ?? null) : null;
     return { problemCode: "", ...job, progress, command: commandOf(job.request) };
   }
@@ -101,7 +101,7 @@ export class RestoreHost {
     });
   }
 
-  async #start(book: JobBook, asked: RestoreRequest, caller: Caller): Promise<RestoreJob> {
+  async #start(engine: RestorePorts, book: JobBook, asked: RestoreRequest, caller: Caller): Promise<RestoreJob> {
     const { clock } = this.#parts;
     const plan = await planRestore(book.engine, asked, caller);
     // A command that was killed has left its job running, and the same command must complete it.
@@ -119,7 +119,7 @@ export class RestoreHost {
       session: "",
       problem: "",
       undoSnapshot: "",
-      notes: [],
+      notes: copyNotes(engine, plan),
       result: null,
     };
     await book.rewrite((all) => [job, ...all.map((old) => (isRepeatedBy(old, job) ? { ...old, state: "repeated" as const } : old))]);
@@ -143,13 +143,20 @@ export class RestoreHost {
   }
 
   /** Viewers read the event, so it has no path and no reason. */
-  async #end(book: JobBook, id: string, ending: Ending): Promise<void> {
-    const { session, state } = book.withId(id);
+  async #end(book: JobBook, id: string, reported: Ending): Promise<void> {
+    const { session, state, filled } = book.withId(id);
     if (state !== "running") return;
     // Mounts would wait for a session whose process is gone.
     if (session !== "") await book.engine.sessions.evict(session as ClientId, "its process has ended", { isNews: false });
+    // Another run would refuse a complete copy as a directory that is not empty.
+    const ending = (reported.problemCode === "AGAIN" ? await provenEnding(book.engine, filled) : null) ?? reported;
     const isDone = ending.problem === "";
-    await book.change(id, { ...ending, state: isDone ? "done" : "incomplete", endedMs: this.#parts.clock.wallTime().sec * 1000 });
+    await book.change(id, {
+      ...ending,
+      filled: undefined,
+      state: isDone ? "done" : "incomplete",
+      endedMs: this.#parts.clock.wallTime().sec * 1000,
+    });
     const text = `the restore ${id} is ${isDone ? "done" : "not complete; to finish it, see: cfs admin restore list"}`;
     this.#parts.record({ kind: "restore", level: isDone ? "note" : "warning", subject: id, text });
   }

@@ -40,7 +40,7 @@ export interface Plan extends Places, Source {
   readonly request: RestoreRequest;
 }
 
-const unfinishedMark = "user.cfs.unfinished-clone";
+export const unfinishedMark = "user.cfs.unfinished-clone";
 
 function exists(target: string): CfsError {
   return new CfsError("EXISTS", `${spelled(target)} exists`, { details: { next: "restore it under another name (--to PATH)" } });
@@ -107,7 +107,7 @@ async function inTrash(reach: Reach, entryId: string, { path, target, present }:
 
 function mustHavePlace({ path, target, present, mayGoAnywhere }: Places): void {
   const names = namesOf(target);
-  const own = [...namesOf(path), ...names].find(isReservedName);
+  const own = mayGoAnywhere ? undefined : [...namesOf(path), ...names].find(isReservedName);
   if (own !== undefined || (target !== path && names.at(-1) === ".snapshots"))
     throw new CfsError("NOT_PERMITTED", `the name ${spelled(own ?? ".snapshots")} belongs to cfs itself`, {
       details: { next: "restore the directory above it, or choose another name" },
@@ -153,7 +153,8 @@ export async function planRestore(engine: ReachPorts, asked: RestoreRequest, cal
   if (asked.to !== "" && target === path) mustBeUnused(places);
   mustHavePlace(places);
   await mustSpareServices(engine, places);
-  mustBeNoCopy(engine, places);
+  // Root gets a note instead, because it could write there on a mount too.
+  if (!mayGoAnywhere) mustBeNoCopy(engine, places);
   const source = await (snapshot === null ? inTrash(reach, asked.entryId, places) : inSnapshot(reach, snapshot, places));
   const entryId = source.entry === null ? asked.entryId : entryIdOf(source.entry);
   const request = {

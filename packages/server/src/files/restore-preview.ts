@@ -54,15 +54,21 @@ async function count(
   return { entryCount: found.length, sizeBytes: Math.min(sizeBytes, Number.MAX_SAFE_INTEGER), isCounted };
 }
 
-export async function previewOf(engine: PairPorts, plan: Plan): Promise<RestorePlanReply> {
-  const { request, target, present, effect, timeMs } = plan;
-  const notes: string[] = [];
-  const pairs = new PairBook(engine).all.filter(
+function pairsAt(engine: PairPorts, { present, target }: Plan): PairBook["all"] {
+  return new PairBook(engine).all.filter(
     ({ root, path }) => present.line.some(({ ino }) => ino === root) || isWithin(path, target && spelled(target)),
   );
-  if (pairs.some(({ role }) => role !== "copy")) notes.push("the restore also reaches the other site");
-  for (const { path } of pairs.filter(({ role }) => role === "copy"))
-    notes.push(`${path} is a one-way copy of another site, which undoes the restore there`);
+}
+
+export function copyNotes(engine: PairPorts, plan: Plan): string[] {
+  const copies = pairsAt(engine, plan).filter(({ role }) => role === "copy");
+  return copies.map(({ path }) => `${path} is a one-way copy of another site, which undoes the restore there`);
+}
+
+export async function previewOf(engine: PairPorts, plan: Plan): Promise<RestorePlanReply> {
+  const { request, target, present, effect, timeMs } = plan;
+  const notes = copyNotes(engine, plan);
+  if (pairsAt(engine, plan).some(({ role }) => role !== "copy")) notes.unshift("the restore also reaches the other site");
   if (present.line.some(isKeptTop)) notes.push("a retention default locks the restored files, and locked files stay as they are");
   return {
     ...(await count(engine, plan)),

@@ -10,16 +10,18 @@ import type { Clock, InodeNumber, Name } from "@cfs/core";
 import { Child } from "@cfs/core/child";
 import type { ChildProgram } from "@cfs/core/child";
 import { ViewTree } from "@cfs/engine";
+import type { Ports } from "@cfs/engine";
+import { live } from "@cfs/namespace";
 import type { Caller } from "@cfs/trust";
 import { restoreSettings } from "../admin/restored-settings.ts";
 import type { Policies } from "../policies/policies.ts";
 import type { JobBook, StoredJob } from "./job-book.ts";
 import { above, namesOf, spelled } from "./reach.ts";
 import { newestTenantSec } from "./restore-borders.ts";
-import { planRestore } from "./restore-plan.ts";
+import { planRestore, unfinishedMark } from "./restore-plan.ts";
 import type { Plan } from "./restore-plan.ts";
 import { protocolVersion } from "./restorer-protocol.ts";
-import type { Entrance, HostCalls, Order, RestorerCalls, Step } from "./restorer-protocol.ts";
+import type { Entrance, Filled, HostCalls, Order, RestorerCalls, Step } from "./restorer-protocol.ts";
 
 export interface Epoch {
   readonly book: JobBook;
@@ -54,7 +56,7 @@ function orderOf({ path, target, snapshot, entry, from, line, request }: Plan): 
     return { kind: "trash", ...places, entry, sinceSec: request.sinceMs === 0 ? null : Math.floor(request.sinceMs / 1000) };
   }
   const top = { consistencyPoint: snapshot.cut, inode: from.ino };
-  if (to !== null) return { kind: "copy", ...top, to };
+  if (to !== null) return { kind: "copy", ...top, to, wantsFilled: true };
   if (from.kind === "directory") return { kind: "in place", ...top, fileName: undefined };
   const parent = line.at(-2);
   assert(parent !== undefined, "a file lies in a directory");
@@ -69,6 +71,14 @@ function firstOf<Item>(items: readonly Item[]): Item[] {
 function problemOf({ problemCount, settings }: RestoreResult): string {
   if (problemCount > 0) return `${counted(problemCount, "entry", "entries")} had a problem`;
   return settings.some(({ problem }) => problem !== "") ? "a directory lacks a setting" : "";
+}
+
+/** For a job that has lost its coordinator and its session. Null unless its copy is complete. */
+export async function provenEnding({ views }: Ports<"views">, filled: Filled | undefined): Promise<Ending | null> {
+  if (filled === undefined) return null;
+  const top = await views.inode(live, filled.top);
+  if (top === null || top.xattrNames.includes(unfinishedMark) || top.flags !== filled.flags) return null;
+  return { result: filled.result, problem: problemOf(filled.result) };
 }
 
 export class RestoreRun {
@@ -140,6 +150,8 @@ export class RestoreRun {
         return orderOf(plan);
       },
       keepPresent: (directory) => this.#keepPresent(book, directory),
+      filled: ({ result, ...rest }) =>
+        book.change(this.#id, { filled: { ...rest, result: { ...result, problems: firstOf(result.problems) } } }),
       confirmSince: async (wantedSec) => {
         const sinceSec = Math.max(wantedSec, await newestTenantSec(book.engine, this.#plan));
         // A second run could not tell any more which deletes belong together.
@@ -156,7 +168,7 @@ export class RestoreRun {
     const { startedMs } = book.withId(this.#id);
     // With the id, two jobs of one second differ, and the next epoch finds the snapshot again.
     const name = `${nameByTime("before-restore-", startedMs, [])}-${this.#id}` as Name;
-    const notes: string[] = [];
+    const notes = [...book.withId(this.#id).notes];
     if (!(await snapshots.list()).some((one) => one.name === name)) {
       const { unflushed } = await snapshots.create({ name, isScheduled: false }, async (cut) => {
         if ((await new ViewTree(views, cut, rootInode).pathOfDirectory(root)) === path) return { root, path: path || "/" };

@@ -6,7 +6,7 @@
  */
 import type { RestoreResult } from "@cfs/api";
 import { connectGateway, Restore, restoreSnapshot, UserTrash } from "@cfs/client";
-import type { ConnectedVfs } from "@cfs/client";
+import type { ApplyResult, ConnectedVfs } from "@cfs/client";
 import { callOn, CfsError, defects, silentLogger, systemClock } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { beginChild, callsOfParent, endWith } from "@cfs/core/child";
@@ -54,7 +54,10 @@ class Restorer implements RestorerCalls {
     if (order.kind !== "trash") {
       const keepPresent = (directory: InodeNumber): Promise<void> => host.keepPresent(directory);
       const place = order.kind === "copy" ? { to: order.to } : { keepPresent, fileName: order.fileName };
-      return { ...nothing, ...(await restoreSnapshot(connected, order, place, { signal, onProgress })) };
+      const onFilled = async (top: InodeNumber, flags: number, result: ApplyResult): Promise<void> => {
+        if (order.kind === "copy" && order.wantsFilled) await host.filled({ top, flags, result: { ...nothing, ...result } });
+      };
+      return { ...nothing, ...(await restoreSnapshot(connected, order, place, { signal, onProgress, onFilled })) };
     }
     const trash = new UserTrash(connected, { caller: { uid: 0, gid: 0, pid: 0, groups: [] }, signal });
     const request = { ...order, id: null, confirmSince: (sinceSec: number) => host.confirmSince(sinceSec) };

@@ -20,6 +20,13 @@ export interface Entrance {
   readonly credentials: Credentials | null;
 }
 
+/** A copy that lacks only its last steps: its top loses the mark, and gets these flags. */
+export interface Filled {
+  readonly top: InodeNumber;
+  readonly flags: number;
+  readonly result: RestoreResult;
+}
+
 export type Order =
   | {
       readonly kind: "trash";
@@ -28,7 +35,14 @@ export type Order =
       readonly entry: ListedTrash | null;
       readonly sinceSec: number | null;
     }
-  | { readonly kind: "copy"; readonly consistencyPoint: number; readonly inode: number; readonly to: Name[] }
+  | {
+      readonly kind: "copy";
+      readonly consistencyPoint: number;
+      readonly inode: number;
+      readonly to: Name[];
+      /** A server of 0.3.0 lacks the call `filled`. */
+      readonly wantsFilled?: true;
+    }
   | { readonly kind: "in place"; readonly consistencyPoint: number; readonly inode: number; readonly fileName: Name | undefined };
 
 export interface HostCalls {
@@ -36,6 +50,7 @@ export interface HostCalls {
   report(step: Step): Promise<Entrance>;
   begin(session: string): Promise<Order>;
   keepPresent(directory: InodeNumber): Promise<void>;
+  filled(filled: Filled): Promise<void>;
   confirmSince(sinceSec: number): Promise<number>;
 }
 

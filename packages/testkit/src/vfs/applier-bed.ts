@@ -14,7 +14,7 @@ export interface Described {
 }
 
 export type Tree = ReadonlyMap<string, Described>;
-export type RunOptions = Partial<Pick<ApplyOptions, "signal" | "turn" | "caller" | "onProgress">>;
+export type RunOptions = Partial<Pick<ApplyOptions, "signal" | "turn" | "caller" | "onProgress" | "onFilled">>;
 
 export function namesOf(path: string): Name[] {
   return path.split("/").filter((name) => name !== "") as Name[];

@@ -61,6 +61,14 @@ test("a target must be new, empty, or an unfinished clone of the same source", a
   expect(textsOf(await bed.describe("b"))).toEqual(textsOf(await bed.describe("a")));
 });
 
+test("a clone announces its result while the same command can still complete it", async () => {
+  const { bed, top } = await withFiles(2);
+  await expect(bed.clone(null, top, "b", { onFilled: () => Promise.reject(new Error("lost")) })).rejects.toThrow("lost");
+  const heard: unknown[] = [];
+  const result = await bed.clone(null, top, "b", { onFilled: async (...all) => void heard.push(...all) });
+  expect(heard).toEqual([await bed.ino("b"), 0, result]);
+});
+
 test("a file that somebody has put into an unfinished clone does not get the owner of the source", async () => {
   const { bed, top } = await withFiles(0);
   const { mtime } = await bed.mounted.attributes(await bed.file("a/program", "good", 0o4755));

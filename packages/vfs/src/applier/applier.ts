@@ -49,7 +49,7 @@ export class Applier {
   }
 
   /** `mark`: an attribute of the target that goes when all else is durable. */
-  async run(mark: string | null): Promise<void> {
+  async run(mark: string | null, beforeUnmarking?: () => Promise<void>): Promise<void> {
     const { tree, caller } = this.#options;
     const { from, to } = this.#tops;
     this.#walk.begin("counting", null);
@@ -64,6 +64,7 @@ export class Applier {
     await this.#copies.copyAttributes(from, to, mark);
     // With the mark, the same command adds the rest when the quota allows it.
     if (this.#walk.quotaRefusalCount > 0) return;
+    await beforeUnmarking?.();
     // The mode may no longer allow it.
     await tree.setXattr(to, mark, null, { ...caller, groups: null });
     await this.#copies.copyFlags(from, to);

@@ -46,7 +46,7 @@ async function makeTop(walk: Walk, from: Inode, at: EntryName, path: string): Pr
 }
 
 async function cloneTree(walk: Walk, from: Inode, at: EntryName, path: string): Promise<void> {
-  const { tree, source, caller } = walk.options;
+  const { tree, source, caller, onFilled, turn } = walk.options;
   const mark = Buffer.from(`${source.id} ${from.ino}`);
   const to = (await tree.child(at.parent, at.name)) ?? (await makeTop(walk, from, at, path));
   if (source.isLive && to.ino === from.ino) throw new CfsError("INVALID", `${path} is the source itself`);
@@ -59,7 +59,12 @@ async function cloneTree(walk: Walk, from: Inode, at: EntryName, path: string): 
   try {
     await new InodeCopies(walk).open(to);
     await tree.setXattr(to.ino, unfinishedMark, mark, caller);
-    await new Applier(walk, { from, to: to.ino, isRestore: false }).run(unfinishedMark);
+    await new Applier(walk, { from, to: to.ino, isRestore: false }).run(unfinishedMark, async () => {
+      if (onFilled === undefined) return;
+      await onFilled(to.ino, from.flags, { ...walk.result, madeCount: walk.result.madeCount + 1 });
+      // The leases may have ended meanwhile.
+      await turn();
+    });
   } finally {
     tree.busyTargets.delete(to.ino);
   }

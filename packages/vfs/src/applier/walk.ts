@@ -48,6 +48,8 @@ export interface ApplyOptions {
   /** Resolves after the process has served others. */
   readonly turn: () => Promise<unknown>;
   readonly onProgress: (progress: ApplyProgress) => void;
+  /** All entries of a cloned tree are durable. Next, its top loses the mark and gets `flags`. */
+  readonly onFilled?: (top: Inode["ino"], flags: number, result: ApplyResult) => Promise<void>;
 }
 
 /** A list from an entry up to the top, so that a deep tree needs no long strings. */
