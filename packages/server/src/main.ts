@@ -236,7 +236,7 @@ async function openTrust(
   const paths = (): string[] => list.map(({ path }) => path);
   const onRenewed = (): void => blockThreads.renewKey();
   const trust = await NodeTrust.open(
-    { log: node.trustLog, keys, clock, random, logger, paths, onRenewed },
+    { log: node.trustLog, keys, clock, time: clock, random, logger, paths, onRenewed },
     { ...options, clusterId, nodeId },
   );
   if (trust !== null) await noteCluster(logger, options.home, drives);

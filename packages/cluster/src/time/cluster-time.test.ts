@@ -14,16 +14,16 @@ class Server {
   #stored: Uint8Array | null = null;
   time = this.#start();
 
-  #start(): ClusterTime {
+  #start(decides = true): ClusterTime {
     const wallTime = () => ({ sec: (startMs + this.ranMs + this.aheadMs) / 1000, nsec: 0 });
     const time = new ClusterTime({ wallTime, monotonicMs: () => this.ranMs, after: () => () => undefined }, silentLogger);
     time.open({ get: () => this.#stored, write: ([one]) => void (this.#stored = one?.value ?? null), flush: async () => undefined });
-    time.decide(1, [1]);
+    if (decides) time.decide(1, [1]);
     return time;
   }
 
-  restart(): void {
-    this.time = this.#start();
+  restart(decides = true): void {
+    this.time = this.#start(decides);
   }
 
   /** Returns the jump that is in doubt. */
@@ -54,6 +54,19 @@ test("a second jump does not share the wait of the first", () => {
   server.run(0, hourMs);
   server.run(59 * minuteMs, hourMs + 90 * dayMs);
   expect(server.run(minuteMs)).toBe(90 * dayMs);
+});
+
+test("a clock that has jumped before a start is unchecked until any coordinator speaks", () => {
+  const server = new Server();
+  server.restart(false);
+  expect(server.time.isUnchecked).toBe(false);
+  server.aheadMs = 90 * dayMs;
+  for (const decision of [undefined, server.time.encoded]) {
+    server.restart(false);
+    expect(server.time.isUnchecked).toBe(true);
+    server.time.follow(decision);
+    expect(server.time.isUnchecked).toBe(false);
+  }
 });
 
 test("small steps add up", () => {

@@ -6,7 +6,7 @@
  * changes nothing by itself. Each node stores the result beside the shards, under "jtime".
  */
 import type { TimeReply } from "@cfs/api";
-import { CfsError, msOf, wallMs } from "@cfs/core";
+import { CfsError, isTimeInDoubt, msOf, wallMs } from "@cfs/core";
 import type { Clock, Logger, TimeBounds } from "@cfs/core";
 import type { SnapshotKv } from "@cfs/namespace";
 import { decodeTime, encodeTime } from "./time-format.ts";
@@ -42,6 +42,7 @@ export class ClusterTime implements Clock {
   #atMs: number;
   /** False until the first roster, and under a coordinator of an older release. */
   #isAgreed = false;
+  #hasMetCoordinator = false;
 
   constructor(machine: Clock, logger: Logger) {
     this.#machine = machine;
@@ -79,6 +80,11 @@ export class ClusterTime implements Clock {
     return { earliestMs: Math.min(nowMs, countedMs), latestMs: Math.max(nowMs, countedMs) };
   }
 
+  /** This node has started far from its stored time, and cannot tell a pause from a wrong clock. */
+  get isUnchecked(): boolean {
+    return !this.#isAgreed && !this.#hasMetCoordinator && isTimeInDoubt(this);
+  }
+
   get #nowMs(): number {
     return this.#state.nowMs + (this.monotonicMs() - this.#atMs);
   }
@@ -99,6 +105,7 @@ export class ClusterTime implements Clock {
   /** Takes the decision of the coordinator. One of an older release sends none. */
   follow(encoded: Uint8Array | undefined): void {
     const state = encoded && decodeTime(encoded);
+    this.#hasMetCoordinator = true;
     if (state === undefined) this.#isAgreed = false;
     else if (!this.#isAgreed || state.serial !== this.#state.serial) this.#agree(state);
   }

@@ -10,6 +10,7 @@ import { Chronicle } from "./chronicle.ts";
 
 class Bed {
   readonly clock = new ManualClock();
+  readonly time = { isUnchecked: false };
   reasons: Reason[] = [];
   drives: Scene["drives"] = [];
   lost: Reason | null = null;
@@ -23,7 +24,8 @@ class Bed {
     coordinator: () => this.coordinator,
     isFirstKeeper: () => true,
     lostMajority: () => this.lost,
-    nowMs: () => 60_000 + Math.floor(this.clock.monotonicMs()),
+    time: this.time,
+    nowMs: () => (this.time.isUnchecked ? 9e9 : 60_000) + Math.floor(this.clock.monotonicMs()),
     clock: this.clock,
     random: systemRandom(),
     logger: silentLogger,
@@ -126,4 +128,19 @@ test.each(reasonCodes)("the manual lists %s, and has the section with its cure",
   const [name = "", anchor] = cure.split("#");
   const anchors = [...page(name).matchAll(/^#+ (.*)$/gm)].map(([, title = ""]) => title.toLowerCase().replaceAll(" ", "-"));
   expect([undefined, ...anchors]).toContain(anchor);
+});
+
+test.each([
+  [true, 60_000],
+  [false, 9e9],
+])("an event waits a while for the time of the cluster (it comes: %s)", async (comes, timeMs) => {
+  const bed = new Bed();
+  bed.time.isUnchecked = true;
+  const atMs = bed.clock.monotonicMs();
+  bed.chronicle.record({ kind: "conflict", level: "warning", text: "early" });
+  expect(await bed.after(5)).toEqual([]);
+  bed.time.isUnchecked = !comes;
+  await bed.after(comes ? 2 : 32);
+  const { events } = await bed.chronicle.events({ sinceMs: 0, countMax: 0, position: "", waitMs: 0 }, new AbortController().signal);
+  expect(events).toMatchObject([{ text: "early", timeMs: timeMs + atMs }]);
 });

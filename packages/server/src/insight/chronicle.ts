@@ -5,6 +5,7 @@
  * Invariant: recording never waits and never fails.
  */
 import type { EventsReply, EventsRequest, HistoryReply, HistoryRequest, Reason, SpaceSample } from "@cfs/api";
+import type { ClusterTime } from "@cfs/cluster";
 import { Periodic, shownText } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import type { Scene, Sight } from "../admin/reasons.ts";
@@ -27,6 +28,7 @@ export interface ChronicleParts extends Pick<HistoryExchangeParts, "keepers" | "
   readonly isFirstKeeper: () => boolean;
   /** Null while there is a majority. */
   readonly lostMajority: () => Reason | null;
+  readonly time: Pick<ClusterTime, "isUnchecked">;
   readonly nowMs: () => number;
   readonly clock: Clock;
   readonly random: Random;
@@ -43,6 +45,9 @@ const restMsMax = 30_000;
 const settleMs = 3_000;
 /** A node that has just started has not met the others yet. */
 const meetingMs = 5_000;
+/** Without a majority, the own clock is all that a node has. */
+const timeWaitMs = 30_000;
+const undatedMax = 100;
 const perKindAndMinuteMax = 30;
 const textCharsMax = 500;
 const subjectCharsMax = 64;
@@ -67,8 +72,10 @@ export class Chronicle {
   readonly #readers = new Set<() => void>();
   /** Of this minute, by kind. */
   readonly #counts = new Map<string, number>();
+  /** They wait for the time of the cluster. `atMs` is monotonic. */
+  readonly #undated: { readonly happening: Happening; readonly atMs: number }[] = [];
   #term: { readonly of: object; readonly sinceMs: number; readonly watch: StateWatch } | null = null;
-  #startedMs = 0;
+  #startedMs = Infinity;
   #minute = 0;
   #eventCount = 0;
   #restUntilMs = 0;
@@ -100,9 +107,24 @@ export class Chronicle {
     return this.#history.samples;
   }
 
+  get #awaitsTime(): boolean {
+    const { time, clock } = this.#parts;
+    return time.isUnchecked && clock.monotonicMs() - this.#startedMs < timeWaitMs;
+  }
+
+  record(happening: Happening): void {
+    const { clock, nowMs } = this.#parts;
+    if (this.#awaitsTime && this.#undated.length < undatedMax) this.#undated.push({ happening, atMs: clock.monotonicMs() });
+    else this.#recordAt(nowMs(), happening);
+  }
+
+  #recordUndated(): void {
+    const { clock, nowMs } = this.#parts;
+    for (const { happening, atMs } of this.#undated.splice(0)) this.#recordAt(nowMs() - Math.round(clock.monotonicMs() - atMs), happening);
+  }
+
   /** Of each kind, only the first ones of a minute are kept. */
-  record({ subject = "", ...happening }: Happening): void {
-    const timeMs = this.#parts.nowMs();
+  #recordAt(timeMs: number, { subject = "", ...happening }: Happening): void {
     if (Math.floor(timeMs / 60_000) !== this.#minute) this.#counts.clear();
     this.#minute = Math.floor(timeMs / 60_000);
     const count = (this.#counts.get(happening.kind) ?? 0) + 1;
@@ -128,6 +150,8 @@ export class Chronicle {
 
   async #look(): Promise<void> {
     const { coordinator, lostMajority, clock } = this.#parts;
+    if (this.#awaitsTime) return;
+    this.#recordUndated();
     this.#noteJoins();
     const lost = lostMajority();
     if (clock.monotonicMs() - this.#startedMs >= meetingMs) this.#noteMajority(lost);
@@ -209,6 +233,7 @@ export class Chronicle {
   }
 
   async close(): Promise<void> {
+    this.#recordUndated();
     await this.#looks.close();
     await this.#files.close();
   }

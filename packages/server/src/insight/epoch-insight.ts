@@ -1,7 +1,7 @@
 /** What the coordinator adds in one epoch: the calls Health, Space and Top, and its own events. */
 import type { SpaceReply, SpaceTrend } from "@cfs/api";
 import type { NodeReports, ReplicaOverview, ServingCalls } from "@cfs/cluster";
-import { mountName, ownVersion } from "@cfs/core";
+import { mountName, ownVersion, wallMs } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { shownName } from "@cfs/engine";
 import type { Ports } from "@cfs/engine";
@@ -44,9 +44,9 @@ function epochText({ shards: { team }, table }: Ports<"shards" | "table">): stri
   return `the shards have their leaders: server ${team.self} (${version}) coordinates, and ${nodes.length > 1 ? serving : "serves"} the shards`;
 }
 
-async function space(status: NodeStatus, chronicle: Chronicle, isPoll?: boolean): Promise<SpaceReply> {
+async function space(status: NodeStatus, chronicle: Chronicle, clock: Clock, isPoll?: boolean): Promise<SpaceReply> {
   const report = await status.currentSpace(isPoll);
-  const now = { timeMs: Date.now(), ...status.fileSpace };
+  const now = { timeMs: wallMs(clock), ...status.fileSpace };
   const older = chronicle.samples.filter(({ timeMs }) => timeMs < now.timeMs);
   const { bucketBytes = 0, bucketOnlyBytes = 0 } = status.tier ?? {};
   return {
@@ -89,11 +89,11 @@ export function openEpochInsight({ engine, status, reports, keeper, insight, clo
   return {
     calls: {
       health: async ({ isPoll }) => ({ verdict: await status.currentVerdict(isPoll) }),
-      space: ({ isPoll }) => space(status, chronicle, isPoll),
+      space: ({ isPoll }) => space(status, chronicle, clock, isPoll),
       top: (request) => loads.top(request),
       ...fleetCalls({ engine, status, reports, hosts: insight.hosts, loads, clock }),
     },
-    trend: () => spaceTrend(chronicle.samples, { timeMs: Date.now(), ...status.fileSpace }),
+    trend: () => spaceTrend(chronicle.samples, { timeMs: wallMs(clock), ...status.fileSpace }),
     close: () => {
       insight.hosts.learn(engine.table.nodes, reports);
       return loads.close();

@@ -22,7 +22,7 @@ import { blockEvent, epochEvents, SlowCommits } from "./stall-events.ts";
 import { shortRangeMs, Traffic } from "./traffic.ts";
 import type { TrafficSums } from "./traffic-sums.ts";
 
-export interface NodeInsightParts extends NodeCallsParts, Pick<ChronicleParts, "drives" | "keys" | "coordinator"> {
+export interface NodeInsightParts extends NodeCallsParts, Pick<ChronicleParts, "drives" | "keys" | "coordinator" | "time"> {
   readonly replicas: Pick<Replicas, "self" | "voters" | "map">;
   readonly isUp: (node: number) => boolean;
   readonly lostMajority: () => string | null;

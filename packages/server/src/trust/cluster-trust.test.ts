@@ -16,6 +16,7 @@ import { revokeOnce } from "./trust-handlers.ts";
 const random = { bytes: (target: Uint8Array) => randomFillSync(target) };
 const clusterId = "0a".repeat(16);
 const session = "/cfs.v1.Session/Stream";
+const time = { isUnchecked: false };
 let nowSec: number;
 let doubtSec: number;
 let trust: ClusterTrust;
@@ -23,6 +24,7 @@ let check: PeerCheck;
 
 async function open(rulesVersion: number): Promise<void> {
   doubtSec = 0;
+  time.isUnchecked = false;
   const bounds = () => ({ earliestMs: (nowSec - doubtSec) * 1000, latestMs: nowSec * 1000 });
   nowSec = 1_800_000_000;
   const clock = { wallTime: () => ({ sec: nowSec, nsec: 0 }), monotonicMs: () => nowSec * 1000, bounds };
@@ -50,7 +52,7 @@ async function open(rulesVersion: number): Promise<void> {
     auditLine: () => null,
     run: (command: ChangeTrust) => run(command),
   };
-  trust = new ClusterTrust({ log, clock, random, addresses: () => ["10.0.0.1:9400"] }, secrets, { keyOf: () => authority.key });
+  trust = new ClusterTrust({ log, clock, time, random, addresses: () => ["10.0.0.1:9400"] }, secrets, { keyOf: () => authority.key });
   check = new PeerCheck({ trust, clock, audit: { reject: () => undefined } });
 }
 
@@ -227,4 +229,17 @@ test("during a held upgrade, no change after a jump of the clocks ends an enrolm
   await expect(enrol(text)).rejects.toThrow(/^KEY_EXPIRED/);
   nowSec -= doubtSec;
   expect(refusal(before)).toBe("welcome");
+});
+
+test("a server that has not heard the time of the cluster refuses only what has surely ended", async () => {
+  const old = await enrol((await newClientToken()).text);
+  nowSec += lifetimes.client;
+  const good = await enrol((await newClientToken()).text);
+  const revoked = await enrol((await newClientToken()).text);
+  await trust.revoke(revoked.identity.id);
+  doubtSec = 90 * 86_400;
+  nowSec += doubtSec;
+  expect(refusal(good)).toBe("KEY_EXPIRED");
+  time.isUnchecked = true;
+  expect([refusal(old), refusal(good), refusal(revoked)]).toEqual(["KEY_EXPIRED", "welcome", "KEY_REVOKED"]);
 });

@@ -5,7 +5,8 @@
  * machine, whichever nodes are asked and however many machines come at once. A certificate leaves
  * this node only after the log has its owner.
  */
-import { CfsError, errnoByCode, isTenantGrant } from "@cfs/core";
+import type { ClusterTime } from "@cfs/cluster";
+import { CfsError, earliestMs, errnoByCode, isTenantGrant } from "@cfs/core";
 import type { Clock, ErrorCode, Random } from "@cfs/core";
 import { rulesWithLastingMembers } from "@cfs/namespace";
 import type { ChangeTrust, Enrolment, NodeRecord, Outcome, TicketRecord, TokenRecord, TrustBook, TrustChange } from "@cfs/namespace";
@@ -49,6 +50,8 @@ export interface TrustLog {
 export interface ClusterTrustParts {
   readonly log: TrustLog;
   readonly clock: Pick<Clock, "wallTime" | "bounds">;
+  /** Default: the clock is that of the cluster. */
+  readonly time?: Pick<ClusterTime, "isUnchecked">;
   readonly random: Pick<Random, "bytes">;
   /** HOST:PORT at which other machines reach the cluster. */
   readonly addresses: () => readonly string[];
@@ -295,12 +298,19 @@ export class ClusterTrust {
   refusalOf(peer: JudgedPeer, isRenewal: boolean): CfsError | null {
     const { identity, untilSec } = peer;
     const standing = this.standing(identity);
-    if (this.nowSec < untilSec) return standing?.code === "KEY_REJECTED" ? (this.#ownLag(peer) ?? standing) : standing;
+    const mayBeValid = this.#parts.time?.isUnchecked === true && earliestMs(this.#parts.clock) < untilSec * 1000;
+    if (standing?.code === "KEY_REJECTED" && (this.nowSec < untilSec || mayBeValid)) return this.#ownLag(peer) ?? standing;
+    if (this.nowSec < untilSec) return standing;
+    // The end of a login or a ticket is final, so those wait. Any other machine could renew.
+    if (standing?.code === "KEY_EXPIRED" && mayBeValid)
+      return new CfsError("UNREACHABLE", "this server does not know the time of the cluster yet", {
+        details: { next: "try again, or ask another server" },
+      });
     if (standing !== null) return standing;
     const known = this.book.enrolments.get(identity.id);
     if (known !== undefined && isSuperseded(peer, known, this.nowSec))
       return new CfsError("KEY_EXPIRED", `${expired(untilSec).text}, and is an old copy: ${peerName(identity)} has used newer ones since`);
-    return isRenewal || identity.role === "node" ? null : expired(untilSec);
+    return isRenewal || mayBeValid || identity.role === "node" ? null : expired(untilSec);
   }
 
   /** KEY_REJECTED would end a mount that has enrolled while this node was away. */
