@@ -20,6 +20,7 @@ import {
   statfsSync,
   truncateSync,
 } from "node:fs";
+import { uptime } from "node:os";
 import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { CfsError } from "@cfs/core";
@@ -124,7 +125,7 @@ export async function replayLeft(parts: ReplayParts, options: SessionClientOptio
     const shared = takeOver(path);
     if (shared === null) continue;
     try {
-      if (await replayKept(path, shared, parts, options)) rmSync(path, { force: true });
+      if (await replayKept(path, shared, { ...parts, uptimeSec: uptime() }, options)) rmSync(path, { force: true });
     } finally {
       shared.unlock();
     }

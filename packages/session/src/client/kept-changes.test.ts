@@ -107,7 +107,13 @@ describe("kept changes", () => {
   test("what nobody wants is given up a day after it was found", () => {
     const region = new Region();
     begun(region);
-    expect([1000, 87_000, 88_000].map((sec) => isFoundLongAgo(region.memory, sec))).toEqual([false, false, true]);
+    expect([1000, 87_000, 88_000].map((sec) => isFoundLongAgo(region.memory, sec, sec))).toEqual([false, false, true]);
+  });
+
+  test("a clock that jumps gives nothing up", () => {
+    const region = new Region();
+    begun(region);
+    expect([isFoundLongAgo(region.memory, 1000, 50), isFoundLongAgo(region.memory, 9e6, 60)]).toEqual([false, false]);
   });
 
   test("what is damaged is refused", () => {

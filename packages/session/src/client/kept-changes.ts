@@ -6,6 +6,7 @@
  *   | header, 4096 bytes | two areas for records, 80 MiB each | slabs with the payloads of writes, 96 MiB |
  *   header: | magic | version | has records | begin | end | length of the text | found | text: JSON of KeptBy |
  *           at its end, only for the next worker of the same mount: | last seq, f64 | changes without room, f64 |
+ *           before those, unless the text reaches there: | uptime when it was found |
  *   record: | its bytes, a multiple of 8 | bytes of the head | seq, lower half | upper half | parts | later ns |
  *           | fate | bytes of the basis | offset, length of each part | head | basis |
  * Version 1 has neither fate nor basis.
@@ -69,6 +70,7 @@ export const version = 2;
 const headerBytes = 4096;
 const textAt = 28;
 const tailAt = headerBytes - 16;
+const uptimeWord = tailAt / 4 - 1;
 const tail = { lastSeq: 0, missing: 1 } as const;
 const recordHeadBytes = 32;
 const firstRecordHeadBytes = 24;
@@ -386,12 +388,19 @@ function areaOf(at: number): number {
   return at < areaBytes ? 0 : 1;
 }
 
-/** Whether somebody found these a day ago already; else the time is noted now. */
-export function isFoundLongAgo(memory: ArrayBuffer, nowSec: number): boolean {
+/**
+ * Whether somebody found these a day ago already; else the time is noted now. Their cluster cannot
+ * be asked for its time, so the uptime of the machine is the witness for its clock.
+ */
+export function isFoundLongAgo(memory: ArrayBuffer, nowSec: number, uptimeSec: number): boolean {
   const words = new Uint32Array(memory, 0, headerBytes >>> 2);
-  const foundSec = words[word.foundSec] as number;
-  if (foundSec === 0) words[word.foundSec] = nowSec;
-  return foundSec !== 0 && nowSec - foundSec > 86_400;
+  if (textAt + (words[word.textBytes] as number) > 4 * uptimeWord) return false;
+  // A mount of an earlier release notes only its clock.
+  if (words[word.foundSec] === 0 || words[uptimeWord] === 0) {
+    words[word.foundSec] = nowSec;
+    words[uptimeWord] = uptimeSec;
+  }
+  return Math.min(nowSec - (words[word.foundSec] as number), uptimeSec - (words[uptimeWord] as number)) > 86_400;
 }
 
 function readRecord(memory: ArrayBuffer, words: Uint32Array, record: KeptRecord): KeptChange {

@@ -18,6 +18,8 @@ import type { SessionClientOptions, SessionClientParts } from "./session-parts.t
 export interface ReplayParts extends Omit<SessionClientParts, "newClientId" | "kept"> {
   /** The users and groups that this machine may act as. Null: all. */
   readonly ids: IdRange | null;
+  /** Of this machine. Without it, changes for other servers are never given up. */
+  readonly uptimeSec?: number;
   readonly onConflict?: (conflict: Conflict) => void;
 }
 
@@ -42,7 +44,7 @@ export async function replayKept(path: string, region: KeptMemory, parts: Replay
   if (by.server !== options.server) {
     if (changes.length === 0) return true;
     // Its server may be mounted again; if nobody does, the memory is freed.
-    const isForgotten = isFoundLongAgo(memory, parts.clock.wallTime().sec);
+    const isForgotten = isFoundLongAgo(memory, parts.clock.wallTime().sec, parts.uptimeSec ?? 0);
     if (isForgotten) parts.logger.error("changes of a mount that was killed are given up: its server was not mounted again", fields);
     return isForgotten;
   }
