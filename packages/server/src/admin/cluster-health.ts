@@ -151,7 +151,7 @@ export function clusterWarnings(facts: ClusterFacts): Reason[] {
   }
   if (servers.length < 2) return found;
   if (!protection.isCurrent)
-    found.push(reason("not-checked", "the drives have changed, and the server has not checked yet which losses the data survives"));
+    found.push(reason("not-checked", "the cluster has started or changed, and has not checked yet which losses the data survives"));
   else if (facts.areVotersKnown === false)
     found.push(reason("not-checked", "the cluster has changed, and not all servers have reported their shards yet"));
   return [...found, ...lossWarnings(facts)];

@@ -14,7 +14,7 @@ import type { HealthLevel } from "./health.ts";
 
 /** Which losses the stored data survives now. The sizes are explained in census.ts. */
 export interface ProtectionDetails {
-  /** False when the drives have changed since these figures were counted. */
+  /** False when the drives, servers or shards have changed since these figures were counted. */
   readonly isCurrent: boolean;
   /** So many drives can be lost while all segments stay readable. */
   readonly drives: number;

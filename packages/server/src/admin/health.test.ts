@@ -127,7 +127,12 @@ test.each<[string, Partial<HealthFacts>, "warning" | "critical", RegExp]>([
   ["one voter", { voters: [1] }, "warning", /^losing server 1 would lose the file system/],
   ["data in one log", { protection: { ...protection, exposedLogBytes: 4096 } }, "warning", /4.00 KiB in the journal lack copies/],
   ["data in one rack", { protection: { ...protection, domainRiskBytes: 1 } }, "warning", /^losing one rack would lose data/],
-  ["figures that are old", { protection: { ...protection, isCurrent: false } }, "warning", /has not checked yet/],
+  [
+    "figures that are old",
+    { protection: { ...protection, isCurrent: false } },
+    "warning",
+    /cluster has started or changed, and has not checked yet/,
+  ],
   ["data that cannot be read", { protection: { ...protection, unreadableBytes: 1 } }, "critical", /cannot be read/],
   ["one drive only", { layout: { k: 1, m: 0 } }, "warning", /one drive holds all data, without redundancy/],
   ["drives that are all silent", { silentMs: 12_400 }, "critical", /^no drive has answered for 12 s: everything waits/],
