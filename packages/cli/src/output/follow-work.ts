@@ -44,8 +44,8 @@ export interface Shown {
 }
 
 /**
- * The cluster counts only the servers that still have work, and begins anew after a fail-over. So
- * its figure of what is done can fall, and only its figure of what remains holds.
+ * A new coordinator counts only the servers that still have work. So the figure of what is done can
+ * fall, and only the figure of what remains holds.
  */
 export function advanced(shown: Shown, now: { readonly doneBytes: number; readonly remainingBytes: number }): Shown {
   const doneBytes = Math.max(shown.doneBytes, now.doneBytes, shown.totalBytes - now.remainingBytes);

@@ -16,6 +16,7 @@ import type { Healer } from "../../upkeep/repair/healer.ts";
 import { sumOf } from "../../shards/shards.ts";
 import type { Shards } from "../../shards/shards.ts";
 import type { Called, Team } from "../../shards/team.ts";
+import { JointHealing } from "./joint-healing.ts";
 import type { Counts, Summary } from "./summary.ts";
 import type { ReservedSpace } from "../../io/write/reserved-space.ts";
 
@@ -61,6 +62,7 @@ export class Overview {
   readonly #summaries = new Map<number, Summary>();
   /** By node: the rounds until it counts its leases again. */
   readonly #leaseWaits = new Map<number, number>();
+  readonly #jointHealing = new JointHealing();
   readonly #rounds: Periodic;
   /** The nodes that move data, at least one. They share the rate of a rebuild. */
   healerCount = 1;
@@ -244,7 +246,8 @@ export class Overview {
 
   /** Null when nothing has to move. */
   get progress(): Progress | null {
-    return this.#healings.length === 0 ? null : jointProgress(this.#healings);
+    const reports = new Map([...this.#summaries].map(([node, { healing }]) => [node, healing]));
+    return this.#jointHealing.update(reports.set(this.#team.self, this.#parts.healer.progress), this.isCurrent);
   }
 
   close(): Promise<void> {
