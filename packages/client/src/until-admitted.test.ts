@@ -6,12 +6,16 @@ import { untilAdmitted } from "./until-admitted.ts";
 
 const grace = new CfsError("AGAIN", graceText);
 const election = new CfsError("AGAIN", "no server serves this file system at the moment");
+const closed = new CfsError("UNREACHABLE", "the server closed the connection");
 const busy = new CfsError("BUSY", "another mount must be alone");
 
 test.each([
   { name: "a long grace period between elections", refusals: { 8: election, 80: grace, 85: election }, end: ["admitted", 85] },
-  { name: "a grace period without an end", refusals: { 999: grace }, end: [grace, 132] },
+  { name: "a grace period without an end", refusals: { 999: grace }, end: [grace, 120] },
   { name: "a cluster without a majority", refusals: { 999: election }, end: [election, 12] },
+  { name: "broken connections in a grace period", refusals: { 3: grace, 20: closed }, end: ["admitted", 20] },
+  { name: "a broken connection after an election", refusals: { 7: election, 9: closed }, end: ["admitted", 9] },
+  { name: "a server that has gone", refusals: { 999: closed }, end: [closed, 5] },
   { name: "a final refusal", refusals: { 5: grace, 999: busy }, end: [busy, 5] },
 ])("a new client meets $name", async ({ refusals, end }) => {
   let nowMs = 0;

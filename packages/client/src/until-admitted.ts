@@ -22,16 +22,16 @@ const graceWaitMs = 120_000;
 
 export async function untilAdmitted<Session>({ clock, logger, pause }: AdmissionParts, open: () => Promise<Session>): Promise<Session> {
   const beganMs = clock.monotonicMs();
-  let sinceMs = beganMs;
+  let waitMs = failOverMs;
   for (let isFirst = true; ; isFirst = false) {
     try {
       return await open();
     } catch (reason) {
       const { code, message } = CfsError.from(reason);
-      const nowMs = clock.monotonicMs();
-      if (message.includes(graceText)) sinceMs = Math.min(nowMs, beganMs + graceWaitMs);
-      const waitMs = code === "AGAIN" ? leaseWaitMs : code === "UNREACHABLE" ? failOverMs : 0;
-      if (nowMs >= sinceMs + waitMs) throw reason;
+      if (code !== "AGAIN" && code !== "UNREACHABLE") throw reason;
+      // A connection that breaks later does not shorten the wait that a server has asked for.
+      if (code === "AGAIN") waitMs = Math.max(waitMs, message.includes(graceText) ? graceWaitMs : leaseWaitMs);
+      if (clock.monotonicMs() >= beganMs + waitMs) throw reason;
       if (isFirst) logger.info("waiting for a server that takes this mount", { reason: message });
       await pause();
     }
