@@ -18,7 +18,7 @@ test("later writes in the same run neither hide an old payload nor count as one"
   const index = old?.source.kind === "log" ? old.source.entryIndex : 0;
   const stuck = Promise.withResolvers<never[]>();
   using _ = { [Symbol.dispose]: () => stuck.resolve([]) };
-  const reading = vi.spyOn(shard, "readPayloads").mockReturnValue(stuck.promise);
+  const reading = vi.spyOn(bed.tenure(0).shard, "readPayloads").mockReturnValue(stuck.promise);
   packQueue.addPlaced(ino, later);
   const unpacked = packer.hurry();
   await expect.poll(() => reading.mock.calls.length).toBe(1);
