@@ -165,7 +165,7 @@ test("in a large cluster they need only the voters of the first shard", async ()
   await site.start();
   await site.on(site.mounts[0], "a create", (shell) => shell.write("old", "text"));
   const voters = site.votersOf(0);
-  expect(site.votersOf(1).toSorted()).toEqual(voters.toSorted());
+  expect(new Set(site.votersOf(1))).toEqual(new Set(voters));
   for (const server of site.servers.list) if (!voters.includes(server.process.id)) server.crash("power");
   await site.until("some shards are dark", () => !site.mounts[1].session.dark.isEmpty);
   const tree = await site.on(site.mounts[1], "work in the root", (shell) => shell.write("new", "text").then(() => shell.tree()));
