@@ -221,7 +221,7 @@ export class StoreRegistry {
   async #openCluster(store: string, server: ServerAddress): Promise<OpenedTree> {
     const { clock, logger } = this.#parts;
     const { vfs, remote, mayBeRoot, snapshotOptions } = await this.#connect(store, server);
-    const liveTree = this.#treeOf(vfs, remote, { beforeUse: () => remote.checkLeases(), mayClone: true });
+    const liveTree = this.#treeOf(vfs, remote, { beforeUse: () => remote.checkLeases(), clones: remote.placement });
     const tree = new BrowsingTree(liveTree, new SnapshotFiles(remote, clock, vfs, snapshotOptions));
     const ownKey = join(this.#config.stateDirectory, `key-${remote.clusterId}`);
     let handleKey = existsSync(ownKey) ? null : ((await storedKey(vfs)) ?? (mayBeRoot ? await newKey(vfs) : null));

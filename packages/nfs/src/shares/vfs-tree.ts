@@ -8,6 +8,7 @@ import type { FileLock, InodeNumber, Name } from "@cfs/core";
 import type { Awaitable, Caller, Entry, FileSystemStatistics, Finding, GuardedVfs, NewNode, ReadResult, Rejection } from "@cfs/vfs";
 import { XdrWriter } from "../rpc/xdr-format.ts";
 import { refusal, statusOf } from "../status.ts";
+import { areSplitRootFiles, copyBytes } from "./copied-clone.ts";
 import { andThen, superuser } from "./file-tree.ts";
 import type { FileId, FileRange, FileStatus, FileTree, Found, Listed, OwnerLocks, StatusChange, XattrChange } from "./file-tree.ts";
 import { VfsLocks } from "./vfs-locks.ts";
@@ -17,8 +18,8 @@ export interface VfsTreeHooks {
   readonly beforeUse?: () => void;
   /** Whether no new file fits. The vfs checks only the space for data. */
   readonly isFull?: () => boolean;
-  /** A store must not: it frees a block when the file that has written it no longer has it. */
-  readonly mayClone?: boolean;
+  /** Allows clones. A store has none: it frees a block when the file that wrote it drops it. */
+  readonly clones?: { readonly shardCount: number };
 }
 
 const readOnly = 0;
@@ -157,9 +158,15 @@ export class VfsTree implements FileTree {
   }
 
   clone(source: FileRange, target: FileId, offsetBytes: number, caller: Caller): Awaitable<unknown> {
-    if (this.#hooks.mayClone !== true) throw refusal("NOTSUPP");
+    const { clones } = this.#hooks;
+    if (clones === undefined) throw refusal("NOTSUPP");
+    const mustCopy = areSplitRootFiles([inoOf(source.id), inoOf(target)], clones.shardCount);
     return this.#whileOpen(source.id, readOnly, (from) =>
-      this.#whileWriting(target, (to) => this.#vfs.copyRange(from, source.offsetBytes, to, offsetBytes, source.lengthBytes, caller)),
+      this.#whileWriting(target, (to): Awaitable<unknown> =>
+        mustCopy
+          ? copyBytes(this.#vfs, { handle: from, offsetBytes: source.offsetBytes }, { handle: to, offsetBytes }, source.lengthBytes, caller)
+          : this.#vfs.copyRange(from, source.offsetBytes, to, offsetBytes, source.lengthBytes, caller),
+      ),
     );
   }
 

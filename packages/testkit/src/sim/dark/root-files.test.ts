@@ -2,6 +2,7 @@
 import { inodeNumber, rootInode } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import { rootFilesSlot, shardOf } from "@cfs/namespace";
+import { VfsTree } from "@cfs/nfs";
 import { expect, test, vi } from "vitest";
 import { Simulation } from "../engine/simulation.ts";
 import { plainFile } from "../mount/crowd-program.ts";
@@ -82,6 +83,36 @@ test("on six servers, a synced write in the root costs what it costs in a subdir
   expect(root).toMatchObject({ create: { commands: 4, runs: 14 }, write: { commands: 1, runs: 1 } });
   expect(first).toMatchObject({ create: { commands: 1, runs: 6 }, write: { commands: 1, runs: 6 } });
   expect(sub.write.messages / root.write.messages).toBeGreaterThan(0.95);
+});
+
+test("NFS clones between old and new files of the root, and keeps their holes", async () => {
+  const { mount, shell, finish, shardAt } = await start(3);
+  const placing = vi.spyOn(mount.session, "placesRootFiles", "get").mockReturnValue(false);
+  for (const name of ["old", "back"]) await finish(shell.write(name, block));
+  placing.mockRestore();
+  await finish(shell.write("new", "y".repeat(40_000)));
+  expect([await shardAt("old"), await shardAt("back"), await shardAt("new")]).toEqual([0, 0, 1]);
+  const tree = new VfsTree(mount.vfs, { clones: mount.session.placement });
+  const find = async (name: string) => (await tree.lookup(tree.root, name as Name, superuser)).id;
+  const textOf = async (name: string, at: number, lengthBytes: number) =>
+    Buffer.concat((await tree.read(await find(name), at, lengthBytes)).parts).toString();
+  const sizeBytes = 2 ** 40;
+  const farAt = 2 ** 39;
+  const cloneTwice = async () => {
+    await tree.write(await find("old"), farAt, Buffer.alloc(1 << 20, "z"), superuser);
+    await shell.append("old", "end");
+    await shell.change("old", { sizeBytes });
+    await tree.clone({ id: await find("old"), offsetBytes: 0, lengthBytes: sizeBytes }, await find("new"), 0, superuser);
+    await tree.clone({ id: await find("new"), offsetBytes: farAt - 4096, lengthBytes: 8192 }, await find("back"), 4096, superuser);
+    await mount.vfs.syncAll();
+  };
+  await finish(cloneTwice());
+  expect(await finish(textOf("new", 0, 50_000))).toBe(block.padEnd(50_000, "\0"));
+  expect(await finish(textOf("new", farAt + (1 << 20) - 1, 5))).toBe("zend\0");
+  expect(await finish(textOf("back", 0, 50_000))).toBe(["x", "\0", "z"].map((one) => one.repeat(4096)).join(""));
+  const cloned = await finish(shell.stat("new"));
+  expect(cloned.sizeBytes).toBe(sizeBytes);
+  expect(cloned.allocatedBytes).toBeLessThan(2 << 20);
 });
 
 test("a single server makes them without a transaction", async () => {

@@ -50,7 +50,7 @@ export function mountDoor({ vfs }: Mounted): Door {
 }
 
 export function nfsDoor({ vfs, session }: Mounted): Door {
-  const tree = new VfsTree(vfs, { beforeUse: () => session.checkLeases(), mayClone: true });
+  const tree = new VfsTree(vfs, { beforeUse: () => session.checkLeases(), clones: session.placement });
   const find = async (path: string): Promise<FileId> => {
     const id = path === "" ? tree.root : (await tree.lookup(...(await place(path)), superuser)).id;
     await tree.status(id);
