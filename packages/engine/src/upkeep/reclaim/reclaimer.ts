@@ -9,7 +9,7 @@
  * What is to be done stands in the state (orphan, zombie and candidate records), so nothing is
  * forgotten over a restart.
  */
-import { assert, inParallel } from "@cfs/core";
+import { assert, errnoByCode, inParallel } from "@cfs/core";
 import type { ClientId, Clock, InodeNumber, Logger, SegmentId } from "@cfs/core";
 import { listCandidates, listOrphans, listZombies } from "@cfs/namespace";
 import type { Command, Segment } from "@cfs/namespace";
@@ -208,6 +208,8 @@ export class Reclaimer {
 
   async #run(shard: Shard, command: Command): Promise<void> {
     const { errno } = await shard.run(command);
+    // Two workers can end one session at the same time, and the second finds it gone.
+    if (command.type === "closeSession" && errno === errnoByCode.NOT_FOUND) return;
     if (errno !== 0) this.#parts.logger.warn("a command that frees space failed", { type: command.type, errno });
   }
 
