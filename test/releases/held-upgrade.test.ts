@@ -65,6 +65,7 @@ test("one server goes back to 0.3.0 after a crash, and then finishes its upgrade
     await site.must("sh", "-ec", 'mkdir "$0"; sync "$0"', team);
 
     await restart(site, server, thisProgram, "--hold-upgrade", "--http", "127.0.0.1:9401");
+    expect(server.logged("this server holds upgrades")).toHaveLength(1);
     // Helm changes the mounts together with the servers.
     expect(await changeMount(site, mount, thisProgram)).toContain("runs cfs 0.4.0 now");
     await site.admin("policy", "set", "/team", "quota.bytes=1G", "trash=1d");

@@ -5,6 +5,8 @@ import { CfsError, compareReleases, ownVersion, releasesOf, serverReleasesText }
 /** The only release that does not report its version. */
 export const silentVersion = "0.1.0";
 
+const holdAdvice = 'servers can still go back; to keep it so, check that one logs "this server holds upgrades" before you upgrade the last';
+
 /** An older server lists no releases, but its reply shows its own. */
 export function nodesWithReleases({ nodes, version }: Pick<NodeListReply, "nodes" | "version">): Node[] {
   return nodes.map((node) => (node.isSelf && node.version === "" ? { ...node, version: version || silentVersion } : node));
@@ -36,7 +38,9 @@ export async function withOldServers(
   const newest = releasesOf([...nodes, { version: own }]).at(-1) ?? own;
   const behind = nodes.filter(({ version }) => version === "" || compareReleases(version, newest) < 0);
   if (behind.length === 0) return reason;
-  const details = { next: "upgrade all servers first; see: cfs admin node list", ...reason.details };
+  // Whoever asks about the hold may have forgotten it, and the usual advice would end the way back.
+  const isAboutHold = reason.text.includes("/UpgradeShow");
+  const details = isAboutHold ? { next: holdAdvice } : { next: "upgrade all servers first; see: cfs admin node list", ...reason.details };
   return new CfsError(reason.code, `${reason.text} (${serverReleasesText(behind)})`, { cause: reason, details });
 }
 
