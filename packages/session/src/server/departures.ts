@@ -129,6 +129,12 @@ export class Departures {
     return clock.monotonicMs() - (starvationOf(clock) - 1) * leaseMs;
   }
 
+  /** A new hello waits for the commands of the old connection, which is not the client's fault. */
+  #isSilent(link: SessionLink): boolean {
+    if (link.heardMs + patienceOf(link) > this.#judgedMs) return false;
+    return !link.isEnded || ![...this.#parts.links].some((next) => next.clientId === link.clientId && !next.isEnded);
+  }
+
   /** Others go on without a client that has been silent for longer than its lease. */
   #suspendSilent(): void | "done" {
     const nowMs = this.#judgedMs;
@@ -140,7 +146,7 @@ export class Departures {
     for (const active of all) {
       const { clientId, link } = active;
       const isSilent =
-        link === null ? needsLink && keptUntilMs(active) <= nowMs : link.heardMs + patienceOf(link) <= nowMs && this.#isInTheWay(clientId);
+        link === null ? needsLink && keptUntilMs(active) <= nowMs : this.#isSilent(link) && this.#isInTheWay(clientId);
       if (isSilent) this.#suspend(clientId, `this client was silent for ${leaseMs / 1000} s or more`);
     }
   }
@@ -148,7 +154,7 @@ export class Departures {
   /** On the coordinator: some node waits for the client. */
   noteNeeded(clientId: ClientId): void {
     const link = this.#table.get(clientId)?.link ?? null;
-    if (link === null ? this.suspensions.of(clientId) !== null : link.heardMs + patienceOf(link) <= this.#judgedMs)
+    if (link === null ? this.suspensions.of(clientId) !== null : this.#isSilent(link))
       this.giveUp(clientId, `this client was silent for ${leaseMs / 1000} s or more`);
   }
 

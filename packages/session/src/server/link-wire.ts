@@ -66,7 +66,7 @@ export class LinkWire {
     return this.adapter?.heldBytes ?? 0;
   }
 
-  beginFrames(): void {
+  noteHeard(): void {
     this.#heardMs = this.#parts.clock.monotonicMs();
   }
 

@@ -102,7 +102,7 @@ export class SessionLink {
   }
 
   #receive(frames: readonly ReceivedFrame[]): void {
-    this.#wire.beginFrames();
+    this.#wire.noteHeard();
     for (const frame of frames) {
       const payload = frame.payload.length > 0 ? frame.payload : null;
       try {
@@ -281,6 +281,8 @@ export class SessionLink {
     if (this.isEnded) return;
     const { rejections, isSuspended, servers, coordinator } = await this.#owner.admit(message);
     if (this.isEnded) return;
+    // The client could say nothing while it waited for its admission.
+    this.#wire.noteHeard();
     this.#parts.sharing.leases.reaches.set(message.clientId, this.#rules.reach);
     assert(this.#welcomed === null, "a connection is welcomed once");
     this.#welcomed = this.#open(message);
