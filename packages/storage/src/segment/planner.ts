@@ -317,6 +317,13 @@ export class Planner {
     return this.#verdict(old) !== "stays";
   }
 
+  /** A host without a reserve takes no copy of a directory that needs all hosts. */
+  #needsReserveBack(index: number): boolean {
+    const drive = this.#byIndex.get(index);
+    if (drive?.isSpent !== true || this.preferred.some(({ isTight }) => isTight)) return false;
+    return !this.targets.unspent.some((other) => hostOf(other) === hostOf(drive));
+  }
+
   /**
    * A fragment must move and only full drives could take it, or it fills a small drive that others
    * need. The narrower layout of new data does without those drives, so the segment is stored
@@ -332,6 +339,7 @@ export class Planner {
     }
     if (layout.m < segment.m || layout.k >= segment.k || fullLayout.k < segment.k) return false;
     if (segment.places.some(({ drive }) => this.#spared.has(drive) && this.#byIndex.get(drive)?.isFull)) return true;
+    if (segment.places.some(({ drive }) => this.#needsReserveBack(drive))) return true;
     if (!segment.places.some((_, fragment) => this.#mustGo(segment, fragment))) {
       const { nodes, domains } = this.tolerance(segment);
       const isExposed = (nodes === 0 && this.#spread.perHost < Infinity) || (domains === 0 && this.#spread.perDomain < Infinity);

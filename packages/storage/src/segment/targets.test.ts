@@ -140,6 +140,14 @@ test("a segment gets a narrower layout if it fills a small server, or if only th
   expect([isTooWide(0, 1, 3, 4, 6), isTooWide(0, 1, 2, 3, 4), isTooWide(0, 1, 3, 4)]).toEqual([true, true, false]);
 });
 
+test("a server gets its reserve back while the others have room for a narrower layout", () => {
+  const isTooWide = (spent: number[], tight: number[]) =>
+    cluster(3, ["hdd", "hdd"], ({ index }) =>
+      index >= 4 ? { isTight: true, isSpent: spent.includes(index), ...full } : { isTight: tight.includes(index) },
+    ).isTooWide({ id: 1, k: 4, m: 2, places: [0, 1, 2, 3, 4, 5].map((drive) => ({ drive, container: 1 })) });
+  expect([isTooWide([4, 5], []), isTooWide([4], []), isTooWide([4, 5], [0])]).toEqual([true, false, false]);
+});
+
 test("a wide segment gets a narrower code if only full drives could take its lost fragment", () => {
   const isTooWide = (fullFrom: number, lastDrive: number) => {
     const planner = cluster(8, ["hdd"], ({ node }) => (node >= fullFrom ? { isTight: true, ...full } : {}));
