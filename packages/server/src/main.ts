@@ -183,7 +183,6 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   failedEarly.signal.throwIfAborted();
   watchThisProcess(stack, parts, options);
   times.done("servicesMs");
-  if (options.holdsUpgrade === true) logger.info("this server holds upgrades");
   const { clusterId, node: number, list } = drives;
   logger.info(node.isServing ? "serving" : "running", { ...rpc.address, node: number, drives: list.length, clusterId, ...times.fields });
 

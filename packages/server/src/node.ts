@@ -199,6 +199,7 @@ export class Node {
       { closeTimeoutMs: linkCloseTimeoutMs },
     );
     const appends = io.kind === "io_uring" ? new NativeAppends() : undefined;
+    if (options.holdsUpgrade === true) logger.info("this server holds upgrades");
     const welcome = { release: ownVersion(), holdsUpgrade: options.holdsUpgrade };
     const links = new PeerLinks({ transport, pool, marks, appends, clock, logger, ...welcome }, () => ({
       clusterId,

@@ -22,9 +22,10 @@ test("a refusal names the servers that are behind", async () => {
 
 test("whoever asks an old coordinator about the hold learns how to check it", async () => {
   const unknown = new CfsError("NOT_PERMITTED", "this certificate may not call /cfs.v1.Admin/UpgradeShow");
-  expect(await withOldServers(unknown, listOf("0.3.0", "0.3.0", "0.4.0"), "0.4.0")).toMatchObject({
-    details: { next: expect.stringContaining("this server holds upgrades") },
-  });
+  expect(await withOldServers(unknown, listOf("0.3.0", "0.3.0", "0.4.0"), "0.4.0")).toHaveProperty(
+    "details.next",
+    expect.stringContaining("this server holds upgrades"),
+  );
 });
 
 test("a role is no typing error, although 0.2.0 says so", async () => {

@@ -145,8 +145,7 @@ export class Departures {
     const needsLink = this.#parts.others.isCoordinator;
     for (const active of all) {
       const { clientId, link } = active;
-      const isSilent =
-        link === null ? needsLink && keptUntilMs(active) <= nowMs : this.#isSilent(link) && this.#isInTheWay(clientId);
+      const isSilent = link === null ? needsLink && keptUntilMs(active) <= nowMs : this.#isSilent(link) && this.#isInTheWay(clientId);
       if (isSilent) this.#suspend(clientId, `this client was silent for ${leaseMs / 1000} s or more`);
     }
   }
