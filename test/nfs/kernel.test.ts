@@ -61,8 +61,8 @@ async function failedCases(version: keyof typeof guests, share: string): Promise
   const folder = join(import.meta.dirname, "../posix/cases");
   const program = buildC({
     name: "posix-cases",
-    // 10,000 durable creates take minutes in a guest.
-    ...(isLong && { flags: ["-DCASE_SECONDS_MAX=400"] }),
+    // An emulated guest makes about 150 calls in a second, and fewer on a busy host.
+    flags: ["-DCASE_SECONDS_MAX=400"],
     sources: readdirSync(folder)
       .sort()
       .map((name) => join(folder, name)),
