@@ -72,6 +72,8 @@ export class Compactor {
    * Those that were looked at: what moved is gone when they have rested, the rest may have changed.
    */
   readonly #resting: RestingSegments;
+  /** These rest only from copies for gain. A drain or a rebuild cannot wait so long. */
+  readonly #unjoinable: RestingSegments;
   readonly #runs: Serial = new Serial();
   readonly narrow: NarrowSegments;
   segmentsCompacted = 0;
@@ -81,6 +83,7 @@ export class Compactor {
   constructor(parts: CompactorParts) {
     this.#parts = parts;
     this.#resting = new RestingSegments(parts.clock);
+    this.#unjoinable = new RestingSegments(parts.clock);
     this.narrow = new NarrowSegments(parts);
   }
 
@@ -141,7 +144,7 @@ export class Compactor {
       await copy.flush();
       this.segmentsCompacted += begun.length;
       // Data of different settings or tenants has parted again, and would do so for ever.
-      if (isJoin && begun.length > 1 && made.length >= begun.length) for (const id of made) this.#resting.add(id, unjoinableMs);
+      if (isJoin && begun.length > 1 && made.length >= begun.length) for (const id of made) this.#unjoinable.add(id, unjoinableMs);
       return begun;
     });
   }
@@ -168,7 +171,7 @@ export class Compactor {
   }
 
   isResting(id: SegmentId): boolean {
-    return this.#resting.has(id);
+    return this.#resting.has(id) || this.#unjoinable.has(id);
   }
 
   #attempt<Result>(work: (begun: SegmentId[]) => Promise<Result>): Promise<Result> {
