@@ -103,7 +103,8 @@ export class SegmentWriter {
 
   async #write(pieces: readonly Piece[], mayGiveUp: boolean, { target, isBackground, ...effort }: Effort): Promise<StoredSegment> {
     const { packer, store, pool, goals, nextSegment } = this.#parts;
-    const { layout: usual, fullLayout } = store.planner;
+    const { planner } = store;
+    const { layout: usual, fullLayout } = planner;
     if (usual === null || fullLayout === null) throw new CfsError("IO", "no drive is healthy");
     // Pieces that were collected before a drive became slow can be too many for the layout without
     // it. They wait for that drive.
@@ -124,7 +125,9 @@ export class SegmentWriter {
       const { fragmentBytes, segmentBytes, chunks } = packed;
       const segment = { id, k, m, fragmentBytes, segmentBytes, places, ...(layout.hasOwnCode && { hasOwnCode: true as const }) };
       this.hasOwnCodes ||= layout.hasOwnCode === true;
-      if (!isUsual) await this.#mustBeWhole(segment);
+      // No rebuild would find room for what a full drive has refused, but the new plan may fit.
+      const isRefused = places.some(({ drive, container }) => container === 0 && store.rooms.fullnessOf(drive).isFull);
+      if (!isUsual || (isRefused && mayGiveUp && store.planner !== planner)) await this.#mustBeWhole(segment);
       return describeSegment({ ...segment, stamp }, chunks, pieces.length);
     } catch (reason) {
       this.#parts.unnamed.delete(id);
