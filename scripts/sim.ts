@@ -47,7 +47,7 @@ const firstSeeds: Readonly<Record<string, number>> = {
   "cluster othersExpectNobody": 4,
   "cluster packReleasedMemory": 3,
   "cluster sweepOwnShardsOnly": 3,
-  "cluster trustParity": 24,
+  "cluster trustParity": 127,
   "dark abortForDarkHome": 10,
   "dark tableOfEarlierTerm": 4,
   "failover forgetStrangers": 3,
@@ -71,13 +71,13 @@ const firstSeeds: Readonly<Record<string, number>> = {
   "sites cursorBeforeSync": 10,
   "sites echo": 10,
   "sites tieByArrival": 3,
-  "snapshots cutWithoutBarrier": 42,
+  "snapshots cutWithoutBarrier": 64,
   "snapshots mountsHoldNothing": 6,
   "snapshots swapOnlyLive": 4,
   "swim deathByHearsay": 14,
   "swim mixedValue": 12,
   "tier collectBlobsOfOthers": 5,
-  "tier trustUnansweredUploads": 11,
+  "tier trustUnansweredUploads": 15,
 };
 
 async function main({ values, asked }: Arguments): Promise<boolean> {
