@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { maintenanceCalls } from "./maintenance-calls.ts";
+import { checkMaintenance, maintenanceCalls } from "./maintenance-calls.ts";
 import type { MaintenanceParts } from "./maintenance-calls.ts";
 
 test("a repeated stop says that it has changed nothing", async () => {
@@ -38,4 +38,19 @@ test.each([
   };
   const list = maintenanceCalls(parts as unknown as MaintenanceParts).maintenanceList as () => Promise<{ risk: string }>;
   expect((await list()).risk).toMatch(risk);
+});
+
+test("no stop is approved on reports that have become old during the census", async () => {
+  const nodes = { lagging: [], areVotersKnown: true, awaitReports: async () => {} };
+  const engine = {
+    others: { isGivenUp: () => false },
+    overview: { current: async () => void (nodes.areVotersKnown = false) },
+    outlook: { refresh: async () => {}, toleranceOf: () => ({ drives: 1, nodes: 1, domains: 1 }) },
+    table: { nodes: [] },
+  };
+  const replicas = { voters: [1, 2, 3], inMaintenance: [] };
+  const clock = { monotonicMs: () => 0 };
+  const parts = { engine, nodes, replicas, keeper: { shards: [] }, book: { node: () => ({}) }, isUp: () => true, clock };
+  const checking = checkMaintenance(parts as unknown as MaintenanceParts, [3], { durationSec: 60, force: false });
+  await expect(checking).rejects.toThrow("not all servers have reported");
 });

@@ -23,6 +23,7 @@ export interface MaintenanceParts extends Pick<ClusterNodesParts, "book" | "isUp
 
 export const durationMaxSec: number = 7 * 86_400;
 const lookMs = 100;
+const unreported = "not all servers have reported their shards yet";
 /** A server that has missed little has caught up by then. */
 const catchUpMs = 5_000;
 
@@ -35,7 +36,7 @@ export function maintenanceCalls(parts: MaintenanceParts): Pick<ServingCalls, `m
       if (parts.replicas.inMaintenance.length === 0) return list(parts);
       await parts.nodes.awaitReports();
       const reply = list(parts);
-      return reply.risk !== "" || parts.nodes.areVotersKnown ? reply : { ...reply, risk: "not all servers have reported their shards yet" };
+      return reply.risk !== "" || parts.nodes.areVotersKnown ? reply : { ...reply, risk: unreported };
     },
   };
 }
@@ -92,7 +93,9 @@ async function settledRisk(parts: MaintenanceParts, added: readonly number[]): P
     if (clock.monotonicMs() > untilMs) return "the last writes may not have all their copies yet";
   }
   await Promise.all([engine.overview.current(), engine.outlook.refresh()]);
-  return riskOf(parts, stopping);
+  // The census can take long. Reports from while a server was down do not say that it is behind.
+  await parts.nodes.awaitReports();
+  return riskOf(parts, stopping) ?? (parts.nodes.areVotersKnown ? null : unreported);
 }
 
 function riskOf({ engine, replicas, keeper, nodes: { lagging }, isUp }: MaintenanceParts, stopping: readonly number[]): string | null {
