@@ -89,7 +89,8 @@ export class DefaultLocks {
   async round(): Promise<void> {
     const { shards, retention } = this.#parts;
     if (retention.beginSec === null) return;
-    for (const shard of shards.list) await retention.walkDue(shard, "waiting", (due) => this.#workOn(shard.id - 1, shard.state, due));
+    for (const shard of shards.list.filter(({ state }) => state.keep.sums.waitingCount > 0))
+      await retention.walkDue(shard, "waiting", (due) => this.#workOn(shard.id - 1, shard.state, due));
   }
 
   async #workOn(shard: number, state: KvState, listed: readonly Due[]): Promise<void> {

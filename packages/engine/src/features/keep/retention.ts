@@ -111,7 +111,7 @@ export class Retention {
   async endDates(): Promise<void> {
     const { shards, leases, snapshots } = this.#parts;
     const { nowSec } = this;
-    for (const shard of shards.list) {
+    for (const shard of shards.list.filter(({ state }) => state.keep.sums.lockedCount > 0)) {
       await this.walkDue(shard, "locked", async (files) => {
         const due = files.map(({ ino }) => ino);
         for (const inos of Map.groupBy(due, slotOfKey).values())

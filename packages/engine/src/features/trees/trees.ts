@@ -226,7 +226,8 @@ export class Trees {
 
   /** A step of the worker. */
   async round(): Promise<void> {
-    if (!this.wasEverUsed) return;
+    // Each change reaches the first shard first, so an idle coordinator looks at no other.
+    if (this.#parts.shards.first.state.trees.number === 0) return;
     if (await this.#takeTurns(turnsMax)) await this.#inTurn(() => this.#search.step());
     await this.#inTurn((table) => this.#dropIfGone(table));
   }
