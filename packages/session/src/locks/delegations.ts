@@ -3,8 +3,7 @@
  *
  * While a session has the delegation, the lock table may be wrong about the file. The session
  * corrects it before it gives the delegation back (client/mount-locks.ts).
- * Invariant: no lock request of another session reaches the table before that. Such requests keep
- * their order.
+ * Invariant: no other session gets or tests a lock before that. Requests keep their order.
  * Source: RFC 8881, section 10.4.2.
  */
 import type { ClientId } from "@cfs/core";
@@ -38,6 +37,16 @@ export class Delegations {
     const delegation = this.#byFile.get(fileKey(file));
     if (delegation === undefined || delegation.session === session) return work();
     if (delegation.waiting.push(work) === 1) this.onRecall(delegation.session, file);
+  }
+
+  /**
+   * Runs an unlock after the requests that wait. It recalls nothing: only the holder has locks on
+   * the file, and a suspended holder would never answer.
+   */
+  inOrder(session: ClientId, file: LockedFile, work: () => void): void {
+    const waiting = this.#byFile.get(fileKey(file))?.waiting ?? [];
+    if (waiting.length === 0 || this.has(session, file)) work();
+    else waiting.push(work);
   }
 
   /** Does nothing if the session does not have the delegation. */

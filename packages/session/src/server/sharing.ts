@@ -299,8 +299,9 @@ export class Sharing {
     if (this.delegations.has(client, lock)) return work();
     const queue = lock.kind === "range" ? this.reservations.queueOf(this.shardOf(lock.ino)) : null;
     if (queue !== null) return void queue.push(() => this.whenLocksKnown(client, lock, work));
-    const whenOwn = (): void => this.delegations.whenOwn(client, lock, work);
-    this.whenSettled(() => this.suspendedLocks.whenFree(requestOf(client, lock), lock.action === "unlock", whenOwn), lock.ino);
+    const isUnlock = lock.action === "unlock";
+    const whenOwn = (): void => (isUnlock ? this.delegations.inOrder(client, lock, work) : this.delegations.whenOwn(client, lock, work));
+    this.whenSettled(() => this.suspendedLocks.whenFree(requestOf(client, lock), isUnlock, whenOwn), lock.ino);
   }
 
   /** Lets the client decide on the locks of the file, if nobody else uses them. */
