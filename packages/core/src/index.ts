@@ -110,6 +110,8 @@ export { hostCountOf, hostLabel, hostNameOf } from "./host-label.ts";
 export { FrameLog } from "./frame-log.ts";
 export { compareReleases, readRelease, releasesOf, serverReleasesText } from "./releases.ts";
 export type { ServerRelease } from "./releases.ts";
+export { budgetBaseBytes, budgetBytesMax, budgetBytesMin, budgetOf, smallBudget, windowsOf } from "./budget.ts";
+export type { Budget, Windows } from "./budget.ts";
 export { cgroupCores, usableCoreCount, usableMemoryBytes, withinMemory } from "./usable-resources.ts";
 export { ownVersion, packagedCommit } from "./own-version.ts";
 export { nameByTime, snapshotName } from "./snapshot-names.ts";

@@ -8,6 +8,7 @@
  * No part knows the engine: each one names its own ports.
  */
 import { assert, CfsError, Serial, stopStep } from "@cfs/core";
+import type { Budget } from "@cfs/core";
 import { Capacity, payloadPool } from "@cfs/drives";
 import type { EngineDrive, OtherNodes } from "@cfs/drives";
 import { listSchedules } from "@cfs/namespace";
@@ -97,6 +98,7 @@ interface Drives {
 
 export class Engine implements NodeEngine {
   // What the cluster, the tier and the reports of the server build on.
+  readonly budget: Budget;
   readonly log: FileGroupLog;
   readonly shards: Shards;
   readonly table: DriveTable;
@@ -156,6 +158,7 @@ export class Engine implements NodeEngine {
     this.#tenured = parts.shards.lasting("tenured");
     this.#parts = parts;
     this.#options = options;
+    this.budget = parts.budget;
     this.log = parts.log.log;
     this.figures = parts.log.figures;
     this.sharing = sharing;

@@ -2,7 +2,7 @@
  * What other packages can ask of the engine. Each user names the parts that it needs, such as
  * `Ports<"snapshots" | "views">`. So it does not know who owns them, and it can reach no others.
  */
-import type { ClientId } from "@cfs/core";
+import type { Budget, ClientId } from "@cfs/core";
 import type { Capacity, OtherNodes } from "@cfs/drives";
 import type { FileGroupLog } from "@cfs/replication";
 import type { SessionServer, Sharing } from "@cfs/session/server";
@@ -44,6 +44,7 @@ import type { ScrubLedger } from "./upkeep/check/scrub-ledger.ts";
 
 interface PortTable {
   // What the cluster, the tier and the reports of the server build on.
+  readonly budget: Budget;
   readonly log: FileGroupLog;
   readonly shards: Shards;
   readonly table: DriveTable;

@@ -4,7 +4,7 @@
  */
 import type { RebuildRequest } from "@cfs/api";
 import { CfsError } from "@cfs/core";
-import type { InodeNumber, Random, SegmentId } from "@cfs/core";
+import type { Budget, InodeNumber, Random, SegmentId } from "@cfs/core";
 import type { Capacity } from "@cfs/drives";
 import { drawStamp, shardOf, shardOfSegment } from "@cfs/namespace";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
@@ -51,6 +51,7 @@ import { WriteAdmission } from "./io/write/write-admission.ts";
 
 /** What the node gives. */
 export interface SegmentWorkParts extends DriveTableParts, Pick<ScrubberParts, "onScrubDamage">, Pick<RemoteCheckParts, "verifyAt"> {
+  readonly budget: Budget;
   readonly log: NodeLog;
   /** Of the roster in which the engine opens. */
   readonly shards: Shards;

@@ -11,6 +11,7 @@ import {
   cgroupCores,
   jsonLogger,
   mustBeOutsideCfs,
+  smallBudget,
   SteadyClock,
   stopStep,
   systemClock,
@@ -162,7 +163,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const catalog = openCatalog(stack, { clock, logger }, drives, options);
   const machine = { catalog, io, keys, store, drives, clock, machineClock, driveClock, random, logger, choice, guard, trust: () => trust };
   const loopWatch = stack.use(new LoopWatch({ clock: machineClock, logger, cpuMs: ownCpuMs }));
-  const parts = { ...machine, time, loopWatch, ...openDirectReads(stack, machine, { ...options, connectionsMax }) };
+  const parts = { ...machine, budget: smallBudget, time, loopWatch, ...openDirectReads(stack, machine, { ...options, connectionsMax }) };
   const spareFiles = spareFilesOfThisProcess(drives.list.length);
   const node = await Node.open(parts, { ...options, shardCount, startedMs, connectionsMax, spareFiles }, (reason) => onFailed(reason));
   atStop("this node", () => node.close());

@@ -1,7 +1,7 @@
 /** What the start of a server has opened and decided before its node begins. */
 import type { Catalog } from "@cfs/catalog";
 import type { ClusterTime } from "@cfs/cluster";
-import type { Clock, Logger, Random, SteadyClock } from "@cfs/core";
+import type { Budget, Clock, Logger, Random, SteadyClock } from "@cfs/core";
 import type { BlockThreads, OpenDrives, Tickets } from "@cfs/drives";
 import type { WorkerGuard } from "@cfs/engine";
 import type { TransportChoice } from "@cfs/rpc";
@@ -11,6 +11,7 @@ import type { ServiceOptions } from "./service.ts";
 import type { NodeTrust } from "./trust/node-trust.ts";
 
 export interface NodeParts {
+  readonly budget: Budget;
   readonly io: AbandonableIo;
   readonly keys: DriveKeys;
   readonly store: MirroredKv;

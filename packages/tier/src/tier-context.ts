@@ -10,6 +10,7 @@ import type { TierSettings } from "./settings.ts";
 import type { TierHostParts } from "./tier-host.ts";
 
 export type TierPorts = Ports<
+  | "budget"
   | "shards"
   | "segments"
   | "others"

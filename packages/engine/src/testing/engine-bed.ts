@@ -3,7 +3,7 @@
  * file to compare with. For tests.
  */
 import { randomBytes, randomFillSync } from "node:crypto";
-import { CfsError, inodeNumber, rootInode, silentLogger, systemClock } from "@cfs/core";
+import { CfsError, inodeNumber, rootInode, silentLogger, smallBudget, systemClock } from "@cfs/core";
 import type { ClientId, InodeNumber, Logger, Name } from "@cfs/core";
 import { logFileBytes, OwnDrives, Tickets } from "@cfs/drives";
 import { checkShards, MemoryKv, shardOf } from "@cfs/namespace";
@@ -107,8 +107,9 @@ export class EngineBed implements AsyncDisposable {
     const rebuilder = new Rebuilder({ io, own, connectDrives, clock, logger, clusterId, self: 1, sumAt: connectNowhere });
     const rebuildAt: EngineParts["rebuildAt"] = (_node, request) => rebuilder.rebuild(request);
     const shards = await openAllShards({ replicas, clock, random, logger });
+    const machine = { budget: smallBudget, io, clock, random, logger };
     const engine = await Engine.open(
-      { io, log, replicas, shards, downMs: () => 0, drives, own, directReads, connectDrives, rebuildAt, clock, random, logger },
+      { ...machine, log, replicas, shards, downMs: () => 0, drives, own, directReads, connectDrives, rebuildAt },
       { clusterId, rootUid: 0, rootGid: 0, nodeGraceMs: options.graceMs, defragmenter: options.defragmenter },
     );
     await engine.serve(shards, { clientIds: [] });

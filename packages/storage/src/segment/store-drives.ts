@@ -89,6 +89,12 @@ export class StoreDrives {
     );
   }
 
+  /** Of an average node, for `windowsOf`. */
+  get drivesOfNode(): { readonly diskCount: number; readonly flashCount: number } {
+    const { nodeCount } = this;
+    return { diskCount: this.disks.size / nodeCount, flashCount: (this.#table.length - this.disks.size) / nodeCount };
+  }
+
   /** Such a drive is much slower than others while it is healthy. */
   isDiskBesideSsds(drive: number): boolean {
     return this.disks.has(drive) && this.disks.size < this.#table.length;

@@ -8,7 +8,7 @@
 import assert from "node:assert";
 import { ClusterTime, JournalMarks, keepMaintenance, Neighbours, NodeBook, PeerLinks, searchAddresses, Serving } from "@cfs/cluster";
 import type { NodeCard, NodeService, Served } from "@cfs/cluster";
-import { CfsError, formatAddress, Periodic, SteadyClock, stretchOf } from "@cfs/core";
+import { CfsError, formatAddress, Periodic, smallBudget, SteadyClock, stretchOf } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { BlockService, OwnDrives } from "@cfs/drives";
 import { openEngine, OperationFigures, Rebuilder, Replicas, segmentWorkOf } from "@cfs/engine";
@@ -195,6 +195,7 @@ export class ServerNode {
     );
     [this.replicas, this.#own] = [replicas, own];
     const parts: NodeParts = {
+      budget: smallBudget,
       ...{ io, log, replicas, drives, own, clock, random, logger },
       stampRandom: plan.hasStamps === true ? random.fork("stamps") : null,
       packer: new NativePacker(
