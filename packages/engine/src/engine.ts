@@ -168,7 +168,7 @@ export class Engine implements NodeEngine {
     this.capacity = capacity;
     this.rates = new Rates({ shards, sharing, pool: payloadPool(parts.io.pool), clock, logger });
     shards.onRoster(() => reserved.follow(shards.list.map(({ state }) => state)));
-    this.workers = new Workers({ guard, clock, logger }, shards);
+    this.workers = new Workers({ guard, clock, logger }, shards, parts.replicas.reads);
 
     const work = this.#openWork(options);
     this.#work = work;

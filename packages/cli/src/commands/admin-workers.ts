@@ -1,6 +1,6 @@
 /** `cfs admin workers`: the background work of the servers. */
 import type { WorkerReport } from "@cfs/api";
-import { formatBytes, formatCount, formatDuration, formatThroughput, shownText } from "@cfs/core";
+import { counted, formatBytes, formatCount, formatDuration, formatThroughput, shownText } from "@cfs/core";
 import type { Command } from "commander";
 import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { right } from "../output/output.ts";
@@ -23,7 +23,8 @@ function bytesText({ progress }: WorkerReport): string {
 function progressText(worker: WorkerReport): string {
   const walked = worker.walkedCount === 0 ? "" : `${formatCount(worker.walkedCount)} visited`;
   const waiting = worker.waitingCount === 0 ? "" : `${formatCount(worker.waitingCount)} unfinished`;
-  return [walked, waiting, bytesText(worker)].filter((text) => text !== "").join(", ");
+  const read = worker.readCount === 0 ? "" : `${counted(worker.readCount, "record")} read`;
+  return [walked, waiting, bytesText(worker), read].filter((text) => text !== "").join(", ");
 }
 
 function printWorkers(workers: readonly WorkerReport[], ui: Ui): void {
@@ -57,12 +58,14 @@ async function runWorkers({ server, start }: WorkersFlags, ui: Ui): Promise<bool
     );
     return true;
   }
-  const { workers, silentNodes } = await withAdmin(server, ui, (admin) => admin.workerList());
-  ui.result({ workers, silentNodes }, () => {
+  const { workers, servers, silentNodes } = await withAdmin(server, ui, (admin) => admin.workerList());
+  ui.result({ workers, servers, silentNodes }, () => {
     printWorkers(
       workers.toSorted((one, other) => one.node - other.node),
       ui,
     );
+    if (servers.length > 0) ui.print();
+    for (const { node, readCount } of servers) ui.print(`server ${node} has read ${counted(readCount, "record")} since its start`);
     for (const node of silentNodes) ui.print(`server ${node} did not report its workers; it may run an older release`);
   });
   return workers.every(({ state }) => state !== "WORKER_STOPPED");

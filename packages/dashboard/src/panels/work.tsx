@@ -1,6 +1,6 @@
 /** Data that moves: rebuilds, drains and drives that leave, and the other work of the servers. */
 import type { WorkerReport } from "@cfs/api";
-import { counted, formatBytes } from "@cfs/core/format";
+import { counted, formatBytes, formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { MoveRow, movesOf } from "../actions/moves.tsx";
 import { RemoveServerAction } from "../actions/servers.tsx";
@@ -43,6 +43,7 @@ const workerColumns: readonly Column<WorkerReport>[] = [
     ),
   },
   { title: "Task or error", kind: "name", cell: workerText },
+  { title: "Records read", kind: "number", cell: ({ readCount }) => formatCount(readCount) },
 ];
 
 export function WorkersPanel(): JSX.Element {

@@ -14,6 +14,7 @@ import { beginSuccession, leaseTicks } from "./succession.ts";
 import { TakeOver } from "./take-over.ts";
 import { epochsPerTerm } from "./team.ts";
 import type { Team } from "./team.ts";
+import { RecordReads } from "./workers/record-reads.ts";
 
 export interface ReplicasParts extends Pick<Clock, "patience"> {
   readonly log: GroupLog;
@@ -86,6 +87,7 @@ export class Replicas {
   readonly groups: readonly GroupId[];
   readonly driver: MultiRaft<Outcome>;
   readonly patience: Patience | undefined;
+  readonly reads: RecordReads;
   readonly #clock: Clock;
   readonly #log: GroupLog;
   readonly #machines: ReadonlyMap<GroupId, NamespaceMachine>;
@@ -105,6 +107,7 @@ export class Replicas {
     parts: Pick<ReplicasParts, "clock" | "log" | "patience"> & {
       readonly machines: ReadonlyMap<GroupId, NamespaceMachine>;
       readonly roles: Roles;
+      readonly reads: RecordReads;
     },
     self: number,
   ) {
@@ -112,6 +115,7 @@ export class Replicas {
     this.self = self;
     this.groups = [...driver.groups].toSorted((one, other) => one - other);
     this.patience = parts.patience;
+    this.reads = parts.reads;
     this.#clock = parts.clock;
     this.#log = parts.log;
     this.#machines = parts.machines;
@@ -132,6 +136,8 @@ export class Replicas {
     const { shardCount, self = 1 } = options;
     const machines = new Map<GroupId, NamespaceMachine>();
     const roles = new Roles();
+    const reads = new RecordReads();
+    parts.kv.onRead = (count) => reads.note(count);
     const driver = await openDriver(parts, options, machines, {
       onRole: (group, role) => roles.set(group, role),
       // Voters answer heartbeats behind their writes.
@@ -149,7 +155,7 @@ export class Replicas {
       const last = known.size === 0 ? missing.pop() : undefined;
       if (last !== undefined) await driver.createGroup(last, configuration);
       await Promise.all(missing.map((group) => driver.createGroup(group, configuration)));
-      return new Replicas(driver, { ...parts, machines, roles }, self);
+      return new Replicas(driver, { ...parts, machines, roles, reads }, self);
     } catch (reason) {
       await driver.close();
       throw reason;

@@ -16,11 +16,12 @@ export class KeySpace implements SnapshotKv {
   }
 
   get(key: KvKey): Uint8Array | null {
+    this.#kv.onRead?.(1);
     return this.#kv.get(this.#prefix + key);
   }
 
   scan(range: KvRange): Promise<readonly KvEntry[]> {
-    return scanBelow(this.#kv, this.#prefix, range);
+    return scanBelow(this.#kv, this.#prefix, range, this.#kv.onRead);
   }
 
   write(batch: readonly KvWrite[]): void {
@@ -32,7 +33,7 @@ export class KeySpace implements SnapshotKv {
   }
 
   async snapshot(): Promise<KvSnapshot> {
-    return snapshotBelow(await this.#kv.snapshot(), this.#prefix);
+    return snapshotBelow(await this.#kv.snapshot(), this.#prefix, this.#kv.onRead);
   }
 
   async close(): Promise<void> {
@@ -41,16 +42,25 @@ export class KeySpace implements SnapshotKv {
 }
 
 /** The part of a snapshot whose keys begin with `prefix`; it is closed with the part. */
-export function snapshotBelow(snapshot: KvSnapshot, prefix: KvKey): KvSnapshot {
+export function snapshotBelow(snapshot: KvSnapshot, prefix: KvKey, onRead: SnapshotKv["onRead"]): KvSnapshot {
   return {
-    get: (key) => snapshot.get(prefix + key),
-    scan: (range) => scanBelow(snapshot, prefix, range),
+    get: (key) => {
+      onRead?.(1);
+      return snapshot.get(prefix + key);
+    },
+    scan: (range) => scanBelow(snapshot, prefix, range, onRead),
     close: () => snapshot.close(),
     [Symbol.asyncDispose]: () => snapshot.close(),
   };
 }
 
-async function scanBelow(kv: Pick<KvReader, "scan">, prefix: KvKey, { begin, end, limit }: KvRange): Promise<readonly KvEntry[]> {
+async function scanBelow(
+  kv: Pick<KvReader, "scan">,
+  prefix: KvKey,
+  { begin, end, limit }: KvRange,
+  onRead: SnapshotKv["onRead"],
+): Promise<readonly KvEntry[]> {
   const entries = await kv.scan({ begin: prefix + begin, end: prefix + end, limit });
+  onRead?.(entries.length);
   return entries.map(({ key, value }) => ({ key: key.slice(prefix.length), value }));
 }

@@ -55,4 +55,6 @@ export interface SnapshotKv extends OrderedKv {
   snapshot(): Promise<KvSnapshot>;
   /** Of a store that buffers writes: null when writers may go on, else a promise to wait for. */
   whenRoom?(): Promise<void> | null;
+  /** Set by the store's user. Each key space of the store tells it how many records it has read. */
+  onRead?: (count: number) => void;
 }

@@ -41,7 +41,7 @@ export function withSharedPolls<Calls extends Polled>(calls: Calls, parts: Polle
       if (!isSharedPoll(engine, request.isPoll)) return calls.workerList(request, context);
       const { workers: all, silentNodes } = (await workerRounds.recent()) ?? { workers: [], silentNodes: engine.shards.team.present };
       const workers = all.filter(({ state, waitingCount }) => state !== "WORKER_IDLE" || waitingCount > 0);
-      return { workers, silentNodes, omittedCount: all.length - workers.length };
+      return { workers, servers: [], silentNodes, omittedCount: all.length - workers.length };
     },
     encryptionStatus: async (request, context) => {
       if (!isSharedPoll(engine, request.isPoll)) return calls.encryptionStatus(request, context);

@@ -87,6 +87,10 @@ export class Metrics {
     this.#set.counter("cfs_worker_failures_total", "Pieces of background work that failed", () =>
       workers.reports.map(({ name, failures }) => [{ worker: name }, failures]),
     );
+    this.#set.counter("cfs_worker_read_records_total", "Records that the worker has read from the state store", () =>
+      workers.reports.map(({ name, readCount }) => [{ worker: name }, readCount]),
+    );
+    this.#set.counter("cfs_state_read_records_total", "Records that this server has read from the state store", () => workers.reads.total);
   }
 
   /** Dashboards of earlier releases ask for these. */

@@ -169,7 +169,7 @@ export class Worker {
     this.#last = { error: error.message, timeMs: wallMs(this.#parts.clock) };
   }
 
-  get report(): Omit<WorkerReport, "node"> {
+  get report(): Omit<WorkerReport, "node" | "readCount"> {
     const { guard, clock } = this.#parts;
     const { doneBytes = 0, remainingBytes = 0 } = this.#plan.progress?.() ?? {};
     const busyMs = this.#busyMs + (this.#busyCount > 0 ? clock.monotonicMs() - this.#busySinceMs : 0);

@@ -5,30 +5,34 @@ import type { WorkerListReply, WorkerReport } from "@cfs/api";
 import { CfsError, shownText } from "@cfs/core";
 import type { Shards } from "../shards.ts";
 import type { Called } from "../team.ts";
+import type { RecordReads } from "./record-reads.ts";
 import { Scheduler } from "./scheduler.ts";
 import type { WorkerGuard } from "./worker-guard.ts";
 import { Worker } from "./worker.ts";
 import type { WorkerParts, WorkerPlan } from "./worker.ts";
 
 interface WorkersCalls {
-  /** An older release does not count its walks and jobs. */
-  workerReports(): readonly Omit<WorkerReport, "walkedCount" | "waitingCount">[];
+  /** An older release does not count its walks, jobs and reads. */
+  workerReports(): readonly (Omit<WorkerReport, "walkedCount" | "waitingCount" | "readCount"> & { readonly serverReadCount?: number })[];
   workerStart(name: string): Promise<boolean>;
 }
 
 export class Workers {
   readonly guard: WorkerGuard;
+  readonly reads: RecordReads;
   readonly #parts: WorkerParts;
   readonly #shards: Shards;
   readonly #callsOf: (node: number) => Called<WorkersCalls>;
   #list: readonly Worker[] = [];
 
-  constructor(parts: Omit<WorkerParts, "scheduler" | "shards">, shards: Shards) {
+  constructor(parts: Omit<WorkerParts, "scheduler" | "shards">, shards: Shards, reads: RecordReads) {
+    this.reads = reads;
     this.guard = parts.guard;
     this.#parts = { ...parts, shards, scheduler: new Scheduler(parts.clock) };
     this.#shards = shards;
+    const workerReports: WorkersCalls["workerReports"] = () => this.reports.map((one) => ({ ...one, serverReadCount: reads.total }));
     // Not repeated, because a node of an older release never answers them.
-    this.#callsOf = shards.offer<WorkersCalls>({ workerReports: () => this.reports, workerStart: (name) => this.#start(name) }, [
+    this.#callsOf = shards.offer<WorkersCalls>({ workerReports, workerStart: (name) => this.#start(name) }, [
       "workerReports",
       "workerStart",
     ]);
@@ -50,7 +54,11 @@ export class Workers {
     const absent = [...this.guard.stopped.keys()]
       .filter((stopped) => !this.list.some(({ name }) => name === stopped))
       .map((name) => new Worker(this.#parts, { name, task: "has no work on this server now", intervalMs: 0, step: () => "done" }));
-    return [...this.list, ...absent].map(({ report }) => ({ node: this.#shards.team.self, ...report }));
+    return [...this.list, ...absent].map(({ report }) => ({
+      node: this.#shards.team.self,
+      ...report,
+      readCount: this.reads.of(report.name),
+    }));
   }
 
   async #start(name: string): Promise<boolean> {
@@ -63,10 +71,10 @@ export class Workers {
   async everywhere(): Promise<WorkerListReply> {
     const nodes = this.#shards.team.present;
     const answers = await Promise.allSettled(nodes.map((node) => this.#callsOf(node).workerReports()));
+    const lists = answers.map((answer) => (answer.status === "fulfilled" ? answer.value : []));
     return {
-      workers: answers
-        .flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []))
-        .map((one) => ({ walkedCount: 0, waitingCount: 0, ...one })),
+      workers: lists.flat().map(({ serverReadCount: _, ...one }) => ({ walkedCount: 0, waitingCount: 0, readCount: 0, ...one })),
+      servers: lists.flatMap(([one]) => (one?.serverReadCount === undefined ? [] : [{ node: one.node, readCount: one.serverReadCount }])),
       silentNodes: nodes.filter((_, at) => answers[at]?.status === "rejected"),
     };
   }
