@@ -35,7 +35,7 @@ export interface Features {
 type Named<Name extends string> = Readonly<Record<Name, Worker>>;
 type HistoryWorkers = Named<"retention" | "caches" | "feed" | "trash" | "discarder" | "scheduler" | "versions" | "trimmer">;
 type TreeWorkers = Named<"mover" | "deduper" | "recompressor" | "savings" | "quotas" | "trees">;
-type RepairWorkers = Named<"scrubber" | "comparer" | "repairer" | "healer">;
+type RepairWorkers = Named<"lister" | "scrubber" | "comparer" | "repairer" | "healer">;
 type SpaceWorkers = Named<"sweeper" | "reclaimer" | "defragmenter" | "compactor" | "references" | "packer">;
 export type EngineWorkers = HistoryWorkers & TreeWorkers & RepairWorkers & SpaceWorkers;
 type Add = (name: string, plan: Omit<WorkerPlan, "name">) => Worker;
@@ -158,8 +158,17 @@ function addTreeWorkers(
   };
 }
 
-function addRepairWorkers(add: Add, { scrubber, comparer, repairer, healer }: SegmentWork, scrubLookMs: number): RepairWorkers {
+function addRepairWorkers(add: Add, { firstPass, scrubber, comparer, repairer, healer }: SegmentWork, scrubLookMs: number): RepairWorkers {
   return {
+    lister: add("lister", {
+      task: "lists older segments, once after an upgrade or a restore",
+      isByTenure: true,
+      needsAllShards: false,
+      intervalMs: 1_000,
+      step: () => firstPass.round(),
+      progress: () => firstPass.progress,
+      close: async () => firstPass.close(),
+    }),
     scrubber: add("scrubber", {
       task: "reads and verifies all data once in a period",
       isByTenure: true,

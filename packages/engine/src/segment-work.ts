@@ -19,6 +19,7 @@ import { Scrubber } from "./upkeep/check/scrubber.ts";
 import type { ScrubberParts } from "./upkeep/check/scrubber.ts";
 import { Goals } from "./io/placement/goals.ts";
 import { Mover } from "./upkeep/classes/mover.ts";
+import { FirstPass } from "./upkeep/derived/first-pass.ts";
 import { Deduper } from "./features/dedupe/deduper.ts";
 import type { DriveTable, DriveTableParts } from "./io/placement/drive-table.ts";
 import { PackQueue } from "./upkeep/pack/pack-queue.ts";
@@ -128,6 +129,7 @@ export class SegmentWork implements WorkView {
   readonly collector: GarbageCollector;
   readonly admission: WriteAdmission;
   readonly defragmenter: Defragmenter;
+  readonly firstPass: FirstPass;
   readonly sweeper: Sweeper;
   readonly versionSweeper: VersionSweeper;
   readonly reclaimer: Reclaimer;
@@ -171,6 +173,7 @@ export class SegmentWork implements WorkView {
     const startRepairs = (): void => workers().repairer.start(0);
     this.healer = new Healer({ shards, store, unnamed, repairer, startRepairs, compactor, clock, logger });
     this.sweeper = new Sweeper({ shards: parts.present, store, unnamed, isNodeAway: () => others.isAnyAway, logger });
+    this.firstPass = new FirstPass(parts);
     this.versionSweeper = new VersionSweeper(shards);
     this.reclaimer = new Reclaimer({
       ...parts,

@@ -11,7 +11,7 @@ import { unreachable } from "@cfs/core";
 import { setFlags } from "./access/inode-flags.ts";
 import type { ClientCommand, Command, CountCommand } from "./commands.ts";
 import { setScrub } from "./content/scrub-progress.ts";
-import { relistSegments } from "./content/waste-lists.ts";
+import { deriveKeys } from "./derived/derived-state.ts";
 import { dropSegment, publish, relocate } from "./content/segments.ts";
 import { changeDedupe } from "./dedupe/change-dedupe.ts";
 import { changeFeed } from "./feed/change-feed.ts";
@@ -102,8 +102,8 @@ function applyServerCommand(state: State, command: Exclude<Command, ClientComman
       return relocate(state, command);
     case "dropSegment":
       return dropSegment(state, command);
-    case "relistSegments":
-      return relistSegments(state, command);
+    case "deriveKeys":
+      return deriveKeys(state, command);
     case "setScrub":
       return setScrub(state, command);
     case "compareReplicas":

@@ -8,7 +8,7 @@
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { SetScrub } from "./content/scrub-progress.ts";
-import type { RelistSegments } from "./content/waste-lists.ts";
+import type { DeriveKeys } from "./derived/derived-format.ts";
 import type { ChangeDedupe } from "./dedupe/dedupe-records.ts";
 import type { ChangeFeed } from "./feed/feed-records.ts";
 import type { CompareReplicas } from "./state/comparison.ts";
@@ -430,7 +430,7 @@ export type Command =
   | Publish
   | Relocate
   | DropSegment
-  | RelistSegments
+  | DeriveKeys
   | SetScrub
   | CompareReplicas
   | DropContent

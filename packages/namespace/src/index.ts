@@ -19,7 +19,16 @@ export { decodeRegion, decodeSegment, encodeSegment } from "./format/content-for
 export { readList } from "./format/record-codec.ts";
 export { isSourceAt, reservedSource } from "./content/extents.ts";
 export { gradeCount, smallList, wasteListsOf } from "./content/waste-lists.ts";
-export type { RelistSegments, WasteEntry } from "./content/waste-lists.ts";
+export type { WasteEntry } from "./content/waste-lists.ts";
+export { checkDerived } from "./derived/check-derived.ts";
+export type { DerivedFinding } from "./derived/check-derived.ts";
+export { derivedKeysOf, isDerivedKey } from "./derived/derivations.ts";
+export { listDerived, listSums, mendKeys, nextPassStep, segmentSums } from "./derived/derived-scans.ts";
+export type { DerivedEntry, DerivedPage } from "./derived/derived-scans.ts";
+export { segmentSumsOf } from "./derived/segment-sums.ts";
+export type { CodeSum, DriveSum, SegmentSums, Sums } from "./derived/segment-sums.ts";
+export { SumTally } from "./derived/sum-tally.ts";
+export { placeKey, placeRange, segmentOfKey, wasteKey } from "./format/keys.ts";
 export { drawStamp } from "./content/stamps.ts";
 export { storedBytesOf } from "./content/accounting.ts";
 export { fragmentHeaderBytes, isSamePlace } from "./content/segments.ts";
@@ -43,6 +52,7 @@ export {
   rulesWithTier,
   rulesWithTraces,
   rulesWithWasteLists,
+  rulesWithDerivedKeys,
   rulesWithRestoreJobs,
   rulesWithShrink,
   rulesWithTrashShrink,

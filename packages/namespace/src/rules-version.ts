@@ -23,6 +23,8 @@ export const rulesWithSuspension: number = 5;
 
 /** The first version with lists of waste, and in which writers wait for garbage to be freed. */
 export const rulesWithWasteLists: number = 11;
+/** The first version with keys and sums that follow from segments, and with marks of sweeps. */
+export const rulesWithDerivedKeys: number = 11;
 
 /** The first version in which a shard keeps the progress of its scrub. */
 export const rulesWithScrub: number = 7;

@@ -2,12 +2,10 @@
 import type { SegmentId } from "@cfs/core";
 import { isCandidate, liveBytesOf } from "../content/accounting.ts";
 import { fragmentHeaderBytes } from "../content/segments.ts";
-import { wasteListsOf } from "../content/waste-lists.ts";
 import { decodeRegion, decodeSegment } from "../format/content-format.ts";
-import { backReferenceKey, candidateKey, parseNumberKey, parseRegionKey, segmentKey, wasteCursorKey, wasteKey } from "../format/keys.ts";
+import { backReferenceKey, candidateKey, parseNumberKey, parseRegionKey, segmentKey } from "../format/keys.ts";
 import type { KvEntry } from "../kv/ordered-kv.ts";
 import type { ChunkDelta } from "../operations/mend.ts";
-import { rulesWithWasteLists } from "../rules-version.ts";
 import { regionBytes } from "../state/records.ts";
 import type { Segment } from "../state/records.ts";
 import { reportBackReference } from "./check-dedupe.ts";
@@ -82,13 +80,6 @@ function differences(segment: Segment, counted: Float64Array, of: "refs" | "exte
   });
 }
 
-/** An entry too many is no problem: the collector removes it. */
-function lacksWasteEntry({ kv, superblock }: CheckRun, segment: Segment): boolean {
-  if (superblock.rulesVersion < rulesWithWasteLists) return false;
-  const isMissing = wasteListsOf(segment, segment.liveBytes).some((list) => kv.get(wasteKey({ list, id: segment.id })) === null);
-  return isMissing && kv.get(wasteCursorKey) === null;
-}
-
 function compare(run: CheckRun, { segment, refs, extentBytes, shared }: Counted): void {
   let live = 0;
   let stored = 0;
@@ -118,7 +109,6 @@ function compare(run: CheckRun, { segment, refs, extentBytes, shared }: Counted)
       shouldBeListed ? "should be on the list for compaction, but is not" : "is on the list for compaction, but should not be",
       judgedAnew,
     );
-  if (segment.liveBytes === live && lacksWasteEntry(run, segment)) report("is missing from a list of waste", judgedAnew);
   if (id >= run.superblock.nextSegment)
     report("its number was never assigned", { kind: "counters", nextInodeCount: 0, nextSegment: id + 1 });
   run.noted.segmentLiveBytes += segment.liveBytes;

@@ -8,6 +8,7 @@
  */
 import { assert } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
+import { checkDerived } from "../derived/check-derived.ts";
 import { superblockKey, usageKey } from "../format/keys.ts";
 import { decodeSuperblock, decodeUsage, emptyUsage } from "../format/system-format.ts";
 import type { KvKey, KvReader } from "../kv/ordered-kv.ts";
@@ -123,6 +124,7 @@ export function checkedShard(kv: KvReader, shard: number, shardCount: number, li
       const run = { ...begun, missing: new Set(missing), report: reporter(findings, shard, limits) };
       await checkContent(run);
       await checkSegments(run);
+      for await (const page of checkDerived(kv)) for (const { message, mend } of page) run.report("lists", shard, message, mend);
       await checkVersions(run);
       await checkDedupe(run);
       await checkTrash(run);

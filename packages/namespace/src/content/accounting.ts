@@ -19,7 +19,6 @@ import { lessen, sums } from "../state/counters.ts";
 import { runOf } from "../state/records.ts";
 import type { ChunkRecord, ExtentSource, Inode, Segment, Usage } from "../state/records.ts";
 import type { ContentState } from "../state/state.ts";
-import { followWaste, wasteListsOf } from "./waste-lists.ts";
 
 interface LogDelta {
   extents: number;
@@ -208,6 +207,5 @@ export class Accounts {
     const storedBytes = storedBytesOf(segment);
     const isListed = isCandidate(segment.liveBytes, storedBytes);
     if (isListed !== isCandidate(liveBefore, storedBytes)) this.#content.setCandidate(segment.id, isListed);
-    followWaste(this.#content, segment.id, wasteListsOf(segment, liveBefore));
   }
 }

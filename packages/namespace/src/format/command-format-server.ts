@@ -6,7 +6,7 @@
 import type { ByteReader, ByteWriter } from "@cfs/core";
 import type { ClientCommand, Command, Format, IntendTruncate, Publish, Relocate, WriteSegment } from "../commands.ts";
 import { readSetScrub, writeSetScrub } from "../content/scrub-progress.ts";
-import { readRelistSegments, writeRelistSegments } from "../content/waste-lists.ts";
+import { readDeriveKeys, writeDeriveKeys } from "../derived/derived-format.ts";
 import { readChangeDedupe, writeChangeDedupe } from "../dedupe/dedupe-format.ts";
 import { readChangeFeed, writeChangeFeed } from "../feed/feed-format.ts";
 import { readChangeKeep, writeChangeKeep } from "../keep/keep-format.ts";
@@ -73,7 +73,7 @@ const typeNumbers = {
   borrowInodes: 73,
   setScrub: 80,
   compareReplicas: 81,
-  relistSegments: 82,
+  deriveKeys: 82,
   changeDedupe: 86,
   changeKeep: 90,
   setSpreading: 97,
@@ -184,8 +184,8 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
       return writeRelocate(writer, command);
     case "dropSegment":
       return void writer.varint(command.segment);
-    case "relistSegments":
-      return writeRelistSegments(writer, command);
+    case "deriveKeys":
+      return writeDeriveKeys(writer, command);
     case "setScrub":
       return writeSetScrub(writer, command);
     case "compareReplicas":
@@ -309,8 +309,8 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       return readRelocate(reader);
     case typeNumbers.dropSegment:
       return { type: "dropSegment", segment: readSegmentId(reader) };
-    case typeNumbers.relistSegments:
-      return readRelistSegments(reader);
+    case typeNumbers.deriveKeys:
+      return readDeriveKeys(reader);
     case typeNumbers.setScrub:
       return readSetScrub(reader);
     case typeNumbers.compareReplicas:

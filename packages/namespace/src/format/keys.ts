@@ -29,7 +29,8 @@
  *     q|2                  the number of quotas           q|3            the count for owners
  *     y|0, y|1             retention: settings, sums      y|2, y|3 + due8|ino8  locked, waiting files
  *     c                    progress of the scrub          d              comparison of the replicas
- *     g|255-list1|segment8 a segment on a list of waste   g              cursor of their first pass
+ *     g|255-list1|segment8 a segment on a list of waste   a|0, a|1|…     derived keys: first pass, sums
+ *     p|drive4|container4|block4|segment8                 a fragment lies there
  *     b                    salt for segments without a stamp
  *
  * Invariant: one letter per kind of record, never used for another; every char code is 0 to 255.
@@ -42,12 +43,13 @@ import type { Due } from "../keep/keep-records.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
 import { accountKinds } from "../quotas/quota-records.ts";
 import type { Account } from "../quotas/quota-records.ts";
+import type { FragmentPlace } from "../state/records.ts";
 import type { TrashId } from "../trash/trash-records.ts";
 
 const twoTo32 = 0x1_0000_0000;
 
 /** A safe non-negative integer as 8 bytes, big-endian. */
-function big8(value: number): string {
+export function big8(value: number): string {
   const high = Math.floor(value / twoTo32);
   const low = value >>> 0;
   return String.fromCharCode(
@@ -62,11 +64,11 @@ function big8(value: number): string {
   );
 }
 
-function big4(value: number): string {
+export function big4(value: number): string {
   return String.fromCharCode(value >>> 24, (value >>> 16) & 0xff, (value >>> 8) & 0xff, value & 0xff);
 }
 
-function number4(key: KvKey, at: number): number {
+export function number4(key: KvKey, at: number): number {
   return key.charCodeAt(at) * 0x100_0000 + ((key.charCodeAt(at + 1) << 16) | (key.charCodeAt(at + 2) << 8) | key.charCodeAt(at + 3));
 }
 
@@ -87,7 +89,8 @@ export const tierKey: KvKey = "Q";
 export const tierStampsKey: KvKey = "Qs";
 export const trustKey: KvKey = "K";
 export const saltKey: KvKey = "b";
-export const wasteCursorKey: KvKey = "g";
+export const derivedPassKey: KvKey = "a\x00";
+export const sumRange: { begin: KvKey; end: KvKey } = { begin: "a\x01", end: "a\x02" };
 export const scrubKey: KvKey = "c";
 export const comparisonKey: KvKey = "d";
 /** Reserved for the driver: how far the log is applied, written in the same batch as the records. */
@@ -166,6 +169,21 @@ export function truncationKey(ino: InodeNumber): KvKey {
 
 export function segmentKey(id: SegmentId): KvKey {
   return `S${big8(id)}`;
+}
+
+/** The segment of a derived key. A damaged key gives a number that no segment has. */
+export function segmentOfKey(key: KvKey): SegmentId {
+  return (key.length > 8 ? number8(key, key.length - 8) : 0) as SegmentId;
+}
+
+/** The fragments of a drive sort as they lie on it. */
+export function placeKey({ drive, container, offsetBytes }: FragmentPlace, id: SegmentId): KvKey {
+  return ["p", big4(drive), big4(container), big4(offsetBytes / 4096), big8(id)].join("");
+}
+
+/** The fragments in the containers [begin, end) of a drive. */
+export function placeRange(drive: number, begin = 0, end: number = twoTo32): { begin: KvKey; end: KvKey } {
+  return { begin: `p${big4(drive)}${big4(begin)}`, end: end >= twoTo32 ? `p${big4(drive + 1)}` : `p${big4(drive)}${big4(end)}` };
 }
 
 /** The highest grade comes first. */

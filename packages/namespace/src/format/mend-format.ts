@@ -15,13 +15,16 @@
  *     indexEntry      | tenant v | hash v |
  *     backReference   | segment v | ino v | region v |
  *     waitingFiles    | delta s |
+ *     derivedKey      | key latin1 |
+ *     derivedSum      | key latin1 | mendCount v | count v | delta s | … |
  */
 import type { ByteReader, ByteWriter, InodeNumber } from "@cfs/core";
+import { readSum, writeSum } from "../derived/derived-format.ts";
 import type { ChunkDelta, Mend, MendItem } from "../operations/mend.ts";
 import { usageNames } from "../operations/mend.ts";
 import { readAccount, writeAccount } from "../quotas/quota-format.ts";
 import { readFingerprint, readSegmentId, writeFingerprint } from "./content-format.ts";
-import { readList } from "./record-codec.ts";
+import { readList, readSigned, writeSigned } from "./record-codec.ts";
 import { corrupt, readInodeNumber } from "./record-format.ts";
 
 /** The numbers are on disk: never changed. */
@@ -40,16 +43,9 @@ const kinds = [
   "indexEntry",
   "backReference",
   "waitingFiles",
+  "derivedKey",
+  "derivedSum",
 ] as const satisfies readonly MendItem["kind"][];
-
-function writeSigned(writer: ByteWriter, value: number): ByteWriter {
-  return writer.varint(value < 0 ? -2 * value - 1 : 2 * value);
-}
-
-function readSigned(reader: ByteReader): number {
-  const value = reader.varint();
-  return value % 2 === 0 ? value / 2 : -(value + 1) / 2;
-}
 
 function writeDeltas(writer: ByteWriter, deltas: readonly ChunkDelta[]): void {
   writer.varint(deltas.length);
@@ -93,6 +89,10 @@ function writeItem(writer: ByteWriter, item: MendItem): unknown {
       return writer.varint(item.segment).varint(item.ino).varint(item.index);
     case "waitingFiles":
       return writeSigned(writer, item.delta);
+    case "derivedKey":
+      return writer.latin1(item.key);
+    case "derivedSum":
+      return writeSum(writer.latin1(item.key), item.difference);
     case "counters":
       return writer.varint(item.nextInodeCount).varint(item.nextSegment);
   }
@@ -135,6 +135,10 @@ function readItem(reader: ByteReader): MendItem {
       return { kind, segment: readSegmentId(reader), ino: readInodeNumber(reader), index: reader.varint() };
     case "waitingFiles":
       return { kind, delta: readSigned(reader) };
+    case "derivedKey":
+      return { kind, key: reader.latin1() };
+    case "derivedSum":
+      return { kind, key: reader.latin1(), difference: readSum(reader) };
     case "counters":
       return { kind, nextInodeCount: reader.varint(), nextSegment: reader.varint() };
   }

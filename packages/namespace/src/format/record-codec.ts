@@ -39,3 +39,13 @@ export function readUpTo<Item>(reader: ByteReader, countMax: number, read: (read
   const count = reader.varint();
   return count > countMax ? corrupt(`a list has ${count} items, and may have ${countMax}`) : readList(reader, count, read);
 }
+
+/** 2n for n >= 0, and -2n-1 below. */
+export function writeSigned(writer: ByteWriter, value: number): ByteWriter {
+  return writer.varint(value < 0 ? -2 * value - 1 : 2 * value);
+}
+
+export function readSigned(reader: ByteReader): number {
+  const value = reader.varint();
+  return value % 2 === 0 ? value / 2 : -(value + 1) / 2;
+}

@@ -9,7 +9,7 @@
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
 import { isCandidate, liveBytesOf, storedBytesOf } from "../content/accounting.ts";
-import { relist } from "../content/waste-lists.ts";
+import type { DerivedMend } from "../derived/derived-format.ts";
 import { lastRegions } from "../content/file-ranges.ts";
 import { mendDedupe } from "../dedupe/mend-dedupe.ts";
 import type { DedupeMend } from "../dedupe/mend-dedupe.ts";
@@ -43,6 +43,7 @@ export interface ChunkDelta {
 
 export type MendItem =
   | DedupeMend
+  | DerivedMend
   | { readonly kind: "usage"; readonly name: keyof Usage; readonly delta: number }
   | {
       readonly kind: "inode";
@@ -89,7 +90,8 @@ export function mend(state: State, command: Mend): Outcome {
   // The root directory may be in another shard. Then these come alone, as a transaction.
   const lost = command.items.filter((item) => item.kind === "reconnect");
   for (const { ino } of lost) readLost(state, ino);
-  content?.feed.add({ kind: "repaired" });
+  if (command.items.length === 0 || command.items.some(({ kind }) => kind !== "derivedKey" && kind !== "derivedSum"))
+    content?.feed.add({ kind: "repaired" });
   if (lost.length === command.items.length) {
     for (const { ino } of lost) reconnect(state, ino);
     return done;
@@ -123,6 +125,9 @@ function mendOne(state: State, content: ContentState, item: MendItem): void {
     case "backReference":
     case "waitingFiles":
       return mendDedupe(content, item);
+    case "derivedKey":
+    case "derivedSum":
+      return content.derived.mend(item);
     case "counters":
       return mendCounters(content, item);
     case "reconnect":
@@ -177,7 +182,6 @@ function mendSegment(content: ContentState, id: SegmentId, refs: readonly ChunkD
   segment.liveBytes = liveBytes;
   // Nothing is concluded from a record that was wrong: who needs it is looked for in all files.
   segment.isShared = true;
-  relist(content, id);
   return content.setCandidate(id, isCandidate(liveBytes, storedBytesOf(segment)));
 }
 

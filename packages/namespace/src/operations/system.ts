@@ -8,7 +8,8 @@ import type { ClientId } from "@cfs/core";
 import type { Format, RaiseRules, RecordHolders, SetDrive, SetNode, SetSpreading, SetSuspension } from "../commands.ts";
 import { firstSegmentOf, shardCountMax, shardOf } from "../names/placement.ts";
 import { done, fail } from "../outcome.ts";
-import { mustKnowRules, rulesWithLinkTrees, rulesWithStamps, rulesWithWasteLists } from "../rules-version.ts";
+import { endedPass } from "../derived/derived-format.ts";
+import { mustKnowRules, rulesWithLinkTrees, rulesWithStamps, rulesWithDerivedKeys } from "../rules-version.ts";
 import { firstCount } from "../state/number-ranges.ts";
 import type { DriveRecord } from "../state/records.ts";
 import type { Outcome, State } from "../state/state.ts";
@@ -128,8 +129,8 @@ export function raiseRules(state: State, { version, salt }: RaiseRules): Outcome
   if (state.content === null || superblock === null || version < superblock.rulesVersion) return fail("INVALID");
   mustKnowRules(version);
   if (salt !== undefined && superblock.rulesVersion < rulesWithStamps) state.content.setSalt(salt);
-  const getsLists = superblock.rulesVersion < rulesWithWasteLists && version >= rulesWithWasteLists;
-  if (getsLists && state.content.usage().segments > 0) state.content.setWasteCursor(0);
+  const getsLists = superblock.rulesVersion < rulesWithDerivedKeys && version >= rulesWithDerivedKeys;
+  if (getsLists && state.content.usage().segments === 0) state.content.derived.setPass(endedPass);
   if (superblock.rulesVersion < rulesWithLinkTrees && version >= rulesWithLinkTrees && state.content.trees.number > 0)
     state.content.trees.changeSearch({ isAsked: true, first: "due" });
   state.content.setSuperblock(superblock);

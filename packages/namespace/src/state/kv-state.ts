@@ -13,8 +13,8 @@ import { assert } from "@cfs/core";
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import { RegionLists } from "../content/region-lists.ts";
 import type { ShardScrub } from "../content/scrub-progress.ts";
-import type { WasteEntry } from "../content/waste-lists.ts";
 import { DedupeState } from "../dedupe/dedupe-state.ts";
+import { DerivedState } from "../derived/derived-state.ts";
 import { FeedState } from "../feed/feed-state.ts";
 import { corrupt, encodeDirent, encodeInode } from "../format/record-format.ts";
 import { isCached } from "../keep/cache-marks.ts";
@@ -72,6 +72,7 @@ export class KvState implements State, ContentState {
   readonly trash: TrashState;
   readonly trees: TreeState;
   readonly dedupe: DedupeState;
+  readonly derived: DerivedState;
   readonly quotas: QuotaState;
   readonly feed: FeedState;
   readonly #kv: OrderedKv;
@@ -94,9 +95,11 @@ export class KvState implements State, ContentState {
     this.feed = new FeedState(parts);
     this.trees = new TreeState(parts, max.others);
     this.dedupe = new DedupeState(parts, max.others);
+    this.derived = new DerivedState(parts);
     this.quotas = new QuotaState(parts, max.others);
     const features = [this.quotas, this.trees, this.dedupe, this.versions, this.keep, this.trash];
-    this.#caches = [...features.flatMap(({ caches }) => caches), this.feed, ...Object.values(records)];
+    // Derived keys come first, because they read the segments that are still dirty.
+    this.#caches = [this.derived, ...features.flatMap(({ caches }) => caches), this.feed, ...Object.values(records)];
     this.#findShard(this.superblock());
   }
 
@@ -120,7 +123,7 @@ export class KvState implements State, ContentState {
 
   /** What a scan of one kind of record needs (kv-scan.ts, state-scans.ts). */
   scanParts(
-    kind: "inodes" | "orphans" | "zombies" | "truncations" | "regions" | "segments" | "candidates" | "waste" | "logRuns" | "sessions",
+    kind: "inodes" | "orphans" | "zombies" | "truncations" | "regions" | "segments" | "candidates" | "logRuns" | "sessions",
   ): KindScanParts {
     const cache: Pick<RecordCache<unknown, unknown>, "dirtyBetween" | "emptiness"> = this.#records[kind];
     return {
@@ -311,6 +314,7 @@ export class KvState implements State, ContentState {
   }
 
   setSegment(id: SegmentId, segment: Segment | null): void {
+    this.derived.note(id);
     this.#records.segments.set(id, segment);
   }
 
@@ -320,28 +324,6 @@ export class KvState implements State, ContentState {
 
   setCandidate(id: SegmentId, isCandidate: boolean): void {
     this.#records.candidates.set(id, isCandidate ? true : null);
-  }
-
-  hasWaste(entry: WasteEntry): boolean {
-    return this.#records.waste.get(keys.wasteKey(entry)) !== null;
-  }
-
-  setWaste(entry: WasteEntry, isListed: boolean): void {
-    this.#records.waste.set(keys.wasteKey(entry), isListed ? true : null);
-  }
-
-  /** Rises with each change of a list of waste. */
-  get wasteChangeCount(): number {
-    return this.#records.waste.emptiness.setCount;
-  }
-
-  /** Segments behind this one may be missing from the lists of waste. Null: none is. */
-  wasteCursor(): SegmentId | 0 | null {
-    return this.#records.wasteCursors.get(keys.wasteCursorKey);
-  }
-
-  setWasteCursor(passed: SegmentId | 0 | null): void {
-    this.#records.wasteCursors.set(keys.wasteCursorKey, passed);
   }
 
   scrub(): ShardScrub | null {

@@ -3,7 +3,6 @@ import type { ClientId, InodeNumber, SegmentId } from "@cfs/core";
 import { scrubCodec } from "../content/scrub-progress.ts";
 import type { ShardScrub } from "../content/scrub-progress.ts";
 import { saltCodec } from "../content/stamps.ts";
-import { wasteCursorCodec } from "../content/waste-lists.ts";
 import * as content from "../format/content-format.ts";
 import * as keys from "../format/keys.ts";
 import { decodeInode, decodeOrphan, encodeInode, encodeOrphan } from "../format/record-format.ts";
@@ -57,8 +56,6 @@ export type RecordCaches = {
   readonly regions: RecordCache<KvKey, Region>;
   readonly segments: RecordCache<SegmentId, Segment>;
   readonly candidates: RecordCache<SegmentId, true>;
-  readonly waste: RecordCache<KvKey, true>;
-  readonly wasteCursors: RecordCache<KvKey, SegmentId | 0>;
   readonly logRuns: RecordCache<number, LogRunUse>;
   readonly sessions: RecordCache<ClientId, Session>;
   readonly superblocks: RecordCache<KvKey, Superblock>;
@@ -97,8 +94,6 @@ export function recordCaches(kv: OrderedKv, max: KvStateOptions): RecordCaches {
     bitmaps: new RecordCache(kv, { keyOf: sameKey, ...content.bitmapCodec }, max.others),
     segments: new RecordCache(kv, { keyOf: keys.segmentKey, encode: content.encodeSegment, decode: content.decodeSegment }, max.segments),
     candidates: new RecordCache(kv, { keyOf: keys.candidateKey, ...markKind }, max.others),
-    waste: new RecordCache(kv, { keyOf: sameKey, ...markKind }, loneCapacity),
-    wasteCursors: new RecordCache(kv, { keyOf: sameKey, ...wasteCursorCodec }, loneCapacity),
     logRuns: new RecordCache(kv, { keyOf: keys.logRunKey, ...content.logRunCodec }, max.others),
     sessions: new RecordCache(kv, { keyOf: keys.sessionKey, encode: system.encodeSession, decode: system.decodeSession }, max.others),
     superblocks: new RecordCache(kv, { keyOf: sameKey, encode: system.encodeSuperblock, decode: system.decodeSuperblock }, loneCapacity),

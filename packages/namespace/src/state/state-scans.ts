@@ -98,7 +98,7 @@ export async function listCandidates(state: KvState, after: SegmentId | 0, limit
 /** From the list of `after` down to `listMin`. */
 export async function listWaste(state: KvState, after: WasteEntry, listMin: number, limit: number): Promise<WasteEntry[]> {
   const end = keys.keyAfter(keys.wasteKey({ list: listMin, id: Number.MAX_SAFE_INTEGER as SegmentId }));
-  const entries = await scanMerged(state.scanParts("waste"), keys.keyAfter(keys.wasteKey(after)), end, limit);
+  const entries = await state.derived.scan({ begin: keys.keyAfter(keys.wasteKey(after)), end, limit });
   return entries.map(({ key }) => keys.parseWasteKey(key));
 }
 

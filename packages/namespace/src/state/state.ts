@@ -7,8 +7,8 @@
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { ShardScrub } from "../content/scrub-progress.ts";
-import type { WasteEntry } from "../content/waste-lists.ts";
 import type { DedupeState } from "../dedupe/dedupe-state.ts";
+import type { DerivedState } from "../derived/derived-state.ts";
 import type { FeedState } from "../feed/feed-state.ts";
 import type { Comparison } from "./comparison.ts";
 import type { KeepState } from "../keep/keep-state.ts";
@@ -89,6 +89,7 @@ export interface ContentState {
   readonly trash: TrashState;
   readonly trees: TreeState;
   readonly dedupe: DedupeState;
+  readonly derived: DerivedState;
   readonly quotas: QuotaState;
   readonly feed: FeedState;
   /** The session that has an inode without links open. */
@@ -123,9 +124,6 @@ export interface ContentState {
   setSegment(id: SegmentId, segment: Segment | null): void;
   /** Lists or unlists a segment as dead or thin, for the compactor. */
   setCandidate(id: SegmentId, isCandidate: boolean): void;
-  hasWaste(entry: WasteEntry): boolean;
-  setWaste(entry: WasteEntry, isListed: boolean): void;
-  setWasteCursor(passed: SegmentId | 0 | null): void;
   setScrub(scrub: ShardScrub | null): void;
   setComparison(comparison: Comparison): void;
   logRun(run: number): LogRunUse | null;

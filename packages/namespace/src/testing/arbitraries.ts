@@ -388,10 +388,18 @@ export const commands: Arbitrary<Command> = fc.oneof(
     step: fc.oneof(fc.record({ mark: safe }), fc.record({ comparedMs: safe, hasMajority: fc.boolean(), differing: fc.array(safe) })),
   }),
   fc.record({
-    type: fc.constant("relistSegments" as const),
+    type: fc.constant("deriveKeys" as const),
     segments: fc.array(segmentIds),
-    passed: fc.oneof(segmentIds, fc.constantFrom("all" as const, null)),
+    after: safe,
+    passed: safe,
   }),
+  fc.tuple(fc.string(), fc.array(fc.integer().filter(Boolean)), safe).map(([key, amounts, mendCount]) => ({
+    type: "mend" as const,
+    items: [
+      { kind: "derivedKey" as const, key },
+      { kind: "derivedSum" as const, key, difference: { amounts, mendCount } },
+    ],
+  })),
   fc.record({ type: fc.constant("dropSegment" as const), segment: segmentIds }),
   fc.record({ type: fc.constant("dropContent" as const), ino: inodeNumbers, regionsMax: safe }),
   fc.record({

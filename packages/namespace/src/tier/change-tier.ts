@@ -8,7 +8,6 @@
  */
 import type { SegmentId } from "@cfs/core";
 import { countSegment } from "../content/segments.ts";
-import { followWaste, wasteListsOf } from "../content/waste-lists.ts";
 import { payloadKey, tierKey, tierStampsKey } from "../format/keys.ts";
 import { done, fail } from "../outcome.ts";
 import { runOf } from "../state/records.ts";
@@ -53,7 +52,6 @@ function changeSegment(content: ContentState, change: SegmentChange): void {
   countSegment(content, before, -1);
   countSegment(content, after, 1);
   content.setSegment(after.id, after);
-  followWaste(content, after.id, wasteListsOf(before, before.liveBytes));
 }
 
 function changed(segment: Segment, change: SegmentChange): Segment | null {

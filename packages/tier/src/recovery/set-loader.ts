@@ -11,6 +11,7 @@ import {
   decodeUsage,
   encodeSegment,
   encodeUsage,
+  isDerivedKey,
   keepSettingsCodec,
   keepSettingsKey,
   trustKey,
@@ -161,6 +162,7 @@ function lacks(what: string): never {
 
 function withoutFragments(record: KvWrite): KvWrite {
   const { key, value } = record;
+  if (isDerivedKey(key)) return { key, value: null };
   if (value !== null && key === usageKey) return { key, value: encodeUsage({ ...decodeUsage(value), fragmentBytes: 0 }) };
   if (value !== null && key === keepSettingsKey) {
     const settings = keepSettingsCodec.decode(value);

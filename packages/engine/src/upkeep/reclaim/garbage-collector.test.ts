@@ -1,6 +1,6 @@
 /** The collector and the admission of writes on a real engine, with plenty of space. */
 import type { InodeNumber, SegmentId } from "@cfs/core";
-import { gradeCount, listWaste, rulesWithWasteLists, smallList } from "@cfs/namespace";
+import { gradeCount, listWaste, rulesWithWasteLists, smallList, wasteKey } from "@cfs/namespace";
 import { expect, test, vi } from "vitest";
 import { EngineBed } from "../../testing/engine-bed.ts";
 import { WriteAdmission } from "../../io/write/write-admission.ts";
@@ -50,11 +50,12 @@ test("the lines that older rules have left become one extent", async () => {
   const { state } = bed.engine.shards.first;
   const superblock = state.superblock();
   state.setSuperblock({ ...superblock, rulesVersion: rulesWithWasteLists - 1 });
+  state.derived.setPass(null);
   const ino = await bed.create();
   for (let line = 0; line < 270; line++) await bed.write({ ino, offsetBytes: 100 * line, lengthBytes: 100 });
   expect(await listsOf(bed)).toEqual([]);
   await bed.run({ type: "raiseRules", version: superblock.rulesVersion });
-  await vi.waitFor(() => expect(state.wasteCursor()).toBeNull(), soon);
+  await vi.waitFor(() => expect(state.derived.isComplete).toBe(true), soon);
   await collectUntil(bed, [smallList]);
   expect(state.region(ino, 0)?.extents).toHaveLength(1);
   expect(await bed.check()).toEqual([]);
@@ -65,10 +66,11 @@ test("the collector removes a wrong entry, and a check finds a missing one", asy
   const { state } = bed.engine.shards.first;
   await withHole(bed, mebi / 4);
   const { id } = (await bed.segments())[0] ?? expect.unreachable();
-  state.setWaste({ list: 4, id }, false);
-  state.setWaste({ list: 9, id: (id + 7) as SegmentId }, true);
+  expect(await listsOf(bed)).toEqual([4]);
+  state.derived.setKey(wasteKey({ list: 4, id }), false);
+  state.derived.setKey(wasteKey({ list: 9, id: (id + 7) as SegmentId }), true);
   await collectUntil(bed, []);
-  expect(await bed.check()).toEqual([`segment ${id}: is missing from a list of waste`]);
+  expect(await bed.check()).toEqual([`lists 0: segment ${id} is missing from the list "g"`]);
 });
 
 test("writers get a quarter of the free space in a second while the collector is behind", () => {

@@ -137,7 +137,6 @@ export class GarbageCollector {
     const isBusy = writtenBytes() - this.#writtenBytes > quietBytes;
     this.#writtenBytes = writtenBytes();
     if (!this.#isClosed) this.#parts.journal.trim();
-    await this.#listOld();
     if (this.#loan !== null && !this.#isClosed) await this.#settle(this.#loan);
     if (this.#loan !== null || this.#nowMs < this.#nextRoundMs || this.#isClosed) return;
 
@@ -158,12 +157,6 @@ export class GarbageCollector {
       this.#isCopying = false;
       if (round.copiedBytes <= space.availableBytes / 4) this.#loan = null;
     });
-  }
-
-  async #listOld(): Promise<void> {
-    const endMs = this.#nowMs + calmRoundMs;
-    for (const shard of this.#shards)
-      while (!this.#isClosed && shard.hasOld && this.#nowMs < endMs) await shard.turn(() => shard.listOld());
   }
 
   async #settle({ sources, endMs }: Round): Promise<void> {
@@ -227,7 +220,7 @@ export class GarbageCollector {
       segmentStoredBytes,
       segmentLiveBytes,
       walk.pageCount,
-      shards.list.map(({ state }) => state.wasteCursor()),
+      shards.list.map(({ state }) => state.derived.pass?.passed),
     ].join();
     if (figures !== this.#lastChange.figures) this.#lastChange = { figures, atMs: this.#nowMs };
     return this.#parts.journal.comingBytes() + (this.#nowMs < this.#lastChange.atMs + patienceMs ? bytes : 0);
@@ -246,7 +239,7 @@ export class GarbageCollector {
     for (const shard of shards.list) {
       if (!shard.isLed) continue;
       const { state } = shard;
-      const isUncounted = state.wasteCursor() !== null || state.versions.cuts.dropped.length > 0;
+      const isUncounted = state.derived.isPassDue || state.versions.cuts.dropped.length > 0;
       if (isUncounted || (await listZombies(state, 0, 1)).length > 0) return fragmentBytes;
       isAny ||= (await listCandidates(state, 0, 1)).length > 0;
     }

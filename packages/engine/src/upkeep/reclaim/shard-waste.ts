@@ -5,8 +5,8 @@
  * until it changes, unless it has segments that could not be copied for the moment.
  */
 import type { Clock, SegmentId } from "@cfs/core";
-import { gradeCount, listSegments, listWaste, smallList, wasteListsOf } from "@cfs/namespace";
-import type { RelistSegments, Segment, WasteEntry } from "@cfs/namespace";
+import { gradeCount, listWaste, mendKeys, smallList, wasteKey, wasteListsOf } from "@cfs/namespace";
+import type { KvKey, Segment, WasteEntry } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { isCold } from "@cfs/storage";
 import type { SegmentStore } from "@cfs/storage";
@@ -49,7 +49,6 @@ interface Pass {
 }
 
 const entriesPerPage = 64;
-const oldSegmentsPerPage = 256;
 const retryMs = 10_000;
 
 const newPass = (): Pass => ({ after: null, changeCount: -1, listMin: 0, hasSkipped: false, validUntilMs: 0 });
@@ -71,14 +70,7 @@ export class ShardWaste {
 
   /** Older rules have left segments that may be missing from the lists. */
   get hasOld(): boolean {
-    return this.#shard.isLed && this.#shard.state.wasteCursor() !== null;
-  }
-
-  async listOld(): Promise<void> {
-    const { state } = this.#shard;
-    const page = await listSegments(state, state.wasteCursor() ?? 0, oldSegmentsPerPage);
-    const ids = page.filter((one) => wasteListsOf(one, one.liveBytes).length > 0).map(({ id }) => id);
-    await this.#relist(ids, page[oldSegmentsPerPage - 1]?.id ?? "all");
+    return this.#shard.isLed && this.#shard.state.derived.isPassDue;
   }
 
   /** The segments with most garbage. */
@@ -101,7 +93,7 @@ export class ShardWaste {
 
   async #offer(pass: Pass, listMax: number, listMin: number, choose: (page: readonly Listed[]) => Segment[]): Promise<Offer | null> {
     const { state } = this.#shard;
-    const [nowMs, changeCount] = [this.#parts.clock.monotonicMs(), state.wasteChangeCount];
+    const [nowMs, changeCount] = [this.#parts.clock.monotonicMs(), state.derived.changeCount("g")];
     const { planner } = this.#parts.store;
     const isSame = changeCount === pass.changeCount && (!pass.hasSkipped || planner === pass.planner);
     if (nowMs < pass.validUntilMs && isSame && listMin >= pass.listMin) return null;
@@ -123,13 +115,13 @@ export class ShardWaste {
   async #withSegments(entries: readonly WasteEntry[]): Promise<Listed[]> {
     const { state } = this.#shard;
     const listed: Listed[] = [];
-    const wrong: SegmentId[] = [];
+    const wrong: KvKey[] = [];
     for (const entry of entries) {
       const segment = state.segment(entry.id);
       if (segment !== null && wasteListsOf(segment, segment.liveBytes).includes(entry.list)) listed.push({ ...entry, segment });
-      else if (state.hasWaste(entry)) wrong.push(entry.id);
+      else if (state.derived.has(wasteKey(entry))) wrong.push(wasteKey(entry));
     }
-    if (wrong.length > 0) await this.#relist(wrong, null);
+    if (wrong.length > 0) await this.#shard.commit(mendKeys(wrong), `shard ${this.#shard.id} rejected its lists of waste`);
     return listed;
   }
 
@@ -141,9 +133,5 @@ export class ShardWaste {
       store.planner.tolerance(segment).drives >= 0 &&
       (segment.hasOwnCode === true || isCheaperAs(segment, codeForGain(store.planner, segment, layout), list === smallList))
     );
-  }
-
-  async #relist(segments: readonly SegmentId[], passed: RelistSegments["passed"]): Promise<void> {
-    await this.#shard.commit({ type: "relistSegments", segments, passed }, `shard ${this.#shard.id} rejected its lists of waste`);
   }
 }
