@@ -30,7 +30,7 @@ const longUnitTests = [
   "packages/testkit/src/sim/{mount,dark,fences,half-dead,lifetimes,scale,services,space}/*.test.ts",
   "packages/testkit/src/{sim/regressions,conformance/transport-suite}.test.ts",
   "packages/catalog/src/{catalog,indexer/follower.prop}.test.ts",
-  "packages/engine/src/upkeep/reclaim/defragmenter.test.ts",
+  "packages/engine/src/upkeep/reclaim/{defragmenter,large-deletes}.test.ts",
   "packages/membership/src/testing/planted.test.ts",
   "packages/object-store/src/watchdog.test.ts",
   "packages/rpc/src/fabric/fabric.test.ts",

@@ -42,7 +42,7 @@ test.skipIf(isSkipped)("a defect ends the server, and a worker that had it stays
     await writeFile(join(mount.path, "gone"), randomBytes(4 << 20), { flush: true });
     await plant("reclaimer");
     await rm(join(mount.path, "gone"));
-    await endsWith(/cfs: BUG: .*'free'.*\n.*reclaimer stays stopped[^]*reclaimer\.ts/);
+    await endsWith(/cfs: BUG: .*'free'.*\n.*reclaimer stays stopped[^]*dead-segments\.ts/);
     await operator.until(/the worker reclaimer of server 1 is stopped/);
     expect(await operator.cfs("admin workers")).toMatchObject({ code: 3, stdout: expect.stringMatching(/reclaimer .* 'free'/) as unknown });
     expect(await readFile(node.logPath, "utf8")).toContain("a worker stays stopped after a defect");

@@ -6,7 +6,7 @@ import { registerHooks } from "node:module";
 
 const isOn = (name: string): string => `process.getBuiltinModule("fs").readFileSync(process.env.CFS_DEFECT, "utf8") === "${name}"`;
 const planted = [
-  ["/reclaim/reclaimer.ts", "await store.freeAll(now);", `if (${isOn("reclaimer")}) null.free();`],
+  ["/reclaim/dead-segments.ts", "await store.freeAll(...segments);", `if (${isOn("reclaimer")}) null.free();`],
   ["/pack/packer.ts", "const stored = await", `if (${isOn("packer")}) null.pack();`],
   ["/admin/admin-service.ts", "({ drives: drives.members })", `(${isOn("call")} && null.list()) ||`],
 ] as const;

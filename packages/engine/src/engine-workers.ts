@@ -221,8 +221,8 @@ function addSpaceWorkers(add: Add, { shards }: Features, work: SegmentWork): Spa
       isByTenure: true,
       needsAllShards: false,
       intervalMs: 500,
-      step: () => reclaimer.round(),
-      progress: () => ({ doneBytes: reclaimer.bytesDropped, remainingBytes: reclaimer.deadBytes }),
+      step: () => work.reclaim(),
+      progress: () => ({ doneBytes: reclaimer.bytesDropped, remainingBytes: reclaimer.remainingBytes }),
       close: async () => reclaimer.close(),
     }),
     defragmenter: add("defragmenter", {

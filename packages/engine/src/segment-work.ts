@@ -34,6 +34,7 @@ import { GarbageCollector } from "./upkeep/reclaim/garbage-collector.ts";
 import { JournalWaste } from "./upkeep/reclaim/journal-waste.ts";
 import { Reclaimer } from "./upkeep/reclaim/reclaimer.ts";
 import type { ReclaimerParts } from "./upkeep/reclaim/reclaimer.ts";
+import { ThinSegments } from "./upkeep/reclaim/thin-segments.ts";
 import { ReferenceWalk } from "./upkeep/reclaim/reference-walk.ts";
 import { SegmentProof } from "./upkeep/reclaim/segment-proof.ts";
 import { Sweeper } from "./upkeep/reclaim/sweeper.ts";
@@ -80,7 +81,7 @@ export interface UpkeepPorts extends Pick<ReclaimerParts, "heirOf" | "isHeld"> {
   readonly capacity: Capacity;
   readonly canEvict: () => boolean;
   readonly healerCount: () => number;
-  readonly workers: () => Readonly<Record<"packer" | "repairer" | "compactor" | "defragmenter" | "mover", Worker>>;
+  readonly workers: () => Readonly<Record<"packer" | "reclaimer" | "repairer" | "compactor" | "defragmenter" | "mover", Worker>>;
 }
 
 export interface SegmentWorkOptions {
@@ -133,6 +134,8 @@ export class SegmentWork implements WorkView {
   readonly sweeper: Sweeper;
   readonly versionSweeper: VersionSweeper;
   readonly reclaimer: Reclaimer;
+  readonly proof: SegmentProof;
+  readonly thin: ThinSegments;
   readonly repairer: Repairer;
   readonly healer: Healer;
   readonly scrubLedger: ScrubLedger;
@@ -167,7 +170,7 @@ export class SegmentWork implements WorkView {
     this.packer = new Packer({ queue, worker: () => workers().packer, writer, shards, logBytes, availableBytes, clock, logger });
 
     const moving = { shards, store, rate: this.#rate, rates, clock, logger };
-    this.compactor = new Compactor({ ...moving, goals, reads, writer, walk, availableBytes });
+    this.compactor = new Compactor({ ...moving, goals, reads, writer, walk, availableBytes, budget: parts.budget });
     this.repairer = new Repairer({ ...moving, unnamed, worker: () => workers().repairer, rebuild: (...what) => this.#rebuild(...what) });
     const { compactor, repairer } = this;
     const startRepairs = (): void => workers().repairer.start(0);
@@ -178,9 +181,9 @@ export class SegmentWork implements WorkView {
     this.reclaimer = new Reclaimer({
       ...parts,
       store,
-      proof: new SegmentProof({ shards, store, walk, clock, logger }),
+      proof: (this.proof = new SegmentProof({ shards, store, walk, clock, logger })),
       onDropped: (id) => this.sweeper.dropped(id),
-      compact: async (segments) => this.collector.takesThin || workers().compactor.run(() => compactor.compact(segments)),
+      isRemoved: (drive) => parts.table.records[drive]?.state === "removed",
     });
 
     store.checkAtDrive = checkAtDrive.bind(null, { ...parts, store });
@@ -196,6 +199,7 @@ export class SegmentWork implements WorkView {
     this.defragmenter = new Defragmenter({ ...rewriting, worker: () => workers().defragmenter }, options.defragmenter);
     const journal = (this.journal = new JournalWaste({ ...parts, queue }));
     this.collector = new GarbageCollector({ ...parts, ...rewriting, walk, journal, writtenBytes: () => figures.bytesWritten });
+    this.thin = new ThinSegments({ ...rewriting, collector: this.collector, writtenBytes: () => figures.bytesWritten });
     this.admission = new WriteAdmission({ ...parts, journal, collector: this.collector });
     // Beside a dark shard, a shard may lack the newest settings.
     const bySettings = { ...rewriting, isTroubled: () => isTroubled() || !shards.team.isWhole };
@@ -241,12 +245,16 @@ export class SegmentWork implements WorkView {
     }
   }
 
+  async reclaim(): Promise<void> {
+    if (await this.reclaimer.round()) this.#parts.workers().reclaimer.resume(0);
+  }
+
   /** A re-encoding that fails may need the space of garbage. */
   async compact(): Promise<void> {
     try {
       await this.compactor.reencode();
     } finally {
-      await this.collector.step();
+      await this.thin.step().finally(() => this.collector.step());
     }
   }
 
@@ -255,5 +263,6 @@ export class SegmentWork implements WorkView {
     this.#rate.close();
     this.mover.close();
     this.collector.close();
+    this.thin.close();
   }
 }

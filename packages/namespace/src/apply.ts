@@ -19,6 +19,7 @@ import { changeKeep } from "./keep/change-keep.ts";
 import { allocate } from "./operations/allocate.ts";
 import { setAttributes } from "./operations/attributes.ts";
 import { copyRange } from "./operations/copy-range.ts";
+import { reclaim } from "./references/reclaim.ts";
 import { dropContent } from "./operations/drop-content.ts";
 import { borrowInodes, grantInodes, lendInodes } from "./operations/inode-grants.ts";
 import { link, unlink } from "./operations/link-unlink.ts";
@@ -108,6 +109,8 @@ function applyServerCommand(state: State, command: Exclude<Command, ClientComman
       return setScrub(state, command);
     case "compareReplicas":
       return compareReplicas(state, command);
+    case "reclaim":
+      return reclaim(state, command);
     case "dropContent":
       return dropContent(state, command);
     case "intendTruncate":

@@ -15,6 +15,7 @@ import type { CompareReplicas } from "./state/comparison.ts";
 import type { ChangeKeep } from "./keep/keep-records.ts";
 import type { Mend } from "./operations/mend.ts";
 import type { ChangeQuotas } from "./quotas/quota-records.ts";
+import type { Reclaim } from "./references/reference-format.ts";
 import type { ChangeSnapshots } from "./snapshots/snapshot-records.ts";
 import type { ChunkShape, DriveRecord, ExtentSource, FileKind, FragmentPlace, NodeRecord, Suspension, Spreading } from "./state/records.ts";
 import type { ChangeTier } from "./tier/change-tier.ts";
@@ -434,6 +435,7 @@ export type Command =
   | SetScrub
   | CompareReplicas
   | DropContent
+  | Reclaim
   | IntendTruncate
   | SetDrive
   | SetNode

@@ -26,6 +26,9 @@ export const rulesWithWasteLists: number = 11;
 /** The first version with keys and sums that follow from segments, and with marks of sweeps. */
 export const rulesWithDerivedKeys: number = 11;
 
+/** The first version in which the state knows all users of each segment, and left places. */
+export const rulesWithReferences: number = 11;
+
 /** The first version in which a shard keeps the progress of its scrub. */
 export const rulesWithScrub: number = 7;
 /** The first version in which link counts are cross-checked. */

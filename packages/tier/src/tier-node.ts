@@ -5,7 +5,7 @@
 import { CfsError, inParallel, slicesOf, waitAtMost } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { Called, CallsOf, Team, Worker } from "@cfs/engine";
-import { parseNumberKey, shardOfSegment } from "@cfs/namespace";
+import { isCandidate, parseNumberKey, shardOfSegment, storedBytesOf } from "@cfs/namespace";
 import type { Segment, TierPolicy } from "@cfs/namespace";
 import type { Shard, StateWatcher } from "@cfs/replication";
 import { blobKey } from "./bucket/blob.ts";
@@ -273,13 +273,12 @@ export class TierNode {
   }
 
   async #compact(thinBlobs: ReadonlySet<string>): Promise<void> {
-    const { shards } = this.tier.engine;
     const isDue = ({ copy, liveBytes }: Segment): boolean => liveBytes > 0 && copy !== undefined && thinBlobs.has(copy.blob);
     const ids = thinBlobs.size === 0 ? [] : (await this.#inventory.find(isDue)).map(({ id }) => id);
     // In slices, so that sets get their turn.
     for (const slice of slicesOf(ids, 64)) await this.#uploader.upload(slice, { isDue, check: () => this.tier.mustBeActive() });
     // A segment that is thin itself comes back to the drives, where the compactor finds it.
-    const thin = await this.#inventory.find((segment) => isEvicted(segment) && shards.ofSegment(segment.id).state.isCandidate(segment.id));
+    const thin = await this.#inventory.find((segment) => isEvicted(segment) && isCandidate(segment.liveBytes, storedBytesOf(segment)));
     await inParallel(thin.slice(0, thinSegmentsMax), 4, ({ id }) => this.cold.recall(id, fullness.evictionBegins));
   }
 

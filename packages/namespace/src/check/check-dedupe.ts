@@ -2,36 +2,19 @@
  * The index of chunks, the back references and the queue of deduplication. check-segments.ts finds
  * the extents that lack a back reference.
  */
-import type { SegmentId } from "@cfs/core";
 import { isSameFingerprint } from "../dedupe/chunk-index.ts";
-import { backReferenceCodec, dedupeHeadCodec, indexEntryCodec, waitingFileCodec } from "../dedupe/dedupe-format.ts";
+import { dedupeHeadCodec, indexEntryCodec, waitingFileCodec } from "../dedupe/dedupe-format.ts";
 import type { BackReference } from "../dedupe/dedupe-records.ts";
-import { decodeRegion, decodeSegment } from "../format/content-format.ts";
+import { decodeSegment } from "../format/content-format.ts";
 import * as keys from "../format/keys.ts";
 import type { KvEntry } from "../kv/ordered-kv.ts";
-import { regionOf } from "../snapshots/region-versions.ts";
-import { decodeVersion, marksCodec } from "../snapshots/snapshot-format.ts";
-import type { Region } from "../state/records.ts";
+import { faultOfEntry, referenceRanges } from "../references/reference-faults.ts";
 import type { CheckRun } from "./check.ts";
 import { decodeOr, pagesIn, recordAt } from "./stream.ts";
 
 export function reportBackReference(run: CheckRun, reference: BackReference, what: string): void {
   const { segment, ino, index } = reference;
   run.report("segment", segment, `its back reference to region ${ino}/${index} ${what}`, { kind: "backReference", ...reference });
-}
-
-function extentsIn(segment: SegmentId, region: Region | null): number {
-  return region?.extents.filter(({ source }) => source.kind === "chunk" && source.segment === segment).length ?? 0;
-}
-
-function checkBackReference(run: CheckRun, entry: KvEntry): void {
-  const reference = keys.parseBackReferenceKey(entry.key);
-  const key = keys.regionKey(reference.ino, reference.index);
-  const marks = recordAt(run, keys.marksKey(key), marksCodec.decode) ?? [];
-  const versions = marks.map(({ cut }) => recordAt(run, keys.versionKey(cut, key), (bytes) => regionOf(decodeVersion(bytes))));
-  const count = [recordAt(run, key, decodeRegion), ...versions].reduce((sum, region) => sum + extentsIn(reference.segment, region), 0);
-  const noted = decodeOr(run, entry, backReferenceCodec.decode);
-  if (noted !== null && noted !== count) reportBackReference(run, reference, `counts ${noted} extents, but there are ${count}`);
 }
 
 function checkIndexEntry(run: CheckRun, entry: KvEntry): void {
@@ -44,10 +27,13 @@ function checkIndexEntry(run: CheckRun, entry: KvEntry): void {
 }
 
 export async function checkDedupe(run: CheckRun): Promise<void> {
+  for (const range of referenceRanges)
+    for await (const page of pagesIn(run.kv, range))
+      for (const { reference, message } of page.flatMap((entry) => faultOfEntry(run.kv, entry) ?? []))
+        run.report("segment", reference.segment, message, { kind: "backReference", ...reference });
   const head = recordAt(run, keys.dedupeHeadKey, dedupeHeadCodec.decode);
   if (head === null) return;
   for await (const page of pagesIn(run.kv, keys.fingerprintRange)) for (const entry of page) checkIndexEntry(run, entry);
-  for await (const page of pagesIn(run.kv, keys.backReferenceRange)) for (const entry of page) checkBackReference(run, entry);
   let count = 0;
   for await (const page of pagesIn(run.kv, keys.waitingFileRange))
     count += page.filter((entry) => decodeOr(run, entry, waitingFileCodec.decode) !== null).length;

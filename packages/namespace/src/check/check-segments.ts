@@ -6,6 +6,8 @@ import { decodeRegion, decodeSegment } from "../format/content-format.ts";
 import { backReferenceKey, candidateKey, parseNumberKey, parseRegionKey, segmentKey } from "../format/keys.ts";
 import type { KvEntry } from "../kv/ordered-kv.ts";
 import type { ChunkDelta } from "../operations/mend.ts";
+import { unnotedUsers } from "../references/reference-faults.ts";
+import { rulesWithReferences } from "../rules-version.ts";
 import { regionBytes } from "../state/records.ts";
 import type { Segment } from "../state/records.ts";
 import { reportBackReference } from "./check-dedupe.ts";
@@ -42,7 +44,8 @@ async function countReferences(run: CheckRun, batch: Batch, pages: AsyncIterable
     for (const entry of page) {
       const { ino, index } = parseRegionKey(entry.key);
       const indexed = new Set<SegmentId>();
-      for (const { offsetBytes, source, lengthBytes } of decodeOr(run, entry, decodeRegion)?.extents ?? []) {
+      const region = decodeOr(run, entry, decodeRegion) ?? { extents: [] };
+      for (const { offsetBytes, source, lengthBytes } of region.extents) {
         if (source.kind !== "chunk" || source.segment < batch.first || source.segment >= batch.end) continue;
         const found = batch.segments.get(source.segment);
         const chunk = found?.segment.chunks[source.chunkIndex];
@@ -58,6 +61,10 @@ async function countReferences(run: CheckRun, batch: Batch, pages: AsyncIterable
         (found.extentBytes[source.chunkIndex] as number) += lengthBytes;
         noteHome(found, source.chunkIndex, ino, index * regionBytes + offsetBytes - source.rawOffsetBytes);
         if (found.segment.isIndexed) indexed.add(source.segment);
+      }
+      for (const user of unnotedUsers(run.kv, ino, index, region)) {
+        if (batch.segments.has(user.segment)) reportBackReference(run, user, "is missing");
+        indexed.delete(user.segment);
       }
       for (const segment of indexed)
         if (run.kv.get(backReferenceKey({ segment, ino, index })) === null) reportBackReference(run, { segment, ino, index }, "is missing");
@@ -104,7 +111,7 @@ function compare(run: CheckRun, { segment, refs, extentBytes, shared }: Counted)
   if (shared > 0 && !segment.isShared) report(`${shared} extents share its chunks, but it is not marked as shared`, judgedAnew);
   const shouldBeListed = isCandidate(live, stored);
   const isListed = run.kv.get(candidateKey(segment.id)) !== null;
-  if (isListed !== shouldBeListed)
+  if (run.superblock.rulesVersion < rulesWithReferences && isListed !== shouldBeListed)
     report(
       shouldBeListed ? "should be on the list for compaction, but is not" : "is on the list for compaction, but should not be",
       judgedAnew,
@@ -140,6 +147,7 @@ export async function checkSegments(run: CheckRun): Promise<void> {
     }
   }
   await finishBatch(run, batch);
+  if (run.superblock.rulesVersion >= rulesWithReferences) return;
   for await (const page of pagesOf(run.kv, "G")) {
     for (const entry of page) {
       const id = parseNumberKey(entry.key) as SegmentId;

@@ -249,16 +249,6 @@ const damages: readonly [string, string, (sample: Sample) => void][] = [
     "which is missing or too short",
     (s) => s.put(keys.regionKey(s.packed, 0), encodeRegion(shifted(s.region(s.packed, 0)))),
   ],
-  [
-    "a candidate that is none",
-    "is on the list for compaction, but should not be",
-    (s) => s.put(keys.candidateKey(segment), Uint8Array.of()),
-  ],
-  [
-    "a candidate without a segment",
-    "is on the list for compaction, but does not exist",
-    (s) => s.put(keys.candidateKey(8 as SegmentId), Uint8Array.of()),
-  ],
   ["a sum of usage", "the sum is 1, but a recount gives", (s) => s.changeUsage({ inodes: 1 })],
   ["reserved bytes", "the sum is 49, but a recount gives 4096", (s) => s.changeUsage({ reservedBytes: 49 })],
   [

@@ -15,6 +15,8 @@
  */
 import { assert } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
+import type { RegionId } from "../references/homes.ts";
+import { refersBack } from "../references/reference-state.ts";
 import { lessen, sums } from "../state/counters.ts";
 import { runOf } from "../state/records.ts";
 import type { ChunkRecord, ExtentSource, Inode, Segment, Usage } from "../state/records.ts";
@@ -51,6 +53,8 @@ export class Accounts {
   #segments: Map<SegmentId, { readonly segment: Segment; readonly liveBefore: number }> | null = null;
   #runs: Map<number, LogDelta> | null = null;
   #last: { readonly segment: Segment; readonly liveBefore: number } | null = null;
+  /** By region: how many extents of each shared segment it has gained. */
+  #users: Map<string, { readonly region: RegionId; readonly deltas: Map<SegmentId, number> }> | null = null;
   #allocatedBytes = 0;
   #reservedBytes = 0;
   #logBytes = 0;
@@ -65,6 +69,22 @@ export class Accounts {
   enter(ino: InodeNumber, index: number): void {
     this.#ino = ino;
     this.#index = index;
+  }
+
+  /** The region gets these bytes. An extent that is only cut or kept does not arrive. */
+  arrive(source: ExtentSource | null): void {
+    const segment = source?.kind === "chunk" ? this.#segment(source.segment) : null;
+    if (segment !== null && !refersBack(segment)) this.#content.references.addHome(segment.id, this.#region);
+  }
+
+  get #region(): RegionId {
+    assert(this.#ino !== 0, "extents change in a region that was entered");
+    return { ino: this.#ino, index: this.#index };
+  }
+
+  /** What the live regions have gained so far. */
+  get allocatedBytes(): number {
+    return this.#allocatedBytes;
   }
 
   acquire(source: ExtentSource, lengthBytes: number): void {
@@ -110,15 +130,23 @@ export class Accounts {
       delta.bytes += bytes;
     } else {
       this.#reference(source.segment, source.chunkIndex, sign, bytes);
-      if (this.#segment(source.segment)?.isIndexed === true) this.#referBack(source.segment, sign);
+      const segment = this.#segment(source.segment);
+      if (segment !== null && refersBack(segment)) this.#referBack(segment, sign);
     }
   }
 
-  #referBack(segment: SegmentId, sign: 1 | -1): void {
-    assert(this.#ino !== 0, "extents change in a region that was entered");
-    const { dedupe } = this.#content;
-    const reference = { segment, ino: this.#ino, index: this.#index };
-    dedupe.setExtentCount(reference, dedupe.extentCount(reference) + sign);
+  #referBack({ id, isIndexed }: Segment, sign: 1 | -1): void {
+    const { references } = this.#content;
+    if (references.areKept) {
+      const key = `${this.#ino} ${this.#index}`;
+      this.#users ??= new Map();
+      const user = this.#users.get(key) ?? { region: this.#region, deltas: new Map<SegmentId, number>() };
+      this.#users.set(key, user);
+      user.deltas.set(id, (user.deltas.get(id) ?? 0) + sign);
+    } else if (isIndexed) {
+      const reference = { segment: id, ...this.#region };
+      references.setExtentCount(reference, references.extentCount(reference) + sign);
+    }
   }
 
   #run(run: number): LogDelta {
@@ -181,6 +209,7 @@ export class Accounts {
     }
     this.#add(usage, "reservedBytes", this.#reservedBytes);
     this.#add(usage, "journalLiveBytes", this.#logBytes);
+    for (const { region, deltas } of this.#users?.values() ?? []) this.#content.references.follow(region, deltas);
     for (const [run, delta] of this.#runs ?? []) this.#finishRun(run, delta);
     for (const { segment, liveBefore } of this.#segments?.values() ?? []) {
       this.#add(usage, "segmentLiveBytes", segment.liveBytes - liveBefore);

@@ -42,6 +42,7 @@ function spliceRegion(
   const region: Region = known ?? { extents: [] };
   content.setRegion(ino, index, region);
   accounts.enter(ino, index);
+  accounts.arrive(source);
   spliceExtents(region.extents, begin, end, source, accounts);
   if (region.extents.length === 0) content.setRegion(ino, index, null);
 }

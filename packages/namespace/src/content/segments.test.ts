@@ -6,7 +6,7 @@ import type { NewSegment, Write } from "../commands.ts";
 import { decodeCommand, encodeCommand } from "../format/command-format.ts";
 import { locate } from "../state/queries.ts";
 import type { ExtentSource } from "../state/records.ts";
-import { listCandidates } from "../state/state-scans.ts";
+import { kindRange, segmentOfKey } from "../format/keys.ts";
 import { Shell } from "../testing/shell.ts";
 import { root } from "../testing/world.ts";
 import type { TierChange } from "../tier/change-tier.ts";
@@ -97,6 +97,10 @@ describe("a segment that is refused", () => {
   });
 });
 
+async function queued({ world }: Shell): Promise<SegmentId[]> {
+  return (await world.server.derived.scan({ ...kindRange("e"), limit: 10 })).map(({ key }) => segmentOfKey(key));
+}
+
 test("a fragment between units of 4096 cannot even be written down", () => {
   const between = { ...segment, places: places.map((place) => ({ ...place, offsetBytes: 100 })) };
   expect(() => encodeCommand({ type: "publish", segment: between, swaps: [] })).toThrow("multiple of 4096");
@@ -156,13 +160,13 @@ test("a segment without references is a candidate, and goes once it has none", a
   const { shell, ino } = written();
   shell.world.must({ type: "publish", segment, swaps: [{ ino, offsetBytes: 0, lengthBytes: 100, from: record, to: inChunk(0) }] });
   // Half of its bytes live: not thin yet.
-  expect(await listCandidates(shell.world.server, 0, 10)).toEqual([]);
+  expect(await queued(shell)).toEqual([]);
   expect(shell.run({ type: "dropSegment", segment: id })).toBe(16);
   shell.set(ino, { sizeBytes: 0 });
-  expect(await listCandidates(shell.world.server, 0, 10)).toEqual([id]);
+  expect(await queued(shell)).toEqual([id]);
   expect(shell.run({ type: "dropSegment", segment: id })).toBe(0);
   expect(shell.run({ type: "dropSegment", segment: id })).toBe(2);
-  expect(await listCandidates(shell.world.server, 0, 10)).toEqual([]);
+  expect(await queued(shell)).toEqual([]);
   expect(shell.world.server.usage()).toMatchObject({ segments: 0, segmentStoredBytes: 0, segmentLiveBytes: 0, fragmentBytes: 0 });
   // Its number is never given out again.
   expect(shell.world.server.superblock()?.nextSegment).toBe(2);

@@ -101,6 +101,7 @@ export function addSegment(state: State, content: ContentState, added: NewSegmen
   if (added.stamp !== undefined) segment.stamp = added.stamp;
   content.setSegment(id, segment);
   content.setCandidate(id, true);
+  content.references.setHomes(id, []);
   countSegment(content, segment, 1);
   const superblock = content.superblock();
   if (superblock !== null && superblock.nextSegment <= id) {
@@ -147,6 +148,7 @@ function swapInVersions(content: ContentState, accounts: Accounts, { ino, offset
       if (current.length === 0) continue;
       const extents = [...region.extents];
       accounts.enter(ino, index);
+      accounts.arrive(to);
       for (const extent of current)
         spliceExtents(extents, extent.offsetBytes, extentEnd(extent), shiftSource(to, deltaOf(extent)), accounts);
       setRegionVersion(content.versions, id, { extents });
@@ -199,6 +201,7 @@ export function relocate(state: State, command: Relocate): Outcome {
   if (!isSamePlace(place, command.from)) return fail("STALE_HANDLE");
   if (segment.places.some(({ drive }, other) => other !== command.fragment && drive === command.to.drive)) return fail("BUSY");
   content.setSegment(segment.id, segment);
+  if (!isSamePlace(place, command.to)) content.references.leave(segment, [place]);
   segment.places[command.fragment] = { ...command.to };
   return done;
 }
@@ -212,6 +215,7 @@ export function dropSegment(state: State, command: DropSegment): Outcome {
   if (isCandidate(segment.liveBytes, storedBytesOf(segment))) content.setCandidate(segment.id, false);
   countSegment(content, segment, -1);
   forgetChunks(content, segment);
+  content.references.setHomes(segment.id, null);
   content.setSegment(segment.id, null);
   return done;
 }

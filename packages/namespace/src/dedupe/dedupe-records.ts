@@ -24,7 +24,7 @@ export interface ChunkId {
   readonly chunkIndex: number;
 }
 
-/** A region that uses an indexed segment, live or in a version. */
+/** A region that uses a shared or indexed segment, live or in a version. */
 export interface BackReference {
   readonly segment: SegmentId;
   readonly ino: InodeNumber;

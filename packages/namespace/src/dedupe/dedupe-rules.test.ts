@@ -51,6 +51,10 @@ class Bed extends Shell {
     return this.dedupe({ kind: "store", segment: segmentOf(id), fingerprints, swaps });
   }
 
+  async users(): Promise<unknown[]> {
+    return (await Array.fromAsync(this.world.server.references.usersOf(1 as SegmentId))).flat();
+  }
+
   sourceOf(ino: InodeNumber): unknown {
     return locate(this.world.server, this.world.inode(ino), 0, 100)[0]?.source;
   }
@@ -108,7 +112,7 @@ test.each([
 test("a segment knows the region of a snapshot that uses it, until the snapshot goes", async () => {
   const bed = new Bed();
   const [ino, cuts] = [bed.file(), new KeptCuts<null>(bed.world)];
-  const users = () => bed.world.server.dedupe.listBackReferences(1 as SegmentId, null, 9);
+  const users = () => bed.users();
   bed.store([swapOf(ino)]);
   cuts.keep(null);
   bed.set(ino, { sizeBytes: 0 });
@@ -140,15 +144,15 @@ test("a repair spares a sound entry, and removes one that leads to another tenan
   expect(fingerprints.map((one) => dedupe.lookUp(one))).toEqual([entry, null]);
 });
 
-test("a repair counts the users of each segment apart, and a list gives them page by page", async () => {
+test("a repair counts the users of each segment apart, and a list gives them", async () => {
   const bed = new Bed();
   const inos = [bed.file(), bed.file()];
   bed.store(inos.map((ino) => swapOf(ino)));
   bed.store([], 2);
-  const { dedupe } = bed.world.server;
+  const { server } = bed.world;
   const references = [1, 2].flatMap((segment) => inos.map((ino) => ({ segment: segment as SegmentId, ino, index: 0 })));
-  for (const one of references) dedupe.setExtentCount(one, 7);
+  for (const one of references) server.references.setExtentCount(one, 7);
   bed.world.must({ type: "mend", items: references.map((one) => ({ kind: "backReference", ...one })) });
-  expect(references.map((one) => dedupe.extentCount(one))).toEqual([1, 1, 0, 0]);
-  expect(await dedupe.listBackReferences(1 as SegmentId, references[0] ?? null, 9)).toEqual([references[1]]);
+  expect(references.map((one) => server.references.extentCount(one))).toEqual([1, 1, 0, 0]);
+  expect(await bed.users()).toEqual(references.slice(0, 2));
 });

@@ -1,8 +1,8 @@
 /**
- * The part of a shard's state that deduplication adds: the queue of files, the index of chunks and
- * the back references. All lie in the store, and share the bounded cache of other small records.
+ * The part of a shard's state that deduplication adds: the queue of files and the index of chunks.
+ * Both lie in the store, and share the bounded cache of other small records.
  */
-import type { InodeNumber, SegmentId } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
 import * as keys from "../format/keys.ts";
 import { isCached } from "../keep/cache-marks.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
@@ -12,8 +12,8 @@ import type { StoreParts } from "../state/kv-scan.ts";
 import type { KvState } from "../state/kv-state.ts";
 import { RecordCache } from "../state/record-cache.ts";
 import type { Inode } from "../state/records.ts";
-import { backReferenceCodec, coldProgressCodec, dedupeHeadCodec, indexEntryCodec, waitingFileCodec } from "./dedupe-format.ts";
-import type { BackReference, ChunkId, DedupeHead, Fingerprint, QueuedFile } from "./dedupe-records.ts";
+import { coldProgressCodec, dedupeHeadCodec, indexEntryCodec, waitingFileCodec } from "./dedupe-format.ts";
+import type { ChunkId, DedupeHead, Fingerprint, QueuedFile } from "./dedupe-records.ts";
 
 export interface DedupeStateParts extends StoreParts {
   readonly state: Pick<KvState, "trees" | "segment">;
@@ -30,7 +30,6 @@ export class DedupeState {
   readonly #cold: RecordCache<KvKey, readonly number[]>;
   readonly #queue: RecordCache<InodeNumber, QueuedFile>;
   readonly #index: RecordCache<KvKey, ChunkId>;
-  readonly #back: RecordCache<KvKey, number>;
 
   constructor(parts: DedupeStateParts, capacity: CacheCapacity) {
     const { kv } = (this.#parts = parts);
@@ -38,8 +37,7 @@ export class DedupeState {
     this.#cold = new RecordCache(kv, { keyOf, ...coldProgressCodec }, 4);
     this.#queue = new RecordCache(kv, { keyOf: keys.waitingFileKey, ...waitingFileCodec }, capacity);
     this.#index = new RecordCache(kv, { keyOf, ...indexEntryCodec }, capacity);
-    this.#back = new RecordCache(kv, { keyOf, ...backReferenceCodec }, capacity);
-    this.caches = [this.#head, this.#cold, this.#queue, this.#index, this.#back];
+    this.caches = [this.#head, this.#cold, this.#queue, this.#index];
   }
 
   /** Some directory has, or has had, a setting for dedupe or compression. */
@@ -116,21 +114,5 @@ export class DedupeState {
   isAlive({ segment, chunkIndex }: ChunkId): boolean {
     const record = this.#parts.state.segment(segment);
     return record !== null && record.liveBytes > 0 && (record.chunks[chunkIndex]?.refs ?? 0) > 0;
-  }
-
-  /** How many extents of the region and its versions point into the segment. */
-  extentCount(reference: BackReference): number {
-    return this.#back.get(keys.backReferenceKey(reference)) ?? 0;
-  }
-
-  setExtentCount(reference: BackReference, count: number): void {
-    this.#back.set(keys.backReferenceKey(reference), count > 0 ? count : null);
-  }
-
-  /** Fewer than `limit` only at the end. */
-  async listBackReferences(segment: SegmentId, after: BackReference | null, limit: number): Promise<BackReference[]> {
-    const { begin, end } = keys.backReferenceRangeOf(segment);
-    const range = { begin: after === null ? begin : keys.keyAfter(keys.backReferenceKey(after)), end, limit };
-    return (await scanCache(this.#parts, this.#back, range)).map(({ key }) => keys.parseBackReferenceKey(key));
   }
 }

@@ -1,6 +1,4 @@
 /** Repairs of what check-dedupe.ts finds. Entries and back references are judged anew. */
-import { allExtents } from "../snapshots/region-versions.ts";
-import { regionBytes } from "../state/records.ts";
 import type { ContentState } from "../state/state.ts";
 import { isSameFingerprint } from "./chunk-index.ts";
 import type { BackReference, Fingerprint } from "./dedupe-records.ts";
@@ -11,12 +9,12 @@ export type DedupeMend =
   | { readonly kind: "waitingFiles"; readonly delta: number };
 
 export function mendDedupe(content: ContentState, item: DedupeMend): void {
-  const { dedupe } = content;
+  const { dedupe, references } = content;
   if (item.kind === "waitingFiles") return dedupe.changeHead({ waitingFiles: Math.max(0, dedupe.head.waitingFiles + item.delta) });
   if (item.kind === "backReference") {
+    if (references.areKept) return references.mend(item);
     const isIndexed = content.segment(item.segment)?.isIndexed === true;
-    const extents = isIndexed ? allExtents(content, item.ino, item.index * regionBytes, regionBytes, "chunk") : [];
-    return dedupe.setExtentCount(item, extents.filter(({ source }) => source.kind === "chunk" && source.segment === item.segment).length);
+    return references.setExtentCount(item, isIndexed ? (references.recount(item).get(item.segment) ?? 0) : 0);
   }
   const entry = dedupe.lookUp(item);
   if (entry !== null && !isSameFingerprint(content.segment(entry.segment)?.chunks[entry.chunkIndex]?.fingerprint, item))

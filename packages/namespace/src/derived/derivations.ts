@@ -6,6 +6,7 @@
  * does not grow with the data. Both may depend on all fields of the record except the counters of
  * its chunks, and on nothing else. A change here is a change of the rules.
  */
+import { deadSharesOf, queueKeysOf } from "../content/segment-queues.ts";
 import { wasteListsOf } from "../content/waste-lists.ts";
 import { derivedPassKey, placeKey, sumRange, wasteKey } from "../format/keys.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
@@ -28,6 +29,7 @@ export interface Share {
 }
 
 export const lists: readonly DerivedList[] = [
+  { letter: "e", keysOf: queueKeysOf },
   { letter: "g", keysOf: (segment) => wasteListsOf(segment, segment.liveBytes).map((list) => wasteKey({ list, id: segment.id })) },
   {
     letter: "p",
@@ -37,7 +39,7 @@ export const lists: readonly DerivedList[] = [
 ];
 
 export function sharesOf(segment: Segment): Share[] {
-  return loadSharesOf(segment);
+  return [...loadSharesOf(segment), ...deadSharesOf(segment)];
 }
 
 export function derivedKeysOf(segment: Segment): KvKey[] {

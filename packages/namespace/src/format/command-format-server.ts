@@ -11,6 +11,7 @@ import { readChangeDedupe, writeChangeDedupe } from "../dedupe/dedupe-format.ts"
 import { readChangeFeed, writeChangeFeed } from "../feed/feed-format.ts";
 import { readChangeKeep, writeChangeKeep } from "../keep/keep-format.ts";
 import { readChangeQuotas, writeChangeQuotas } from "../quotas/quota-format.ts";
+import { readReclaim, writeReclaim } from "../references/reference-format.ts";
 import { readChangeSnapshots, writeChangeSnapshots } from "../snapshots/snapshot-format.ts";
 import { readCompareReplicas, writeCompareReplicas } from "../state/comparison.ts";
 import { readStamp, writeStamp } from "../content/stamps.ts";
@@ -75,6 +76,7 @@ const typeNumbers = {
   compareReplicas: 81,
   deriveKeys: 82,
   changeDedupe: 86,
+  reclaim: 88,
   changeKeep: 90,
   setSpreading: 97,
   recordHolders: 95,
@@ -190,6 +192,8 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
       return writeSetScrub(writer, command);
     case "compareReplicas":
       return writeCompareReplicas(writer, command);
+    case "reclaim":
+      return writeReclaim(writer, command);
     case "dropContent":
       return void writer.varint(command.ino).varint(command.regionsMax);
     case "intendTruncate":
@@ -315,6 +319,8 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       return readSetScrub(reader);
     case typeNumbers.compareReplicas:
       return readCompareReplicas(reader);
+    case typeNumbers.reclaim:
+      return readReclaim(reader);
     case typeNumbers.dropContent:
       return { type: "dropContent", ino: readInodeNumber(reader), regionsMax: reader.varint() };
     case typeNumbers.intendTruncate:

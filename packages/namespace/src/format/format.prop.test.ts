@@ -8,6 +8,8 @@ import * as feed from "../feed/feed-format.ts";
 import * as ofFeed from "../testing/feed-arbitraries.ts";
 import * as dedupe from "../dedupe/dedupe-format.ts";
 import * as ofDedupe from "../testing/dedupe-arbitraries.ts";
+import * as references from "../references/reference-format.ts";
+import * as ofReferences from "../testing/reference-arbitraries.ts";
 import * as quota from "../quotas/quota-format.ts";
 import * as ofQuotas from "../testing/quota-arbitraries.ts";
 import * as tree from "../trees/tree-format.ts";
@@ -89,6 +91,10 @@ const forms: Readonly<Record<string, Form>> = {
   indexEntry: { values: ofDedupe.indexEntries, ...dedupe.indexEntryCodec },
   indexedSegment: { values: ofDedupe.indexedSegments, encode: content.encodeSegment, decode: content.decodeSegment },
   dedupeCommand: { values: ofDedupe.commands, encode: encodeCommand, decode: decodeCommand },
+  homes: { values: ofReferences.homes, ...references.homesCodec },
+  referencePass: { values: ofReferences.passes, ...references.referencePassCodec },
+  leftFragment: { values: ofReferences.leftFragments, ...references.leftFragmentCodec },
+  reclaimCommand: { values: ofReferences.commands, encode: encodeCommand, decode: decodeCommand },
   treeWalk: { values: ofQuotas.walks, ...tree.treeWalkCodec },
   quota: { values: ofQuotas.quotas, ...quota.quotaCodec },
   quotaUsage: { values: ofQuotas.amounts, ...quota.amountCodec },

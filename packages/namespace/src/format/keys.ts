@@ -3,7 +3,7 @@
  *
  *     I|ino8               inode                          S|segment8     segment
  *     D|dir8|hash8|name    directory entry                J|run8         live counters of a run of log entries
- *     X|ino8|name          value of an extended attribute G|segment8     dead or thin segment (candidate for the compactor)
+ *     X|ino8|name          value of an extended attribute G|segment8     dead or thin segment (until e is complete)
  *     E|ino8|region4       extents of one region          C|clientId     session
  *     M|ino8               which regions exist            U              usage sums
  *     O|ino8               orphan: unlinked but open      B              superblock
@@ -31,6 +31,9 @@
  *     c                    progress of the scrub          d              comparison of the replicas
  *     g|255-list1|segment8 a segment on a list of waste   a|0, a|1|…     derived keys: first pass, sums
  *     p|drive4|container4|block4|segment8                 a fragment lies there
+ *     e|0|segment8         dead segment                   e|1|eighths1|segment8  thin segment
+ *     R|0|segment8         homes of a segment             R|1|drive4|container4|block4  left place
+ *     R|2                  first pass for references      R|3            bytes of zombies
  *     b                    salt for segments without a stamp
  *
  * Invariant: one letter per kind of record, never used for another; every char code is 0 to 255.
@@ -197,6 +200,25 @@ export function parseWasteKey(key: KvKey): WasteEntry {
 
 export function candidateKey(id: SegmentId): KvKey {
   return `G${big8(id)}`;
+}
+
+export const deadRange: { begin: KvKey; end: KvKey } = { begin: "e\x00", end: "e\x01" };
+export const thinRange: { begin: KvKey; end: KvKey } = { begin: "e\x01", end: "e\x02" };
+export const homesRange: { begin: KvKey; end: KvKey } = { begin: "R\x00", end: "R\x01" };
+export const leftPlaceRange: { begin: KvKey; end: KvKey } = { begin: "R\x01", end: "R\x02" };
+export const referencePassKey: KvKey = "R\x02";
+export const zombieBytesKey: KvKey = "R\x03";
+
+export function homesKey(id: SegmentId): KvKey {
+  return `${homesRange.begin}${big8(id)}`;
+}
+
+export function leftPlaceKey({ drive, container, offsetBytes }: FragmentPlace): KvKey {
+  return `${leftPlaceRange.begin}${big4(drive)}${big4(container)}${big4(offsetBytes / 4096)}`;
+}
+
+export function parseLeftPlaceKey(key: KvKey): FragmentPlace {
+  return { drive: number4(key, 2), container: number4(key, 6), offsetBytes: number4(key, 10) * 4096 };
 }
 
 export function logRunKey(run: number): KvKey {

@@ -12,6 +12,7 @@ export function dropContent(state: State, command: DropContent): Outcome {
   const accounts = new Accounts(content);
   const isEmpty = dropRegions(content, accounts, command.ino, command.regionsMax);
   accounts.finish(null);
+  content.references.addZombieBytes(accounts.allocatedBytes);
   if (isEmpty) content.setZombie(command.ino, false);
   return done;
 }

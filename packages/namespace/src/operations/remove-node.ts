@@ -29,6 +29,7 @@ function dropContentOf(content: ContentState, inode: Inode): void {
   const regions = lastRegions(content, inode.ino, dropAtOnceRegionsMax + 1).length;
   if (regions > dropAtOnceRegionsMax) {
     content.setZombie(inode.ino, true);
+    content.references.addZombieBytes(inode.allocatedBytes);
   } else if (regions > 0) {
     const accounts = new Accounts(content);
     dropRegions(content, accounts, inode.ino, regions);

@@ -9,7 +9,7 @@ import type { Format, RaiseRules, RecordHolders, SetDrive, SetNode, SetSpreading
 import { firstSegmentOf, shardCountMax, shardOf } from "../names/placement.ts";
 import { done, fail } from "../outcome.ts";
 import { endedPass } from "../derived/derived-format.ts";
-import { mustKnowRules, rulesWithLinkTrees, rulesWithStamps, rulesWithDerivedKeys } from "../rules-version.ts";
+import { mustKnowRules, rulesWithLinkTrees, rulesWithReferences, rulesWithStamps, rulesWithDerivedKeys } from "../rules-version.ts";
 import { firstCount } from "../state/number-ranges.ts";
 import type { DriveRecord } from "../state/records.ts";
 import type { Outcome, State } from "../state/state.ts";
@@ -131,6 +131,8 @@ export function raiseRules(state: State, { version, salt }: RaiseRules): Outcome
   if (salt !== undefined && superblock.rulesVersion < rulesWithStamps) state.content.setSalt(salt);
   const getsLists = superblock.rulesVersion < rulesWithDerivedKeys && version >= rulesWithDerivedKeys;
   if (getsLists && state.content.usage().segments === 0) state.content.derived.setPass(endedPass);
+  if (superblock.rulesVersion < rulesWithReferences && version >= rulesWithReferences)
+    state.content.references.setPass(state.content.usage().segments === 0 ? "ended" : null);
   if (superblock.rulesVersion < rulesWithLinkTrees && version >= rulesWithLinkTrees && state.content.trees.number > 0)
     state.content.trees.changeSearch({ isAsked: true, first: "due" });
   state.content.setSuperblock(superblock);

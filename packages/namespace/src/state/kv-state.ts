@@ -24,6 +24,7 @@ import { nameHash } from "../names/cookie.ts";
 import { shardOf } from "../names/placement.ts";
 import { FreshInodes } from "../operations/fresh-inodes.ts";
 import { QuotaState } from "../quotas/quota-state.ts";
+import { ReferenceState } from "../references/reference-state.ts";
 import { live } from "../snapshots/snapshot-records.ts";
 import { Versions } from "../snapshots/versions.ts";
 import { isCacheTop, View } from "../snapshots/view.ts";
@@ -73,6 +74,7 @@ export class KvState implements State, ContentState {
   readonly trees: TreeState;
   readonly dedupe: DedupeState;
   readonly derived: DerivedState;
+  readonly references: ReferenceState;
   readonly quotas: QuotaState;
   readonly feed: FeedState;
   readonly #kv: OrderedKv;
@@ -96,8 +98,9 @@ export class KvState implements State, ContentState {
     this.trees = new TreeState(parts, max.others);
     this.dedupe = new DedupeState(parts, max.others);
     this.derived = new DerivedState(parts);
+    this.references = new ReferenceState(parts, max.others);
     this.quotas = new QuotaState(parts, max.others);
-    const features = [this.quotas, this.trees, this.dedupe, this.versions, this.keep, this.trash];
+    const features = [this.quotas, this.trees, this.dedupe, this.references, this.versions, this.keep, this.trash];
     // Derived keys come first, because they read the segments that are still dirty.
     this.#caches = [this.derived, ...features.flatMap(({ caches }) => caches), this.feed, ...Object.values(records)];
     this.#findShard(this.superblock());
@@ -318,12 +321,12 @@ export class KvState implements State, ContentState {
     this.#records.segments.set(id, segment);
   }
 
-  isCandidate(id: SegmentId): boolean {
-    return this.#records.candidates.get(id) !== null;
+  setCandidate(id: SegmentId, isCandidate: boolean): void {
+    if (!this.derived.isComplete) this.#records.candidates.set(id, isCandidate ? true : null);
   }
 
-  setCandidate(id: SegmentId, isCandidate: boolean): void {
-    this.#records.candidates.set(id, isCandidate ? true : null);
+  dropCandidate(id: SegmentId): void {
+    if (this.derived.isComplete) this.#records.candidates.set(id, null);
   }
 
   scrub(): ShardScrub | null {

@@ -14,6 +14,7 @@ import type { Comparison } from "./comparison.ts";
 import type { KeepState } from "../keep/keep-state.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
 import type { QuotaState } from "../quotas/quota-state.ts";
+import type { ReferenceState } from "../references/reference-state.ts";
 import type { Versions } from "../snapshots/versions.ts";
 import type { ReadableState } from "../snapshots/view.ts";
 import type { RecordCopy } from "../transaction/record-copy.ts";
@@ -90,6 +91,7 @@ export interface ContentState {
   readonly trees: TreeState;
   readonly dedupe: DedupeState;
   readonly derived: DerivedState;
+  readonly references: ReferenceState;
   readonly quotas: QuotaState;
   readonly feed: FeedState;
   /** The session that has an inode without links open. */
@@ -122,8 +124,10 @@ export interface ContentState {
 
   segment(id: SegmentId): Segment | null;
   setSegment(id: SegmentId, segment: Segment | null): void;
-  /** Lists or unlists a segment as dead or thin, for the compactor. */
+  /** Lists or unlists a segment as dead or thin, until the derived keys do so. */
   setCandidate(id: SegmentId, isCandidate: boolean): void;
+  /** For an entry that is left from before that. */
+  dropCandidate(id: SegmentId): void;
   setScrub(scrub: ShardScrub | null): void;
   setComparison(comparison: Comparison): void;
   logRun(run: number): LogRunUse | null;

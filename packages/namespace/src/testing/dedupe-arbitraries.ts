@@ -6,7 +6,9 @@ import { inodeNumbers, newSegments, segments, sources } from "./arbitraries.ts";
 const safe = fc.maxSafeNat();
 const positive = fc.integer({ min: 1 });
 const fingerprint = { tenant: safe, hash: safe };
-const swaps = fc.array(fc.record({ ino: inodeNumbers, offsetBytes: safe, lengthBytes: safe, from: sources, to: sources }));
+export const swaps: fc.Arbitrary<unknown> = fc.array(
+  fc.record({ ino: inodeNumbers, offsetBytes: safe, lengthBytes: safe, from: sources, to: sources }),
+);
 
 export const queuedFiles: Arbitrary<object> = fc.record({ ino: inodeNumbers, arrival: safe, beginBytes: safe, endBytes: safe });
 export const indexEntries: Arbitrary<object> = fc.record({ segment: positive, chunkIndex: safe });

@@ -52,6 +52,7 @@ function changeSegment(content: ContentState, change: SegmentChange): void {
   countSegment(content, before, -1);
   countSegment(content, after, 1);
   content.setSegment(after.id, after);
+  if (after.places.length === 0) content.references.leave(before, before.places);
 }
 
 function changed(segment: Segment, change: SegmentChange): Segment | null {

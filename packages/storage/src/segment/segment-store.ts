@@ -22,6 +22,7 @@ import { ReadPace } from "./read-pace.ts";
 import { SlowWrites } from "./slow-writes.ts";
 import type { FragmentWrite } from "./slow-writes.ts";
 import { StoreDrives } from "./store-drives.ts";
+import type { PlacedFragment } from "./store-drives.ts";
 import type { StoredRange } from "./stored-range.ts";
 import type { Target } from "./targets.ts";
 
@@ -338,9 +339,30 @@ export class SegmentStore extends StoreDrives {
     throw new CfsError("IO", `segment ${segment.id}: no header can be read`, { cause: last });
   }
 
-  async freeAll(segment: Segment): Promise<void> {
-    this.#reader.headers.forgetAll(segment);
-    this.#userReader.headers.forgetAll(segment);
-    await Promise.all(segment.places.map((place) => this.free(place, segment.fragmentBytes, segment.id)));
+  /** For segments of one shard. Neighbours on a drive go with one call. */
+  async freeAll(...segments: readonly Segment[]): Promise<void> {
+    for (const segment of segments) {
+      this.#reader.headers.forgetAll(segment);
+      this.#userReader.headers.forgetAll(segment);
+    }
+    await this.freeJoined(
+      segments.flatMap(({ id, fragmentBytes, places }) => places.map((place) => ({ place, fragmentBytes, segment: id }))),
+    );
+  }
+
+  /** Whether a readable header at the place says so. Throws if the drive does not answer. */
+  async isStored({ place, segment, fragmentBytes }: PlacedFragment): Promise<boolean> {
+    const { codec, pool, clusterId } = this.#parts;
+    let page: Uint8Array | null = null;
+    try {
+      page = await this.#fetch(place, 0, blockBytes, true);
+      const header = codec.decodeHeader(page);
+      return header.clusterId === clusterId && header.segment === segment && header.fragmentBytes === fragmentBytes;
+    } catch (reason) {
+      if (!["CORRUPT", "NOT_FOUND", "IO"].includes(CfsError.from(reason).code)) throw reason;
+      return false;
+    } finally {
+      if (page !== null) pool.give(page);
+    }
   }
 }

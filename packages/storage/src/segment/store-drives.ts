@@ -4,7 +4,7 @@
  *
  * Invariant: `planner` is the same object as long as nothing about the drives has changed.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, inParallel } from "@cfs/core";
 import type { FragmentPlace } from "@cfs/namespace";
 import { mayBeDisk } from "../device/disk-use.ts";
 import { DriveRooms } from "./drive-rooms.ts";
@@ -16,9 +16,29 @@ import type { ShardTerm } from "./shard-fences.ts";
 
 export type TableDrive = Omit<PlannedDrive, "presence">;
 
+export interface PlacedFragment {
+  readonly place: FragmentPlace;
+  readonly fragmentBytes: number;
+  readonly segment: number;
+}
+
 const headerBytes = 4096;
+/** On one drive, where they share a sync. */
+const freesInParallel = 32;
 /** Of one drive. The sweeper of the next term frees the rest. */
 const owedMax = 100_000;
+
+/** Fragments of one drive that follow each other without a gap count as one. */
+function joinNeighbours(fragments: readonly PlacedFragment[]): PlacedFragment[] {
+  const joined: PlacedFragment[] = [];
+  for (const next of fragments.toSorted(({ place: a }, { place: b }) => a.container - b.container || a.offsetBytes - b.offsetBytes)) {
+    const last = joined.at(-1);
+    const lastBytes = headerBytes + (last?.fragmentBytes ?? 0);
+    if (last?.place.container !== next.place.container || last.place.offsetBytes + lastBytes !== next.place.offsetBytes) joined.push(next);
+    else joined[joined.length - 1] = { ...last, fragmentBytes: lastBytes + next.fragmentBytes };
+  }
+  return joined;
+}
 
 export class StoreDrives {
   readonly #drives = new Map<number, FragmentDrive>();
@@ -176,6 +196,14 @@ export class StoreDrives {
       if (CfsError.from(reason).code === "UNREACHABLE") this.#owe(place, fragmentBytes, segment);
       throw reason;
     }
+  }
+
+  /** As `free`, for fragments of one shard. It has ended on all drives when it fails. */
+  async freeJoined(fragments: readonly PlacedFragment[]): Promise<void> {
+    const byDrive = Map.groupBy(fragments, ({ place }) => place.drive);
+    await inParallel(byDrive.values(), byDrive.size, (ofDrive) =>
+      inParallel(joinNeighbours(ofDrive), freesInParallel, ({ place, fragmentBytes, segment }) => this.free(place, fragmentBytes, segment)),
+    );
   }
 
   #owe(place: FragmentPlace, fragmentBytes: number, segment: number | null): void {

@@ -177,10 +177,10 @@ test("fsck finds and mends a wrong index entry, back references and the sum of t
   const ino = await put(bed, noise("a", 10_000));
   await settle(bed);
   const [{ id: segment }] = await indexed(bed);
-  const { dedupe } = bed.engine.shards.first.state;
+  const { dedupe, references } = bed.engine.shards.first.state;
   dedupe.setIndexEntry({ tenant: 0, hash: 1 }, { segment, chunkIndex: 0 });
-  dedupe.setExtentCount({ segment, ino, index: 0 }, 0);
-  dedupe.setExtentCount({ segment, ino, index: 7 }, 2);
+  references.setExtentCount({ segment, ino, index: 0 }, 0);
+  references.setExtentCount({ segment, ino, index: 7 }, 2);
   dedupe.changeHead({ waitingFiles: 3 });
   await bed.create();
   const problems = await bed.engine.inspection.with(signal, checkShards);

@@ -192,7 +192,8 @@ export class Recompressor {
           const references = await this.#referencesOf(segment);
           if (references === "later") {
             // One walk then finds the references of all these.
-            for (const next of page.slice(at + 1)) if (next.isShared && next.isIndexed !== true && !isCold(next)) walk.want(next.id);
+            for (const next of page.slice(at + 1))
+              if (next.isShared && next.isIndexed !== true && !isCold(next) && !state.references.areKnown(next.id)) walk.want(next.id);
             return { passed, hasMore: true };
           }
           if (!this.#isOld(state, cursor, id, references)) {

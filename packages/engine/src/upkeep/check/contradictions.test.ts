@@ -80,7 +80,7 @@ async function expectKept(bed: EngineBed): Promise<void> {
   expect([await bed.check(), state.damage.size]).toEqual([[], 0]);
 }
 
-test("both counters of a shared chunk too low by one file: a walk finds it before anything is freed", async () => {
+test("both counters of a shared chunk too low by one file: a back reference finds it before anything is freed", async () => {
   await using bed = await EngineBed.start();
   const { first } = await shared(bed, (chunk) => {
     chunk.refs = 1;
@@ -92,7 +92,7 @@ test("both counters of a shared chunk too low by one file: a walk finds it befor
   await expectKept(bed);
 });
 
-test("both counters of a chunk of one file too low: its own table finds it before anything is freed", async () => {
+test("both counters of a chunk of one file too low: its home finds it before anything is freed", async () => {
   await using bed = await EngineBed.start();
   const { content } = bed.engine.shards.first.state;
   await bed.write({ ino: await bed.create(), offsetBytes: 1 << 20, lengthBytes });
@@ -100,7 +100,6 @@ test("both counters of a chunk of one file too low: its own table finds it befor
   for (const chunk of segment.chunks) Object.assign(chunk, { refs: 0, extentBytes: 0 });
   segment.liveBytes = 0;
   content.setSegment(segment.id, segment);
-  content.setCandidate(segment.id, true);
   expect(segment.isShared).toBe(false);
   // The reclaimer looks again where something was applied.
   await bed.create();

@@ -6,7 +6,7 @@
  */
 import { isDefect } from "@cfs/core";
 import type { Clock, Logger, Progress } from "@cfs/core";
-import { nextPassStep } from "@cfs/namespace";
+import { nextPassStep, nextReferenceStep } from "@cfs/namespace";
 import type { KvState } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { Shards } from "../../shards/shards.ts";
@@ -28,6 +28,7 @@ export interface PassStage {
 }
 
 const segmentsPerStep = 256;
+const regionsPerStep = 512;
 /** The worker then pauses for a second. */
 const roundMs = 4_000;
 
@@ -41,8 +42,17 @@ const derivedKeys: PassStage = {
   },
 };
 
+const backReferences: PassStage = {
+  isDone: ({ references }) => !references.areKept || references.pass === "ended",
+  leftCount(state) {
+    const [{ pass }, { segments, allocatedBytes }] = [state.references, state.usage()];
+    return pass === "ended" ? 0 : Math.max(1, Math.ceil(segments * (1 - (pass?.passedBytes ?? 0) / Math.max(1, allocatedBytes))));
+  },
+  step: async (shard) => shard.commit(await nextReferenceStep(shard.state, regionsPerStep), `shard ${shard.id} rejected back references`),
+};
+
 /** Each one ends in all shards before the next one begins. */
-const stages: readonly PassStage[] = [derivedKeys];
+const stages: readonly PassStage[] = [derivedKeys, backReferences];
 
 export class FirstPass {
   readonly #parts: FirstPassParts;

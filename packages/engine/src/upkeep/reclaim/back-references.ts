@@ -1,17 +1,26 @@
 /**
- * Finds the extents that point at a deduplicated segment, in a time that does not grow with its
- * shard. Back references are hints, so the result must agree with the counters of the chunks.
+ * Finds the extents that point at a segment by its homes and back references, in a time that does
+ * not grow with its shard. Both may be wrong, so the result must agree with the counters.
  */
 import type { SegmentId } from "@cfs/core";
-import { allExtents, regionBytes } from "@cfs/namespace";
-import type { BackReference, KvState, Segment } from "@cfs/namespace";
+import { allExtents, refersBack, regionBytes } from "@cfs/namespace";
+import type { KvState, Segment } from "@cfs/namespace";
 import type { Reference } from "./moves.ts";
 
-/** One command moves all references of a chunk. */
+/** Under older rules, one command moves all references of a chunk. */
 const chunkReferencesMax = 16_384;
 /** About 100 bytes of memory each. */
 const segmentReferencesMax = 262_144;
-const regionsPerPage = 256;
+/** Of a segment with more, a copy takes a sample. The others follow it in further commands. */
+const crowdCount = 4_096;
+
+export function referenceCountOf(segment: Segment | null): number {
+  return segment?.chunks.reduce((sum, { refs }) => sum + refs, 0) ?? 0;
+}
+
+export function isCrowded(segment: Segment): boolean {
+  return refersBack(segment) && referenceCountOf(segment) > crowdCount;
+}
 
 /**
  * Whether a chunk may get further users. Its segment must stay movable, also after snapshots have
@@ -22,19 +31,46 @@ export function hasRoomForUsers({ chunks }: Segment, chunkIndex: number): boolea
   return (chunks[chunkIndex]?.refs ?? 0) < chunkReferencesMax / 16 && total < segmentReferencesMax / 4;
 }
 
-/** Null: there are too many. Undefined: some are missing, and a walk has to find them. */
-export async function referencesByIndex(state: KvState, id: SegmentId): Promise<Reference[] | null | undefined> {
-  const counts = (): number[] => state.segment(id)?.chunks.map(({ refs }) => refs) ?? [];
-  const total = (): number => counts().reduce((sum, refs) => sum + refs, 0);
-  if (total() > segmentReferencesMax || counts().some((refs) => refs > chunkReferencesMax)) return null;
-  const found: Reference[] = [];
-  let page: BackReference[] = [];
-  do {
-    page = await state.dedupe.listBackReferences(id, page.at(-1) ?? null, regionsPerPage);
-    for (const { ino, index } of page)
+/** The references of a few regions at a time. Each page is read when it is asked for. */
+export async function* referencePages(state: KvState, segment: Segment): AsyncGenerator<Reference[], void, void> {
+  const { id } = segment;
+  for await (const users of refersBack(segment) ? state.references.usersOf(id) : [state.references.homesOf(id)]) {
+    let page: Reference[] = [];
+    for (const { ino, index } of users) {
       for (const { source, ...range } of allExtents(state, ino, index * regionBytes, regionBytes, "chunk"))
-        if (source.kind === "chunk" && source.segment === id) found.push({ ino, ...range, source });
-  } while (page.length === regionsPerPage);
+        if (source.kind === "chunk" && source.segment === id) page.push({ ino, ...range, source });
+      if (page.length < crowdCount) continue;
+      yield page;
+      page = [];
+    }
+    yield page;
+  }
+}
+
+/**
+ * Of a crowded segment, only one for each range of a chunk and each tree: these decide what is
+ * copied, and in which code. Null: there are too many. Undefined: some are missing, and the table
+ * or a walk has to find them.
+ */
+export async function referencesByIndex(state: KvState, id: SegmentId): Promise<Reference[] | null | undefined> {
+  const segment = state.segment(id);
+  if (segment === null) return [];
+  const [areKnown, count] = [state.references.areKnown(id), referenceCountOf(segment)];
+  if (!areKnown && segment.isIndexed !== true) return undefined;
+  if (!areKnown && (count > segmentReferencesMax || segment.chunks.some(({ refs }) => refs > chunkReferencesMax))) return null;
+  const kinds = areKnown && isCrowded(segment) ? new Set<string>() : null;
+  const isWanted = ({ ino, lengthBytes, source }: Reference): boolean => {
+    if (kinds === null || kinds.size === chunkReferencesMax) return kinds === null;
+    const { size } = kinds;
+    return kinds.add(`${source.chunkIndex} ${source.rawOffsetBytes} ${lengthBytes} ${state.inode(ino)?.tree}`).size > size;
+  };
+  const found: Reference[] = [];
+  let seenCount = 0;
+  for await (const page of referencePages(state, segment)) {
+    seenCount += page.length;
+    for (const reference of page) if (isWanted(reference)) found.push(reference);
+  }
+  if (seenCount < Math.min(count, referenceCountOf(state.segment(id)))) return undefined;
   // In the order of the chunks, so that neighbours stay neighbours.
-  return found.length < total() ? undefined : found.sort((one, other) => one.source.chunkIndex - other.source.chunkIndex);
+  return found.sort((one, other) => one.source.chunkIndex - other.source.chunkIndex);
 }

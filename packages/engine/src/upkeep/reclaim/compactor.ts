@@ -1,20 +1,19 @@
 /**
  * Copies what is still needed of segments to new ones, so that the old ones can go: of thin
- * segments, which the reclaimer finds, of those with too few fragments (narrow-segments.ts), and of
+ * segments (thin-segments.ts), of those with too few fragments (narrow-segments.ts), and of
  * those that the collector chooses (garbage-collector.ts).
  *
- * Who needs it: the segment's own table says for each chunk where it was packed from, and most
- * extents still are there. The chunk's count of bytes (ChunkRecord.extentBytes) says whether those
- * are all. When not, because copy_file_range shared it, a walk over all files looks for the rest
- * (reference-walk.ts) and the segment waits. Chunks are copied once for all references (moves.ts).
- * A deduplicated segment needs no walk (back-references.ts).
+ * The state says who needs it (back-references.ts). Where it cannot, the segment's own table says
+ * for each chunk where it was packed from, and the chunk's count of bytes says whether those are
+ * all. When not, a walk over all files looks for the rest (reference-walk.ts) and the segment
+ * waits. Chunks are copied once for all references (moves.ts).
  *
  * Nothing depends on having found them all: a swap holds only where the extent is still the same,
  * and a segment goes only when its count of references, which the state machine keeps, is zero. So
  * a crash, a write or a copy at any moment costs only that it is tried again.
  */
-import { CfsError, Serial } from "@cfs/core";
-import type { Clock, InodeNumber, Logger, SegmentId } from "@cfs/core";
+import { CfsError, inParallel, Serial, slicesOf, windowsOf } from "@cfs/core";
+import type { Budget, Clock, InodeNumber, Logger, SegmentId } from "@cfs/core";
 import { allExtents } from "@cfs/namespace";
 import type { KvState, Segment } from "@cfs/namespace";
 import { decodeOrigin, readSegmentTable } from "@cfs/storage";
@@ -26,14 +25,14 @@ import { NarrowSegments } from "../repair/narrow-segments.ts";
 import type { RateLimit } from "../repair/rate-limit.ts";
 import type { Shards } from "../../shards/shards.ts";
 import type { SegmentWriter } from "../../io/write/segment-writer.ts";
-import { referencesByIndex } from "./back-references.ts";
+import { isCrowded, referenceCountOf, referencesByIndex } from "./back-references.ts";
 import type { MovedPiece, Reference } from "./moves.ts";
 import type { ReferenceWalk } from "./reference-walk.ts";
 import { RestingSegments } from "./resting-segments.ts";
 import { SegmentCopy } from "./segment-copy.ts";
 import { codeForGain, isCheaperAs } from "./waste-rules.ts";
 
-/** Of one call: they bound how long the caller waits. */
+/** Of one copy: they bound how long the caller waits. */
 const segmentsMax = 8;
 /** New copies need space before the old ones go; so much stays free for others. */
 const freeBytesMin = 256 << 20;
@@ -59,11 +58,12 @@ export interface CompactorParts {
   readonly rates: Pick<Rates, "inBackground">;
   /** User data that still fits the drives. */
   readonly availableBytes: () => number;
+  readonly budget: Budget;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** About what one turn has under way at a time. */
+/** About what one copy has under way at a time. */
 const turnLoadBytes = 4 << 20;
 
 export class Compactor {
@@ -73,7 +73,7 @@ export class Compactor {
    */
   readonly #resting: RestingSegments;
   /** These rest only from copies for gain. A drain or a rebuild cannot wait so long. */
-  readonly #unjoinable: RestingSegments;
+  readonly #gainless: RestingSegments;
   readonly #runs: Serial = new Serial();
   readonly narrow: NarrowSegments;
   segmentsCompacted = 0;
@@ -83,8 +83,18 @@ export class Compactor {
   constructor(parts: CompactorParts) {
     this.#parts = parts;
     this.#resting = new RestingSegments(parts.clock);
-    this.#unjoinable = new RestingSegments(parts.clock);
+    this.#gainless = new RestingSegments(parts.clock);
     this.narrow = new NarrowSegments(parts);
+  }
+
+  /** So many run at once, in one turn. */
+  get #copyCount(): number {
+    return windowsOf(this.#parts.budget, this.#parts.store.drivesOfNode).compactorCopies;
+  }
+
+  /** `compact` takes so many. */
+  get segmentsPerTurn(): number {
+    return segmentsMax * this.#copyCount;
   }
 
   /** Whether the next segment may be re-encoded. The loss of a node must not fill the others. */
@@ -108,7 +118,7 @@ export class Compactor {
   async reencode(): Promise<void> {
     const { store, rate } = this.#parts;
     for (let isUrgent = true; isUrgent && this.hasSpace && !rate.isClosed;) {
-      const segments = this.narrow.take(segmentsMax);
+      const segments = this.narrow.take(this.segmentsPerTurn);
       if (segments.length === 0) return;
       const bytes = await this.compact(segments).finally(() => this.narrow.putBack(segments));
       await rate.take(bytes);
@@ -131,20 +141,23 @@ export class Compactor {
    */
   compactForGain(ids: readonly SegmentId[], isJoin: boolean): Promise<readonly SegmentId[]> {
     return this.#attempt(async (begun) => {
-      const copy = this.newCopy();
       const made: SegmentId[] = [];
-      copy.onStored = (id) => void made.push(id);
-      copy.isExact = true;
       const { planner } = this.#parts.store;
-      for (const id of ids) {
-        // They were chosen for the drives as they were, and the copies can fill some.
-        if (begun.length > 0 && planner !== this.#parts.store.planner) break;
-        if (await this.#addForGain(copy, id, isJoin)) begun.push(id);
-      }
-      await copy.flush();
+      const count = this.#copyCount;
+      await inParallel(isJoin ? [ids] : slicesOf(ids, Math.max(segmentsMax, Math.ceil(ids.length / count))), count, async (some) => {
+        const copy = this.newCopy();
+        copy.onStored = (id) => void made.push(id);
+        copy.isExact = true;
+        for (const id of some) {
+          // They were chosen for the drives as they were, and the copies can fill some.
+          if (begun.length > 0 && planner !== this.#parts.store.planner) break;
+          if (await this.#addForGain(copy, id, isJoin)) begun.push(id);
+        }
+        await copy.flush();
+      });
       this.segmentsCompacted += begun.length;
       // Data of different settings or tenants has parted again, and would do so for ever.
-      if (isJoin && begun.length > 1 && made.length >= begun.length) for (const id of made) this.#unjoinable.add(id, unjoinableMs);
+      if (isJoin && begun.length > 1 && made.length >= begun.length) for (const id of made) this.#gainless.add(id, unjoinableMs);
       return begun;
     });
   }
@@ -163,15 +176,16 @@ export class Compactor {
     });
     const pays = chunks.every(({ goal: { target, parityMin } }) => target && target.m >= parityMin && isCheaperAs(segment, target, isJoin));
     // If it cannot be read, it rests longer than its neighbours, and so does not hold them up.
-    this.#resting.add(id, blockedMs);
+    this.#gainless.add(id, blockedMs);
     if (!pays) return false;
     await copy.add(segment, chunks);
+    this.#gainless.add(id, 0);
     this.#resting.add(id);
     return chunks.length > 0;
   }
 
   isResting(id: SegmentId): boolean {
-    return this.#resting.has(id) || this.#unjoinable.has(id);
+    return this.#resting.has(id) || this.#gainless.has(id);
   }
 
   #attempt<Result>(work: (begun: SegmentId[]) => Promise<Result>): Promise<Result> {
@@ -183,28 +197,37 @@ export class Compactor {
         for (const id of begun) this.#resting.add(id, retryMs);
         throw reason;
       }
-    });
+    }, this.#copyCount);
   }
 
   /** Other work that swaps chunks. Beside a compaction, one of both would copy in vain. */
-  inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
+  inTurn<Result>(work: () => Promise<Result>, copyCount = 1): Promise<Result> {
     const { rates } = this.#parts;
     const begin = async (): Promise<Result> => {
       await this.#parts.goals.refresh();
       return await work();
     };
-    return this.#runs.run(() => rates.inBackground(turnLoadBytes, begin));
+    return this.#runs.run(() => rates.inBackground(copyCount * turnLoadBytes, begin));
+  }
+
+  /** Whether `compact` would look at it now. */
+  isReadyFor(id: SegmentId): boolean {
+    return this.#parts.shards.hasSegment(id) && !this.#resting.has(id) && !this.#parts.walk.isWanted(id);
   }
 
   async #compact(segments: readonly Segment[], begun: SegmentId[]): Promise<number> {
     const movedBefore = this.bytesMoved;
+    const taken = segments.filter(({ id }) => this.isReadyFor(id)).slice(0, this.segmentsPerTurn);
+    await inParallel(slicesOf(taken, segmentsMax), this.#copyCount, (some) => this.#copy(some, begun));
+    return this.bytesMoved - movedBefore;
+  }
+
+  async #copy(segments: readonly Segment[], begun: SegmentId[]): Promise<void> {
+    const { shards } = this.#parts;
+    const crowds = segments.filter(isCrowded).map((segment) => ({ id: segment.id, count: referenceCountOf(segment) }));
     const copy = this.newCopy();
-    let count = 0;
     for (const segment of segments) {
-      if (count >= segmentsMax) break;
-      if (!this.#parts.shards.hasSegment(segment.id)) continue;
-      if (this.#resting.has(segment.id) || this.#parts.walk.isWanted(segment.id)) continue;
-      count++;
+      if (!this.isReadyFor(segment.id)) continue;
       const references = await this.referencesOf(segment);
       if (references === "later") continue;
       const chunks = byChunk(references).map((group) => ({ references: group, goal: this.#parts.goals.of(segment, group) }));
@@ -214,7 +237,9 @@ export class Compactor {
       if (references.length > 0) this.segmentsCompacted++;
     }
     await copy.flush();
-    return this.bytesMoved - movedBefore;
+    // Users that the sample did not stand for need another copy.
+    for (const { id, count } of crowds)
+      if (shards.hasSegment(id) && referenceCountOf(shards.ofSegment(id).state.segment(id)) < count) this.#resting.add(id, retryMs);
   }
 
   /**
@@ -248,10 +273,10 @@ export class Compactor {
     this.#resting.add(id, retryMs);
   }
 
-  /** All references as far as they are known; empty when nothing can be done for a while. */
+  /** The references that a copy needs; empty when nothing can be done for a while. */
   async referencesOf(segment: Segment): Promise<readonly Reference[] | "later"> {
     const { walk, store, logger } = this.#parts;
-    const indexed = segment.isIndexed ? await referencesByIndex(this.#parts.shards.ofSegment(segment.id).state, segment.id) : undefined;
+    const indexed = await referencesByIndex(this.#parts.shards.ofSegment(segment.id).state, segment.id);
     const walked = indexed === undefined ? walk.take(segment.id) : indexed;
     if (walked === null) logger.info("too many extents share a segment, so it is not compacted", { segment: segment.id });
     if (walked !== undefined) return walked ?? [];

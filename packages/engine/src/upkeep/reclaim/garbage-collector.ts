@@ -8,12 +8,13 @@
 import { Serial } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import type { Capacity } from "@cfs/drives";
-import { listCandidates, listZombies, rulesWithWasteLists, smallList } from "@cfs/namespace";
+import { deadRange, listZombies, rulesWithWasteLists, smallList, thinRange } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { Shards } from "../../shards/shards.ts";
 import type { Compactor } from "./compactor.ts";
 import type { JournalWaste } from "./journal-waste.ts";
+import { segmentQueue } from "./queue-cursor.ts";
 import type { ReferenceWalk } from "./reference-walk.ts";
 import { ShardWaste } from "./shard-waste.ts";
 import type { Offer, ShardWasteParts } from "./shard-waste.ts";
@@ -22,7 +23,7 @@ import type { SpaceFigures } from "./waste-rules.ts";
 
 export interface GarbageCollectorParts extends ShardWasteParts {
   readonly shards: Pick<Shards, "list" | "map" | "team" | "usage" | "segment" | "hasSegment">;
-  readonly compactor: Pick<Compactor, "isResting" | "compactForGain" | "hasSpace">;
+  readonly compactor: Pick<Compactor, "isResting" | "compactForGain" | "hasSpace" | "segmentsPerTurn">;
   readonly journal: Pick<JournalWaste, "comingBytes" | "trim">;
   readonly walk: Pick<ReferenceWalk, "pageCount">;
   readonly capacity: Pick<Capacity, "availableBytes" | "report" | "refresh">;
@@ -42,7 +43,8 @@ interface Round {
   readonly sources: SegmentId[];
 }
 
-const turnBytesMax = 16 << 20;
+/** A turn copies so much for each segment that the compactor takes at once. */
+const segmentBytes = 2 << 20;
 /** How long a round copies, when space is short and when not. The worker pauses for 500 ms. */
 const [hurriedRoundMs, calmRoundMs] = [2_000, 150];
 /** More than this between two steps makes a node busy. */
@@ -92,7 +94,11 @@ export class GarbageCollector {
 
   /** Free space that copies have taken for a few seconds. */
   get #borrowedBytes(): number {
-    return this.#loan === null ? 0 : this.#loan.copiedBytes + (this.#isCopying ? turnBytesMax : 0);
+    return this.#loan === null ? 0 : this.#loan.copiedBytes + (this.#isCopying ? this.#turnBytesMax : 0);
+  }
+
+  get #turnBytesMax(): number {
+    return this.#parts.compactor.segmentsPerTurn * segmentBytes;
   }
 
   get #shards(): ShardWaste[] {
@@ -184,7 +190,7 @@ export class GarbageCollector {
       const { shard, list, segments } = offers.sort((one, other) => one.gainShare - other.gainShare).pop() as Offer;
       const isJoin = list === smallList;
       const spareBytes = Math.min(round.leftBytes, capacity.report.freeBytes - round.untouchedBytes);
-      const taken = firstOf(segments, Math.min(turnBytesMax, spareBytes / shards.team.present.length), isJoin ? 2 : 1);
+      const taken = firstOf(segments, Math.min(this.#turnBytesMax, spareBytes / shards.team.present.length), isJoin ? 2 : 1);
       if (taken.length === 0 || sumOfLive(taken) > spareBytes) continue;
       // Own codes avoid drives that have lost much of their reserve.
       if (round.copiedBytes > round.leftBytes && taken.some(({ hasOwnCode }) => hasOwnCode)) continue;
@@ -241,7 +247,7 @@ export class GarbageCollector {
       const { state } = shard;
       const isUncounted = state.derived.isPassDue || state.versions.cuts.dropped.length > 0;
       if (isUncounted || (await listZombies(state, 0, 1)).length > 0) return fragmentBytes;
-      isAny ||= (await listCandidates(state, 0, 1)).length > 0;
+      for (const range of [deadRange, thinRange]) isAny ||= (await segmentQueue(shard, range).list(null, 1)).length > 0;
     }
     // Garbage goes with its headers, and may have a dearer code than new data.
     return isAny || this.#loan !== null ? 2 * garbageBytes + this.#borrowedBytes : 0;

@@ -1,64 +1,49 @@
 /**
  * Gives back what nobody needs: orphans of ended sessions, content without an inode, dead segments,
- * and thin ones after moving what lives.
+ * and the places that fragments have left. All of these are queues in the state, so a restart
+ * forgets nothing.
  *
- * Two phases for segments: a segment without live bytes is noted, and only when it has stayed so
- * for `graceMs` (longer than any read that may still use its places), and is proven to be needed by
- * nobody (segment-proof.ts), are its fragments freed, then its record dropped. Freeing twice is
- * harmless, so a crash in between only repeats it.
- * What is to be done stands in the state (orphan, zombie and candidate records), so nothing is
- * forgotten over a restart.
+ * A round takes one page of each queue of each shard. A large delete begins with little credit and
+ * earns more with each freed segment. So its first bytes come free after a few thousand records,
+ * and segments that cannot go yet keep no processor busy.
  */
-import { assert, errnoByCode, inParallel } from "@cfs/core";
-import type { ClientId, Clock, InodeNumber, Logger, SegmentId } from "@cfs/core";
-import { listCandidates, listOrphans, listZombies } from "@cfs/namespace";
-import type { Command, Segment } from "@cfs/namespace";
+import { errnoByCode, inParallel } from "@cfs/core";
+import type { Budget, ClientId, InodeNumber, Logger } from "@cfs/core";
+import { listOrphans } from "@cfs/namespace";
+import type { Command } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { openSessionIn } from "@cfs/session/server";
-import type { SegmentStore } from "@cfs/storage";
 import { firstGroup } from "../../shards/replicas.ts";
 import type { Shards } from "../../shards/shards.ts";
-import type { SegmentProof } from "./segment-proof.ts";
+import { DeadSegments } from "./dead-segments.ts";
+import type { DeadSegmentsParts } from "./dead-segments.ts";
+import { LeftPlaces } from "./left-places.ts";
+import type { LeftPlacesParts } from "./left-places.ts";
+import { dropZombies } from "./zombies.ts";
 
-export interface ReclaimerParts {
+export interface ReclaimerParts extends DeadSegmentsParts, LeftPlacesParts {
   readonly shards: Pick<Shards, "list">;
-  readonly store: Pick<SegmentStore, "freeAll" | "isAway">;
-  readonly proof: SegmentProof;
+  readonly store: DeadSegmentsParts["store"] & LeftPlacesParts["store"];
   /** Another client that has the file open. */
   readonly heirOf: (ino: InodeNumber, clientId: ClientId) => ClientId | null;
-  readonly clock: Clock;
+  readonly budget: Pick<Budget, "workBytes">;
   readonly logger: Logger;
-  /** A segment without users stays as long as this is true. */
-  readonly isHeld?: (segment: Segment) => boolean;
-  /** Hears that the record of a segment went. */
-  readonly onDropped: (id: SegmentId) => void;
-  /** Moves what lives of thin segments of one shard elsewhere, a few at a time. */
-  readonly compact: (segments: readonly Segment[]) => Promise<unknown>;
 }
 
-const graceMs = 3_000;
-/**
- * Regions of lost content dropped by one command, and segments looked at in one round: both bound
- * the time of a turn.
- */
-const regionsPerCommand = 256;
-const candidatesPerRound = 256;
-const segmentsInParallel = 8;
+/** To drop a region or to begin a grace time costs 1. */
+const [creditMin, creditPerSegment, creditMax] = [1_280, 64, 1 << 20];
+/** When nothing has gone for so long, the credit begins anew. It is longer than a grace time. */
+const creditEveryMs = 4_000;
+/** Of memory, for each entry in its grace time. */
+const entryBytes = 128;
 /** Shards whose leftovers of an ended session are dropped at once. */
 const shardsInParallel = 16;
 
 /** What the rounds know of one shard. It ends with the tenure. */
 interface Place {
-  /** When a candidate was first seen without live bytes, on the monotonic clock. */
-  readonly deadSince: Map<SegmentId, { readonly sinceMs: number; readonly sizeBytes: number }>;
-  /** A node that is away still has fragments of these, so their records stay. */
-  readonly halfFreed: Set<SegmentId>;
-  /** Where the next round of candidates begins. */
-  cursor: SegmentId | 0;
-  /**
-   * The last entry applied when nothing was there to be done, or -1: then nothing is, until there
-   * are more.
-   */
+  readonly dead: DeadSegments;
+  readonly left: LeftPlaces;
+  /** The last entry applied when there was no zombie, or -1. */
   idleIndex: number;
 }
 
@@ -66,6 +51,9 @@ export class Reclaimer {
   readonly #parts: ReclaimerParts;
   #isClosed = false;
   readonly #places = new WeakMap<Shard, Place>();
+  #credit = 0;
+  #nextCreditMs = 0;
+  #roundCount = 0;
   segmentsDropped = 0;
   bytesDropped = 0;
 
@@ -73,31 +61,72 @@ export class Reclaimer {
     this.#parts = parts;
   }
 
-  get #ownPlaces(): Place[] {
-    return this.#parts.shards.list.flatMap((shard) => this.#places.get(shard) ?? []);
+  #placeOf(shard: Shard): Place {
+    if (!this.#places.has(shard))
+      this.#places.set(shard, { dead: new DeadSegments(this.#parts, shard), left: new LeftPlaces(this.#parts, shard), idleIndex: -1 });
+    return this.#places.get(shard) as Place;
+  }
+
+  #sum(amountOf: (place: Place, shard: Shard) => number): number {
+    return this.#parts.shards.list.reduce((sum, shard) => sum + (shard.isLed ? amountOf(this.#placeOf(shard), shard) : 0), 0);
   }
 
   get deadSegments(): number {
-    return this.#ownPlaces.reduce((sum, { deadSince }) => sum + deadSince.size, 0);
+    return this.#sum(({ dead }) => dead.count);
   }
 
-  get deadBytes(): number {
-    return this.#ownPlaces.flatMap(({ deadSince }) => [...deadSince.values()]).reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  /** Deleted files count with their size, although they may be compressed or shared. */
+  get remainingBytes(): number {
+    return this.#sum(({ dead }, { state }) => dead.sizeBytes + state.references.zombieBytes);
   }
 
-  /** One shard after the other. */
-  async round(): Promise<void> {
-    for (const shard of this.#parts.shards.list)
-      if (!this.#isClosed && this.#places.get(shard)?.idleIndex !== shard.appliedIndex) await shard.turn(() => this.#roundOf(shard));
+  /** One shard after the other. True: the next round should follow at once. */
+  async round(): Promise<boolean> {
+    const { shards, clock } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    const due = shards.list.filter((shard) => {
+      const { dead, left, idleIndex } = this.#placeOf(shard);
+      return shard.isLed && (idleIndex !== shard.appliedIndex || dead.queue.hasWork(nowMs) || left.hasWork(nowMs));
+    });
+    if (due.length === 0) return false;
+    const isAtBegin = this.#credit <= creditMin && this.#sum(({ dead }) => dead.queue.waitingCount) === 0;
+    if (isAtBegin || nowMs >= this.#nextCreditMs) [this.#credit, this.#nextCreditMs] = [creditMin, nowMs + creditEveryMs];
+    // The first shard may take all credit, or fail.
+    due.push(...due.splice(0, this.#roundCount++ % due.length));
+    // Both queues of each shard get an equal share.
+    const waitingMax = this.#parts.budget.workBytes / entryBytes / (2 * due.length);
+    let hasMore = false;
+    for (const shard of due) if (!this.#isClosed && (await shard.turn(() => this.#roundOf(shard, waitingMax))) === true) hasMore = true;
+    return hasMore;
   }
 
-  async #roundOf(shard: Shard): Promise<void> {
-    let place = this.#places.get(shard);
-    if (place === undefined) this.#places.set(shard, (place = { cursor: 0, idleIndex: -1, deadSince: new Map(), halfFreed: new Set() }));
-    const { appliedIndex } = shard;
-    const zombies = await this.#dropZombies(shard);
-    const candidates = await this.#dropSegments(shard, place);
-    place.idleIndex = zombies + candidates === 0 && place.cursor === 0 ? appliedIndex : -1;
+  async #roundOf(shard: Shard, waitingMax: number): Promise<boolean> {
+    const place = this.#placeOf(shard);
+    const { dead, left } = place;
+    const dropped = await dead.freeRipe();
+    this.segmentsDropped += dropped.length;
+    for (const { segmentBytes } of dropped) this.bytesDropped += segmentBytes;
+    this.#credit = Math.min(creditMax, Math.max(0, this.#credit) + creditPerSegment * dropped.length);
+    if (dropped.length > 0) this.#nextCreditMs = this.#parts.clock.monotonicMs() + creditEveryMs;
+    let hasMore = dropped.length > 0;
+    if (!this.#isClosed && this.#credit > 0 && dead.queue.waitingCount < waitingMax) {
+      if (await this.#dropZombies(shard, place)) hasMore = true;
+      const { waitingCount } = dead.queue;
+      if (await dead.admit()) hasMore = true;
+      this.#credit -= dead.queue.waitingCount - waitingCount;
+    }
+    return !this.#isClosed && ((await left.step(waitingMax)) || hasMore);
+  }
+
+  async #dropZombies(shard: Shard, place: Place): Promise<boolean> {
+    const { appliedIndex, state } = shard;
+    if (place.idleIndex === appliedIndex) return false;
+    const { segmentLiveBytes } = state.usage();
+    const regionCount = await dropZombies(shard);
+    if (regionCount === 0) place.idleIndex = appliedIndex;
+    // What snapshots or clones keep can earn no credit.
+    if (state.usage().segmentLiveBytes < segmentLiveBytes) this.#credit -= regionCount;
+    return regionCount > 0;
   }
 
   /**
@@ -143,67 +172,6 @@ export class Reclaimer {
       await this.#run(shard, { type: "handOver", ino, clientId: heir });
       owner = heir;
     }
-  }
-
-  /** Returns how many there were. */
-  async #dropZombies(shard: Shard): Promise<number> {
-    const zombies = await listZombies(shard.state, 0, 64);
-    for (const ino of zombies) {
-      // One after the other: others have their turn in between, and the log is not flooded.
-      while (shard.state.isZombie(ino) && !this.#isClosed)
-        await this.#run(shard, { type: "dropContent", ino, regionsMax: regionsPerCommand });
-    }
-    return zombies.length;
-  }
-
-  /** Returns how many candidates there were. */
-  async #dropSegments(shard: Shard, place: Place): Promise<number> {
-    const page = await listCandidates(shard.state, place.cursor, candidatesPerRound);
-    place.cursor = page.length < candidatesPerRound ? 0 : (page.at(-1) ?? 0);
-    const now = this.#parts.clock.monotonicMs();
-    const due: Segment[] = [];
-    const thin: Segment[] = [];
-    for (const id of page) {
-      const segment = shard.state.segment(id);
-      if (!segment) continue;
-      if (segment.liveBytes > 0) {
-        place.deadSince.delete(id);
-        place.halfFreed.delete(id);
-        if (segment.places.length > 0) thin.push(segment);
-        continue;
-      }
-      const since = place.deadSince.get(id)?.sinceMs;
-      if (since === undefined) place.deadSince.set(id, { sinceMs: now, sizeBytes: segment.segmentBytes });
-      else if (now - since >= graceMs) due.push(segment);
-    }
-    await inParallel(due, segmentsInParallel, async (segment) => (this.#isClosed ? undefined : this.#dropSegment(shard, place, segment)));
-    if (!this.#isClosed && thin.length > 0) await this.#parts.compact(thin);
-    return page.length;
-  }
-
-  async #dropSegment(shard: Shard, place: Place, segment: Segment): Promise<void> {
-    const { proof, store, onDropped } = this.#parts;
-    const { id } = segment;
-    if (this.#parts.isHeld?.(segment) === true) return;
-    const isAway = segment.places.some(({ drive }) => store.isAway(drive));
-    // A proof stays true, and the table that gave it is gone with the first fragments.
-    if (place.halfFreed.has(id) ? isAway : !(await proof.isUnneeded(segment))) return;
-    const now = shard.state.segment(id);
-    if (now === null || now.liveBytes > 0) return;
-    // A replica that does not lead can be replaced during a proof, which then finds no user.
-    shard.mustLead();
-    assert(this.#places.get(shard) === place && place.deadSince.has(id), "this tenure has seen the whole grace time");
-    await store.freeAll(now);
-    if (isAway) {
-      place.halfFreed.add(id);
-      return;
-    }
-    place.halfFreed.delete(id);
-    await this.#run(shard, { type: "dropSegment", segment: id });
-    onDropped(id);
-    place.deadSince.delete(id);
-    this.segmentsDropped++;
-    this.bytesDropped += now.segmentBytes;
   }
 
   async #run(shard: Shard, command: Command): Promise<void> {

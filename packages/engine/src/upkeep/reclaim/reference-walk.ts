@@ -1,6 +1,7 @@
 /**
  * Finds all extents that point at given segments by one walk over the extents of all files in the
- * shards that the segments belong to: the state has no index from chunks to files.
+ * shards that the segments belong to. Only shards without back references need it: under older
+ * rules, during the first pass, or after damage.
  *
  * For segments that are shared in ways that their own tables do not tell (copy_file_range): the
  * compactor wants all references of thin ones, the reclaimer suspects those without any counted

@@ -9,12 +9,13 @@ import type { Segment } from "@cfs/namespace";
 import { wideRawBytesMax } from "@cfs/native";
 import { isCold } from "@cfs/storage";
 import type { SegmentStore, Target } from "@cfs/storage";
-import type { Goal } from "../../io/placement/goals.ts";
+import type { Goal, Goals } from "../../io/placement/goals.ts";
 import type { ReadPath } from "../../io/read/read-path.ts";
 import type { Shards } from "../../shards/shards.ts";
 import { inFileOrder, writeJoined } from "../../io/write/joined-pieces.ts";
 import { pieceOverheadBytes } from "../../io/write/segment-writer.ts";
 import type { Piece, SegmentWriter } from "../../io/write/segment-writer.ts";
+import { followCopy } from "./follow-copy.ts";
 import { joinReferences, planPieces, swapsOf } from "./moves.ts";
 import type { MovedPiece, Reference } from "./moves.ts";
 
@@ -23,6 +24,7 @@ export interface SegmentCopyParts {
   readonly reads: Pick<ReadPath, "readChunks">;
   readonly writer: Pick<SegmentWriter, "write" | "rawBytesMax">;
   readonly store: Pick<SegmentStore, "rooms">;
+  readonly goals: Pick<Goals, "of">;
   readonly onMoved: (piece: MovedPiece) => void;
   readonly logger: Logger;
 }
@@ -171,6 +173,8 @@ export class SegmentCopy {
     await shard.commit({ type: "publish", segment: stored.segment, swaps }, `the state rejected segment ${id}`);
     for (const { piece } of pieces) onMoved(piece);
     this.onStored(id);
+    const copied = pieces.map(({ piece }, index) => ({ piece, extents: stored.extents[index] ?? [] }));
+    await followCopy({ shard, goals: this.#parts.goals }, copied, target);
   }
 }
 

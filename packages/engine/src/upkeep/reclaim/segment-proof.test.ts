@@ -10,6 +10,8 @@ test("segments whose delete was interrupted go, with one look at each and no sig
   const ino = await bed.create();
   for (const offsetBytes of [0, 1 << 20]) await bed.write({ ino, offsetBytes, lengthBytes: 300_000 });
   const [whole = expect.unreachable(), half = expect.unreachable()] = await bed.segments();
+  // Without homes, as under older rules.
+  for (const { id } of [whole, half]) bed.engine.shards.first.state.references.setHomes(id, null);
   // On a busy server, many rounds of the reclaimer pass before a walk is due.
   const walks = vi.spyOn(references, "walkIfDue").mockResolvedValue();
   const suspect = vi.spyOn(references, "suspect");

@@ -2,19 +2,21 @@
  * Proves that no file points at a segment whose counters say so, before its fragments are freed:
  * counters may be wrong, and what is freed is gone.
  *
- * A segment that was never shared is needed, if at all, where its own table says that it was packed
- * from: extents never move within a file. So its table and the regions named there prove it, at a
- * few reads for each segment. One that copy_file_range has shared (Segment.isShared), or whose
- * table cannot be read, waits for a walk over the extents of all files (reference-walk.ts).
+ * The second witness is the regions themselves: the homes of the segment, and those that its back
+ * references name. That takes a few records, and no drive.
+ *
+ * Older rules have neither, and nor has a shard in its first pass. There the table of a segment that
+ * was never shared names its regions, because extents never move within a file. Any other segment,
+ * or one whose table cannot be read, waits for a walk over all files (reference-walk.ts).
  * A missing table is no damage: a kill between the free of the fragments and the drop of the record
  * leaves such a segment. It is read only once, because each attempt would ask all its drives.
  * A proof stays true: new extents come from old ones, and a copy of an extent that was not counted
  * counts both (accounting.ts, share).
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, inParallel } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, SegmentId } from "@cfs/core";
 import { allExtents } from "@cfs/namespace";
-import type { KvState, Segment } from "@cfs/namespace";
+import type { KvState, RegionId, Segment } from "@cfs/namespace";
 import { decodeOrigin, readSegmentTable } from "@cfs/storage";
 import type { SegmentStore, SegmentTable } from "@cfs/storage";
 import type { Shards } from "../../shards/shards.ts";
@@ -32,6 +34,8 @@ export interface SegmentProofParts {
 /** Longer than the wait for any walk. */
 const withoutTableMs = 86_400_000;
 
+const tablesInParallel = 8;
+
 export class SegmentProof {
   readonly #parts: SegmentProofParts;
   /** Those that are needed although nothing counts them: fsck may mend them meanwhile. */
@@ -47,14 +51,28 @@ export class SegmentProof {
   }
 
   /**
-   * Is it certain that nobody needs the segment, which counts no references? False: not yet, or it
-   * is needed, which is told.
+   * Of segments of one shard that count no references, those that nobody needs for certain. The
+   * others are not proven yet, or are needed, which is told.
    */
-  async isUnneeded(segment: Segment): Promise<boolean> {
-    const { walk, shards } = this.#parts;
+  async unneededAmong(state: KvState, segments: readonly Segment[]): Promise<SegmentId[]> {
+    const { references } = state;
+    const asked = segments.filter(({ id }) => !this.#resting.has(id));
+    const unneeded: SegmentId[] = [];
+    // The mark `isShared` lies in the record that is in doubt, so all are looked up.
+    const referred = references.pass === "ended" ? await references.referredAmong(asked.map(({ id }) => id)) : null;
+    await inParallel(asked, tablesInParallel, async (segment) => {
+      const { id } = segment;
+      if (referred === null || !references.areKnown(id)) {
+        if (await this.#isUnneededByTable(state, segment)) unneeded.push(id);
+      } else if (await isUsed(state, id, referred.has(id) ? references.usersOf(id) : [references.homesOf(id)])) this.#needed(id);
+      else unneeded.push(id);
+    });
+    return unneeded;
+  }
+
+  async #isUnneededByTable(state: KvState, segment: Segment): Promise<boolean> {
+    const { walk } = this.#parts;
     const { id } = segment;
-    const { state } = shards.ofSegment(id);
-    if (this.#resting.has(id)) return false;
     const table = segment.isShared || segment.places.length === 0 || this.#withoutTable.has(id) ? null : await this.#table(segment);
     if (table === null ? walk.takeUnneeded(id) : !isAtOrigins(state, id, table)) return true;
     if (table === null) walk.suspect(id);
@@ -86,6 +104,11 @@ export class SegmentProof {
       return null;
     }
   }
+}
+
+async function isUsed(state: KvState, id: SegmentId, users: AsyncIterable<readonly RegionId[]> | RegionId[][]): Promise<boolean> {
+  for await (const page of users) if (page.some((region) => state.references.recount(region).has(id))) return true;
+  return false;
 }
 
 function isAtOrigins(state: KvState, id: SegmentId, { pieces }: SegmentTable): boolean {

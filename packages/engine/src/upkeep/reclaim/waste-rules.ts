@@ -16,7 +16,7 @@ export interface SpaceFigures {
   readonly reserveBytes: number;
 }
 
-/** From this grade on, the reclaimer has a segment copied however much is free. */
+/** From this grade on, a segment is thin, and is copied however much is free. */
 export const thinGrade: number = gradeCount / 2;
 /** Segments go on losing data while programs write, so a later copy is a cheaper one. */
 const busyFactor = 8;

@@ -26,7 +26,7 @@ test.each(seeds)("data arrives whole, and then survives three servers: seed %i",
       crash("a drive takes its fragment", others?.find((node) => team.nodes.includes(node) && node !== team.self) ?? 0);
       return write(id, target, ...rest).finally(() => step === steps[0] && crash("the copy is published", team.self));
     };
-    store.freeAll = (segment) => (crash("the old one is freed", team.self), freeAll(segment));
+    store.freeAll = (...segments) => (crash("the old one is freed", team.self), freeAll(...segments));
   };
   const site: DarkSite = new DarkSite(new Simulation({ seed }), { ...standardMountRules, engine }, 20);
   await site.start();

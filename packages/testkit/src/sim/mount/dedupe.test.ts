@@ -13,7 +13,7 @@ import { Crowd } from "./crowd.ts";
 import { standardMountRules } from "./mount-rules.ts";
 import type { MountRules } from "./mount-rules.ts";
 import { PathShell } from "./path-shell.ts";
-import { reviveDeadChunk, trustMountHash } from "./planted-dedupe.ts";
+import { forgetBackReferences, freePastTheEnd, reviveDeadChunk, trustMountHash } from "./planted-dedupe.ts";
 
 const seeds = Array.from({ length: Number(process.env["CFS_CROWD_SEEDS"] ?? 1) }, (_, at) => at + 1);
 const blockOf = (number: number): string => "".padEnd(6_000, `block ${number},`);
@@ -137,9 +137,9 @@ async function shareWhileFreed(bug?: Partial<MountRules>): Promise<void> {
     if (copy !== null) await Promise.all([site.write(0, "top/first", ""), freed.promise]);
     return copy;
   };
-  segments.freeAll = async (segment) => {
-    await free(segment);
-    if (!segment.isIndexed) return;
+  segments.freeAll = async (...dead) => {
+    await free(...dead);
+    if (!dead.some(({ isIndexed }) => isIndexed)) return;
     freed.resolve();
     await swapped.promise;
   };
@@ -166,6 +166,24 @@ async function lieAboutHash(bug?: Partial<MountRules>): Promise<void> {
 test("a freed chunk gets no new user", async () => {
   await shareWhileFreed();
   await expect(shareWhileFreed(reviveDeadChunk())).rejects.toThrow(/live data stays/);
+});
+
+async function freeBesideShared(bug?: Partial<MountRules>): Promise<void> {
+  const site = await Backups.open(1, bug);
+  for (const [at, block] of [0, 1, 1].entries()) {
+    await site.finish(site.write(0, `top/file-${at}`, blockOf(block)));
+    await site.deduplicated();
+  }
+  for (const at of [0, 1]) await site.finish(site.write(0, `top/file-${at}`, ""));
+  await site.untilNone(() => site.servers.shards.flatMap(({ state }) => (state.usage().segments > 1 ? ["a dead segment"] : [])));
+  await site.mustHold(site.files);
+  expect(segmentWorkOf(site.leader).references.walks).toBe(0);
+}
+
+test("a delete spares the shared segment beside it", async () => {
+  await freeBesideShared();
+  await expect(freeBesideShared(forgetBackReferences())).rejects.toThrow(/back reference/);
+  await expect(freeBesideShared(freePastTheEnd())).rejects.toThrow(/live data stays/);
 });
 
 test("a false hash plants no bytes in another file", async () => {

@@ -21,3 +21,28 @@ export function reviveDeadChunk(): Partial<MountRules> {
 export function trustMountHash(): Partial<MountRules> {
   return { engine: (_engine, { deduper }) => void (deduper.finder.areEqual = () => true) };
 }
+
+/** A file that gets a shared chunk gets no back reference, so only the counter protects it. */
+export function forgetBackReferences(): Partial<MountRules> {
+  return {
+    machine: (machine) =>
+      aroundApply(
+        machine,
+        (type) => type === "changeDedupe",
+        ({ references }) => {
+          references.follow = () => undefined;
+          return () => Reflect.deleteProperty(references, "follow");
+        },
+      ),
+  };
+}
+
+/** A joined range counts one header too many, and so takes that of the next fragment. */
+export function freePastTheEnd(): Partial<MountRules> {
+  return {
+    engine: ({ segments }) => {
+      const free = segments.freeJoined.bind(segments);
+      segments.freeJoined = (fragments) => free(fragments.map((one) => ({ ...one, fragmentBytes: one.fragmentBytes + 4096 })));
+    },
+  };
+}

@@ -1,0 +1,91 @@
+/**
+ * Gives the compactor the segments that are more than half garbage, the emptiest of each shard
+ * first. One turn follows the other, unless programs write: then each shard gets one in a step.
+ */
+import type { Clock, SegmentId } from "@cfs/core";
+import { isThin, segmentOfKey, thinRange } from "@cfs/namespace";
+import type { Segment } from "@cfs/namespace";
+import type { Shard } from "@cfs/replication";
+import type { Shards } from "../../shards/shards.ts";
+import type { Compactor } from "./compactor.ts";
+import type { GarbageCollector } from "./garbage-collector.ts";
+import { QueueCursor, segmentQueue } from "./queue-cursor.ts";
+
+export interface ThinSegmentsParts {
+  readonly shards: Pick<Shards, "list">;
+  readonly compactor: Pick<Compactor, "compact" | "isReadyFor" | "segmentsPerTurn" | "hasSpaceFor">;
+  readonly collector: Pick<GarbageCollector, "takesThin" | "isAwaited">;
+  /** By all mounts of this node, since its start. */
+  readonly writtenBytes: () => number;
+  readonly isTroubled: () => boolean;
+  readonly clock: Pick<Clock, "monotonicMs">;
+}
+
+interface Place {
+  readonly cursor: QueueCursor;
+  /** The rest of the last page. */
+  ids: SegmentId[];
+}
+
+/** The other work of the compactor waits for so long at most. */
+const stepMs = 4_000;
+const retryMs = 1_000;
+/** More than this in a step or its pause makes a node busy. */
+const quietBytes = 1 << 20;
+
+export class ThinSegments {
+  readonly #parts: ThinSegmentsParts;
+  readonly #places = new WeakMap<Shard, Place>();
+  #writtenBytes = 0;
+  #isClosed = false;
+
+  constructor(parts: ThinSegmentsParts) {
+    this.#parts = parts;
+  }
+
+  #placeOf(shard: Shard): Place {
+    if (!this.#places.has(shard)) this.#places.set(shard, { cursor: new QueueCursor(segmentQueue(shard, thinRange)), ids: [] });
+    return this.#places.get(shard) as Place;
+  }
+
+  async step(): Promise<void> {
+    const { shards, clock, writtenBytes } = this.#parts;
+    const beginMs = clock.monotonicMs();
+    let movedBytes: number;
+    do {
+      movedBytes = 0;
+      for (const shard of shards.list) {
+        const place = this.#placeOf(shard);
+        if (this.#isClosed || !shard.isLed || (place.ids.length === 0 && !place.cursor.isDue(beginMs))) continue;
+        movedBytes += (await shard.turn(() => this.#turn(shard, place))) ?? 0;
+      }
+    } while (movedBytes > 0 && clock.monotonicMs() < beginMs + stepMs && this.#isCalm);
+    this.#writtenBytes = writtenBytes();
+  }
+
+  get #isCalm(): boolean {
+    const { writtenBytes, collector, compactor, isTroubled } = this.#parts;
+    return (
+      writtenBytes() - this.#writtenBytes <= quietBytes && !collector.isAwaited && !isTroubled() && compactor.hasSpaceFor(undefined, null)
+    );
+  }
+
+  async #turn({ state }: Shard, place: Place): Promise<number> {
+    const { compactor, collector, clock } = this.#parts;
+    if (place.ids.length === 0) place.ids = (await place.cursor.next(clock.monotonicMs())).map(segmentOfKey);
+    if (place.ids.length === 0 || collector.takesThin) return 0;
+    // Some may rest, or their copy may fail.
+    place.cursor.comeBackAt(clock.monotonicMs() + retryMs);
+    const thin: Segment[] = [];
+    for (const countMax = compactor.segmentsPerTurn; thin.length < countMax && place.ids.length > 0;) {
+      const id = place.ids.shift() as SegmentId;
+      const segment = compactor.isReadyFor(id) ? state.segment(id) : null;
+      if (segment !== null && isThin(segment)) thin.push(segment);
+    }
+    return thin.length === 0 || this.#isClosed ? 0 : await compactor.compact(thin);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+}
