@@ -10,8 +10,11 @@ export { RingIo } from "./device/ring-io.ts";
 export type { RingIoOptions } from "./device/ring-io.ts";
 export { seededRandom } from "./device/seeded-random.ts";
 
-export { Containers } from "./segment/containers.ts";
-export type { DrivePresence, FragmentDrive } from "./segment/fragment-drive.ts";
+export { containerBytes, Containers } from "./segment/containers.ts";
+export type { DrivePresence, FragmentDrive, Unswept } from "./segment/fragment-drive.ts";
+export type { SweepMark } from "./segment/sweep-mark.ts";
+export { gapsOf, joinBounds } from "./segment/used-ranges.ts";
+export type { Bounds } from "./segment/used-ranges.ts";
 export type { FragmentHeader } from "./segment/fragment-codec.ts";
 export { termByShard } from "./segment/shard-fences.ts";
 export type { ShardTerm } from "./segment/shard-fences.ts";

@@ -1,7 +1,7 @@
 /** A drive of another node, as the store of segments sees it. */
 import { CfsError } from "@cfs/core";
 import type { FragmentPlace } from "@cfs/namespace";
-import type { DrivePresence, FragmentDrive, ShardTerm } from "@cfs/storage";
+import type { Bounds, DrivePresence, FragmentDrive, ShardTerm, SweepMark, Unswept } from "@cfs/storage";
 import { containersPerReply } from "../service/drives-format.ts";
 import type { Checksum, DriveReply } from "../service/drives-format.ts";
 import type { Receipt, StoreOrder } from "../service/fragment-inbox.ts";
@@ -82,14 +82,34 @@ export class RemoteDrive implements FragmentDrive {
     await this.#parts.link.request({ kind: "free", driveId, container, offsetBytes, sizeBytes, by }, null, 0, replyOf("done"));
   }
 
-  async oldContainers(by?: ShardTerm): Promise<readonly number[]> {
+  async oldContainers(by?: ShardTerm, begin = 0): Promise<readonly number[]> {
     const { driveId } = this;
     for (let all: readonly number[] = []; ;) {
-      const firstContainer = (all.at(-1) ?? -1) + 1;
+      const firstContainer = (all.at(-1) ?? begin - 1) + 1;
       const { numbers } = await this.#parts.link.request({ kind: "listOld", driveId, firstContainer, by }, null, 0, replyOf("containers"));
       all = all.concat(numbers);
       if (numbers.length < containersPerReply) return all;
     }
+  }
+
+  async seal(lineage: number, by: ShardTerm): Promise<Unswept> {
+    const { begin, end } = await this.#parts.link.request(
+      { kind: "seal", driveId: this.driveId, lineage, by },
+      null,
+      0,
+      replyOf("unswept"),
+    );
+    return { begin, end };
+  }
+
+  strays(container: number, used: Bounds, by: ShardTerm): Promise<readonly number[] | null> {
+    const take = (answer: NodeAnswer): readonly number[] | null =>
+      answer.reply.kind === "done" ? null : replyOf("segments")(answer).numbers;
+    return this.#parts.link.request({ kind: "strays", driveId: this.driveId, container, used, by }, null, 0, take);
+  }
+
+  async markSwept(mark: SweepMark, by: ShardTerm): Promise<void> {
+    await this.#parts.link.request({ kind: "markSwept", driveId: this.driveId, ...mark, by }, null, 0, replyOf("done"));
   }
 
   async trim(container: number, usedBytes: number, by?: ShardTerm): Promise<void> {

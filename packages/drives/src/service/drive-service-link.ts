@@ -165,13 +165,17 @@ export class DriveServiceLink {
         return done;
       }
       case "listOld": {
-        const all = await (await this.#containers(request.driveId)).listOld(request.by);
-        const numbers = all.filter((number) => number >= request.firstContainer).slice(0, containersPerReply);
+        const all = await (await this.#containers(request.driveId)).listOld(request.by, request.firstContainer);
+        const numbers = all.slice(0, containersPerReply);
         return { reply: { kind: "containers", numbers } };
       }
       case "trim":
         await (await this.#containers(request.driveId)).trim(request.container, request.usedBytes, this.#termOf(request));
         return done;
+      case "seal":
+      case "strays":
+      case "markSwept":
+        return this.#sweep(request);
       case "space":
         return { reply: { kind: "spaces", drives: await this.#parts.space.measure() } };
       default: {
@@ -179,6 +183,15 @@ export class DriveServiceLink {
         return { reply: { kind: "bytes", crc: this.#parts.crc32c(bytes) }, payload: bytes };
       }
     }
+  }
+
+  async #sweep(request: DriveRequest & { readonly kind: "seal" | "strays" | "markSwept" }): Promise<Answer> {
+    const [containers, { by }] = [await this.#containers(request.driveId), request];
+    if (by === undefined) throw new CfsError("INVALID", "a step of a sweep does not name its roster");
+    if (request.kind === "seal") return { reply: { kind: "unswept", ...(await containers.seal(request.lineage, by)) } };
+    if (request.kind === "markSwept") return containers.markSwept({ below: request.below, lineage: request.lineage }, by).then(() => done);
+    const numbers = await containers.strays(request.container, request.used, by);
+    return numbers === null ? done : { reply: { kind: "segments", numbers } };
   }
 
   #termOf({ by }: DriveRequest): ShardTerm | number {

@@ -18,6 +18,9 @@ const requests: fc.Arbitrary<DriveRequest> = fc.oneof(
   fc.record({ kind: fc.constant("read" as const), ...place, lengthBytes: count }),
   fc.record({ kind: fc.constant("free" as const), ...place, sizeBytes: count }),
   fc.record({ kind: fc.constant("listOld" as const), driveId, firstContainer: fc.nat() }),
+  fc.record({ kind: fc.constant("seal" as const), driveId, lineage: count }),
+  fc.record({ kind: fc.constant("strays" as const), driveId, container: count, used: fc.array(count) }),
+  fc.record({ kind: fc.constant("markSwept" as const), driveId, below: count, lineage: count }),
   fc.record({ kind: fc.constant("trim" as const), driveId, container: count, usedBytes: count }),
   fc.record({ kind: fc.constant("payload" as const), group: count, index: count, term: count }),
 );
@@ -26,7 +29,11 @@ const replies: fc.Arbitrary<DriveReply> = fc.oneof(
   fc.record({ kind: fc.constant("failed" as const), errno: count, text: fc.string({ unit: "grapheme" }) }),
   fc.record({ kind: fc.constant("done" as const) }),
   fc.record({ kind: fc.constant("stored" as const), container: count, offsetBytes: count, unusedBytes: count }),
-  fc.record({ kind: fc.constant("containers" as const), numbers: fc.array(count).map((list) => list.toSorted((a, b) => a - b)) }),
+  fc.record({ kind: fc.constant("unswept" as const), begin: count, end: count }),
+  fc.record({
+    kind: fc.constantFrom("containers" as const, "segments" as const),
+    numbers: fc.array(count).map((list) => list.toSorted((a, b) => a - b)),
+  }),
   fc.record({ kind: fc.constant("serving" as const), driveIds: fc.array(driveId) }),
   fc.record({ kind: fc.constant("spaces" as const), drives: fc.array(drives) }),
   fc.record({ kind: fc.constant("bytes" as const), crc }),

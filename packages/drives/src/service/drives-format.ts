@@ -52,6 +52,9 @@ type RequestFields =
   | ({ readonly kind: "storePushed"; readonly driveId: string } & StoreOrder)
   | { readonly kind: "listOld"; readonly driveId: string; readonly firstContainer: number }
   | { readonly kind: "trim"; readonly driveId: string; readonly container: number; readonly usedBytes: number }
+  | { readonly kind: "seal"; readonly driveId: string; readonly lineage: number }
+  | { readonly kind: "strays"; readonly driveId: string; readonly container: number; readonly used: readonly number[] }
+  | { readonly kind: "markSwept"; readonly driveId: string; readonly below: number; readonly lineage: number }
   | { readonly kind: "space" }
   | { readonly kind: "payload"; readonly group: number; readonly index: number; readonly term: number };
 
@@ -78,6 +81,8 @@ export type DriveReply =
   | ({ readonly kind: "receipt"; readonly digest: FragmentDigest } & StoredPlace)
   /** In ascending order. */
   | { readonly kind: "containers"; readonly numbers: readonly number[] }
+  | { readonly kind: "segments"; readonly numbers: readonly number[] }
+  | { readonly kind: "unswept"; readonly begin: number; readonly end: number }
   /** The drives that are in service there: the answer to `hello` and `ping`. */
   | { readonly kind: "serving"; readonly driveIds: readonly string[] }
   | { readonly kind: "spaces"; readonly drives: readonly ReportedDrive[] }
@@ -96,8 +101,22 @@ const requestKinds: readonly DriveRequest["kind"][] = [
   "space",
   "payload",
   "storePushed",
+  "seal",
+  "strays",
+  "markSwept",
 ];
-const replyKinds: readonly DriveReply["kind"][] = ["failed", "done", "stored", "containers", "serving", "spaces", "bytes", "receipt"];
+const replyKinds: readonly DriveReply["kind"][] = [
+  "failed",
+  "done",
+  "stored",
+  "containers",
+  "serving",
+  "spaces",
+  "bytes",
+  "receipt",
+  "segments",
+  "unswept",
+];
 
 /** CRC32C of all bytes. */
 export type Checksum = (bytes: Uint8Array) => number;
@@ -154,6 +173,15 @@ export function encodeRequest(id: number, request: DriveRequest, checksum: Check
     case "trim":
       writer.latin1(request.driveId).varint(request.container).varint(request.usedBytes);
       break;
+    case "seal":
+      writer.latin1(request.driveId).varint(request.lineage);
+      break;
+    case "strays":
+      writer.latin1(request.driveId).varint(request.container).varints(request.used);
+      break;
+    case "markSwept":
+      writer.latin1(request.driveId).varint(request.below).varint(request.lineage);
+      break;
     case "payload":
       writer.varint(request.group).varint(request.index).varint(request.term);
       break;
@@ -197,6 +225,12 @@ function readRequest(kind: DriveRequest["kind"], reader: ByteReader): DriveReque
       return { kind, driveId: reader.latin1(), firstContainer: reader.varint() };
     case "trim":
       return { kind, driveId: reader.latin1(), container: reader.varint(), usedBytes: reader.varint() };
+    case "seal":
+      return { kind, driveId: reader.latin1(), lineage: reader.varint() };
+    case "strays":
+      return { kind, driveId: reader.latin1(), container: reader.varint(), used: readList(reader, () => reader.varint()) };
+    case "markSwept":
+      return { kind, driveId: reader.latin1(), below: reader.varint(), lineage: reader.varint() };
     case "payload":
       return { kind, group: reader.varint(), index: reader.varint(), term: reader.varint() };
     default:
@@ -215,6 +249,10 @@ export function encodeReply(id: number, reply: DriveReply, checksum: Checksum): 
       writer.varint(reply.container).varint(reply.offsetBytes).varint(reply.unusedBytes);
       if (reply.kind === "receipt") writeDigest(writer, reply.digest);
       break;
+    case "unswept":
+      writer.varint(reply.begin).varint(reply.end);
+      break;
+    case "segments":
     case "containers":
       writer.varint(reply.numbers.length);
       // Mostly one byte each.
@@ -252,6 +290,9 @@ function readReply(kind: DriveReply["kind"], reader: ByteReader): DriveReply {
       return { kind, container: reader.varint(), offsetBytes: reader.varint(), unusedBytes: reader.varint() };
     case "receipt":
       return { kind, container: reader.varint(), offsetBytes: reader.varint(), unusedBytes: reader.varint(), digest: readDigest(reader) };
+    case "unswept":
+      return { kind, begin: reader.varint(), end: reader.varint() };
+    case "segments":
     case "containers": {
       let last = 0;
       return { kind, numbers: readList(reader, () => (last += reader.varint())) };

@@ -121,6 +121,17 @@ describe.each(Object.entries(variants))("a drive %s", (_name, { start, open }) =
     expect(await next.oldContainers()).toEqual([]);
   });
 
+  test("names its containers to a sweep until they are marked", async () => {
+    const { container } = (await store(16_384)).place;
+    const [next, by, end] = [await open(bed, 2), { shard: 0, node: 1, term: 2 }, container + 1];
+    expect(await next.seal(0, by)).toEqual({ begin: 1, end });
+    expect([await next.strays(container, [0, 16_384], by), await next.strays(container, [0, 8192], by)]).toEqual([null, []]);
+    await expect(next.markSwept({ below: end + 1, lineage: 0 }, by)).rejects.toThrow("is not sealed");
+    await next.markSwept({ below: end, lineage: 0 }, by);
+    expect([await next.seal(0, by), await next.oldContainers(by, end)]).toEqual([{ begin: end, end }, []]);
+    expect(await next.seal(1, by)).toEqual({ begin: 1, end });
+  });
+
   test("says what is wrong with it", async () => {
     bed.io.setRules([{ on: "allocate", fail: "NO_SPACE" }]);
     await expect(store(4096)).rejects.toMatchObject({ code: "NO_SPACE" });
@@ -134,7 +145,9 @@ describe.each(Object.entries(variants))("a drive %s", (_name, { start, open }) =
 test("another node names more old containers than one frame holds", async () => {
   await using bed = await overSockets(false).start();
   const numbers = Array.from({ length: 600_000 }, (_, at) => 200 * at);
-  Object.assign(bed.containers.get(driveId) ?? {}, { listOld: async () => numbers });
+  Object.assign(bed.containers.get(driveId) ?? {}, {
+    listOld: async (_by: unknown, begin: number) => numbers.filter((one) => one >= begin),
+  });
   const listed = await (await bed.serve({ tickMs: 5_000 })).drives[0]?.oldContainers();
   expect(listed?.join() === numbers.join()).toBe(true);
 });

@@ -49,12 +49,15 @@ async function openAnyhow(path: string, options: OpenOptions): Promise<number> {
 }
 
 /** An open descriptor (close-on-exec, as all of Node's) and the size of the file. */
-export async function openPath(path: string, options: OpenOptions): Promise<{ fd: number; sizeBytes: number; device: number }> {
+export async function openPath(
+  path: string,
+  options: OpenOptions,
+): Promise<{ fd: number; sizeBytes: number; allocatedBytes: number; device: number }> {
   return named(`open ${path}${options.direct ? " with O_DIRECT" : ""}`, async () => {
     const fd = await openAnyhow(path, options);
     try {
-      const { size, dev } = await statDescriptor(fd);
-      return { fd, sizeBytes: size, device: dev };
+      const { size, blocks, dev } = await statDescriptor(fd);
+      return { fd, sizeBytes: size, allocatedBytes: blocks * 512, device: dev };
     } catch (reason) {
       await closeDescriptor(fd);
       throw reason;

@@ -43,6 +43,8 @@ export interface IoFile {
   readonly path: string;
   /** When it was opened; the Io does not follow later changes. */
   readonly sizeBytes: number;
+  /** What it took of its drive then, as far as the file system tells. */
+  readonly allocatedBytes?: number | undefined;
   readonly options: OpenOptions;
   /**
    * Gives the descriptor to `borrow`, unless the file is lent already or closing. Closing calls

@@ -34,6 +34,7 @@ export interface MemoryIoOptions {
 class MemoryFile implements IoFile {
   readonly path: string;
   readonly sizeBytes: number;
+  readonly allocatedBytes: number;
   readonly options: OpenOptions;
   readonly content: VolatileFile;
   state: "open" | "closing" | "closed" | "lost" = "open";
@@ -45,6 +46,7 @@ class MemoryFile implements IoFile {
     this.content = content;
     this.options = options;
     this.sizeBytes = content.sizeBytes;
+    this.allocatedBytes = content.storedBytes;
   }
 }
 

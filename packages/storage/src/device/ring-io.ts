@@ -50,6 +50,7 @@ const submissionWords = 16_384;
 class RingFile implements IoFile {
   readonly path: string;
   readonly sizeBytes: number;
+  readonly allocatedBytes: number;
   readonly options: OpenOptions;
   readonly fd: number;
   readonly device: number;
@@ -62,11 +63,12 @@ class RingFile implements IoFile {
   /** Resolves when the borrower has no request on it any more. */
   recall: (() => Promise<void>) | null = null;
 
-  constructor(path: string, opened: { fd: number; sizeBytes: number; device: number }, options: OpenOptions) {
+  constructor(path: string, opened: { fd: number; sizeBytes: number; allocatedBytes: number; device: number }, options: OpenOptions) {
     this.path = path;
     this.fd = opened.fd;
     this.device = opened.device;
     this.sizeBytes = opened.sizeBytes;
+    this.allocatedBytes = opened.allocatedBytes;
     this.options = options;
   }
 

@@ -12,7 +12,7 @@ import { pageMemory } from "@cfs/native";
 import { bufferBytesMax, BufferPool } from "../device/buffer-pool.ts";
 import { blockBytes, openPlain } from "../device/io.ts";
 import type { Io, IoFile, OpenOptions } from "../device/io.ts";
-import { containerName } from "../segment/containers.ts";
+import { containerName } from "../segment/container-files.ts";
 import type { DriveCipher } from "./drive-cipher.ts";
 import { EncryptedFile, pieceBytes } from "./encrypted-file.ts";
 import { unconvertedName } from "./unconverted-files.ts";

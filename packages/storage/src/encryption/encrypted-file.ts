@@ -31,6 +31,7 @@ export interface EncryptedFileParts {
 export class EncryptedFile implements IoFile {
   readonly path: string;
   readonly sizeBytes: number;
+  readonly allocatedBytes: number | undefined;
   readonly options: OpenOptions;
   /** A conversion replaces it. */
   backing: Backing;
@@ -45,6 +46,7 @@ export class EncryptedFile implements IoFile {
     this.#number = number;
     this.path = path;
     this.sizeBytes = backing.file.sizeBytes;
+    this.allocatedBytes = backing.file.allocatedBytes;
     this.options = backing.file.options;
     this.backing = backing;
   }

@@ -8,7 +8,7 @@ import { CfsError } from "@cfs/core";
 
 import type { BufferPool } from "../device/buffer-pool.ts";
 import type { Io, IoFile, IoKind, OpenOptions } from "../device/io.ts";
-import { containerName } from "../segment/containers.ts";
+import { containerName } from "../segment/container-files.ts";
 import type { EncryptedDrive } from "./encrypted-drive.ts";
 import { EncryptedFile } from "./encrypted-file.ts";
 

@@ -27,6 +27,8 @@ const leftoverPattern = /^(?:drill|repair|before-repair|(?:audit\.log|history\.l
 const needlessPattern = /^journal\/(?!\d+\.log$)|^state\/kv-standby\/|\/(?:LOCK|LOG[^/]*)$/;
 const containerPattern = /^segments\/c(\d{8,15})\.cfs$/;
 const stateMagic = "CFSSTAT1";
+/** A start measures so many plain containers. The others count with their average. */
+const measuredMax = 1024;
 const pieceBytes = 1 << 20;
 
 interface Parts {
@@ -47,8 +49,9 @@ export async function prepareConversion(io: Io, drive: string): Promise<void> {
   let largestBytes = 0;
   for (const name of folders) {
     const folder = join(drive, name);
-    const entries = await readdir(folder, { recursive: true });
-    for (const path of [folder, ...entries.map((entry) => join(folder, entry))]) {
+    const entries = await readdir(folder, { recursive: true, withFileTypes: true });
+    const judged = entries.filter((entry) => name !== "segments" || !entry.isFile());
+    for (const path of [folder, ...judged.map((entry) => join(entry.parentPath, entry.name))]) {
       const info = await lstat(path);
       if (info.isSymbolicLink() || (info.isDirectory() && info.dev !== dev))
         throw new CfsError("INVALID", `${path} is a link or a mount, so ${drive} cannot be encrypted; move its content onto the drive`);
@@ -82,11 +85,14 @@ export async function convertMetadata({ io, random }: Parts, drive: string, ciph
   const aside = join(drive, unconvertedName);
   for (const name of folders) await io.makeDirectory(join(drive, name));
   await io.syncDirectory(drive);
+  let measuredBytes = 0;
   for (const source of await filesBelow(aside)) {
     const name = relative(aside, source);
     const container = containerPattern.exec(name)?.[1];
     if (container !== undefined) {
-      containers.set(Number(container), (await lstat(source)).blocks * 512);
+      const usedBytes = containers.size < measuredMax ? (await lstat(source)).blocks * 512 : null;
+      measuredBytes += usedBytes ?? 0;
+      containers.set(Number(container), usedBytes ?? Math.ceil(measuredBytes / measuredMax));
       continue;
     }
     if (!needlessPattern.test(name)) {

@@ -7,9 +7,10 @@
  * newest ones. Segments still name places there, and to free one would destroy a newer fragment.
  * The bound is a name, so a crash cannot tear it, and it needs no block of a full drive.
  */
-import { CfsError } from "@cfs/core";
 import { openPlain } from "../device/io.ts";
 import type { Io } from "../device/io.ts";
+import { containerName, nullIfMissing, sizesOf } from "./container-files.ts";
+import { sweepMarkIn } from "./sweep-mark.ts";
 
 /** The bound rises by so many numbers at once. A restart skips the rest of them. */
 const reservedCount = 256;
@@ -37,10 +38,13 @@ export class ContainerNumbers {
     this.#next = next;
   }
 
-  static async open(io: Io, drive: string, nextMin: number): Promise<ContainerNumbers> {
-    const bound = numbersIn(await io.list(drive), /^containers-below-([1-9]\d{0,14})$/).at(-1) ?? 0;
-    // Releases before 0.4.0 make containers without a look at the bound.
-    const newest = (await listContainers(io, `${drive}/segments`)).at(-1) ?? 0;
+  /** `names` are those in `drive`. */
+  static async open(io: Io, drive: string, names: readonly string[], nextMin: number): Promise<ContainerNumbers> {
+    const bound = numbersIn(names, /^containers-below-([1-9]\d{0,14})$/).at(-1) ?? 0;
+    // Releases before 0.4.0 make containers without a look at the bound, but cannot follow a mark.
+    const isBoundRight =
+      (sweepMarkIn(names)?.below ?? Infinity) <= bound && (await sizesOf(io, `${drive}/segments/${containerName(bound)}`)) === null;
+    const newest = isBoundRight ? 0 : ((await listContainers(io, `${drive}/segments`)).at(-1) ?? 0);
     return new ContainerNumbers(io, drive, bound, Math.max(nextMin, bound, newest + 1));
   }
 
@@ -61,9 +65,7 @@ export class ContainerNumbers {
     const before = this.#bound;
     this.#bound = bound;
     if (before === 0) return;
-    await this.#io.unlink(this.#pathOf(before)).catch((reason: unknown) => {
-      if (CfsError.from(reason).code !== "NOT_FOUND") throw reason;
-    });
+    await this.#io.unlink(this.#pathOf(before)).catch(nullIfMissing);
   }
 
   #pathOf(bound: number): string {

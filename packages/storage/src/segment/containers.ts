@@ -5,7 +5,7 @@
  *
  * Fragments start at multiples of 4096 and are self-describing (fragment-format.ts). A place is
  * never used twice: a deleted fragment is punched out, which gives its space back to the drive's
- * file system, and the file goes when the server finds it empty at start. So there is no allocator
+ * file system, and the file goes when it is sealed and empty. So there is no allocator
  * whose state could disagree with the metadata. After a restart a new container is begun, because
  * what the last one holds behind its last known fragment is not known; its unused tail is given
  * back.
@@ -19,18 +19,25 @@
  * The leader of a shard has a term of its own (shard-fences.ts), and goes on in new containers.
  */
 import { dirname } from "node:path";
-import { assert, CfsError, ChurnMap, currentSpan, spanning } from "@cfs/core";
+import { assert, CfsError, currentSpan, Serial, spanning } from "@cfs/core";
 import type { DiskQueue } from "../device/disk-queue.ts";
 import { openPlain } from "../device/io.ts";
 import type { Io, IoFile } from "../device/io.ts";
 import { lacksSpace } from "../device/lack-of-space.ts";
+import { ContainerFiles, nullIfMissing } from "./container-files.ts";
 import { newLane, unusedOf } from "./container-lane.ts";
 import type { ContainerPlace, Current, Lane, Run } from "./container-lane.ts";
-import { ContainerNumbers, listContainers } from "./container-numbers.ts";
+import { ContainerNumbers } from "./container-numbers.ts";
+import type { Unswept } from "./fragment-drive.ts";
+import { GroupSync } from "./group-sync.ts";
+import { SealedContainers } from "./sealed-containers.ts";
 import { readServingTerm, writeServingTerm } from "./serving-term.ts";
 import type { ServingTerm } from "./serving-term.ts";
 import { ShardFences } from "./shard-fences.ts";
 import type { ShardTerm, WriterTerm } from "./shard-fences.ts";
+import { sweepMarkIn, writeSweepMark } from "./sweep-mark.ts";
+import type { SweepMark } from "./sweep-mark.ts";
+import type { Bounds } from "./used-ranges.ts";
 
 export const containerBytes: number = 64 << 20;
 /**
@@ -40,13 +47,8 @@ export const containerBytes: number = 64 << 20;
 const containerBytesMin: number = 4 << 20;
 const freeShareMax = 1 / 16;
 const pageBytes = 4096;
-/** Open files that each drive may have, and the most that spare descriptors add to them. */
-const ownFilesMax = 64;
-const spareFilesMax = 4_032;
-
-export function containerName(number: number): string {
-  return `c${String(number).padStart(8, "0")}.cfs`;
-}
+/** Within a term, a drive is sealed again after so many numbers: up to 4 GiB. */
+const resealCount = 64;
 
 /**
  * Holds the fragments of a batch of a mount. Even the smallest fragments, of two blocks, stay below
@@ -61,13 +63,13 @@ export class Containers {
   readonly #new = newLane("newData");
   readonly #old = newLane("oldData");
   #allocating: Promise<unknown> = Promise.resolve();
-  /** Insertion order is use order: the first is the least recently used. */
-  readonly #files = new Map<number, Promise<IoFile>>();
-  readonly #users = new ChurnMap<number, number>();
-  /** One sync serves all writes that completed before it began. */
-  #syncing: Promise<void> | null = null;
-  #nextSync: Promise<void> | null = null;
-  #unsynced = new Set<number>();
+  readonly #files: ContainerFiles;
+  readonly #sealed: SealedContainers;
+  readonly #writes: GroupSync = new GroupSync((container) => this.#files.use(container, (file) => this.#io.syncData(file)));
+  readonly #marking: Serial = new Serial();
+  #mark: SweepMark | null = null;
+  /** Containers below it are sealed, and may have had their last sweep. It only rises. */
+  #finalBelow = 0;
   /** As it is on the drive. */
   #served: ServingTerm;
   /**
@@ -100,6 +102,10 @@ export class Containers {
     this.#numbers = numbers;
     this.#served = served;
     this.#term = served.term;
+    const mustStayOpen = (container: number): boolean =>
+      container === this.#new.current?.number || container === this.#old.current?.number || this.#writes.unsynced.has(container);
+    this.#files = new ContainerFiles({ io, spareFiles: () => this.spareFiles(), mustStayOpen }, directory);
+    this.#sealed = new SealedContainers(io, this.#files);
   }
 
   /** Of a --data directory. */
@@ -107,10 +113,14 @@ export class Containers {
     const directory = `${drive}/segments`;
     await io.makeDirectory(directory);
     const served = await readServingTerm(io, directory);
+    const names = await io.list(drive);
     // The containers of the term may be gone: their numbers are not used for newer ones that would
     // then seem to be old.
-    const numbers = await ContainerNumbers.open(io, drive, served.firstContainer);
-    return new Containers(io, directory, numbers, served, !served.isWhole && numbers.next > 1);
+    const numbers = await ContainerNumbers.open(io, drive, names, served.firstContainer);
+    const containers = new Containers(io, directory, numbers, served, !served.isWhole && numbers.next > 1);
+    const mark = sweepMarkIn(names);
+    if (mark !== null && mark.below <= numbers.next) [containers.#mark, containers.#finalBelow] = [mark, mark.below];
+    return containers;
   }
 
   /**
@@ -135,19 +145,25 @@ export class Containers {
 
   async #begin(term: number): Promise<void> {
     if (term !== this.#term) throw this.#staleTerm(term);
-    await this.#endChanges();
-    const firstOpen = await this.#inTurn(async () => {
-      await Promise.all(this.#takeCurrent().map((one) => this.#use(one.number, () => this.#giveBackTail(one))));
-      return this.#numbers.next;
-    });
-    // Leaders of shards have got places meanwhile.
-    await this.#endChanges();
+    const firstOpen = await this.#endContainers();
     const firstContainer = this.#isTermInDoubt ? this.#served.firstContainer : firstOpen;
     const served: ServingTerm = { term, firstContainer, block: this.#served.block === 0 ? 1 : 0 };
     assert(term > this.#served.term, "the term on a drive only rises");
     assert(firstContainer >= this.#served.firstContainer, "a sealed container stays sealed");
     await writeServingTerm(this.#io, this.#directory, served, this.#served.term === 0);
     this.#served = served;
+  }
+
+  /** Nothing is stored any more below the number that it returns. */
+  async #endContainers(): Promise<number> {
+    await this.#endChanges();
+    const firstOpen = await this.#inTurn(async () => {
+      await Promise.all(this.#takeCurrent().map((one) => this.#files.use(one.number, () => this.#giveBackTail(one))));
+      return this.#numbers.next;
+    });
+    // Leaders of shards have got places meanwhile.
+    await this.#endChanges();
+    return firstOpen;
   }
 
   #endChanges(): Promise<unknown> {
@@ -178,16 +194,54 @@ export class Containers {
     }
   }
 
-  /**
-   * The containers from before this term. A `sweeper` first seals the drive, once in its roster.
-   */
-  async listOld(sweeper?: ShardTerm): Promise<number[]> {
+  get #oldBelow(): number {
+    return Math.max(this.#served.firstContainer, this.#finalBelow);
+  }
+
+  #mustBeOld(container: number): void {
+    if (container >= this.#oldBelow) throw new CfsError("INVALID", `container ${container} is not from before this term`);
+  }
+
+  /** The sealed containers from `begin` on. A `sweeper` first seals those of earlier rosters. */
+  async listOld(sweeper?: ShardTerm, begin = 0): Promise<number[]> {
     if (sweeper !== undefined) {
       this.fences.admit(sweeper);
       await this.beginTerm(sweeper.term);
     }
-    const { firstContainer } = this.#served;
-    return (await listContainers(this.#io, this.#directory)).filter((number) => number < firstContainer);
+    return this.#sealed.list(begin, this.#oldBelow);
+  }
+
+  /** This and the next two are described in `FragmentDrive`. */
+  async seal(lineage: number, sweeper: ShardTerm): Promise<Unswept> {
+    this.fences.admit(sweeper);
+    await this.beginTerm(sweeper.term);
+    const isDue = !this.#isTermInDoubt && this.#numbers.next - this.#oldBelow >= resealCount;
+    this.#finalBelow = Math.max(isDue ? await this.#endContainers() : 1, this.#oldBelow);
+    return { begin: this.#mark?.lineage === lineage ? this.#mark.below : 1, end: this.#finalBelow };
+  }
+
+  strays(container: number, used: Bounds, sweeper: ShardTerm): Promise<number[] | null> {
+    return this.#change(sweeper, () => {
+      this.#mustBeFinal(container + 1);
+      return this.#sealed.strays(container, used);
+    });
+  }
+
+  markSwept(mark: SweepMark, sweeper: ShardTerm): Promise<void> {
+    const write = async (): Promise<void> => {
+      this.#mustBeFinal(mark.below);
+      // A start that finds a mark takes the next number from the bound alone.
+      await this.#inTurn(() => this.#numbers.sync());
+      await this.#io.syncDirectory(this.#directory);
+      await writeSweepMark(this.#io, dirname(this.#directory), mark);
+      this.#mark = mark;
+    };
+    return this.#change(sweeper, () => this.#marking.run(write));
+  }
+
+  /** It fails when this node has started again since the seal. */
+  #mustBeFinal(below: number): void {
+    if (below > this.#finalBelow) throw new CfsError("AGAIN", `container ${below - 1} of ${this.#directory} is not sealed`);
   }
 
   /** Writes a fragment to the next free place. It is on stable storage when this resolves. */
@@ -220,7 +274,7 @@ export class Containers {
       if (lane.gathering === run) lane.gathering = null;
       const place = await this.#allocateOrMakeSpace(run.sizeBytes, lane).finally(() => (lane.unplacedBytes -= run.sizeBytes));
       if (queue === null) await this.write(place, ...run.fragments);
-      else await this.#use(place.container, (file) => this.#storeQueued(queue, file, place, run, dueMs));
+      else await this.#files.use(place.container, (file) => this.#storeQueued(queue, file, place, run, dueMs));
       return place;
     });
     const run: Run = { fragments: [], sizeBytes: 0, stored: queue ? written : written.then((place) => this.sync().then(() => place)) };
@@ -232,7 +286,7 @@ export class Containers {
   async #storeQueued(queue: DiskQueue, file: IoFile, place: ContainerPlace, run: Run, dueMs: number): Promise<void> {
     await queue.write(file, run.fragments, place.offsetBytes, dueMs);
     await queue.run(file, place.offsetBytes + run.sizeBytes, dueMs, () => {
-      this.#unsynced.add(place.container);
+      this.#writes.unsynced.add(place.container);
       return this.sync();
     });
   }
@@ -261,7 +315,7 @@ export class Containers {
       if (unusedOf(lane) < sizeBytes) await this.#changeContainer(sizeBytes, lane);
       const current = lane.current as Current;
       current.usedBytes += sizeBytes;
-      assert(current.number >= this.#served.firstContainer, "nothing is stored in a container that a sweep may trim");
+      assert(current.number >= this.#oldBelow, "nothing is stored in a container that a sweep may trim");
       assert(current.usedBytes <= current.sizeBytes, "a place lies in the prepared part of its container");
       return { container: current.number, offsetBytes: current.usedBytes - sizeBytes };
     });
@@ -280,12 +334,12 @@ export class Containers {
     if (isShared) [lane.current, other.current] = [other.current, null];
     else await this.#beginContainer(neededBytes, lane);
     if (last) await this.#giveBackTail(last);
-    this.#evict();
+    this.#files.evict();
   }
 
   async #beginContainer(neededBytes: number, lane: Lane): Promise<void> {
     const number = this.#numbers.take();
-    const path = `${this.#directory}/${containerName(number)}`;
+    const path = this.#files.pathOf(number);
     const file = await this.#io.open(path, { ...openPlain, direct: true, create: true, exclusive: true, lifetime: lane.lifetime });
     let sizeBytes = 0;
     try {
@@ -298,7 +352,7 @@ export class Containers {
       throw reason;
     }
     lane.current = { number, file, sizeBytes, usedBytes: 0 };
-    this.#files.set(number, Promise.resolve(file));
+    this.#files.add(number, file);
   }
 
   /**
@@ -328,8 +382,8 @@ export class Containers {
   }
 
   async write(place: ContainerPlace, ...views: Uint8Array[]): Promise<void> {
-    await this.#use(place.container, (file) => this.#io.write(file, views, place.offsetBytes));
-    this.#unsynced.add(place.container);
+    await this.#files.use(place.container, (file) => this.#io.write(file, views, place.offsetBytes));
+    this.#writes.unsynced.add(place.container);
   }
 
   /**
@@ -337,7 +391,7 @@ export class Containers {
    */
   async read(place: ContainerPlace, offsetBytes: number, target: Uint8Array, isBackground = false): Promise<void> {
     const span = currentSpan()?.child("drive read", { drive: dirname(this.#directory), bytes: target.length });
-    const reading = this.#use(place.container, (file) => {
+    const reading = this.#files.use(place.container, (file) => {
       if (isBackground && this.queue !== null) return this.queue.read(file, target, place.offsetBytes + offsetBytes);
       const request = this.#io.read(file, target, place.offsetBytes + offsetBytes);
       return this.queue?.use.watch(request, target.length, true) ?? request;
@@ -346,120 +400,40 @@ export class Containers {
     if (count < target.length) {
       throw new CfsError(
         "CORRUPT",
-        `${this.#directory}/${containerName(place.container)} ends at ${place.offsetBytes + offsetBytes + count}, inside a fragment`,
+        `${this.#files.pathOf(place.container)} ends at ${place.offsetBytes + offsetBytes + count}, inside a fragment`,
       );
     }
   }
 
   /** The file of a container that is open now. It can be closed at any time. */
   openFile(container: number): Promise<IoFile> | undefined {
-    return this.#files.get(container);
+    return this.#files.ifOpen(container);
   }
 
   /** Gives the space of a fragment back. Harmless when it is gone already. */
-  async free(place: ContainerPlace, sizeBytes: number, term: WriterTerm): Promise<void> {
-    try {
-      await this.#change(term, () => this.#use(place.container, (file) => this.#io.punch(file, place.offsetBytes, sizeBytes)));
-    } catch (reason) {
-      if (CfsError.from(reason).code !== "NOT_FOUND") throw reason;
-    }
+  free({ container, offsetBytes }: ContainerPlace, sizeBytes: number, term: WriterTerm): Promise<void> {
+    return this.#shrink(container, term, () => this.#files.use(container, (file) => this.#io.punch(file, offsetBytes, sizeBytes)));
+  }
+
+  /** Cuts an old container to `usedBytes`, or removes it when nothing in it is used. */
+  async trim(container: number, usedBytes: number, term: WriterTerm): Promise<void> {
+    assert(Number.isSafeInteger(usedBytes) && usedBytes >= 0, "a container is cut to a known length");
+    await this.#shrink(container, term, () => {
+      this.#mustBeOld(container);
+      return this.#sealed.trim(container, usedBytes);
+    });
+  }
+
+  async #shrink(container: number, term: WriterTerm, work: () => Promise<void>): Promise<void> {
+    await this.#change(term, async () => {
+      await work();
+      if (container < this.#finalBelow) await this.#sealed.settle(container);
+    }).catch(nullIfMissing);
   }
 
   /** Resolves when every write that completed before the call is on stable storage. */
   sync(): Promise<void> {
-    if (!this.#syncing) {
-      this.#syncing = this.#syncOnce().finally(() => {
-        this.#syncing = null;
-      });
-      return this.#syncing;
-    }
-    this.#nextSync ??= this.#syncing
-      .catch(() => undefined)
-      .then(() => {
-        this.#nextSync = null;
-        return this.sync();
-      });
-    return this.#nextSync;
-  }
-
-  async #syncOnce(): Promise<void> {
-    const containers = [...this.#unsynced];
-    this.#unsynced = new Set();
-    try {
-      await Promise.all(containers.map((container) => this.#use(container, (file) => this.#io.syncData(file))));
-    } catch (reason) {
-      // After a failed sync the kernel may have dropped the pages: the drive cannot be trusted, the
-      // caller declares it failed.
-      throw CfsError.from(reason);
-    }
-  }
-
-  async #use<T>(container: number, action: (file: IoFile) => Promise<T>): Promise<T> {
-    this.#users.set(container, (this.#users.get(container) ?? 0) + 1);
-    try {
-      return await action(await this.#file(container));
-    } finally {
-      const users = (this.#users.get(container) ?? 1) - 1;
-      if (users === 0) this.#users.delete(container);
-      else this.#users.set(container, users);
-    }
-  }
-
-  #file(container: number): Promise<IoFile> {
-    const known = this.#files.get(container);
-    if (known) {
-      if (this.#files.size > ownFilesMax / 2) {
-        this.#files.delete(container);
-        this.#files.set(container, known);
-      }
-      return known;
-    }
-    const opened = this.#io.open(`${this.#directory}/${containerName(container)}`, {
-      direct: true,
-      dataSync: false,
-      create: false,
-      exclusive: false,
-      readOnly: false,
-    });
-    this.#files.set(container, opened);
-    opened.catch(() => this.#files.delete(container));
-    this.#evict();
-    return opened;
-  }
-
-  /**
-   * Reads by drive threads do not show in the order of use, so a busy container can be closed.
-   * Closing no more than the excess bounds that loss: one more opening for a whole round of others.
-   */
-  #evict(): void {
-    const filesMax = ownFilesMax + Math.min(this.spareFiles(), spareFilesMax);
-    for (const [container, file] of this.#files) {
-      if (this.#files.size <= filesMax) return;
-      const isCurrent = container === this.#new.current?.number || container === this.#old.current?.number;
-      if (this.#users.has(container) || isCurrent || this.#unsynced.has(container)) continue;
-      this.#files.delete(container);
-      void file.then((open) => this.#io.close(open)).catch(() => undefined);
-    }
-  }
-
-  /**
-   * Cuts a container of an earlier term to `usedBytes`, or removes it when nothing in it is used.
-   */
-  trim(container: number, usedBytes: number, term: WriterTerm): Promise<void> {
-    return this.#change(term, () => this.#trim(container, usedBytes));
-  }
-
-  async #trim(container: number, usedBytes: number): Promise<void> {
-    if (container >= this.#served.firstContainer) throw new CfsError("INVALID", `container ${container} is not from before this term`);
-    assert(Number.isSafeInteger(usedBytes) && usedBytes >= 0, "a container is cut to a known length");
-    if (usedBytes > 0) {
-      await this.#use(container, (file) => this.#io.truncate(file, usedBytes));
-      return;
-    }
-    const file = this.#files.get(container);
-    this.#files.delete(container);
-    if (file) await this.#io.close(await file);
-    await this.#io.unlink(`${this.#directory}/${containerName(container)}`);
+    return this.#writes.sync();
   }
 
   async close(): Promise<void> {
@@ -467,15 +441,6 @@ export class Containers {
     await this.#endChanges();
     await this.#allocating;
     for (const one of this.#takeCurrent()) await this.#giveBackTail(one).catch(() => undefined);
-    const files = [...this.#files.values()];
-    this.#files.clear();
-    for (const file of files) {
-      try {
-        await this.#io.close(await file);
-      } catch (reason) {
-        // A container on a drive that failed: nothing is left to lose by not closing it.
-        if (!(reason instanceof CfsError)) throw reason;
-      }
-    }
+    await this.#files.close();
   }
 }

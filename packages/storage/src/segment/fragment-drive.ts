@@ -11,12 +11,20 @@
  */
 import type { FragmentPlace } from "@cfs/namespace";
 import type { ShardTerm } from "./shard-fences.ts";
+import type { SweepMark } from "./sweep-mark.ts";
+import type { Bounds } from "./used-ranges.ts";
 
 /**
  * `here`: it answers. `away`: its node does not answer and is expected back, so its data is rebuilt
  * for reads and stays where it is. `lost`: its data is to be stored elsewhere.
  */
 export type DrivePresence = "here" | "away" | "lost";
+
+/** The numbers [begin, end) are sealed, and wait for their sweep. */
+export interface Unswept {
+  readonly begin: number;
+  readonly end: number;
+}
 
 export interface FragmentDrive {
   /** In the table of drives. */
@@ -39,8 +47,19 @@ export interface FragmentDrive {
   read(place: FragmentPlace, offsetBytes: number, target: Uint8Array, isBackground?: boolean): Promise<void>;
   /** Gives the space back. Harmless when it is gone already. */
   free(place: FragmentPlace, sizeBytes: number, by?: ShardTerm): Promise<void>;
-  /** The containers from before this term: nothing is stored there any more. */
-  oldContainers(by?: ShardTerm): Promise<readonly number[]>;
+  /** The containers from `begin` on in which nothing is stored any more. */
+  oldContainers(by?: ShardTerm, begin?: number): Promise<readonly number[]>;
   /** Cuts one of these containers to `usedBytes`, or removes it when nothing in it is used. */
   trim(container: number, usedBytes: number, by?: ShardTerm): Promise<void>;
+  /**
+   * Seals the containers of earlier rosters, and those of this one if they are many. This call and
+   * the next two need `rulesWithDerivedKeys`.
+   */
+  seal(lineage: number, by: ShardTerm): Promise<Unswept>;
+  /**
+   * The segments whose headers lie outside `used` in a sealed container. Both lists ascend. Null if
+   * nothing takes space there.
+   */
+  strays(container: number, used: Bounds, by: ShardTerm): Promise<readonly number[] | null>;
+  markSwept(mark: SweepMark, by: ShardTerm): Promise<void>;
 }

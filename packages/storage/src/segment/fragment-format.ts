@@ -128,6 +128,12 @@ export function decodeFragmentHeader(bytes: Uint8Array, checksum: Checksum): Fra
   return header;
 }
 
+/** The segment that the block at `at` names if it begins like a header, or else 0. */
+export function claimedSegment(blocks: Buffer, at: number): number {
+  const id = blocks.readUInt32LE(at) === magic ? Number(blocks.readBigUInt64LE(at + 24)) : 0;
+  return Number.isSafeInteger(id) ? id : 0;
+}
+
 const zeros: Buffer = Buffer.alloc(headerBytes);
 
 function isZero(part: Buffer): boolean {

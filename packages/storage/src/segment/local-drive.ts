@@ -1,9 +1,11 @@
 /** A drive of this node as the store of segments sees it, for the serving node of one term. */
 import type { FragmentPlace } from "@cfs/namespace";
 import type { Containers } from "./containers.ts";
-import type { FragmentDrive } from "./fragment-drive.ts";
+import type { FragmentDrive, Unswept } from "./fragment-drive.ts";
 import { termByShard } from "./shard-fences.ts";
 import type { ShardTerm } from "./shard-fences.ts";
+import type { SweepMark } from "./sweep-mark.ts";
+import type { Bounds } from "./used-ranges.ts";
 
 export interface LocalDriveOptions {
   /** In the table of drives. */
@@ -51,8 +53,20 @@ export class LocalDrive implements FragmentDrive {
     return this.containers.free(place, sizeBytes, by ?? this.#term);
   }
 
-  oldContainers(by?: ShardTerm): Promise<readonly number[]> {
-    return this.containers.listOld(by);
+  oldContainers(by?: ShardTerm, begin?: number): Promise<readonly number[]> {
+    return this.containers.listOld(by, begin);
+  }
+
+  seal(lineage: number, by: ShardTerm): Promise<Unswept> {
+    return this.containers.seal(lineage, by);
+  }
+
+  strays(container: number, used: Bounds, by: ShardTerm): Promise<readonly number[] | null> {
+    return this.containers.strays(container, used, by);
+  }
+
+  markSwept(mark: SweepMark, by: ShardTerm): Promise<void> {
+    return this.containers.markSwept(mark, by);
   }
 
   trim(container: number, usedBytes: number, by?: ShardTerm): Promise<void> {

@@ -6,7 +6,8 @@ import { beforeEach, describe, expect, test, vi } from "vitest";
 import { MemoryIo } from "../device/memory-io.ts";
 import { seededRandom } from "../device/seeded-random.ts";
 import { readSegmentTable } from "./chunk-table.ts";
-import { Containers, containerName } from "./containers.ts";
+import { containerName } from "./container-files.ts";
+import { Containers } from "./containers.ts";
 import { nativeCodec } from "./native-codec.ts";
 import type { DrivePresence, FragmentDrive } from "./fragment-drive.ts";
 import { LocalDrive } from "./local-drive.ts";
@@ -68,6 +69,10 @@ class FarDrive implements FragmentDrive {
   async oldContainers(): Promise<readonly number[]> {
     return this.#mustAnswer().oldContainers();
   }
+
+  seal: FragmentDrive["seal"] = async (...given) => this.#mustAnswer().seal(...given);
+  strays: FragmentDrive["strays"] = async (...given) => this.#mustAnswer().strays(...given);
+  markSwept: FragmentDrive["markSwept"] = async (...given) => this.#mustAnswer().markSwept(...given);
 
   async trim(container: number, usedBytes: number): Promise<void> {
     return this.#mustAnswer().trim(container, usedBytes);

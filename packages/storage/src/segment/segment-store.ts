@@ -34,6 +34,8 @@ export interface Damage {
 
 export interface SegmentStoreParts {
   readonly pool: BufferPool;
+  /** `Budget.windowBytes`. Default: that of a small server. */
+  readonly windowBytes?: number | undefined;
   readonly codec: FragmentCodec;
   readonly logger: Logger;
   readonly clusterId: string;
@@ -66,7 +68,7 @@ export class SegmentStore extends StoreDrives {
   readonly #slowWrites: SlowWrites | null;
   readonly #copies = new ByteBudget(6 << 20);
   readonly #repairs = new ByteBudget(8 << 20);
-  readonly #checks = new ByteBudget(12 << 20);
+  readonly #checks: ByteBudget;
   readonly counts: SegmentStoreCounts = {
     fragmentsWritten: 0,
     bytesWritten: 0,
@@ -86,6 +88,7 @@ export class SegmentStore extends StoreDrives {
   constructor(parts: SegmentStoreParts) {
     super();
     this.#parts = parts;
+    this.#checks = new ByteBudget(parts.windowBytes ?? 12 << 20);
     const { clock } = parts;
     const pace = clock === undefined ? null : new ReadPace(clock);
     // A disk delays background reads on purpose.

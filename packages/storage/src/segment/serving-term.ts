@@ -14,6 +14,7 @@ import { ByteReader, ByteWriter } from "@cfs/core";
 import { crc32c } from "@cfs/native";
 import { openPlain } from "../device/io.ts";
 import type { Io, IoFile } from "../device/io.ts";
+import { nullIfMissing } from "./container-files.ts";
 
 export interface ServingTerm {
   readonly term: number;
@@ -30,8 +31,8 @@ const noTerm: ServingTerm = { term: 0, firstContainer: 0, block: 1 };
 
 /** The latest term that can be read; term 0 if there is none. */
 export async function readServingTerm(io: Io, directory: string): Promise<ServingTerm & { readonly isWhole: boolean }> {
-  if (!(await io.list(directory)).includes("term")) return { ...noTerm, isWhole: false };
-  const file = await io.open(`${directory}/term`, openPlain);
+  const file = await io.open(`${directory}/term`, openPlain).catch(nullIfMissing);
+  if (file === null) return { ...noTerm, isWhole: false };
   try {
     const [one, other] = [await readBlock(io, file, 0), await readBlock(io, file, 1)];
     return { ...(one.term > other.term ? one : other), isWhole: one !== noTerm && other !== noTerm };

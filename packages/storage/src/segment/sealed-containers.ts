@@ -1,0 +1,106 @@
+/**
+ * What a drive does with containers in which nothing is stored any more: it tells a sweep what they
+ * hold, cuts them, and removes the empty ones (docs/internals/segments.md#orphans).
+ *
+ * Invariant: no second sweep will come, so each change here is durable before it counts.
+ */
+import { blockBytes } from "../device/io.ts";
+import type { Io, IoFile } from "../device/io.ts";
+import { nullIfMissing, sizesOf } from "./container-files.ts";
+import type { ContainerFiles } from "./container-files.ts";
+import { listContainers } from "./container-numbers.ts";
+import { claimedSegment } from "./fragment-format.ts";
+import { GroupSync } from "./group-sync.ts";
+import { gapsOf } from "./used-ranges.ts";
+import type { Bounds } from "./used-ranges.ts";
+
+/** One lookup costs as much as so many names in a listing. */
+const namesPerLookup = 64;
+/** The file system's own block for a file with many holes. Each fragment is larger. */
+const slackBytes = blockBytes;
+const pieceBytes = 512 << 10;
+const zeros = Buffer.alloc(pieceBytes);
+
+export class SealedContainers {
+  readonly #io: Io;
+  readonly #files: ContainerFiles;
+  /** Apart from the syncs of writes, so that no user waits for it. */
+  readonly #punches: GroupSync = new GroupSync(async (container) => void (await this.#syncOrRemove(container).catch(nullIfMissing)));
+
+  constructor(io: Io, files: ContainerFiles) {
+    this.#io = io;
+    this.#files = files;
+  }
+
+  /** Those in [begin, end) that exist. The cost follows the length of that range. */
+  async list(begin: number, end: number): Promise<number[]> {
+    if ((end - begin) * namesPerLookup > end)
+      return (await listContainers(this.#io, this.#files.directory)).filter((number) => number >= begin && number < end);
+    const found: number[] = [];
+    for (let number = begin; number < end; number++) if ((await sizesOf(this.#io, this.#files.pathOf(number))) !== null) found.push(number);
+    return found;
+  }
+
+  /** See `FragmentDrive.strays`. */
+  async strays(container: number, used: Bounds): Promise<number[] | null> {
+    const inspect = async (file: IoFile): Promise<number[] | null> => {
+      await this.#io.syncData(file);
+      const sizes = await sizesOf(this.#io, this.#files.pathOf(container));
+      if (sizes === null) return null;
+      const gaps = gapsOf(used, sizes.sizeBytes);
+      const usedBytes = gaps.reduce((left, { begin, end }) => left - (end - begin), sizes.sizeBytes);
+      // A file system that compresses, or does not count, has less. That says nothing.
+      const excessBytes = (sizes.allocatedBytes ?? 0) - usedBytes;
+      if (used.length > 0 && (gaps.length === 0 || (excessBytes >= 0 && excessBytes <= slackBytes))) return null;
+      const ids = new Set<number>();
+      // Each block counts, because file data can look like a header and state any length.
+      for (const { begin, end } of gaps)
+        for await (const piece of this.#filledPieces(file, begin, end))
+          for (let at = 0; at + blockBytes <= piece.length; at += blockBytes) ids.add(claimedSegment(piece, at));
+      ids.delete(0);
+      return [...ids].toSorted((one, other) => one - other);
+    };
+    return await this.#files.use(container, inspect).catch(nullIfMissing);
+  }
+
+  /** The parts of a range that are not all zeros. Each is borrowed until the next one. */
+  async *#filledPieces(file: IoFile, begin: number, end: number): AsyncGenerator<Buffer, void, void> {
+    const memory = await this.#io.pool.takeOrWait(pieceBytes);
+    try {
+      for (let at = begin; at < end; at += pieceBytes) {
+        const count = await this.#io.read(
+          file,
+          memory.subarray(0, Math.min(pieceBytes, Math.ceil((end - at) / blockBytes) * blockBytes)),
+          at,
+        );
+        if (zeros.compare(memory, 0, count, 0, count) !== 0) yield Buffer.from(memory.buffer, memory.byteOffset, count);
+      }
+    } finally {
+      this.#io.pool.give(memory);
+    }
+  }
+
+  /** Makes a punch or a cut durable, and removes the container if nothing is left. */
+  settle(container: number): Promise<void> {
+    this.#punches.unsynced.add(container);
+    return this.#punches.sync();
+  }
+
+  async #syncOrRemove(container: number): Promise<void> {
+    const isEmpty = await this.#files.use(container, async (file) => {
+      await this.#io.syncData(file);
+      const { sizeBytes = 0, allocatedBytes = Infinity } = (await sizesOf(this.#io, this.#files.pathOf(container))) ?? {};
+      if (allocatedBytes > slackBytes) return false;
+      // Some file systems report no blocks for any file.
+      if (allocatedBytes === 0 && (file.allocatedBytes ?? 0) > 0) return true;
+      for await (const piece of this.#filledPieces(file, 0, sizeBytes)) if (piece.length > 0) return false;
+      return true;
+    });
+    if (isEmpty) await this.#files.remove(container);
+  }
+
+  async trim(container: number, usedBytes: number): Promise<void> {
+    if (usedBytes === 0) return this.#files.remove(container);
+    await this.#files.use(container, async (file) => (file.sizeBytes === usedBytes ? undefined : this.#io.truncate(file, usedBytes)));
+  }
+}
