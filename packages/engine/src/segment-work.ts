@@ -81,7 +81,9 @@ export interface UpkeepPorts extends Pick<ReclaimerParts, "heirOf" | "isHeld"> {
   readonly capacity: Capacity;
   readonly canEvict: () => boolean;
   readonly healerCount: () => number;
-  readonly workers: () => Readonly<Record<"packer" | "reclaimer" | "repairer" | "compactor" | "defragmenter" | "mover", Worker>>;
+  readonly workers: () => Readonly<
+    Record<"sweeper" | "packer" | "reclaimer" | "repairer" | "compactor" | "defragmenter" | "mover", Worker>
+  >;
 }
 
 export interface SegmentWorkOptions {
@@ -175,7 +177,8 @@ export class SegmentWork implements WorkView {
     const { compactor, repairer } = this;
     const startRepairs = (): void => workers().repairer.start(0);
     this.healer = new Healer({ shards, store, unnamed, repairer, startRepairs, compactor, clock, logger });
-    this.sweeper = new Sweeper({ shards: parts.present, store, unnamed, isNodeAway: () => others.isAnyAway, logger });
+    const wake = (): void => workers().sweeper.resume(0);
+    this.sweeper = new Sweeper({ ...parts, shards: parts.present, store, isNodeAway: () => others.isAnyAway, wake });
     this.firstPass = new FirstPass(parts);
     this.versionSweeper = new VersionSweeper(shards);
     this.reclaimer = new Reclaimer({
@@ -187,12 +190,12 @@ export class SegmentWork implements WorkView {
     });
 
     store.checkAtDrive = checkAtDrive.bind(null, { ...parts, store });
-    this.scrubLedger = new ScrubLedger({ shards, clock, logger });
+    this.scrubLedger = new ScrubLedger({ shards, onAllScrubbed: () => this.sweeper.doubtMarks(), clock, logger });
     this.comparer = new Comparer({ ...parts, shards: parts.present, others }, scrubPeriodMs);
     const allShards = { segment: async (id: SegmentId) => shards.segment(id) };
     const { healer, comparer, scrubLedger: ledger } = this;
     const checking = { segments: store, allShards, ledger, comparer, repairer, onScrubDamage };
-    this.scrubber = new Scrubber({ ...checking, figures, healer, rates, clock, logger }, scrubPeriodMs);
+    this.scrubber = new Scrubber({ ...checking, budget: parts.budget, figures, healer, rates, clock, logger }, scrubPeriodMs);
 
     const isTroubled = (): boolean => healer.progress !== null;
     const rewriting = { shards, store, reads, writer, goals, compactor, isTroubled, clock };

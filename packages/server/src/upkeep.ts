@@ -66,7 +66,7 @@ export async function openUpkeep(parts: UpkeepParts, onFailed: (reason: CfsError
     self: node,
     sumAt: (helper, request) => calls.call(helper, maintenanceService.sum, request, sumTimeoutMs),
   });
-  const verifier = new DriveVerifier({ clusterId, containers, pool: parts.io.pool });
+  const verifier = new DriveVerifier({ clusterId, budget: parts.budget, containers, pool: parts.io.pool });
   return {
     driveSet,
     ownReport,

@@ -58,7 +58,7 @@ export interface AdminParts
     SnapshotPorts &
     RetentionPorts &
     RestoredSettingsPorts &
-    Ports<"feed" | "workers" | "overview" | "inspection" | "allShards" | "scrubLedger" | "comparer">;
+    Ports<"feed" | "workers" | "overview" | "inspection" | "allShards" | "budget" | "scrubLedger" | "comparer">;
   readonly replicas: FileInfoParts["replicas"] & KeyCallsParts["replicas"] & EncryptionParts["replicas"];
   readonly policies: Policies;
   readonly waits: Waits;

@@ -7,7 +7,7 @@
  * so. By shard it outlives the rosters, and begins no term.
  */
 import { CfsError } from "@cfs/core";
-import type { Clock, Logger } from "@cfs/core";
+import type { Budget, Clock, Logger } from "@cfs/core";
 import { computeCapacity, OtherNodes, payloadPool } from "@cfs/drives";
 import type { DriveRoom, FreeDrive, OwnDrives } from "@cfs/drives";
 import type { DriveRecord, NodeRecord } from "@cfs/namespace";
@@ -19,6 +19,7 @@ import { failureDomains, hostsInRacks } from "./failure-domains.ts";
 import type { Replicas } from "../../shards/replicas.ts";
 
 export interface DriveTableParts {
+  readonly budget: Budget;
   readonly io: Io;
   readonly replicas: Replicas;
   /** What is on the drives, and their space. */
@@ -73,7 +74,14 @@ export class DriveTable {
     this.#parts = parts;
     this.#term = term;
 
-    this.segments = new SegmentStore({ pool: io.pool, codec: nativeCodec, clock: parts.clock, logger, clusterId });
+    this.segments = new SegmentStore({
+      pool: io.pool,
+      windowBytes: parts.budget.windowBytes,
+      codec: nativeCodec,
+      clock: parts.clock,
+      logger,
+      clusterId,
+    });
     this.segments.onSpent = (drive, bytes) => {
       if (this.segments.rooms.spend(drive, bytes)) this.plan();
     };

@@ -97,15 +97,16 @@ export class UnnamedSegments {
 
   /**
    * When this resolves, no further proposal names a fragment that was stored before the call.
-   * `mustLast` ends the wait by throwing.
+   * `mustLast` ends the wait by throwing. A patient call gives no segment up early.
    */
-  async settle(mustLast: () => void): Promise<void> {
+  async settle(mustLast: () => void, isPatient = false): Promise<void> {
     const [ids, placing, beganMs] = [[...this.#beganMs.keys()], [...this.#placing], this.#clock.monotonicMs()];
     this.#sweptBelow = new Map(this.#nextNumbers);
     for (; ; await pause(this.#clock, lookMs)) {
       mustLast();
       this.prune();
-      if (this.#clock.monotonicMs() - beganMs > sweepPatienceMs * stretchOf(this.#clock)) for (const id of ids) this.delete(id);
+      if (!isPatient && this.#clock.monotonicMs() - beganMs > sweepPatienceMs * stretchOf(this.#clock))
+        for (const id of ids) this.delete(id);
       if (!ids.some((id) => this.#beganMs.has(id)) && !placing.some((one) => this.#placing.has(one))) return;
     }
   }

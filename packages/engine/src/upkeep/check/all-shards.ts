@@ -4,9 +4,11 @@
  */
 import { CfsError } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
-import { decodeCommand, encodeCommand, listSegments, shardOfSegment } from "@cfs/namespace";
-import type { Command, Segment } from "@cfs/namespace";
+import { decodeCommand, encodeCommand, listSegments, rulesWithDerivedKeys, segmentSums, shardOfSegment } from "@cfs/namespace";
+import type { Command, Segment, SegmentSums } from "@cfs/namespace";
+import { fragmentBlockBytes } from "@cfs/storage";
 import type { SegmentStore } from "@cfs/storage";
+import { mendDerived } from "../derived/mend-derived.ts";
 import type { Repairer, RepairProblem } from "../repair/repairer.ts";
 import { usersOf } from "../repair/segment-users.ts";
 import type { SegmentUsers } from "../repair/segment-users.ts";
@@ -21,6 +23,8 @@ export interface AllShardsParts {
 
 interface ShardCalls {
   segmentPage(shard: number, after: SegmentId | 0): Promise<readonly Segment[]>;
+  segmentSumsOf(shard: number): Promise<SegmentSums | null>;
+  mendLists(shard: number): Promise<number>;
   segment(id: SegmentId): Segment | null;
   usersOf(ids: readonly SegmentId[]): Promise<SegmentUsers>;
   repair(id: SegmentId, fragment: number): void;
@@ -34,14 +38,18 @@ const segmentsPerPage = 256;
 
 export class AllShards {
   readonly #team: Team;
+  readonly #hasLists: () => boolean;
   readonly #callsOf: CallsOf<ShardCalls>;
 
   constructor(parts: AllShardsParts) {
     const { shards, repairer } = parts;
     this.#team = shards.team;
+    this.#hasLists = () => (shards.map?.rulesVersion ?? 1) >= rulesWithDerivedKeys;
     this.#callsOf = shards.team.offer<ShardCalls>(
       {
         segmentPage: (shard, after) => listSegments(shards.at(shard).state, after, segmentsPerPage),
+        segmentSumsOf: (shard) => segmentSums(shards.at(shard).state),
+        mendLists: (shard) => mendDerived(shards.at(shard), () => this.#team.mustLast()),
         segment: (id) => structuredClone(shards.segment(id)),
         usersOf: (ids) => usersOf(parts, ids),
         repair: (id, fragment) => repairer.add(id, fragment),
@@ -63,6 +71,29 @@ export class AllShards {
         yield* page;
       } while (page.length === segmentsPerPage);
     }
+  }
+
+  /** What its fragments take. Null while a shard has no sums. */
+  async bytesOn(drive: number): Promise<number | null> {
+    let bytes = 0;
+    for (const shard of this.#team.owners.keys()) {
+      const sums = this.#hasLists() ? await this.#callsOf.ofShard(shard).segmentSumsOf(shard) : null;
+      if (sums === null) return null;
+      for (const sum of sums.drives) if (sum.drive === drive) bytes += sum.fragmentBytes + sum.fragmentCount * fragmentBlockBytes;
+    }
+    return Math.max(0, bytes);
+  }
+
+  /** Each node repairs the derived keys and sums of its shards. Returns how many were wrong. */
+  async mendLists(signal: AbortSignal): Promise<number> {
+    const counts = await this.#callsOf.everywhere(async (calls, node) => {
+      let count = 0;
+      for (const [shard, owner] of this.#team.owners.entries())
+        if (owner === node && this.#hasLists() && !signal.aborted) count += await calls.mendLists(shard);
+      return count;
+    });
+    signal.throwIfAborted();
+    return counts.reduce((sum, count) => sum + count, 0);
   }
 
   /** A copy of the record as it is now. */

@@ -7,7 +7,7 @@
  */
 import type { VerifyReply, VerifyRequest } from "@cfs/api";
 import { CfsError } from "@cfs/core";
-import type { SegmentId } from "@cfs/core";
+import type { Budget, SegmentId } from "@cfs/core";
 import type { FragmentPlace, Segment, Superblock } from "@cfs/namespace";
 import { ByteBudget, fragmentBlockBytes, fragmentBlocksMax, nativeCodec, pooledBytes } from "@cfs/storage";
 import type { BufferPool, NodeContainers, SegmentStore } from "@cfs/storage";
@@ -16,18 +16,18 @@ import { FragmentReader } from "@cfs/storage/reading";
 export interface DriveVerifierParts {
   readonly clusterId: string;
   readonly containers: Pick<NodeContainers, "get">;
+  readonly budget: Pick<Budget, "windowBytes">;
   readonly pool: BufferPool;
 }
 
-/** Of the pool, for all callers together. */
-const busyBytesMax = 12 << 20;
-
 export class DriveVerifier {
   readonly #parts: DriveVerifierParts;
-  readonly #budget = new ByteBudget(busyBytesMax);
+  /** Of the pool, for all callers together. */
+  readonly #budget: ByteBudget;
 
   constructor(parts: DriveVerifierParts) {
     this.#parts = parts;
+    this.#budget = new ByteBudget(parts.budget.windowBytes);
   }
 
   async verify(request: VerifyRequest, signal?: AbortSignal): Promise<VerifyReply> {

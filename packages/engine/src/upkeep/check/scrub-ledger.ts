@@ -15,6 +15,8 @@ import type { CallsOf } from "../../shards/team.ts";
 
 export interface ScrubLedgerParts {
   readonly shards: Shards;
+  /** A manual scrub of all drives has ended. */
+  readonly onAllScrubbed?: () => void;
   readonly clock: Pick<Clock, "wallTime">;
   readonly logger: Logger;
 }
@@ -91,7 +93,8 @@ export class ScrubLedger {
 
   /** For a manual scrub, on the coordinator. Its findings stay valid if this fails. */
   async allScrubbed(beganMs: number): Promise<void> {
-    const { logger } = this.#parts;
+    const { logger, onAllScrubbed } = this.#parts;
+    onAllScrubbed?.();
     try {
       await this.#callsOf.everywhere((calls) => calls.scrubbed(beganMs));
     } catch (reason) {

@@ -13,8 +13,8 @@
  * away.
  */
 import type { ScrubProgress, ScrubRequest } from "@cfs/api";
-import { pause } from "@cfs/core";
-import type { CfsError, Clock, Logger, SegmentId } from "@cfs/core";
+import { pause, windowsOf } from "@cfs/core";
+import type { Budget, CfsError, Clock, Logger, SegmentId } from "@cfs/core";
 import { nameOfMember } from "@cfs/drives";
 import type { NamedMember } from "@cfs/drives";
 import type { Segment, Usage } from "@cfs/namespace";
@@ -33,6 +33,7 @@ import { verifyFragment } from "./verify-fragment.ts";
 export interface ScrubParts {
   readonly engine: CheckedFiles & {
     readonly overview: { readonly usage: Usage };
+    readonly budget: Budget;
     readonly scrubLedger: ScrubLedger;
     readonly comparer: Pick<Comparer, "compareAll">;
   };
@@ -41,10 +42,8 @@ export interface ScrubParts {
   readonly logger: Logger;
 }
 
-/**
- * Fragments read at once: enough for all drives to be busy, few enough to leave buffers to others.
- */
-const inParallel = 4;
+/** Fragments that all nodes together read at once. */
+const inParallelMax = 256;
 /** Damaged fragments that are remembered one by one; past it only their number is. */
 const damagedMax = 10_000;
 const cursorDamagedMax = 100;
@@ -117,6 +116,10 @@ class ScrubRun {
     // The queue of repairs has ended with the last epoch.
     for (const { segment, fragment } of this.#damaged)
       if ((await this.#stillWrong(segment, fragment)) !== null) await engine.allShards.repair(segment, fragment);
+    const inParallel = Math.min(
+      inParallelMax,
+      windowsOf(engine.budget, engine.segments.drivesOfNode).scrubFragments * engine.segments.nodeCount,
+    );
     const working = new Set<Promise<unknown>>();
     let dueMs = clock.monotonicMs() + cursorMs;
     for await (const segment of engine.allShards.segments(this.#cursor?.segment as SegmentId | undefined)) {
@@ -137,6 +140,11 @@ class ScrubRun {
     }
     await Promise.all(working);
     if (this.#drive === null) this.#compared = await engine.comparer.compareAll(this.#request.bytesPerSecondMax, signal);
+    // After the comparison: a replica that has lost records must not take their keys from the
+    // others.
+    const mayMend = this.#drive === null && this.#compared.differingReplicas.length === 0;
+    const wrongCount = mayMend ? await engine.allShards.mendLists(signal) : 0;
+    if (wrongCount > 0) this.#findings.push(`the lists of segments had wrong entries or sums (${wrongCount}); repaired`);
     await this.#repair(signal);
     this.#findings.push(...differenceTexts(this.#compared.differingReplicas).map(({ text, advice }) => `${text}; ${advice}`));
     if (this.#drive === null && !this.#wasNodeAway && this.#beganMs !== undefined) await engine.scrubLedger.allScrubbed(this.#beganMs);
@@ -159,11 +167,8 @@ class ScrubRun {
   async #total(): Promise<number> {
     const { engine } = this.#parts;
     if (this.#drive === null) return engine.overview.usage.fragmentBytes;
-    let bytes = 0;
-    for await (const { places, fragmentBytes } of engine.allShards.segments()) {
-      for (const { drive } of places) if (drive === this.#drive) bytes += fragmentBytes + fragmentBlockBytes;
-    }
-    return bytes;
+    const averageBytes = Math.ceil(engine.overview.usage.fragmentBytes / Math.max(1, this.#parts.drives.members.length));
+    return (await engine.allShards.bytesOn(this.#drive)) ?? averageBytes;
   }
 
   /** Waits as long as more was read than the rate allows. */

@@ -1,6 +1,7 @@
 /** The automatic scrub: when it reads, what it repairs, and what the next epoch knows of it. */
 import { CfsError, scrubPeriodMsDefault as periodMs, silentLogger, systemClock } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
+import { placeKey } from "@cfs/namespace";
 import { expect, test, vi } from "vitest";
 import { EngineBed } from "../../testing/engine-bed.ts";
 import { ScrubLedger } from "./scrub-ledger.ts";
@@ -32,7 +33,7 @@ async function epoch({ engine, work }: EngineBed, clock: HurriedClock, everyMs =
   const { allShards, figures, rates, segments } = engine;
   const { comparer, healer, repairer } = work;
   const onScrubDamage = vi.fn<(found: object) => void>();
-  const parts = { allShards, comparer, figures, healer, rates, repairer, segments, ledger: scrubLedger };
+  const parts = { budget: engine.budget, allShards, comparer, figures, healer, rates, repairer, segments, ledger: scrubLedger };
   const scrubber = new Scrubber({ ...parts, onScrubDamage, clock, logger: silentLogger }, everyMs);
   await scrubber.step();
   await scrubber.step();
@@ -139,8 +140,8 @@ test("with the scrub off the age grows, and only a manual scrub of all drives re
   clock.advance(3 * periodMs);
   await scrubber.step();
   expect([scrubber.checkedBytes, scrubber.figures.isOverdue]).toEqual([0, false]);
-  const { allShards, inspection, overview, segments, snapshots, views } = bed.engine;
-  const engine = { allShards, inspection, overview, segments, snapshots, views, scrubLedger, comparer: bed.engine.comparer };
+  const { allShards, budget, inspection, overview, segments, snapshots, views } = bed.engine;
+  const engine = { allShards, budget, inspection, overview, segments, snapshots, views, scrubLedger, comparer: bed.engine.comparer };
   const parts = { engine, drives: { members: [], noteDamage: () => undefined }, clock: systemClock(), logger: silentLogger };
   const ageAfter = async (drive: number | null, more: Partial<Parameters<typeof scrub>[1]> = {}): Promise<number> => {
     await Array.fromAsync(scrub(parts, { driveId: "", bytesPerSecondMax: 0, ...more }, drive, new AbortController().signal));
@@ -160,4 +161,22 @@ test("a record from a clock that was years ahead does not put off the scrub", as
   clock.advance(periodMs);
   await scrubber.step();
   expect(scrubber.figures.isScrubbed).toBe(true);
+});
+
+test.each(["automatic", "manual"])("the %s scrub repairs the lists of segments", async (kind) => {
+  await using bed = await bedWithData(1);
+  const [[{ id, places }], clock, { engine }] = [await bed.segments(), new HurriedClock(), bed];
+  const { scrubber } = await epoch(bed, clock);
+  const { derived } = engine.shards.list[1].state;
+  expect(await engine.allShards.bytesOn(0)).toBe(engine.shards.usage().fragmentBytes / 6);
+  derived.setKey(placeKey(places[0], id), false);
+  derived.setKey(placeKey({ ...places[0], container: 9 }, id), true);
+  await bed.run({ type: "mend", items: [{ kind: "derivedSum", key: "a\x01t", difference: { amounts: [5], mendCount: 0 } }] }, 1);
+  expect(await bed.check()).toHaveLength(3);
+  clock.advance(periodMs);
+  const parts = { engine, drives: { members: [], noteDamage: () => undefined }, clock: systemClock(), logger: silentLogger };
+  await (kind === "manual"
+    ? Array.fromAsync(scrub(parts, { driveId: "", bytesPerSecondMax: 0 }, null, new AbortController().signal))
+    : scrubber.step());
+  expect(await bed.check()).toEqual([]);
 });

@@ -7,8 +7,8 @@
  * while a node with one of its fragments is away. While nothing is due, it reads and writes
  * nothing.
  */
-import { isScrubOverdue, scrubDueMs, scrubPeriodMsDefault, scrubRate } from "@cfs/core";
-import type { Clock, Logger, SegmentId } from "@cfs/core";
+import { CfsError, isScrubOverdue, scrubDueMs, scrubPeriodMsDefault, scrubRate, windowsOf } from "@cfs/core";
+import type { Budget, Clock, Logger, SegmentId } from "@cfs/core";
 import { listSegments } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
@@ -16,6 +16,7 @@ import { fragmentBlockBytes } from "@cfs/storage";
 import type { Damage } from "@cfs/storage";
 import type { OperationFigures } from "../../shards/operation-figures.ts";
 import type { Rates } from "../../io/rates.ts";
+import { mendDerived } from "../derived/mend-derived.ts";
 import { needsAwayNode } from "../reclaim/rewriting.ts";
 import type { Healer } from "../repair/healer.ts";
 import { RateLimit } from "../repair/rate-limit.ts";
@@ -26,6 +27,7 @@ import { verifyFragment } from "./verify-fragment.ts";
 import type { FragmentSource } from "./verify-fragment.ts";
 
 export interface ScrubberParts extends FragmentSource {
+  readonly budget: Budget;
   readonly ledger: ScrubLedger;
   readonly comparer: Pick<Comparer, "lateAgeMs">;
   readonly repairer: Pick<Repairer, "drain">;
@@ -64,9 +66,8 @@ interface Pass {
 const skippedMax = 4_096;
 /** The seeks for a segment take about as long as reading so much. */
 const seekBytes = 256 << 10;
-/** One segment at a time reaches this rate on any drives. */
-const bytesPerSecondOfOne = 64 << 20;
-const inParallelMax = 8;
+/** One segment at a time reaches these rates. */
+const [diskBytesPerSecond, flashBytesPerSecond] = [16 << 20, 64 << 20];
 /** While mounts work, the drives get this many times as long for them as the scrub has taken. */
 const restTimes = 9;
 const restMsMax = 5_000;
@@ -172,6 +173,7 @@ export class Scrubber {
       const result = await this.#checkNext(shard, pass);
       if (result === "waits") break;
       if (result === "done") {
+        if (shard.state.derived.isComplete) await this.#checkLists(shard);
         this.#passes.delete(shard);
         await ledger.scrubbed([shard], pass.beganMs);
         return true;
@@ -186,6 +188,25 @@ export class Scrubber {
     }
     if (!this.#limit.isClosed) await this.#record(shard, pass);
     return false;
+  }
+
+  /** It holds a snapshot of the state, so it takes a quarter of the time whatever the period is. */
+  async #checkLists(shard: Shard): Promise<void> {
+    const { clock, logger } = this.#parts;
+    let beganMs = clock.monotonicMs();
+    const rest = async (): Promise<void> => {
+      await this.#limit.take((Math.min(restMsMax, 3 * (clock.monotonicMs() - beganMs)) * this.#bytesPerSecond) / 1000);
+      if (this.#limit.isClosed) throw new CfsError("AGAIN", "the engine closes");
+      beganMs = clock.monotonicMs();
+    };
+    await mendDerived(shard, rest, logger);
+  }
+
+  /** As many as the rate needs. The budgets of the drives' nodes bound their bytes. */
+  get #segmentsAtOnce(): number {
+    const { drivesOfNode } = this.#parts.segments;
+    const neededCount = Math.ceil(this.#bytesPerSecond / (drivesOfNode.diskCount > 0 ? diskBytesPerSecond : flashBytesPerSecond));
+    return Math.min(neededCount, windowsOf(this.#parts.budget, drivesOfNode).scrubFragments);
   }
 
   #passOf(shard: Shard): Pass {
@@ -209,7 +230,7 @@ export class Scrubber {
   /** The skipped segments come first, as soon as their nodes are back. */
   async #checkNext(shard: Shard, pass: Pass): Promise<"more" | "waits" | "done"> {
     const mustSkip = (segment: Segment): boolean => segment.liveBytes > 0 && needsAwayNode(this.#parts.segments, segment);
-    const count = Math.min(inParallelMax, Math.ceil(this.#bytesPerSecond / bytesPerSecondOfOne));
+    const count = this.#segmentsAtOnce;
     const again = pass.skipped.slice(0, count).flatMap((id) => shard.state.segment(id) ?? []);
     if (pass.skipped.length > 0 && !again.some(mustSkip)) {
       if (!(await this.#check(shard, again))) return "waits";

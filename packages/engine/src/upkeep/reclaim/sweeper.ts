@@ -1,72 +1,111 @@
 /**
  * Gives back what a crash left behind: fragments that were written but never logged, and the unused
- * tails of containers.
+ * tails of containers (docs/internals/segments.md#orphans).
  *
- * All shards share the containers, so the coordinator sweeps, once in each roster:
+ * All shards share the containers, so the coordinator sweeps. Each container has its turn once:
  *
- *   seal     each drive names containers in which nothing is stored any more
+ *   seal     each drive names the containers above its mark in which nothing is stored any more
  *   settle   each leader sees to it that what it has stored so far has its record, or never gets one
  *   confirm  it still leads, so a later leader stores only behind the seal
- *   walk     it reports what its records use
+ *   list     it reports what its keys say of some containers (used-places.ts)
+ *   witness  the drive reports the headers in the rest, and the leaders look up their records
  *
- * Invariant: from the confirmation on, what records use in sealed containers only gets less. So the
- * result stays true, however late it is used. A drive that was away is looked at when it is back.
- * Complete or nothing: each walk must find as many segments as its shard counts.
+ * Invariants: from the confirmation on, what records use in sealed containers only gets less. So a
+ * result stays true, however late it is used. A missing key frees nothing that has a record.
  */
-import { assert, CfsError, errnoByCode, inParallel } from "@cfs/core";
-import type { Logger, SegmentId } from "@cfs/core";
-import { shardOfSegment } from "@cfs/namespace";
-import type { Segment } from "@cfs/namespace";
-import type { Shard } from "@cfs/replication";
-import type { FragmentDrive, SegmentStore, ShardTerm } from "@cfs/storage";
-import { fragmentBlockBytes } from "@cfs/storage";
+import { assert, CfsError, inParallel, slicesOf } from "@cfs/core";
+import type { Clock, Progress, SegmentId } from "@cfs/core";
+import { rulesWithDerivedKeys } from "@cfs/namespace";
+import { containerBytes, gapsOf, joinBounds } from "@cfs/storage";
+import type { Bounds, FragmentDrive, SegmentStore, ShardTerm } from "@cfs/storage";
 import { smallClusterNodesMax } from "../../io/placement/drive-table.ts";
-import type { Shards } from "../../shards/shards.ts";
 import type { CallsOf, Team } from "../../shards/team.ts";
-import { segmentPages } from "../../shards/walk/pages.ts";
-import type { UnnamedSegments } from "../../io/write/unnamed-segments.ts";
+import { rangeHeapBytes, UsedPlaces } from "./used-places.ts";
+import type { SweepWindow, UsedPlacesCalls, UsedPlacesParts, UsedRanges } from "./used-places.ts";
 
-export interface SweeperParts {
-  readonly shards: Pick<Shards, "list" | "map" | "team" | "offer">;
-  readonly store: SegmentStore;
-  readonly unnamed: Pick<UnnamedSegments, "settle" | "watch">;
+export interface SweeperParts extends UsedPlacesParts {
+  readonly store: Pick<SegmentStore, "drive" | "driveIndexes">;
   /** A node does not answer, and its grace time is not over. */
   readonly isNodeAway?: () => boolean;
-  readonly logger: Logger;
+  /** Has its worker call `sweep`. */
+  readonly wake: () => void;
+  readonly clock: Pick<Clock, "after">;
 }
 
-interface Range {
-  readonly begin: number;
+/** One sweep, under one roster. */
+interface Run {
+  readonly team: Team;
+  readonly by: ShardTerm;
+  readonly lineage: number;
+  readonly callsOf: CallsOf<UsedPlacesCalls>;
+  /** Of single drives. The others go on. */
+  readonly failures: CfsError[];
+}
+
+/** What is left to do on one drive. */
+interface Share {
+  readonly drive: FragmentDrive;
+  /** The next containers. */
+  numbers: number[];
+  /** The numbers [begin, end) follow them. */
+  begin: number;
   readonly end: number;
 }
 
-interface SweeperCalls {
-  /** Begin and end of each range in turn, by drive and container; null when nothing is proven. */
-  usedRanges(): Promise<Record<string, number[]> | null>;
-}
-
 const drivesInParallel = 8;
+/** They share a sync. */
+const gapsInParallel = 16;
+/** Of each drive: in one step, and in memory. */
+const [containersPerStep, containersListedMax] = [16, 32_768];
+/** So a start finds only the containers of the last minutes. */
+const sweepEveryMs = 600_000;
+/** The bits of the map's epoch from here on change with a forced repair (trust: lineage.ts). */
+const lineageStep = 2 ** 28;
+/** In a container with fragments of the usual size. */
+const usualRangeCount = 128;
 
 export class Sweeper {
-  readonly #callsOf: CallsOf<SweeperCalls>;
+  readonly places: UsedPlaces;
   readonly #parts: SweeperParts;
-  /** One for each walk that is under way. */
-  readonly #dropWatchers = new Set<(id: SegmentId) => void>();
-  #isClosed = false;
+  #cancelWake: (() => void) | null = null;
+  /** The roster of the last sweep that has ended. */
+  #sweptUnder: Team | null = null;
+  /** Drives whose marks do not count. */
+  readonly #doubted = new Set<number>();
+  /** By drive: the container at which its last sweep has failed. */
+  readonly #stuckAt = new Map<number, number>();
+  /** Under older rules, by drive: this roster has swept the containers from there on. */
+  readonly #walkedFrom = new Map<number, number>();
+  #failedWalkCount = 0;
+  #shares: readonly Share[] = [];
+  #sweptCount = 0;
   bytesGivenBack = 0;
 
   constructor(parts: SweeperParts) {
     this.#parts = parts;
-    this.#callsOf = parts.shards.offer<SweeperCalls>({ usedRanges: () => this.#used() });
+    this.places = new UsedPlaces(parts);
+  }
+
+  /** Each container counts as full. */
+  get progress(): Pick<Progress, "doneBytes" | "remainingBytes"> {
+    const leftCount = this.#shares.reduce((sum, { numbers, begin, end }) => sum + numbers.length + end - begin, 0);
+    return { doneBytes: this.#sweptCount * containerBytes, remainingBytes: Math.min(Number.MAX_SAFE_INTEGER, leftCount * containerBytes) };
   }
 
   /** The record of a segment went. */
   dropped(id: SegmentId): void {
-    for (const watcher of this.#dropWatchers) watcher(id);
+    this.places.dropped(id);
+  }
+
+  /** Sweeps all containers once more, for space that damage has hidden below a mark. */
+  doubtMarks(): void {
+    for (const index of this.#parts.store.driveIndexes) this.#doubted.add(index);
+    this.#parts.wake();
   }
 
   close(): void {
-    this.#isClosed = true;
+    this.places.close();
+    this.#cancelWake?.();
   }
 
   get #drives(): FragmentDrive[] {
@@ -74,114 +113,147 @@ export class Sweeper {
     return store.driveIndexes.flatMap((index) => store.drive(index) ?? []);
   }
 
-  /** One walk. False when it proves nothing, or has missed a drive that came back meanwhile. */
+  /** False when it proves nothing, or has missed a drive that came back meanwhile. */
   async sweep(): Promise<boolean> {
-    const { shards, isNodeAway, logger } = this.#parts;
+    const { shards, isNodeAway, wake, clock, logger } = this.#parts;
+    const { team, map } = shards;
     // A sweep wakes all shards, and the return of the node begins one anyway.
-    if ((shards.map?.nodes.length ?? 0) > smallClusterNodesMax && isNodeAway?.() === true) return false;
-    const { team } = shards;
-    const callsOf = this.#callsOf.pinned();
-    const before = new Map<FragmentDrive, readonly number[]>();
-    await inParallel(this.#drives, drivesInParallel, async (drive) => void before.set(drive, await drive.oldContainers(termOf(team))));
-    const used = await callsOf.everywhere((calls) => calls.usedRanges());
+    if (map === null || (map.nodes.length > smallClusterNodesMax && isNodeAway?.() === true)) return false;
+    assert(team.isCoordinator, "only the coordinator seals and sweeps");
+    const [by, lineage] = [{ shard: 0, node: team.self, term: team.epoch }, Math.floor(map.mapEpoch / lineageStep)];
+    const run: Run = { team, by, lineage, callsOf: this.places.callsOf.pinned(), failures: [] };
+    const [drives, beforeBytes] = [this.#drives, this.bytesGivenBack];
+    const sweeping = map.rulesVersion >= rulesWithDerivedKeys ? this.#sweepByKeys(run, drives) : this.#sweepByWalk(run, drives);
+    const isDone = await sweeping.finally(() => (this.#shares = []));
+    if (this.bytesGivenBack > beforeBytes) logger.info("freed space that no segment uses", { bytes: this.bytesGivenBack - beforeBytes });
+    if (run.failures[0] !== undefined) throw run.failures[0];
+    if (!isDone) return false;
+    this.places.mustLast(team);
+    this.#sweptUnder = team;
+    this.#cancelWake?.();
+    this.#cancelWake = clock.after(sweepEveryMs, wake);
+    return this.#drives.every((drive) => drives.includes(drive));
+  }
+
+  async #sweepByKeys(run: Run, drives: readonly FragmentDrive[]): Promise<boolean> {
+    const { team, by, lineage, callsOf } = run;
+    const sealed = await this.#onEach(run, drives, async (drive): Promise<Share> => {
+      const { begin, end } = await drive.seal(lineage, by);
+      if (!this.#doubted.delete(drive.index) || begin === 1) return { drive, numbers: [], begin, end };
+      await drive.markSwept({ below: 1, lineage }, by);
+      return { drive, numbers: [], begin: 1, end };
+    });
+    this.#shares = sealed.filter(hasWork);
+    if (this.#shares.length === 0) return true;
+    if ((await callsOf.everywhere((calls) => calls.areSegmentsListed())).includes(false)) return false;
+    // Without a new roster there are hardly any orphans, so slow writes get their time.
+    await callsOf.everywhere((calls) => calls.settleForSweep(this.#sweptUnder === team));
+    for (let shares of slicesOf(this.#shares, drivesInParallel))
+      while (shares.length > 0) shares = (await this.#step(run, shares)).filter(hasWork);
+    return true;
+  }
+
+  /** Returns the results for the drives that have not failed. */
+  async #onEach<Item, Result>({ team, failures }: Run, items: readonly Item[], work: (item: Item) => Promise<Result>): Promise<Result[]> {
+    const results: Result[] = [];
+    await inParallel(items, drivesInParallel, async (item) => {
+      this.places.mustLast(team);
+      try {
+        results.push(await work(item));
+      } catch (reason) {
+        if (!(reason instanceof CfsError)) throw reason;
+        failures.push(reason);
+      }
+    });
+    return results;
+  }
+
+  /** Sweeps the next containers of these drives, and moves their marks. */
+  async #step(run: Run, shares: readonly Share[]): Promise<Share[]> {
+    const { by, lineage, callsOf } = run;
+    const steps = await this.#onEach(run, shares, async (share) => {
+      if (share.numbers.length === 0) {
+        // A later seal may have added containers, for which nobody has settled.
+        const all = (await share.drive.oldContainers(by, share.begin)).filter((number) => number < share.end);
+        [share.numbers, share.begin] = [all.slice(0, containersListedMax), all[containersListedMax] ?? share.end];
+      }
+      return { share, drive: share.drive, numbers: share.numbers.splice(0, containersPerStep) };
+    });
+    const window = windowOf(steps);
+    const used = window.length === 0 ? [] : await callsOf.everywhere((calls) => calls.listedRanges(window));
+    return this.#onEach(run, steps, async ({ share, drive, numbers }) => {
+      for (const number of numbers) await this.#sweepContainer(run, drive, number, used);
+      await drive.markSwept({ below: share.numbers[0] ?? share.begin, lineage }, by);
+      return share;
+    });
+  }
+
+  async #sweepContainer(run: Run, drive: FragmentDrive, container: number, listed: readonly UsedRanges[]): Promise<void> {
+    const { index } = drive;
+    this.places.mustLast(run.team);
+    const ids = await drive.strays(container, boundsIn(listed, index, container), run.by).catch((reason: unknown) => {
+      const { code, message } = CfsError.from(reason);
+      if (code !== "IO" && code !== "CORRUPT") throw reason;
+      const stuckAt = this.#stuckAt.get(index) ?? 0;
+      this.#stuckAt.set(index, Math.max(stuckAt, container));
+      if (container > stuckAt) throw reason;
+      this.#parts.logger.warn("a container cannot be read, so it is not swept", { drive: index, container, reason: message });
+      return null;
+    });
+    this.#sweptCount++;
+    if (ids === null) return;
+    const recorded =
+      ids.length === 0 ? [] : await run.callsOf.everywhere((calls) => calls.recordedRanges(index, container, ids as SegmentId[]));
+    await this.#freeRest(run, drive, container, boundsIn([...listed, ...recorded], index, container));
+  }
+
+  /** Older rules have no keys. Each sweep takes the newest containers that fit into memory. */
+  async #sweepByWalk(run: Run, drives: readonly FragmentDrive[]): Promise<boolean> {
+    const { budget, logger } = this.#parts;
+    if (this.#sweptUnder !== run.team) this.#walkedFrom.clear();
+    const count = Math.max(1, Math.floor(budget.workBytes / rangeHeapBytes / usualRangeCount / drives.length / 2 ** this.#failedWalkCount));
+    const due = drives.filter(({ index }) => this.#walkedFrom.get(index) !== 0);
+    const steps = await this.#onEach(run, due, async (drive) => {
+      const all = (await drive.oldContainers(run.by)).filter((number) => number < (this.#walkedFrom.get(drive.index) ?? Infinity));
+      return { drive, numbers: all.slice(-count), from: all.length > count ? (all.at(-count) as number) : 0 };
+    });
+    const window = windowOf(steps);
+    const used = window.length === 0 ? [] : await run.callsOf.everywhere((calls) => calls.usedRanges(window));
     if (!used.every((ranges) => ranges !== null)) {
-      logger.info("segments changed while they were counted; the search for unused space starts again later");
+      this.#failedWalkCount += Number(count > 1);
+      logger.info("segments changed while they were counted, or were too many; the search for unused space starts again later");
       return false;
     }
-    assert(used.length === team.nodes.length, "each shard has reported what it uses");
-    const beforeBytes = this.bytesGivenBack;
-    for (const [drive, numbers] of before) {
-      for (const number of numbers)
-        await this.#sweepContainer(team, drive, number, rangesOf(used.flatMap((ranges) => ranges[`${drive.index}/${number}`] ?? [])));
-    }
-    if (this.bytesGivenBack > beforeBytes) logger.info("freed space that no segment uses", { bytes: this.bytesGivenBack - beforeBytes });
-    return this.#drives.every((drive) => before.has(drive));
+    this.#failedWalkCount = 0;
+    await this.#onEach(run, steps, async ({ drive, numbers, from }) => {
+      for (const number of numbers) await this.#freeRest(run, drive, number, boundsIn(used, drive.index, number));
+      this.#sweptCount += numbers.length;
+      this.#walkedFrom.set(drive.index, from);
+    });
+    return true;
   }
 
-  /** Used ranges by drive and container; null when the walk cannot prove that it saw everything. */
-  async #used(): Promise<Record<string, number[]> | null> {
-    const used: Record<string, number[]> = {};
-    const { unnamed } = this.#parts;
-    const { team, list } = this.#parts.shards;
-    await unnamed.settle(() => this.#mustLast(team));
-    await Promise.race([team.over, Promise.all(list.map((shard) => this.confirm(shard)))]);
-    this.#mustLast(team);
-    for (const shard of list) if (!(await this.#walk(shard, used))) return null;
-    return used;
-  }
-
-  #mustLast(team: Team): void {
-    team.mustLast();
-    if (this.#isClosed) throw new CfsError("AGAIN", "the engine closes");
-  }
-
-  /**
-   * This node still leads, and its earlier proposals are applied. That takes an entry, because a
-   * read may trust a lease. The simulator plants a bug here.
-   */
-  async confirm(shard: Shard): Promise<void> {
-    const isAlone = (this.#parts.shards.map?.nodes.length ?? 0) < 2;
-    // This command changes nothing.
-    if (!isAlone || shard.isProposing) await shard.run({ type: "refuse", errno: errnoByCode.IO });
-  }
-
-  /** True if each segment that the shard counts at the start was found, or dropped before that. */
-  async #walk(shard: Shard, used: Record<string, number[]>): Promise<boolean> {
-    const { id: group, state } = shard;
-    const [expected, newFrom] = [state.usage().segments, state.superblock()?.nextSegment ?? 1];
-    const [late, droppedAhead] = [new Set<SegmentId>(), new Set<SegmentId>()];
-    const isCounted = (id: SegmentId): boolean => id < newFrom && shardOfSegment(id) === group - 1 && !late.has(id);
-    let [count, lastId] = [0, 0];
-    const onDropped = (id: SegmentId): void => void (id > lastId && isCounted(id) && droppedAhead.add(id));
-    using stack = new DisposableStack();
-    // Segments get their records in another order than their numbers.
-    stack.use(this.#parts.unnamed.watch((id) => void (isCounted(id) && late.add(id))));
-    this.#dropWatchers.add(onDropped);
-    stack.defer(() => this.#dropWatchers.delete(onDropped));
-    for await (const { items } of segmentPages(state, 512)) {
-      for (const segment of items) {
-        lastId = segment.id;
-        droppedAhead.delete(segment.id);
-        if (isCounted(segment.id)) count++;
-        addRanges(used, segment);
-      }
-      if (this.#isClosed || !shard.isLed) return false;
-    }
-    return count + droppedAhead.size === expected;
-  }
-
-  async #sweepContainer(team: Team, drive: FragmentDrive, number: number, ranges: Range[]): Promise<void> {
+  async #freeRest({ team, by }: Run, drive: FragmentDrive, container: number, used: Bounds): Promise<void> {
     // The next roster has a sweep of its own.
-    this.#mustLast(team);
-    ranges.sort((a, b) => a.begin - b.begin);
-    let at = 0;
-    for (const { begin, end } of ranges) {
-      if (begin > at) await this.#free(team, drive, number, at, begin);
-      at = Math.max(at, end);
-    }
-    await drive.trim(number, at, termOf(team));
-  }
-
-  async #free(team: Team, drive: FragmentDrive, container: number, begin: number, end: number): Promise<void> {
-    await drive.free({ drive: drive.index, container, offsetBytes: begin }, end - begin, termOf(team));
-    this.bytesGivenBack += end - begin;
+    this.places.mustLast(team);
+    const usedBytes = used.at(-1) ?? 0;
+    await inParallel(gapsOf(used, usedBytes), gapsInParallel, async ({ begin, end }) => {
+      await drive.free({ drive: drive.index, container, offsetBytes: begin }, end - begin, by);
+      this.bytesGivenBack += end - begin;
+    });
+    await drive.trim(container, usedBytes, by);
   }
 }
 
-function termOf({ self, epoch, isCoordinator }: Team): ShardTerm {
-  assert(isCoordinator, "only the coordinator seals and sweeps");
-  return { shard: 0, node: self, term: epoch };
+function hasWork({ numbers, begin, end }: Share): boolean {
+  return numbers.length > 0 || begin < end;
 }
 
-function rangesOf(bounds: readonly number[]): Range[] {
-  return Array.from({ length: bounds.length / 2 }, (_, at) => ({ begin: bounds[2 * at] as number, end: bounds[2 * at + 1] as number }));
+function windowOf(steps: readonly Pick<Share, "drive" | "numbers">[]): SweepWindow {
+  const busy = steps.filter(({ numbers }) => numbers.length > 0);
+  return busy.map(({ drive, numbers }) => ({ drive: drive.index, begin: numbers[0] as number, end: (numbers.at(-1) as number) + 1 }));
 }
 
-function addRanges(used: Record<string, number[]>, { places, fragmentBytes }: Segment): void {
-  for (const { drive, container, offsetBytes } of places) {
-    const bounds = (used[`${drive}/${container}`] ??= []);
-    const end = offsetBytes + fragmentBytes + fragmentBlockBytes;
-    if (bounds.at(-1) === offsetBytes) bounds[bounds.length - 1] = end;
-    else bounds.push(offsetBytes, end);
-  }
+function boundsIn(reports: readonly UsedRanges[], drive: number, container: number): Bounds {
+  return joinBounds(reports.flatMap((used) => used[`${drive}/${container}`] ?? []));
 }

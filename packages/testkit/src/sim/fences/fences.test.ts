@@ -21,7 +21,7 @@ const nothing = (): void => undefined;
 const planted = {
   sweepAtOnce: (_engine, { unnamed }) => void (unnamed.settle = async () => undefined),
   nameAfterSweep: (_engine, { unnamed }) => void (unnamed.vet = nothing),
-  reportUnconfirmed: (_engine, { sweeper }) => void (sweeper.confirm = async () => undefined),
+  reportUnconfirmed: (_engine, { sweeper }) => void (sweeper.places.confirm = async () => undefined),
   admitAnyLeader: ({ segments, shards }) => void ((segments.drive(shards.team.self - 1) as LocalDrive).containers.fences.admit = nothing),
 } satisfies Record<string, MountRules["engine"]>;
 
@@ -91,8 +91,8 @@ test("a segment that a sweep has given up gets no record, and the mount writes a
 test.each([undefined, "reportUnconfirmed"] as const)("a leader without a majority reports no ranges (bug: %s)", async (bug) => {
   const { servers, finish, engineOf } = await start(bug);
   for (const server of servers.list.slice(1)) server.process.pause();
-  const [{ status }] = await finish(Promise.allSettled([engineOf(1).shards.team.answer("usedRanges", [])]));
-  expect(status).toBe(bug ? "fulfilled" : "rejected");
+  const answers = ["usedRanges", "settleForSweep"].map((call) => engineOf(1).shards.team.answer(call, []));
+  for (const { status } of await finish(Promise.allSettled(answers))) expect(status).toBe(bug ? "fulfilled" : "rejected");
 });
 
 test.each([undefined, "admitAnyLeader"] as const)("an old leader neither stores nor frees (bug: %s)", async (bug) => {

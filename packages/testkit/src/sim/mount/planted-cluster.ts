@@ -55,7 +55,7 @@ export const plantedClusterBugs: Readonly<Record<string, Partial<MountRules>>> =
     take(batch);
   }),
   /** The sweeper counts only the shards of the coordinator. */
-  sweepOwnShardsOnly: answering("usedRanges", {}),
+  sweepOwnShardsOnly: answering(["listedRanges", "recordedRanges"], {}),
   /** The other servers keep the leases of a session that is suspended. */
   suspendOnOneNode: answering("suspendedSession", undefined),
   /** Only the coordinator waits for the claims of the mounts. */
@@ -98,11 +98,11 @@ function takingBatches(spoil: (take: TakeBatch, machine: NamespaceMachine) => Ta
 }
 
 /** All nodes but the coordinator give this answer to a call. */
-function answering(call: string, wrong: unknown): Partial<MountRules> {
+function answering(calls: string | readonly string[], wrong: unknown): Partial<MountRules> {
   return {
     shards: ({ team }) => {
       const answer = team.answer.bind(team);
-      if (!team.isCoordinator) team.answer = (name, args) => (name === call ? Promise.resolve(wrong) : answer(name, args));
+      if (!team.isCoordinator) team.answer = (name, args) => ([calls].flat().includes(name) ? Promise.resolve(wrong) : answer(name, args));
     },
   };
 }

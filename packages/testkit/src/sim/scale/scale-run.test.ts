@@ -15,7 +15,7 @@ test("34 nodes need few messages for a lost one, and lose no synced file with a 
   expect(countOf("Raft mark")).toBeLessThan(serverCount);
   expect(countOf("Drives connect")).toBeLessThan(2 * serverCount);
   expect(countOf("Session routes")).toBeLessThan(2 * mountCount);
-  expect(countOf("Shards usedRanges")).toBe(0);
+  expect(countOf("Shards settleForSweep")).toBe(0);
   expect(countOf("Session servers")).toBe(0);
   // Simulated time does not depend on the machine.
   expect(phases.find(({ name }) => name === "lost rack")?.durationUs).toBeLessThan(15e6);
