@@ -35,10 +35,16 @@ export interface RocksWriteOptions {
 
 interface Written extends ValueUsage {
   readonly isTable: boolean;
+  /** Of all tables. */
+  readonly tableBytes: number;
 }
 
 interface NativeView {
   get(scratch: Uint8Array, keyBytes: number): number;
+  isInMemory(key: Uint8Array): boolean;
+  load(keys: readonly Buffer[]): Promise<boolean>;
+  setOptions(options: string): Promise<void>;
+  suggestCompaction(begin: Uint8Array, end: Uint8Array): Promise<void>;
   scan(begin: Uint8Array, end: Uint8Array, limit: number): Promise<Buffer>;
   write(lists: readonly Buffer[], tableBytesMin: number, rule: ValueRule | null, mustCollect: boolean): Promise<Written>;
   hasValueRule(): boolean;
@@ -47,7 +53,10 @@ interface NativeView {
 }
 
 interface RocksAddon {
-  rocksOpen(path: string, options: string, library: string, key: Buffer | undefined): Promise<NativeView>;
+  rocksNewCache(capacityBytes: number): object;
+  rocksResizeCache(cache: object, capacityBytes: number): void;
+  rocksCacheBytes(cache: object): number;
+  rocksOpen(path: string, options: string, cache: object, library: string, key: Buffer | undefined): Promise<NativeView>;
   rocksEncryptionProblem(library: string): string | null;
   rocksDestroy(path: string): Promise<void>;
 }
@@ -74,6 +83,25 @@ export function encodeRocksWrites(writes: readonly { readonly key: string; reado
   return list;
 }
 
+const bytesOf = (key: string): Buffer => Buffer.from(key, "latin1");
+
+/** Blocks, indexes and filters of the databases that were opened with it. */
+export class RocksCache {
+  readonly handle: object;
+
+  constructor(capacityBytes: number) {
+    this.handle = (loadAddon() as RocksAddon).rocksNewCache(capacityBytes);
+  }
+
+  get usedBytes(): number {
+    return (loadAddon() as RocksAddon).rocksCacheBytes(this.handle);
+  }
+
+  resize(capacityBytes: number): void {
+    (loadAddon() as RocksAddon).rocksResizeCache(this.handle, capacityBytes);
+  }
+}
+
 /** A database, or a snapshot of one. */
 export class Rocks {
   readonly #path: string;
@@ -83,6 +111,10 @@ export class Rocks {
   readonly #origin: Rocks | null;
   #written: Promise<unknown> = Promise.resolve();
   #closed: Promise<void> | null = null;
+  /** A `get` has waited for the drive, also one of a snapshot. */
+  onWait: (() => void) | null = null;
+  /** A scan has passed more deleted entries than it has found, in this range. */
+  onTombstones: ((count: number, begin: string, end: string) => void) | null = null;
 
   private constructor(path: string, view: NativeView, origin: Rocks | null) {
     this.#path = path;
@@ -91,8 +123,8 @@ export class Rocks {
   }
 
   /** `options` is an option string of RocksDB: `name=value;name=value`. A key has 32 bytes. */
-  static async open(path: string, options: string, key?: Buffer): Promise<Rocks> {
-    const opening = (loadAddon() as RocksAddon).rocksOpen(path, options, envLibrary, key);
+  static async open(path: string, options: string, cache: RocksCache, key?: Buffer): Promise<Rocks> {
+    const opening = (loadAddon() as RocksAddon).rocksOpen(path, options, cache.handle, envLibrary, key);
     return new Rocks(path, await opening.catch((reason: unknown) => fail("open", path, reason)), null);
   }
 
@@ -107,12 +139,14 @@ export class Rocks {
 
   /** Small values share slabs of memory. Copy a value to keep it for long. */
   get(key: string): Uint8Array | null {
-    let valueBytes: number;
+    let answer: number;
     try {
-      valueBytes = this.#view.get(scratch, scratch.write(key, 0, "latin1"));
+      answer = this.#view.get(scratch, scratch.write(key, 0, "latin1"));
     } catch (reason) {
       return fail("read", this.#path, reason);
     }
+    if ((answer & 1) === 1) (this.#origin ?? this).onWait?.();
+    const valueBytes = answer >> 1;
     if (valueBytes < 0) return null;
     if (key.length + valueBytes > scratch.length) {
       scratch = Buffer.allocUnsafeSlow(2 * (key.length + valueBytes));
@@ -123,18 +157,41 @@ export class Rocks {
     return value;
   }
 
+  /** A hint that `get` would read no file. */
+  isInMemory(key: string): boolean {
+    return this.#closed !== null || this.#view.isInMemory(bytesOf(key));
+  }
+
+  /** A thread reads the keys into the caches. True: it has waited for the drive. */
+  load(keys: readonly string[]): Promise<boolean> {
+    return this.#run("read", () => this.#view.load(keys.map(bytesOf)));
+  }
+
+  /** For those that RocksDB can change while it runs. */
+  setOptions(options: string): Promise<void> {
+    return this.#run("tune", () => this.#view.setOptions(options));
+  }
+
+  /** The tables of the range move one level down soon. Tombstones end in the last level. */
+  suggestCompaction(begin: string, end: string): Promise<void> {
+    return this.#run("compact", () => this.#view.suggestCompaction(bytesOf(begin), bytesOf(end)));
+  }
+
   /**
    * The first `limit` entries of [begin, end), as they are at the call. Values share one buffer.
    */
   async scan(begin: string, end: string, limit: number): Promise<{ key: string; value: Uint8Array }[]> {
-    const list = await this.#run("scan", () => this.#view.scan(Buffer.from(begin, "latin1"), Buffer.from(end, "latin1"), limit));
+    const list = await this.#run("scan", () => this.#view.scan(bytesOf(begin), bytesOf(end), limit));
     const entries = [];
-    for (let at = 0; at < list.length;) {
+    const listEnd = list.length - 8;
+    for (let at = 0; at < listEnd;) {
       const keyEnd = at + 4 + list.readUInt32LE(at);
       const key = list.toString("latin1", at + 4, keyEnd);
       at = keyEnd + 4 + list.readUInt32LE(keyEnd);
       entries.push({ key, value: list.subarray(keyEnd + 4, at) });
     }
+    const tombstoneCount = list.readDoubleLE(listEnd);
+    if (tombstoneCount > entries.length) this.onTombstones?.(tombstoneCount, begin, entries[limit - 1]?.key ?? end);
     return entries;
   }
 

@@ -1,11 +1,11 @@
-//! Binding of cfs-rocks. Everything but `get` runs on a thread of Node's pool.
+//! Binding of cfs-rocks. All that can wait for a drive, except `get`, runs on Node's pool.
 
 // Without its registration, which test builds leave out, the whole binding looks unused.
 #![cfg_attr(test, allow(dead_code))]
 
 use crate::views::writable_bytes;
-use cfs_rocks::{Database, Encryption, ValueRule, View, WriteOptions, Written};
-use napi::bindgen_prelude::{AsyncTask, Buffer, ToNapiValue, TypeName, Unknown};
+use cfs_rocks::{Cache, Database, Encryption, Scanned, ValueRule, View, WriteOptions, Written, watched};
+use napi::bindgen_prelude::{AsyncTask, Buffer, External, ToNapiValue, TypeName, Unknown};
 use napi::{Env, Error, JsValue, Result, Task};
 use napi_derive::napi;
 use std::cell::RefCell;
@@ -42,14 +42,30 @@ fn closed() -> Error {
 }
 
 #[napi(catch_unwind)]
-pub fn rocks_open(path: String, options: String, library: String, key: Option<Buffer>) -> AsyncTask<Job<RocksView>> {
+pub fn rocks_new_cache(capacity_bytes: f64) -> External<Arc<Cache>> {
+    External::new(Arc::new(Cache::new(capacity_bytes as usize)))
+}
+
+#[napi(catch_unwind)]
+pub fn rocks_resize_cache(cache: &External<Arc<Cache>>, capacity_bytes: f64) {
+    cache.resize(capacity_bytes as usize);
+}
+
+#[napi(catch_unwind)]
+pub fn rocks_cache_bytes(cache: &External<Arc<Cache>>) -> f64 {
+    cache.used_bytes() as f64
+}
+
+#[napi(catch_unwind)]
+pub fn rocks_open(path: String, options: String, cache: &External<Arc<Cache>>, library: String, key: Option<Buffer>) -> AsyncTask<Job<RocksView>> {
+    let cache = Arc::clone(cache);
     let key = key.map(|key| <[u8; 32]>::try_from(&*key));
     job(move || {
         let env = match key {
             Some(key) => Some((Encryption::load(&library)?, Some(key.map_err(|_| "a key of AES-256 has 32 bytes")?))),
             None => Encryption::load(&library).ok().map(|library| (library, None)),
         };
-        Ok(RocksView { view: Some(Arc::new(View::newest(Arc::new(Database::open(&path, &options, env)?)))).into() })
+        Ok(RocksView { view: Some(Arc::new(View::newest(Arc::new(Database::open(&path, &options, &cache, env)?)))).into() })
     })
 }
 
@@ -77,6 +93,7 @@ pub struct RocksWritten {
     pub live_bytes: f64,
     pub dead_bytes: f64,
     pub empty_bytes: f64,
+    pub table_bytes: f64,
 }
 
 #[napi]
@@ -91,8 +108,8 @@ impl RocksView {
         self.view.borrow().clone().ok_or_else(closed)
     }
 
-    /// `scratch` begins with the key, and the value follows it if it fits. Returns the length of
-    /// the value, or -1.
+    /// `scratch` begins with the key, and the value follows it if it fits. Returns twice the length
+    /// of the value, or -2, and one more if the read has waited for a drive.
     #[napi(catch_unwind)]
     pub fn get(&self, env: Env, scratch: Unknown, key_bytes: u32) -> Result<i32> {
         let (address, length) = writable_bytes(env.raw(), scratch.raw())?;
@@ -107,13 +124,45 @@ impl RocksView {
             }
             value.len() as i32
         };
-        Ok(self.view()?.get(key, copy).map_err(Error::from_reason)?.unwrap_or(-1))
+        let view = self.view()?;
+        let (found, has_waited) = watched(|| view.get(key, copy));
+        Ok(2 * found.map_err(Error::from_reason)?.unwrap_or(-1) + i32::from(has_waited))
     }
 
     #[napi(catch_unwind)]
+    pub fn is_in_memory(&self, key: &[u8]) -> Result<bool> {
+        Ok(self.view()?.database.is_in_memory(key))
+    }
+
+    /// Reads the keys, so that the caches have them. Returns whether it has waited for a drive.
+    #[napi(catch_unwind)]
+    pub fn load(&self, keys: Vec<Buffer>) -> Result<AsyncTask<Job<bool>>> {
+        let view = self.view()?;
+        let work = move |keys: &[Buffer]| Ok(keys.iter().filter(|key| watched(|| view.get(key, |_| ())).1).count() > 0);
+        Ok(AsyncTask::new(Job { work: Some(Box::new(work)), inputs: keys }))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn set_options(&self, options: String) -> Result<AsyncTask<Job<()>>> {
+        let view = self.view()?;
+        Ok(job(move || view.database.set_options(&options)))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn suggest_compaction(&self, begin: &[u8], end: &[u8]) -> Result<AsyncTask<Job<()>>> {
+        let (view, begin, end) = (self.view()?, begin.to_vec(), end.to_vec());
+        Ok(job(move || view.database.suggest_compaction(&begin, &end)))
+    }
+
+    /// The list of entries, and then the number of tombstones as an f64.
+    #[napi(catch_unwind)]
     pub fn scan(&self, begin: &[u8], end: &[u8], limit: u32) -> Result<AsyncTask<Job<Buffer>>> {
         let scan = self.view()?.scan(begin.to_vec(), end.to_vec());
-        Ok(job(move || scan.run(limit).map(Buffer::from)))
+        Ok(job(move || {
+            let Scanned { mut list, tombstone_count } = scan.run(limit)?;
+            list.extend_from_slice(&(tombstone_count as f64).to_le_bytes());
+            Ok(list.into())
+        }))
     }
 
     /// JavaScript leaves the lists unchanged until the promise settles.
@@ -135,6 +184,7 @@ impl RocksView {
                 live_bytes: usage.live_bytes as f64,
                 dead_bytes: usage.dead_bytes as f64,
                 empty_bytes: usage.empty_bytes as f64,
+                table_bytes: view.database.property("rocksdb.live-sst-files-size").unwrap_or(0) as f64,
             })
         };
         Ok(AsyncTask::new(Job { work: Some(Box::new(work)), inputs: lists }))

@@ -22,7 +22,7 @@ test("the shares grow with the total, and together by less than it", () => {
 });
 
 test("a small server has small shares, and a large one uses its memory", () => {
-  expect(budgetOf(384 << 20)).toMatchObject({ heapBytes: 192 << 20, stateCacheBytes: 8 << 20, poolBytes: 64 << 20 });
+  expect(budgetOf(384 << 20)).toMatchObject({ heapBytes: 192 << 20, stateCacheBytes: 16 << 20, poolBytes: 64 << 20 });
   expect(budgetOf(128 * gibibyte).stateCacheBytes).toBeGreaterThan(60 * gibibyte);
 });
 

@@ -45,8 +45,9 @@ export function budgetOf(totalBytes: number): Budget {
     // More would make the pauses of the collector longer than the decoding that it saves.
     recordBytes: share(32, 1 / 32, 512),
     workBytes: share(8, 1 / 64, 256),
-    stateCacheBytes: share(8, 1 / 2, Infinity),
-    writeBufferBytes: share(2, 1 / 128, 64),
+    stateCacheBytes: share(16, 1 / 2, Infinity),
+    // A start reads this much of the write-ahead log again.
+    writeBufferBytes: share(2, 1 / 64, 16),
     poolBytes: 16 * mebibyte + 4 * windowBytes,
     windowBytes,
   };

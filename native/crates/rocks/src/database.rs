@@ -1,9 +1,11 @@
 //! Safe owners of the handles. A database closes when its last view and scan are dropped.
 
 use crate::Result;
+use crate::cache::Cache;
 use crate::encryption::{Encryption, random_bytes};
 use crate::entries::{push_field, take_entry};
 use crate::ffi::*;
+use crate::tuning::tombstones_of_thread;
 use crate::value_files::{Pin, ValueFile, ValueFiles};
 use crate::value_format::{Pointer, Tag, ValueRule, account_key, rule_key};
 use crate::value_writer::{Tables, ValueUsage, ValueWriter};
@@ -13,11 +15,11 @@ use std::ptr::null_mut;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 /// A handle, and the function that frees it.
-struct Owned(Handle, unsafe extern "C" fn(Handle));
+pub(crate) struct Owned(pub Handle, pub unsafe extern "C" fn(Handle));
 
 // SAFETY: RocksDB ties no handle to a thread.
 unsafe impl Send for Owned {}
-// SAFETY: only databases, which lock themselves, and options, which nobody changes, are shared.
+// SAFETY: databases and caches lock themselves, nobody changes options, and no other is shared.
 unsafe impl Sync for Owned {}
 
 impl Drop for Owned {
@@ -27,7 +29,7 @@ impl Drop for Owned {
     }
 }
 
-fn checked<T>(call: impl FnOnce(ErrorOut) -> T) -> Result<T> {
+pub(crate) fn checked<T>(call: impl FnOnce(ErrorOut) -> T) -> Result<T> {
     let mut error = null_mut();
     let result = call(&mut error);
     if error.is_null() {
@@ -38,7 +40,7 @@ fn checked<T>(call: impl FnOnce(ErrorOut) -> T) -> Result<T> {
     Err(unsafe { CStr::from_ptr(error) }.to_string_lossy().into_owned())
 }
 
-fn c_string(text: &str) -> Result<CString> {
+pub(crate) fn c_string(text: &str) -> Result<CString> {
     CString::new(text).map_err(|reason| format!("Invalid argument: {reason}"))
 }
 
@@ -54,9 +56,11 @@ unsafe fn bytes_of(handle: &Owned, get: unsafe extern "C" fn(Handle, *mut usize)
 }
 
 pub struct Database {
-    handle: Owned,
+    pub(crate) handle: Owned,
     writer: Mutex<Writer>,
     newest: Owned,
+    /// As `newest`, but no file is read.
+    cached: Owned,
     files: Arc<ValueFiles>,
     /// Empty while all values are in the tables.
     rule: OnceLock<(Tag, ValueRule)>,
@@ -146,12 +150,12 @@ impl Batch<'_> {
 impl Database {
     /// `options` is an option string of RocksDB: `name=value;name=value`.
     /// With the library, files get hints of lifetime. With a key too, they are encrypted.
-    pub fn open(path: &str, options: &str, env: Option<(Encryption, Option<[u8; 32]>)>) -> Result<Self> {
+    pub fn open(path: &str, options: &str, cache: &Cache, env: Option<(Encryption, Option<[u8; 32]>)>) -> Result<Self> {
         let files = Arc::new(ValueFiles::new(path, env.as_ref().and_then(|(library, key)| key.map(|key| library.cipher(key)))));
         let (path, text) = (c_string(path)?, c_string(options)?);
         // SAFETY: all arguments outlive the calls, and the database copies its options.
         let mut database = unsafe {
-            let [base, options] = [(); 2].map(|()| Owned(rocksdb_options_create(), rocksdb_options_destroy));
+            let (base, options) = (cache.options(), Owned(rocksdb_options_create(), rocksdb_options_destroy));
             checked(|error| rocksdb_get_options_from_string(base.0, text.as_ptr(), options.0, error))?;
             let _env = env.map(|(library, key)| match key {
                 Some(key) => Owned((library.encrypt_files)(options.0, &key), library.destroy_env),
@@ -159,7 +163,9 @@ impl Database {
             });
             let handle = Owned(checked(|error| rocksdb_open(options.0, path.as_ptr(), error))?, rocksdb_close);
             let writer = Mutex::new(Writer { batch: Owned(rocksdb_writebatch_create(), rocksdb_writebatch_destroy), values: None });
-            Self { handle, writer, newest: read_options(null_mut()), files, rule: OnceLock::new(), _env }
+            let cached = read_options(null_mut());
+            rocksdb_readoptions_set_read_tier(cached.0, BLOCK_CACHE_TIER);
+            Self { handle, writer, newest: read_options(null_mut()), cached, files, rule: OnceLock::new(), _env }
         };
         if let Some(rule) = database.record(&database.newest, &rule_key(), ValueRule::decode)? {
             database.rule = rule.ok_or("Corruption: the rule of the value files is damaged")?.into();
@@ -196,7 +202,7 @@ impl Database {
         }
         if let Some(&rule) = self.rule.get().filter(|_| values.is_none()) {
             let accounts = Arc::new(View::newest(Arc::clone(self))).scan(account_key(0), account_key(u64::MAX)).run(u32::MAX)?;
-            *values = Some(ValueWriter::new(Arc::clone(&self.files), rule, &accounts)?);
+            *values = Some(ValueWriter::new(Arc::clone(&self.files), rule, &accounts.list)?);
         }
         batch.fill(lists, values, options.must_collect).inspect_err(|_| values.iter_mut().for_each(ValueWriter::abandon))?;
         let is_table = batch.commit(options.table_bytes_min)?;
@@ -204,6 +210,13 @@ impl Database {
             values.remove_empty();
         }
         Ok(Written { is_table, usage: values.as_ref().map(ValueWriter::usage).unwrap_or_default() })
+    }
+
+    /// Whether a get would read no file. It is only a hint: RocksDB answers with an empty value
+    /// where it would have to open a table.
+    pub fn is_in_memory(&self, key: &[u8]) -> bool {
+        let is_whole = |record: &[u8]| !record.is_empty() && self.pointer(key, record).is_none();
+        self.record(&self.cached, key, is_whole).is_ok_and(|found| found != Some(false))
     }
 
     /// Lends what the tables have to `take`: a value or a pointer.
@@ -240,13 +253,11 @@ unsafe impl Send for View {}
 // SAFETY: as above.
 unsafe impl Sync for View {}
 
-/// Readers of snapshots read everything once, so they leave the cache alone.
 fn read_options(snapshot: Handle) -> Owned {
     // SAFETY: the snapshot is null, or that of a view which outlives the use of these options.
     unsafe {
         let options = Owned(rocksdb_readoptions_create(), rocksdb_readoptions_destroy);
         rocksdb_readoptions_set_verify_checksums(options.0, 1);
-        rocksdb_readoptions_set_fill_cache(options.0, u8::from(snapshot.is_null()));
         rocksdb_readoptions_set_snapshot(options.0, snapshot);
         options
     }
@@ -279,6 +290,8 @@ impl View {
         let options = read_options(self.snapshot);
         // SAFETY: the scan keeps the bound, the options and the view longer than the iterator.
         let (iterator, pin) = self.database.files.pin(|| unsafe {
+            // Scans of snapshots read everything once, so they leave the cache alone.
+            rocksdb_readoptions_set_fill_cache(options.0, u8::from(self.snapshot.is_null()));
             rocksdb_readoptions_set_iterate_upper_bound(options.0, end.as_ptr(), end.len());
             Owned(rocksdb_create_iterator(self.database.handle.0, options.0), rocksdb_iter_destroy)
         });
@@ -303,9 +316,16 @@ pub struct Scan {
     view: Arc<View>,
 }
 
+pub struct Scanned {
+    pub list: Vec<u8>,
+    /// Deleted entries that the scan had to pass.
+    pub tombstone_count: u64,
+}
+
 impl Scan {
     /// The first `limit` entries as a list.
-    pub fn run(self, limit: u32) -> Result<Vec<u8>> {
+    pub fn run(self, limit: u32) -> Result<Scanned> {
+        let tombstones_before = tombstones_of_thread();
         let iterator = &self.iterator;
         let mut list = Vec::new();
         let mut last_file = None;
@@ -322,6 +342,6 @@ impl Scan {
             }
             checked(|error| rocksdb_iter_get_error(iterator.0, error))?;
         }
-        Ok(list)
+        Ok(Scanned { list, tombstone_count: tombstones_of_thread() - tombstones_before })
     }
 }

@@ -4,15 +4,20 @@
 //! Large values can lie in files beside the tables, where no compaction rewrites them.
 //! Errors are the texts of RocksDB, which begin with their kind: "Corruption:", "IO error:".
 
+mod cache;
 mod database;
+mod drive_wait;
 mod encryption;
 mod entries;
 mod ffi;
+mod tuning;
 mod value_files;
 mod value_format;
 mod value_writer;
 
-pub use database::{Database, Scan, View, WriteOptions, Written};
+pub use cache::Cache;
+pub use database::{Database, Scanned, Scan, View, WriteOptions, Written};
+pub use drive_wait::watched;
 pub use encryption::Encryption;
 pub use value_format::ValueRule;
 pub use value_writer::ValueUsage;

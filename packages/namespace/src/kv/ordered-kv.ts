@@ -28,10 +28,19 @@ export interface KvRange {
   readonly limit: number;
 }
 
+/** Both are only hints: what `get` returns does not depend on them. */
+export interface ColdReads {
+  isInMemory(key: KvKey): boolean;
+  /** Brings the keys into memory, without holding up the event loop. */
+  load(keys: readonly KvKey[]): Promise<void>;
+}
+
 /** What can be read of an ordered key-value store. */
 export interface KvReader {
   /** Synchronous, so that a state machine can run without waiting. */
   get(key: KvKey): Uint8Array | null;
+  /** Null while no `get` is likely to wait for a drive. prefetch.ts uses it. */
+  coldReads?(): ColdReads | null;
   /** Up to `limit` entries in order; a state as of some moment during the call. */
   scan(range: KvRange): Promise<readonly KvEntry[]>;
 }

@@ -78,6 +78,8 @@ export class AbandonableEngines implements EngineMaker {
     return {
       directory,
       get: (key) => engine.get(key),
+      isInMemory: (key) => engine.isInMemory(key),
+      load: (keys) => this.#waits.run(directory, () => engine.load(keys)),
       marker: () => engine.marker(),
       scan: (...range) => this.#waits.run(directory, () => engine.scan(...range)),
       write: (...batch) => this.#waits.run(directory, () => engine.write(...batch)),

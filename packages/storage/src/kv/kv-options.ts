@@ -2,9 +2,10 @@
 import type { Clock, Logger } from "@cfs/core";
 
 import type { EngineOptions, RocksEngine } from "./rocks-engine.ts";
+import { StateMemory } from "./state-memory.ts";
 
 /** What a member's directory is opened as; RocksEngine unless a test says otherwise. */
-export type Engine = Pick<RocksEngine, "directory" | "get" | "write" | "marker" | "scan" | "snapshot" | "close">;
+export type Engine = Pick<RocksEngine, "directory" | "get" | "isInMemory" | "load" | "write" | "marker" | "scan" | "snapshot" | "close">;
 
 export interface EngineMaker {
   open(directory: string, options: EngineOptions): Promise<Engine>;
@@ -27,13 +28,9 @@ export interface MirroredKvListener {
   onResync(directory: string, entryCount: number, isDone: boolean): void;
 }
 
-export interface MirroredKvOptions extends Pick<EngineOptions, "keyOf" | "valueRuleOf"> {
+export interface MirroredKvOptions extends Pick<EngineOptions, "memory" | "writeBufferBytes" | "keyOf" | "valueRuleOf"> {
   /** Whose state it is, the node's id: a directory with another one is refused. */
   readonly storeId: string;
-  /** Default 8 MiB. Only the member that is read fills its cache. */
-  readonly cacheBytes?: number;
-  /** Default 2 MiB each; RocksDB may use twice that. */
-  readonly writeBufferBytes?: number;
   /** Pending bytes that start a flush at once; default 1 MiB. */
   readonly flushBytes?: number;
   /** Pending writes wait this long for company; default 50. */
@@ -50,8 +47,8 @@ const mebibyte = 1024 * 1024;
 
 export function optionsOf(options: MirroredKvOptions): KvSettings {
   return {
-    cacheBytes: 8 * mebibyte,
-    writeBufferBytes: 2 * mebibyte,
+    memory: options.memory ?? new StateMemory(),
+    writeBufferBytes: null,
     flushBytes: mebibyte,
     flushDelayMs: 50,
     pendingBytesMax: 4 * mebibyte,

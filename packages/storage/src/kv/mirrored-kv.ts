@@ -12,7 +12,7 @@
  * after everything was read from the others.
  */
 import { assert, CfsError, Serial } from "@cfs/core";
-import type { KvEntry, KvKey, KvRange, KvWrite, SnapshotKv } from "@cfs/namespace";
+import type { ColdReads, KvEntry, KvKey, KvRange, KvWrite, SnapshotKv } from "@cfs/namespace";
 
 import { lacksSpace } from "../device/lack-of-space.ts";
 import { AbandonableEngines } from "./abandonable-engines.ts";
@@ -136,6 +136,12 @@ export class MirroredKv implements SnapshotKv {
   get(key: KvKey): Uint8Array | null {
     const pending = this.#pending.get(key);
     return pending === undefined ? this.#stored(key) : pending;
+  }
+
+  coldReads(): ColdReads | null {
+    const engine = this.#options.memory.isCold ? this.#complete()[0]?.engine : undefined;
+    if (engine === undefined) return null;
+    return { isInMemory: (key) => this.#pending.get(key) !== undefined || engine.isInMemory(key), load: (keys) => engine.load(keys) };
   }
 
   #stored(key: KvKey): Uint8Array | null {

@@ -9,11 +9,17 @@
  * before it, and stamp 0 stays. After a gap, stamp 0 is missing or a third stamp is left.
  */
 import { mkdir, readdir, statfs } from "node:fs/promises";
-import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
+import { ByteReader, ByteWriter, CfsError, inParallel, slicesOf } from "@cfs/core";
 import type { KvEntry, KvKey, KvWrite } from "@cfs/namespace";
 import { encodeRocksWrites, Rocks } from "@cfs/native";
 import type { RocksWriteOptions, ValueRule, ValueUsage } from "@cfs/native";
 
+import { ByteBudget } from "../segment/byte-budget.ts";
+import { openOptions, shapeOf } from "./rocks-options.ts";
+import type { Shape } from "./rocks-options.ts";
+import { RocksTuner, tableBytesIn } from "./rocks-tuner.ts";
+import type { RocksTunerParts } from "./rocks-tuner.ts";
+import { StateMemory } from "./state-memory.ts";
 import { ValueCollector } from "./value-collector.ts";
 import type { DriveSpace } from "./value-collector.ts";
 
@@ -29,10 +35,10 @@ export interface Marker {
 export type StoredBatch = readonly Buffer[];
 
 export interface EngineOptions {
-  /** Block cache; default 8 MiB. */
-  readonly cacheBytes?: number;
-  /** Memory that takes writes before they become a table; there can be two. Default 2 MiB. */
-  readonly writeBufferBytes?: number;
+  /** Default: a small one of its own. */
+  readonly memory?: StateMemory;
+  /** Memory that takes writes before they become a table. Default: it follows the state. */
+  readonly writeBufferBytes?: number | null;
   /** It is only read: tables stay as they are, and a damaged one fails only its own reads. */
   readonly isFrozen?: boolean;
   /** The key that encrypts a directory. Default: none. */
@@ -57,35 +63,17 @@ export const dataFilePattern: RegExp = /^\d+\.(?:sst|values)$/;
 /** The other files that a database needs. */
 export const logFilePattern: RegExp = /^(?:CURRENT|MANIFEST-\d+|\d+\.log)$/;
 const nothing = new Uint8Array(0);
-const mebibyte = 1024 * 1024;
-const defaultBufferBytes = 2 * mebibyte;
+/** Threads of Node's pool that read ahead in one copy. Writes need others. */
+const loadThreadsMax = 16;
+/** One caller leaves half of them to others, and gives each back after a few keys. */
+const loadThreadsPerCall = 8;
+const keysPerLoadMax = 16;
 
-/** Source: include/rocksdb/options.h, advanced_options.h and table.h. */
-function optionString(
-  { cacheBytes = 8 * mebibyte, writeBufferBytes = defaultBufferBytes, isFrozen = false }: EngineOptions,
-  checksum: string,
-): string {
-  return [
-    `create_if_missing=true;paranoid_checks=${!isFrozen};disable_auto_compactions=${isFrozen};wal_recovery_mode=kPointInTimeRecovery`,
-    // Distributions build RocksDB without the CRC instruction, so XXH3 is much faster.
-    `block_based_table_factory={block_cache=${cacheBytes};checksum=${checksum};format_version=5;filter_policy=bloomfilter:10:false}`,
-    `write_buffer_size=${writeBufferBytes};compression=kLZ4Compression;memtable_prefix_bloom_size_ratio=0.02;memtable_whole_key_filtering=true`,
-    // The allocator maps larger buffers anew each time, and their page faults take longer than
-    // filling them.
-    "arena_block_size=64K;writable_file_max_buffer_size=64K",
-    // Small files and levels: a compaction needs little free space, and open tables little memory.
-    "target_file_size_base=2M;max_bytes_for_level_base=10M;level_compaction_dynamic_level_bytes=false;max_open_files=256",
-    // Each compaction of level 0 rewrites level 1, and a table may be half a write buffer.
-    "level0_file_num_compaction_trigger=8",
-    // A flush would take the newest stamp out of the log.
-    "avoid_flush_during_shutdown=true",
-    "allow_fallocate=false;max_manifest_file_size=4M;max_file_opening_threads=1;table_cache_numshardbits=0",
-    // All copies share the threads. Two drives that hang must leave one of each kind.
-    "max_background_flushes=3;max_background_compactions=3",
-    // Debian builds RocksDB with assertions, and its logger fails one when the drive returns
-    // errors.
-    "info_log_level=HEADER_LEVEL;keep_log_file_num=1;stats_dump_period_sec=0;stats_persist_period_sec=0",
-  ].join(";");
+interface Opened extends Pick<RocksTunerParts, "shapeFor"> {
+  readonly db: Rocks;
+  readonly stamp: number;
+  readonly tableBytes: number;
+  readonly memory: StateMemory;
 }
 
 function stampKey(number: number): KvKey {
@@ -108,17 +96,18 @@ async function spaceOf(directory: string): Promise<DriveSpace> {
 export class RocksEngine {
   readonly directory: string;
   readonly #db: Rocks;
-  readonly #tableBytesMin: number;
+  readonly #memory: StateMemory;
+  readonly #tuner: RocksTuner;
+  readonly #loadThreads = new ByteBudget(loadThreadsMax);
   readonly #valueRuleOf: EngineOptions["valueRuleOf"];
   readonly #collector: ValueCollector;
   #hasValueRule: boolean;
   #usage: ValueUsage = { liveBytes: 0, deadBytes: 0, emptyBytes: 0 };
   #stamp: number;
 
-  private constructor(directory: string, db: Rocks, stamp: number, { writeBufferBytes = defaultBufferBytes, valueRuleOf }: EngineOptions) {
-    // Such a batch would soon become a table anyway, and the write-ahead log would be a second
-    // copy.
-    this.#tableBytesMin = writeBufferBytes / 2;
+  private constructor(directory: string, { db, stamp, tableBytes, memory, shapeFor }: Opened, { valueRuleOf }: EngineOptions) {
+    const space = (): Promise<DriveSpace> => spaceOf(directory);
+    const flush = (): Promise<void> => this.#write([], { tableBytesMin: 0 });
     this.directory = directory;
     this.#db = db;
     this.#stamp = stamp;
@@ -126,11 +115,15 @@ export class RocksEngine {
     this.#hasValueRule = db.hasValueRule();
     this.#collector = new ValueCollector({
       usage: () => this.#usage,
-      space: () => spaceOf(directory),
+      space,
       hasSnapshot: () => db.hasSnapshot,
       collect: () => this.#write([], { mustCollect: true }),
-      removeEmpty: () => this.#write([], { tableBytesMin: 0 }),
+      removeEmpty: flush,
     });
+    this.#memory = memory;
+    this.#tuner = new RocksTuner({ db, shapeFor, space, flush }, shapeFor(tableBytes));
+    memory.noteTables(this, tableBytes);
+    db.onWait = () => memory.noteWait("loop");
   }
 
   /** Makes the directory if it is missing. BUSY when it is in use, CORRUPT when it is damaged. */
@@ -141,13 +134,21 @@ export class RocksEngine {
     // RocksDB would begin a new database there, and delete the tables.
     if (!names.includes("CURRENT") && names.some((name) => dataFilePattern.test(name)))
       throw new CfsError("CORRUPT", `the database ${directory} has tables, but its file CURRENT is missing`);
-    const db = await Rocks.open(directory, optionString(options, "kXXH3"), key).catch((reason: unknown) => {
+    const { memory = new StateMemory(), writeBufferBytes, isFrozen = false } = options;
+    const { openTablesMax = 256, writeBufferBytes: bufferBytesMax } = memory.limits;
+    const [tableBytes, { totalBytes: driveBytes }] = await Promise.all([tableBytesIn(directory, names), spaceOf(directory)]);
+    const shapeFor = (bytes: number): Shape => {
+      const shape = shapeOf({ tableBytes: bytes, driveBytes, bufferBytesMax });
+      return { ...shape, bufferBytes: writeBufferBytes ?? shape.bufferBytes };
+    };
+    const settings = { ...shapeFor(tableBytes), isFrozen, openTablesMax };
+    const db = await Rocks.open(directory, openOptions(settings, "kXXH3"), memory.cache, key).catch((reason: unknown) => {
       // RocksDB before 6.27 rejects that option, before it touches the directory.
       if (!CfsError.from(reason).message.includes("Invalid argument")) throw reason;
-      return Rocks.open(directory, optionString(options, "kxxHash64"), key);
+      return Rocks.open(directory, openOptions(settings, "kxxHash64"), memory.cache, key);
     });
     try {
-      return new RocksEngine(directory, db, await lastStamp(directory, db), options);
+      return new RocksEngine(directory, { db, stamp: await lastStamp(directory, db), tableBytes, memory, shapeFor }, options);
     } catch (reason) {
       await db.close();
       throw reason;
@@ -167,6 +168,18 @@ export class RocksEngine {
     };
   }
 
+  isInMemory(key: KvKey): boolean {
+    return this.#db.isInMemory(key);
+  }
+
+  /** Brings the keys into memory. Neighbours go to one thread, because they share blocks. */
+  load(keys: readonly KvKey[]): Promise<void> {
+    const slices = slicesOf(keys.toSorted(), Math.min(keysPerLoadMax, Math.ceil(keys.length / loadThreadsPerCall)));
+    return inParallel(slices, Math.min(keys.length, loadThreadsPerCall), async (slice) => {
+      if (await this.#loadThreads.run(1, () => this.#db.load(slice))) this.#memory.noteWait("thread");
+    });
+  }
+
   /** Null when there is none. CORRUPT when a block that could hold the key is damaged. */
   get(key: KvKey): Uint8Array | null {
     return this.#db.get(key);
@@ -184,13 +197,19 @@ export class RocksEngine {
     const version = this.#hasValueRule ? markerVersion : versionWithoutValueFiles;
     const marker = new ByteWriter().u8(version).latin1(storeId).i64(batchNumber).u8(Number(isComplete)).take();
     await this.#write([...batch, encodeRocksWrites([{ key: markerKey, value: marker }])], { rule });
+    // Not earlier, because a standby and a frozen copy must get no write.
+    this.#db.onTombstones ??= (...passed) => this.#tuner.noteTombstones(...passed);
     this.#collector.wake();
   }
 
   async #write(lists: StoredBatch, options: Partial<RocksWriteOptions>): Promise<void> {
-    const tableBytesMin = this.#tableBytesMin;
+    // Such a batch would soon become a table anyway, and the write-ahead log would be a second
+    // copy.
+    const tableBytesMin = this.#tuner.shape.bufferBytes / 2;
     const written = await this.#db.write([...lists, this.#nextStamp()], { tableBytesMin, ...options });
     this.#usage = written;
+    this.#memory.noteTables(this, written.tableBytes);
+    this.#tuner.noteTables(written.tableBytes);
     // The log must have the newest stamp, or a forgotten table would go unnoticed.
     if (written.isTable) await this.#db.write([this.#nextStamp()], { tableBytesMin });
   }
@@ -225,7 +244,9 @@ export class RocksEngine {
 
   async close(): Promise<void> {
     await this.#collector.close();
+    await this.#tuner.settled();
     await this.#db.close();
+    this.#memory.noteTables(this, null);
   }
 }
 
