@@ -47,6 +47,7 @@ export interface EntryPlace {
 }
 
 export function applyEntry(state: KvState, entry: Entry, { index, term }: EntryPlace): Outcome {
+  state.prefetcher.endRehearsal();
   const { clientId, seq, command, payloadOffsetBytes = 0 } = entry;
   const context = { clientId, payloadIndex: index, payloadOffsetBytes, term };
   if (clientId === null) return applyHere(state, command, context);

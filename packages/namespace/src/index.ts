@@ -1,6 +1,7 @@
 /** The namespace state machine, and the ordered key-value interface that its records lie in. */
 export { MemoryKv } from "./kv/memory-kv.ts";
-export type { KvEntry, KvKey, KvRange, KvReader, KvSnapshot, KvWrite, OrderedKv, SnapshotKv } from "./kv/ordered-kv.ts";
+export { inSteps, prefetchKeys } from "./kv/prefetch.ts";
+export type { ColdReads, KvEntry, KvKey, KvRange, KvReader, KvSnapshot, KvWrite, OrderedKv, SnapshotKv } from "./kv/ordered-kv.ts";
 export { accessAclName, aclWithIds, defaultAclName } from "./access/acl.ts";
 export type { ShardScrub } from "./content/scrub-progress.ts";
 export type { CompareReplicas, Comparison } from "./state/comparison.ts";
@@ -98,6 +99,7 @@ export { mendItemsMax, nameOfLost } from "./operations/mend.ts";
 export type { MendItem } from "./operations/mend.ts";
 export { decodeDirent, decodeInode, encodeInode, readInode, readKind, writeInode, writeKind } from "./format/record-format.ts";
 export type * from "./state/records.ts";
+export { prefetchCommand, prefetchContent, prefetchEntry, prefetchInodes } from "./state/needed-records.ts";
 export { entriesPerRun, fileKinds, inlineBytesMax, inodeFlag, regionBytes, runOf } from "./state/records.ts";
 export {
   listCandidates,

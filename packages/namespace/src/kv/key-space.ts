@@ -4,7 +4,7 @@
  *
  * The store belongs to whoever opened it: closing a key space leaves it open.
  */
-import type { KvEntry, KvKey, KvRange, KvReader, KvSnapshot, KvWrite, SnapshotKv } from "./ordered-kv.ts";
+import type { ColdReads, KvEntry, KvKey, KvRange, KvReader, KvSnapshot, KvWrite, SnapshotKv } from "./ordered-kv.ts";
 
 export class KeySpace implements SnapshotKv {
   readonly #kv: SnapshotKv;
@@ -20,6 +20,11 @@ export class KeySpace implements SnapshotKv {
     return this.#kv.get(this.#prefix + key);
   }
 
+  coldReads(): ColdReads | null {
+    const cold = this.#kv.coldReads?.() ?? null;
+    return cold && coldReadsBelow(cold, this.#prefix);
+  }
+
   scan(range: KvRange): Promise<readonly KvEntry[]> {
     return scanBelow(this.#kv, this.#prefix, range, this.#kv.onRead);
   }
@@ -33,7 +38,9 @@ export class KeySpace implements SnapshotKv {
   }
 
   async snapshot(): Promise<KvSnapshot> {
-    return snapshotBelow(await this.#kv.snapshot(), this.#prefix, this.#kv.onRead);
+    const snapshot = snapshotBelow(await this.#kv.snapshot(), this.#prefix, this.#kv.onRead);
+    // Nearly all its records lie in the same blocks as the present ones.
+    return { ...snapshot, coldReads: () => this.coldReads() };
   }
 
   async close(): Promise<void> {
@@ -52,6 +59,10 @@ export function snapshotBelow(snapshot: KvSnapshot, prefix: KvKey, onRead: Snaps
     close: () => snapshot.close(),
     [Symbol.asyncDispose]: () => snapshot.close(),
   };
+}
+
+function coldReadsBelow(cold: ColdReads, prefix: KvKey): ColdReads {
+  return { isInMemory: (key) => cold.isInMemory(prefix + key), load: (keys) => cold.load(keys.map((key) => prefix + key)) };
 }
 
 async function scanBelow(

@@ -29,6 +29,15 @@ export function prefetchKeys(kv: Pick<KvReader, "coldReads">, keys: readonly KvK
   return cold === null || keys.length === 0 ? null : load(cold, keys);
 }
 
+/** One prefetch after the other. Null when none has to wait. */
+export function inSteps(...steps: readonly (() => Promise<unknown> | null)[]): Promise<unknown> | null {
+  for (const [at, step] of steps.entries()) {
+    const loading = step();
+    if (loading !== null) return loading.then(() => inSteps(...steps.slice(at + 1)));
+  }
+  return null;
+}
+
 export class Prefetcher {
   /** The store, for all reads that can be rehearsed. */
   readonly kv: OrderedKv;

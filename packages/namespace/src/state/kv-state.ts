@@ -20,6 +20,7 @@ import { corrupt, encodeDirent, encodeInode } from "../format/record-format.ts";
 import { isCached } from "../keep/cache-marks.ts";
 import { KeepState } from "../keep/keep-state.ts";
 import type { KvKey, KvWrite, OrderedKv } from "../kv/ordered-kv.ts";
+import { Prefetcher } from "../kv/prefetch.ts";
 import { nameHash } from "../names/cookie.ts";
 import { shardOf } from "../names/placement.ts";
 import { FreshInodes } from "../operations/fresh-inodes.ts";
@@ -77,6 +78,7 @@ export class KvState implements State, ContentState {
   readonly references: ReferenceState;
   readonly quotas: QuotaState;
   readonly feed: FeedState;
+  readonly prefetcher: Prefetcher;
   readonly #kv: OrderedKv;
   readonly #records: RecordCaches;
   readonly #fresh: FreshInodes = new FreshInodes();
@@ -85,9 +87,10 @@ export class KvState implements State, ContentState {
   #shardCount = 1;
   readonly #caches: readonly Pick<DirentCache, "dirtyCount" | "cleanCount" | "drain">[];
 
-  constructor(kv: OrderedKv, options: Partial<KvStateOptions> = {}) {
+  constructor(store: OrderedKv, options: Partial<KvStateOptions> = {}) {
     const max = { ...kvStateDefaults, ...options };
-    this.#kv = kv;
+    this.prefetcher = new Prefetcher(store);
+    const kv = (this.#kv = this.prefetcher.kv);
     const records = (this.#records = recordCaches(kv, max));
     this.#regionLists = new RegionLists({ lists: records.lists, bitmaps: records.bitmaps, state: this }, max.runsMax);
     this.versions = new Versions({ kv, liveInode: (ino) => records.inodes.get(ino) }, max.xattrs);
@@ -122,6 +125,11 @@ export class KvState implements State, ContentState {
     for (const cache of this.#caches) cache.drain(batch);
     this.windows.note(batch);
     return batch;
+  }
+
+  /** Loads what `read` needs of this state. It must only read, and not wait (kv/prefetch.ts). */
+  prefetch<Item>(items: Iterable<Item>, read: (item: Item, state: KvState) => unknown): Promise<void> | null {
+    return this.prefetcher.run(items, (item) => read(item, this));
   }
 
   /** What a scan of one kind of record needs (kv-scan.ts, state-scans.ts). */

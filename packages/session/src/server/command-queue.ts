@@ -13,6 +13,7 @@ import type { ClientId } from "@cfs/core";
 import { homeShardOf, isHeavy, mayJoinSeries, seriesCountMaxOf } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import type { NumberedWrite } from "../format/allotment-format.ts";
+import { loadForCommand } from "./cold-records.ts";
 import type { PushedSegment } from "./ports.ts";
 import { Proposals } from "./proposals.ts";
 import type { CommandQueueEvents, CommandQueueParts } from "./proposals.ts";
@@ -38,6 +39,8 @@ export class CommandQueue {
   readonly #unapplied = new UnappliedWrites();
   readonly #items: Fifo<Item> = new Fifo();
   readonly #proposals: Proposals;
+  /** Commands whose records are being loaded. They load side by side while they wait here. */
+  readonly #loading: Map<ClientCommand, Promise<unknown>> = new Map();
   #working: Promise<void> | null = null;
   #isClosed = false;
   #payloadBytes = 0;
@@ -70,6 +73,7 @@ export class CommandQueue {
     if (payload) this.#payloadBytes += payload.length;
     if (command.type === "makeNode" && refusal === null) this.#parts.writer.expectFile?.(command.ino, command.parent);
     this.#unapplied.add(seq, command);
+    this.#load(command);
     if (refusal !== null) this.#add({ kind: "judged", seq, command, payload, why: refusal });
     else if (payload === null || command.type !== "write" || payload.length < groupThresholds.writeBytesMin)
       this.#add({ kind: "command", seq, command, payload });
@@ -83,6 +87,7 @@ export class CommandQueue {
     if (writes.some((write) => this.#proposals.isApplied(write)))
       throw new CfsError("AGAIN", "a write that is sent again needs its payload");
     for (const { seq, command } of writes) this.#unapplied.add(seq, command);
+    for (const { command } of writes) this.#load(command);
     this.#add({ kind: "packed", writes, take });
     this.#work();
   }
@@ -96,6 +101,19 @@ export class CommandQueue {
     const session = this.#proposals.homeOf(command).state.session(this.#clientId);
     if (session === null || seq > session.seq || !session.failures.some((failure) => failure.seq === seq)) return;
     this.#add({ kind: "request", answer: () => undefined, passesAtimes: true });
+  }
+
+  #load(command: ClientCommand): void {
+    const loading = loadForCommand(this.#parts.shards, command);
+    if (loading === null) return;
+    const end = (): boolean => this.#loading.delete(command);
+    this.#loading.set(command, loading.then(end, end));
+  }
+
+  #whenLoaded(item: Exclude<Item, { readonly kind: "wait" }>): Promise<unknown> | null {
+    if (this.#loading.size === 0 || item.kind === "request") return null;
+    const waits = commandsOf(item).flatMap(({ command }) => this.#loading.get(command) ?? []);
+    return waits.length === 0 ? null : Promise.all(waits);
   }
 
   #add(item: Item): void {
@@ -181,6 +199,9 @@ export class CommandQueue {
         this.#items.shift();
         continue;
       }
+      const loaded = this.#whenLoaded(item);
+      if (loaded !== null) await loaded;
+      if (this.#isClosed) return;
       const admitted = this.#whenAdmitted(item);
       if (admitted !== null) await admitted;
       if (this.#isClosed) return;

@@ -14,12 +14,14 @@ export interface FirstPagesParts {
   /** Null unless the session can list the directory here and now. */
   readonly stateOf: (parent: InodeNumber) => KvState | null;
   readonly withInodes: (page: readonly NamedDirent[]) => ListedInode[];
+  /** Null when the inodes of the page are in memory. */
+  readonly load: (parent: InodeNumber, page: readonly NamedDirent[]) => Promise<unknown> | null;
 }
 
 /** With the leases, a reply still fits the head of a frame. */
 const replyBytesMax = 768 << 10;
 
-export async function firstPagesOf({ stateOf, withInodes }: FirstPagesParts, parents: readonly InodeNumber[]): Promise<Uint8Array> {
+export async function firstPagesOf({ stateOf, withInodes, load }: FirstPagesParts, parents: readonly InodeNumber[]): Promise<Uint8Array> {
   let entriesLeft = firstPagesEntriesMax;
   const wanted = parents.flatMap((parent) => {
     const state = stateOf(parent);
@@ -29,7 +31,13 @@ export async function firstPagesOf({ stateOf, withInodes }: FirstPagesParts, par
     // One more shows that the page is the last.
     return [{ parent, state, limit: entryCount + 1 }];
   });
-  const listed = await Promise.all(wanted.map(async (one) => ({ ...one, page: await listDirectory(one.state, one.parent, 0, one.limit) })));
+  const list = () => Promise.all(wanted.map(async (one) => ({ ...one, page: await listDirectory(one.state, one.parent, 0, one.limit) })));
+  let listed = await list();
+  const loading = listed.flatMap(({ parent, page }) => load(parent, page) ?? []);
+  if (loading.length > 0) {
+    await Promise.all(loading);
+    listed = await list();
+  }
   const pages = new Map<InodeNumber, Uint8Array>();
   let bytesLeft = replyBytesMax;
   for (const { parent, limit, page } of listed) {

@@ -8,6 +8,8 @@ import type { ReplyBody } from "./replies.ts";
 import type { RequestHandler } from "./request-handler.ts";
 
 const leaderErrnos: readonly number[] = [errnoByCode.AGAIN, errnoByCode.TIMED_OUT];
+/** Further requests of a connection read on the event loop, which slows their sender down. */
+const loadingMax = 1024;
 
 type RequestMessage = ClientMessage & { readonly type: "request" };
 
@@ -17,6 +19,8 @@ export class LinkRequests {
   readonly #queue: CommandQueue;
   /** Requests that can be given up, by id. */
   readonly #cancels: Map<number, () => void> = new Map();
+  /** Requests whose records are being loaded, by id. Each function lets one go on. */
+  readonly #loading: Map<number, () => void> = new Map();
   /** The last claim has ended the leases up to this number. A slow reply can still have one. */
   #voidNumber = 0;
 
@@ -30,6 +34,22 @@ export class LinkRequests {
     const { id, request } = message;
     this.#link.traces.request(id, request);
     if (request.kind === "allot" || request.kind === "store") return this.#allotment(id, request);
+    const loading = this.#loading.size < loadingMax && !this.#loading.has(id) ? this.#handler.load(request) : null;
+    if (loading === null) return this.#order(message, isHeldBack);
+    // It is as if the request arrived later.
+    this.#loading.set(id, () => this.#order(message, isHeldBack));
+    loading.then(() => this.endLoading(id)).catch((reason: unknown) => this.#link.drop(CfsError.from(reason)));
+  }
+
+  /** The request takes its place in the order now, if it has none yet. */
+  endLoading(id: number): void {
+    const order = this.#loading.get(id);
+    this.#loading.delete(id);
+    order?.();
+  }
+
+  #order(message: RequestMessage, isHeldBack: boolean): void {
+    const { request } = message;
     if (!isHeldBack && this.#handler.needsNoOrder(request, this.#link.clientId)) return this.#answer(message);
     if (request.kind === "read" || request.kind === "plan") return this.#queue.read(request, () => this.#answer(message));
     if (request.kind === "seek") return this.#queue.read({ ...request, lengthBytes: Infinity }, () => this.#answer(message));
@@ -110,6 +130,7 @@ export class LinkRequests {
   close(): void {
     for (const cancel of this.#cancels.values()) cancel();
     this.#cancels.clear();
+    this.#loading.clear();
     this.#link.allotments.close();
   }
 }

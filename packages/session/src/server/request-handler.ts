@@ -25,6 +25,7 @@ import { encodeSnapshotsReply, isViewed } from "../format/view-format.ts";
 import { encodeWatchPage } from "../format/watch-format.ts";
 import { honorReservations } from "../locks/reserved-locks.ts";
 import { nameBlocks } from "./block-names.ts";
+import { loadForPage, loadForRequest } from "./cold-records.ts";
 import { firstPagesOf } from "./first-pages.ts";
 import { answerLock } from "./lock-requests.ts";
 import { grantCounts } from "./inode-grants.ts";
@@ -132,6 +133,11 @@ export class RequestHandler {
       sendError(send, reason);
       return null;
     }
+  }
+
+  /** Null when its records are in memory. */
+  load(request: Request): Promise<unknown> | null {
+    return loadForRequest(this.#parts.shards, request);
   }
 
   /** No command that came before has changed what is asked for: the answer waits for none. */
@@ -344,8 +350,9 @@ export class RequestHandler {
     // A reply's head is bounded: a page with inline data holds fewer entries.
     const count = Math.min(limit, this.#options.pageEntriesMax, withInline ? pageEntriesWithInline : Number.MAX_SAFE_INTEGER);
     let page = await listDirectory(log.state, parent, cookie, count);
-    for (let unlocked = log.whenUnlocked(parent); unlocked !== null; unlocked = log.whenUnlocked(parent)) {
-      await unlocked;
+    const loading = loadForPage(this.#parts.shards, parent, page, request);
+    for (let ready = loading ?? log.whenUnlocked(parent); ready !== null; ready = log.whenUnlocked(parent)) {
+      await ready;
       page = await listDirectory(log.state, parent, cookie, count);
     }
     const granted = [...leases];
@@ -359,7 +366,8 @@ export class RequestHandler {
       const log = findLog(this.#parts.shards, parent);
       return log !== null && this.#parts.sharing.mayRead(clientId, parent) && log.whenUnlocked(parent) === null ? log.state : null;
     };
-    const pages = firstPagesOf({ stateOf, withInodes: (page) => this.#withInodes(page, false, { clientId, granted, wait }) }, parents);
+    const withInodes = (page: readonly NamedDirent[]): ListedInode[] => this.#withInodes(page, false, { clientId, granted, wait });
+    const pages = firstPagesOf({ stateOf, withInodes, load: (parent, page) => loadForPage(this.#parts.shards, parent, page, {}) }, parents);
     const reply = pages.then((body) => ({ errno: 0, body, leases: granted }));
     later(reply, send, granted);
     return null;

@@ -218,6 +218,7 @@ export class SessionLink {
           requests.reply(closedReplyId, { errno: 0, body: new Uint8Array(0) }, [], null);
         });
       case "cancel":
+        requests.endLoading(message.id);
         // Its request may still be in the queue.
         return queue.request(() => requests.cancel(message.id));
       case "flushed":

@@ -11,6 +11,7 @@ import { SortedNames } from "@cfs/namespace";
 import type { SortedDirents } from "@cfs/namespace";
 import { encodeSortedReply } from "../format/sorted-format.ts";
 import type { SortedInode, SortedRequest } from "../format/sorted-format.ts";
+import { loadForPage } from "./cold-records.ts";
 import type { ShardLog, ShardLogs } from "./ports.ts";
 import { findLog, isInTree, logOf } from "./shard-logs.ts";
 import type { Sharing } from "./sharing.ts";
@@ -44,11 +45,11 @@ export class SortedPages {
   async answer(request: SortedRequest, clientId: ClientId): Promise<Uint8Array> {
     const { parent, from, limit } = request;
     const log = logOf(this.#parts.shards, parent);
-    for (;;) {
+    for (let isFirst = true; ; isFirst = false) {
       const { entries, isEnd } = await this.#names.page(log.state, parent, from, limit);
-      const unlocked = log.whenUnlocked(parent);
-      if (unlocked === null) return encodeSortedReply({ entries: entries.map((entry) => this.#shown(entry, request, clientId)), isEnd });
-      await unlocked;
+      const ready = (isFirst ? loadForPage(this.#parts.shards, parent, entries, request) : null) ?? log.whenUnlocked(parent);
+      if (ready === null) return encodeSortedReply({ entries: entries.map((entry) => this.#shown(entry, request, clientId)), isEnd });
+      await ready;
     }
   }
 

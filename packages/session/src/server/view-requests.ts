@@ -8,6 +8,7 @@ import { listDirectoryAt, nameCookie, seekAt } from "@cfs/namespace";
 import type { Inode, KvState, NamedDirent, ReadableState } from "@cfs/namespace";
 import { encodeDirectoryReply, encodeDirentReply, encodeInodeReply, encodeNumbersReply, encodeXattrReply } from "../format/reply-format.ts";
 import type { ViewedRequest } from "../format/view-format.ts";
+import { loadForPage } from "./cold-records.ts";
 import type { FindStep, ShardLogs } from "./ports.ts";
 import { findLog, logOf } from "./shard-logs.ts";
 
@@ -71,6 +72,8 @@ export async function answerInView(
         only === null
           ? await listDirectoryAt(state, cut, parent, cookie, Math.min(limit, pageEntries))
           : { entries: only.cookie > cookie ? [only] : [], isEnd: true };
+      const loading = loadForPage(parts.shards, parent, entries, { cut, withInline });
+      if (loading !== null) await loading;
       const listed = entries.map((dirent) => ({ dirent, inode: inodeAt(parts, cut, dirent.ino, withInline) }));
       return encodeDirectoryReply(listed, isEnd, withInline);
     }

@@ -1,0 +1,121 @@
+/**
+ * The records that calls of mounts read, to prefetch them (kv/prefetch.ts). A record that is not
+ * named here costs a wait of the event loop, and no more. Null means that all are in memory.
+ */
+import type { InodeNumber, Name, SegmentId } from "@cfs/core";
+import type { ClientCommand } from "../commands.ts";
+import { inSteps } from "../kv/prefetch.ts";
+import { live } from "../snapshots/snapshot-records.ts";
+import type { ReadableState } from "../snapshots/view.ts";
+import type { KvState } from "./kv-state.ts";
+import { regionBytes } from "./records.ts";
+
+/** Null for a shard of another node. */
+type StateOf = (ino: InodeNumber) => KvState | null;
+type Loading = Promise<unknown> | null;
+
+interface Need {
+  /** Default: the present. */
+  readonly cut?: number | undefined;
+  readonly withInline?: boolean;
+  readonly xattrName?: string;
+  /** A change also looks at old versions, and at the list of regions. */
+  readonly isChange?: boolean;
+}
+
+interface Range {
+  readonly ino: InodeNumber;
+  readonly offsetBytes: number;
+  readonly lengthBytes: number;
+}
+
+const regionsMax = 64;
+const segmentsMax = 1024;
+const change: Need = { isChange: true };
+
+function together(all: readonly Loading[]): Loading {
+  const waits = all.filter((one) => one !== null);
+  return waits.length === 0 ? null : Promise.all(waits);
+}
+
+function readIn<Value>(state: KvState, { cut = live, isChange }: Need, read: (view: ReadableState) => Value): Value {
+  if (isChange === true && state.versions.newest > 0) read(state.at(state.versions.newest));
+  return read(state.at(cut));
+}
+
+export function prefetchInodes(stateOf: StateOf, inos: readonly InodeNumber[], need: Need): Loading {
+  const { withInline, xattrName = "" } = need;
+  const read = (ino: InodeNumber, state: KvState): void =>
+    readIn(state, need, (view) => {
+      const inode = view.inode(ino);
+      if (inode !== null && withInline === true) view.inline(inode);
+      if (inode?.xattrNames.includes(xattrName) === true) view.xattr(ino, xattrName);
+    });
+  return together(Array.from(Map.groupBy(inos, stateOf), ([state, own]) => state?.prefetch(own, read) ?? null));
+}
+
+/** The directory, the entry and its inode. */
+export function prefetchEntry(stateOf: StateOf, parent: InodeNumber, name: Name, need: Need): Loading {
+  let ino: InodeNumber | undefined;
+  const read = (_name: Name, state: KvState): unknown => (ino = readIn(state, need, (view) => view.dirent(parent, name))?.ino);
+  return inSteps(
+    () => together([prefetchInodes(stateOf, [parent], need), stateOf(parent)?.prefetch([name], read) ?? null]),
+    () => (ino === undefined ? null : prefetchInodes(stateOf, [ino], need)),
+  );
+}
+
+/** The inode, the first regions of the range, and their segments. */
+export function prefetchContent(stateOf: StateOf, { ino, offsetBytes, lengthBytes }: Range, need: Need): Loading {
+  const state = stateOf(ino);
+  if (state === null) return null;
+  const segments = new Set<SegmentId>();
+  let indexes: readonly number[] = [];
+  const findRegions = (): void => {
+    const inode = readIn(state, need, (view) => view.inodeWithInline(ino));
+    if (inode?.hasExtents !== true) return;
+    const begin = Math.floor(offsetBytes / regionBytes);
+    const end = Math.ceil(Math.min(offsetBytes + lengthBytes, inode.sizeBytes) / regionBytes);
+    indexes = Array.from({ length: Math.min(end - begin, regionsMax) }, (_, at) => begin + at);
+    if (need.isChange === true) state.findRegions(ino, { begin, end: begin + 1, countMax: 1, isBackward: false });
+  };
+  const findSegments = (index: number): void => {
+    for (const { source } of readIn(state, need, (view) => view.region(ino, index))?.extents ?? [])
+      if (source.kind === "chunk" && segments.size < segmentsMax) segments.add(source.segment);
+  };
+  return inSteps(
+    () => state.prefetch([ino], findRegions),
+    () => state.prefetch(indexes, findSegments),
+    () => state.prefetch(segments, (id) => state.segment(id)),
+  );
+}
+
+export function prefetchCommand(stateOf: StateOf, command: ClientCommand): Loading {
+  const inode = (ino: InodeNumber): Loading => prefetchInodes(stateOf, [ino], change);
+  const entry = (parent: InodeNumber, name: Name): Loading => prefetchEntry(stateOf, parent, name, change);
+  const content = (ino: InodeNumber, offsetBytes: number, lengthBytes = Infinity, need = change): Loading =>
+    prefetchContent(stateOf, { ino, offsetBytes, lengthBytes }, need);
+  switch (command.type) {
+    case "makeNode":
+    case "unlink":
+      return command.name === null ? inode(command.parent) : entry(command.parent, command.name);
+    case "link":
+      return together([entry(command.parent, command.name), inode(command.ino)]);
+    case "rename":
+      return together([entry(command.parent, command.name), entry(command.newParent, command.newName)]);
+    case "setAttributes":
+      return command.sizeBytes === null ? inode(command.ino) : content(command.ino, command.sizeBytes);
+    case "setXattr":
+      return prefetchInodes(stateOf, [command.ino], { ...change, xattrName: command.name });
+    case "setFlags":
+      return inode(command.ino);
+    case "write":
+    case "allocate":
+      return content(command.ino, command.offsetBytes, command.lengthBytes);
+    case "copyRange": {
+      const { source, sourceOffsetBytes, target, targetOffsetBytes, lengthBytes, cut } = command;
+      return together([content(source, sourceOffsetBytes, lengthBytes, { cut }), content(target, targetOffsetBytes, lengthBytes)]);
+    }
+    case "reap":
+      return content(command.ino, 0);
+  }
+}
