@@ -4,7 +4,7 @@
 #![cfg_attr(test, allow(dead_code))]
 
 use crate::views::writable_bytes;
-use cfs_rocks::{Cache, Database, Encryption, Scanned, ValueRule, View, WriteOptions, Written, watched};
+use cfs_rocks::{Cache, Database, Encryption, Page, PageForm, Scanned, ValueRule, View, WriteOptions, Written, watched};
 use napi::bindgen_prelude::{AsyncTask, Buffer, External, ToNapiValue, TypeName, Unknown};
 use napi::{Env, Error, JsValue, Result, Task};
 use napi_derive::napi;
@@ -57,7 +57,13 @@ pub fn rocks_cache_bytes(cache: &External<Arc<Cache>>) -> f64 {
 }
 
 #[napi(catch_unwind)]
-pub fn rocks_open(path: String, options: String, cache: &External<Arc<Cache>>, library: String, key: Option<Buffer>) -> AsyncTask<Job<RocksView>> {
+pub fn rocks_open(
+    path: String,
+    options: String,
+    cache: &External<Arc<Cache>>,
+    library: String,
+    key: Option<Buffer>,
+) -> AsyncTask<Job<RocksView>> {
     let cache = Arc::clone(cache);
     let key = key.map(|key| <[u8; 32]>::try_from(&*key));
     job(move || {
@@ -78,6 +84,28 @@ pub fn rocks_encryption_problem(library: String) -> Option<String> {
 #[napi(catch_unwind)]
 pub fn rocks_destroy(path: String) -> AsyncTask<Job<()>> {
     job(move || Database::destroy(&path))
+}
+
+#[napi(object)]
+pub struct RocksUnpacked {
+    pub list: Buffer,
+    pub used_bytes: u32,
+}
+
+#[napi(catch_unwind)]
+pub fn rocks_unpack(prefix: Buffer, packed: Buffer) -> AsyncTask<Job<RocksUnpacked>> {
+    let work = |inputs: &[Buffer]| {
+        let (list, used_bytes) = cfs_rocks::unpack(&inputs[0], &inputs[1])?;
+        Ok(RocksUnpacked { list: list.into(), used_bytes: used_bytes as u32 })
+    };
+    AsyncTask::new(Job { work: Some(Box::new(work)), inputs: vec![prefix, packed] })
+}
+
+#[napi(object)]
+pub struct RocksPage {
+    pub bytes: Buffer,
+    pub count: u32,
+    pub next: Option<Buffer>,
 }
 
 #[napi(object)]
@@ -162,6 +190,21 @@ impl RocksView {
             let Scanned { mut list, tombstone_count } = scan.run(limit)?;
             list.extend_from_slice(&(tombstone_count as f64).to_le_bytes());
             Ok(list.into())
+        }))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn page(&self, begin: &[u8], end: &[u8], form: String, prefix_bytes: u32, bytes_max: u32) -> Result<AsyncTask<Job<RocksPage>>> {
+        let form = match form.as_str() {
+            "writes" => PageForm::Writes,
+            "deletes" => PageForm::Deletes,
+            "packed" => PageForm::Packed { prefix_bytes: prefix_bytes as usize },
+            _ => return Err(Error::from_reason("Invalid argument: no such form of a page")),
+        };
+        let scan = self.view()?.scan(begin.to_vec(), end.to_vec());
+        Ok(job(move || {
+            let Page { bytes, count, next } = scan.page(form, bytes_max as usize)?;
+            Ok(RocksPage { bytes: bytes.into(), count, next: next.map(Buffer::from) })
         }))
     }
 

@@ -3,8 +3,9 @@
 use crate::Result;
 use crate::cache::Cache;
 use crate::encryption::{Encryption, random_bytes};
-use crate::entries::{push_field, take_entry};
+use crate::entries::{DELETE, push_field, take_entry};
 use crate::ffi::*;
+use crate::pages::{Page, PageForm, push_packed};
 use crate::tuning::tombstones_of_thread;
 use crate::value_files::{Pin, ValueFile, ValueFiles};
 use crate::value_format::{Pointer, Tag, ValueRule, account_key, rule_key};
@@ -343,5 +344,41 @@ impl Scan {
             checked(|error| rocksdb_iter_get_error(iterator.0, error))?;
         }
         Ok(Scanned { list, tombstone_count: tombstones_of_thread() - tombstones_before })
+    }
+
+    /// The first records, up to the one with which the page reaches `bytes_max`.
+    pub fn page(self, form: PageForm, bytes_max: usize) -> Result<Page> {
+        let iterator = &self.iterator;
+        let (mut page, mut last_file) = (Page::default(), None);
+        // SAFETY: only a valid iterator is read or moved, and its bytes are copied before it moves.
+        unsafe {
+            rocksdb_iter_seek(iterator.0, self.begin.as_ptr(), self.begin.len());
+            while rocksdb_iter_valid(iterator.0) != 0 {
+                let key = bytes_of(iterator, rocksdb_iter_key);
+                if page.bytes.len() >= bytes_max {
+                    page.next = Some(key.to_vec());
+                    break;
+                }
+                let mut value = || self.view.database.value(key, bytes_of(iterator, rocksdb_iter_value), &mut last_file);
+                match form {
+                    PageForm::Writes => {
+                        push_field(&mut page.bytes, key);
+                        push_field(&mut page.bytes, &value()?);
+                    }
+                    PageForm::Deletes => {
+                        push_field(&mut page.bytes, key);
+                        page.bytes.extend_from_slice(&DELETE);
+                    }
+                    PageForm::Packed { prefix_bytes } => {
+                        push_packed(&mut page.bytes, key.get(prefix_bytes..).ok_or("Invalid argument: a key lacks the prefix")?);
+                        push_packed(&mut page.bytes, &value()?);
+                    }
+                }
+                page.count += 1;
+                rocksdb_iter_next(iterator.0);
+            }
+            checked(|error| rocksdb_iter_get_error(iterator.0, error))?;
+        }
+        Ok(page)
     }
 }

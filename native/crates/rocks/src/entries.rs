@@ -1,7 +1,7 @@
 //! A list of entries, each `| key length 4 | key | value length 4 | value |`, little-endian.
 //! The value length 0xffffffff has no value behind it and means a delete.
 
-const DELETE: [u8; 4] = [0xff; 4];
+pub const DELETE: [u8; 4] = [0xff; 4];
 
 /// Appends a key or a value.
 pub fn push_field(list: &mut Vec<u8>, field: &[u8]) {

@@ -10,15 +10,17 @@ mod drive_wait;
 mod encryption;
 mod entries;
 mod ffi;
+mod pages;
 mod tuning;
 mod value_files;
 mod value_format;
 mod value_writer;
 
 pub use cache::Cache;
-pub use database::{Database, Scanned, Scan, View, WriteOptions, Written};
+pub use database::{Database, Scan, Scanned, View, WriteOptions, Written};
 pub use drive_wait::watched;
 pub use encryption::Encryption;
+pub use pages::{Page, PageForm, unpack};
 pub use value_format::ValueRule;
 pub use value_writer::ValueUsage;
 
