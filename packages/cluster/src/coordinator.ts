@@ -24,6 +24,7 @@ import { nextLeaders, prefer, replaceLeaders } from "./replicas/leader-plan.ts";
 import type { ShardChoice } from "./replicas/leader-plan.ts";
 import { ReplicaOverview } from "./replicas/replica-overview.ts";
 import { chooseVoters } from "./replicas/replica-plan.ts";
+import { slowNodes } from "./replicas/slow-nodes.ts";
 import { VoterCount } from "./replicas/voter-count.ts";
 import { Rest } from "./rest.ts";
 import { reviewRoster } from "./roster-review.ts";
@@ -390,7 +391,8 @@ export class Coordinator {
     const { replicas, isUp, isLost } = this.#parts;
     const { nodes = [] } = replicas.map ?? {};
     const { voterCountMax } = this;
-    const voters = chooseVoters({ nodes, voters: replicas.voters, leader: replicas.self, isUp, isLost, voterCountMax });
+    const slow = replicas.map === null ? undefined : slowNodes(replicas.map, voterCountMax);
+    const voters = chooseVoters({ nodes, slow, voters: replicas.voters, leader: replicas.self, isUp, isLost, voterCountMax });
     return { up: this.#up, lost: nodes.map(({ number }) => number).filter(isLost), voters, ...(voterCountMax > 5 && { voterCountMax }) };
   }
 

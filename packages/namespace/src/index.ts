@@ -38,7 +38,7 @@ export {
   mustKnowRules,
   rulesVersionMax,
   rulesVersionMin,
-  rulesWithHold,
+  rulesWithFlashVoters, rulesWithHold,
   rulesWithMountAdapter,
   rulesWithRepeatedClaims,
   rulesWithDarkShards,

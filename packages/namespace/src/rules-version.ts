@@ -117,6 +117,8 @@ export const rulesWithRepeatedClaims: number = 11;
 export const rulesWithMountAdapter: number = 11;
 /** A node that knows this version says in its welcome whether it holds an upgrade. */
 export const rulesWithHold: number = 11;
+/** The first version in which nodes without flash leave their votes to others. */
+export const rulesWithFlashVoters: number = 11;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

@@ -65,6 +65,7 @@ export { Journal } from "./journal/journal.ts";
 export { lacksSpace } from "./device/lack-of-space.ts";
 export { driveFormat, encryptedDriveFormat } from "./device/identity.ts";
 export { formatVersion as journalFormat } from "./journal/journal-format.ts";
+export { mayBeDisk } from "./device/disk-use.ts";
 export { StateMemory } from "./kv/state-memory.ts";
 export { markerVersion as stateFormat } from "./kv/rocks-engine.ts";
 export { version as fragmentFormat } from "./segment/fragment-format.ts";

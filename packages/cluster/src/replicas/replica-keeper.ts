@@ -17,6 +17,7 @@ import { LagWatch } from "./lag-watch.ts";
 import { usesPayloadsUpTo } from "./old-payloads.ts";
 import { areVotersSpread, chooseVoters, metadataNodes, metadataNodesMax, nextSteps, planGroups, votesWithFirst } from "./replica-plan.ts";
 import type { GroupGoal } from "./replica-plan.ts";
+import { slowNodes } from "./slow-nodes.ts";
 
 export interface ReplicaKeeperParts {
   readonly replicas: Pick<Replicas, "driver" | "handOver" | "inMaintenance" | "machine" | "map" | "self">;
@@ -94,9 +95,11 @@ export class ReplicaKeeper {
     // When hundreds of nodes join at once, they must not all get a copy of each shard.
     const few = everybody.filter((node, at) => at < 8 || this.#isUp(node));
     const { voterCountMax } = beat;
-    const view = { nodes, voterCountMax, leader: self, isUp: this.#isUp, isLost: (node: number) => beat.lost.includes(node) };
+    const slow = slowNodes(map, voterCountMax);
+    const view = { nodes, slow, voterCountMax, leader: self, isUp: this.#isUp, isLost: (node: number) => beat.lost.includes(node) };
     const wanted = metadataNodes(nodes, view.isLost, metadataNodesMax);
-    const planned = planGroups(nodes, shardCount, metadataNodesMax, voterCountMax);
+    const quick = nodes.filter(({ number }) => !slow.has(number));
+    const planned = planGroups(quick, shardCount, metadataNodesMax, voterCountMax);
     const changes: (readonly [GroupId, GroupGoal])[] = [];
     let isBehind = false;
     const shards = groups.map((group): ShardReport => {
@@ -119,10 +122,14 @@ export class ReplicaKeeper {
     this.#report = { basis, shards };
     const mustLeave = groups[0] === firstGroup && (!this.#isOk(self) || this.#outvotedIn(firstGroup).includes(self));
     if (mustLeave && (await replicas.handOver(this.#heirs(shards[0]?.voters ?? [])))) return false;
+    // A slow coordinator first gives the others their votes, and then one of them its office.
+    const mustYield = groups[0] === firstGroup && slow.has(self) && !beat.voters.includes(self) && changes.length === 0;
+    const heirs = mustYield ? this.#heirs(shards[0]?.fit ?? []).filter((node) => !slow.has(node)) : [];
+    if (heirs.length > 0 && (await replicas.handOver(heirs))) return false;
     // They share turns of the event loop, and mounts lose their leases during a long one.
     const countMax = Math.ceil(copiesMax / starvationOf(this.#parts.clock));
     await Promise.all(changes.slice(0, countMax).map(([group, goal]) => this.#change(group, goal)));
-    return changes.length === 0 && !isBehind && !mustLeave;
+    return changes.length === 0 && !isBehind && !mustLeave && !mustYield;
   }
 
   /** A scrub has found their replicas wrong. Their batches would spread that. */

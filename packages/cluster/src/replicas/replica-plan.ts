@@ -22,6 +22,8 @@ export interface ClusterView {
   readonly isLost: (node: number) => boolean;
   /** Only these nodes get new votes. Default: all. */
   readonly wanted?: ReadonlySet<number>;
+  /** They vote only where no other node gives the same safety (slow-nodes.ts). Default: none. */
+  readonly slow?: ReadonlySet<number> | undefined;
   /** The group of the shard. Default: all nodes are one. */
   readonly group?: VoterGroup | undefined;
   /** Five or seven (voter-count.ts). Default: five. */
@@ -73,7 +75,7 @@ export function votesWithFirst(shard: number, rulesVersion: number, firstVoters:
 
 /** Returns the nodes that should vote. A voter stays as long as no other node can replace it. */
 export function chooseVoters(
-  { nodes, voters, leader, isUp, isLost, wanted, group, voterCountMax = 5 }: ClusterView,
+  { nodes, voters, leader, isUp, isLost, wanted, slow, group, voterCountMax = 5 }: ClusterView,
   shard = 0,
 ): readonly number[] {
   const isFit = ({ number, state }: NodeRecord): boolean => state === "ok" && !isLost(number) && wanted?.has(number) !== false;
@@ -101,6 +103,7 @@ export function chooseVoters(
     Number(votesBeside(node) >= minorityOf(count)),
     chosen.filter((other) => domainOf(other) === domainOf(node)).length,
     votesBeside(node),
+    Number(slow?.has(node.number) === true),
     // All shards of a group fill an empty seat with the same node.
     group === undefined || group.members.includes(node.number) ? -1 : rankOf(~group.id, node.number),
     shard === 0 ? 0 : rankOf(shard, node.number),
