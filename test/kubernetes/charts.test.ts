@@ -260,3 +260,8 @@ test.for([true, false])("the printed set-up stores keys unless the issuer is pub
   const said = await run("bash", ["-ec", [standIns, ...commands].join("\n"), folder.path], { timeoutMs });
   expect(said.stdout).toContain(`--url https://id.test/ --audience cfs${isPublic ? "" : " --keys=keys.json"}\n`);
 });
+
+test.for(["", "8Gi", "75%"])("servers get the budget %j", async (memory) => {
+  const sets = (await render("cfs", { servers: { memory } })).filter(({ kind }) => kind === "StatefulSet");
+  expect(containersOf(sets)[0]?.args?.filter((word) => word.startsWith("--memory"))).toEqual(memory === "" ? [] : [`--memory=${memory}`]);
+});

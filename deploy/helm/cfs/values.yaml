@@ -35,6 +35,8 @@ servers:
   # More flags of `cfs kubernetes server`, such as --rebuild-rate=400M.
   extraArgs: []
   priorityClassName: system-cluster-critical
+  # The budget of each server, such as 8Gi or 75%. Empty: its request, up to half of its limit.
+  memory: ""
   resources: { requests: { cpu: 500m, memory: 1Gi } }
   nodeSelector: {}
   tolerations: []

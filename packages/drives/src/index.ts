@@ -37,3 +37,4 @@ export { keepStateFiles } from "./state/state-before-start.ts";
 export { stateDirectories } from "./state/state-directories.ts";
 export { keepScrubbed } from "./state/state-scrub.ts";
 export { planCopies, rankDrives } from "./state/copy-plan.ts";
+export { kernelClassOf } from "./local/kernel-class.ts";

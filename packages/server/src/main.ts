@@ -11,7 +11,6 @@ import {
   cgroupCores,
   jsonLogger,
   mustBeOutsideCfs,
-  smallBudget,
   SteadyClock,
   stopStep,
   systemClock,
@@ -36,7 +35,7 @@ import { shardCountMax } from "@cfs/namespace";
 import { fileTime, trimMemory } from "@cfs/native";
 import { RpcServer, serveUnary, TransportChoice } from "@cfs/rpc";
 import type { Address, Route, TransportOptions } from "@cfs/rpc";
-import { AbandonableIo, lacksSpace, MirroredKv, RingIo } from "@cfs/storage";
+import { AbandonableIo, lacksSpace, MirroredKv, RingIo, StateMemory } from "@cfs/storage";
 import type { StartTier } from "@cfs/tier";
 import { startTraces } from "@cfs/traces";
 import type { TraceOptions } from "@cfs/traces";
@@ -52,9 +51,11 @@ import { MemoryTrim } from "./memory-trim.ts";
 import { Node } from "./node.ts";
 import type { NodeOptions, NodeParts } from "./node-parts.ts";
 import { openOrJoin } from "./open-or-join.ts";
-import { connectionsOfThisProcess, spareFilesOfThisProcess } from "./process-limits.ts";
+import { connectionsOfThisProcess } from "./process-limits.ts";
 import { mustHaveMemory, resourceWarnings } from "./resource-limits.ts";
 import { serveHttp } from "./serve-http.ts";
+import { openMemory } from "./server-memory.ts";
+import type { MemoryOptions, ServerMemory } from "./server-memory.ts";
 import { smallFileRule } from "./small-file-rule.ts";
 import { staleNames } from "./stale-names.ts";
 import { StartTimes } from "./start-times.ts";
@@ -69,6 +70,7 @@ export interface ServerOptions
   extends
     TransportOptions,
     TraceOptions,
+    MemoryOptions,
     EncryptionOptions,
     Omit<NodeTrustOptions, "clusterId" | "nodeId">,
     Pick<NodeOptions, "acceptsOldDrives" | "holdsUpgrade" | "nodeGraceMs" | "sessionKeepMs" | "rebuildBytesPerSecond" | "scrubPeriodMs"> {
@@ -115,8 +117,6 @@ export interface RunningServer {
 const ioCloseWaitMs = 3_000;
 /** Where io_uring is refused: three drives that hang leave threads for the others. */
 const ioThreads = { threadCount: 64, threadsPerDevice: 16 };
-const poolBytes = 64 << 20;
-const stateCacheBytes = 8 << 20;
 
 export interface ServerEvents {
   /** Takes a line of the log. */
@@ -145,7 +145,8 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const [connectionsMax, choice] = [await checkMachine(options), await TransportChoice.open({ clock, logger, random }, options)];
   const atStop = (what: string, step: () => Promise<void>): void =>
     stack.defer(() => stopStep({ clock: machineClock, logger }, what, step()));
-  const { io, keys } = await openIo(atStop, { clock, machineClock, random, logger }, options);
+  const { spareFiles, ...memory } = openMemory(machineClock, logger, options);
+  const { io, keys } = await openIo(atStop, { ...memory, clock, machineClock, random, logger }, options);
   const { drives, shardCount } = await openOrJoin({ io, keys, random, clock, logger }, options);
   stack.defer(() => drives.close());
   mustHaveHome(drives);
@@ -155,7 +156,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   times.done("drivesMs");
   let onStateFailed = (_directory: string): void => undefined;
   const freeOldState = await keepStateFiles(logger, await stateDirectories(drives.list, drives.plan));
-  const store = await openState({ clock: driveClock, keys, logger }, drives, (directory) => onStateFailed(directory));
+  const store = await openState({ ...memory, clock: driveClock, keys, logger }, drives, (directory) => onStateFailed(directory));
   atStop("the state", keepScrubbed({ clock, logger }, store));
   times.done("stateMs");
   let onFailed = (reason: CfsError): void => failedEarly.abort(reason);
@@ -163,8 +164,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const catalog = openCatalog(stack, { clock, logger }, drives, options);
   const machine = { catalog, io, keys, store, drives, clock, machineClock, driveClock, random, logger, choice, guard, trust: () => trust };
   const loopWatch = stack.use(new LoopWatch({ clock: machineClock, logger, cpuMs: ownCpuMs }));
-  const parts = { ...machine, budget: smallBudget, time, loopWatch, ...openDirectReads(stack, machine, { ...options, connectionsMax }) };
-  const spareFiles = spareFilesOfThisProcess(drives.list.length);
+  const parts = { ...machine, ...memory, time, loopWatch, ...openDirectReads(stack, machine, { ...options, connectionsMax }) };
   const node = await Node.open(parts, { ...options, shardCount, startedMs, connectionsMax, spareFiles }, (reason) => onFailed(reason));
   atStop("this node", () => node.close());
   onStateFailed = (directory) =>
@@ -202,10 +202,10 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
 
 async function openIo(
   atStop: (what: string, step: () => Promise<void>) => void,
-  { clock, machineClock, random, logger }: Pick<NodeParts, "clock" | "machineClock" | "random" | "logger">,
+  { budget, clock, machineClock, random, logger }: Pick<NodeParts, "budget" | "clock" | "machineClock" | "random" | "logger">,
   options: ServerOptions,
 ): Promise<Pick<NodeParts, "io" | "keys">> {
-  const ring = await RingIo.open({ poolBytes, ...ioThreads });
+  const ring = await RingIo.open({ poolBytes: budget.poolBytes, ...ioThreads });
   // Requests to a drive that hangs are given up with the process.
   atStop("requests to the drives", () => waitAtMost(machineClock, ioCloseWaitMs, ring.shutDown()));
   const keys = await openDriveKeys({ io: ring, clock, random, logger }, options);
@@ -329,7 +329,7 @@ function ownCpuMs(): number {
 }
 
 export async function openState(
-  { clock, keys, logger }: Pick<NodeParts, "clock" | "keys" | "logger">,
+  { clock, keys, logger, stateMemory = new StateMemory() }: Pick<NodeParts, "clock" | "keys" | "logger"> & Partial<ServerMemory>,
   drives: OpenDrives,
   onFailed: (directory: string) => void,
 ): Promise<MirroredKv> {
@@ -343,7 +343,7 @@ export async function openState(
       },
       onResync: (directory, entries, isDone) => logger.info("filling a copy of the state", { directory, entries, isDone }),
     },
-    { storeId: drives.nodeId, cacheBytes: stateCacheBytes, keyOf: (directory) => keys.stateKeyOf(directory), valueRuleOf: smallFileRule },
+    { storeId: drives.nodeId, memory: stateMemory, keyOf: (directory) => keys.stateKeyOf(directory), valueRuleOf: smallFileRule },
   ).catch((cause: unknown) => {
     if (!lacksSpace(cause)) throw cause;
     const { code, text } = CfsError.from(cause);

@@ -1,17 +1,17 @@
 /** What the start of a server has opened and decided before its node begins. */
 import type { Catalog } from "@cfs/catalog";
 import type { ClusterTime } from "@cfs/cluster";
-import type { Budget, Clock, Logger, Random, SteadyClock } from "@cfs/core";
+import type { Clock, Logger, Random, SteadyClock } from "@cfs/core";
 import type { BlockThreads, OpenDrives, Tickets } from "@cfs/drives";
 import type { WorkerGuard } from "@cfs/engine";
 import type { TransportChoice } from "@cfs/rpc";
 import type { AbandonableIo, DriveKeys, MirroredKv } from "@cfs/storage";
 import type { LoopWatch } from "./insight/loop-watch.ts";
+import type { ServerMemory } from "./server-memory.ts";
 import type { ServiceOptions } from "./service.ts";
 import type { NodeTrust } from "./trust/node-trust.ts";
 
-export interface NodeParts {
-  readonly budget: Budget;
+export interface NodeParts extends Omit<ServerMemory, "spareFiles"> {
   readonly io: AbandonableIo;
   readonly keys: DriveKeys;
   readonly store: MirroredKv;

@@ -144,8 +144,8 @@ export class Node {
 
   #openMetrics(parts: NodeParts, upkeep: BuiltParts["upkeep"]): NodeMetrics {
     return new NodeMetrics({
+      ...parts,
       identity: parts.drives,
-      clock: parts.clock,
       isAvailable: () => this.health.fatal === null,
       isCoordinating: () => (this.#serving.current?.admin ?? null) !== null,
       secrets: () => parts.trust()?.cluster.secrets ?? null,
@@ -208,7 +208,7 @@ export class Node {
       rulesVersion: rulesVersionMax,
     }));
     const replicas = await openReplicas(
-      { log, store, machineClock, patience: clock.patience, random, logger, peers: links },
+      { log, store, machineClock, patience: clock.patience, random, logger, peers: links, recordScale: parts.recordScale },
       { self, shardCount: options.shardCount },
       onFailed,
     );

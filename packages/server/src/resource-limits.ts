@@ -2,7 +2,7 @@
  * Whether the memory and the processor time of this process suffice for a server. A server that
  * the kernel kills can say nothing, so it says at its start what it needs.
  */
-import { CfsError, formatBytes } from "@cfs/core";
+import { budgetBaseBytes, budgetBytesMin, CfsError, formatBytes } from "@cfs/core";
 
 export interface Resources {
   readonly memoryBytes: number;
@@ -12,25 +12,21 @@ export interface Resources {
   readonly indexBytes: number;
 }
 
-/** Small files alone take a server to nearly this size (docs/operating/hardware.md). */
-const memoryBytesMin = 256 << 20;
-/** With room for the buffers of rebuilds and of many mounts. */
-const busyBytes = 512 << 20;
 const raise = "(resources.limits.memory of a pod, MemoryMax of a unit)";
 
 export function mustHaveMemory(memoryBytes: number): void {
-  if (memoryBytes >= memoryBytesMin) return;
-  const text = `this process may use ${formatBytes(memoryBytes)} of memory, and a server needs ${formatBytes(memoryBytesMin)} at least`;
+  if (memoryBytes >= budgetBytesMin) return;
+  const text = `this process may use ${formatBytes(memoryBytes)} of memory, and a server needs ${formatBytes(budgetBytesMin)} at least`;
   throw new CfsError("NO_MEMORY", text, { details: { next: `raise the limit to 1 GiB ${raise}` } });
 }
 
 export function resourceWarnings({ memoryBytes, cores, indexBytes }: Resources): { readonly message: string; readonly next: string }[] {
   const has = `this process may use ${formatBytes(memoryBytes)} of memory`;
   const warnings = [];
-  if (memoryBytes < busyBytes)
-    warnings.push({ message: `${has}, so the kernel may kill it under load`, next: `give it ${formatBytes(busyBytes)} or more ${raise}` });
-  if (indexBytes > 0 && memoryBytes < busyBytes + indexBytes) {
-    const next = `give it ${formatBytes(busyBytes + indexBytes)}, or use --no-index`;
+  if (memoryBytes < budgetBaseBytes)
+    warnings.push({ message: `${has}, so the kernel may kill it under load`, next: `give it ${formatBytes(budgetBaseBytes)} or more ${raise}` });
+  if (indexBytes > 0 && memoryBytes < budgetBaseBytes + indexBytes) {
+    const next = `give it ${formatBytes(budgetBaseBytes + indexBytes)}, or use --no-index`;
     warnings.push({ message: `${has}, which is too little for a server and its indexer`, next });
   }
   if (cores < 1)

@@ -149,10 +149,14 @@ spec:
             - --allow={{ $accounts }}:{{ $driver }}-node=root
             # Also without gateways, so that a new gateway restarts no server.
             - --allow={{ $accounts }}:{{ $name }}-gateway=root
+            {{- with $servers.memory }}
+            - {{ printf "--memory=%s" . | quote }}
+            {{- end }}
             {{- include "cfs.args" $servers.extraArgs | indent 12 }}
           env:
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: NODE_NAME, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
+            - { name: CFS_MEMORY_REQUEST, valueFrom: { resourceFieldRef: { resource: requests.memory, divisor: "1" } } }
             {{- include "cfs-csi.addressEnv" . | nindent 12 }}
             {{- if $servers.holdUpgrade }}
             # Not the flag, which an image of 0.3.0 would refuse.

@@ -228,6 +228,13 @@ function snapshotRows({ snapshots }: NodeDetails): string[][] {
   return [["snapshots", `${formatCount(count)}; ${snapshotsText(heldBytes)}; ${schedules}`]];
 }
 
+function memoryText({ residentBytes, budget }: NodeDetails["memory"]): string {
+  const resident = `${formatBytes(residentBytes)} resident`;
+  if (budget === undefined) return resident;
+  const cache = `${formatBytes(budget.stateCacheUsedBytes)} of ${formatBytes(budget.stateCacheBytes)}`;
+  return `${resident}, of a budget of ${formatBytes(budget.totalBytes)}; the cache of the state has ${cache}`;
+}
+
 function rows(status: StatusReply, details: NodeDetails): string[][] {
   const { journal, packing, segments, repair, reencode, reads, memory, io } = details;
   return [
@@ -246,7 +253,7 @@ function rows(status: StatusReply, details: NodeDetails): string[][] {
     ["repair", `${counted(repair.queued, "fragment")} waiting, ${formatCount(repair.repaired)} repaired (${formatBytes(repair.repairedBytes)})`],
     ["re-encoded", `${counted(reencode.done, "segment")} (${formatBytes(reencode.bytes)}) since the start; ${formatCount(reencode.waiting)} waiting`],
     ["reads", `${formatBytes(reads.bytes)}; ${formatCount(reads.degraded)} rebuilt from parity, ${formatCount(reads.checksumErrors)} wrong checksums`],
-    ["memory", `${formatBytes(memory.residentBytes)} resident`],
+    ["memory", memoryText(memory)],
     ["disk access", details.nodes.length > 1 ? `on the coordinator: ${io.description}` : io.description],
   ]; // prettier-ignore
 }

@@ -25,6 +25,7 @@ import { belongToCluster, holdFileSystem, parseToken } from "@cfs/trust";
 import type { Command } from "commander";
 import { driveKeyOf, driveWords, withDriveKeyFlags } from "../input/drive-key-flags.ts";
 import { indexOptions, withServerIndexFlags } from "../input/index-flags.ts";
+import { memoryBytesOf, memoryFacts, memoryOption } from "../input/memory-flag.ts";
 import {
   type Address,
   defaultPort,
@@ -53,6 +54,7 @@ import { withTransportFlags } from "../input/transport-flags.ts";
 import type { Ui } from "../output/output.ts";
 import { notifyReady } from "../server/service-manager.ts";
 import { StartLog } from "../server/start-log.ts";
+import { configuredInstances } from "../setup/config-files.ts";
 import { keyAdvice, keyFileOf, keyForNewTier, parseBucket, withBucketFlags } from "../tier/tier-key.ts";
 import type { BucketFlags } from "../tier/tier-key.ts";
 import { mustBeFinished } from "../upgrade/unfinished-mark.ts";
@@ -111,6 +113,12 @@ export async function joinOptions({ seed, token: text, ...flags }: ServerJoinFla
   return { ...(await serverOptions(flags, token === null ? "start" : "join")), join: { seeds, token } };
 }
 
+/** How many servers `cfs setup` has given this host, if this file belongs to one of them. */
+function serverCountBeside(config: string | undefined): number {
+  const instances = configuredInstances();
+  return instances.some((one) => one.config === resolve(config ?? "")) ? instances.length : 1;
+}
+
 /** More than six drives can hold at once. */
 const poolThreads = "64";
 
@@ -163,6 +171,7 @@ export async function serverOptions(flags: ServerStartFlags, kind: "init" | "joi
     nodeGraceMs: flags.rebuildAfter ?? file.rebuildAfter,
     rebuildBytesPerSecond: flags.rebuildRate ?? file.rebuildRate,
     scrubPeriodMs: flags.scrubEvery ?? file.scrubEvery,
+    memoryBytes: memoryBytesOf(flags.memory ?? file.memory ?? "auto", memoryFacts(serverCountBeside(flags.config))),
     driveThreads: flags.driveThreads ?? file.driveThreads,
     transport: flags.transport ?? file.transport,
     isNetworkPrivate: flags.privateNetwork ?? file.privateNetwork,
@@ -307,6 +316,7 @@ export function withServerFlags(command: Command, drives: "<dir>" | "<dir...>" =
       "how long a mount may be away before its unsent changes are lost (default: 24h)",
       flag(parseEvictAfter),
     )
+    .addOption(memoryOption())
     .addOption(scrubOption())
     .option(
       "--rebuild-rate <rate>",

@@ -7,6 +7,7 @@ import type { Command } from "commander";
 import { type CacheFlags, cacheOptionsOf, withCacheFlags } from "../input/cache-flags.ts";
 import { withDriveKeyFlags } from "../input/drive-key-flags.ts";
 import { type HttpFlags, httpOption } from "../input/http-option.ts";
+import { memoryOption } from "../input/memory-flag.ts";
 import { flag, parseDuration, parsePath, parseServers, repeatedFlag, type ServerAddress } from "../input/parse.ts";
 import { scrubOption } from "../input/scrub-option.ts";
 import { parseClusterListen, parseServerHttp, parseShards } from "../input/server-values.ts";
@@ -62,6 +63,7 @@ function withSetupFlags(command: Command): Command {
     .option("--listen <address>", "the address of the server, HOST:PORT (default: 0.0.0.0:9400)", flag(parseClusterListen))
     .option("--label <name=value>", "where the server stands, such as rack=r7", repeatedFlag(parseLabel))
     .option("--http <address>", "the address for the dashboard, /metrics and /healthz (default: 127.0.0.1:9401)", flag(parseServerHttp))
+    .addOption(memoryOption())
     .addOption(scrubOption())
     .option("--force", `replace values that ${serverConfigPath} has already`);
 }

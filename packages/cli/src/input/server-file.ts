@@ -6,6 +6,7 @@ import type { z } from "zod";
 import { checked, configText, keys, listOf, parsed, parseYaml } from "./config-file.ts";
 import { type DriveKeyFlags, parseKeyCommand } from "./drive-key-flags.ts";
 import { parseIndexMemory, type ServerIndexFlags } from "./index-flags.ts";
+import { parseMemory } from "./memory-flag.ts";
 import { type Address, parsePath, parseServers, type ServerAddress } from "./parse.ts";
 import {
   parseDriveThreads,
@@ -35,6 +36,7 @@ export interface ServerFile extends ServerIndexFlags, DriveKeyFlags {
   readonly strictAudit?: boolean | undefined;
   readonly rebuildAfter?: number | undefined;
   readonly evictAfter?: number | undefined;
+  readonly memory?: string | undefined;
   readonly driveThreads?: number | undefined;
   readonly rebuildRate?: number | undefined;
   readonly scrubEvery?: number | undefined;
@@ -63,6 +65,7 @@ const schema: z.ZodType<ServerFile> = keys({
   strictAudit: parsed(parseSwitch),
   rebuildAfter: parsed(parseGrace),
   evictAfter: parsed(parseEvictAfter),
+  memory: parsed(parseMemory),
   driveThreads: parsed(parseDriveThreads),
   rebuildRate: parsed(parseRebuildRate),
   scrubEvery: parsed(parseScrubPeriod),

@@ -31,10 +31,13 @@ export async function planServers(flags: ServerSetupFlags): Promise<PlannedServe
   const isConfigured = isAlone || found[0]?.config === instanceAt(0).config;
   const known = isConfigured && !isAlone ? await Promise.all(found.map(({ config }) => serverOptions({ config }, "join"))) : [];
   const { data = [] } = flags;
+  const { kernelClassOf } = await import("@cfs/server");
+  const classes = await Promise.all(data.map((path) => kernelClassOf(path)));
   const plan = planHost(flags, {
     name: known.map(hostNameOf)[0] ?? ownName(),
     coreCount: usableCoreCount(),
     memoryBytes: usableMemoryBytes(),
+    flash: data.filter((_, at) => classes[at] === "ssd"),
     hasSystemd: hasSystemd(),
     shares: isAlone ? [data] : isConfigured ? known.map((one) => one.data) : sharesOnDrives(data),
     isConfigured,

@@ -2,13 +2,15 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { type HostFacts, planHost } from "./host-plan.ts";
 
-const large: HostFacts = { name: "n1", coreCount: 64, memoryBytes: 2 ** 38, hasSystemd: true, shares: [], isConfigured: false };
+const large: HostFacts = { name: "n1", coreCount: 64, memoryBytes: 2 ** 38, hasSystemd: true, flash: [], shares: [], isConfigured: false };
 const drives = (count: number): string[] => Array.from({ length: count }, (_, at) => `/d${at}`);
 
 test.each([
   [24, {}, 8],
   [7, {}, 3],
   [5, {}, 1],
+  [12, { flash: drives(2) }, 1],
+  [12, { flash: drives(12) }, 6],
   [24, { coreCount: 16 }, 4],
   [24, { memoryBytes: 2 ** 33 }, 1],
   [24, { hasSystemd: false }, 1],
@@ -22,6 +24,12 @@ test("each server gets its own drives and ports, and the label of the host", () 
   expect(planHost(flags, large)[1]).toMatchObject(second);
 });
 
+test("each server gets flash, in whatever order the drives are named", () => {
+  const flash = ["/d2", "/d5", "/d8"];
+  const plan = planHost({ data: drives(12) }, { ...large, flash });
+  expect(plan.map(({ data = [] }) => [data[0], data.length])).toEqual(flash.map((path) => [path, 4]));
+});
+
 test("a drive stays with its server, and a single server stays alone", () => {
   expect(planHost({ data: drives(24) }, { ...large, shares: [drives(24)] })).toEqual([{ data: drives(24) }]);
   const again = planHost({ data: drives(4) }, { ...large, shares: [["/d1", "/d2"], ["/d3"]], isConfigured: true });
@@ -29,6 +37,7 @@ test("a drive stays with its server, and a single server stays alone", () => {
 });
 
 test.each([
+  [{ memory: "60%" }, {}, "2 servers with --memory 60% would take 307 GiB of 256 GiB"],
   [{ nodes: 3 }, {}, "would have no drive"],
   [{ data: ["/a", "/a"] }, {}, "given twice"],
   [{ listen: { host: "::1", port: 65_534 } }, {}, "would need port 65536"],

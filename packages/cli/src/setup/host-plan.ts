@@ -5,13 +5,14 @@
  * Invariants: a drive stays with the server that has it. The only server of a host gets the flags
  * as they were given.
  */
-import { CfsError, counted, hostLabel, hostNameOf } from "@cfs/core";
+import { CfsError, counted, formatBytes, hostLabel, hostNameOf } from "@cfs/core";
 import type { ServerStartFlags } from "../commands/server.ts";
 import type { DriveKeyFlags } from "../input/drive-key-flags.ts";
+import { memoryBytesOf } from "../input/memory-flag.ts";
 import { type Address, defaultPort, UsageError } from "../input/parse.ts";
 
 export interface ServerSetupFlags
-  extends DriveKeyFlags, Pick<ServerStartFlags, "data" | "advertise" | "label" | "http" | "shards" | "scrubEvery" | "driveThreads"> {
+  extends DriveKeyFlags, Pick<ServerStartFlags, "data" | "advertise" | "label" | "http" | "shards" | "scrubEvery" | "memory" | "driveThreads"> {
   readonly listen?: Address;
   readonly nodes?: number;
   readonly force?: true;
@@ -22,6 +23,8 @@ export interface HostFacts {
   readonly coreCount: number;
   readonly memoryBytes: number;
   readonly hasSystemd: boolean;
+  /** Those of the drives that do not rotate. */
+  readonly flash: readonly string[];
   /** The drives of each server that the host has already. */
   readonly shares: readonly (readonly string[])[];
   /** Those servers have their files, so they need no defaults. */
@@ -34,8 +37,10 @@ const defaultCountMax = 8;
 /** The port between two servers is that of the dashboard. */
 const portStep = 2;
 
-function defaultCount(driveCount: number, { coreCount, memoryBytes, hasSystemd }: HostFacts): number {
-  const count = Math.min(driveCount / perNode.drives, coreCount / perNode.cores, memoryBytes / perNode.memoryBytes, defaultCountMax);
+function defaultCount(driveCount: number, { coreCount, memoryBytes, flash, hasSystemd }: HostFacts): number {
+  // Any server may have to vote, so each gets flash for its state if the host has some.
+  const countMax = Math.min(defaultCountMax, flash.length || Infinity);
+  const count = Math.min(driveCount / perNode.drives, coreCount / perNode.cores, memoryBytes / perNode.memoryBytes, countMax);
   // Of two servers, neither can take over from the other.
   return count >= 3 && hasSystemd ? Math.floor(count) : 1;
 }
@@ -55,9 +60,13 @@ function sharesOf({ data = [], nodes }: ServerSetupFlags, host: HostFacts): read
   const twice = data.find((path, index) => data.indexOf(path) !== index);
   if (twice !== undefined) throw new UsageError(`${twice} is given twice; each drive needs its own directory`);
   const dealt = Array.from({ length: count }, (_, at) => (shares[at] ?? []).filter((path) => data.includes(path)));
-  // In turn, so that each server gets some of the SSDs that are named together.
-  for (const path of data.filter((one) => !shares.flat().includes(one)))
-    dealt.reduce((one, other) => (other.length < one.length ? other : one)).push(path);
+  const isFlash = (path: string): boolean => host.flash.includes(path);
+  const fresh = data.filter((one) => !shares.flat().includes(one));
+  // Flash is spread evenly, and the disks then even out the numbers.
+  for (const path of [...fresh.filter(isFlash), ...fresh.filter((one) => !isFlash(one))]) {
+    const loadOf = (share: readonly string[]): number => (isFlash(path) ? share.filter(isFlash) : share).length;
+    dealt.reduce((one, other) => (loadOf(other) < loadOf(one) ? other : one)).push(path);
+  }
   if (dealt.some(({ length }) => length === 0))
     throw new UsageError(`one of ${count} servers would have no drive`, "name all drives of the host with --data, or use fewer --nodes");
   return dealt;
@@ -69,9 +78,17 @@ function shifted({ host, port }: Address, index: number): Address {
   return { host, port: own };
 }
 
+function mustFitMemory(memory: string, serverCount: number, usableBytes: number): void {
+  const bytes = serverCount * memoryBytesOf(memory, { usableBytes, serverCount, requestBytes: 0 });
+  if (bytes <= usableBytes) return;
+  const text = `${counted(serverCount, "server")} with --memory ${memory} would take ${formatBytes(bytes)} of ${formatBytes(usableBytes)}`;
+  throw new UsageError(text, "--memory is for each server; lower it, or leave it out");
+}
+
 /** The flags of each server. */
 export function planHost(flags: ServerSetupFlags, host: HostFacts): ServerSetupFlags[] {
   const shares = sharesOf(flags, host);
+  if (flags.memory !== undefined) mustFitMemory(flags.memory, shares.length, host.memoryBytes);
   if (shares.length === 1) return [flags];
   const driveThreads = Math.min(256, Math.ceil(host.coreCount / shares.length));
   const defaults: ServerSetupFlags = host.isConfigured ? {} : { listen: { host: "0.0.0.0", port: defaultPort }, label: [], driveThreads };

@@ -90,6 +90,7 @@ function settingsOf(flags: ServerSetupFlags): Settings {
     http: http && formatAddress(http),
     shards: shards?.toString(),
     scrubEvery: scrubEvery === undefined ? undefined : scrubPeriodText(scrubEvery),
+    memory: flags.memory,
     driveThreads: flags.driveThreads?.toString(),
     driveKeyFile,
     driveKeyCommand,

@@ -85,6 +85,17 @@ const columns: readonly Column<Host>[] = [
     ({ memoryBytes }, share) => gauge(share, formatBytes(memoryBytes)),
   ),
   {
+    title: "Server budget",
+    isMinor: true,
+    by: ({ serverMemory }) => serverMemory?.residentBytes ?? -1,
+    cell: ({ serverMemory: use }) =>
+      use && (
+        <>
+          {formatBytes(use.residentBytes)} <small class="below">of {formatBytes(use.budgetBytes)}</small>
+        </>
+      ),
+  },
+  {
     ...figureColumn(
       "Load",
       ({ load }) => load,

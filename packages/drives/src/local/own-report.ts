@@ -28,6 +28,7 @@ export interface OwnReportParts {
   readonly relayed: () => readonly RelayReport[];
   readonly blockThreads: { readonly slowIo: string };
   readonly loopWatch: { readonly overloadMs: number };
+  readonly memoryUse: () => ReportReply["memory"];
   readonly clock: Clock;
 }
 
@@ -66,6 +67,7 @@ export class OwnReport {
       encryption: this.#parts.encryption.drives,
       hostName: this.#hostName,
       host: this.#host.now,
+      memory: this.#parts.memoryUse(),
       ...this.#measured,
     };
   }

@@ -8,7 +8,7 @@
 import { existsSync } from "node:fs";
 import { link, mkdir, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { CfsError } from "@cfs/core";
+import { CfsError, inParallel } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 
 const keptOf = (directory: string): string => `${directory}-before-start`;
@@ -32,7 +32,7 @@ async function keep(directory: string): Promise<void> {
   await remove(draft);
   await mkdir(draft);
   try {
-    for (const name of await readdir(directory)) await link(join(directory, name), join(draft, name));
+    await inParallel(await readdir(directory), 8, (name) => link(join(directory, name), join(draft, name)));
     await rename(draft, kept);
   } finally {
     await remove(draft);

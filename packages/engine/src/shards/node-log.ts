@@ -85,6 +85,8 @@ export interface NodeReplicasParts extends Pick<Clock, "patience"> {
   readonly logger: Logger;
   /** Default: there are no other nodes. */
   readonly peers?: Peers;
+  /** Multiplies the sizes of the caches of records. Default: 1. */
+  readonly recordScale?: () => number;
 }
 
 export interface NodeReplicasOptions {
@@ -108,20 +110,20 @@ export function openReplicas(
   const shardCount = shardCountOf(log, options.shardCount);
   return Replicas.open(
     { log, kv: store, clock: machineClock, patience, random, logger, ...(peers === undefined ? {} : { peers }) },
-    { self, shardCount, caches: sharedCaches(), compactBytes: Math.min(fileBytes, compactBytesMax) },
+    { self, shardCount, caches: sharedCaches(parts.recordScale), compactBytes: Math.min(fileBytes, compactBytesMax) },
     onFailed,
   );
 }
 
 /** One bound for all shards: what is used most is kept. */
-function sharedCaches(): Omit<KvStateOptions, "runsMax"> {
+function sharedCaches(scale?: () => number): Omit<KvStateOptions, "runsMax"> {
   const { inodes, dirents, regions, segments, xattrs, others } = stateCaches;
   return {
-    inodes: new Generations(inodes),
-    dirents: new Generations(dirents),
-    regions: new Generations(regions),
-    segments: new Generations(segments),
-    xattrs: new Generations(xattrs),
-    others: new Generations(others),
+    inodes: new Generations(inodes, scale),
+    dirents: new Generations(dirents, scale),
+    regions: new Generations(regions, scale),
+    segments: new Generations(segments, scale),
+    xattrs: new Generations(xattrs, scale),
+    others: new Generations(others, scale),
   };
 }

@@ -12,13 +12,15 @@ export interface GenerationMember {
 }
 
 export class Generations {
-  readonly #generationMax: number;
+  readonly #sizeNow: () => number;
   readonly #members: Set<GenerationMember> = new Set();
+  #generationMax: number;
   #youngCount = 0;
 
-  /** `capacity`: clean records kept at most, 2 or more. */
-  constructor(capacity: number) {
-    this.#generationMax = Math.max(1, Math.floor(capacity / 2));
+  /** `capacity`: clean records kept at most, 2 or more. Each generation asks for its `scale`. */
+  constructor(capacity: number, scale: () => number = () => 1) {
+    this.#sizeNow = () => Math.max(1, Math.floor((scale() * capacity) / 2));
+    this.#generationMax = this.#sizeNow();
   }
 
   /** The young generation of the cache has grown by one record. */
@@ -26,6 +28,7 @@ export class Generations {
     this.#members.add(member);
     if (++this.#youngCount < this.#generationMax) return;
     this.#youngCount = 0;
+    this.#generationMax = this.#sizeNow();
     for (const one of this.#members) if (one.age()) this.#members.delete(one);
   }
 }

@@ -13,6 +13,8 @@ import type { KeepSums } from "@cfs/namespace";
 import type { JsonObject } from "@cfs/rpc";
 import type { Drive, Io } from "@cfs/storage";
 import type { TierHost } from "@cfs/tier";
+import { memoryDetails } from "../server-memory.ts";
+import type { ServerMemory } from "../server-memory.ts";
 import type { ClusterFacts, DetourFacts } from "./cluster-health.ts";
 import { DarkStatus } from "./dark-status.ts";
 import type { EpochDetails, NodeDetails, ProtectionDetails, SnapshotDetails } from "./details.ts";
@@ -50,6 +52,8 @@ export interface NodeStatusParts extends Omit<OwnCallsParts, "onShutdown"> {
   readonly upkeep: { readonly driveSet: DriveSet; readonly ownReport: OwnReport };
   readonly open: readonly Drive[];
   readonly io: Io;
+  readonly budget: ServerMemory["budget"];
+  readonly stateMemory: ServerMemory["stateMemory"];
   readonly blockThreads: { readonly description: string };
   readonly replicas: Replicas;
   /** Why the node cannot go on; null while it can. */
@@ -365,7 +369,6 @@ export class NodeStatus {
     const { usage, counts, summaries } = engine.overview;
     const { repairQueued: queued, repaired, repairedBytes } = counts;
     const problems = summaries.flatMap((summary) => summary.problems);
-    const memory = process.memoryUsage();
     return {
       ...(this.tier === null ? {} : { tier: this.tier }),
       ...(this.#dark.details !== null && { dark: this.#dark.details }),
@@ -410,7 +413,7 @@ export class NodeStatus {
       inodes: usage.inodes,
       shards: shards.count,
       io: { kind: io.kind, description: `${io.description}; ${blockThreads.description}`, silentMs: upkeep.driveSet.silentMs },
-      memory: { residentBytes: memory.rss, heapBytes: memory.heapUsed, poolBytes: io.pool.memory.byteLength },
+      memory: memoryDetails(this.#parts),
     };
   }
 

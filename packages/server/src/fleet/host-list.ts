@@ -3,19 +3,26 @@
  *
  * Invariant: a client names its host itself, so its figures never replace those of a server.
  */
-import type { Host, HostListReply, HostListRequest } from "@cfs/api";
+import type { Host, HostListReply, HostListRequest, MemoryUse } from "@cfs/api";
 import { staleMs } from "./front-ends.ts";
 import type { FrontEnd } from "./front-ends.ts";
 
 export interface HostedServer extends Pick<FrontEnd, "host" | "version" | "figures" | "ageMs"> {
   readonly number: number;
   readonly isUp: boolean;
+  readonly memory?: MemoryUse | null | undefined;
 }
 
 const hostsMax = 10_000;
 const versionsMax = 4;
 const nameCharsMax = 253;
 export const byName: (one: string, other: string) => number = new Intl.Collator("en", { numeric: true }).compare;
+
+function memoryOf(servers: readonly HostedServer[]): MemoryUse | null {
+  const uses = servers.flatMap(({ isUp, memory }) => (isUp && memory) || []);
+  const sumOf = (name: keyof MemoryUse): number => uses.reduce((sum, use) => sum + use[name], 0);
+  return uses.length === 0 ? null : { residentBytes: sumOf("residentBytes"), budgetBytes: sumOf("budgetBytes") };
+}
 
 function hostOf(name: string, servers: readonly HostedServer[], fronts: readonly FrontEnd[]): Host {
   const sources = servers.length > 0 ? servers : fronts.map((front) => ({ ...front, isUp: front.state === "connected" }));
@@ -30,6 +37,7 @@ function hostOf(name: string, servers: readonly HostedServer[], fronts: readonly
     gatewayCount,
     versions: [...versions].slice(0, versionsMax),
     figures: newest?.figures ?? null,
+    serverMemory: memoryOf(servers),
     ageMs: Math.floor(newest?.ageMs ?? 0),
     isStale: newest !== undefined && (!newest.isUp || newest.ageMs > staleMs),
   };

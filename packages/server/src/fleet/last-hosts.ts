@@ -6,7 +6,7 @@ import type { NodeReports } from "@cfs/cluster";
 import type { Clock } from "@cfs/core";
 import type { HostedServer } from "./host-list.ts";
 
-type Report = Pick<HostedServer, "host" | "figures" | "ageMs">;
+type Report = Pick<HostedServer, "host" | "figures" | "memory" | "ageMs">;
 
 export class LastHosts {
   readonly #clock: Pick<Clock, "monotonicMs">;
@@ -21,12 +21,13 @@ export class LastHosts {
     for (const { number } of nodes) {
       const report = reports.of(number);
       if (report === null || report.hostName === "") continue;
-      this.#byNode.set(number, { host: report.hostName, figures: report.host, atMs: this.#clock.monotonicMs() - reports.ageMsOf(number) });
+      const { hostName: host, host: figures, memory } = report;
+      this.#byNode.set(number, { host, figures, memory, atMs: this.#clock.monotonicMs() - reports.ageMsOf(number) });
     }
   }
 
   of(node: number): Report | null {
     const last = this.#byNode.get(node);
-    return last === undefined ? null : { host: last.host, figures: last.figures, ageMs: this.#clock.monotonicMs() - last.atMs };
+    return last === undefined ? null : { host: last.host, figures: last.figures, memory: last.memory, ageMs: this.#clock.monotonicMs() - last.atMs };
   }
 }

@@ -7,8 +7,9 @@ import { MetricSet } from "@cfs/metrics";
 import type { Relay } from "@cfs/rpc";
 import type { NodeSecrets } from "@cfs/trust";
 import { validityOf } from "@cfs/trust";
+import type { ServerMemory } from "../server-memory.ts";
 
-export interface NodeMetricsParts {
+export interface NodeMetricsParts extends Pick<ServerMemory, "budget" | "stateMemory"> {
   readonly identity: { readonly node: number; readonly clusterId: string };
   readonly clock: Pick<Clock, "patience">;
   /** As /healthz judges it. */
@@ -41,6 +42,7 @@ export class NodeMetrics {
     this.#parts = parts;
     set.addProcess();
     this.#addState();
+    this.#addMemory();
     set.gauge("cfs_serving", "1 if this server serves shards", () => Number(parts.isServing()));
     set.counter(
       "cfs_rebuilt_here_bytes_total",
@@ -72,6 +74,16 @@ export class NodeMetrics {
     set.gauge("cfs_index_memory_bytes", "Memory of the indexer", () => parts.index().memoryBytes);
     set.gauge("cfs_index_disk_bytes", "Size of the files of the index", () => parts.index().diskBytes);
     set.counter("cfs_index_failures_total", "Times that the indexer has ended by itself", () => parts.index().failures);
+  }
+
+  #addMemory(): void {
+    const [set, { budget, stateMemory }] = [this.#set, this.#parts];
+    set.gauge("cfs_memory_budget_bytes", "The memory that this server sizes itself for", () => budget.totalBytes);
+    set.gauge("cfs_state_cache_bytes", "Blocks, indexes and filters of the state in memory", () => stateMemory.cache.usedBytes);
+    set.gauge("cfs_state_cache_limit_bytes", "The share of the budget for that cache", () => budget.stateCacheBytes);
+    set.counter("cfs_state_drive_waits_total", "Reads of the state that waited for a drive, on the event loop or on a thread", () =>
+      Object.entries(stateMemory.waitCounts).map(([where, count]) => [{ where }, count]),
+    );
   }
 
   #addState(): void {

@@ -1,0 +1,63 @@
+/** The budget of this server, and what it uses of it (docs/adr/0111-one-budget.md). */
+import { getHeapStatistics } from "node:v8";
+import type { MemoryUse } from "@cfs/api";
+import { budgetOf, formatBytes, smallBudget, usableMemoryBytes } from "@cfs/core";
+import type { Budget, Clock, Logger } from "@cfs/core";
+import { letHeapGrow } from "@cfs/native";
+import { StateMemory } from "@cfs/storage";
+import type { NodeDetails } from "./admin/details.ts";
+import { spareFilesOfThisProcess } from "./process-limits.ts";
+
+export interface MemoryOptions {
+  readonly data: readonly string[];
+  /** Default: 512 MiB. */
+  readonly memoryBytes?: number | undefined;
+}
+
+export interface ServerMemory {
+  readonly budget: Budget;
+  readonly stateMemory: StateMemory;
+  /** By how much the caches of records may exceed their smallest size now. */
+  readonly recordScale: () => number;
+  /** Null where /proc cannot be read, as without a free descriptor. */
+  readonly memoryUse: () => MemoryUse | null;
+  /** Descriptors for more open containers. */
+  readonly spareFiles: number;
+}
+
+const openTablesMin = 256;
+const stateCopies = 3;
+/** So that the open tables of all copies take only a small part of what the cache does. */
+const cacheBytesPerTable = 256 << 10;
+/** The smallest caches of records serve a state with so many bytes of tables. */
+const tableBytesPerScale = 64 << 20;
+
+export function openMemory(clock: Clock, logger: Logger, { data, memoryBytes = smallBudget.totalBytes }: MemoryOptions): ServerMemory {
+  const budget = budgetOf(Math.min(memoryBytes, usableMemoryBytes()));
+  // A file of options may come from a larger machine, and that must not keep the server down.
+  if (budget.totalBytes < memoryBytes) {
+    const message = `--memory is ${formatBytes(memoryBytes)}, but this process may use only ${formatBytes(budget.totalBytes)}`;
+    logger.warn(message, { next: "lower --memory, or leave it out" });
+  }
+  if (budget.heapBytes > getHeapStatistics().heap_size_limit) letHeapGrow(budget.heapBytes);
+  const files = spareFilesOfThisProcess(data.length);
+  const moreTables = Math.floor(Math.min(budget.stateCacheBytes / cacheBytesPerTable, files / 2 / stateCopies));
+  const stateMemory = new StateMemory(clock, { ...budget, openTablesMax: openTablesMin + moreTables });
+  const scaleMax = budget.recordBytes / smallBudget.recordBytes;
+  const recordScale = (): number => Math.max(1, Math.min(stateMemory.tableBytes / tableBytesPerScale, scaleMax));
+  return { budget, stateMemory, recordScale, memoryUse: () => useOf(budget), spareFiles: files - stateCopies * moreTables };
+}
+
+function useOf({ totalBytes }: Budget): MemoryUse | null {
+  try {
+    return { residentBytes: process.memoryUsage.rss(), budgetBytes: totalBytes };
+  } catch {
+    return null;
+  }
+}
+
+export function memoryDetails({ budget, stateMemory }: Pick<ServerMemory, "budget" | "stateMemory">): NodeDetails["memory"] {
+  const [{ rss, heapUsed }, { totalBytes, stateCacheBytes, poolBytes }] = [process.memoryUsage(), budget];
+  const shares = { totalBytes, stateCacheBytes, stateCacheUsedBytes: stateMemory.cache.usedBytes };
+  return { residentBytes: rss, heapBytes: heapUsed, poolBytes, budget: shares };
+}
