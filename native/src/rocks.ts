@@ -85,7 +85,7 @@ export function encodeRocksWrites(writes: readonly { readonly key: string; reado
 
 const bytesOf = (key: string): Buffer => Buffer.from(key, "latin1");
 
-/** Blocks, indexes and filters of the databases that were opened with it. */
+/** Blocks, indexes and filters of the database that was opened with it. */
 export class RocksCache {
   readonly handle: object;
 

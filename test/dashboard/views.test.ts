@@ -107,6 +107,7 @@ test.skipIf((whySkipped("the dashboard") ?? whyNoSamba()) !== null)("the dashboa
 
     await open(page, "Hosts");
     await expectText(page, "All hosts", /servers 1, 2, 3 · 4 gateways · 2 mounts\s+up\s[^]*% of \d+ core[^]*% of \S+ .iB\s+\d+\.\d\d/);
+    await expectText(page, "All hosts", /\d .iB\s+of \S+ .iB/);
     const host = { name: hostname(), versions: [ownVersion()], isStale: false, figures: { memoryBytes: totalmem() } };
     expect(JSON.parse(await operator.must("admin host list --json"))).toMatchObject({ hosts: [host] });
     await stack.disposeAsync();

@@ -24,7 +24,10 @@ export function resourceWarnings({ memoryBytes, cores, indexBytes }: Resources):
   const has = `this process may use ${formatBytes(memoryBytes)} of memory`;
   const warnings = [];
   if (memoryBytes < budgetBaseBytes)
-    warnings.push({ message: `${has}, so the kernel may kill it under load`, next: `give it ${formatBytes(budgetBaseBytes)} or more ${raise}` });
+    warnings.push({
+      message: `${has}, so the kernel may kill it under load`,
+      next: `give it ${formatBytes(budgetBaseBytes)} or more ${raise}`,
+    });
   if (indexBytes > 0 && memoryBytes < budgetBaseBytes + indexBytes) {
     const next = `give it ${formatBytes(budgetBaseBytes + indexBytes)}, or use --no-index`;
     warnings.push({ message: `${has}, which is too little for a server and its indexer`, next });

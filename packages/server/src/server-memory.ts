@@ -58,6 +58,6 @@ function useOf({ totalBytes }: Budget): MemoryUse | null {
 
 export function memoryDetails({ budget, stateMemory }: Pick<ServerMemory, "budget" | "stateMemory">): NodeDetails["memory"] {
   const [{ rss, heapUsed }, { totalBytes, stateCacheBytes, poolBytes }] = [process.memoryUsage(), budget];
-  const shares = { totalBytes, stateCacheBytes, stateCacheUsedBytes: stateMemory.cache.usedBytes };
+  const shares = { totalBytes, stateCacheBytes, stateCacheUsedBytes: stateMemory.cacheUsedBytes };
   return { residentBytes: rss, heapBytes: heapUsed, poolBytes, budget: shares };
 }

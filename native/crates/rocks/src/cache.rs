@@ -1,4 +1,4 @@
-//! A cache of blocks that several databases share. Each of them keeps it alive.
+//! The cache of blocks of a database, which keeps it alive. Its size can change at any time.
 
 use crate::database::Owned;
 use crate::ffi::*;

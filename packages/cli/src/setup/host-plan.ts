@@ -12,7 +12,9 @@ import { memoryBytesOf } from "../input/memory-flag.ts";
 import { type Address, defaultPort, UsageError } from "../input/parse.ts";
 
 export interface ServerSetupFlags
-  extends DriveKeyFlags, Pick<ServerStartFlags, "data" | "advertise" | "label" | "http" | "shards" | "scrubEvery" | "memory" | "driveThreads"> {
+  extends
+    DriveKeyFlags,
+    Pick<ServerStartFlags, "data" | "advertise" | "label" | "http" | "shards" | "scrubEvery" | "memory" | "driveThreads"> {
   readonly listen?: Address;
   readonly nodes?: number;
   readonly force?: true;

@@ -10,7 +10,9 @@ function tablesOf(hosts: string, rulesVersion = 11): NodeTables {
   return {
     rulesVersion,
     nodes: letters.map((host, at) => ({ number: at + 1, id: "", address: "", labels: [`host=${host.toLowerCase()}`], state: "ok" })),
-    drives: letters.flatMap((host, at) => (host < "a" ? ["ssd", "hdd"] : ["hdd"]).map((driveClass) => ({ node: at + 1, state: "ok" as const, driveClass }))),
+    drives: letters.flatMap((host, at) =>
+      (host < "a" ? ["ssd", "hdd"] : ["hdd"]).map((driveClass) => ({ node: at + 1, state: "ok" as const, driveClass })),
+    ),
   };
 }
 

@@ -85,6 +85,15 @@ const columns: readonly Column<Host>[] = [
     ({ memoryBytes }, share) => gauge(share, formatBytes(memoryBytes)),
   ),
   {
+    ...figureColumn(
+      "Load",
+      ({ load }) => load,
+      ({ load }) => load.toFixed(2),
+    ),
+    kind: "number",
+    isMinor: true,
+  },
+  {
     title: "Server budget",
     isMinor: true,
     by: ({ serverMemory }) => serverMemory?.residentBytes ?? -1,
@@ -94,15 +103,6 @@ const columns: readonly Column<Host>[] = [
           {formatBytes(use.residentBytes)} <small class="below">of {formatBytes(use.budgetBytes)}</small>
         </>
       ),
-  },
-  {
-    ...figureColumn(
-      "Load",
-      ({ load }) => load,
-      ({ load }) => load.toFixed(2),
-    ),
-    kind: "number",
-    isMinor: true,
   },
 ];
 

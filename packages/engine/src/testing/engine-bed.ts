@@ -16,7 +16,7 @@ import type { EngineOptions, EngineParts } from "../engine.ts";
 import { Rebuilder } from "../upkeep/repair/rebuilder.ts";
 import type { SegmentWork } from "../segment-work.ts";
 import { openNodeLog, openReplicas } from "../shards/node-log.ts";
-import type { NodeLog } from "../shards/node-log.ts";
+import type { NodeLog, NodeReplicasParts } from "../shards/node-log.ts";
 import type { Replicas } from "../shards/replicas.ts";
 import type { Tenure } from "../shards/tenures.ts";
 import { openAllShards } from "./lone-shards.ts";
@@ -36,6 +36,8 @@ export interface EngineBedOptions extends Pick<EngineOptions, "defragmenter"> {
   /** Default: 1. */
   readonly shardCount?: number;
   readonly logger?: Logger;
+  /** Default: an empty store in memory, and the smallest caches of a server. */
+  readonly state?: Pick<NodeReplicasParts, "store" | "recordScale">;
   /** Opens a "Drives" stream to another node. Default: there is none. */
   readonly connectDrives?: EngineParts["connectDrives"];
   /** How long other nodes may be away. */
@@ -81,7 +83,7 @@ export class EngineBed implements AsyncDisposable {
     const drives = await Promise.all(
       paths.map(async (path, index) => ({ driveId: driveIdOf(index), path, ballast: await Ballast.open(io, path) })),
     );
-    const store = new MemoryKv();
+    const { state = { store: new MemoryKv() } } = options;
     const sizeOf = (index: number): number => options.driveSizes?.[index] ?? driveBytes;
     const measure = async () =>
       drives.map(({ driveId }, device) => ({ driveId, device, totalBytes: sizeOf(device), freeBytes: sizeOf(device) }));
@@ -98,7 +100,7 @@ export class EngineBed implements AsyncDisposable {
       },
       () => undefined,
     );
-    const replicas = await openReplicas({ log, store, machineClock: clock, random, logger }, { shardCount }, (reason) => {
+    const replicas = await openReplicas({ ...state, log, machineClock: clock, random, logger }, { shardCount }, (reason) => {
       throw reason;
     });
     const own = await OwnDrives.open({ io, log, drives, measure, clock, logger }, clusterId, () => undefined);

@@ -1,5 +1,6 @@
 /** For tests and the simulator only. */
 export { root } from "./callers.ts";
+export { ColdKv } from "./cold-kv.ts";
 export { DrawnCommands } from "./drawn-commands.ts";
 export type { Draw, DrawnCommand } from "./drawn-commands.ts";
 export { OneState } from "./one-state.ts";

@@ -122,7 +122,11 @@ export interface NodeDetails {
     /** For how long no drive has answered; null while one does. */
     readonly silentMs: number | null;
   };
-  readonly memory: { readonly residentBytes: number; readonly heapBytes: number; readonly poolBytes: number;
- /** An older release has no budget. */
- readonly budget?: { readonly totalBytes: number; readonly stateCacheBytes: number; readonly stateCacheUsedBytes: number } };
+  readonly memory: {
+    readonly residentBytes: number;
+    readonly heapBytes: number;
+    readonly poolBytes: number;
+    /** An older release has no budget. */
+    readonly budget?: { readonly totalBytes: number; readonly stateCacheBytes: number; readonly stateCacheUsedBytes: number };
+  };
 }

@@ -28,6 +28,8 @@ export class LastHosts {
 
   of(node: number): Report | null {
     const last = this.#byNode.get(node);
-    return last === undefined ? null : { host: last.host, figures: last.figures, memory: last.memory, ageMs: this.#clock.monotonicMs() - last.atMs };
+    return last === undefined
+      ? null
+      : { host: last.host, figures: last.figures, memory: last.memory, ageMs: this.#clock.monotonicMs() - last.atMs };
   }
 }

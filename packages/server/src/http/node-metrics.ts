@@ -79,7 +79,7 @@ export class NodeMetrics {
   #addMemory(): void {
     const [set, { budget, stateMemory }] = [this.#set, this.#parts];
     set.gauge("cfs_memory_budget_bytes", "The memory that this server sizes itself for", () => budget.totalBytes);
-    set.gauge("cfs_state_cache_bytes", "Blocks, indexes and filters of the state in memory", () => stateMemory.cache.usedBytes);
+    set.gauge("cfs_state_cache_bytes", "Blocks, indexes and filters of the state in memory", () => stateMemory.cacheUsedBytes);
     set.gauge("cfs_state_cache_limit_bytes", "The share of the budget for that cache", () => budget.stateCacheBytes);
     set.counter("cfs_state_drive_waits_total", "Reads of the state that waited for a drive, on the event loop or on a thread", () =>
       Object.entries(stateMemory.waitCounts).map(([where, count]) => [{ where }, count]),

@@ -100,6 +100,13 @@ test("a lone copy reports damage instead of an old or missing value", async () =
   expect(() => wrongKeys(kv)).toThrow(/CORRUPT/);
 });
 
+test("a frozen copy gives all entries of a table whose filter is damaged", async () => {
+  await flip("a", /\.sst$/, 0.9);
+  const engine = await RocksEngine.open(join(root, "a"), { isFrozen: true });
+  expect(wrongKeys(engine)).toEqual([]);
+  await engine.close();
+});
+
 test("a copy that is behind stays while the newest one is damaged", async () => {
   const ahead = await openOn("a");
   ahead.write([{ key: "last", value: null }]);

@@ -11,7 +11,7 @@
 import { mkdir, readdir, statfs } from "node:fs/promises";
 import { ByteReader, ByteWriter, CfsError, inParallel, slicesOf } from "@cfs/core";
 import type { KvEntry, KvKey, KvWrite } from "@cfs/namespace";
-import { encodeRocksWrites, Rocks } from "@cfs/native";
+import { encodeRocksWrites, Rocks, RocksCache } from "@cfs/native";
 import type { RocksWriteOptions, ValueRule, ValueUsage } from "@cfs/native";
 
 import { ByteBudget } from "../segment/byte-budget.ts";
@@ -19,7 +19,7 @@ import { openOptions, shapeOf } from "./rocks-options.ts";
 import type { Shape } from "./rocks-options.ts";
 import { RocksTuner, tableBytesIn } from "./rocks-tuner.ts";
 import type { RocksTunerParts } from "./rocks-tuner.ts";
-import { StateMemory } from "./state-memory.ts";
+import { cacheBytesMin, StateMemory } from "./state-memory.ts";
 import { ValueCollector } from "./value-collector.ts";
 import type { DriveSpace } from "./value-collector.ts";
 
@@ -74,6 +74,7 @@ interface Opened extends Pick<RocksTunerParts, "shapeFor"> {
   readonly stamp: number;
   readonly tableBytes: number;
   readonly memory: StateMemory;
+  readonly cache: RocksCache;
 }
 
 function stampKey(number: number): KvKey {
@@ -97,6 +98,7 @@ export class RocksEngine {
   readonly directory: string;
   readonly #db: Rocks;
   readonly #memory: StateMemory;
+  readonly #cache: RocksCache;
   readonly #tuner: RocksTuner;
   readonly #loadThreads = new ByteBudget(loadThreadsMax);
   readonly #valueRuleOf: EngineOptions["valueRuleOf"];
@@ -105,7 +107,7 @@ export class RocksEngine {
   #usage: ValueUsage = { liveBytes: 0, deadBytes: 0, emptyBytes: 0 };
   #stamp: number;
 
-  private constructor(directory: string, { db, stamp, tableBytes, memory, shapeFor }: Opened, { valueRuleOf }: EngineOptions) {
+  private constructor(directory: string, { db, stamp, tableBytes, memory, cache, shapeFor }: Opened, { valueRuleOf }: EngineOptions) {
     const space = (): Promise<DriveSpace> => spaceOf(directory);
     const flush = (): Promise<void> => this.#write([], { tableBytesMin: 0 });
     this.directory = directory;
@@ -121,8 +123,9 @@ export class RocksEngine {
       removeEmpty: flush,
     });
     this.#memory = memory;
+    this.#cache = cache;
     this.#tuner = new RocksTuner({ db, shapeFor, space, flush }, shapeFor(tableBytes));
-    memory.noteTables(this, tableBytes);
+    memory.noteTables(this.#cache, tableBytes);
     db.onWait = () => memory.noteWait("loop");
   }
 
@@ -142,13 +145,14 @@ export class RocksEngine {
       return { ...shape, bufferBytes: writeBufferBytes ?? shape.bufferBytes };
     };
     const settings = { ...shapeFor(tableBytes), isFrozen, openTablesMax };
-    const db = await Rocks.open(directory, openOptions(settings, "kXXH3"), memory.cache, key).catch((reason: unknown) => {
+    const cache = new RocksCache(cacheBytesMin);
+    const db = await Rocks.open(directory, openOptions(settings, "kXXH3"), cache, key).catch((reason: unknown) => {
       // RocksDB before 6.27 rejects that option, before it touches the directory.
       if (!CfsError.from(reason).message.includes("Invalid argument")) throw reason;
-      return Rocks.open(directory, openOptions(settings, "kxxHash64"), memory.cache, key);
+      return Rocks.open(directory, openOptions(settings, "kxxHash64"), cache, key);
     });
     try {
-      return new RocksEngine(directory, { db, stamp: await lastStamp(directory, db), tableBytes, memory, shapeFor }, options);
+      return new RocksEngine(directory, { db, stamp: await lastStamp(directory, db), tableBytes, memory, cache, shapeFor }, options);
     } catch (reason) {
       await db.close();
       throw reason;
@@ -182,6 +186,7 @@ export class RocksEngine {
 
   /** Null when there is none. CORRUPT when a block that could hold the key is damaged. */
   get(key: KvKey): Uint8Array | null {
+    this.#memory.noteRead(this.#cache);
     return this.#db.get(key);
   }
 
@@ -192,7 +197,7 @@ export class RocksEngine {
 
   /** All of it or nothing, on stable storage when it resolves. */
   async write(batch: StoredBatch, { storeId, batchNumber, isComplete }: Marker): Promise<void> {
-    const rule = this.#hasValueRule ? null : (this.#valueRuleOf?.(this) ?? null);
+    const rule = this.#hasValueRule ? null : (this.#valueRuleOf?.(this.#db) ?? null);
     this.#hasValueRule ||= rule !== null;
     const version = this.#hasValueRule ? markerVersion : versionWithoutValueFiles;
     const marker = new ByteWriter().u8(version).latin1(storeId).i64(batchNumber).u8(Number(isComplete)).take();
@@ -208,7 +213,7 @@ export class RocksEngine {
     const tableBytesMin = this.#tuner.shape.bufferBytes / 2;
     const written = await this.#db.write([...lists, this.#nextStamp()], { tableBytesMin, ...options });
     this.#usage = written;
-    this.#memory.noteTables(this, written.tableBytes);
+    this.#memory.noteTables(this.#cache, written.tableBytes);
     this.#tuner.noteTables(written.tableBytes);
     // The log must have the newest stamp, or a forgotten table would go unnoticed.
     if (written.isTable) await this.#db.write([this.#nextStamp()], { tableBytesMin });
@@ -246,7 +251,7 @@ export class RocksEngine {
     await this.#collector.close();
     await this.#tuner.settled();
     await this.#db.close();
-    this.#memory.noteTables(this, null);
+    this.#memory.noteTables(this.#cache, null);
   }
 }
 

@@ -49,10 +49,12 @@ const indexOptions =
   "index_type=kTwoLevelIndexSearch;partition_filters=true;cache_index_and_filter_blocks=true;pin_l0_filter_and_index_blocks_in_cache=true";
 
 export function openOptions({ isFrozen, openTablesMax, ...shape }: OpenSettings, checksum: string): string {
+  // RocksDB does not open a table with a damaged piece of its filter, and a salvage needs none.
+  const filter = isFrozen ? "" : ";filter_policy=bloomfilter:10:false";
   return [
     `create_if_missing=true;paranoid_checks=${!isFrozen};disable_auto_compactions=${isFrozen};wal_recovery_mode=kPointInTimeRecovery`,
     // Distributions build RocksDB without the CRC instruction, so XXH3 is much faster.
-    `block_based_table_factory={${indexOptions};checksum=${checksum};format_version=5;filter_policy=bloomfilter:10:false}`,
+    `block_based_table_factory={${indexOptions};checksum=${checksum};format_version=5${filter}}`,
     `${shapeOptions(shape)};compression=kLZ4Compression;memtable_prefix_bloom_size_ratio=0.02;memtable_whole_key_filtering=true`,
     // The allocator maps larger buffers anew each time, and their page faults take longer than
     // filling them.
@@ -71,4 +73,3 @@ export function openOptions({ isFrozen, openTablesMax, ...shape }: OpenSettings,
     "info_log_level=HEADER_LEVEL;keep_log_file_num=1;stats_dump_period_sec=0;stats_persist_period_sec=0",
   ].join(";");
 }
-

@@ -2,19 +2,22 @@
  * The memory that the copies of one state share, and whether that state is cold: some of its reads
  * wait for a drive.
  *
- * The cache grows with the state, up to its share of the budget. RocksDB keeps the blocks of deleted
- * tables, so even a small state would fill any cache with time.
+ * The caches grow with the state, up to their share of the budget. RocksDB keeps the blocks of
+ * deleted tables, so even a small state would fill any cache with time. Each copy has its own: in a
+ * common one, an intact table would hide the damage of a file that was copied from it.
  */
 import { smallBudget } from "@cfs/core";
 import type { Budget, Clock } from "@cfs/core";
-import { RocksCache } from "@cfs/native";
+import type { RocksCache } from "@cfs/native";
 
 export interface StateLimits extends Pick<Budget, "stateCacheBytes" | "writeBufferBytes"> {
   /** For each copy. Default 256. */
   readonly openTablesMax?: number;
 }
 
-const cacheBytesMin = 8 << 20;
+export const cacheBytesMin: number = 8 << 20;
+/** In a row, of other copies. Fewer only stand in for a damaged block. */
+const strayReadsMax = 1000;
 /** The tables that the smallest cache serves well enough, with the page cache behind it. */
 const smallStateBytes = 16 << 20;
 /** Blocks are compressed only in the tables. */
@@ -24,11 +27,12 @@ const coldMs = 30_000;
 
 export class StateMemory {
   readonly limits: StateLimits;
-  readonly cache: RocksCache = new RocksCache(cacheBytesMin);
   readonly #clock: Pick<Clock, "monotonicMs"> | null;
-  readonly #copies = new Map<object, number>();
+  readonly #copies = new Map<RocksCache, number>();
+  /** The copy that is read has most of the memory. */
+  #reader: RocksCache | null = null;
+  #strayCount = 0;
   #coldUntilMs: number | null = null;
-  cacheCapacityBytes: number = cacheBytesMin;
   /** Of the largest copy. */
   tableBytes = 0;
   /** Reads that have waited for a drive; on a thread, a batch counts once. */
@@ -40,14 +44,36 @@ export class StateMemory {
     this.limits = limits;
   }
 
-  /** Null: the copy has closed. */
-  noteTables(copy: object, tableBytes: number | null): void {
-    if (tableBytes === null) this.#copies.delete(copy);
-    else this.#copies.set(copy, tableBytes);
+  get cacheUsedBytes(): number {
+    return [...this.#copies.keys()].reduce((sum, cache) => sum + cache.usedBytes, 0);
+  }
+
+  /** A copy is known by its cache. Null: it has closed. */
+  noteTables(cache: RocksCache, tableBytes: number | null): void {
+    if (tableBytes === this.#copies.get(cache)) return;
+    if (tableBytes !== null) this.#copies.set(cache, tableBytes);
+    else if (this.#copies.delete(cache)) cache.resize(0);
+    if (this.#reader !== null && !this.#copies.has(this.#reader)) this.#reader = null;
     this.tableBytes = Math.max(0, ...this.#copies.values());
-    const wantedBytes = this.#copies.size === 0 ? 0 : Math.max(cacheBytesMin, cacheToTables * (this.tableBytes - smallStateBytes));
-    const capacityBytes = Math.min(wantedBytes, this.limits.stateCacheBytes);
-    if (capacityBytes !== this.cacheCapacityBytes) this.cache.resize((this.cacheCapacityBytes = capacityBytes));
+    this.#divide();
+  }
+
+  noteRead(cache: RocksCache): void {
+    if (cache !== this.#reader) {
+      if (this.#reader !== null && ++this.#strayCount < strayReadsMax) return;
+      this.#reader = cache;
+      this.#divide();
+    }
+    this.#strayCount = 0;
+  }
+
+  /** The writes of the other copies look up keys too. */
+  #divide(): void {
+    const wantedBytes = Math.max(smallBudget.stateCacheBytes, cacheToTables * (this.tableBytes - smallStateBytes));
+    const totalBytes = Math.min(wantedBytes, this.limits.stateCacheBytes);
+    const otherCount = Math.max(2, this.#copies.size - 1);
+    const otherBytes = Math.floor(Math.min(Math.max(totalBytes / 8, cacheBytesMin), totalBytes / 2) / otherCount);
+    for (const cache of this.#copies.keys()) cache.resize(cache === this.#reader ? totalBytes - otherCount * otherBytes : otherBytes);
   }
 
   noteWait(where: "loop" | "thread"): void {

@@ -6,15 +6,17 @@
  * of what was not flushed a crash leaves a first part that chance decides.
  */
 import { MemoryKv } from "@cfs/namespace";
-import type { KvEntry, KvKey, KvRange, KvSnapshot, KvWrite, SnapshotKv } from "@cfs/namespace";
+import type { ColdReads, KvEntry, KvKey, KvRange, KvSnapshot, KvWrite, SnapshotKv } from "@cfs/namespace";
 
 import type { SimProcess } from "../engine/sim-process.ts";
 import type { SimRandom } from "../engine/sim-random.ts";
 
 const flushMeanUs = 400;
+const loadMeanUs = 2_000;
 
 export class SimStore {
   readonly #random: SimRandom;
+  readonly #coldRandom: SimRandom;
   readonly #durable: Map<KvKey, Uint8Array> = new Map();
   /** Not flushed yet, oldest first. */
   #unflushed: (readonly KvWrite[])[] = [];
@@ -23,6 +25,7 @@ export class SimStore {
 
   constructor(random: SimRandom) {
     this.#random = random;
+    this.#coldRandom = random.fork("cold");
   }
 
   /** The store as the current life of the process sees it. */
@@ -32,6 +35,7 @@ export class SimStore {
     memory.keep = (value) => (Buffer.isBuffer(value) ? new Uint8Array(value.buffer, value.byteOffset, value.length) : value);
     memory.write([...this.#durable].map(([key, value]) => ({ key, value })));
     return new LifeKv(memory, {
+      cold: this.#coldReads(process),
       written: (batch) => this.#unflushed.push(batch),
       flush: async () => {
         const count = this.#durableCount + this.#unflushed.length;
@@ -39,6 +43,16 @@ export class SimStore {
         this.#settle(count);
       },
     });
+  }
+
+  /** In some lives, records are not in memory, so that the calls of mounts wait and pass others. */
+  #coldReads(process: SimProcess): ColdReads | null {
+    const random = this.#coldRandom;
+    if (random.below(4) > 0) return null;
+    return {
+      isInMemory: () => random.below(2) === 0,
+      load: () => new Promise((resolve) => process.after(50 + random.exponential(loadMeanUs), resolve)),
+    };
   }
 
   crash(): void {
@@ -58,6 +72,7 @@ export class SimStore {
 }
 
 interface LifeKvHost {
+  readonly cold: ColdReads | null;
   written(batch: readonly KvWrite[]): void;
   flush(): Promise<void>;
 }
@@ -73,6 +88,10 @@ class LifeKv implements SnapshotKv {
 
   get(key: KvKey): Uint8Array | null {
     return this.#memory.get(key);
+  }
+
+  coldReads(): ColdReads | null {
+    return this.#host.cold;
   }
 
   scan(range: KvRange): Promise<readonly KvEntry[]> {
