@@ -66,7 +66,8 @@ test("a call with cached records passes those that wait, and commands keep their
   const drive = Promise.withResolvers<void>();
   store.drive = () => drive.promise;
   const waiting = client.fetchInode(inos[1], false);
-  for (const [at, ino] of [inos[2], inos[0]].entries()) client.submit(at + 1, { ...noAttributeChange, ...change, ino, mode: 0o600 }, [], null);
+  for (const [at, ino] of [inos[2], inos[0]].entries())
+    client.submit(at + 1, { ...noAttributeChange, ...change, ino, mode: 0o600 }, [], null);
   expect(await Promise.race([waiting, client.fetchInode(inos[0], false, "held")])).toMatchObject({ ino: inos[0], mode: 0o755 });
   const behind = client.fetchInode(inos[0], false, "write");
   drive.resolve();

@@ -19,7 +19,7 @@ interface Need {
   readonly cut?: number | undefined;
   readonly withInline?: boolean;
   readonly xattrName?: string;
-  /** A change also looks at old versions, and at the list of regions. */
+  /** A change also looks at old versions. */
   readonly isChange?: boolean;
 }
 
@@ -76,7 +76,7 @@ export function prefetchContent(stateOf: StateOf, { ino, offsetBytes, lengthByte
     const begin = Math.floor(offsetBytes / regionBytes);
     const end = Math.ceil(Math.min(offsetBytes + lengthBytes, inode.sizeBytes) / regionBytes);
     indexes = Array.from({ length: Math.min(end - begin, regionsMax) }, (_, at) => begin + at);
-    if (need.isChange === true) state.findRegions(ino, { begin, end: begin + 1, countMax: 1, isBackward: false });
+    if ((need.cut ?? live) === live) state.findRegions(ino, { begin, end: begin + 1, countMax: 1, isBackward: false });
   };
   const findSegments = (index: number): void => {
     for (const { source } of readIn(state, need, (view) => view.region(ino, index))?.extents ?? [])
