@@ -31,6 +31,7 @@ const longUnitTests = [
   "packages/testkit/src/{sim/regressions,conformance/transport-suite}.test.ts",
   "packages/catalog/src/{catalog,indexer/follower.prop}.test.ts",
   "packages/engine/src/upkeep/reclaim/{defragmenter,large-deletes}.test.ts",
+  "packages/engine/src/upkeep/repair/rebuild-rate.test.ts",
   "packages/membership/src/testing/planted.test.ts",
   "packages/object-store/src/watchdog.test.ts",
   "packages/rpc/src/fabric/fabric.test.ts",

@@ -26,6 +26,8 @@ const waitingScans = new Set(
     "snapshots/history.ts",
     "keep/keep-state.ts",
     "trash/trash-state.ts",
+    "rests/rest-state.ts",
+    "rests/parcel-regions.ts",
     "trees/tree-state.ts",
     "dedupe/dedupe-state.ts",
     "quotas/quota-state.ts",

@@ -39,6 +39,7 @@ import { ReferenceWalk } from "./upkeep/reclaim/reference-walk.ts";
 import { SegmentProof } from "./upkeep/reclaim/segment-proof.ts";
 import { Sweeper } from "./upkeep/reclaim/sweeper.ts";
 import { Recompressor } from "./features/reduce/recompressor.ts";
+import { Finder } from "./upkeep/repair/finder.ts";
 import { Healer } from "./upkeep/repair/healer.ts";
 import { RateLimit } from "./upkeep/repair/rate-limit.ts";
 import { Repairer } from "./upkeep/repair/repairer.ts";
@@ -138,6 +139,7 @@ export class SegmentWork implements WorkView {
   readonly reclaimer: Reclaimer;
   readonly proof: SegmentProof;
   readonly thin: ThinSegments;
+  readonly finder: Finder;
   readonly repairer: Repairer;
   readonly healer: Healer;
   readonly scrubLedger: ScrubLedger;
@@ -173,12 +175,14 @@ export class SegmentWork implements WorkView {
 
     const moving = { shards, store, rate: this.#rate, rates, clock, logger };
     this.compactor = new Compactor({ ...moving, goals, reads, writer, walk, availableBytes, budget: parts.budget });
-    this.repairer = new Repairer({ ...moving, unnamed, worker: () => workers().repairer, rebuild: (...what) => this.#rebuild(...what) });
+    const doneCount = (): number => this.repairer.repaired + this.compactor.narrow.reencoded;
+    const finder = (this.finder = new Finder({ ...moving, doneCount, isBusy: () => this.repairer.isBusy }));
+    this.repairer = new Repairer({ ...parts, ...moving, finder, worker: () => workers().repairer, rebuild: this.#rebuild.bind(this) });
     const { compactor, repairer } = this;
     const startRepairs = (): void => workers().repairer.start(0);
-    this.healer = new Healer({ shards, store, unnamed, repairer, startRepairs, compactor, clock, logger });
     const wake = (): void => workers().sweeper.resume(0);
     this.sweeper = new Sweeper({ ...parts, shards: parts.present, store, isNodeAway: () => others.isAnyAway, wake });
+    this.healer = new Healer({ shards, finder, store, unnamed, repairer, startRepairs, compactor, clock, logger });
     this.firstPass = new FirstPass(parts);
     this.versionSweeper = new VersionSweeper(shards);
     this.reclaimer = new Reclaimer({
@@ -210,7 +214,7 @@ export class SegmentWork implements WorkView {
     this.recompressor = new Recompressor({ ...bySettings, packer, rates, walk, deduper: this.deduper, logger });
     const rate = new RateLimit(clock, () => rebuildBytesPerSecond * moveShare);
     const [hasOwnCodes, isStopped] = [() => healer.census.hasOwnCodes || writer.hasOwnCodes, () => workers().mover.isStopped];
-    this.mover = new Mover({ ...bySettings, references: walk, rate, hasOwnCodes, isStopped, logger });
+    this.mover = new Mover({ ...bySettings, finder, references: walk, rate, hasOwnCodes, isStopped, logger });
   }
 
   #newStamp(id: SegmentId): string | undefined {

@@ -10,6 +10,8 @@
 import { unreachable } from "@cfs/core";
 import { setFlags } from "./access/inode-flags.ts";
 import type { ClientCommand, Command, CountCommand } from "./commands.ts";
+import { changeRests } from "./rests/rest-state.ts";
+import { changeSpreads } from "./spreads/spreads.ts";
 import { setScrub } from "./content/scrub-progress.ts";
 import { deriveKeys } from "./derived/derived-state.ts";
 import { dropSegment, publish, relocate } from "./content/segments.ts";
@@ -125,6 +127,31 @@ function applyServerCommand(state: State, command: Exclude<Command, ClientComman
       return raiseRules(state, command);
     case "setNode":
       return setNode(state, command);
+    case "format":
+      return format(state, command);
+    case "mend":
+      return mend(state, command);
+    case "handOver":
+      return handOver(state, command);
+
+    case "refuse":
+      return { errno: command.errno };
+    case "prepare":
+    case "decide":
+    case "finish":
+    case "forget":
+      return applyTransactionStep(state, command, context);
+    default:
+      return applyServiceChange(state, command);
+  }
+}
+
+function applyServiceChange(state: State, command: Extract<Command, { readonly type: `change${string}` }>): Outcome {
+  switch (command.type) {
+    case "changeSpreads":
+      return changeSpreads(state, command);
+    case "changeRests":
+      return changeRests(state, command);
     case "changeTrust":
       return changeTrust(state, command);
     case "changeTier":
@@ -143,17 +170,6 @@ function applyServerCommand(state: State, command: Exclude<Command, ClientComman
       return changeDedupe(state, command);
     case "changeTrees":
       return changeTrees(state, command);
-    case "format":
-      return format(state, command);
-    case "mend":
-      return mend(state, command);
-    case "handOver":
-      return handOver(state, command);
-
-    case "refuse":
-      return { errno: command.errno };
-    default:
-      return applyTransactionStep(state, command, context);
   }
 }
 

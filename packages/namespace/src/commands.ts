@@ -7,6 +7,8 @@
  * has). Encodings are in command-format.ts. Times are those of the client that made the command.
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
+import type { ChangeRests } from "./rests/rest-format.ts";
+import type { ChangeSpreads } from "./spreads/spreads.ts";
 import type { SetScrub } from "./content/scrub-progress.ts";
 import type { DeriveKeys } from "./derived/derived-format.ts";
 import type { ChangeDedupe } from "./dedupe/dedupe-records.ts";
@@ -433,6 +435,8 @@ export type Command =
   | DropSegment
   | DeriveKeys
   | SetScrub
+  | ChangeSpreads
+  | ChangeRests
   | CompareReplicas
   | DropContent
   | Reclaim

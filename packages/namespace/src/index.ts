@@ -33,6 +33,13 @@ export { placeKey, placeRange, segmentOfKey, wasteKey } from "./format/keys.ts";
 export { drawStamp } from "./content/stamps.ts";
 export { storedBytesOf } from "./content/accounting.ts";
 export { fragmentHeaderBytes, isSamePlace } from "./content/segments.ts";
+export { parcelRegions } from "./rests/parcel-regions.ts";
+export { parcelOf, restSlots } from "./rests/rest-format.ts";
+export type { ChangeRests, ListedParcel, RestBytes, RestVerdict } from "./rests/rest-format.ts";
+export { cohortNameOf, cohortRange, cohortsOf, rangesBetween } from "./spreads/cohorts.ts";
+export type { Cohort } from "./spreads/cohorts.ts";
+export { crowdsOf, spreadIn, writtenDrivesOf } from "./spreads/spreads.ts";
+export type { DriveSite, Topology } from "./spreads/spreads.ts";
 export { firstNameCookie, nameCookie, nameHash, nameHashMax } from "./names/cookie.ts";
 export {
   mustKnowRules,

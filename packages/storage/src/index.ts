@@ -20,7 +20,7 @@ export { termByShard } from "./segment/shard-fences.ts";
 export type { ShardTerm } from "./segment/shard-fences.ts";
 export { LocalDrive } from "./segment/local-drive.ts";
 export { NodeContainers } from "./segment/node-containers.ts";
-export { domainOf, hostOf, layoutOver, safety, safetyOf } from "./segment/placement.ts";
+export { domainOf, hostOf, layoutOver, mix, safety, safetyOf } from "./segment/placement.ts";
 export type { PlacedDrive } from "./segment/placement.ts";
 export { Balance } from "./segment/balance.ts";
 export { DriveRooms } from "./segment/drive-rooms.ts";

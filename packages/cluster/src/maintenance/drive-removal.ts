@@ -66,7 +66,11 @@ function whyCodesNeed(census: Census, staying: readonly FreeDrive[], spareBytes:
 }
 
 /** What was removed can never come back. So nothing lost is removed while data may depend on it. */
-export function mustBeReadable({ unreadableBytes }: Census, what: string, forced: string): void {
+export function mustBeReadable({ unreadableBytes, doubtfulBytes }: Census, what: string, forced: string): void {
+  if (unreadableBytes === 0 && doubtfulBytes > 0)
+    throw new CfsError("INVALID", `so many drives are missing that some file data may need ${what}`, {
+      details: { next: `bring it back, wait for the rebuild, or accept a loss: ${forced}` },
+    });
   if (unreadableBytes === 0) return;
   throw new CfsError("BUSY", `${formatBytes(unreadableBytes)} of file data cannot be read now, and ${what} may have the only copy`, {
     details: { next: `bring back what is missing, or give that data up: ${forced}` },

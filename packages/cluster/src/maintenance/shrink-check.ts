@@ -9,6 +9,7 @@ const usableShare = 0.85;
 /** Why the drives of this node cannot hold all data; null when they can. */
 export function whyNotAlone({ census, spaces }: RemovalFacts, node: number): string | null {
   if (census.unreadableBytes > 0) return `${formatBytes(census.unreadableBytes)} of file data cannot be read now`;
+  if (census.doubtfulBytes > 0) return "so many drives are missing that some file data may not be readable";
   const free = new Map(spaces.map(({ drive, freeBytes, reserveBytes }) => [drive, Math.max(0, freeBytes - reserveBytes)]));
   const drives = census.planner.writable
     .filter((drive) => drive.node === node)

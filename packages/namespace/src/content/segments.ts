@@ -11,6 +11,7 @@ import { isCached } from "../keep/cache-marks.ts";
 import { shardOfSegment } from "../names/placement.ts";
 import { done, fail } from "../outcome.ts";
 import { extentsWithin, setRegionVersion, versionsOfRegion } from "../snapshots/region-versions.ts";
+import { noteSpread } from "../spreads/spreads.ts";
 import { lessen, sums } from "../state/counters.ts";
 import { regionBytes } from "../state/records.ts";
 import type { Extent, ExtentSource, FragmentPlace, Segment, Usage } from "../state/records.ts";
@@ -99,6 +100,7 @@ export function addSegment(state: State, content: ContentState, added: NewSegmen
   const segment: Segment = areOfCaches(state, references) ? { ...plain, isOfCache: true } : plain;
   if (added.hasOwnCode) segment.hasOwnCode = true;
   if (added.stamp !== undefined) segment.stamp = added.stamp;
+  noteSpread(content, segment);
   content.setSegment(id, segment);
   content.setCandidate(id, true);
   content.references.setHomes(id, []);
@@ -203,6 +205,7 @@ export function relocate(state: State, command: Relocate): Outcome {
   content.setSegment(segment.id, segment);
   if (!isSamePlace(place, command.to)) content.references.leave(segment, [place]);
   segment.places[command.fragment] = { ...command.to };
+  noteSpread(content, segment);
   return done;
 }
 

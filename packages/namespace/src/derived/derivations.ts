@@ -10,6 +10,7 @@ import { deadSharesOf, queueKeysOf } from "../content/segment-queues.ts";
 import { wasteListsOf } from "../content/waste-lists.ts";
 import { derivedPassKey, placeKey, sumRange, wasteKey } from "../format/keys.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
+import { cohortKeysOf, cohortSharesOf } from "../spreads/cohorts.ts";
 import type { Segment } from "../state/records.ts";
 import { loadSharesOf } from "./segment-sums.ts";
 
@@ -31,6 +32,7 @@ export interface Share {
 export const lists: readonly DerivedList[] = [
   { letter: "e", keysOf: queueKeysOf },
   { letter: "g", keysOf: (segment) => wasteListsOf(segment, segment.liveBytes).map((list) => wasteKey({ list, id: segment.id })) },
+  { letter: "n", keysOf: cohortKeysOf },
   {
     letter: "p",
     keysOf: ({ id, places }) => places.map((place) => placeKey(place, id)),
@@ -39,7 +41,7 @@ export const lists: readonly DerivedList[] = [
 ];
 
 export function sharesOf(segment: Segment): Share[] {
-  return [...loadSharesOf(segment), ...deadSharesOf(segment)];
+  return [...loadSharesOf(segment), ...deadSharesOf(segment), ...cohortSharesOf(segment)];
 }
 
 export function derivedKeysOf(segment: Segment): KvKey[] {

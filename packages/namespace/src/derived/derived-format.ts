@@ -59,7 +59,7 @@ export function readSum(reader: ByteReader): Sum {
 }
 
 /** A damaged record reads as `instead`, because it can be made again and must stop no command. */
-function lenient<Value>({ encode, decode }: RecordCodec<Value>, instead: () => Value): RecordCodec<Value> {
+export function lenient<Value>({ encode, decode }: RecordCodec<Value>, instead: () => Value): RecordCodec<Value> {
   return {
     encode,
     decode(bytes) {

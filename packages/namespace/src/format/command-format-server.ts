@@ -5,6 +5,8 @@
  */
 import type { ByteReader, ByteWriter } from "@cfs/core";
 import type { ClientCommand, Command, Format, IntendTruncate, Publish, Relocate, WriteSegment } from "../commands.ts";
+import { readChangeRests, writeChangeRests } from "../rests/rest-format.ts";
+import { readChangeSpreads, writeChangeSpreads } from "../spreads/spreads.ts";
 import { readSetScrub, writeSetScrub } from "../content/scrub-progress.ts";
 import { readDeriveKeys, writeDeriveKeys } from "../derived/derived-format.ts";
 import { readChangeDedupe, writeChangeDedupe } from "../dedupe/dedupe-format.ts";
@@ -72,6 +74,8 @@ const typeNumbers = {
   changeQuotas: 71,
   lendInodes: 72,
   borrowInodes: 73,
+  changeSpreads: 110,
+  changeRests: 111,
   setScrub: 80,
   compareReplicas: 81,
   deriveKeys: 82,
@@ -235,6 +239,10 @@ function writeServiceChange(writer: ByteWriter, command: ServiceChange): void {
       return writeChangeTrust(writer, command);
     case "changeTier":
       return writeChangeTier(writer, command);
+    case "changeSpreads":
+      return writeChangeSpreads(writer, command);
+    case "changeRests":
+      return writeChangeRests(writer, command);
     case "changeKeep":
       return writeChangeKeep(writer, command);
     case "changeSnapshots":
@@ -258,6 +266,10 @@ function readServiceChange(reader: ByteReader, type: number): ServiceChange | nu
       return readChangeTrust(reader);
     case typeNumbers.changeTier:
       return readChangeTier(reader);
+    case typeNumbers.changeSpreads:
+      return readChangeSpreads(reader);
+    case typeNumbers.changeRests:
+      return readChangeRests(reader);
     case typeNumbers.changeKeep:
       return readChangeKeep(reader);
     case typeNumbers.changeSnapshots:

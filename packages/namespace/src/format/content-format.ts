@@ -207,8 +207,9 @@ export function encodeSegment(segment: Segment): Uint8Array {
   shared.varint(segment.chunks.length);
   for (const chunk of segment.chunks) writeChunkShape(shared, chunk).varint(chunk.refs).varint(chunk.extentBytes);
   const flags = Number(segment.isShared) + (segment.isOfCache ? 2 : 0) + (segment.isIndexed ? 4 : 0) + (segment.hasOwnCode ? 8 : 0);
-  shared.varint(segment.liveBytes).u8(flags + (segment.stamp === undefined ? 0 : 16));
+  shared.varint(segment.liveBytes).u8(flags + (segment.stamp === undefined ? 0 : 16) + (segment.spread === undefined ? 0 : 32));
   if (segment.stamp !== undefined) writeStamp(shared, segment.stamp);
+  if (segment.spread !== undefined) shared.latin1(segment.spread);
   for (const { fingerprint } of segment.isIndexed ? segment.chunks : []) {
     shared.u8(Number(fingerprint !== undefined));
     if (fingerprint !== undefined) writeFingerprint(shared, fingerprint);
@@ -231,8 +232,9 @@ export function decodeSegment(bytes: Uint8Array): Segment {
   const chunks = readList(reader, reader.varint(), () => readChunk(reader, found));
   const liveBytes = reader.varint();
   const flags = found < 3 ? 1 : reader.u8();
-  if (flags > 31) corrupt("a segment has unknown flags");
+  if (flags > 63) corrupt("a segment has unknown flags");
   const stamp = (flags & 16) === 0 ? null : readStamp(reader);
+  const spread = (flags & 32) === 0 ? null : reader.latin1();
   const isShared = (flags & 1) !== 0;
   const isIndexed = (flags & 4) !== 0;
   if (isIndexed) for (const chunk of chunks) if (readMark(reader)) chunk.fingerprint = readFingerprint(reader);
@@ -243,6 +245,7 @@ export function decodeSegment(bytes: Uint8Array): Segment {
   if (isIndexed) segment.isIndexed = true;
   if ((flags & 8) !== 0) segment.hasOwnCode = true;
   if (stamp !== null) segment.stamp = stamp;
+  if (spread !== null) segment.spread = spread;
   return copy === null ? segment : { ...segment, copy };
 }
 

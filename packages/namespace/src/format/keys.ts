@@ -28,6 +28,7 @@
  *     q|0|kind1|id8        usage of an account            q|1|kind1|id8  its quota
  *     q|2                  the number of quotas           q|3            the count for owners
  *     y|0, y|1             retention: settings, sums      y|2, y|3 + due8|ino8  locked, waiting files
+ *     c|0, c|1 to c|3      topology, queue of the mover   n|name|segment8  member of a cohort
  *     c                    progress of the scrub          d              comparison of the replicas
  *     g|255-list1|segment8 a segment on a list of waste   a|0, a|1|…     derived keys: first pass, sums
  *     p|drive4|container4|block4|segment8                 a fragment lies there
@@ -75,7 +76,7 @@ export function number4(key: KvKey, at: number): number {
   return key.charCodeAt(at) * 0x100_0000 + ((key.charCodeAt(at + 1) << 16) | (key.charCodeAt(at + 2) << 8) | key.charCodeAt(at + 3));
 }
 
-function number8(key: KvKey, at: number): number {
+export function number8(key: KvKey, at: number): number {
   return number4(key, at) * twoTo32 + number4(key, at + 4);
 }
 
@@ -95,6 +96,7 @@ export const saltKey: KvKey = "b";
 export const derivedPassKey: KvKey = "a\x00";
 export const sumRange: { begin: KvKey; end: KvKey } = { begin: "a\x01", end: "a\x02" };
 export const scrubKey: KvKey = "c";
+export const topologyKey: KvKey = "c\x00";
 export const comparisonKey: KvKey = "d";
 /** Reserved for the driver: how far the log is applied, written in the same batch as the records. */
 export const appliedKey: KvKey = "A";

@@ -26,10 +26,12 @@ import { shardOf } from "../names/placement.ts";
 import { FreshInodes } from "../operations/fresh-inodes.ts";
 import { QuotaState } from "../quotas/quota-state.ts";
 import { ReferenceState } from "../references/reference-state.ts";
+import { RestState } from "../rests/rest-state.ts";
 import { live } from "../snapshots/snapshot-records.ts";
 import { Versions } from "../snapshots/versions.ts";
 import { isCacheTop, View } from "../snapshots/view.ts";
 import type { ReadableState } from "../snapshots/view.ts";
+import type { Topology } from "../spreads/spreads.ts";
 import type { TransactionBook } from "../transaction/transactions.ts";
 import { TrashState } from "../trash/trash-state.ts";
 import { TreeState } from "../trees/tree-state.ts";
@@ -79,6 +81,7 @@ export class KvState implements State, ContentState {
   readonly quotas: QuotaState;
   readonly feed: FeedState;
   readonly prefetcher: Prefetcher;
+  readonly rests: RestState;
   readonly #kv: OrderedKv;
   readonly #records: RecordCaches;
   readonly #fresh: FreshInodes = new FreshInodes();
@@ -98,12 +101,13 @@ export class KvState implements State, ContentState {
     this.keep = new KeepState(parts);
     this.trash = new TrashState(parts, max.others);
     this.feed = new FeedState(parts);
+    this.rests = new RestState(parts);
     this.trees = new TreeState(parts, max.others);
     this.dedupe = new DedupeState(parts, max.others);
     this.derived = new DerivedState(parts);
     this.references = new ReferenceState(parts, max.others);
     this.quotas = new QuotaState(parts, max.others);
-    const features = [this.quotas, this.trees, this.dedupe, this.references, this.versions, this.keep, this.trash];
+    const features = [this.quotas, this.trees, this.dedupe, this.references, this.versions, this.keep, this.trash, this.rests];
     // Derived keys come first, because they read the segments that are still dirty.
     this.#caches = [this.derived, ...features.flatMap(({ caches }) => caches), this.feed, ...Object.values(records)];
     this.#findShard(this.superblock());
@@ -285,6 +289,7 @@ export class KvState implements State, ContentState {
     const key = keys.regionKey(ino, index);
     const isThere = this.#records.regions.get(key) !== null;
     this.#records.regions.set(key, region);
+    this.rests.noteRegion(ino, index);
     if (isThere !== (region !== null)) this.#regionLists.note(ino, index, region !== null);
   }
 
@@ -335,6 +340,14 @@ export class KvState implements State, ContentState {
 
   dropCandidate(id: SegmentId): void {
     if (this.derived.isComplete) this.#records.candidates.set(id, null);
+  }
+
+  topology(): Topology | null {
+    return this.#records.topologies.get(keys.topologyKey);
+  }
+
+  setTopology(topology: Topology): void {
+    this.#records.topologies.set(keys.topologyKey, topology);
   }
 
   scrub(): ShardScrub | null {

@@ -1,7 +1,9 @@
 /** The caches of a `KvState`: for each kind of record its key, its format and its capacity. */
 import type { ClientId, InodeNumber, SegmentId } from "@cfs/core";
 import { scrubCodec } from "../content/scrub-progress.ts";
+import { topologyCodec } from "../spreads/spreads.ts";
 import type { ShardScrub } from "../content/scrub-progress.ts";
+import type { Topology } from "../spreads/spreads.ts";
 import { saltCodec } from "../content/stamps.ts";
 import * as content from "../format/content-format.ts";
 import * as keys from "../format/keys.ts";
@@ -62,6 +64,7 @@ export type RecordCaches = {
   readonly usages: RecordCache<KvKey, Usage>;
   readonly salts: RecordCache<KvKey, string>;
   readonly scrubs: RecordCache<KvKey, ShardScrub>;
+  readonly topologies: RecordCache<KvKey, Topology>;
   readonly comparisons: RecordCache<KvKey, Comparison>;
   readonly books: RecordCache<KvKey, TransactionBook>;
   readonly trust: RecordCache<KvKey, TrustBook>;
@@ -100,6 +103,7 @@ export function recordCaches(kv: OrderedKv, max: KvStateOptions): RecordCaches {
     usages: new RecordCache(kv, { keyOf: sameKey, encode: system.encodeUsage, decode: system.decodeUsage }, loneCapacity),
     salts: new RecordCache(kv, { keyOf: sameKey, ...saltCodec }, loneCapacity),
     scrubs: new RecordCache(kv, { keyOf: sameKey, ...scrubCodec }, loneCapacity),
+    topologies: new RecordCache(kv, { keyOf: sameKey, ...topologyCodec }, loneCapacity),
     comparisons: new RecordCache(kv, { keyOf: sameKey, ...comparisonCodec }, loneCapacity),
     books: new RecordCache(kv, { keyOf: sameKey, ...bookCodec }, loneCapacity),
     trust: new RecordCache(kv, { keyOf: sameKey, encode: encodeTrustBook, decode: decodeTrustBook }, loneCapacity),

@@ -188,6 +188,8 @@ export interface Segment {
   hasOwnCode?: true;
   /** Random and secret. Set when it is made, or never (content/stamps.ts). */
   stamp?: string;
+  /** Of its places over hosts and domains, if the shard knew them (spreads/spreads.ts). */
+  spread?: string;
   /** Present when the store has confirmed an upload. */
   readonly copy?: BlobCopy;
 }

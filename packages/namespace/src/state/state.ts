@@ -6,6 +6,8 @@
  * Invariant: applyCommand reads everything that it may need before its first change, so NotCached never leaves half a change.
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
+import type { Topology } from "../spreads/spreads.ts";
+import type { RestState } from "../rests/rest-state.ts";
 import type { ShardScrub } from "../content/scrub-progress.ts";
 import type { DedupeState } from "../dedupe/dedupe-state.ts";
 import type { DerivedState } from "../derived/derived-state.ts";
@@ -94,6 +96,7 @@ export interface ContentState {
   readonly references: ReferenceState;
   readonly quotas: QuotaState;
   readonly feed: FeedState;
+  readonly rests: RestState;
   /** The session that has an inode without links open. */
   orphan(ino: InodeNumber): ClientId | null;
   /** The state at a kept cut, or the live one. Throws STALE_HANDLE for any other number. */
@@ -128,6 +131,8 @@ export interface ContentState {
   setCandidate(id: SegmentId, isCandidate: boolean): void;
   /** For an entry that is left from before that. */
   dropCandidate(id: SegmentId): void;
+  topology(): Topology | null;
+  setTopology(topology: Topology): void;
   setScrub(scrub: ShardScrub | null): void;
   setComparison(comparison: Comparison): void;
   logRun(run: number): LogRunUse | null;

@@ -1,4 +1,5 @@
 /** Random records and commands for the tests of binary forms. Every field takes its whole range. */
+import { healingCommands } from "./healing-arbitraries.ts";
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import fc from "fast-check";
 import type { Arbitrary } from "fast-check";
@@ -378,6 +379,7 @@ export const commands: Arbitrary<Command> = fc.oneof(
     segment: newSegments,
     swaps: fc.array(fc.record({ ino: inodeNumbers, offsetBytes: safe, lengthBytes: safe, from: sources, to: sources }), { maxLength: 4 }),
   }),
+  ...healingCommands(safe, segmentIds, inodeNumbers),
   fc.record({ type: fc.constant("relocate" as const), segment: segmentIds, fragment: fc.nat(255), from: places, to: places }),
   fc.record({
     type: fc.constant("setScrub" as const),

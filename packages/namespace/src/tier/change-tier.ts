@@ -12,6 +12,7 @@ import { payloadKey, tierKey, tierStampsKey } from "../format/keys.ts";
 import { done, fail } from "../outcome.ts";
 import { runOf } from "../state/records.ts";
 import type { BlobCopy, Segment } from "../state/records.ts";
+import { noteSpread } from "../spreads/spreads.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
 
 export type TierChange =
@@ -51,6 +52,10 @@ function changeSegment(content: ContentState, change: SegmentChange): void {
   if (before === null || after === null) return;
   countSegment(content, before, -1);
   countSegment(content, after, 1);
+  if (after.places !== before.places) noteSpread(content, after);
+  // It comes back in the code of new data.
+  if (after.generation !== before.generation)
+    for (const { ino, index } of content.references.homesOf(after.id)) content.rests.noteRegion(ino, index);
   content.setSegment(after.id, after);
   if (after.places.length === 0) content.references.leave(before, before.places);
 }

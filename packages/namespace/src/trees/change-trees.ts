@@ -41,6 +41,7 @@ function setTree(state: State, inode: Inode, tree: InodeNumber | undefined): voi
     content.changeHint(inode);
     inode.tree = tree;
     content.dedupe.enqueue(inode);
+    content.rests.noteFile(inode);
   }
   if (inode.tree === ino || (inode.kind === "directory" && inode.entryCount > 0)) startWalk(content.trees, ino);
 }
@@ -53,6 +54,7 @@ function follow(state: State, inode: Inode, tree: InodeNumber | undefined): void
 
 function setLinks(state: State, content: ContentState, inode: Inode, links: Links, nameCount: number): void {
   content.changeHint(inode);
+  content.rests.noteFile(inode);
   inode.links = links;
   const checked = linksOf(inode, nameCount);
   const isLost = nameCount === 1 && isUncertain(checked, nameCount);

@@ -12,6 +12,7 @@ import { DiskUse } from "./disk-use.ts";
 import type { DiskUseParts } from "./disk-use.ts";
 import { blockBytes, lengthOf } from "./io.ts";
 import type { Io, IoFile } from "./io.ts";
+import { StreamSyncs } from "./stream-syncs.ts";
 
 /** Well below the 8 s after which another node gives a request up. */
 const waitMsMax = 2_000;
@@ -46,6 +47,7 @@ export class DiskQueue {
   readonly #io: Io;
   readonly #clock: DiskUseParts["clock"];
   readonly use: DiskUse;
+  readonly #streamSyncs: StreamSyncs;
   /** Sorted by place. */
   readonly #waiting: Request[] = [];
   #last: Place | null = null;
@@ -59,6 +61,8 @@ export class DiskQueue {
     this.#io = io;
     this.#clock = parts.clock;
     this.use = new DiskUse(parts);
+    const sync = (file: IoFile): Promise<void> => this.run(file, this.#last?.offsetBytes ?? 0, this.dueMs, () => io.syncData(file));
+    this.#streamSyncs = new StreamSyncs(parts.clock, sync);
   }
 
   /** When work that comes now has waited long enough. */
@@ -84,6 +88,11 @@ export class DiskQueue {
       this.run(file, atBytes + begin, dueMs, () => this.#io.write(file, cutViews(views, begin, length), atBytes + begin)),
     );
     await allEnded(writes);
+  }
+
+  /** Resolves when the bytes are on stable storage. They are borrowed only until `onWritten`. */
+  stream(file: IoFile, bytes: Uint8Array, atBytes: number, onWritten: () => void): Promise<void> {
+    return this.#streamSyncs.after(this.write(file, [bytes], atBytes, this.dueMs).then(onWritten), file, bytes.length);
   }
 
   /** Gives a turn to any work at this place, such as a sync. */

@@ -40,6 +40,11 @@ export class DiskUse {
     return this.#score >= scoreMax / 2 && mayBeDisk(this.#parts.driveClass());
   }
 
+  /** A new drive has had no reads that could tell. */
+  get mayBeDisk(): boolean {
+    return mayBeDisk(this.#parts.driveClass());
+  }
+
   /** For how long no user has needed the drive. */
   get unusedMs(): number {
     this.#askThreads();

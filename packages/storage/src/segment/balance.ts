@@ -67,6 +67,21 @@ export class Balance {
     return null;
   }
 
+  /** The drives above the mean of their class that another one can relieve, the fullest first. */
+  get givers(): { readonly drive: number; readonly excessBytes: number }[] {
+    const isByClass = this.planner.targets.classes.length > 1;
+    const classes = Map.groupBy(this.#loads.values(), ({ drive }) => isByClass && drive.driveClass);
+    return [...classes.values()].flatMap((loads) => {
+      const meanFill = loads.reduce((sum, { bytes }) => sum + bytes, 0) / loads.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+      const relieves = (from: Load, to: Load): boolean =>
+        !to.drive.isAvoided && fillOf(to) * loadMargin < fillOf(from) && this.#freeShareOf(to) + freeMargin >= this.#freeShareOf(from);
+      return loads
+        .filter((from) => fillOf(from) > meanFill && loads.some((to) => relieves(from, to)))
+        .sort((one, other) => fillOf(other) - fillOf(one))
+        .map(({ drive, bytes, sizeBytes }) => ({ drive: drive.index, excessBytes: Math.ceil(bytes - meanFill * sizeBytes) }));
+    });
+  }
+
   #freeShareOf({ drive, sizeBytes }: Load): number {
     return Math.min(1, (this.planner.rooms.get(drive.index)?.freeBytes ?? sizeBytes) / sizeBytes);
   }

@@ -266,6 +266,17 @@ export class Containers {
     return spanning(span, this.queue?.use.watch(storing, 0, !isBackground) ?? storing);
   }
 
+  /** As `store`, for one of many in a row. `onWritten` may give the fragment back early. */
+  stream(fragment: Uint8Array, term: WriterTerm, onWritten: () => void): Promise<ContainerPlace> {
+    const { queue } = this;
+    if (queue?.use.mayBeDisk !== true) return this.store(fragment, term, true);
+    return this.#change(term, async () => {
+      const place = await this.#allocateOrMakeSpace(fragment.length, this.#old);
+      await this.#files.use(place.container, (file) => queue.stream(file, fragment, place.offsetBytes, onWritten));
+      return place;
+    });
+  }
+
   /** A run grows until the run before it is written. */
   #beginRun(lane: Lane): Run {
     const queue = lane === this.#old ? this.queue : null;

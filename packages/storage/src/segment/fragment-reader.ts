@@ -28,6 +28,7 @@ export interface FragmentReaderParts<Segment> {
   readonly source: FragmentSource<Segment>;
   readonly codec: FragmentCodec;
   readonly clusterId: string;
+  readonly orderOf?: (drive: number) => number;
   /** Null: reads are not hedged at the moment. */
   readonly pace: () => ReadPace | null;
   /** Hears of a fragment that could not be read. If it throws, the reader does not rebuild it. */
@@ -138,7 +139,7 @@ export class FragmentReader<Segment extends ReadSegment> {
 
   /** The same blocks of the other fragments: on fast drives (rank 0), slow ones, absent ones. */
   #others(blocks: Blocks<Segment>): (Blocks<Segment> & { readonly rank: number })[] {
-    const { source, pace } = this.#parts;
+    const { source, pace, orderOf = () => 0 } = this.#parts;
     return blocks.segment.places
       .map(({ drive }, index) => ({
         ...blocks,
@@ -146,7 +147,7 @@ export class FragmentReader<Segment extends ReadSegment> {
         rank: source.isHere(blocks.segment, index) ? Number(pace()?.isSlow(drive) === true) : 2,
       }))
       .filter(({ index }) => index !== blocks.index)
-      .sort((one, other) => one.rank - other.rank);
+      .sort((one, other) => one.rank - other.rank || orderOf(driveOf(one)) - orderOf(driveOf(other)));
   }
 
   /** Verified blocks from the drive of their fragment only. */

@@ -45,6 +45,10 @@ export class LocalDrive implements FragmentDrive {
     return { drive: this.index, container, offsetBytes };
   }
 
+  async stream(fragment: Uint8Array, by: ShardTerm | undefined, onWritten: () => void): Promise<FragmentPlace> {
+    return { drive: this.index, ...(await this.containers.stream(fragment, by ?? this.#term, onWritten)) };
+  }
+
   read(place: FragmentPlace, offsetBytes: number, target: Uint8Array, isBackground = false): Promise<void> {
     return this.containers.read(place, offsetBytes, target, isBackground);
   }

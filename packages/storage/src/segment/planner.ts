@@ -271,6 +271,21 @@ export class Planner {
     return this.#byIndex.get(drive)?.isLeaving ?? true;
   }
 
+  /** Lost ones too, and no removed ones. */
+  get drives(): ReadonlyMap<number, PlannedDrive> {
+    return this.#byIndex;
+  }
+
+  /** Whether all fragments of the drive need another one. */
+  mustEmpty(drive: number): boolean {
+    return this.isGoing(drive) || this.#byIndex.get(drive)?.presence === "lost";
+  }
+
+  /** Whether the drive is so full that its segments may be too wide. */
+  needsSpaceBack(drive: number): boolean {
+    return (this.#spared.has(drive) && this.#byIndex.get(drive)?.isFull === true) || this.#needsReserveBack(drive);
+  }
+
   /** Whether a fragment is where it belongs. */
   stays(segment: PlannedSegment, fragment: number): boolean {
     return this.#move(segment, fragment) === "stays";
@@ -338,8 +353,7 @@ export class Planner {
       return m >= segment.m && k < segment.k && this.moves(segment).some(({ to }) => to === null);
     }
     if (layout.m < segment.m || layout.k >= segment.k || fullLayout.k < segment.k) return false;
-    if (segment.places.some(({ drive }) => this.#spared.has(drive) && this.#byIndex.get(drive)?.isFull)) return true;
-    if (segment.places.some(({ drive }) => this.#needsReserveBack(drive))) return true;
+    if (segment.places.some(({ drive }) => this.needsSpaceBack(drive))) return true;
     if (!segment.places.some((_, fragment) => this.#mustGo(segment, fragment))) {
       const { nodes, domains } = this.tolerance(segment);
       const isExposed = (nodes === 0 && this.#spread.perHost < Infinity) || (domains === 0 && this.#spread.perDomain < Infinity);

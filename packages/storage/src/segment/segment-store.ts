@@ -39,6 +39,8 @@ export interface SegmentStoreParts {
   readonly codec: FragmentCodec;
   readonly logger: Logger;
   readonly clusterId: string;
+  /** A rebuild prefers the drives with the lowest values. Default: the first fragments. */
+  readonly orderOf?: (drive: number) => number;
   /** With a clock, reads and writes go around slow drives when there are several nodes. */
   readonly clock?: Pick<Clock, "after" | "monotonicMs">;
 }
@@ -270,26 +272,34 @@ export class SegmentStore extends StoreDrives {
   }
 
   async #repair(segment: Segment, index: number, to: number | null): Promise<FragmentPlace | null> {
-    const { drive: own, container } = segment.places[index] as FragmentPlace;
     const target = this.drive(to ?? -1);
     if (target === null) return null;
-    const blocks = { segment, index, firstBlock: 0, blockCount: segment.fragmentBytes / blockBytes };
-    const whole = await this.#parts.pool.takeOrWait(segment.fragmentBytes + blockBytes);
+    const whole = await this.fragmentFor(segment, index, target.index);
     try {
-      const isMoving = target.index !== own && container !== 0 && this.isHere(own);
-      const rebuilt = await (isMoving ? this.#reader.readBlocks(blocks) : this.#reader.rebuild(blocks));
-      try {
-        whole.set(rebuilt, blockBytes);
-      } finally {
-        this.#parts.pool.give(rebuilt);
-      }
-      this.#parts.codec.sealFragment(whole, this.#reader.headers.any(segment), index);
       const place = await target.store(whole, true, this.termOf(segment.id));
       this.#reader.headers.forget(segment, index);
       this.counts.fragmentsRepaired++;
       return place;
     } finally {
       this.#parts.pool.give(whole);
+    }
+  }
+
+  /** The first half of `repair`. It gives a buffer of the pool with the header and the payload. */
+  async fragmentFor(segment: Segment, index: number, to: number): Promise<Uint8Array> {
+    const { pool, codec } = this.#parts;
+    const { drive: own, container } = segment.places[index] as FragmentPlace;
+    const blocks = { segment, index, firstBlock: 0, blockCount: segment.fragmentBytes / blockBytes };
+    const isMoving = to !== own && container !== 0 && this.isHere(own);
+    const rebuilt = await (isMoving ? this.#reader.readBlocks(blocks) : this.#reader.rebuild(blocks));
+    try {
+      const header = this.#reader.headers.any(segment);
+      const whole = await pool.takeOrWait(segment.fragmentBytes + blockBytes);
+      whole.set(rebuilt, blockBytes);
+      codec.sealFragment(whole, header, index);
+      return whole;
+    } finally {
+      pool.give(rebuilt);
     }
   }
 

@@ -90,6 +90,24 @@ export class Goals {
     return this.#table.settings;
   }
 
+  /** Until then, all data of the shard stays as it is. */
+  areKnownIn(state: KvState): boolean {
+    return this.#table.isCounted && this.#table.number === state.trees.number;
+  }
+
+  /** Where resting data belongs with the present members, for each setting. */
+  idealsIn(state: KvState): string {
+    const { targets } = this.#parts.store.planner;
+    const wishes = [this.settingOf(state, rootInode), ...this.#table.settings].flatMap((one) => [
+      this.wishOf(one, false),
+      this.wishOf(one, true),
+    ]);
+    return wishes
+      .map((wish) => targets.ideal(wish))
+      .map(({ k, m, hasOwnCode, driveClass }) => [hasOwnCode && [k, m], driveClass])
+      .join();
+  }
+
   /** All data belongs in the usual layout, on any drive. */
   get arePlain(): boolean {
     const { shards, store } = this.#parts;
@@ -237,7 +255,7 @@ export class Goals {
     const [nowSec, present] = [clock.wallTime().sec, store.planner.classOf(segment)];
     const asItIs = segment.hasOwnCode && { k: segment.k, m: segment.m };
     const hasSettings = this.#table.settings.length > 0;
-    const isKnown = this.#table.isCounted && this.#table.number === state.trees.number && (inode !== null || !hasSettings);
+    const isKnown = this.areKnownIn(state) && (inode !== null || !hasSettings);
     if (!isKnown) return { redundancy: asItIs, driveClass: present, isRested: true, dueSec: Infinity };
 
     const setting = this.settingOf(state, tree ?? inode?.tree);
@@ -249,11 +267,13 @@ export class Goals {
     const isMisplaced = setting.placement !== undefined && ideal.driveClass !== undefined && ideal.driveClass !== present;
     const restSec = isMisplaced ? Math.min(ownRestSec, restSecOf(setting)) : restSecOf(setting);
     const restedSec = Math.min(inode?.ctimeSec ?? Infinity, this.ages.writtenBySec(segment.id) ?? nowSec) + restSec;
-    const times = { isRested: nowSec >= restedSec, dueSec: Math.min(...[oldSec, restedSec].filter((sec) => sec > nowSec)) };
+    const movesSec = wish.driveClass === this.wishOf(setting, true).driveClass ? 0 : oldSec;
+    const times = { isRested: nowSec >= restedSec, dueSec: Math.min(...[movesSec, restedSec].filter((sec) => sec > nowSec)) };
     const asked = hasSettings && tree === null ? this.#forLinks(state, wish) : wish;
     const isKept =
       hasSettings && inode !== null && ideal.m < segment.m && targets.ideal(asked).m < segment.m && mustKeepParity(state, inode.ino);
-    return { ...asked, ...times, ...(isKept && { redundancy: asItIs }) };
+    // The end of a snapshot changes no file.
+    return { ...asked, ...times, ...(isKept && { redundancy: asItIs, dueSec: Math.min(times.dueSec, nowSec + unusedSec) }) };
   }
 
   /** For names that their inode does not list, which may lie below any setting. */

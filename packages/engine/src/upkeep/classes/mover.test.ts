@@ -16,7 +16,7 @@ const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec:
 const [wide, safer, twoCopies] = [{ redundancy: { k: 8, m: 2 } }, { redundancy: { k: 8, m: 3 } }, { redundancy: { k: 1, m: 1 } }];
 
 /** The test has the clock and the steps. Its time begins at the ctime of all files of the bed. */
-async function start(driveCount: number, ssdCount = 0) {
+async function start(driveCount: number, ssdCount = 0, hasFewSegments = false) {
   const bed = await EngineBed.start({ driveCount });
   const { engine, work } = bed;
   const { shards, segments: store } = engine;
@@ -27,9 +27,10 @@ async function start(driveCount: number, ssdCount = 0) {
   await engine.capacity.refresh();
   const clock = new ManualClock({ startMs: 1_000 });
   const [goals, rate] = [new Goals({ shards, store, clock }), new RateLimit(clock, () => Infinity)];
-  const claims = { isTroubled: () => false, isStopped: () => false, hasOwnCodes: () => true };
+  const claims = { isTroubled: () => false, isStopped: () => false, hasOwnCodes: () => true, finder: { hasFewSegments } };
   const { compactor, references } = work;
-  const mover = new Mover({ shards, store, goals, compactor, references, rate, clock, logger: silentLogger, ...claims });
+  const newMover = () => new Mover({ shards, store, goals, compactor, references, rate, clock, logger: silentLogger, ...claims });
+  const mover = newMover();
   const live = async () => (await bed.segments()).filter(({ liveBytes }) => liveBytes > 0);
   const codes = async () => [...new Set((await live()).map((one) => `${codeText(one)} ${store.planner.classOf(one)}`))].sort().join();
   const set = async (root: InodeNumber, setting: StorageSetting) => {
@@ -55,14 +56,14 @@ async function start(driveCount: number, ssdCount = 0) {
     await using _ = bed;
     expect(await bed.check()).toEqual([]);
   };
-  return { bed, engine, store, mover, live, codes, set, after, put, directory, [Symbol.asyncDispose]: end };
+  return { bed, engine, store, clock, newMover, mover, live, codes, set, after, put, directory, [Symbol.asyncDispose]: end };
 }
 
 test.each([
   [11, "8+2", 1.27],
   [20, "16+3", 1.21],
 ])("on %i drives, data that has rested gets %s with large fragments", async (driveCount, code, costMax) => {
-  await using t = await start(driveCount);
+  await using t = await start(driveCount, 0, driveCount === 11);
   await t.put(rootInode, randomBytes(16 * mib));
   expect(await t.after(hourSec - 10)).toBe("4+2 hdd");
   expect(t.mover.figures).toMatchObject({ waitingBytes: 16 * mib, dueBytes: 0 });
@@ -193,6 +194,46 @@ test("the small segments of a trickle are joined", async () => {
   expect(await t.live()).toHaveLength(8);
   await t.after(10);
   expect(await t.live()).toMatchObject([{ k: 8, liveBytes: 160_000 }]);
+});
+
+test("a new leader surveys only what has changed, and blocked data only in part", async () => {
+  await using t = await start(12, 6);
+  vi.spyOn(t.engine.table, "isFull").mockImplementation((drive) => drive === 0);
+  t.engine.table.plan();
+  const ino = await t.bed.create(0, await t.directory("a", { placement: { driveClass: "ssd" } }));
+  const source = await t.put(rootInode, randomBytes(8192));
+  const cloneTo = (gib: number) =>
+    t.bed.run({
+      type: "copyRange",
+      source,
+      sourceOffsetBytes: 0,
+      target: ino,
+      targetOffsetBytes: gib * 2 ** 30,
+      lengthBytes: 8192,
+      ...change,
+    });
+  for (let gib = 1; gib <= 20; gib++) await cloneTo(gib);
+  await t.after(10);
+  await cloneTo(21);
+  const next = t.newMover();
+  await next.step();
+  expect(next.figures.blockedBytes).toBe(21 * 8192);
+  expect(next.walk.doneCount).toBeLessThanOrEqual(3);
+});
+
+test.each(["is renamed", "has lost its entry"])("a file at rest that %s is found", async (how) => {
+  await using t = await start(11);
+  const directory = await t.directory("a", twoCopies);
+  const ino = await t.put(rootInode, randomBytes(20_000));
+  await t.after(hourSec).then(() => t.after(10));
+  const { state } = t.engine.shards.first;
+  expect(await state.rests.list(0, 2 ** 50, null, 1)).toEqual([]);
+  if (how !== "is renamed") vi.spyOn(state.rests, "noteFile").mockReturnValue();
+  const name = `f${Math.floor(ino / 65_536) + 1}`;
+  await t.bed.run({ type: "rename", parent: rootInode, name, newParent: directory, newName: name, flags: 0, whiteout: 0, ...change });
+  expect(await t.after(10)).toBe(how === "is renamed" ? "copies:2 hdd" : "8+2 hdd");
+  await t.after(60);
+  expect(await t.after(10)).toBe("copies:2 hdd");
 });
 
 test("marks date a segment never too early, and at most an eighth too late", () => {

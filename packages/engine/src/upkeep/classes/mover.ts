@@ -1,13 +1,14 @@
 /**
  * Brings resting data to the code and the class of its directory (docs/adr/0079-wide-codes.md). It
- * stores nothing, so the next node that serves finds the rest by a survey of its own.
+ * surveys the parcels in the queue of each shard. A node with few segments, or under older rules,
+ * surveys whole shards instead.
  *
  * Invariant: all data moves as the compactor's does. The old segment stays whole until the new one
  * is on all its drives and no file uses the old one.
  */
 import { CfsError, progressOf } from "@cfs/core";
 import type { Logger, Progress, SegmentId } from "@cfs/core";
-import type { Segment } from "@cfs/namespace";
+import type { RestBytes, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { Target } from "@cfs/storage";
 import { byChunk } from "../reclaim/compactor.ts";
@@ -17,10 +18,12 @@ import { RestingSegments } from "../reclaim/resting-segments.ts";
 import { needsAwayNode } from "../reclaim/rewriting.ts";
 import type { Rewriting } from "../reclaim/rewriting.ts";
 import type { SegmentCopy } from "../reclaim/segment-copy.ts";
+import type { Finder } from "../repair/finder.ts";
 import type { RateLimit } from "../repair/rate-limit.ts";
 import { regionPages } from "../../shards/walk/pages.ts";
 import { Walk } from "../../shards/walk/walk.ts";
 import type { Goal, Goals } from "../../io/placement/goals.ts";
+import { RestQueue } from "./rest-queue.ts";
 import { Survey } from "./survey.ts";
 
 export interface MoverParts extends Pick<Rewriting, "shards" | "store" | "isTroubled" | "clock"> {
@@ -28,6 +31,7 @@ export interface MoverParts extends Pick<Rewriting, "shards" | "store" | "isTrou
   readonly compactor: Pick<Compactor, "inTurn" | "referencesOf" | "newCopy" | "leaveAlone" | "hasSpaceFor">;
   readonly references: Pick<ReferenceWalk, "isWanted">;
   readonly rate: RateLimit;
+  readonly finder: Pick<Finder, "hasFewSegments">;
   /** Some segment has an own code, which a setting that is gone may have left. */
   readonly hasOwnCodes: () => boolean;
   readonly isStopped: () => boolean;
@@ -57,6 +61,8 @@ const pauseTimes = 20;
 /** A survey that took longer for each region has waited for something, which needs no pause. */
 const regionMsMax = 0.05;
 const pauseMsMin = 2_000;
+/** A step moves parcels for so long, and no review waits longer. */
+const stepMsMax = 60_000;
 /** What could not move is tried again after this time. */
 const retrySec = 60;
 /** One walk finds the files of so many shared segments. */
@@ -67,6 +73,8 @@ const deadShareMax = 1 / 8;
 export class Mover {
   readonly #parts: MoverParts;
   readonly #surveys = new Map<Shard, Surveyed>();
+  readonly #queues = new Map<Shard, RestQueue>();
+  #patrol = { count: 0, dueMs: 0 };
   #overruled: RestingSegments;
   #settingsNumber = 0;
   #pauseUntilMs = 0;
@@ -81,12 +89,21 @@ export class Mover {
 
   drop(shard: Shard): void {
     this.#surveys.delete(shard);
+    this.#queues.delete(shard);
   }
 
   get figures(): MoverFigures {
-    const sumOf = (verdict: Goal["verdict"]): number =>
-      [...this.#surveys.values()].reduce((sum, { survey }) => sum + survey.bytes[verdict], 0);
-    return { waitingBytes: sumOf("waits"), dueBytes: sumOf("moves"), blockedBytes: sumOf("blocked"), movedBytes: this.#movedBytes };
+    const all = [
+      ...Array.from(this.#surveys.values(), ({ survey }) => survey.figures),
+      ...Array.from(this.#queues.values(), (one) => one.figures),
+    ];
+    const sumOf = (name: keyof RestBytes): number => all.reduce((sum, one) => sum + one[name], 0);
+    return {
+      waitingBytes: sumOf("waitingBytes"),
+      dueBytes: sumOf("dueBytes"),
+      blockedBytes: sumOf("blockedBytes"),
+      movedBytes: this.#movedBytes,
+    };
   }
 
   /** Null when nothing is due. */
@@ -107,26 +124,78 @@ export class Mover {
       [this.#settingsNumber, this.#pauseUntilMs, this.#overruled] = [number, 0, new RestingSegments(clock)];
       this.#surveys.clear();
     }
-    if (goals.arePlain && !hasOwnCodes()) return this.#surveys.clear();
+    if (goals.arePlain && !hasOwnCodes()) return this.#rest();
     for (const { state } of shards.list) goals.ages.note(state.superblock()?.nextSegment ?? 1, clock.wallTime().sec);
     if (clock.monotonicMs() >= this.#pauseUntilMs) await this.#surveyAll();
     const isIdle = this.figures.dueBytes === 0 || this.#mustYield;
     this.#work = isIdle ? null : (this.#work ?? { beganMs: clock.monotonicMs(), movedBytes: this.#movedBytes });
     for (const [shard, { survey }] of this.#surveys)
       if (survey.due.size > 0 && !this.#mustYield) await shard.turn(() => this.#moveAll(shard, survey));
+    await this.#moveQueued();
+  }
+
+  async #rest(): Promise<void> {
+    this.#surveys.clear();
+    for (const [shard, queue] of this.#queues) await shard.turn(() => queue.switchOff());
+    this.#queues.clear();
+  }
+
+  #newSurvey({ state }: Shard): Survey {
+    const { goals, store } = this.#parts;
+    const survey: Survey = new Survey(state, goals, store.rooms.fragmentBytesMax, (id) => {
+      if (this.#overruled.has(id)) this.#retryLater(survey);
+      return this.#overruled.has(id);
+    });
+    return survey;
+  }
+
+  #queueOf(shard: Shard, hasFewSegments: boolean): RestQueue | undefined {
+    const { rests, derived } = shard.state;
+    const isWorthIt = (): boolean => !hasFewSegments && (derived.isComplete || derived.isPassDue) && shard.state.usage().segments > 0;
+    if (!this.#queues.has(shard) && (rests.head.stamp !== 0 || isWorthIt())) {
+      const [newSurvey, move] = [() => this.#newSurvey(shard), (survey: Survey) => this.#moveAll(shard, survey)];
+      this.#queues.set(shard, new RestQueue({ ...this.#parts, shard, walk: this.walk, newSurvey, move }));
+      this.#surveys.delete(shard);
+    }
+    return this.#queues.get(shard);
+  }
+
+  /** The shards take turns, parcel by parcel. Only one of them looks for work in vain. */
+  async #moveQueued(): Promise<void> {
+    const { clock } = this.#parts;
+    const [all, beganMs] = [[...this.#queues], clock.monotonicMs()];
+    if (all.length === 0 || this.#mustYield) return;
+    all.some(([, queue]) => queue.beginRetry(retrySec * 1000 * all.length));
+    const busy = all.filter(([, queue]) => queue.hasWork);
+    for (let next; (next = busy.shift()) !== undefined && !this.#mustYield && clock.monotonicMs() < beganMs + stepMsMax;) {
+      const [shard, queue] = next;
+      if (this.#queues.delete(shard)) this.#queues.set(shard, queue);
+      if (await shard.turn(() => queue.moveNext())) busy.push(next);
+    }
+    if (beganMs < this.#patrol.dueMs) return;
+    const [shard, queue] = all[this.#patrol.count % all.length] as [Shard, RestQueue];
+    if (!(await shard.turn(() => queue.patrol()))) this.#patrol = { count: this.#patrol.count + 1, dueMs: beganMs + retrySec * 1000 };
   }
 
   async #surveyAll(): Promise<void> {
-    const { shards, store, goals, clock } = this.#parts;
+    const { shards, store, finder, clock } = this.#parts;
     const [beganMs, countBefore] = [clock.monotonicMs(), this.walk.doneCount];
+    const { hasFewSegments } = finder;
     for (const shard of shards.list) {
       if (!shard.isLed) continue;
+      const queue = this.#queueOf(shard, hasFewSegments);
+      if (queue !== undefined) {
+        await shard.turn(() => queue.review(this.#settingsNumber));
+        continue;
+      }
       const [last, { appliedIndex, state }, { planner }] = [this.#surveys.get(shard), shard, store];
-      if (last?.appliedIndex === appliedIndex && last.planner === planner && clock.wallTime().sec < last.survey.dueSec) continue;
-      const survey: Survey = new Survey(state, goals, store.rooms.fragmentBytesMax, (id) => {
-        if (this.#overruled.has(id)) this.#retryLater(survey);
-        return this.#overruled.has(id);
-      });
+      if (
+        last?.appliedIndex === appliedIndex &&
+        last.planner === planner &&
+        clock.wallTime().sec < Math.min(last.survey.dueSec, last.survey.retrySec)
+      )
+        continue;
+      const survey = this.#newSurvey(shard);
       await shard.turn(() =>
         this.walk.run({
           pages: regionPages(state, regionsPerPage),
@@ -137,11 +206,12 @@ export class Mover {
       if (shard.isLed) this.#surveys.set(shard, { survey, appliedIndex, planner });
     }
     const tookMs = Math.min(clock.monotonicMs() - beganMs, (this.walk.doneCount - countBefore) * regionMsMax);
-    this.#pauseUntilMs = clock.monotonicMs() + Math.max(pauseMsMin, pauseTimes * tookMs);
+    this.#pauseUntilMs =
+      clock.monotonicMs() + Math.min(this.#queues.size > 0 ? stepMsMax : Infinity, Math.max(pauseMsMin, pauseTimes * tookMs));
   }
 
   #retryLater(survey: Survey): void {
-    survey.dueSec = Math.min(survey.dueSec, this.#parts.clock.wallTime().sec + retrySec);
+    survey.retrySec = Math.min(survey.retrySec, this.#parts.clock.wallTime().sec + retrySec);
   }
 
   async #moveAll(shard: Shard, survey: Survey): Promise<void> {

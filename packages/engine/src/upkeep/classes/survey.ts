@@ -1,10 +1,10 @@
 /**
- * The result of one walk over the extents of a shard: which segments lack the code or the class of
+ * One walk over the extents of a shard or a parcel: which segments lack the code or the class of
  * their files. It reads only the state, so data that lies right costs its disks nothing. Segments
  * come in the order of their files, and so a file's bytes meet in the copies.
  */
 import type { SegmentId } from "@cfs/core";
-import type { KvState, ListedRegion, Segment } from "@cfs/namespace";
+import type { KvState, ListedRegion, RestBytes, Segment } from "@cfs/namespace";
 import { isCold, isSameCode } from "@cfs/storage";
 import type { Goal, Goals } from "../../io/placement/goals.ts";
 
@@ -34,6 +34,9 @@ export class Survey {
   readonly bytes: Record<Goal["verdict"], number> = { stays: 0, waits: 0, moves: 0, blocked: 0 };
   /** From then on, the result is old even if nothing has changed. */
   dueSec: number = Infinity;
+  /** What could not move is to be tried again then. */
+  retrySec: number = Infinity;
+  regionCount = 0;
 
   /** `isOverruled`: another file with a safer setting shares the segment. */
   constructor(state: KvState, goals: Goals, fragmentBytesMax: number, isOverruled: (id: SegmentId) => boolean) {
@@ -43,7 +46,12 @@ export class Survey {
     this.#isOverruled = isOverruled;
   }
 
+  get figures(): RestBytes {
+    return { waitingBytes: this.bytes.waits, dueBytes: this.bytes.moves, blockedBytes: this.bytes.blocked };
+  }
+
   add({ ino, region }: ListedRegion): void {
+    this.regionCount++;
     const used = new Map<SegmentId, number>();
     for (const { source, lengthBytes } of region.extents)
       if (source.kind === "chunk") used.set(source.segment, (used.get(source.segment) ?? 0) + lengthBytes);

@@ -1,6 +1,7 @@
 /**
- * The result of one walk over all segments: where the data lies, which losses it survives, and how
- * much of it has to move. It counts the records, and trusts no counter of a worker. Pure.
+ * Where the data lies, which losses it survives, and how much of it has to move. It adds up single
+ * segments, and the estimates for cohorts (cohort-census.ts). It trusts no counter of a worker.
+ * Pure.
  */
 import type { Code } from "@cfs/core";
 import { fragmentHeaderBytes } from "@cfs/namespace";
@@ -27,6 +28,7 @@ export interface CodeLoad extends Code {
 const censusSums = [
   "segmentCount",
   "unreadableBytes",
+  "doubtfulBytes",
   "degradedBytes",
   "nodeRiskBytes",
   "domainRiskBytes",
@@ -44,8 +46,23 @@ export interface CensusResult {
   readonly codes?: readonly CodeLoad[];
 }
 
+/** What a segment needs. */
+export interface Needs {
+  readonly isUnreadable: boolean;
+  /** Fragments that can move, and those that find no drive. */
+  readonly moveCount: number;
+  readonly unplacedCount: number;
+  readonly isNarrow: boolean;
+}
+
+const noNeeds: Needs = { isUnreadable: false, moveCount: 0, unplacedCount: 0, isNarrow: false };
+
+export function isNarrow(planner: Planner, segment: Segment): boolean {
+  return segment.liveBytes > 0 && segment.places.length > 0 && (planner.mustReencode(segment) || planner.isTooWide(segment));
+}
+
 export class Census {
-  /** The drives as they were when the walk began. */
+  /** The drives as they were when it began. */
   readonly planner: Planner;
   readonly isBalancing: boolean;
   readonly #loads = new Map<number, DriveLoad>();
@@ -55,6 +72,8 @@ export class Census {
   tolerance: Tolerance | null = null;
   /** File data with too few fragments on drives that answer. */
   unreadableBytes = 0;
+  /** Further file data of which the sums cannot tell whether it has enough. */
+  doubtfulBytes = 0;
   /** File data that can be read, and lacks a fragment. */
   degradedBytes = 0;
   /** File data that the loss of one node makes unreadable. */
@@ -99,35 +118,34 @@ export class Census {
     for (const load of codes) this.#addCode(load);
     for (const name of censusSums) this[name] += sums[name] ?? 0;
     if (tolerance !== null) this.#lower(tolerance);
-    for (const [drive, load] of loads) {
-      const { fragments, bytes } = this.loadOf(drive);
-      this.#loads.set(drive, { fragments: fragments + load.fragments, bytes: bytes + load.bytes });
-    }
+    for (const [drive, { fragments, bytes }] of loads) this.addLoad(drive, fragments, bytes);
   }
 
-  /** Returns whether the segment is to be re-encoded. */
-  add(segment: Segment): boolean {
+  addLoad(drive: number, fragments: number, bytes: number): void {
+    const old = this.loadOf(drive);
+    this.#loads.set(drive, { fragments: old.fragments + fragments, bytes: old.bytes + bytes });
+  }
+
+  add(segment: Segment): Needs {
     const { places, fragmentBytes, liveBytes } = segment;
     this.segmentCount++;
     this.hasOwnCodes ||= segment.hasOwnCode === true;
-    if (places.length === 0) {
-      if (segment.copy === undefined) this.unreadableBytes += liveBytes;
-      return false;
-    }
-    for (const { drive } of places) {
-      const { fragments, bytes } = this.loadOf(drive);
-      this.#loads.set(drive, { fragments: fragments + 1, bytes: bytes + fragmentBytes });
-    }
+    if (places.length === 0 && segment.copy === undefined) this.unreadableBytes += liveBytes;
+    for (const { drive } of places) this.addLoad(drive, 1, fragmentBytes);
     this.isWaitingForDeletes ||= liveBytes === 0 && places.some(({ drive }) => this.planner.isGoing(drive));
-    if (liveBytes === 0 || !this.#addRisk(segment)) return false;
-    const { planner } = this;
-    for (const { to } of planner.repairs(segment)) {
-      if (to === null) this.unplacedFragments++;
-      else this.moveBytes += fragmentBytes;
-    }
-    if (!planner.mustReencode(segment) && !planner.isTooWide(segment)) return false;
-    this.reencodeBytes += liveBytes;
-    return true;
+    return places.length === 0 || liveBytes === 0 ? noNeeds : this.judge(segment);
+  }
+
+  /** For a live segment with places, whose loads are counted already. */
+  judge(segment: Segment): Needs {
+    if (!this.#addRisk(segment)) return { ...noNeeds, isUnreadable: true };
+    const moves = this.planner.repairs(segment);
+    const moveCount = moves.filter(({ to }) => to !== null).length;
+    const needs = { isUnreadable: false, moveCount, unplacedCount: moves.length - moveCount, isNarrow: isNarrow(this.planner, segment) };
+    this.moveBytes += moveCount * segment.fragmentBytes;
+    this.unplacedFragments += needs.unplacedCount;
+    if (needs.isNarrow) this.reencodeBytes += segment.liveBytes;
+    return needs;
   }
 
   #addCode(load: CodeLoad): void {

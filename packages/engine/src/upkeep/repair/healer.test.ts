@@ -17,6 +17,7 @@ test("a drive is not empty while a segment on it waits for its record", async ()
   const parts = { shards, store, clock, unnamed, repairer: { oldestMs: 2, progress: { queued: 0, problems: [] } } };
   const ofNextRoster = new Healer({
     ...parts,
+    finder: bed.work.finder,
     compactor: bed.work.compactor,
     logger: { info: () => undefined },
     startRepairs: () => undefined,

@@ -3,8 +3,8 @@
  * repairer and the compactor to work until a census finds nothing to do.
  *
  * Rebuild, drain, growth and rebalance are all this one loop. A census counts only for the tenures
- * with which it began. The healer stores nothing, so the next node
- * that serves goes on where this one has stopped.
+ * with which it began. The lists of the shards say what is left, so the next node that serves goes
+ * on where this one has stopped.
  */
 import { progressOf } from "@cfs/core";
 import type { Clock, Logger, Progress } from "@cfs/core";
@@ -15,10 +15,12 @@ import type { Compactor } from "../reclaim/compactor.ts";
 import type { Shards } from "../../shards/shards.ts";
 import type { UnnamedSegments } from "../../io/write/unnamed-segments.ts";
 import { Census } from "./census.ts";
+import type { Finder } from "./finder.ts";
 import type { Repairer } from "./repairer.ts";
 
 export interface HealerParts {
-  readonly shards: Pick<Shards, "segments" | "list">;
+  readonly shards: Pick<Shards, "list">;
+  readonly finder: Finder;
   readonly store: Pick<SegmentStore, "planner" | "detours" | "nodeCount" | "rooms">;
   readonly unnamed: UnnamedSegments;
   readonly repairer: Repairer;
@@ -31,7 +33,7 @@ export interface HealerParts {
 
 /** The pause after a census: at least `ms`, and `walks` times what the census took. */
 const pauses = { changed: { ms: 0, walks: 1 }, busy: { ms: 500, walks: 10 }, idle: { ms: 60_000, walks: 500 } } as const;
-/** A census of fewer segments is taken again for everybody who asks. */
+/** A census that has read fewer segments is taken again for everybody who asks. */
 const cheapSegments = 5_000;
 /** A census that took longer for each segment has waited for something, which needs no pause. */
 const segmentMsMax = 0.5;
@@ -47,7 +49,7 @@ export class Healer {
   #census: Census;
   #counted: ReadonlySet<Shard> = new Set();
   /** Of the last census. It has seen every write and every repair that began before `coversMs`. */
-  #taken = { coversMs: Number.NEGATIVE_INFINITY, endedMs: 0, tookMs: 0, movedBytes: 0 };
+  #taken = { coversMs: Number.NEGATIVE_INFINITY, endedMs: 0, tookMs: 0, readCount: 0, movedBytes: 0 };
   #taking: Promise<void> | null = null;
   #seen: { readonly planner: Planner; readonly detours: number; readonly atMs: number };
   /** By drive: when it stopped taking new fragments. */
@@ -56,6 +58,8 @@ export class Healer {
   /** When the present work began; null when there is none. */
   #work: { readonly beganMs: number; readonly movedBytes: number } | null = null;
   #balancedMs = Number.NEGATIVE_INFINITY;
+  /** The healer itself has begun the rebalance. */
+  #isUnasked = false;
   #isClosed = false;
 
   constructor(parts: HealerParts) {
@@ -88,7 +92,7 @@ export class Healer {
 
   /** Resolves with a census that knows the drives as they were at the call, or later. */
   async current(): Promise<Census> {
-    if (this.isCurrent && this.#census.segmentCount > cheapSegments) return this.#census;
+    if (this.isCurrent && this.#taken.readCount > cheapSegments) return this.#census;
     await this.#taking;
     await this.#take();
     return this.#census;
@@ -136,37 +140,43 @@ export class Healer {
     this.#noteChanges();
     this.#parts.unnamed.prune();
     const { coversMs, endedMs, tookMs } = this.#taken;
-    const { store, repairer, clock } = this.#parts;
+    const { store, repairer, finder, compactor, clock } = this.#parts;
     const mayBalance = clock.monotonicMs() >= this.#balancedMs + Math.max(strandedPause.ms, strandedPause.walks * tookMs);
-    if (store.rooms.isStranded && mayBalance && this.#census.segmentCount > 0) repairer.isBalancing = true;
+    if (store.rooms.isStranded && mayBalance && this.#census.segmentCount > 0 && !repairer.isBalancing)
+      repairer.isBalancing = this.#isUnasked = true;
     const isBehind = coversMs <= this.#seen.atMs || coversMs < this.#startedMs;
     const isBusy = this.#work !== null || isBehind || this.#census.isWaitingForDeletes;
     const { ms, walks } = pauses[this.isCurrent ? (isBusy ? "busy" : "idle") : "changed"];
     if (this.#parts.clock.monotonicMs() >= endedMs + Math.max(ms, walks * tookMs)) await this.#take();
+    if (finder.isSmall) return;
+    await compactor.narrow.refill(() => finder.toReencode());
+    await finder.spreads.step();
+    // The pause after a walk can last for days.
+    if (this.#taken.readCount > cheapSegments && finder.isCheap) this.#taken = { ...this.#taken, tookMs: 0, readCount: 0 };
   }
 
   #take(): Promise<void> {
-    this.#taking ??= this.#walk().finally(() => {
+    this.#taking ??= this.#count().finally(() => {
       this.#taking = null;
     });
     return this.#taking;
   }
 
-  async #walk(): Promise<void> {
-    const { shards, store, repairer, compactor, clock } = this.#parts;
+  async #count(): Promise<void> {
+    const { shards, store, finder, repairer, compactor, clock } = this.#parts;
     this.#noteChanges();
     const beganMs = clock.monotonicMs();
     const coversMs = Math.min(this.#parts.unnamed.prune(), repairer.oldestMs);
     const census = new Census(store.planner, repairer.isBalancing);
     const { list } = shards;
-    const wasMoving = repairer.progress.queued > 0;
-    for await (const segment of shards.segments()) {
-      if (this.#isClosed) return;
-      if (census.add(segment)) compactor.narrow.add(segment.id);
-    }
+    const wasMoving = repairer.progress.queued > 0 || repairer.isSearching;
+    const { readCount, narrowCount, misplaced } = await finder.count(census, (id) => compactor.narrow.add(id));
+    if (this.#isClosed) return;
+    compactor.narrow.listedCount = narrowCount;
+    if (repairer.isSearching) repairer.addFound(misplaced);
     // Safety comes first, and changes the loads.
     const isBalanceNext = census.isBalancing && census.moveBytes === 0 && (census.reencodeBytes === 0 || !compactor.hasSpace);
-    if (isBalanceNext) census.moveBytes = await this.#unevenBytes(census);
+    if (isBalanceNext) census.moveBytes = await finder.unevenBytes(balanceOf(census), !this.#isUnasked || wasMoving);
     const endedMs = clock.monotonicMs();
     this.#census = census;
     // The repairs of a new shard must not wait behind all others.
@@ -175,24 +185,15 @@ export class Healer {
     this.#taken = {
       coversMs,
       endedMs,
-      tookMs: Math.min(endedMs - beganMs, census.segmentCount * segmentMsMax),
+      tookMs: Math.min(endedMs - beganMs, readCount * segmentMsMax),
+      readCount,
       movedBytes: this.#movedBytes,
     };
-    if (isBalanceNext && census.moveBytes === 0) [repairer.isBalancing, this.#balancedMs] = [false, endedMs];
+    if (isBalanceNext && census.moveBytes === 0) [repairer.isBalancing, this.#isUnasked, this.#balancedMs] = [false, false, endedMs];
     // The loads of a census beside moves are too old for the next pass.
     repairer.nextPass = isBalanceNext && census.moveBytes > 0 && !wasMoving ? balanceOf(census) : null;
     store.rooms.isRebuilding = census.degradedBytes > 0;
     this.#act(census, endedMs);
-  }
-
-  async #unevenBytes(census: Census): Promise<number> {
-    const balance = balanceOf(census);
-    let bytes = 0;
-    for await (const segment of this.#parts.shards.segments()) {
-      if (this.#isClosed) break;
-      if (segment.liveBytes > 0 && balance.next(segment) !== null) bytes += segment.fragmentBytes;
-    }
-    return bytes;
   }
 
   #act({ planner, moveBytes, reencodeBytes }: Census, nowMs: number): void {
@@ -216,6 +217,7 @@ export class Healer {
   /** The repairer is closed before. */
   async close(): Promise<void> {
     this.#isClosed = true;
+    this.#parts.finder.close();
     await Promise.allSettled([this.#taking]);
   }
 }

@@ -7,20 +7,20 @@ const burstMs = 100;
 
 export class RateLimit {
   readonly #clock: Pick<Clock, "after" | "monotonicMs">;
-  readonly #bytesPerSecond: () => number;
+  readonly bytesPerSecond: () => number;
   readonly #waiting = new Set<() => void>();
   readonly #bucket = new TokenBucket(burstMs);
   isClosed = false;
 
   constructor(clock: Pick<Clock, "after" | "monotonicMs">, bytesPerSecond: () => number) {
     this.#clock = clock;
-    this.#bytesPerSecond = bytesPerSecond;
+    this.bytesPerSecond = bytesPerSecond;
   }
 
   /** Resolves when so many bytes fit the rate. */
   take(bytes: number): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
-    const bytesPerSecond = this.#bytesPerSecond();
+    const bytesPerSecond = this.bytesPerSecond();
     this.#bucket.changeRate(Number.isFinite(bytesPerSecond) ? bytesPerSecond : 0, nowMs);
     const waitMs = this.#bucket.reserve(bytes, nowMs);
     if (waitMs === 0 || bytes === 0 || this.isClosed) return Promise.resolve();

@@ -22,7 +22,7 @@ function counting(connection: Connection, count: (bytes: number) => void): Conne
 }
 
 /** Node n has fragment n, and one more node has none. */
-async function start(k: number, m: number, { shareBytes = 64 << 10, damaged = [] as number[] } = {}) {
+async function start(k: number, m: number, { shareBytes = 64 << 10, damaged = [] as number[], frozen = -1 } = {}) {
   const beds = await Promise.all(Array.from({ length: k + m + 1 }, () => NodeBed.start({ driveIds: [id] })));
   const received = beds.map(() => 0);
   const faults = new Map<number, (reply: SumReply) => unknown>();
@@ -31,7 +31,9 @@ async function start(k: number, m: number, { shareBytes = 64 << 10, damaged = []
     return new Rebuilder({
       ...{ io: bed.io, own: bed as unknown as RebuilderParts["own"], clock: systemClock(), logger, clusterId, self },
       connectDrives: async (node, signal) =>
-        counting(await beds[node].transport.connect(beds[node].address, { timeoutMs: 2_000, signal }), count),
+        node === frozen
+          ? new Promise((_, reject) => signal.addEventListener("abort", reject))
+          : counting(await beds[node].transport.connect(beds[node].address, { timeoutMs: 2_000, signal }), count),
       async sumAt(node, request) {
         const reply = await nodes[node].sum(request);
         faults.get(node)?.(reply);
@@ -131,4 +133,9 @@ test("helpers of each other rebuild at once, and no pool runs out", async () => 
   const { rebuild, beds } = await start(9, 3, { shareBytes: 1 << 20 });
   await Promise.all(Array.from({ length: 10 }, (_, at) => rebuild(at % 2, at % 2)));
   expect(beds.filter(({ io }) => io.pool.statistics.exhaustedCount > 0)).toHaveLength(0);
+});
+
+test("a rebuild does without a source that never answers", async () => {
+  const { rebuild } = await start(4, 2, { frozen: 1 });
+  expect(await rebuild(0)).toBeLessThan(5);
 });

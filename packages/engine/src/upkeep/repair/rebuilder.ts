@@ -9,8 +9,8 @@
  * has a limit of its own, so nodes that help each other never wait in a cycle.
  */
 import type { RebuildRequest, Summand, SumReply, SumRequest } from "@cfs/api";
-import { CfsError, Periodic, Serial } from "@cfs/core";
-import type { SegmentId } from "@cfs/core";
+import { CfsError, Periodic, smallBudget } from "@cfs/core";
+import type { Budget, SegmentId } from "@cfs/core";
 import { payloadPool, RemoteNode } from "@cfs/drives";
 import { shardCountMax, shardOfSegment } from "@cfs/namespace";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
@@ -21,6 +21,7 @@ import {
   fragmentBlocksMax,
   isWide,
   LocalDrive,
+  mix,
   nativeCodec,
   pooledBytes,
   SegmentStore,
@@ -32,6 +33,7 @@ import { FragmentSum, sumFragment } from "./partial-sums.ts";
 
 export interface RebuilderParts extends Pick<DriveTableParts, "io" | "own" | "connectDrives" | "clock" | "logger"> {
   readonly clusterId: string;
+  readonly budget?: Budget;
   /** The number of this node. */
   readonly self: number;
   /** Calls `sum` of another node, within a time limit. */
@@ -40,22 +42,33 @@ export interface RebuilderParts extends Pick<DriveTableParts, "io" | "own" | "co
 
 /** Streams to other nodes are closed when no rebuild has begun for so long. */
 const idleMs = 30_000;
-/** Each of a narrow segment needs k+2 buffers of the pool, which writes need too. */
-const inParallel = 4;
-/** Of plain memory for sums, and of the pool for the fragments of wide segments. */
-const sumBytesMax = 16 << 20;
-const wideBytesMax = 12 << 20;
+/** After this time, a rebuild that has enough other sources does without a frozen node. */
+const connectMs = 1_000;
+/** Three usual rebuilds. With fewer, the sources would wait for their next request. */
+const readBytesMin = 15 << 20;
+/** Small fragments cost seeks and messages too. */
+const costBytesMin = 512 << 10;
+
+interface Link {
+  readonly remote: RemoteNode;
+  /** The node has answered, or could not be reached. */
+  readonly tried: Promise<void>;
+  /** The same, or `connectMs` have passed. */
+  readonly soon: Promise<void>;
+}
 
 export class Rebuilder {
   readonly #parts: RebuilderParts;
-  readonly #nodes = new Map<number, RemoteNode>();
-  readonly #lanes = Array.from({ length: inParallel }, () => new Serial());
-  readonly #sums = new ByteBudget(sumBytesMax);
-  readonly #buffers = new ByteBudget(wideBytesMax);
+  readonly #nodes = new Map<number, Link>();
+  /** Fragments that are being computed, and written. Those that wait for a sync hold no memory. */
+  readonly #reads: ByteBudget;
+  readonly #writes: ByteBudget;
+  /** Of plain memory for sums, and of the pool for the fragments of wide segments. */
+  readonly #sums: ByteBudget;
+  readonly #buffers: ByteBudget;
   readonly #idle: Periodic;
   /** Of the streams. */
   #term: number = termByShard;
-  #begunCount = 0;
   #isUsed = false;
   #isClosed = false;
   /** Since the start of this node. */
@@ -65,6 +78,9 @@ export class Rebuilder {
 
   constructor(parts: RebuilderParts) {
     this.#parts = parts;
+    const { windowBytes } = parts.budget ?? smallBudget;
+    [this.#reads, this.#writes] = [new ByteBudget(Math.max(readBytesMin, (2 * windowBytes) / 3)), new ByteBudget(windowBytes / 3)];
+    [this.#sums, this.#buffers] = [new ByteBudget(windowBytes), new ByteBudget(windowBytes)];
     this.#idle = new Periodic(parts, { intervalMs: idleMs, failure: "closing the streams of a rebuild failed" }, async () => {
       if (this.#isUsed) this.#isUsed = false;
       else await this.#disconnect();
@@ -75,21 +91,40 @@ export class Rebuilder {
     const segment = segmentOf(request, [request]);
     const { fragment, to } = request;
     this.#idle.start();
-    return (this.#lanes[this.#begunCount++ % inParallel] as Serial).run(async () => {
+    const costBytes = (isWide(segment) ? 2 : segment.k + 1) * pooledBytes(segment.fragmentBytes);
+    const { stored } = await this.#reads.run(Math.max(costBytes, costBytesMin), async () => {
       signal?.throwIfAborted();
       const store = await this.#open(request);
-      const place = await (isWide(segment) ? this.#rebuildWide(store, request, signal) : store.repair(segment, fragment, to));
-      if (place === null) throw new CfsError("NO_DEVICE", `drive ${to} is not in service on its node`);
-      this.rebuiltBytes += segment.fragmentBytes;
-      return place;
+      const target = store.drive(to);
+      if (target === null) throw new CfsError("NO_DEVICE", `drive ${to} is not in service on its node`);
+      const whole = await (isWide(segment) ? this.#rebuildWide(store, request, signal) : store.fragmentFor(segment, fragment, to));
+      const by = store.termOf(segment.id);
+      return this.#beginWrite(whole, (onWritten) =>
+        target instanceof LocalDrive ? target.stream(whole, by, onWritten) : target.store(whole, true, by),
+      );
+    });
+    const place = await stored;
+    this.rebuiltBytes += segment.fragmentBytes;
+    return place;
+  }
+
+  /** Resolves when the write has begun. It gives the buffer back to the pool. */
+  #beginWrite(whole: Uint8Array, write: (onWritten: () => void) => Promise<FragmentPlace>): Promise<{ stored: Promise<FragmentPlace> }> {
+    return new Promise((resolve, reject) => {
+      const hold = async (): Promise<void> => {
+        const written = Promise.withResolvers<void>();
+        const stored = write(written.resolve);
+        resolve({ stored });
+        await Promise.race([written.promise, Promise.allSettled([stored])]);
+        this.#parts.io.pool.give(whole);
+      };
+      this.#writes.run(pooledBytes(whole.length), hold).catch(reject);
     });
   }
 
-  async #rebuildWide(store: SegmentStore, request: RebuildRequest, signal?: AbortSignal): Promise<FragmentPlace | null> {
+  async #rebuildWide(store: SegmentStore, request: RebuildRequest, signal?: AbortSignal): Promise<Uint8Array> {
     const { io, self, logger } = this.#parts;
     const { places, to } = request;
-    const target = store.drive(to);
-    if (target === null) return null;
     const sources = places.flatMap(({ drive, container }, fragment) => {
       const node = store.drive(drive)?.node;
       return node === undefined || drive === to || container === 0 ? [] : { fragment, node, isHere: store.isHere(drive) };
@@ -105,11 +140,9 @@ export class Rebuilder {
     const whole = await sumFragment({ self, sumAt, logger }, request, sources);
     // Nobody would publish or free the fragment.
     signal?.throwIfAborted();
-    return this.#buffers.run(pooledBytes(whole.length), async () => {
-      const copy = await io.pool.takeOrWait(whole.length);
-      copy.set(whole);
-      return await target.store(copy, true, store.termOf(request.segment)).finally(() => io.pool.give(copy));
-    });
+    const copy = await io.pool.takeOrWait(whole.length);
+    copy.set(whole);
+    return copy;
   }
 
   /** Helps another node with a rebuild. */
@@ -141,7 +174,8 @@ export class Rebuilder {
   }
 
   /** A store on the drives of the request, in its term. */
-  async #open({ term: roster, leader, segment, drives }: RebuildRequest): Promise<SegmentStore> {
+  async #open(request: RebuildRequest): Promise<SegmentStore> {
+    const { term: roster, leader, segment, drives } = request;
     this.#isUsed = true;
     const { io, own, logger, clusterId } = this.#parts;
     const shard = shardOfSegment(segment as SegmentId);
@@ -154,9 +188,15 @@ export class Rebuilder {
       await this.#disconnect();
     }
     if (term !== this.#term || this.#isClosed) throw new CfsError("STALE_HANDLE", `term ${roster} has ended on this node`);
-    const store = new SegmentStore({ pool: io.pool, codec: nativeCodec, logger, clusterId });
+    const store = new SegmentStore({ pool: io.pool, codec: nativeCodec, logger, clusterId, orderOf: orderFor(request) });
     store.termOf = () => by;
     for (const drive of await Promise.all(drives.map((one) => this.#drive(one, term)))) if (drive !== null) store.addDrive(drive);
+    const links = drives.flatMap(({ node }) => this.#nodes.get(node) ?? []);
+    await Promise.all(links.map(({ soon }) => soon));
+    const sourceCount = request.places.filter(
+      ({ drive, container }) => drive !== request.to && container !== 0 && store.isHere(drive),
+    ).length;
+    if (sourceCount < request.k) await Promise.all(links.map(({ tried }) => tried));
     return store;
   }
 
@@ -166,20 +206,22 @@ export class Rebuilder {
       const containers = own.containers.get(id);
       return containers === null ? null : LocalDrive.open(containers, { index, node, term });
     }
-    let remote = this.#nodes.get(node);
-    if (remote === undefined) {
+    let link = this.#nodes.get(node);
+    if (link === undefined) {
       const { release } = payloadPool(io.pool);
       const parts = { connect: (signal: AbortSignal) => connectDrives(node, signal), pool: io.pool, release, crc32c, clock, logger };
-      this.#nodes.set(node, (remote = new RemoteNode(parts, { node, clusterId, term }, () => undefined)));
+      const remote = new RemoteNode(parts, { node, clusterId, term }, () => undefined);
+      const [tried, late] = [remote.open(), Promise.withResolvers<void>()];
+      const soon = Promise.race([tried, late.promise]).finally(clock.after(connectMs, late.resolve));
+      this.#nodes.set(node, (link = { remote, tried, soon }));
     }
-    await remote.open();
-    return remote.add({ index, id });
+    return link.remote.add({ index, id });
   }
 
   async #disconnect(): Promise<void> {
     const nodes = [...this.#nodes.values()];
     this.#nodes.clear();
-    await Promise.all(nodes.map((node) => node.close()));
+    await Promise.all(nodes.map(({ remote }) => remote.close()));
   }
 
   async close(): Promise<void> {
@@ -187,6 +229,11 @@ export class Rebuilder {
     await this.#idle.close();
     await this.#disconnect();
   }
+}
+
+/** The fragments of a container have the same sources, which then read without gaps. */
+function orderFor({ places, fragment }: RebuildRequest): (drive: number) => number {
+  return (drive) => mix(drive, places[fragment]?.container ?? 0);
 }
 
 /** INVALID unless such a segment can exist, and has the `used` fragments. */

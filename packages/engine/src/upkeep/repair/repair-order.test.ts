@@ -1,11 +1,12 @@
 /** The order of repairs, on records alone. */
 import { setImmediate } from "node:timers/promises";
-import { silentLogger as logger } from "@cfs/core";
+import { silentLogger as logger, smallBudget as budget } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import type { Segment } from "@cfs/namespace";
 import { SegmentStore } from "@cfs/storage";
 import type { FragmentDrive } from "@cfs/storage";
 import { expect, test } from "vitest";
+import { Finder } from "./finder.ts";
 import { Repairer } from "./repairer.ts";
 import type { RepairerParts } from "./repairer.ts";
 
@@ -28,10 +29,11 @@ async function repairAll(queueMax: number, onRepair?: (count: number, store: Seg
   const parityOf = (segment: (typeof all)[number]): number => store.planner.tolerance(segment).drives;
   const order: number[] = [];
   const parts = {
-    ...{ store, logger, clock: new ManualClock(), rate: { take: () => undefined } },
+    ...{ store, logger, clock: new ManualClock(), budget, healerCount: () => 1, rate: { take: () => undefined, bytesPerSecond: () => 1 } },
     shards: {
       segment: (id: number) => all[id],
       segments: () => all,
+      list: [],
       hasSegment: () => true,
       ofSegment: () => ({ state: { segment: (id: number) => all[id] }, turn: (work: () => unknown) => work(), run: () => ({ errno: 0 }) }),
     },
@@ -45,7 +47,7 @@ async function repairAll(queueMax: number, onRepair?: (count: number, store: Seg
       return (all[id].places[fragment] = { drive, container: 1 });
     },
   };
-  const repairer = new Repairer(parts as unknown as RepairerParts, queueMax);
+  const repairer = new Repairer({ ...parts, finder: new Finder(parts) } as unknown as RepairerParts, queueMax);
   await repairer.addMissing();
   await repairer.drain();
   if (onRepair === undefined) expect(all.filter((segment) => parityOf(segment) < segment.m)).toEqual([]);

@@ -11,8 +11,8 @@
  * that is free: two fragments on one drive are lost together. Where that is so already, the second
  * one moves.
  */
-import { assert, CfsError, pause, Serial } from "@cfs/core";
-import type { Clock, Logger, SegmentId } from "@cfs/core";
+import { assert, CfsError, pause, Serial, windowsOf } from "@cfs/core";
+import type { Budget, Clock, Logger, SegmentId } from "@cfs/core";
 import { isSamePlace, shardOfSegment } from "@cfs/namespace";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import type { Balance, SegmentStore } from "@cfs/storage";
@@ -20,18 +20,26 @@ import type { Rates } from "../../io/rates.ts";
 import type { Shards } from "../../shards/shards.ts";
 import type { Worker } from "../../shards/workers/worker.ts";
 import type { UnnamedSegments } from "../../io/write/unnamed-segments.ts";
+import type { Finder, Search } from "./finder.ts";
 import type { RateLimit } from "./rate-limit.ts";
 import { keyOf, RepairQueue, wholeRank } from "./repair-queue.ts";
 import type { RepairTask as Task } from "./repair-queue.ts";
+import { allOn, spotChecksOf } from "./spot-checks.ts";
 
 const attemptsMax = 3;
-/** For each node that takes fragments, and for all of them. */
-const inParallelPerNode = 4;
-const inParallelMax = 64;
+const problemsMax = 10_000;
+/** For all nodes that take fragments. */
+const [inParallelMin, inParallelMax] = [4, 256];
+/** On a hard disk, so many more wait for one sync. */
+const unsyncedCount = 64;
+/** A rebuild that takes longer has stood in a queue, for example of the only drive with space. */
+const slowMs = 2_000;
 /** Reads that are under way may use the old place of a fragment for so long. */
 const freeDelayMs = 3_000;
-/** The moves of a rebalance that wait at a time. */
-const balanceQueueMax = 256;
+/** A pass reads ahead until so many tasks wait. */
+const aheadMax = 256;
+/** Of the usual layout. */
+const usualFragmentBytes = 512 << 10;
 /** A fragment that waits for a measurement of its drive looks so often. */
 const spaceLookMs = 100;
 
@@ -49,13 +57,17 @@ export interface RepairProgress {
 }
 
 export interface RepairerParts {
-  readonly shards: Pick<Shards, "ofSegment" | "segment" | "segments" | "hasSegment">;
+  readonly shards: Pick<Shards, "ofSegment" | "segment" | "list" | "hasSegment">;
+  readonly finder: Pick<Finder, "search" | "toBalance" | "hasFewSegments">;
+  readonly budget: Budget;
+  /** The nodes that move data, and so share the windows of all nodes. */
+  readonly healerCount: () => number;
   readonly unnamed: Pick<UnnamedSegments, "whilePlacing">;
   readonly store: SegmentStore;
   /** Writes a fragment again on the drive `to`; null when that drive has gone. */
   readonly rebuild: (segment: Segment, fragment: number, to: number) => Promise<FragmentPlace | null>;
   readonly worker: () => Pick<Worker, "run" | "noteFailure" | "isStopped">;
-  readonly rate: Pick<RateLimit, "take">;
+  readonly rate: Pick<RateLimit, "take" | "bytesPerSecond">;
   readonly rates: Pick<Rates, "inBackground">;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -71,11 +83,15 @@ export class Repairer {
   /** They wait for the end of any repair. */
   #waiting: (() => void)[] = [];
   #isClosed = false;
+  /** How many repairs may be under way. */
+  #window = 16;
   /** Cancels the timers that free old places. */
   readonly #frees = new Set<() => void>();
   /** A rebalance is wanted. */
   isBalancing = false;
   nextPass: Balance | null = null;
+  /** A pass is reading. */
+  isSearching = false;
   repaired = 0;
   repairedBytes = 0;
 
@@ -95,6 +111,10 @@ export class Repairer {
       repairedBytes: this.repairedBytes,
       problems: [...this.#problems.values()],
     };
+  }
+
+  get isBusy(): boolean {
+    return this.isSearching || this.#underWay.size > 0;
   }
 
   /** When the oldest repair began that is under way. */
@@ -133,19 +153,26 @@ export class Repairer {
    * fragment of the segment, and those of which a node has too many, segment by segment; resolves
    * when all are queued. What lies on a node that is only away stays there.
    */
-  addMissing(): Promise<number> {
-    return this.#scans.run(async () => {
-      const { store } = this.#parts;
-      this.#problems.clear();
-      let { planner } = store;
-      const found = await this.#scan(-1);
-      while (!this.#isClosed && Number.isFinite(this.#queue.droppedRank)) {
+  addMissing(isAsked = true): Promise<number> {
+    return this.#pass(async () => {
+      const { finder } = this.#parts;
+      let search = await finder.search(isAsked);
+      const found = await this.#scan(search, search.rankMin);
+      while (!this.#isClosed && (Number.isFinite(this.#queue.droppedRank) || search.isOutdated())) {
         // A further loss may have put other segments in front.
-        const rank = planner === store.planner ? this.#queue.droppedRank : -1;
-        ({ planner } = store);
-        await this.#scan(rank);
+        const isNew = search.isOutdated();
+        if (isNew) search = await finder.search(true);
+        await this.#scan(search, isNew ? search.rankMin : this.#queue.droppedRank);
       }
       return found;
+    });
+  }
+
+  #pass<Result>(work: () => Promise<Result>): Promise<Result> {
+    return this.#scans.run(() => {
+      this.#problems.clear();
+      this.isSearching = true;
+      return work().finally(() => (this.isSearching = false));
     });
   }
 
@@ -153,16 +180,15 @@ export class Repairer {
   async addDue(): Promise<void> {
     const pass = this.nextPass;
     this.nextPass = null;
-    await (pass === null ? this.addMissing() : this.#addUneven(pass));
+    await (pass === null ? this.addMissing(false) : this.#addUneven(pass));
   }
 
   /** Queues the moves of one pass. It ends early when the drives change, so repairs never wait. */
   #addUneven(balance: Balance): Promise<void> {
-    const { shards, store, worker } = this.#parts;
-    return this.#scans.run(async () => {
-      this.#problems.clear();
-      for await (const segment of shards.segments()) {
-        while (this.#queue.count() >= balanceQueueMax && this.#underWay.size > 0) await this.#nextEnd();
+    const { finder, store, worker } = this.#parts;
+    return this.#pass(async () => {
+      for await (const segment of finder.toBalance(balance)) {
+        while (this.#queue.count() >= aheadMax && this.#underWay.size > 0) await this.#nextEnd();
         if (this.#isClosed || worker().isStopped || store.planner !== balance.planner) return;
         const move = segment.liveBytes === 0 ? null : balance.next(segment);
         if (move === null) continue;
@@ -173,25 +199,25 @@ export class Repairer {
   }
 
   /**
-   * Walks all segments, and waits for room so that no task up to `rank` is dropped. With -1 it
-   * never waits, and so finds the most urgent ones wherever they are.
+   * Reads the segments in question, and waits for room so that no task up to `rank` is dropped.
+   * With -1 it never waits, and so finds the most urgent ones wherever they are.
    */
-  async #scan(rank: number): Promise<number> {
-    const { shards, store } = this.#parts;
-    const [{ planner }, queue] = [store, this.#queue];
+  async #scan(search: Search, rank: number): Promise<number> {
+    const queue = this.#queue;
+    const isOver = (): boolean => this.#isClosed || this.#parts.worker().isStopped || search.isOutdated();
     let found = 0;
     queue.droppedRank = Number.POSITIVE_INFINITY;
-    for await (const segment of shards.segments()) {
-      while (queue.isCrowded(rank) && this.#underWay.size > 0) {
-        await this.#nextEnd();
-        if (store.planner === planner) continue;
-        queue.droppedRank = Math.min(queue.droppedRank, rank);
-        return found;
-      }
-      if (this.#isClosed) break;
+    for await (const segment of search.segments()) {
+      while ((queue.isCrowded(rank) || queue.count(rank) >= aheadMax) && this.#underWay.size > 0 && !isOver()) await this.#nextEnd();
+      if (isOver()) break;
       found += this.#addMisplaced(segment);
     }
     return found;
+  }
+
+  /** Segments that a census has come by. They need not wait for the end of a long pass. */
+  addFound(ids: readonly SegmentId[]): void {
+    for (const segment of ids.flatMap((id) => this.#segment(id) ?? [])) this.#addMisplaced(segment);
   }
 
   /** Returns how many were queued. The compactor takes the segments that no move can help. */
@@ -205,15 +231,26 @@ export class Repairer {
   }
 
   /**
-   * Looks at the header of every fragment on a drive that came back, and queues those that are not
-   * what the segment says.
+   * Looks at some headers on a drive that came back, and at all if one of them is not what its
+   * segment says. Those are queued. Single faults on a large drive are left to the scrub.
    */
   async addWrong(drive: number): Promise<void> {
-    const { shards, store, logger } = this.#parts;
+    const { shards, finder, logger } = this.#parts;
+    let counts = finder.hasFewSegments ? null : await this.#checkHeaders(drive, spotChecksOf(shards.list, drive));
+    if (counts === null || counts.wrong > 0) counts = await this.#checkHeaders(drive, allOn(shards.list, drive));
+    logger.info("the fragments of a drive that came back were looked at", { drive, ...counts });
+  }
+
+  async #checkHeaders(drive: number, segments: AsyncIterable<Segment>): Promise<{ looked: number; wrong: number }> {
+    const { store } = this.#parts;
     let looked = 0;
     let wrong = 0;
-    for await (const segment of shards.segments()) {
+    for await (const { id } of segments) {
+      // A full queue would drop them.
+      while (this.#queue.isCrowded(wholeRank) && wrong > 0 && this.#underWay.size > 0) await this.#nextEnd();
       if (this.#isClosed || !store.isWritable(drive)) break;
+      const segment = this.#segment(id);
+      if (segment === null) continue;
       const fragment = segment.places.findIndex((place) => place.drive === drive);
       // An unused segment may be freed in part.
       if (fragment < 0 || segment.liveBytes === 0) continue;
@@ -228,12 +265,19 @@ export class Repairer {
       wrong++;
       this.add(segment.id, fragment);
     }
-    logger.info("the fragments of a drive that came back were looked at", { drive, looked, wrong });
+    return { looked, wrong };
+  }
+
+  /** More than the rate allows in a second would only wait, in front of more urgent ones. */
+  get #windowMax(): number {
+    const { store, budget, rate, healerCount } = this.#parts;
+    const ofNode = windowsOf(budget, store.drivesOfNode).rebuildFragments + (store.drivesOfNode.diskCount > 0 ? unsyncedCount : 0);
+    return Math.min(inParallelMax, (ofNode * store.nodeCount) / healerCount(), rate.bytesPerSecond() / usualFragmentBytes);
   }
 
   #work(): void {
-    const inParallel = Math.min(inParallelMax, inParallelPerNode * this.#parts.store.nodeCount);
-    while (this.#underWay.size < inParallel && !this.#isClosed) {
+    this.#window = Math.max(inParallelMin, Math.min(this.#window, this.#windowMax));
+    while (this.#underWay.size < this.#window && !this.#isClosed) {
       const task = this.#queue.take(({ segment }) => !this.#underWay.has(segment), this.#rankOf);
       if (task === null) return;
       this.#underWay.set(task.segment, { fragment: task.fragment, beganMs: this.#parts.clock.monotonicMs() });
@@ -264,6 +308,7 @@ export class Repairer {
         return;
       }
       this.#parts.worker().noteFailure(error);
+      if (this.#problems.size >= problemsMax) return;
       this.#problems.set(keyOf(task), {
         segment: task.segment,
         fragment: task.fragment,
@@ -308,14 +353,19 @@ export class Repairer {
   }
 
   async #rebuild(task: Task): Promise<void> {
-    const { store, shards, rebuild } = this.#parts;
+    const { store, shards, rebuild, clock } = this.#parts;
     const { segment: id, fragment } = task;
     const shard = shards.ofSegment(id);
     const segment = this.#due(task);
     if (segment === null) return;
     const from = segment.places[fragment] as FragmentPlace;
     const target = this.#targetOf(segment, task);
-    const to = target === null ? null : await rebuild(segment, fragment, target);
+    const beganMs = clock.monotonicMs();
+    const adapt = (): void => {
+      const tookMs = clock.monotonicMs() - beganMs;
+      this.#window += tookMs > slowMs ? -1 : tookMs < slowMs / 4 ? 3 : 0;
+    };
+    const to = target === null ? null : await rebuild(segment, fragment, target).finally(adapt);
     // Another fragment of the segment took the last free drive meanwhile.
     if (!to) return;
     const { errno } = await shard.run({ type: "relocate", segment: id, fragment, from, to });

@@ -1,16 +1,18 @@
 /**
- * Finds the files that lie in segments. The table of a segment says whose bytes it has. Where the
- * table is lost too, or other files share the segment, all extents of the shard are searched.
+ * Finds the files that lie in segments, by their references. Where those are missing, the table of
+ * a segment says whose bytes it has. Where it is lost too, or other files share the segment, all
+ * extents of the shard are searched.
  */
 import { CfsError } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
 import { live, regionBytes, regionKey, versionsOfRegion } from "@cfs/namespace";
-import type { KvState, ListedRegion, Region, Segment } from "@cfs/namespace";
+import type { KvState, ListedRegion, Segment } from "@cfs/namespace";
 import { decodeOrigin, readSegmentTable } from "@cfs/storage";
 import type { SegmentStore } from "@cfs/storage";
 import type { Shards } from "../../shards/shards.ts";
 import type { Team } from "../../shards/team.ts";
 import { regionPages } from "../../shards/walk/pages.ts";
+import { referenceCountOf } from "../reclaim/back-references.ts";
 
 export interface SegmentUsersParts {
   readonly shards: Pick<Shards, "ofSegment" | "segment" | "team">;
@@ -37,7 +39,9 @@ export async function usersOf(parts: SegmentUsersParts, ids: readonly SegmentId[
   const withoutTable = new Set<SegmentId>();
   for (const segment of ids.flatMap((id) => shards.segment(id) ?? [])) {
     shards.team.mustLast();
-    const found = segment.isShared ? null : await inodesByTable(parts, segment);
+    const found =
+      (await inodesByReferences(shards.ofSegment(segment.id).state, segment.id)) ??
+      (segment.isShared ? null : await inodesByTable(parts, segment));
     if (found === null) withoutTable.add(segment.id);
     else inodes.set(segment.id, found);
   }
@@ -45,6 +49,26 @@ export async function usersOf(parts: SegmentUsersParts, ids: readonly SegmentId[
   for (const state of states) await searchExtents(state, withoutTable, inodes, shards.team);
   const oldOf = (users: Users): OldUser[] => [...users].flatMap(([ino, cuts]): OldUser[] => (cuts.has(live) ? [] : [[ino, [...cuts]]]));
   return [...inodes].map(([id, users]) => [id, [...users.keys()], oldOf(users)]);
+}
+
+/** Looks at a region and its versions. Returns how many extents point at the segment. */
+function addUsersAt(users: Users, state: KvState, id: SegmentId, { ino, index }: Pick<ListedRegion, "ino" | "index">): number {
+  let sum = 0;
+  for (const { cut, region } of [{ cut: live, region: state.region(ino, index) }, ...versionsOfRegion(state, ino, index, "chunk")]) {
+    const count = region?.extents.filter(({ source }) => source.kind === "chunk" && source.segment === id).length ?? 0;
+    if (count > 0) addUser(users, state, { ino, index, cut });
+    sum += count;
+  }
+  return sum;
+}
+
+/** Null unless they have all extents that the segment counts. */
+async function inodesByReferences(state: KvState, id: SegmentId): Promise<Users | null> {
+  if (!state.references.areKnown(id)) return null;
+  const found: Users = new Map();
+  let count = 0;
+  for await (const page of state.references.usersOf(id)) for (const region of page) count += addUsersAt(found, state, id, region);
+  return count >= referenceCountOf(state.segment(id)) ? found : null;
 }
 
 /**
@@ -60,8 +84,6 @@ async function inodesByTable({ shards, segments }: SegmentUsersParts, segment: S
   });
   if (table === null) return null;
   const found: Users = new Map();
-  const isThere = (region: Region | null): boolean =>
-    region?.extents.some(({ source }) => source.kind === "chunk" && source.segment === segment.id) === true;
   for (const { origin, chunks } of table.pieces) {
     const { ino: number, offsetBytes } = decodeOrigin(origin);
     const ino = number as InodeNumber;
@@ -70,11 +92,7 @@ async function inodesByTable({ shards, segments }: SegmentUsersParts, segment: S
       const begin = offsetBytes + rawOffset;
       for (let index = Math.floor(begin / regionBytes); index * regionBytes < begin + rawBytes; index++) indexes.add(index);
     }
-    for (const index of indexes) {
-      if (isThere(state.region(ino, index))) addUser(found, state, { ino, index, cut: live });
-      for (const { cut, region } of versionsOfRegion(state, ino, index, "chunk"))
-        if (isThere(region)) addUser(found, state, { ino, index, cut });
-    }
+    for (const index of indexes) addUsersAt(found, state, segment.id, { ino, index });
   }
   return found;
 }

@@ -11,7 +11,7 @@ import type { Io, IoFile } from "../io.ts";
 /** As seeking-disk.c of the testkit: 7,200 turns in a minute, and 180 MB/s. */
 const seekMs = 4;
 const turnMs = 8.33;
-const bytesPerMs = 180_000;
+export const seekingBytesPerMs = 180_000;
 
 export interface SeekingIoParts {
   readonly io: Io;
@@ -59,7 +59,7 @@ export class SeekingIo extends FaultyIo {
     const { clock, random } = this.#parts;
     const wayMs = begin === this.#head ? 0 : seekMs + turnMs * random.next();
     this.#head = end;
-    this.#freeAtMs = Math.max(this.#freeAtMs, clock.monotonicMs()) + wayMs + lengthBytes / bytesPerMs;
+    this.#freeAtMs = Math.max(this.#freeAtMs, clock.monotonicMs()) + wayMs + lengthBytes / seekingBytesPerMs;
     await pause(clock, this.#freeAtMs - clock.monotonicMs());
   }
 }

@@ -24,6 +24,9 @@ const planted: Readonly<Record<string, Partial<MountRules>>> = {
   healNothing: { engine: (_engine, { healer }) => void (healer.tick = () => Promise.resolve()) },
 };
 
+/** The nodes heal and move as large ones do. */
+const bySums: Partial<MountRules> = { engine: (_engine, { finder }) => void (finder.exactCountMax = 4) };
+
 export const yearsFamily: Family = {
   name: "years",
   about: "1 to 5 servers live for ten years, with unequal drives, wrong clocks and long pauses",
@@ -31,7 +34,10 @@ export const yearsFamily: Family = {
   coverage: coverageByWord,
   async run(seed, options) {
     const sim = simulationOf(seed, options);
-    const cluster = new AgingCluster({ sim, rules: { ...standardMountRules, ...planted[options.planted ?? ""] } });
+    const cluster = new AgingCluster({
+      sim,
+      rules: { ...standardMountRules, ...(seed % 2 === 0 && bySums), ...planted[options.planted ?? ""] },
+    });
     const [household, events] = [new Household(cluster), [] as string[]];
     const violation = await live(cluster, household, events).then(
       () => null,

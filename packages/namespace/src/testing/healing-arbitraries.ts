@@ -1,0 +1,24 @@
+/** Random commands of the healer and the mover. */
+import type { InodeNumber, SegmentId } from "@cfs/core";
+import fc from "fast-check";
+import type { Command } from "../commands.ts";
+
+export function healingCommands(
+  safe: fc.Arbitrary<number>,
+  ids: fc.Arbitrary<SegmentId>,
+  inos: fc.Arbitrary<InodeNumber>,
+): fc.Arbitrary<Command>[] {
+  const sites = fc.record({ host: safe, domain: safe, driveClass: fc.constantFrom("", "hdd") });
+  const topologies = fc.record({ epoch: safe, drives: fc.array(fc.tuple(safe, sites)).map((drives) => new Map(drives)) });
+  const verdict = { dueSec: safe, isReady: fc.boolean(), isRetried: fc.boolean(), waitingBytes: safe, dueBytes: safe, blockedBytes: safe };
+  return [
+    fc.record({ type: fc.constant("changeSpreads" as const), topology: fc.option(topologies, { nil: null }), segments: fc.array(ids) }),
+    fc.record({
+      type: fc.constant("changeRests" as const),
+      stamp: safe,
+      walk: fc.oneof(fc.constantFrom("ended" as const, "begins" as const), fc.record({ ino: inos, index: safe, cut: safe })),
+      noted: fc.array(fc.record({ ino: safe, part: safe })),
+      reviews: fc.array(fc.record({ ino: safe, part: safe, slot: safe, changeCount: safe, ...verdict }), { maxLength: 3 }),
+    }),
+  ];
+}
