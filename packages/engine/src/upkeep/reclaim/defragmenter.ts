@@ -105,7 +105,7 @@ export class Defragmenter {
   async #defragment(ino: InodeNumber): Promise<void> {
     const { compactor } = this.#parts;
     const moved = await compactor.inTurn(() => this.#moveSome(ino));
-    // The reclaimer would leave a segment that has lost exactly one of its two regions.
+    // A segment that has lost exactly one of its two regions does not count as thin.
     const left = [...bytesBySegment(moved)].flatMap(([id, bytes]) => (bytes >= heldBytesMax ? (this.#movable(id) ?? []) : []));
     const thin = left.filter(({ liveBytes, segmentBytes }) => liveBytes > 0 && 3 * liveBytes < 2 * segmentBytes);
     if (thin.length > 0 && !this.#parts.worker().isClosed) await compactor.compact(thin);

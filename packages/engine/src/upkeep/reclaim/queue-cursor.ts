@@ -19,8 +19,15 @@ export const entriesPerPage = 256;
 
 /** Dead or thin segments. A shard without derived keys offers its candidates for both. */
 export function segmentQueue(shard: Shard, { begin, end }: { readonly begin: KvKey; readonly end: KvKey }): Queue {
+  let [seenIndex, version] = [-1, 0];
   return {
-    version: () => (shard.state.derived.isComplete ? shard.state.derived.changeCount(begin.charAt(0)) : -1 - shard.appliedIndex),
+    version() {
+      // An idle server asks this of each shard several times a second.
+      if (seenIndex === shard.appliedIndex) return version;
+      const { derived } = shard.state;
+      seenIndex = shard.appliedIndex;
+      return (version = derived.isComplete ? derived.changeCount(begin.charAt(0)) : -1 - seenIndex);
+    },
     async list(after, limit) {
       const { state } = shard;
       if (!state.derived.isComplete) return (await listCandidates(state, segmentOfKey(after ?? ""), limit)).map(candidateKey);

@@ -1,4 +1,5 @@
 /** Copies and frees on a real engine, without its workers and their waits. */
+import { smallBudget } from "@cfs/core";
 import { expect, test, vi } from "vitest";
 import { EngineBed } from "../../testing/engine-bed.ts";
 
@@ -21,6 +22,19 @@ test("a copy for gain that does not pay holds up no drain", async () => {
   const [segments, { compactor }] = [await bed.segments(), bed.work];
   expect(await compactor.compactForGain([segments[0].id], false)).toEqual([]);
   expect([compactor.isResting(segments[0].id), await compactor.compact(segments)]).toEqual([true, 300_000]);
+});
+
+test("with a larger budget, copies run side by side", async () => {
+  await using bed = await EngineBed.start();
+  using _budget = vi.spyOn(smallBudget, "windowBytes", "get").mockReturnValue(16 << 20);
+  for (let count = 0; count < 17; count++) await bed.write({ ino: await bed.create(), offsetBytes: 0, lengthBytes: 100 });
+  const { writer, compactor } = bed.work;
+  const [write, both] = [writer.write.bind(writer), Promise.withResolvers<void>()];
+  const writes = vi.spyOn(writer, "write").mockImplementation(async (...what) => {
+    if (writes.mock.calls.length === 2) both.resolve();
+    return both.promise.then(() => write(...what));
+  });
+  expect([await compactor.compact(await bed.segments()), await bed.check()]).toEqual([1_600, []]);
 });
 
 test("neighbours are freed with one call, and a header tells what is still there", async () => {

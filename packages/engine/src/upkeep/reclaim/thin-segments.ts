@@ -2,6 +2,7 @@
  * Gives the compactor the segments that are more than half garbage, the emptiest of each shard
  * first. One turn follows the other, unless programs write: then each shard gets one in a step.
  */
+import { isDefect } from "@cfs/core";
 import type { Clock, SegmentId } from "@cfs/core";
 import { isThin, segmentOfKey, thinRange } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
@@ -51,16 +52,19 @@ export class ThinSegments {
   async step(): Promise<void> {
     const { shards, clock, writtenBytes } = this.#parts;
     const beginMs = clock.monotonicMs();
+    // A segment that cannot be read stops only its own shard.
+    const failures: unknown[] = [];
     let movedBytes: number;
     do {
       movedBytes = 0;
       for (const shard of shards.list) {
         const place = this.#placeOf(shard);
         if (this.#isClosed || !shard.isLed || (place.ids.length === 0 && !place.cursor.isDue(beginMs))) continue;
-        movedBytes += (await shard.turn(() => this.#turn(shard, place))) ?? 0;
+        movedBytes += (await shard.turn(() => this.#turn(shard, place)).catch((reason: unknown) => void failures.push(reason))) ?? 0;
       }
-    } while (movedBytes > 0 && clock.monotonicMs() < beginMs + stepMs && this.#isCalm);
+    } while (movedBytes > 0 && failures.length === 0 && clock.monotonicMs() < beginMs + stepMs && this.#isCalm);
     this.#writtenBytes = writtenBytes();
+    if (failures.length > 0) throw failures.find(isDefect) ?? failures[0];
   }
 
   get #isCalm(): boolean {
