@@ -1,4 +1,5 @@
 /** Garbage does not keep writers from their space, and slow logs take little of it. */
+import { segmentWorkOf } from "@cfs/engine";
 import { expect, test } from "vitest";
 import { GarbageBed } from "./garbage-bed.ts";
 
@@ -69,6 +70,8 @@ test.each([
     await bed.finish("lines", append(1));
     await bed.pass(pauseSec);
   }
+  // The last pause can end in the grace time of a join, when sources and copies both take space.
+  if (segmentWorkOf(bed.engine).reclaimer.deadSegments > 0) await bed.pass(4);
   const atOnce = await GarbageBed.open({ driveCount: 6 }, logCount);
   await atOnce.finish(
     "copies",
