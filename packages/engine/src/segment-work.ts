@@ -261,7 +261,11 @@ export class SegmentWork implements WorkView {
     try {
       await this.compactor.reencode();
     } finally {
-      await this.thin.step().finally(() => this.collector.step());
+      try {
+        await this.thin.step();
+      } finally {
+        await this.collector.step();
+      }
     }
   }
 

@@ -69,7 +69,7 @@ test.each([
   const bed = new FreeingBed();
   bed.clone(bed.file(1));
   bed.restart();
-  const [{ key }] = await bed.kv.scan({ begin, end: `${begin}\xff`, limit: 1 });
+  const [{ key } = expect.unreachable()] = await bed.kv.scan({ begin, end: `${begin}\xff`, limit: 1 });
   bed.kv.write([{ key, value }]);
   expect(await bed.problems()).not.toEqual([]);
   bed.kv.write([{ key: deadRange.begin + idBytes, value: Uint8Array.of() }]);

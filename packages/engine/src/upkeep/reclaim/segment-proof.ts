@@ -5,9 +5,9 @@
  * The second witness is the regions themselves: the homes of the segment, and those that its back
  * references name. That takes a few records, and no drive.
  *
- * Older rules have neither, and nor has a shard in its first pass. There the table of a segment that
- * was never shared names its regions, because extents never move within a file. Any other segment,
- * or one whose table cannot be read, waits for a walk over all files (reference-walk.ts).
+ * Older rules have neither, and nor has a shard in its first pass. There the table of a segment
+ * that was never shared names its regions, because extents never move within a file. Any other
+ * segment, or one whose table cannot be read, waits for a walk over all files (reference-walk.ts).
  * A missing table is no damage: a kill between the free of the fragments and the drop of the record
  * leaves such a segment. It is read only once, because each attempt would ask all its drives.
  * A proof stays true: new extents come from old ones, and a copy of an extent that was not counted
