@@ -31,6 +31,8 @@ const waitingScans = new Set(
     "trees/tree-state.ts",
     "dedupe/dedupe-state.ts",
     "quotas/quota-state.ts",
+    "derived/check-derived.ts",
+    "derived/derived-scans.ts",
     "references/reference-pass.ts",
     "references/reference-state.ts",
     "feed/feed-state.ts",

@@ -18,8 +18,8 @@ export interface DerivedList {
   /** All keys with this first letter belong to the list. */
   readonly letter: string;
   readonly keysOf: (segment: Segment) => readonly KvKey[];
-  /** True if both records surely have the same keys. It only saves time. */
-  readonly isSame?: (one: Segment, other: Segment) => boolean;
+  /** Its keys stay when `differOnlyInUse` is true. */
+  readonly ignoresUse?: true;
 }
 
 export interface Share {
@@ -32,16 +32,21 @@ export interface Share {
 export const lists: readonly DerivedList[] = [
   { letter: "e", keysOf: queueKeysOf },
   { letter: "g", keysOf: (segment) => wasteListsOf(segment, segment.liveBytes).map((list) => wasteKey({ list, id: segment.id })) },
-  { letter: "n", keysOf: cohortKeysOf },
-  {
-    letter: "p",
-    keysOf: ({ id, places }) => places.map((place) => placeKey(place, id)),
-    isSame: ({ places }, other) => places.length === other.places.length && places.every((place, at) => place === other.places[at]),
-  },
+  { letter: "n", keysOf: cohortKeysOf, ignoresUse: true },
+  { letter: "p", keysOf: ({ id, places }) => places.map((place) => placeKey(place, id)), ignoresUse: true },
 ];
 
-export function sharesOf(segment: Segment): Share[] {
-  return [...loadSharesOf(segment), ...deadSharesOf(segment), ...cohortSharesOf(segment)];
+/** Both are live, and all is the same but their live bytes. Each overwrite is such a change. */
+export function differOnlyInUse(one: Segment, other: Segment): boolean {
+  const names = Object.keys(other) as (keyof Segment)[];
+  if (one.liveBytes === 0 || other.liveBytes === 0 || Object.keys(one).length !== names.length) return false;
+  if (one.places.length !== other.places.length || one.places.some((place, at) => place !== other.places[at])) return false;
+  return names.every((name) => name === "liveBytes" || name === "places" || one[name] === other[name]);
+}
+
+/** `isForUse`: it may leave out the shares that stay when `differOnlyInUse` is true. */
+export function sharesOf(segment: Segment, isForUse = false): Share[] {
+  return [...loadSharesOf(segment, isForUse), ...deadSharesOf(segment), ...cohortSharesOf(segment, isForUse)];
 }
 
 export function derivedKeysOf(segment: Segment): KvKey[] {

@@ -17,7 +17,7 @@ import type { StoreParts } from "../state/kv-scan.ts";
 import { RecordCache } from "../state/record-cache.ts";
 import type { Segment } from "../state/records.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
-import { hasKey, listOf, lists } from "./derivations.ts";
+import { differOnlyInUse, hasKey, listOf, lists } from "./derivations.ts";
 import { covers, emptySum, endedPass, passCodec, sumCodec } from "./derived-format.ts";
 import type { DerivedMend, DerivedPass, DeriveKeys, Sum } from "./derived-format.ts";
 import { totalKey } from "./segment-sums.ts";
@@ -104,10 +104,11 @@ export class DerivedState {
     const tally = new SumTally();
     for (const [id, before] of this.#before) {
       const after = this.#parts.state.segment(id);
-      if (before !== null) tally.add(before, -1);
-      if (after !== null) tally.add(after);
-      for (const { keysOf, isSame } of lists) {
-        if (before !== null && after !== null && isSame?.(before, after) === true) continue;
+      const isForUse = before !== null && after !== null && differOnlyInUse(before, after);
+      if (before !== null) tally.add(before, -1, isForUse);
+      if (after !== null) tally.add(after, 1, isForUse);
+      for (const { keysOf, ignoresUse } of lists) {
+        if (isForUse && ignoresUse) continue;
         const [old, now] = [before === null ? [] : keysOf(before), after === null ? [] : keysOf(after)];
         for (const key of old) if (!now.includes(key)) this.setKey(key, false);
         for (const key of now) if (!old.includes(key)) this.setKey(key, true);

@@ -2,8 +2,8 @@
  * The sums that say how much lies on each drive, and in each code.
  *
  *     a|1|t                    segments, live bytes without fragments or copy
- *     a|1|c|k1|m1|own1         of live segments: count, bytes of one fragment each, live bytes
- *     a|1|d|k1|m1|own1|drive4  the same; then count and bytes of all fragments
+ *     a|1|c|k1|m1|own1         live segments
+ *     a|1|d|k1|m1|own1|drive4  live segments, all fragments, their bytes
  */
 import { big4, number4, sumRange } from "../format/keys.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
@@ -18,9 +18,6 @@ export interface CodeSum {
   readonly m: number;
   readonly hasOwnCode: boolean;
   readonly liveCount: number;
-  /** The payload of one fragment of each. */
-  readonly liveFragmentBytes: number;
-  readonly liveBytes: number;
 }
 
 /** The same for those with a place on the drive, also one that was never written. */
@@ -42,12 +39,15 @@ export interface SegmentSums {
 export const totalKey: KvKey = `${sumRange.begin}t`;
 const [codePrefix, drivePrefix] = [`${sumRange.begin}c`, `${sumRange.begin}d`];
 
-export function loadSharesOf({ k, m, hasOwnCode, places, copy, fragmentBytes, liveBytes }: Segment): { key: KvKey; amounts: number[] }[] {
+export function loadSharesOf(
+  { k, m, hasOwnCode, places, copy, fragmentBytes, liveBytes }: Segment,
+  isForUse: boolean,
+): { key: KvKey; amounts: number[] }[] {
   const shares = [{ key: totalKey, amounts: [1, places.length === 0 && copy === undefined ? liveBytes : 0] }];
-  if (places.length === 0) return shares;
+  if (places.length === 0 || isForUse) return shares;
   const code = String.fromCharCode(k, m, hasOwnCode ? 1 : 0);
-  if (liveBytes > 0) shares.push({ key: codePrefix + code, amounts: [1, fragmentBytes, liveBytes] });
-  const amounts = liveBytes > 0 ? [1, fragmentBytes, liveBytes, 1, fragmentBytes] : [0, 0, 0, 1, fragmentBytes];
+  if (liveBytes > 0) shares.push({ key: codePrefix + code, amounts: [1] });
+  const amounts = [Number(liveBytes > 0), 1, fragmentBytes];
   for (const { drive } of places) shares.push({ key: drivePrefix + code + big4(drive), amounts });
   return shares;
 }
@@ -56,9 +56,9 @@ export function segmentSumsOf(sums: Sums): SegmentSums {
   const [segmentCount = 0, homelessBytes = 0] = sums.get(totalKey) ?? [];
   const codes: CodeSum[] = [];
   const drives: DriveSum[] = [];
-  for (const [key, [liveCount = 0, liveFragmentBytes = 0, liveBytes = 0, fragmentCount = 0, fragmentBytes = 0]] of sums) {
+  for (const [key, [liveCount = 0, fragmentCount = 0, fragmentBytes = 0]] of sums) {
     const code = { k: key.charCodeAt(3), m: key.charCodeAt(4), hasOwnCode: key.charCodeAt(5) === 1 };
-    const sum = { ...code, liveCount, liveFragmentBytes, liveBytes };
+    const sum = { ...code, liveCount };
     if (key.startsWith(codePrefix)) codes.push(sum);
     if (key.startsWith(drivePrefix)) drives.push({ ...sum, drive: number4(key, 6), fragmentCount, fragmentBytes });
   }

@@ -41,10 +41,10 @@ export function cohortKeysOf(segment: Segment): KvKey[] {
   return name === null ? [] : [`n${name}${big8(segment.id)}`];
 }
 
-export function cohortSharesOf(segment: Segment): { key: KvKey; amounts: number[] }[] {
+export function cohortSharesOf(segment: Segment, isForUse = false): { key: KvKey; amounts: number[] }[] {
   const name = cohortNameOf(segment);
   if (name === null) return [];
-  const shares = writtenDrivesOf(segment.places).map((drive) => ({ key: drivePrefix + name + big4(drive), amounts: [1] }));
+  const shares = isForUse ? [] : writtenDrivesOf(segment.places).map((drive) => ({ key: drivePrefix + name + big4(drive), amounts: [1] }));
   return [{ key: sumPrefix + name, amounts: [1, segment.fragmentBytes, segment.liveBytes] }, ...shares];
 }
 

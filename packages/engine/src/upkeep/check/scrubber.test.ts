@@ -165,7 +165,8 @@ test("a record from a clock that was years ahead does not put off the scrub", as
 
 test.each(["automatic", "manual"])("the %s scrub repairs the lists of segments", async (kind) => {
   await using bed = await bedWithData(1);
-  const [[{ id, places }], clock, { engine }] = [await bed.segments(), new HurriedClock(), bed];
+  const { id, places } = (await bed.segments())[0] ?? expect.unreachable();
+  const [clock, { engine }] = [new HurriedClock(), bed];
   const { scrubber } = await epoch(bed, clock);
   const { derived } = engine.shards.list[1].state;
   expect(await engine.allShards.bytesOn(0)).toBe(engine.shards.usage().fragmentBytes / 6);
