@@ -23,8 +23,8 @@ export class MemoryShards {
   #states: readonly KvState[];
   #transactionCount = 0;
 
-  constructor({ shardCount }: Placement) {
-    this.#kvs = Array.from({ length: shardCount }, () => new MemoryKv());
+  constructor({ shardCount }: Placement, kvs: readonly MemoryKv[] = Array.from({ length: shardCount }, () => new MemoryKv())) {
+    this.#kvs = kvs;
     this.#states = this.#kvs.map((kv) => new KvState(kv));
   }
 
