@@ -38,6 +38,7 @@ const longUnitTests = [
   "packages/server/src/odd-requests.test.ts",
   "packages/sites/src/replica/{replica,with-services}.test.ts",
   "packages/sync/src/exclusions.prop.test.ts",
+  "packages/tier/src/size.test.ts",
   "scripts/{sim,mutate}.test.ts",
 ];
 const part = process.env["CFS_SYSTEM_TESTS"];

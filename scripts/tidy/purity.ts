@@ -28,6 +28,7 @@ const waitingScans = new Set(
     "trash/trash-state.ts",
     "rests/rest-state.ts",
     "rests/parcel-regions.ts",
+    "tier/tier-tasks.ts",
     "trees/tree-state.ts",
     "dedupe/dedupe-state.ts",
     "quotas/quota-state.ts",

@@ -59,6 +59,7 @@ export {
   rulesWithRoles,
   rulesWithTenants,
   rulesWithTier,
+  rulesWithTierQueues,
   rulesWithTraces,
   rulesWithWasteLists,
   rulesWithDerivedKeys,
@@ -167,6 +168,11 @@ export { isAtimeUpdate } from "./operations/attributes.ts";
 export { CopiedRecords, ScratchState } from "./transaction/scratch-state.ts";
 export { decodeSuperblock, decodeUsage, emptyUsage, encodeUsage } from "./format/system-format.ts";
 export type { TierChange } from "./tier/change-tier.ts";
+export { blobEntryKey, blobEntryRange, holdingsKey, holdingsOf, lacksCopy, parseBlobEntryKey } from "./tier/tier-lists.ts";
+export { tierListKey, tierListRange } from "./tier/tier-lists.ts";
+export type { BlobEntry, TierList } from "./tier/tier-lists.ts";
+export { rootsMark, taskName, taskNumber, tierQueues, watchMark } from "./tier/tier-tasks.ts";
+export type { TaskChange, TierQueue, TierTask } from "./tier/tier-tasks.ts";
 export { policyName, policyOf } from "./tier/policy.ts";
 export type { TierPolicy } from "./tier/policy.ts";
 export { isUncertain, lacksSighting, linksOf, treesOfLinks } from "./trees/link-trees.ts";

@@ -105,6 +105,8 @@ export const rulesWithLoans: number = 11;
 export const rulesWithRootFiles: number = 11;
 /** Quotas count large attributes, many names and the trash. A schedule can have `resumesMs`. */
 export const rulesWithFullCharges: number = 11;
+/** The first version in which commands queue the work of the S3 tier. */
+export const rulesWithTierQueues: number = 11;
 
 /** The first version with the list of the restores that servers run. */
 export const rulesWithRestoreJobs: number = 10;

@@ -1,5 +1,6 @@
 /** Raft groups on one node: the driver, its log records and ports, and the shard of a namespace. */
-export { ChangedKeys } from "./changed-keys.ts";
+export { changedBytesMax, ChangedKeys } from "./changed-keys.ts";
+export type { ChangesPage } from "./changed-keys.ts";
 export { RecentTerms } from "./recent-terms.ts";
 export { decodeEntries, outcomesOf } from "./entry-format.ts";
 export { NamespaceMachine } from "./namespace-machine.ts";

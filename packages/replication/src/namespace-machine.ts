@@ -9,11 +9,11 @@
  */
 import { assert, ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import type { Command, KeySpace, KvKey, KvSnapshot, KvStateOptions, KvWrite, Outcome, SnapshotKv } from "@cfs/namespace";
+import type { Command, KeySpace, KvSnapshot, KvStateOptions, KvWrite, Outcome, SnapshotKv } from "@cfs/namespace";
 import { appliedKey, applyEntry, KvState, mustKnowRules, rulesWithBatches, runOf } from "@cfs/namespace";
 import type { LogPosition } from "raft-ts";
 import { DeferredCommands } from "./deferred-commands.ts";
-import type { ChangedKeys } from "./changed-keys.ts";
+import type { ChangedKeys, ChangesPage } from "./changed-keys.ts";
 import { decodeEntries } from "./entry-format.ts";
 import type { BundleOutcome } from "./entry-format.ts";
 import type { GroupId } from "./group-log.ts";
@@ -317,8 +317,8 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     this.#marks.clear();
   }
 
-  /** The records that have changed up to the cut at `index`. Null when they are not known. */
-  async changedKeys(afterIndex: number, index: number): Promise<Set<KvKey> | null> {
+  /** A page of the records that have changed up to the cut at `index`. Null for a gap. */
+  async changedKeys(afterIndex: number, index: number): Promise<ChangesPage | null> {
     return this.#parts.changedKeys?.()?.of({ group: this.#group, afterIndex, index }) ?? null;
   }
 

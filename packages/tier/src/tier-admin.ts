@@ -1,21 +1,22 @@
 /** What operators ask of the tier: `cfs admin tier`, `cfs admin drill` and `cfs warmup`. */
 import type { TierSetRequest } from "@cfs/api";
 import { CfsError, formatBytes, inParallel, pause, rootInode } from "@cfs/core";
-import type { Name, SegmentId } from "@cfs/core";
+import type { InodeNumber, Name, SegmentId } from "@cfs/core";
 import { filesIn, heldFiles } from "@cfs/engine";
-import type { Segment } from "@cfs/namespace";
 import type { TierOptions } from "./bucket/catalog.ts";
 import { rotatedKeys } from "./bucket/keyring.ts";
 import { claim, writeOwner } from "./bucket/owner.ts";
+import type { SegmentSize } from "./data/inventory.ts";
 import { takeBack } from "./data/take-back.ts";
-import { beginPhase } from "./job.ts";
+import { beginPhase, newProgress } from "./job.ts";
 import type { Job } from "./job.ts";
 import { mustOwn, openBucket } from "./open-bucket.ts";
+import { visitsBelow } from "./policies/tree-walk.ts";
 import type { BucketAddress } from "./settings.ts";
 import { fullness } from "./tier-context.ts";
 import type { TierHost } from "./tier-host.ts";
 import type { TierLead } from "./tier-lead.ts";
-import { segmentsBelow } from "./tree-walk.ts";
+import type { TierNode } from "./tier-node.ts";
 
 const dayMs = 86_400_000;
 const defaults: TierOptions = {
@@ -29,6 +30,10 @@ const defaults: TierOptions = {
 };
 const recallsAtOnce = 16;
 const failuresMax = 100;
+/** A walk remembers so many segments, because neighbours share them. */
+const recentMax = 100_000;
+
+type Pages = AsyncIterable<readonly SegmentSize[]>;
 
 export class TierAdmin {
   readonly #host: TierHost;
@@ -137,12 +142,9 @@ export class TierAdmin {
       if (child === null) throw new CfsError("NOT_FOUND", `the file system has no ${path}`);
       ino = child;
     }
-    const evicted = [...(await segmentsBelow(node, ino, false, job))].filter(([, evictedBytes]) => evictedBytes > 0);
-    await this.#recall(
-      job,
-      evicted.map(([id, segmentBytes]) => ({ id, segmentBytes })),
-      true,
-    );
+    let totalBytes = 0;
+    for await (const page of evictedBelow(node, ino, job)) totalBytes += bytesOf(page);
+    await this.#recall(job, totalBytes === 0 ? [] : evictedBelow(node, ino, { ...job, progress: newProgress() }), totalBytes, true);
   }
 
   /** Fetches everything, and forgets the bucket. The objects stay there. */
@@ -157,20 +159,18 @@ export class TierAdmin {
         details: { next: "add drives or delete files" },
       });
     if (settings.state === "active") await this.#host.change({ ...settings, state: "paused" });
+    if (!(await this.#recall(job, allEvicted(node), bucketOnlyBytes, false))) return;
     // An eviction that was under way can add some more.
-    let left = (await node.callsOf.everywhere((calls) => calls.tierEvicted())).flat();
-    do {
-      if (!(await this.#recall(job, left, false))) return;
-      left = (await node.callsOf.everywhere((calls) => calls.tierForget(null))).flat();
-    } while (left.length > 0);
+    for (let left; (left = await node.callsOf.everywhere((calls) => calls.tierForget(null))).flat().length > 0;)
+      if (!(await this.#recall(job, left, bytesOf(left.flat()), false))) return;
+    await node.policies.clear();
     await this.#host.change(null);
   }
 
   /** False when some data could not be fetched. The findings name its files. */
-  async #recall(job: Job, segments: readonly Pick<Segment, "id" | "segmentBytes">[], mayEvict: boolean): Promise<boolean> {
+  async #recall(job: Job, pages: Pages | (readonly SegmentSize[])[], totalBytes: number, mayEvict: boolean): Promise<boolean> {
     const lead = this.#lead;
     const { tier } = lead.node;
-    const totalBytes = segments.reduce((sum, { segmentBytes }) => sum + segmentBytes, 0);
     const full = new CfsError("NO_SPACE", `${formatBytes(totalBytes)} from the bucket do not fit the drives`, {
       details: { next: "name fewer files, or add drives" },
     });
@@ -179,22 +179,55 @@ export class TierAdmin {
     beginPhase(job, "fetch", totalBytes);
     const failures = new Map<SegmentId, string>();
     const recall = (id: SegmentId): Promise<boolean> =>
-      lead.recall(id, isEvicting ? fullness.recallEnds : 1).catch((reason: unknown) => {
+      lead.node.recall(id, isEvicting ? fullness.recallEnds : 1).catch((reason: unknown) => {
         if (CfsError.from(reason).code !== "IO" || tier.bucket.reads.problem !== null) throw reason;
         if (failures.size < failuresMax) failures.set(id, CfsError.from(reason).text);
         return true;
       });
-    await inParallel(segments, recallsAtOnce, async ({ id, segmentBytes }) => {
+    const fetch = async ({ id, segmentBytes }: SegmentSize): Promise<void> => {
       for (let waitCount = 0; !job.signal.aborted && !(await recall(id)); waitCount++) {
         if (waitCount === (isEvicting ? 60 : 4)) throw full;
         await pause(tier.clock, 500);
       }
       job.signal.throwIfAborted();
       if (!failures.has(id)) job.progress.doneBytes += segmentBytes;
-    });
+      job.progress.totalBytes = Math.max(totalBytes, job.progress.doneBytes);
+    };
+    for await (const page of pages) await inParallel(page, recallsAtOnce, fetch);
     const files = await filesIn(tier.engine, [...failures.keys()], job.signal);
     job.progress.findings.push(...new Set([...failures].map(([id, reason]) => `${reason}${heldFiles(files.get(id))}`)));
     return failures.size === 0;
+  }
+}
+
+function bytesOf(segments: readonly SegmentSize[]): number {
+  return segments.reduce((sum, { segmentBytes }) => sum + segmentBytes, 0);
+}
+
+async function* evictedBelow(node: TierNode, root: InodeNumber, { signal, progress }: Job): Pages {
+  const recent = new Set<SegmentId>();
+  const page: SegmentSize[] = [];
+  for await (const { segments, fileCount } of visitsBelow(node, root, false, signal)) {
+    progress.fileCount += fileCount;
+    if (recent.size > recentMax) recent.clear();
+    for (const [id, segmentBytes] of segments) {
+      if (segmentBytes > 0 && !recent.has(id)) page.push({ id, segmentBytes });
+      recent.add(id);
+    }
+    if (page.length >= 64 * recallsAtOnce) yield page.splice(0);
+  }
+  yield page;
+}
+
+async function* allEvicted({ tier, callsOf }: TierNode): Pages {
+  for (const node of tier.engine.shards.team.nodes) {
+    for (let after: SegmentId | 0 | undefined = 0; after !== undefined;) {
+      const last: number = after;
+      // A node of an earlier release sends all each time.
+      const page: SegmentSize[] = (await callsOf(node).tierEvicted(after)).filter(({ id }) => id > last);
+      yield page;
+      after = page.at(-1)?.id;
+    }
   }
 }
 

@@ -1,9 +1,11 @@
 /** What the parts of the tier on one node share. */
-import { CfsError, inParallel, slicesOf, wallMs } from "@cfs/core";
+import { CfsError, inParallel, pause, slicesOf, wallMs } from "@cfs/core";
 import type { Clock, Logger, SegmentId } from "@cfs/core";
-import { DriveFill, writeThroughShare } from "@cfs/engine";
+import { DriveFill, isPassing, writeThroughShare } from "@cfs/engine";
 import type { Ports, Shards, Team } from "@cfs/engine";
+import { rulesWithTierQueues } from "@cfs/namespace";
 import type { TierChange } from "@cfs/namespace";
+import type { Shard } from "@cfs/replication";
 import type { Bucket } from "./bucket/bucket.ts";
 import { leaseLeftMs, Ownership } from "./ownership.ts";
 import type { TierSettings } from "./settings.ts";
@@ -32,6 +34,8 @@ export type TierPorts = Ports<
 type SegmentChange = Extract<TierChange, { readonly segment: SegmentId }>;
 
 const changesPerCommand = 512;
+const itemsPerTurn = 64;
+const [retryMs, retriesMax] = [100, 100];
 
 export class TierContext {
   readonly engine: TierPorts;
@@ -48,6 +52,7 @@ export class TierContext {
   /** The roster whose coordinator has confirmed the settings. Under any other, nothing changes. */
   team: Team;
   isClosed = false;
+  #itemCount = 0;
 
   constructor(host: TierHostParts, bucket: Bucket, settings: TierSettings) {
     this.host = host;
@@ -97,6 +102,28 @@ export class TierContext {
     return this.engine.shards.list.reduce((sum, { appliedIndex }) => sum + appliedIndex, 0);
   }
 
+  /** The rules allow the queues of the tier, so all nodes know their calls too. */
+  get hasQueues(): boolean {
+    return (this.engine.shards.map?.rulesVersion ?? 1) >= rulesWithTierQueues;
+  }
+
+  /** All shards of this node have their lists and references. Until then walks find the work. */
+  get isListed(): boolean {
+    const { list } = this.engine.shards;
+    return this.hasQueues && list.every(({ state }) => state.derived.isComplete && state.references.pass === "ended");
+  }
+
+  /** For work that outlives a roster: a request that fails between two of them is repeated. */
+  async acrossRosters<Result>(request: () => Promise<Result>): Promise<Result> {
+    for (let count = 0; ; count++, await pause(this.clock, retryMs)) {
+      try {
+        return await request();
+      } catch (reason) {
+        if (!isPassing(reason) || this.isClosed || count === retriesMax) throw reason;
+      }
+    }
+  }
+
   get isActive(): boolean {
     return this.settings.state === "active" && !this.isClosed && !this.team.isOver;
   }
@@ -118,14 +145,18 @@ export class TierContext {
 
   /** Sends each change to the shard of its segment. Work that has waited names its own `shards`. */
   commit(all: readonly SegmentChange[], shards: Shards = this.engine.shards): Promise<void> {
-    return inParallel(
-      Map.groupBy(all, ({ segment }) => shards.ofSegment(segment)),
-      32,
-      async ([shard, own]) => {
-        for (const changes of slicesOf(own, changesPerCommand))
-          await shard.commit({ type: "changeTier", changes }, "the state rejected a change of the tier");
-      },
-    );
+    const byShard = Map.groupBy(all, ({ segment }) => shards.ofSegment(segment));
+    return inParallel(byShard, 32, ([shard, own]) => this.commitIn(shard, own));
+  }
+
+  async commitIn(shard: Shard, all: readonly TierChange[]): Promise<void> {
+    for (const changes of slicesOf(all, changesPerCommand))
+      await shard.commit({ type: "changeTier", changes }, "the state rejected a change of the tier");
+  }
+
+  /** After each item of a loop that reads records: now and then it lets other work run. */
+  async breathe(): Promise<void> {
+    if (++this.#itemCount % itemsPerTurn === 0) await pause(this.clock, 0);
   }
 }
 

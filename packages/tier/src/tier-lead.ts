@@ -1,26 +1,22 @@
 /** What only the coordinator does for the tier: sets, policies, garbage, drills and the status. */
 import type { TierStatus } from "@cfs/api";
-import { CfsError, formatBytes, formatDuration, inParallel, isDefect, pause, Periodic, Serial, waitAtMost } from "@cfs/core";
-import type { SegmentId } from "@cfs/core";
+import { CfsError, formatBytes, formatDuration, isDefect, pause, Periodic, Serial, waitAtMost } from "@cfs/core";
 import { isPassing, sumOf } from "@cfs/engine";
 import type { Worker, WorkerPlan } from "@cfs/engine";
 import { snapshotAgeOf } from "./bucket/catalog.ts";
-import { Collector } from "./data/collector.ts";
 import { noHoldings } from "./data/inventory.ts";
 import { sumOfShares } from "./data/snapshot-data.ts";
 import type { BucketShare } from "./data/snapshot-data.ts";
+import { PolicyWalk } from "./earlier/policy-walk.ts";
+import { Collector } from "./garbage/collector.ts";
 import { newProgress } from "./job.ts";
 import type { Job } from "./job.ts";
 import { runDrill } from "./recovery/drill.ts";
 import { SetKeeper } from "./recovery/set-keeper.ts";
-import { fullness } from "./tier-context.ts";
 import type { NodeFigures, TierNode } from "./tier-node.ts";
-import { segmentsBelow } from "./tree-walk.ts";
 
 const collectMsMax = 3_600_000;
 const firstCollectMsMax = 60_000;
-/** A walk over the trees with a policy takes at most this share of the time. */
-const walkShare = 1 / 10;
 const lagWarningMs = 300_000;
 /** The limit of the lag while no upload ends. */
 const stallWarningMs = 60_000;
@@ -39,8 +35,8 @@ export class TierLead {
   readonly #startedMs: number;
   /** When each kind of work began last, on the monotonic clock. */
   readonly #lastMs = { set: Number.NEGATIVE_INFINITY, collect: 0 };
-  #walked = { changeCount: -1, nextMs: 0 };
-  #pinnedInBucket: SegmentId[] = [];
+  #policyWalk: PolicyWalk | null = null;
+  #hasMoreGarbage = false;
   #figures: NodeFigures = {
     ...noHoldings(),
     changeCount: 0,
@@ -49,6 +45,7 @@ export class TierLead {
     downloadedBytes: 0,
     failedRequests: 0,
     unreadableCount: 0,
+    unlistedCount: 0,
   };
   #isCurrent = false;
   /** Since 1970: when an upload of any node ended last. */
@@ -82,17 +79,20 @@ export class TierLead {
         if (tier.settings.state !== "reading" && (await tier.ownership.answerKnock())) this.sets.isStampDue = true;
       }),
       worker("tier-policies", "finds the files that user.cfs.tier applies to", () => this.#walkPolicies()),
-      worker("tier-fetcher", "fetches pinned files", () =>
-        inParallel(this.#pinnedInBucket.splice(0), 16, (id) => this.recall(id, fullness.recallEnds)),
-      ),
-      worker("tier-collector", "deletes garbage in the bucket", () => this.#collect()),
+      worker("tier-fetcher", "fetches pinned files", async () => {
+        if (this.#policyWalk !== null) await this.#policyWalk.fetch();
+        else if (tier.hasQueues) await node.policies.fetchIfDue(this.#figures.changeCount);
+      }),
+      worker("tier-collector", "deletes garbage in the bucket", () => this.#collect(), {
+        progress: () => ({ doneBytes: this.#collector.deletedBytes, remainingBytes: this.#collector.dueBytes }),
+      }),
       worker("tier-drill", "tests a restore", () => this.#drillIfDue()),
     ];
   }
 
   /** All nodes of a roster have the settings. They have dropped the policies of the last one. */
   start(): void {
-    this.#walked = { changeCount: -1, nextMs: 0 };
+    this.#policyWalk = null;
     // A node that has left the last roster is no outage of the store.
     if (isPassing(this.sets.problem)) this.sets.problem = null;
     for (const rounds of this.#rounds) {
@@ -135,35 +135,24 @@ export class TierLead {
       this.#lastMs.collect === 0
         ? [nowMs - this.#startedMs, firstCollectMsMax]
         : [clock.monotonicMs() - this.#lastMs.collect, collectMsMax];
-    if (!isActive || this.#problem !== null || sinceMs < Math.min(waitMsMax, settings.options.retentionMs / 4)) return;
+    if (!isActive || this.#problem !== null) return;
+    await this.sets.foldIfDue();
+    const isRegular = sinceMs >= Math.min(waitMsMax, settings.options.retentionMs / 4);
+    if (!isRegular && !this.#hasMoreGarbage) return;
     const { team } = this.node.tier;
     const beforeMs = this.#lastMs.collect;
-    this.#lastMs.collect = clock.monotonicMs();
-    await this.#collector.round().catch((reason: unknown) => {
+    if (isRegular) this.#lastMs.collect = clock.monotonicMs();
+    this.#hasMoreGarbage = await this.#collector.round(isRegular).catch((reason: unknown) => {
       if (team.isOver) this.#lastMs.collect = beforeMs;
+      else this.#hasMoreGarbage = false;
       throw reason;
     });
   }
 
-  async #walkPolicies(): Promise<void> {
-    const { node } = this;
-    const [{ changeCount }, beganMs] = [this.#figures, node.tier.clock.monotonicMs()];
-    if (changeCount === this.#walked.changeCount || beganMs < this.#walked.nextMs) return;
-    const [pinned, forced] = [new Map<SegmentId, number>(), new Map<SegmentId, number>()];
-    for (const [ino, policy] of (await node.callsOf.everywhere((calls) => calls.tierPolicyRoots())).flat())
-      for (const [id, evictedBytes] of await segmentsBelow(node, ino, true, this.#newJob()))
-        (policy === "flash" ? pinned : forced).set(id, evictedBytes);
-    const ofNode = (all: Map<SegmentId, number>, number: number): SegmentId[] =>
-      [...all.keys()].filter((id) => node.ownerOf(id) === number);
-    await node.callsOf.everywhere((calls, number) => calls.tierPolicies(ofNode(pinned, number), ofNode(forced, number)));
-    this.#pinnedInBucket = [...pinned].flatMap(([id, evictedBytes]) => (evictedBytes > 0 ? id : []));
-    const nextMs = beganMs + (node.tier.clock.monotonicMs() - beganMs) / (pinned.size + forced.size > 0 ? walkShare : 1 / 2);
-    this.#walked = { changeCount: this.#pinnedInBucket.length > 0 ? -1 : changeCount, nextMs };
-  }
-
-  /** False when the drives are too full. */
-  recall(id: SegmentId, fullnessMax: number): Promise<boolean> {
-    return this.node.callsOf(this.node.ownerOf(id)).tierRecall(id, fullnessMax);
+  #walkPolicies(): Promise<void> {
+    const { changeCount, unlistedCount } = this.#figures;
+    this.#policyWalk = this.node.tier.hasQueues && unlistedCount === 0 ? null : (this.#policyWalk ?? new PolicyWalk(this.node));
+    return this.#policyWalk?.walkIfDue(changeCount, this.#closed.signal) ?? this.node.policies.walkIfDue(changeCount);
   }
 
   #newJob(): Job {
@@ -225,7 +214,7 @@ export class TierLead {
     const { url, endpoint, state } = settings;
     const options = { ...settings.options, snapshotAgeMs: snapshotAgeOf(settings.options) };
     const { head, mark, safeMs, drill } = this.sets;
-    const { changeCount: _, writtenBytes, unreadableCount, ...figures } = this.#figures;
+    const { changeCount: _, unlistedCount: _unlisted, writtenBytes, unreadableCount, ...figures } = this.#figures;
     const lagMs = this.#isCurrent ? 0 : Math.max(1, nowMs - (safeMs || this.#startedMs));
     const atRiskBytes = Math.max(figures.drivesOnlyBytes, this.#isCurrent ? 0 : writtenBytes - (mark?.writtenBytes ?? 0));
     const sets = { safeMs, setCount: head?.sets.length ?? 0, oldestSetMs: head?.sets[0]?.timeMs ?? 0, drillMs: drill?.timeMs ?? 0 };

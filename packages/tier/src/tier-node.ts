@@ -2,11 +2,11 @@
  * The tier on one node. It uploads, evicts and fetches for the shards that this node
  * leads, and answers the calls of the coordinator.
  */
-import { CfsError, inParallel, slicesOf, waitAtMost } from "@cfs/core";
+import { CfsError, waitAtMost } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { Called, CallsOf, Team, Worker } from "@cfs/engine";
-import { isCandidate, parseNumberKey, shardOfSegment, storedBytesOf } from "@cfs/namespace";
-import type { Segment, TierPolicy } from "@cfs/namespace";
+import { parseNumberKey, shardOfSegment, tierListKey, tierListRange } from "@cfs/namespace";
+import type { BlobEntry, KvState, TierPolicy } from "@cfs/namespace";
 import type { Shard, StateWatcher } from "@cfs/replication";
 import { blobKey } from "./bucket/blob.ts";
 import type { Bucket } from "./bucket/bucket.ts";
@@ -15,20 +15,24 @@ import type { Chain } from "./bucket/stream.ts";
 import { Admission } from "./data/admission.ts";
 import { ColdReader } from "./data/cold-reader.ts";
 import { Evictor } from "./data/evictor.ts";
-import { Inventory } from "./data/inventory.ts";
-import type { BlobUse, Holdings } from "./data/inventory.ts";
+import { Inventory, segmentsIn, segmentsPerAnswer } from "./data/inventory.ts";
+import type { Holdings, SegmentSize } from "./data/inventory.ts";
 import type { BucketShare } from "./data/snapshot-data.ts";
-import { Uploader } from "./data/uploader.ts";
+import { segmentsPerUpload, Uploader } from "./data/uploader.ts";
+import { PolicyRoots } from "./earlier/policy-walk.ts";
+import { blobUses, compact, entryUses, leftBlobs } from "./garbage/blob-uses.ts";
+import type { BlobUse, EntryUse, LeftBlob, UseQuestion } from "./garbage/blob-uses.ts";
+import { PolicyQueues } from "./policies/policy-queues.ts";
+import { visit } from "./policies/tree-walk.ts";
+import type { Visit } from "./policies/tree-walk.ts";
 import { digestOf } from "./recovery/drill.ts";
 import type { Sample } from "./recovery/drill.ts";
 import { recordPages } from "./recovery/record-pages.ts";
-import { lacksCopy, Shipper } from "./recovery/shipper.ts";
-import type { Shipped } from "./recovery/shipper.ts";
+import { Shipper } from "./recovery/shipper.ts";
+import type { Basis, Shipped } from "./recovery/shipper.ts";
 import type { TierSettings } from "./settings.ts";
 import { fullness, TierContext } from "./tier-context.ts";
 import type { TierHostParts } from "./tier-host.ts";
-import { PolicyRoots, visit } from "./tree-walk.ts";
-import type { Visit } from "./tree-walk.ts";
 
 export interface NodeFigures extends Holdings {
   readonly changeCount: number;
@@ -38,21 +42,24 @@ export interface NodeFigures extends Holdings {
   readonly downloadedBytes: number;
   readonly failedRequests: number;
   readonly unreadableCount: number;
+  /** 1 while a shard of the node lacks its lists. Earlier releases do not send it. */
+  readonly unlistedCount: number;
 }
 
 export type CutMark = Pick<NodeFigures, "changeCount" | "writtenBytes">;
 
-export interface TierNodeCalls {
+/** Earlier releases neither send nor read the optional arguments. */
+export interface TierNodeCalls extends CollectorCalls {
   tierSync(): Promise<void>;
   tierFigures(news: { readonly isStoreUp: boolean; readonly isUrgent: boolean; readonly isWanted: boolean }): Promise<NodeFigures>;
   /** Nodes of earlier releases never answer it. */
   tierSnapshotShare(): BucketShare;
   tierMark(): CutMark;
   tierHold(isHeld: boolean): void;
-  tierCut(): Promise<CutMark>;
+  tierCut(basis?: Basis): Promise<CutMark>;
   tierShip(): Promise<Shipped>;
   /** Begins a stream. Shards without a chain get a snapshot. */
-  tierBegin(chains: readonly Chain[]): void;
+  tierBegin(chains: readonly Chain[], basis?: Basis): Promise<void>;
   /** Gives up the cut and its stream. */
   tierDrop(): void;
   tierPolicyRoots(): Promise<[InodeNumber, TierPolicy][]>;
@@ -60,22 +67,31 @@ export interface TierNodeCalls {
   tierLookUp(parent: InodeNumber, name: Name): InodeNumber | null;
   tierVisit(ino: InodeNumber, cookie: number, policyRoot: InodeNumber | null): Promise<Visit>;
   tierRecall(id: SegmentId, fullnessMax: number): Promise<boolean>;
-  /** `open` has the blobs and streams that are being written. */
-  tierUses(): Promise<{ readonly blobs: readonly BlobUse[]; readonly open: readonly string[] }>;
-  tierCompact(thinBlobs: readonly string[]): Promise<void>;
-  /** Forgets the copies in these blobs, or in all. Returns the segments that have nothing else. */
-  tierForget(blobs: readonly string[] | null): Promise<readonly Pick<Segment, "id" | "segmentBytes">[]>;
   tierUploadAll(): Promise<void>;
-  tierEvicted(): Promise<readonly Pick<Segment, "id" | "segmentBytes">[]>;
+  /** The next page; without `after`, all. */
+  tierEvicted(after?: SegmentId | 0): Promise<readonly SegmentSize[]>;
   tierDigest(sample: Sample): Promise<string | null>;
 }
 
+interface CollectorCalls {
+  /** `open` has the blobs and streams that are being written. */
+  tierUses(
+    question?: UseQuestion,
+  ): Promise<{ readonly blobs: readonly BlobUse[]; readonly open: readonly string[]; readonly isListed?: boolean }>;
+  /** These two need `hasQueues`. */
+  tierEntryUses(entries: readonly BlobEntry[]): Promise<EntryUse[]>;
+  tierLeftBlobs(done: readonly LeftBlob[], countMax: number): Promise<LeftBlob[]>;
+  tierCompact(thinBlobs: readonly string[], liveIds?: readonly SegmentId[] | null): Promise<void>;
+  /** Forgets the copies in these blobs, or in all. Returns segments that have nothing else. */
+  tierForget(blobs: readonly string[] | null): Promise<readonly SegmentSize[]>;
+}
+
 const figuresWaitMs = 1_000;
-const thinSegmentsMax = 1_024;
 
 export class TierNode {
   readonly tier: TierContext;
   readonly cold: ColdReader;
+  readonly policies: PolicyQueues;
   readonly callsOf: CallsOf<TierNodeCalls>;
   readonly #uploader: Uploader;
   readonly #shipper: Shipper;
@@ -100,6 +116,7 @@ export class TierNode {
     this.#inventory = new Inventory(tier);
     this.#roots = new PolicyRoots(tier);
     this.cold = new ColdReader(tier, this.#evictor);
+    this.policies = new PolicyQueues(tier, this.cold);
     this.#admission = new Admission({ tier, evictor: this.#evictor, sync: () => this.callsOf(shards.team.coordinator).tierSync() });
     this.callsOf = shards.offer(this.#calls(sync), ["tierBegin", "tierCut", "tierShip", "tierSync"]);
     this.#rounds = [
@@ -118,7 +135,7 @@ export class TierNode {
         name: "tier-snapshots",
         task: "finds the data that only old snapshots use",
         intervalMs: 1_000,
-        step: () => this.#evictor.snapshots.passIfDue(),
+        step: () => this.#evictor.snapshots.pass(),
       }),
       workers.add({
         name: "tier-restore",
@@ -158,7 +175,7 @@ export class TierNode {
     this.#watchers.dispose();
     this.#watchers = new DisposableStack();
     const end = (): void => {
-      this.#shipper.drop();
+      this.#shipper.endRoster();
       this.#isHolding = false;
       this.#admission.release();
     };
@@ -190,13 +207,13 @@ export class TierNode {
         return this.#mark;
       },
       tierHold: (isHeld) => this.#hold(isHeld),
-      tierCut: () => this.#cut(),
+      tierCut: (basis) => this.#cut(basis),
       tierShip: () => {
         const withSegments = tier.settings.options.mode === "cache" || this.#admission.isWritingThrough || this.#isUrgent;
         const isUrgent = (): boolean => this.#isUrgent || tier.fullness > fullness.evictionBegins;
         return guard.run("tier-uploader", () => this.#shipper.ship(withSegments, isUrgent));
       },
-      tierBegin: (chains) => this.#shipper.begin(chains),
+      tierBegin: (chains, basis) => this.#shipper.begin(chains, basis),
       tierDrop: () => this.#shipper.drop(),
       tierPolicyRoots: () => {
         this.#firstNew = new Map(shards.list.map((shard) => [shard, shard.state.superblock()?.nextSegment ?? 0]));
@@ -217,20 +234,26 @@ export class TierNode {
         return found;
       },
       tierRecall: (id, fullnessMax) => guard.run("tier-fetcher", () => this.cold.recall(id, fullnessMax)),
-      tierUses: async () => {
+      ...this.#collectorCalls(),
+      tierUploadAll: () => this.#uploadAll(),
+      tierEvicted: (after) => this.#inventory.evicted(after ?? 0, after === undefined ? Infinity : segmentsPerAnswer),
+      tierDigest: (sample) => digestOf(shards.ofInode(sample.ino).state, reads, sample),
+    };
+  }
+
+  #collectorCalls(): CollectorCalls {
+    const { tier, cold } = this;
+    const run = <Result>(work: () => Promise<Result>): Promise<Result> => tier.engine.workers.guard.run("tier-collector", work);
+    return {
+      tierUses: async (question = { prefixes: [""], isThorough: true, blobsMax: Infinity }) => {
         // These first: a blob leaves this list only when the records name it.
         const open = [...[...this.#uploader.unnamed].map(blobKey), ...this.#shipper.streamIds.map((id) => `meta/${id}`)];
-        return { open, blobs: await this.#inventory.blobUses() };
+        return { open, isListed: tier.isListed, blobs: await run(() => blobUses(tier, question)) };
       },
-      tierCompact: (blobs) => guard.run("tier-collector", () => this.#compact(new Set(blobs))),
+      tierEntryUses: (entries) => run(() => entryUses(tier, entries)),
+      tierLeftBlobs: (done, countMax) => run(() => leftBlobs(tier, done, countMax)),
+      tierCompact: (blobs, ids = null) => run(() => compact({ tier, cold, uploader: this.#uploader }, blobs, ids)),
       tierForget: (blobs) => this.#inventory.forget(blobs),
-      tierUploadAll: async () =>
-        this.#uploader.upload(
-          (await this.#inventory.find(lacksCopy)).map(({ id }) => id),
-          { check: () => tier.mustBeActive() },
-        ),
-      tierEvicted: () => this.#inventory.find(isEvicted),
-      tierDigest: (sample) => digestOf(shards.ofInode(sample.ino).state, reads, sample),
     };
   }
 
@@ -251,8 +274,8 @@ export class TierNode {
     }
   }
 
-  async #cut(): Promise<CutMark> {
-    const mark = { ...this.#mark, changeCount: await this.#shipper.cut() };
+  async #cut(basis?: Basis): Promise<CutMark> {
+    const mark = { ...this.#mark, changeCount: await this.#shipper.cut(basis) };
     // A late call that ends an earlier hold opens the barrier too.
     if (!this.tier.engine.shards.barrier.isHolding) throw new CfsError("INTERRUPTED", "the upload of a set was given up");
     return mark;
@@ -269,17 +292,25 @@ export class TierNode {
     await waitAtMost(this.tier.clock, figuresWaitMs, Promise.allSettled([this.#inventory.refresh(isWanted)]));
     const { uploadedBytes, downloadedBytes, reads, writes } = this.tier.bucket;
     const traffic = { uploadedBytes, downloadedBytes, failedRequests: reads.failureCount + writes.failureCount };
-    return { ...this.#inventory.holdings, ...this.#mark, ...traffic, unreadableCount: this.#uploader.unreadable.size };
+    return {
+      ...this.#inventory.holdings,
+      ...this.#mark,
+      ...traffic,
+      unreadableCount: this.#uploader.unreadable.size,
+      unlistedCount: Number(!this.tier.isListed),
+    };
   }
 
-  async #compact(thinBlobs: ReadonlySet<string>): Promise<void> {
-    const isDue = ({ copy, liveBytes }: Segment): boolean => liveBytes > 0 && copy !== undefined && thinBlobs.has(copy.blob);
-    const ids = thinBlobs.size === 0 ? [] : (await this.#inventory.find(isDue)).map(({ id }) => id);
-    // In slices, so that sets get their turn.
-    for (const slice of slicesOf(ids, 64)) await this.#uploader.upload(slice, { isDue, check: () => this.tier.mustBeActive() });
-    // A segment that is thin itself comes back to the drives, where the compactor finds it.
-    const thin = await this.#inventory.find((segment) => isEvicted(segment) && isCandidate(segment.liveBytes, storedBytesOf(segment)));
-    await inParallel(thin.slice(0, thinSegmentsMax), 4, ({ id }) => this.cold.recall(id, fullness.evictionBegins));
+  async #uploadAll(): Promise<void> {
+    const { tier } = this;
+    const ids: SegmentId[] = [];
+    const upload = (): Promise<void> => this.#uploader.upload(ids.splice(0), { check: () => tier.mustBeActive() });
+    // Writers can be faster than the upload, so it ends at the segments of now.
+    const rangeOf = (state: KvState) => [
+      { ...tierListRange("drivesOnly"), end: tierListKey("drivesOnly", state.superblock()?.nextSegment ?? 0) },
+    ];
+    for await (const page of segmentsIn(tier, rangeOf)) if (ids.push(...page.map(({ id }) => id)) >= segmentsPerUpload) await upload();
+    await upload();
   }
 
   follow(settings: TierSettings, team: Team): void {
@@ -296,6 +327,11 @@ export class TierNode {
     return Promise.all(this.tier.engine.shards.team.present.map((node) => call(this.callsOf(node))));
   }
 
+  /** On the node that serves it. False when the drives are too full. */
+  recall(id: SegmentId, fullnessMax: number): Promise<boolean> {
+    return this.callsOf(this.ownerOf(id)).tierRecall(id, fullnessMax);
+  }
+
   ownerOf(id: SegmentId): number {
     return this.tier.engine.shards.team.ownerOf(shardOfSegment(id));
   }
@@ -309,10 +345,6 @@ export class TierNode {
     if (this.#isHolding) this.#hold(false);
     await Promise.all([this.#shipper.close(), this.cold.close(), ...this.#rounds.map((rounds) => rounds.close())]);
   }
-}
-
-function isEvicted({ copy, places, liveBytes }: Segment): boolean {
-  return copy !== undefined && places.length === 0 && liveBytes > 0;
 }
 
 /** A restore puts payloads into the state. They go when the packer has stored them in segments. */

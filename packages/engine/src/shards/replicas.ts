@@ -7,7 +7,7 @@
 import { CfsError, stretchOf, waitAtMost } from "@cfs/core";
 import type { Clock, Logger, Patience, Random } from "@cfs/core";
 import { crc32c } from "@cfs/native";
-import { ChangedKeys, MultiRaft, NamespaceMachine } from "@cfs/replication";
+import { changedBytesMax, ChangedKeys, MultiRaft, NamespaceMachine } from "@cfs/replication";
 import type { DriverRules, GroupId, GroupLog, LogPosition, MultiRaftListener, Peers, SoftState } from "@cfs/replication";
 import type { KvStateOptions, Outcome, SnapshotKv, Superblock } from "@cfs/namespace";
 import { beginSuccession, leaseTicks } from "./succession.ts";
@@ -346,7 +346,7 @@ function openDriver(
   machines: Map<GroupId, NamespaceMachine>,
   events: MultiRaftListener,
 ): Promise<MultiRaft<Outcome>> {
-  const changes = new ChangedKeys(kv);
+  const changes = new ChangedKeys(kv, () => changedBytesMax([...machines.values()].map(({ space }) => space)));
   const hasTier = (group: GroupId): boolean =>
     machines.get(group)?.watcher !== null || machines.get(firstGroup)?.state.tierSettings() !== null;
   return MultiRaft.open<Outcome>(

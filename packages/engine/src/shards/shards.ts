@@ -15,7 +15,7 @@ import type { ClientId, Clock, InodeNumber, Logger, Random, SegmentId } from "@c
 import { Transactions } from "@cfs/replication";
 import { emptyUsage, listSessions, shardOf, shardOfSegment } from "@cfs/namespace";
 import type { Command, KvState, Placement, Segment, Session, Superblock, Usage } from "@cfs/namespace";
-import type { ProposalBarrier, Shard, ShardAccess } from "@cfs/replication";
+import type { NamespaceMachine, ProposalBarrier, Shard, ShardAccess } from "@cfs/replication";
 import { Offers } from "./offers.ts";
 import { firstGroup } from "./replicas.ts";
 import { pagesOf, segmentPages } from "./walk/pages.ts";
@@ -186,6 +186,11 @@ export class Shards {
   /** Every node has it, and it can be behind. */
   get firstReplica(): Pick<Shard, "state" | "appliedIndex"> {
     return this.#parts.replicas.machine(firstGroup);
+  }
+
+  /** Also of a shard that another node serves. It can be behind, or empty. */
+  replicaOf(number: number): NamespaceMachine {
+    return this.#parts.replicas.machine(number + 1);
   }
 
   /** Of the whole file system. */

@@ -101,6 +101,7 @@ export function addSegment(state: State, content: ContentState, added: NewSegmen
   if (added.hasOwnCode) segment.hasOwnCode = true;
   if (added.stamp !== undefined) segment.stamp = added.stamp;
   noteSpread(content, segment);
+  content.tierTasks.noteSegment(null, segment);
   content.setSegment(id, segment);
   content.setCandidate(id, true);
   content.references.setHomes(id, []);
@@ -217,6 +218,7 @@ export function dropSegment(state: State, command: DropSegment): Outcome {
   if (segment.liveBytes > 0 || segment.chunks.some((chunk) => chunk.refs > 0)) return fail("BUSY");
   if (isCandidate(segment.liveBytes, storedBytesOf(segment))) content.setCandidate(segment.id, false);
   countSegment(content, segment, -1);
+  content.tierTasks.noteSegment(segment, null);
   forgetChunks(content, segment);
   content.references.setHomes(segment.id, null);
   content.setSegment(segment.id, null);

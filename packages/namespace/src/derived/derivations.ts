@@ -12,6 +12,7 @@ import { derivedPassKey, placeKey, sumRange, wasteKey } from "../format/keys.ts"
 import type { KvKey } from "../kv/ordered-kv.ts";
 import { cohortKeysOf, cohortSharesOf } from "../spreads/cohorts.ts";
 import type { Segment } from "../state/records.ts";
+import { blobKeysOf, holdingsKey, holdingsOf, tierKeysOf } from "../tier/tier-lists.ts";
 import { loadSharesOf } from "./segment-sums.ts";
 
 export interface DerivedList {
@@ -32,6 +33,8 @@ export interface Share {
 export const lists: readonly DerivedList[] = [
   { letter: "e", keysOf: queueKeysOf },
   { letter: "g", keysOf: (segment) => wasteListsOf(segment, segment.liveBytes).map((list) => wasteKey({ list, id: segment.id })) },
+  { letter: "l", keysOf: tierKeysOf },
+  { letter: "m", keysOf: blobKeysOf, ignoresUse: true },
   { letter: "n", keysOf: cohortKeysOf, ignoresUse: true },
   { letter: "p", keysOf: ({ id, places }) => places.map((place) => placeKey(place, id)), ignoresUse: true },
 ];
@@ -46,7 +49,8 @@ export function differOnlyInUse(one: Segment, other: Segment): boolean {
 
 /** `isForUse`: it may leave out the shares that stay when `differOnlyInUse` is true. */
 export function sharesOf(segment: Segment, isForUse = false): Share[] {
-  return [...loadSharesOf(segment, isForUse), ...deadSharesOf(segment), ...cohortSharesOf(segment, isForUse)];
+  const holdings = { key: holdingsKey, amounts: holdingsOf(segment) };
+  return [...loadSharesOf(segment, isForUse), ...deadSharesOf(segment), ...cohortSharesOf(segment, isForUse), holdings];
 }
 
 export function derivedKeysOf(segment: Segment): KvKey[] {

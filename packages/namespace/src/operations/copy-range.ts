@@ -47,6 +47,7 @@ function shareExtents(content: ContentState, target: Inode, command: CopyRange, 
     }
   }
   accounts.finish(target);
+  content.tierTasks.noteClone(target.ino);
 }
 
 /** For a cut, a mount takes the word of the command that the range is there. */

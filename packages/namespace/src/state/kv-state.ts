@@ -32,6 +32,8 @@ import { Versions } from "../snapshots/versions.ts";
 import { isCacheTop, View } from "../snapshots/view.ts";
 import type { ReadableState } from "../snapshots/view.ts";
 import type { Topology } from "../spreads/spreads.ts";
+import { policyName } from "../tier/policy.ts";
+import { TierTasks } from "../tier/tier-tasks.ts";
 import type { TransactionBook } from "../transaction/transactions.ts";
 import { TrashState } from "../trash/trash-state.ts";
 import { TreeState } from "../trees/tree-state.ts";
@@ -82,6 +84,7 @@ export class KvState implements State, ContentState {
   readonly feed: FeedState;
   readonly prefetcher: Prefetcher;
   readonly rests: RestState;
+  readonly tierTasks: TierTasks;
   readonly #kv: OrderedKv;
   readonly #records: RecordCaches;
   readonly #fresh: FreshInodes = new FreshInodes();
@@ -100,6 +103,7 @@ export class KvState implements State, ContentState {
     const parts = { kv, windows: this.windows, state: this };
     this.keep = new KeepState(parts);
     this.trash = new TrashState(parts, max.others);
+    this.tierTasks = new TierTasks(parts);
     this.feed = new FeedState(parts);
     this.rests = new RestState(parts);
     this.trees = new TreeState(parts, max.others);
@@ -107,7 +111,17 @@ export class KvState implements State, ContentState {
     this.derived = new DerivedState(parts);
     this.references = new ReferenceState(parts, max.others);
     this.quotas = new QuotaState(parts, max.others);
-    const features = [this.quotas, this.trees, this.dedupe, this.references, this.versions, this.keep, this.trash, this.rests];
+    const features = [
+      this.quotas,
+      this.trees,
+      this.dedupe,
+      this.references,
+      this.versions,
+      this.keep,
+      this.trash,
+      this.rests,
+      this.tierTasks,
+    ];
     // Derived keys come first, because they read the segments that are still dirty.
     this.#caches = [this.derived, ...features.flatMap(({ caches }) => caches), this.feed, ...Object.values(records)];
     this.#findShard(this.superblock());
@@ -256,6 +270,8 @@ export class KvState implements State, ContentState {
     if (this.versions.mayShow(parent) && !isCacheTop(this, parent))
       this.versions.save(keys.direntKey(parent, nameHash(name), name), this.#records.dirents.get(parent, name), encodeDirent);
     this.#records.dirents.set(parent, name, dirent);
+    if (dirent !== null && this.tierTasks.isWatching)
+      this.tierTasks.noteName(dirent, this.#isElsewhere(dirent.ino) ? "elsewhere" : this.inode(dirent.ino));
     if (dirent !== null) this.onName?.(parent, name);
     this.onDirent?.(this, parent, name, dirent);
   }
@@ -269,6 +285,7 @@ export class KvState implements State, ContentState {
     const key = keys.xattrKey(ino, name);
     if (this.versions.mayShow(ino)) this.versions.save(key, this.#records.xattrs.get(key), sameBytes);
     this.#records.xattrs.set(key, value);
+    if (name === policyName) this.tierTasks.notePolicy(ino);
   }
 
   orphan(ino: InodeNumber): ClientId | null {

@@ -12,6 +12,7 @@ import type { ShardScrub } from "../content/scrub-progress.ts";
 import type { DedupeState } from "../dedupe/dedupe-state.ts";
 import type { DerivedState } from "../derived/derived-state.ts";
 import type { FeedState } from "../feed/feed-state.ts";
+import type { TierTasks } from "../tier/tier-tasks.ts";
 import type { Comparison } from "./comparison.ts";
 import type { KeepState } from "../keep/keep-state.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
@@ -97,6 +98,7 @@ export interface ContentState {
   readonly quotas: QuotaState;
   readonly feed: FeedState;
   readonly rests: RestState;
+  readonly tierTasks: TierTasks;
   /** The session that has an inode without links open. */
   orphan(ino: InodeNumber): ClientId | null;
   /** The state at a kept cut, or the live one. Throws STALE_HANDLE for any other number. */

@@ -26,6 +26,7 @@ import type {
 
 import type { RecordCopy } from "../transaction/record-copy.ts";
 import type { Crossing, Lock, TransactionBook, TransactionId } from "../transaction/transactions.ts";
+import { tierQueues } from "../tier/tier-tasks.ts";
 import { trustChanges } from "./trust-arbitraries.ts";
 
 const safe: Arbitrary<number> = fc.maxSafeNat();
@@ -308,6 +309,8 @@ export const copyRanges: Arbitrary<CopyRange> = fc.record({
   ...change,
 });
 
+const task = { queue: fc.constantFrom(...tierQueues), name: fc.string(), numbers: fc.array(safe) };
+
 export const commands: Arbitrary<Command> = fc.oneof(
   fc.record({
     type: fc.constant("makeNode" as const),
@@ -380,6 +383,15 @@ export const commands: Arbitrary<Command> = fc.oneof(
     swaps: fc.array(fc.record({ ino: inodeNumbers, offsetBytes: safe, lengthBytes: safe, from: sources, to: sources }), { maxLength: 4 }),
   }),
   ...healingCommands(safe, segmentIds, inodeNumbers),
+  fc.record({
+    type: fc.constant("changeTier" as const),
+    changes: fc.array(
+      fc.oneof(
+        fc.record({ kind: fc.constant("addTask" as const), ...task }),
+        fc.record({ kind: fc.constant("endTask" as const), ...task, round: safe }),
+      ),
+    ),
+  }),
   fc.record({ type: fc.constant("relocate" as const), segment: segmentIds, fragment: fc.nat(255), from: places, to: places }),
   fc.record({
     type: fc.constant("setScrub" as const),

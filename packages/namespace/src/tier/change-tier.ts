@@ -14,8 +14,11 @@ import { runOf } from "../state/records.ts";
 import type { BlobCopy, Segment } from "../state/records.ts";
 import { noteSpread } from "../spreads/spreads.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
+import type { TaskChange } from "./tier-tasks.ts";
 
 export type TierChange =
+  /** Only with `rulesWithTierQueues`. */
+  | TaskChange
   | { readonly kind: "settings"; readonly settings: Uint8Array | null }
   | { readonly kind: "stamps"; readonly stamps: Uint8Array }
   | { readonly kind: "dropPayload"; readonly entryIndex: number }
@@ -38,6 +41,7 @@ export function changeTier({ content }: State, { changes }: ChangeTier): Outcome
   for (const change of changes) {
     if (change.kind === "settings") content.setTierRecord(tierKey, change.settings && Uint8Array.from(change.settings));
     else if (change.kind === "stamps") content.setTierRecord(tierStampsKey, Uint8Array.from(change.stamps));
+    else if ("queue" in change) content.tierTasks.change(change);
     else if (change.kind !== "dropPayload") changeSegment(content, change);
     else if (content.logRun(runOf(change.entryIndex)) === null) content.setTierRecord(payloadKey(change.entryIndex), null);
   }
@@ -50,6 +54,7 @@ function changeSegment(content: ContentState, change: SegmentChange): void {
   const before = content.segment(change.segment);
   const after = before && changed(before, change);
   if (before === null || after === null) return;
+  content.tierTasks.noteSegment(before, after);
   countSegment(content, before, -1);
   countSegment(content, after, 1);
   if (after.places !== before.places) noteSpread(content, after);

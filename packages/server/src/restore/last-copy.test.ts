@@ -29,13 +29,12 @@ test("a segment stays on the drives when the bucket is taken over during its upl
     await setOwner(tier, "other");
   });
   const evictor = new Evictor(tier, new Uploader(tier));
-  evictor.follow({ pinned: new Set(), forced: new Set([id]), firstNew: new Map([[bed.engine.shards.first, id + 1]]), atMs: 0 });
+  vi.spyOn(tier, "fullness", "get").mockReturnValue(0.9);
   await expect(evictor.round()).rejects.toThrow("was taken over");
   expect(await bed.check()).toEqual([]);
 
   await setOwner(tier, "own");
-  await evictor.round();
-  expect(bed.engine.shards.segment(id)?.places).toEqual([]);
+  await expect.poll(() => evictor.round().then(() => bed.engine.shards.segment(id)?.places)).toEqual([]);
 });
 
 test("a segment keeps its copy while too many of its fragments are missing", async () => {

@@ -12,7 +12,7 @@ import type { BucketAddress } from "@cfs/tier";
 import { Keyring, Knock, knockWaitMs, readOwner, setAt, unlock } from "@cfs/tier/bucket";
 import type { Bucket, ConsistentSet, Head } from "@cfs/tier/bucket";
 import type { Job, MissingFile } from "@cfs/tier/recovery";
-import { becomeOwner, filesWithGaps, findGaps, openBucket, partKeysOf, SetLoader } from "@cfs/tier/recovery";
+import { becomeOwner, filesWithGaps, findGaps, openBucket, SetLoader } from "@cfs/tier/recovery";
 import { checkMachine } from "../main.ts";
 import type { ServerOptions } from "../main.ts";
 import { serveReadOnly } from "./read-only-phase.ts";
@@ -106,7 +106,7 @@ export async function restore(options: RestoreOptions, job: Job): Promise<Restor
   if (phase !== null) options.onReadable(phase);
   await loader.loadAll((loadedCount) => target.setMark({ ...mark, loadedCount })).catch(withHint);
   const shards = loader.spaces;
-  const missing = await filesWithGaps(shards, await findGaps(bucket, shards, options.isThorough, job), job.signal);
+  const missing = await filesWithGaps(shards, await findGaps(bucket, shards, options.isThorough, job), job);
   const state = isCopy ? "reading" : "active";
   await target.adopt(loader, { url, endpoint, revision: 0, dataKeys: source.dataKeys, options: head.options, state });
   await mustStaySilent();
@@ -144,8 +144,8 @@ function markOf(target: RestoredDrives, source: Opened, wanted: ConsistentSet, {
 
 /** `failure` begins with the key of a damaged part. */
 function earlierSetHint({ sets }: Head, failure: string): string {
-  const [key = ""] = failure.split(" ");
-  const sound = sets.findLast(({ streams }) => !partKeysOf(streams).includes(key));
+  const [, stream, part] = failure.split(/[ /]/);
+  const sound = sets.findLast(({ streams }) => !streams.some(({ id, partCount }) => id === stream && Number(part) < partCount));
   if (sound === undefined) return "all sets need this object; look for it in a version or a copy of the bucket";
   return `empty the directories, and restore the newest set without it: --at ${new Date(sound.timeMs).toISOString()} --take-over`;
 }

@@ -7,9 +7,9 @@
  * Each segment is sealed by itself, so one ranged GET fetches and verifies it. The state names its
  * offset. The index makes a blob readable without the state; its tag covers the header too.
  */
-import { assert, ByteWriter } from "@cfs/core";
-import type { Random } from "@cfs/core";
-import type { BlobCopy, Segment } from "@cfs/namespace";
+import { assert, ByteReader, ByteWriter } from "@cfs/core";
+import type { Random, SegmentId } from "@cfs/core";
+import type { BlobCopy, BlobEntry, Segment } from "@cfs/namespace";
 import { randomHex, sealOverheadBytes } from "./keyring.ts";
 import type { Keyring } from "./keyring.ts";
 
@@ -18,7 +18,7 @@ export const blobBytesMax: number = 64 << 20;
 const [largeBytes, memoryBytes] = [blobBytesMax / 8, blobBytesMax + (1 << 20)];
 const magic = 0x4253_4643;
 const version = 1;
-const headerBytes = 12;
+export const headerBytes: number = 12;
 const indexEntryBytesMax = 24;
 
 type SegmentSize = Pick<Segment, "id" | "segmentBytes">;
@@ -29,6 +29,21 @@ export function blobKey(blob: string): string {
 
 export function segmentName(blob: string, id: number): string {
   return `segment ${id} of ${blobKey(blob)}`;
+}
+
+export function indexName(blob: string, header: Uint8Array): string {
+  return `index ${Buffer.from(header).toString("hex")} of ${blobKey(blob)}`;
+}
+
+export function indexOffsetOf(header: Uint8Array): number {
+  return new ByteReader(header.subarray(8), "the header of a blob").u32();
+}
+
+export function decodeIndex(blob: string, bytes: Uint8Array): BlobEntry[] {
+  const entries: BlobEntry[] = [];
+  for (const reader = new ByteReader(bytes, `the index of ${blobKey(blob)}`); reader.remaining > 0; reader.varint())
+    entries.push({ blob, id: reader.varint() as SegmentId, offsetBytes: reader.varint(), segmentBytes: reader.varint() });
+  return entries;
 }
 
 export function sealedBytesOf({ segmentBytes }: Pick<Segment, "segmentBytes">): number {
@@ -76,7 +91,7 @@ export class BlobBuilder {
 
   finish(): Uint8Array {
     this.#bytes.set(new ByteWriter().u32(magic).u32(version).u32(this.#lengthBytes).take());
-    this.#append(`index ${this.#bytes.toString("hex", 0, headerBytes)} of ${blobKey(this.id)}`, [this.#index.take()]);
+    this.#append(indexName(this.id, this.#bytes.subarray(0, headerBytes)), [this.#index.take()]);
     return this.#bytes.subarray(0, this.#lengthBytes);
   }
 

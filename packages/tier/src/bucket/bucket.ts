@@ -8,9 +8,9 @@ import { promisify } from "node:util";
 import { zstdCompress, zstdDecompress } from "node:zlib";
 import { CfsError } from "@cfs/core";
 import type { Clock, Random } from "@cfs/core";
-import type { BlobCopy, Segment } from "@cfs/namespace";
-import type { ByteRange, ObjectStore } from "@cfs/object-store";
-import { blobKey, freeBytes, sealedBytesOf, segmentName } from "./blob.ts";
+import type { BlobCopy, BlobEntry, Segment } from "@cfs/namespace";
+import type { ByteRange, ListedObject, ObjectStore } from "@cfs/object-store";
+import { blobKey, decodeIndex, freeBytes, headerBytes, indexName, indexOffsetOf, sealedBytesOf, segmentName } from "./blob.ts";
 import { Breaker } from "./breaker.ts";
 import type { Head } from "./catalog.ts";
 import { Keyring } from "./keyring.ts";
@@ -19,6 +19,7 @@ type Zstd = Readonly<Record<"compress" | "decompress", (bytes: Uint8Array) => Pr
 
 const onThreads: Zstd = { compress: promisify(zstdCompress), decompress: promisify(zstdDecompress) };
 const verifyAttemptsMax = 8;
+const indexBytesMax = 4 << 20;
 const briefMs = 10_000;
 
 export interface BucketParts {
@@ -90,13 +91,9 @@ export class Bucket {
     return (await this.get(key, (bytes) => bytes.length > 0, { offsetBytes: sizeBytes - 1, lengthBytes: 1 })) === true;
   }
 
-  /** Sizes by key. A listing proves nothing: it may lack objects. */
-  async list(prefix: string): Promise<Map<string, number>> {
-    return this.#briefly(async () => {
-      const sizes = new Map<string, number>();
-      for await (const { key, sizeBytes } of this.store.list(prefix)) sizes.set(key, sizeBytes);
-      return sizes;
-    });
+  /** A listing proves nothing: it may lack objects. `read` can get several, if they break. */
+  list<Result>(prefix: string, read: (objects: AsyncIterable<ListedObject>) => Promise<Result>): Promise<Result> {
+    return this.#briefly(() => read(this.store.list(prefix)));
   }
 
   /** The first request, for which a person waits: a wrong address fails soon. */
@@ -125,6 +122,25 @@ export class Bucket {
     const bytes = await this.get(blobKey(blob), open, range);
     if (bytes === null) throw new CfsError("CORRUPT", `${blobKey(blob)} is missing in the bucket`);
     return bytes;
+  }
+
+  /** All segments that the blob holds, and its size. */
+  async readIndex(blob: string): Promise<{ readonly entries: BlobEntry[]; readonly sizeBytes: number } | "absent" | "damaged"> {
+    const read = (offsetBytes: number, lengthBytes: number): Promise<Uint8Array | null> =>
+      this.get(blobKey(blob), (bytes) => bytes, { offsetBytes, lengthBytes });
+    // Only the seal of the index verifies the header, so each attempt reads both.
+    for (let attempt = 0; attempt < verifyAttemptsMax; attempt++) {
+      try {
+        const header = await read(0, headerBytes);
+        const sealed = header && (await read(indexOffsetOf(header), indexBytesMax));
+        if (header === null || sealed === null) return "absent";
+        const sizeBytes = indexOffsetOf(header) + sealed.length;
+        return { sizeBytes, entries: decodeIndex(blob, this.keyring.open(indexName(blob, header), sealed)) };
+      } catch (reason) {
+        if (CfsError.from(reason).code !== "CORRUPT") throw reason;
+      }
+    }
+    return "damaged";
   }
 
   /** Compresses and seals. Returns the size of the object. */

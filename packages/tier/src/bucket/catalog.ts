@@ -42,6 +42,8 @@ export interface ConsistentSet {
   readonly nodeCount: number;
   /** The size of the last set that was a snapshot of all shards. */
   readonly snapshot: Omit<StreamEnd, "id">;
+  /** So many streams at the start are being replaced by new snapshots. Absent for none. */
+  readonly staleCount?: number;
 }
 
 export interface DrillResult {
@@ -64,8 +66,10 @@ export interface Head {
   readonly drill: DrillResult | null;
 }
 
-/** What each node may add to a snapshot before the size of that counts. */
-const slack = { sizeBytes: 32 << 20, partCount: 1_000, streamCount: 32 };
+/**
+ * What each node may add to a snapshot before the size of that counts. Folds keep streams fewer.
+ */
+const slack = { sizeBytes: 32 << 20, partCount: 1_000, streamCount: 128 };
 
 /** Whether a restore of the set would spend most of its time on changes. */
 export function isSnapshotDue({ streams, nodeCount, snapshot }: ConsistentSet): boolean {

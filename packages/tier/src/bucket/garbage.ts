@@ -1,9 +1,8 @@
 /**
  * The rules by which objects leave the bucket. Pure.
  *
- * The first phase condemns what a complete count of the state does not use. The second phase
- * deletes it when another count agrees, the quarantine is over, and all sets from before have
- * expired.
+ * The first phase condemns what the state does not use. The second phase deletes it when another
+ * look agrees, the quarantine is over, and all sets from before have expired.
  */
 import type { Head } from "./catalog.ts";
 
@@ -13,6 +12,8 @@ export interface Condemned {
   readonly timeMs: number;
   /** Neither this set nor a later one uses it. */
   readonly setNumber: number;
+  /** Earlier releases have not stored it. */
+  readonly sizeBytes?: number;
 }
 
 const quarantineMsMax = 3_600_000;

@@ -41,17 +41,27 @@ export function partKey(stream: string, part: number): string {
   return `meta/${stream}/${part}`;
 }
 
+/** It may repeat the upload of a part. */
+type Insist = (put: () => Promise<number>) => Promise<number>;
+
 /** After a failure the stream must not be used any more: its next part may exist. */
 export class StreamWriter {
   readonly #bucket: Bucket;
   readonly #part = new ByteWriter();
   readonly #records = new ByteWriter();
   readonly #chains: Map<number, Chain>;
-  #open = { shard: 0, begin: 0 };
+  readonly #insist: Insist;
+  #open = { shard: 0, begin: 0, isSnapshot: false };
   end: StreamEnd;
+  /** The bucket has all their parts, also after a failure. */
+  storedChains: readonly Chain[];
+  /** Of all records, before their compression. */
+  addedBytes = 0;
 
   /** The stream continues these chains. */
-  constructor(bucket: Bucket, chains: readonly Chain[] = []) {
+  constructor(bucket: Bucket, chains: readonly Chain[] = [], insist: Insist = (put) => put()) {
+    this.#insist = insist;
+    this.storedChains = chains;
     this.#bucket = bucket;
     this.#chains = new Map(chains.map((chain) => [chain.shard, chain]));
     this.end = { id: randomHex(bucket.random, 16), partCount: 0, sizeBytes: 0 };
@@ -67,24 +77,24 @@ export class StreamWriter {
   }
 
   /** Null if the bucket has nothing of the shard. */
-  indexOf(shard: number): number | null {
-    return this.#chains.get(shard)?.index ?? null;
+  chainOf(shard: number): Chain | null {
+    return this.#chains.get(shard) ?? null;
   }
 
-  /** A cut begins each shard at most once. */
+  /** A part has the records of only one beginning of a shard. */
   beginShard(shard: number, isSnapshot: boolean): void {
-    if (isSnapshot) this.#chains.delete(shard);
-    this.#open = { shard, begin: this.end.partCount };
+    this.#open = { shard, begin: this.end.partCount, isSnapshot };
   }
 
   add(key: KvKey, value: Uint8Array | null): void {
+    this.addedBytes += key.length + (value?.length ?? 0);
     this.#records.latin1(key).u8(Number(value !== null));
     if (value !== null) this.#records.bytes(value);
   }
 
   endShard({ index, term }: Pick<Chain, "index" | "term">): void {
-    const [{ shard, begin }, { id: stream, partCount }] = [this.#open, this.end];
-    const ranges = [...(this.#chains.get(shard)?.ranges ?? [])];
+    const [{ shard, begin, isSnapshot }, { id: stream, partCount }] = [this.#open, this.end];
+    const ranges = isSnapshot ? [] : [...(this.#chains.get(shard)?.ranges ?? [])];
     // All changes in one stream share a range, so that a chain stays short.
     const earlier = ranges.length > 1 && ranges.at(-1)?.stream === stream ? ranges.pop() : undefined;
     this.#chains.set(shard, { shard, index, term, ranges: [...ranges, { stream, begin: earlier?.begin ?? begin, end: partCount + 1 }] });
@@ -99,7 +109,9 @@ export class StreamWriter {
   async flush(): Promise<number> {
     this.#endSection(this.#open.shard);
     const { id, partCount, sizeBytes } = this.end;
-    const bytes = await this.#bucket.putSealed(partKey(id, partCount), this.#part.take());
+    const part = this.#part.take();
+    const bytes = await this.#insist(() => this.#bucket.putSealed(partKey(id, partCount), part));
+    this.storedChains = [...this.#chains.values()];
     this.end = { id, partCount: partCount + 1, sizeBytes: sizeBytes + bytes };
     return bytes;
   }

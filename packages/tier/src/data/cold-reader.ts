@@ -115,11 +115,10 @@ export class ColdReader {
   #fetchAndKeep(segment: Segment): Promise<Uint8Array> {
     const { id } = segment;
     const fetching = this.#fetch(segment);
-    const isKept = (): boolean =>
-      this.#storing.size < storesMax && this.#tier.fullness < fullness.recallEnds && !this.#placement.isForced(id);
+    const hasRoom = (): boolean => this.#storing.size < storesMax && this.#tier.fullness < fullness.recallEnds;
     fetching
       .then(
-        (bytes) => (isKept() ? this.#store(id, bytes) : undefined),
+        async (bytes) => (hasRoom() && !(await this.#placement.isForced(id)) && hasRoom() ? this.#store(id, bytes) : undefined),
         () => this.#forget(id),
       )
       .catch((reason: unknown) =>
@@ -159,6 +158,16 @@ export class ColdReader {
     if (this.#tier.fullness >= fullnessMax) return false;
     await this.#store(id, bytes);
     return true;
+  }
+
+  /** For a queue: data that the bucket has lost must not hold up the rest. */
+  recallUnlessLost(id: SegmentId, fullnessMax: number): Promise<boolean> {
+    return this.recall(id, fullnessMax).catch((reason: unknown) => {
+      const { cause, text } = CfsError.from(reason);
+      if (!(cause instanceof CfsError) || cause.code !== "CORRUPT") throw reason;
+      this.#tier.logger.warn("a segment cannot be fetched", { segment: id, reason: text });
+      return true;
+    });
   }
 
   #forget(id: SegmentId): void {

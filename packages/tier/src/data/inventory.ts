@@ -1,13 +1,12 @@
-/** Counts where the segments of this node's shards are: for the status, and for the collector. */
+/** Where the segments of this node's shards are: sums for the status, and pages for jobs. */
 import { CfsError, Serial } from "@cfs/core";
+import type { SegmentId } from "@cfs/core";
 import { sumOf } from "@cfs/engine";
-import { decodeSegment, decodeUsage, isCacheOnly, listSegments, usageKey } from "@cfs/namespace";
-import type { KvState, Segment } from "@cfs/namespace";
+import { blobEntryRange, holdingsKey, holdingsOf, listDerived, listSegments, shardOfSegment, tierListRange } from "@cfs/namespace";
+import type { KvKey, KvRange, KvState, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
-import { sealedBytesOf } from "../bucket/blob.ts";
-import { recordPages } from "../recovery/record-pages.ts";
 import type { TierContext } from "../tier-context.ts";
-import { endOfCopy, forgetCopies, isBroken } from "./evictor.ts";
+import { forgetCopies, isBroken } from "./copies.ts";
 
 /** Stored bytes that files use. */
 export interface Holdings {
@@ -16,22 +15,45 @@ export interface Holdings {
   bucketOnlyBytes: number;
 }
 
-export interface BlobUse {
-  readonly blob: string;
-  liveBytes: number;
-  /** Where its last segment in use ends; 0 if all of them wait for their deletion. */
-  endBytes: number;
-}
+export type SegmentSize = Pick<Segment, "id" | "segmentBytes">;
+type Range = Omit<KvRange, "limit">;
 
+/** Of an answer that comes in pages. */
+export const segmentsPerAnswer: number = 4_096;
 const segmentsPerPage = 256;
 /** The pause after a count grows with its size. A person's question ends a short pause. */
 const pauseMsPerSegment = 1;
 const shortPauseMs = 20_000;
 
+/** The segments in ranges of a list, over all shards of the node. Fails with its roster. */
+export async function* segmentsIn(tier: TierContext, rangesOf: (state: KvState) => readonly Range[]): AsyncGenerator<Segment[], void> {
+  for (const shard of tier.engine.shards.list.filter(({ state }) => state.usage().segments > 0)) {
+    for (const range of rangesOf(shard.state)) {
+      let cursor: KvKey | null = null;
+      do {
+        tier.mustBeOpen();
+        const { entries, next } = await listDerived(shard.state, range, cursor, segmentsPerPage);
+        shard.mustLead();
+        yield entries.map(({ segment }) => segment);
+        cursor = next;
+      } while (cursor !== null);
+    }
+  }
+}
+
+export async function* segmentsOfBlobs(tier: TierContext, blobs: readonly string[]): AsyncGenerator<Segment[], void> {
+  const wanted = new Set(blobs);
+  // A shard without the list is read once for all of them, and so is a small one.
+  const isPicking = (state: KvState): boolean => wanted.size === 0 || (state.derived.isComplete && wanted.size < state.usage().segments);
+  const pages = segmentsIn(tier, (state) => (isPicking(state) ? [...wanted] : [""]).map(blobEntryRange));
+  for await (const page of pages) yield page.filter(({ copy }) => wanted.has(copy?.blob ?? ""));
+}
+
 export class Inventory {
   readonly #tier: TierContext;
   readonly #turns = new Serial();
-  #counted = new Map<Shard, { readonly index: number; readonly holdings: Holdings }>();
+  /** Of the shards that have no sums yet. */
+  #counted = new Map<Shard, { readonly index: number; readonly amounts: readonly number[] }>();
   #nextMs = 0;
 
   constructor(tier: TierContext) {
@@ -44,7 +66,13 @@ export class Inventory {
   }
 
   get holdings(): Holdings {
-    return sumOf([noHoldings(), ...[...this.#counted.values()].map(({ holdings }) => holdings)]);
+    const each = this.#tier.engine.shards.list.map((shard) => {
+      const { derived } = shard.state;
+      const amounts = derived.isComplete ? derived.sum(holdingsKey) : (this.#counted.get(shard)?.amounts ?? []);
+      const [drivesOnlyBytes = 0, bothBytes = 0, bucketOnlyBytes = 0] = amounts.map((bytes) => Math.max(0, bytes));
+      return { drivesOnlyBytes, bothBytes, bucketOnlyBytes };
+    });
+    return sumOf([noHoldings(), ...each]);
   }
 
   /** `isWanted`: a person waits for the figures. */
@@ -55,85 +83,72 @@ export class Inventory {
       this.#nextMs = clock.monotonicMs();
       for (const shard of engine.shards.list) {
         const index = shard.appliedIndex;
-        if (this.#counted.get(shard)?.index === index) continue;
-        const holdings = await this.#count(shard.state);
-        shard.mustLead();
-        this.#counted.set(shard, { index, holdings });
+        if (shard.state.derived.isComplete || this.#counted.get(shard)?.index === index) continue;
+        let amounts = [0, 0, 0];
+        for await (const page of shard.state.usage().segments === 0 ? [] : this.#records([shard], 0)) {
+          this.#nextMs += page.length * pauseMsPerSegment;
+          for (const own of page.map(holdingsOf)) amounts = amounts.map((bytes, at) => bytes + (own[at] ?? 0));
+        }
+        this.#counted.set(shard, { index, amounts });
       }
     });
   }
 
-  async #count(state: KvState): Promise<Holdings> {
-    const holdings = noHoldings();
-    let page: readonly Segment[] = [];
-    do {
-      this.#tier.mustBeOpen();
-      page = state.usage().segments === 0 ? [] : await listSegments(state, page.at(-1)?.id ?? 0, segmentsPerPage);
-      this.#nextMs += page.length * pauseMsPerSegment;
-      for (const { copy, places, liveBytes } of page.filter((segment) => !isCacheOnly(segment))) {
-        if (copy !== undefined) holdings[places.length > 0 ? "bothBytes" : "bucketOnlyBytes"] += liveBytes;
-        else if (places.length > 0) holdings.drivesOnlyBytes += liveBytes;
-      }
-    } while (page.length === segmentsPerPage);
-    return holdings;
-  }
-
-  /** Complete or nothing: each shard must show exactly as many segments as its sums say. */
-  async blobUses(): Promise<BlobUse[]> {
-    const uses = new Map<string, BlobUse>();
-    for (const shard of this.#tier.engine.shards.list) {
-      if (shard.state.usage().segments === 0 && (await listSegments(shard.state, 0, 1)).length === 0) continue;
-      await using snapshot = await shard.snapshot();
-      let count = 0;
-      for await (const page of recordPages(snapshot, "S", segmentsPerPage)) {
+  /** Without any list, in the order of their numbers. */
+  async *#records(shards: readonly Shard[], after: SegmentId | 0): AsyncGenerator<readonly Segment[], void> {
+    for (const shard of shards.filter(({ id }) => after === 0 || id > shardOfSegment(after))) {
+      let page: readonly Segment[] = [];
+      do {
         this.#tier.mustBeOpen();
-        count += page.length;
-        for (const { value } of page) addUse(uses, decodeSegment(value));
-      }
-      const expected = decodeUsage(snapshot.get(usageKey) ?? new Uint8Array(0)).segments;
-      if (count !== expected)
-        throw new CfsError("CORRUPT", `shard ${shard.id - 1} shows ${count} of its ${expected} segments; run cfs fsck`);
+        page = await listSegments(shard.state, page.at(-1)?.id ?? after, segmentsPerPage);
+        shard.mustLead();
+        yield page;
+      } while (page.length === segmentsPerPage);
     }
-    return [...uses.values()];
   }
 
-  /** Forgets the copies in these blobs, or in all. Returns the segments that have nothing else. */
-  async forget(blobs: readonly string[] | null): Promise<Pick<Segment, "id" | "segmentBytes">[]> {
-    const { team } = this.#tier.engine.shards;
-    const wanted = blobs && new Set(blobs);
-    const isWanted = ({ copy }: Segment): boolean => copy !== undefined && (wanted?.has(copy.blob) ?? true);
+  /** The next segments that only the bucket has. Empty at the end. */
+  async evicted(after: SegmentId | 0, countMax: number): Promise<SegmentSize[]> {
+    const found: SegmentSize[] = [];
+    for await (const page of this.#records(this.#tier.engine.shards.list, after)) {
+      for (const { id, segmentBytes, copy, places, liveBytes } of page)
+        if (copy !== undefined && places.length === 0 && liveBytes > 0) found.push({ id, segmentBytes });
+      if (found.length >= countMax) break;
+    }
+    return found;
+  }
+
+  /**
+   * Forgets the copies in these blobs, or in all. Returns the segments that have nothing else; of
+   * all blobs only the first ones. That answer ends a tier, so it comes from the records.
+   */
+  async forget(blobs: readonly string[] | null): Promise<SegmentSize[]> {
+    const tier = this.#tier;
+    const { shards } = tier.engine;
     // The state protects only evicted segments, because it does not know which drives answer.
-    const needsCopy = (segment: Segment): boolean => segment.liveBytes > 0 && isBroken(this.#tier, segment);
-    if (blobs === null && (await this.find(needsCopy)).length > 0)
+    const needsCopy = (segment: Segment): boolean => segment.liveBytes > 0 && isBroken(tier, segment);
+    const mustBeWhole = (page: readonly Segment[]): void => {
+      if (blobs !== null || !page.some(needsCopy)) return;
       throw new CfsError("BUSY", "too many drives are missing, so only the bucket has some data", {
         details: { next: "bring the drives back, or run cfs admin tier resume and wait until cfs admin status shows no unreadable data" },
       });
-    const spare = await this.find((segment) => isWanted(segment) && !needsCopy(segment));
-    team.mustLast();
-    await forgetCopies(this.#tier, spare);
-    return this.find(isWanted);
-  }
-
-  async find(isWanted: (segment: Segment) => boolean): Promise<Pick<Segment, "id" | "segmentBytes">[]> {
-    const found = [];
-    for await (const segment of this.#tier.engine.shards.segments()) {
-      this.#tier.mustBeOpen();
-      if (isWanted(segment)) found.push({ id: segment.id, segmentBytes: segment.segmentBytes });
+    };
+    if (blobs === null) for await (const page of segmentsIn(tier, () => [tierListRange("both")])) mustBeWhole(page);
+    const left: SegmentSize[] = [];
+    for await (const page of blobs === null ? this.#records(shards.list, 0) : segmentsOfBlobs(tier, blobs)) {
+      mustBeWhole(page);
+      const copied = page.filter(({ copy }) => copy !== undefined);
+      await forgetCopies(
+        tier,
+        copied.filter((one) => !needsCopy(one) && (one.places.length > 0 || one.liveBytes === 0)),
+      );
+      for (const { id, segmentBytes } of copied) if (shards.segment(id)?.copy !== undefined) left.push({ id, segmentBytes });
+      if (blobs === null && left.length >= segmentsPerAnswer) break;
     }
-    return found;
+    return left;
   }
 }
 
 export function noHoldings(): Holdings {
   return { drivesOnlyBytes: 0, bothBytes: 0, bucketOnlyBytes: 0 };
-}
-
-function addUse(uses: Map<string, BlobUse>, segment: Segment): void {
-  if (segment.copy === undefined) return;
-  const { blob } = segment.copy;
-  const use = uses.get(blob) ?? { blob, liveBytes: 0, endBytes: 0 };
-  uses.set(blob, use);
-  if (segment.liveBytes === 0) return;
-  use.liveBytes += sealedBytesOf(segment);
-  use.endBytes = Math.max(use.endBytes, endOfCopy(segment));
 }

@@ -8,7 +8,10 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { blobKey } from "../bucket/blob.ts";
 import type { ConsistentSet } from "../bucket/catalog.ts";
 import { readChains } from "../bucket/stream.ts";
+import { rankSegments } from "../earlier/walked-choice.ts";
 import { newProgress } from "../job.ts";
+import { findGaps } from "../recovery/gaps.ts";
+import { filesWithGaps } from "../recovery/missing-files.ts";
 import { LoadedSnapshots } from "../recovery/loaded-snapshots.ts";
 import { nextSet } from "../recovery/set-keeper.ts";
 import { SetLoader } from "../recovery/set-loader.ts";
@@ -17,9 +20,8 @@ import { Shipper } from "../recovery/shipper.ts";
 import { memoryTier } from "../testing/memory-tier.ts";
 import type { TierContext } from "../tier-context.ts";
 import { Evictor } from "./evictor.ts";
-import { filesWithGaps, findGaps } from "./missing-files.ts";
 import { storeAgain } from "./recall.ts";
-import { rankSegments } from "./segment-ages.ts";
+import { ageOf, snapshotTimes } from "./segment-ages.ts";
 import { SnapshotData } from "./snapshot-data.ts";
 import { Uploader } from "./uploader.ts";
 
@@ -65,7 +67,7 @@ async function placesOf(bed: EngineBed): Promise<string[]> {
 async function ship(tier: TierContext, last?: ConsistentSet): Promise<[ConsistentSet, readonly KeySpace[]]> {
   const shipper = new Shipper(tier, new Uploader(tier));
   shipper.isSearchDue = true;
-  shipper.begin(last === undefined ? [] : await readChains(tier.bucket, last));
+  await shipper.begin(last === undefined ? [] : await readChains(tier.bucket, last));
   await shipper.cut();
   const set = nextSet(last, [await shipper.ship(true, () => true)], 0);
   const order = { set, shardCount: tier.engine.shards.count, loadedCount: 0 };
@@ -79,7 +81,6 @@ test("a segment leaves when only old snapshots use it, and again after a reader 
   const clock = { nowMs: Date.now() };
   const tier = await tierAt(bed, clock);
   const evictor = new Evictor(tier, new Uploader(tier));
-  evictor.follow({ pinned: new Set(), forced: new Set(), firstNew: new Map([[bed.engine.shards.first, Infinity]]), atMs: 0 });
   const placesAt = async (nowMs: number): Promise<string[]> => {
     clock.nowMs = nowMs;
     await evictor.snapshots.pass();
@@ -142,7 +143,7 @@ test("a pass with little memory finds all segments, and the age 0 finds none", a
     expect(data.old.length).toBeLessThanOrEqual(2);
     found.push(...data.old.map(({ id }) => id));
     const blobOf = (id: (typeof ids)[number]): string => bed.engine.shards.segment(id)?.copy?.blob ?? "";
-    await tier.commit(data.old.map(({ id }) => ({ kind: "evict", segment: id, blob: blobOf(id) })));
+    await tier.commit(data.old.splice(0).map(({ id }) => ({ kind: "evict", segment: id, blob: blobOf(id) })));
   }
   expect(found).toEqual(ids);
   expect(data.share.cutBytes).toEqual([[cut, 9 * sizeBytes]]);
@@ -157,6 +158,8 @@ test("a version is as old as its snapshot, whatever happens to its file", async 
   await bed.punch(ino, 0, sizeBytes);
   clock.nowMs = ((await bed.engine.snapshots.list())[0]?.timeMs ?? 0) + dayMs;
   expect(await rankSegments(tier, new Map(), () => true)).toMatchObject([{ ageMs: dayMs }]);
+  const [segment = expect.unreachable()] = await bed.segments();
+  expect(await ageOf(bed.engine.shards.first.state, segment, 0, await snapshotTimes(tier))).toMatchObject({ ageMs: dayMs });
 });
 
 test("a set names the files of snapshots that lack data, and not their live files", async () => {
@@ -173,7 +176,7 @@ test("a set names the files of snapshots that lack data, and not their live file
   await bed.run({ type: "unlink", parent: homeOf(outside), name: outsideName as Name, directory: false, ...change }, 2);
   const [, shards] = await ship(tier);
   const missing = async (): Promise<string[]> => {
-    const found = await filesWithGaps(shards, await findGaps(tier.bucket, shards, true, job), job.signal);
+    const found = await filesWithGaps(shards, await findGaps(tier.bucket, shards, true, job), job);
     return found.map(({ path, missingBytes, snapshot: name }) => `${path} ${missingBytes} ${name}`);
   };
   expect(await missing()).toEqual([]);
@@ -184,6 +187,8 @@ test("a set names the files of snapshots that lack data, and not their live file
     `/d1/.snapshots/part/${sameName} ${sizeBytes} part`,
     `/d1/${sameName} ${sizeBytes} undefined`,
   ]);
+  const few = await filesWithGaps(shards, await findGaps(tier.bucket, shards, false, job), job, 1);
+  expect(few.at(-1)).toMatchObject({ path: "(more files)", missingBytes: 2 * sizeBytes });
   const loaded = new LoadedSnapshots(async (ino) => new KvState(shards[bed.engine.shards.ofInode(ino).id - 1] as KeySpace));
   expect((await loaded.showing(homeOf(changed))).map(({ name }) => name)).toEqual(["all", "part"]);
   expect((await loaded.showing(rootInode)).map(({ name }) => name)).toEqual(["all"]);

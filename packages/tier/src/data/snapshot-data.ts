@@ -2,24 +2,20 @@
  * Finds the segments of this node that only old snapshots use, and counts what snapshots have in
  * the bucket only (docs/internals/tier.md#old-snapshots).
  *
- * A pass reads the versions of regions and no live file. A segment counts the bytes of all extents
- * that point into it. When old versions explain all of them, nothing else uses it. A wrong answer
- * costs a download and no data, because the evictor never frees the last copy.
+ * A segment counts the bytes of all extents that point into it. When old versions explain all of
+ * them, nothing else uses it. A wrong answer costs a download and no data, because the evictor
+ * never frees the last copy.
+ *
+ * The versions of a snapshot are read once, when it gets old. A count over all versions follows
+ * changes at a fixed rate. It also finds what has become unused in other ways.
  */
-import { pause } from "@cfs/core";
-import type { SegmentId } from "@cfs/core";
-import { extentsNotIn, listRegionVersions, live, regionKey } from "@cfs/namespace";
+import type { InodeNumber, SegmentId } from "@cfs/core";
+import { extentsNotIn, listRegionVersions, listVersions, live, parseRegionKey, regionKey, regionOf } from "@cfs/namespace";
 import type { KvState, ListedRegion, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
-import { snapshotAgeOf } from "../bucket/catalog.ts";
 import type { TierContext } from "../tier-context.ts";
-
-export interface SnapshotTimes {
-  /** By cut, since 1970. */
-  readonly timesMs: ReadonlyMap<number, number>;
-  /** This snapshot and all before it are older than the setting; 0 for none. */
-  readonly lastOldCut: number;
-}
+import { Bookmarks } from "./bookmarks.ts";
+import { bytesIn, cutsShowing, segmentsOf, snapshotTimes, usersOf } from "./segment-ages.ts";
 
 /** What snapshots have in the bucket and not on the drives. */
 export interface BucketShare {
@@ -29,46 +25,24 @@ export interface BucketShare {
   readonly cutBytes: readonly (readonly [cut: number, bytes: number])[];
 }
 
-/** Bytes of the extents that point into one segment. */
-interface Use {
-  versionBytes: number;
-  oldBytes: number;
-}
-
-interface Count {
-  /** Of the state that was counted; empty while segments have to leave. */
-  mark: string;
-  totalBytes: number;
-  readonly cutBytes: Map<number, number>;
-}
-
 export interface OldSegment {
   readonly id: SegmentId;
   readonly extentBytes: number;
 }
 
+/** The count of one shard, as far as it has come. */
+interface Count {
+  /** A hash of what it depends on, from its start. */
+  mark: number;
+  totalBytes: number;
+  readonly cutBytes: Map<number, number>;
+}
+
 const versionsPerPage = 128;
-/** Passes take at most this share of the time. */
-const passShare = 1 / 50;
-
-export async function snapshotTimes({ engine, nowMs, settings }: TierContext): Promise<SnapshotTimes> {
-  // Without a kept cut the coordinator may be of a release that has no snapshots.
-  const all = engine.shards.list.some(({ state }) => state.versions.newest > 0) ? await engine.snapshots.list() : [];
-  const ageMs = snapshotAgeOf(settings.options) || Number.POSITIVE_INFINITY;
-  const firstYoung = all.findIndex(({ timeMs }) => nowMs - timeMs < ageMs);
-  const lastOldCut = (firstYoung < 0 ? all.at(-1) : all[firstYoung - 1])?.cut ?? 0;
-  return { timesMs: new Map(all.map(({ cut, timeMs }) => [cut, timeMs])), lastOldCut };
-}
-
-/** The kept cuts whose views read this region or version, in ascending order. */
-export function cutsShowing(state: KvState, { ino, index, cut }: Omit<ListedRegion, "region">): number[] {
-  const { versions } = state;
-  if (versions.newest === 0) return [];
-  const key = regionKey(ino, index);
-  if (cut !== live) return versions.cutsOf({ cut, key });
-  const changedAfter = Math.max(versions.marksOf(key).at(-1)?.cut ?? 0, state.inode(ino)?.born ?? 0);
-  return versions.mayShow(ino) ? versions.cuts.kept.filter((kept) => kept > changedAfter) : [];
-}
+/** The count reads so many versions at once, and then so many each second. */
+const [burstCount, countPerSecond] = [16_384, 32];
+/** Segments whose versions the count has seen in part. Those of one segment are mostly near. */
+const openMax = 32_768;
 
 /** It changes when a clone or a restore shares the segment. */
 export function extentBytesOf({ chunks }: Segment): number {
@@ -84,96 +58,166 @@ export function sumOfShares(all: readonly BucketShare[]): BucketShare {
 export class SnapshotData {
   readonly #tier: TierContext;
   readonly #segmentsMax: number;
-  #counts = new Map<Shard, Count>();
-  #nextMs = 0;
-  /** On the drives at the last pass. The evictor takes them from the end. */
+  /** The last version of an old snapshot that was read. */
+  readonly #aged: Bookmarks;
+  /** The last version of the count that runs, and that count. */
+  readonly #counting: Bookmarks;
+  readonly #counted: Bookmarks;
+  /** Of one shard: bytes of the extents that point into a segment. */
+  readonly #open = new Map<SegmentId, { versionBytes: number; oldBytes: number }>();
+  #credit = { count: burstCount, atMs: 0 };
+  /** The shard whose count comes next. */
+  #nextId = 0;
+  /** On the drives when they were found. The evictor takes them from the end. */
   old: OldSegment[] = [];
 
-  /** A pass keeps about `segmentsMax` segments in memory, and reads a shard again for more. */
-  constructor(tier: TierContext, segmentsMax = 100_000) {
+  /** The search waits while the evictor has `segmentsMax` segments to do. */
+  constructor(tier: TierContext, segmentsMax = 4_096) {
     this.#tier = tier;
     this.#segmentsMax = segmentsMax;
+    this.#aged = new Bookmarks(tier, "aged");
+    this.#counting = new Bookmarks(tier, "counting");
+    this.#counted = new Bookmarks(tier, "counted");
   }
 
-  beginRoster(): void {
-    this.#counts = this.#tier.engine.shards.carry(this.#counts);
+  get #shards(): Shard[] {
+    return this.#tier.engine.shards.list.filter(({ state }) => state.versions.newest > 0);
   }
 
-  /** As of the last pass. */
+  /** As of the last count of each shard. */
   get share(): BucketShare {
-    return sumOfShares([...this.#counts.values()].map(({ totalBytes, cutBytes }) => ({ totalBytes, cutBytes: [...cutBytes] })));
+    const counts = this.#shards.map((shard) => countOf(this.#counted.of(shard)));
+    return sumOfShares(counts.map(({ totalBytes, cutBytes }) => ({ totalBytes, cutBytes: [...cutBytes] })));
+  }
+
+  get #isFull(): boolean {
+    return this.old.length >= this.#segmentsMax;
   }
 
   /** A step of the worker. */
-  async passIfDue(): Promise<void> {
-    const { clock } = this.#tier;
-    const beganMs = clock.monotonicMs();
-    if (beganMs < this.#nextMs) return;
-    await this.pass();
-    this.#nextMs = beganMs + (clock.monotonicMs() - beganMs) / passShare;
-  }
-
   async pass(): Promise<void> {
+    const { clock, isListed } = this.#tier;
+    const shards = this.#shards;
+    if (shards.length === 0) return;
     const { lastOldCut } = await snapshotTimes(this.#tier);
-    const old: OldSegment[] = [];
-    for (const shard of this.#tier.engine.shards.list) {
-      const mark = `${shard.appliedIndex} ${lastOldCut}`;
-      if (shard.state.versions.newest === 0) this.#counts.delete(shard);
-      else if (this.#counts.get(shard)?.mark !== mark) {
-        const count = await this.#count(shard.state, mark, lastOldCut, old);
-        shard.mustLead();
-        this.#counts.set(shard, count);
+    const atMs = clock.monotonicMs();
+    this.#credit = { atMs, count: Math.min(burstCount, this.#credit.count + ((atMs - this.#credit.atMs) * countPerSecond) / 1000) };
+    for (const shard of isListed ? shards : []) while (!this.#isFull && (await this.#readAged(shard, lastOldCut)));
+    const first = Math.max(
+      0,
+      shards.findIndex(({ id }) => id >= this.#nextId),
+    );
+    for (const shard of [...shards.slice(first), ...shards.slice(0, first)]) {
+      this.#nextId = shard.id;
+      const mark = markOf(shard.state, lastOldCut);
+      for (let isDue = this.#counting.of(shard).length > 0 || this.#counted.of(shard)[0] !== mark; isDue;) {
+        if (this.#isFull || this.#credit.count <= 0) return;
+        isDue = await this.#count(shard, mark, lastOldCut);
       }
     }
-    this.old = old;
   }
 
-  async #count(state: KvState, mark: string, lastOldCut: number, old: OldSegment[]): Promise<Count> {
-    const count: Count = { mark, totalBytes: 0, cutBytes: new Map() };
-    for (let firstId = 0; firstId < Number.POSITIVE_INFINITY;) {
-      const { uses, endId } = await this.#uses(state, lastOldCut, firstId, firstId === 0 ? count.cutBytes : null);
-      let lookCount = 0;
-      for (const [id, { versionBytes, oldBytes }] of uses) {
-        if (++lookCount % versionsPerPage === 0) await pause(this.#tier.clock, 0);
+  #addOld(segment: Segment): void {
+    if (!this.old.some(({ id }) => id === segment.id)) this.old.push({ id: segment.id, extentBytes: extentBytesOf(segment) });
+  }
+
+  /** One page. False when no old snapshot has more. */
+  async #readAged(shard: Shard, lastOldCut: number): Promise<boolean> {
+    const { state } = shard;
+    const [cut = 1, ino = 0, index = 0] = this.#aged.of(shard);
+    if (cut > lastOldCut) return false;
+    this.#tier.mustBeOpen();
+    const after = { cut, key: regionKey(ino as InodeNumber, index) };
+    const page = await listVersions(state, { begin: cut, end: lastOldCut + 1 }, after, versionsPerPage);
+    let next = [lastOldCut + 1];
+    for (const version of page) {
+      const place = version.key.startsWith("E") ? parseRegionKey(version.key) : null;
+      for (const id of segmentsOf(place && regionOf(state.versions.at(version.cut, version.key) ?? "absent"))) {
         const segment = state.segment(id);
-        if (segment === null || extentBytesOf(segment) !== versionBytes) continue;
-        if (isOnlyInBucket(segment)) count.totalBytes += segment.liveBytes;
-        if (segment.places.length === 0 || oldBytes !== versionBytes) continue;
-        count.mark = "";
-        if (old.length < this.#segmentsMax) old.push({ id, extentBytes: oldBytes });
+        if (segment !== null && segment.places.length > 0 && (await isOnlyOld(state, segment, lastOldCut))) this.#addOld(segment);
       }
-      firstId = endId;
+      if (version !== page[versionsPerPage - 1] && !this.#isFull) continue;
+      // The next page leaves out the versions of other records.
+      next = place === null ? [version.cut + Number(version.key > "E")] : [version.cut, place.ino, place.index];
+      break;
     }
-    return count;
+    await this.#aged.set(shard, next, page.length);
+    return true;
   }
 
-  /** Complete for the segments from `firstId` to before `endId`. */
-  async #uses(
-    state: KvState,
-    lastOldCut: number,
-    firstId: number,
-    cutBytes: Map<number, number> | null,
-  ): Promise<{ uses: Map<SegmentId, Use>; endId: number }> {
-    const uses = new Map<SegmentId, Use>();
-    let [page, endId]: [readonly ListedRegion[], number] = [[], Number.POSITIVE_INFINITY];
-    do {
-      this.#tier.mustBeOpen();
-      page = await listRegionVersions(state, page.at(-1) ?? null, versionsPerPage);
-      for (const version of page) {
-        const cuts = cutsShowing(state, version);
-        const isOld = (cuts.at(-1) ?? Number.POSITIVE_INFINITY) <= lastOldCut;
-        for (const { source, lengthBytes } of version.region.extents) {
-          if (source.kind !== "chunk" || source.segment < firstId || source.segment >= endId) continue;
-          const { versionBytes = 0, oldBytes = 0 } = uses.get(source.segment) ?? {};
-          uses.set(source.segment, { versionBytes: versionBytes + lengthBytes, oldBytes: oldBytes + (isOld ? lengthBytes : 0) });
-        }
-        const bytes = cutBytes === null ? 0 : bytesOnlyInBucket(state, version);
-        if (bytes > 0) for (const cut of cuts) cutBytes?.set(cut, (cutBytes.get(cut) ?? 0) + bytes);
-      }
-      if (uses.size > this.#segmentsMax) endId = dropUpperHalf(uses);
-    } while (page.length === versionsPerPage);
-    return { uses, endId };
+  /** One page. False when the count has ended. */
+  async #count(shard: Shard, mark: number, lastOldCut: number): Promise<boolean> {
+    const { state } = shard;
+    const [ino = 0, index = 0, cut = 0, ...numbers] = this.#counting.of(shard);
+    const count = countOf(ino === 0 ? [mark] : numbers);
+    if (ino === 0) this.#open.clear();
+    this.#tier.mustBeOpen();
+    const page = await listRegionVersions(state, ino === 0 ? null : { ino: ino as InodeNumber, index, cut }, versionsPerPage);
+    const last = page.find((version, at) => {
+      this.#countVersion(state, version, lastOldCut, count);
+      return this.#isFull || at === versionsPerPage - 1;
+    });
+    // A short count is cheaper to repeat than to store.
+    const worth = ino === 0 ? 0 : last === undefined ? Infinity : versionsPerPage / 16;
+    if (last === undefined) await this.#counted.set(shard, numbersOf(count), worth);
+    await this.#counting.set(shard, last === undefined ? [] : [last.ino, last.index, last.cut, ...numbersOf(count)], worth);
+    return last !== undefined;
   }
+
+  #countVersion(state: KvState, version: ListedRegion, lastOldCut: number, count: Count): void {
+    const cuts = cutsShowing(state, version);
+    const isOld = (cuts.at(-1) ?? Number.POSITIVE_INFINITY) <= lastOldCut;
+    const bytes = bytesOnlyInBucket(state, version);
+    this.#credit.count--;
+    if (bytes > 0) for (const cut of cuts) count.cutBytes.set(cut, (count.cutBytes.get(cut) ?? 0) + bytes);
+    for (const { source, lengthBytes } of version.region.extents) {
+      const segment = source.kind === "chunk" ? state.segment(source.segment) : null;
+      if (segment === null) continue;
+      const use = this.#open.get(segment.id) ?? { versionBytes: 0, oldBytes: 0 };
+      use.versionBytes += lengthBytes;
+      use.oldBytes += isOld ? lengthBytes : 0;
+      this.#open.delete(segment.id);
+      if (use.versionBytes !== extentBytesOf(segment)) this.#open.set(segment.id, use);
+      else if (isOnlyInBucket(segment)) count.totalBytes += segment.liveBytes;
+      else if (segment.places.length > 0 && use.oldBytes === use.versionBytes) {
+        this.#addOld(segment);
+        // The evictor may leave it for now, so another count follows.
+        count.mark = 0;
+      }
+    }
+    for (const id of this.#open.size > openMax ? [...this.#open.keys()].slice(0, openMax / 2) : []) this.#open.delete(id);
+  }
+
+  /** Work that the count has found pays for more of it. */
+  noteEvicted(count: number): void {
+    this.#credit.count += 4 * count;
+  }
+}
+
+/** Never 0. */
+function markOf(state: KvState, lastOldCut: number): number {
+  const { segments, segmentLiveBytes, fragmentBytes, allocatedBytes } = state.usage();
+  const { kept, dropped } = state.versions.cuts;
+  const facts = [lastOldCut, kept.length, state.versions.newest, dropped.length, segments, segmentLiveBytes, fragmentBytes, allocatedBytes];
+  const prime = 2 ** 31 - 1;
+  return 1 + facts.reduce((hash, fact) => (hash * 1_000_003 + (fact % prime)) % prime, 0);
+}
+
+function countOf([mark = 0, totalBytes = 0, ...pairs]: readonly number[]): Count {
+  return { mark, totalBytes, cutBytes: new Map(pairs.flatMap((cut, at) => (at % 2 === 0 ? [[cut, pairs[at + 1] ?? 0] as const] : []))) };
+}
+
+function numbersOf({ mark, totalBytes, cutBytes }: Count): number[] {
+  return [mark, totalBytes, ...[...cutBytes].flat()];
+}
+
+async function isOnlyOld(state: KvState, segment: Segment, lastOldCut: number): Promise<boolean> {
+  let oldBytes = 0;
+  for await (const user of usersOf(state, segment)) {
+    if (user.cut === live || (cutsShowing(state, user).at(-1) ?? Number.POSITIVE_INFINITY) > lastOldCut) return false;
+    oldBytes += bytesIn(user.region, segment.id);
+  }
+  return oldBytes === extentBytesOf(segment);
 }
 
 function isOnlyInBucket(segment: Segment | null): boolean {
@@ -184,11 +228,4 @@ function bytesOnlyInBucket(state: KvState, { ino, index, region }: ListedRegion)
   return extentsNotIn(region.extents, state.region(ino, index) ?? { extents: [] })
     .filter(({ source }) => source.kind === "chunk" && isOnlyInBucket(state.segment(source.segment)))
     .reduce((sum, { lengthBytes }) => sum + lengthBytes, 0);
-}
-
-/** Returns the lowest number that it has dropped. */
-function dropUpperHalf(uses: Map<SegmentId, Use>): number {
-  const upper = [...uses.keys()].sort((one, other) => one - other).slice(Math.floor(uses.size / 2));
-  for (const id of upper) uses.delete(id);
-  return upper[0] as SegmentId;
 }

@@ -5,10 +5,10 @@
 import { CfsError } from "@cfs/core";
 import { Keyring } from "../bucket/keyring.ts";
 import { Knock, knockWaitMs, readOwner, unlock } from "../bucket/owner.ts";
+import { garbageKey, ledgerKey } from "../garbage/ledger.ts";
 import { becomeOwner, openBucket } from "../open-bucket.ts";
 import type { TierHost } from "../tier-host.ts";
 import type { TierLead } from "../tier-lead.ts";
-import { garbageKey } from "./collector.ts";
 
 export async function takeBack(host: TierHost, lead: TierLead, keys: readonly string[]): Promise<void> {
   const { ownership, settings, engine } = lead.node.tier;
@@ -33,7 +33,7 @@ export async function takeBack(host: TierHost, lead: TierLead, keys: readonly st
   await host.change({ ...settings, dataKeys, state: "paused" });
   await lead.forgetBucket();
   // The other cluster may use objects that this one had condemned.
-  await bucket.delete(garbageKey(clusterId));
+  for (const list of [garbageKey(clusterId), ledgerKey(clusterId)]) await bucket.delete(list);
   const head = await bucket.readHead(owner.clusterId);
   if (head === null) throw new CfsError("CORRUPT", `${bucket.store.location} has lost the list of its sets`);
   const stamp = await ownership.stamp(head.revision + 1);

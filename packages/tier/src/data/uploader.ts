@@ -10,6 +10,8 @@ import type { BlobCopy, Segment } from "@cfs/namespace";
 import { BlobBuilder, blobBytesMax, blobKey } from "../bucket/blob.ts";
 import type { TierContext } from "../tier-context.ts";
 
+/** Callers hand over about so many at a time. */
+export const segmentsPerUpload: number = 4_096;
 /** One is filled while the others travel. */
 const blobsAtOnce = 3;
 /** While programs write faster than this, uploads are held to `politeBytesPerSecond`. */
@@ -54,6 +56,8 @@ export class Uploader {
   readonly unnamed: Set<string> = new Set();
   /** Segments that were left out, because they cannot be read. */
   readonly unreadable: Set<SegmentId> = new Set();
+  /** That list was full, so only a search finds them all. */
+  hasLeftOutMore = false;
 
   constructor(tier: TierContext) {
     this.#tier = tier;
@@ -158,7 +162,8 @@ export class Uploader {
       if (engine.others.isAnyAway || (code !== "IO" && code !== "CORRUPT")) throw reason;
       // Data that is lost must not keep all other data out of the bucket.
       logger.warn("a segment cannot be read for its upload", { segment: id, reason: message });
-      if (segment.copy === undefined) this.unreadable.add(id);
+      if (this.unreadable.size >= segmentsPerUpload) this.hasLeftOutMore = true;
+      else if (segment.copy === undefined) this.unreadable.add(id);
       return null;
     }
   }

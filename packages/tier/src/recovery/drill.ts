@@ -13,11 +13,12 @@ import { checkState, decodeInode, KvState, shardOf } from "@cfs/namespace";
 import type { BlobCopy, Inode, KeySpace, Segment } from "@cfs/namespace";
 import { MirroredKv } from "@cfs/storage";
 import { FetchCache } from "../data/fetch-cache.ts";
-import { filesWithGaps, findGaps } from "../data/missing-files.ts";
-import type { Gap } from "../data/missing-files.ts";
 import { beginPhase } from "../job.ts";
 import type { Job } from "../job.ts";
 import type { TierNode } from "../tier-node.ts";
+import { findGaps } from "./gaps.ts";
+import type { Gaps } from "./gaps.ts";
+import { filesWithGaps } from "./missing-files.ts";
 import { recordPages } from "./record-pages.ts";
 import { SetLoader } from "./set-loader.ts";
 import { setReads } from "./set-reads.ts";
@@ -30,6 +31,7 @@ export interface Sample {
 }
 
 const windowBytes = 2 << 20;
+const filesMax = 900;
 const sampleCountMax = 100_000;
 
 function versionOf(inode: Inode | null): string {
@@ -69,16 +71,15 @@ export async function runDrill(node: TierNode, job: Job, sampleCount: number): P
   await loader.loadAll();
   const shards = loader.spaces;
   const problems = (await checkState(shards)).map(({ what, id, message }) => `${what} ${id}: ${message}`);
-  const gaps = await findGaps(bucket, shards, false, job);
+  const gaps = await findGaps(bucket, shards, false, job, settings.options.mode === "cache");
   const different = await compare(
     node,
-    { shards, gaps, samples: await drawSamples(shards, Math.min(sampleCount, sampleCountMax), bucket.random) },
+    { shards, gaps, samples: await drawSamples(shards, Math.min(sampleCount, sampleCountMax), bucket.random, job) },
     job,
   );
-  if (settings.options.mode === "tiered") for (const [id, { blob }] of gaps) if (blob === null) gaps.delete(id);
-  const damaged = [...gaps.values()].flatMap(({ blob }) => blob ?? []);
+  const damaged = [...gaps.blobs];
   if (damaged.length > 0) await node.callsOf.everywhere((calls) => calls.tierForget(damaged));
-  const missing = await filesWithGaps(shards, gaps, job.signal);
+  const missing = await filesWithGaps(shards, gaps, job, filesMax);
   const paths = await findPaths(shards, different, job.signal);
   return [
     ...problems,
@@ -88,10 +89,11 @@ export async function runDrill(node: TierNode, job: Job, sampleCount: number): P
 }
 
 /** Each file with content has the same chance. */
-async function drawSamples(shards: readonly KeySpace[], count: number, random: Random): Promise<Sample[]> {
+async function drawSamples(shards: readonly KeySpace[], count: number, random: Random, job: Job): Promise<Sample[]> {
   const samples: Sample[] = [];
   let seenCount = 0;
   const offer = (inode: Inode): void => {
+    job.progress.doneBytes += inode.allocatedBytes;
     if (inode.kind !== "file" || inode.sizeBytes === 0) return;
     const at = seenCount++ < count ? samples.length : Math.floor(random.next() * seenCount);
     if (at < count)
@@ -101,14 +103,24 @@ async function drawSamples(shards: readonly KeySpace[], count: number, random: R
         offsetBytes: Math.floor((random.next() * inode.sizeBytes) / windowBytes) * windowBytes,
       };
   };
-  for (const kv of shards) for await (const page of recordPages(kv, "I")) for (const { value } of page) offer(decodeInode(value));
+  beginPhase(
+    job,
+    "sample",
+    shards.reduce((sum, kv) => sum + new KvState(kv).usage().allocatedBytes, 0),
+  );
+  for (const kv of shards) {
+    for await (const page of recordPages(kv, "I")) {
+      job.signal.throwIfAborted();
+      for (const { value } of page) offer(decodeInode(value));
+    }
+  }
   return samples;
 }
 
 interface Restored {
   readonly shards: readonly KeySpace[];
   /** Gets the damage that the reads find. */
-  readonly gaps: Map<SegmentId, Gap>;
+  readonly gaps: Gaps;
   readonly samples: readonly Sample[];
 }
 
@@ -123,7 +135,7 @@ async function compare(node: TierNode, { shards, gaps, samples }: Restored, job:
       return bucket.readSegment(segment, copy).catch((cause: unknown) => {
         const { code, text } = CfsError.from(cause);
         if (code !== "CORRUPT") throw cause;
-        gaps.set(segment.id, { reason: text, blob: copy.blob });
+        gaps.add(segment, text);
         throw new CfsError("NO_DATA", text, { cause });
       });
     });

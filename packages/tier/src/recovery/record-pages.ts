@@ -1,9 +1,13 @@
-/** Reads all records of a shard, or all of one kind, page by page. */
+/** Reads all records of a shard, or those of one kind or range, page by page. */
 import { keyAfter, kindRange } from "@cfs/namespace";
-import type { KvEntry, KvReader } from "@cfs/namespace";
+import type { KvEntry, KvRange, KvReader } from "@cfs/namespace";
 
-export async function* recordPages(kv: KvReader, letter: string | null, limit = 1_000): AsyncGenerator<readonly KvEntry[], void> {
-  const range = letter === null ? { begin: "", end: "\xff" } : kindRange(letter);
+export async function* recordPages(
+  kv: Pick<KvReader, "scan">,
+  which: string | Omit<KvRange, "limit"> | null,
+  limit = 1_000,
+): AsyncGenerator<readonly KvEntry[], void> {
+  const range = typeof which === "string" ? kindRange(which) : (which ?? { begin: "", end: "\xff" });
   for (let { begin } = range; ;) {
     const page = await kv.scan({ begin, end: range.end, limit });
     yield page;

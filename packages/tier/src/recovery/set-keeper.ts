@@ -9,10 +9,12 @@ import { assert, CfsError, earliestMs, latestMs } from "@cfs/core";
 import { RosterTurns, sumOf } from "@cfs/engine";
 import { isSnapshotDue, retained } from "../bucket/catalog.ts";
 import type { ConsistentSet, DrillResult, Head } from "../bucket/catalog.ts";
-import { readChains } from "../bucket/stream.ts";
+import { readChains, StreamWriter } from "../bucket/stream.ts";
 import { nullIfDamaged } from "../ownership.ts";
 import type { CutMark, TierNode } from "../tier-node.ts";
-import type { Shipped } from "./shipper.ts";
+import { fold, foldedChain, streamsToFold, withFold } from "./fold.ts";
+import type { Fold } from "./fold.ts";
+import type { Basis, Shipped } from "./shipper.ts";
 
 /** A late request of an earlier coordinator can replace the head, so it is read back this often. */
 const headCheckMs = 60_000;
@@ -25,6 +27,8 @@ export class SetKeeper {
   #revision = 0;
   /** How the next set begins: in the streams of the nodes, behind the last set, or with nothing. */
   #base: "streams" | "set" | "none" = "set";
+  /** The next set uses it. */
+  #fold: Fold | null = null;
   /** Somebody has knocked. If that is a clone, a new stamp leaves it behind for good. */
   isStampDue = false;
   /** As the store has confirmed it; null before it was read. */
@@ -139,24 +143,51 @@ export class SetKeeper {
     return set?.number === this.head?.foreignSet ? undefined : set;
   }
 
-  async #beginStreams(): Promise<void> {
-    const { bucket, engine } = this.#node.tier;
+  /** Sets go on meanwhile. The collector must not, because no set names the new stream yet. */
+  async foldIfDue(): Promise<void> {
+    const { tier } = this.#node;
     const last = this.#lastSet;
-    if (last === undefined || isSnapshotDue(last)) this.#base = "none";
-    if (this.#base !== "streams") {
-      const chains = last === undefined || this.#base === "none" ? [] : await readChains(bucket, last).catch(nullIfDamaged);
-      this.#turns.mustLast();
-      const byNode = Map.groupBy(chains ?? [], ({ shard }) => engine.shards.team.ownerOf(shard));
-      await this.#node.callsOf.everywhere((calls, node) => calls.tierBegin(byNode.get(node) ?? []));
-    }
+    const sources = last === undefined || this.#fold !== null || this.#base === "none" ? [] : streamsToFold(last);
+    if (last === undefined || sources.length === 0) return;
+    const target = new StreamWriter(tier.bucket, [], (put) => tier.acrossRosters(() => (tier.mustBeActive(), put())));
+    const folded = await readChains(tier.bucket, last)
+      .then((chains) => fold(tier.bucket, sources, chains, target))
+      .catch(nullIfDamaged);
+    if (folded === null) return this.startAnew();
+    await this.#turns.run(() => {
+      [this.#fold, this.mark] = [folded, null];
+    });
+  }
+
+  /** Returns the set that the streams continue. */
+  async #beginStreams(): Promise<{ readonly last: ConsistentSet | undefined; readonly basis: Basis }> {
+    const { bucket, engine, hasQueues } = this.#node.tier;
+    let last = this.head?.sets.at(-1);
+    const isDue = last !== undefined && last.staleCount === undefined && isSnapshotDue(last);
+    // Nodes of earlier releases renew only all snapshots at once.
+    if (this.#lastSet === undefined || (isDue && !hasQueues)) this.#base = "none";
+    last = last && isDue ? { ...last, staleCount: last.streams.length } : last;
+    const folded = last?.staleCount === undefined ? this.#fold : null;
+    last = last && folded ? withFold(last, folded) : last;
+    const isGoingOn = this.#base === "streams" && !isDue && folded === null;
     // Only a set that succeeds leaves streams that can go on.
-    else this.#base = "set";
+    if (this.#base === "streams") this.#base = "set";
+    const chains = last === undefined || isGoingOn || this.#base === "none" ? [] : await readChains(bucket, last).catch(nullIfDamaged);
+    if (chains === null) this.#base = "none";
+    const name = [this.#base, last?.number, last?.timeMs, last?.streams.at(-1)?.id, folded?.end.id].join();
+    const basis = { name, staleStreams: last?.streams.slice(0, last.staleCount ?? 0).map(({ id }) => id) ?? [] };
+    if (isGoingOn) return { last, basis };
+    this.#turns.mustLast();
+    const given = (chains ?? []).map((chain) => (folded === null ? chain : foldedChain(chain, folded)));
+    const byNode = Map.groupBy(given, ({ shard }) => engine.shards.team.ownerOf(shard));
+    await this.#node.callsOf.everywhere((calls, node) => calls.tierBegin(byNode.get(node) ?? [], basis));
+    return { last, basis };
   }
 
   async #addSet(): Promise<void> {
     const node = this.#node;
     let [marks, shipped, timeMs]: [CutMark[], Shipped[], number] = [[], [], 0];
-    await this.#beginStreams();
+    const { last, basis } = await this.#beginStreams();
     this.#turns.mustLast();
     const callsOf = node.callsOf.pinned();
     try {
@@ -164,7 +195,7 @@ export class SetKeeper {
         try {
           await callsOf.everywhere((calls) => calls.tierHold(true));
           timeMs = latestMs(node.tier.clock);
-          marks = await callsOf.everywhere((calls) => calls.tierCut());
+          marks = await callsOf.everywhere((calls) => calls.tierCut(basis));
         } finally {
           await callsOf.everywhere((calls) => calls.tierHold(false));
         }
@@ -174,7 +205,14 @@ export class SetKeeper {
       await callsOf.everywhere((calls) => calls.tierDrop());
       throw reason;
     }
-    await this.#writeHead([nextSet(this.head?.sets.at(-1), shipped, timeMs)]);
+    const set = nextSet(last, shipped, timeMs);
+    const named = new Set(set.streams.map(({ id }) => id));
+    assert(
+      shipped.every(({ usedStreams }) => usedStreams.every((id) => named.has(id))),
+      "a set names all streams of its chains",
+    );
+    await this.#writeHead([set]);
+    this.#fold = null;
     [this.mark, this.safeMs, this.#base] = [withStamp(sumOf(marks)), timeMs, "streams"];
   }
 
@@ -218,12 +256,18 @@ function withStamp(mark: CutMark): CutMark {
 export function nextSet(last: ConsistentSet | undefined, shipped: readonly Shipped[], timeMs: number): ConsistentSet {
   const used = new Set(shipped.flatMap(({ usedStreams }) => usedStreams));
   const ends = shipped.map(({ end }) => end);
-  const continued = last?.streams.filter(({ id }) => used.has(id)) ?? [];
+  const grown = shipped.flatMap(({ earlier = [] }) => earlier);
+  // A stream that has grown keeps its place.
+  const before = new Map([...(last?.streams ?? []), ...grown].map((stream) => [stream.id, stream]));
+  for (const { id } of ends) before.delete(id);
+  const streams = [...[...before.values()].filter(({ id }) => used.has(id)), ...ends];
+  const oldCount = last?.streams.slice(0, last.staleCount).filter(({ id }) => used.has(id)).length ?? 0;
   return {
     number: (last?.number ?? 0) + 1,
     timeMs,
-    streams: [...continued.filter(({ id }) => !ends.some((end) => end.id === id)), ...ends],
+    streams,
     nodeCount: ends.length,
-    snapshot: last !== undefined && continued.length > 0 ? last.snapshot : sumOf(ends.map(({ id: _, ...size }) => size)),
+    snapshot: last !== undefined && oldCount > 0 ? last.snapshot : sumOf(streams.map(({ id: _, ...size }) => size)),
+    ...(last?.staleCount !== undefined && oldCount > 0 && { staleCount: oldCount }),
   };
 }

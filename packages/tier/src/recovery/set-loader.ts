@@ -6,6 +6,7 @@
  */
 import { CfsError, Serial } from "@cfs/core";
 import {
+  applyCommand,
   decodeSegment,
   decodeTrustBook,
   decodeUsage,
@@ -14,6 +15,9 @@ import {
   isDerivedKey,
   keepSettingsCodec,
   keepSettingsKey,
+  KvState,
+  nextPassStep,
+  rulesVersionMax,
   trustKey,
   usageKey,
 } from "@cfs/namespace";
@@ -29,14 +33,11 @@ import type { Job } from "../job.ts";
 
 const partsAhead = 12;
 const cachedBytesMax = 32 << 20;
+const segmentsPerStep = 1_024;
 const recordsPerBatch = 4_096;
 
 /** Records of each loaded shard that a reader keeps in memory. */
 export const smallCaches: Partial<KvStateOptions> = { inodes: 64, dirents: 64, regions: 16, segments: 16, xattrs: 16, others: 16 };
-
-export function partKeysOf(streams: readonly StreamEnd[]): string[] {
-  return streams.flatMap(({ id, partCount }) => Array.from({ length: partCount }, (_, part) => partKey(id, part)));
-}
 
 export interface LoadOrder {
   readonly set: ConsistentSet;
@@ -68,7 +69,8 @@ export class SetLoader {
   readonly chains: readonly Chain[];
   readonly spaces: readonly KeySpace[];
   readonly #parts: LoaderParts;
-  readonly #keys: readonly string[];
+  /** With the number of their first part, and the bytes before it. */
+  readonly #streams: (StreamEnd & { readonly first: number; readonly offsetBytes: number })[] = [];
   readonly #totalBytes: number;
   readonly #shards: readonly ShardLoad[];
   readonly #cache = new FetchCache<number>(cachedBytesMax);
@@ -79,16 +81,21 @@ export class SetLoader {
     this.#parts = parts;
     this.chains = chains;
     this.spaces = chains.map(({ shard }) => stateSpace(parts.kv, shard + 1, 0));
-    this.#keys = partKeysOf(set.streams);
-    this.#totalBytes = set.streams.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-    const numbers = new Map(this.#keys.map((key, at) => [key, at]));
-    const numberOf = (key: string): number => numbers.get(key) ?? lacks(key);
+    let [first, offsetBytes] = [0, 0];
+    for (const stream of set.streams) {
+      this.#streams.push({ ...stream, first, offsetBytes });
+      first += stream.partCount;
+      offsetBytes += stream.sizeBytes;
+    }
+    this.#totalBytes = offsetBytes;
+    const numberOf = (stream: string, part: number): number =>
+      part + (this.#streams.find(({ id, partCount }) => id === stream && part < partCount)?.first ?? lacks(partKey(stream, part)));
     this.#shards = chains.map(({ shard, ranges }) => ({
       shard,
       next: loadedCount,
       ranges: ranges.map(({ stream, begin, end }) => ({
-        begin: numberOf(partKey(stream, begin)),
-        end: numberOf(partKey(stream, end - 1)) + 1,
+        begin: numberOf(stream, begin),
+        end: numberOf(stream, end - 1) + 1,
       })),
     }));
   }
@@ -104,10 +111,38 @@ export class SetLoader {
     beginPhase(job, "metadata", this.#totalBytes);
     await this.#load(this.#shards, (loadedCount) => {
       onLoaded?.(loadedCount);
-      job.progress.doneBytes = Math.round((this.#totalBytes * loadedCount) / this.#keys.length);
+      job.progress.doneBytes = this.#partAt(loadedCount - 1).endBytes;
       return this.#demands.ended();
     });
+    await this.#derive();
     await kv.flush({ sync: true });
+  }
+
+  /** No set has derived keys. Their pass stores its cursor, so it goes on after a kill. */
+  async #derive(): Promise<void> {
+    const { kv, job } = this.#parts;
+    const states = this.spaces.map((space) => ({ space, state: new KvState(space, smallCaches) }));
+    const due = states.filter(({ state }) => state.derived.isPassDue && (state.superblock()?.rulesVersion ?? 1) <= rulesVersionMax);
+    beginPhase(
+      job,
+      "lists",
+      due.reduce((sum, { state }) => sum + state.usage().segmentStoredBytes, 0),
+    );
+    for (const { space, state } of due) {
+      const [{ doneBytes }, { segments, segmentStoredBytes }] = [job.progress, state.usage()];
+      while (state.derived.isPassDue) {
+        job.signal.throwIfAborted();
+        applyCommand(state, await nextPassStep(state, segmentsPerStep), { clientId: null, payloadIndex: null });
+        space.write(state.encodeDirty());
+        job.progress.doneBytes = doneBytes + Math.round(segmentStoredBytes * (1 - state.derived.uncountedCount / Math.max(1, segments)));
+        await kv.whenRoom?.();
+      }
+    }
+  }
+
+  #partAt(at: number): { readonly key: string; readonly endBytes: number } {
+    const { id, first, partCount, sizeBytes, offsetBytes } = this.#streams.findLast((one) => one.first <= at) ?? lacks(`part ${at}`);
+    return { key: partKey(id, at - first), endBytes: offsetBytes + Math.round((sizeBytes * (at + 1 - first)) / partCount) };
   }
 
   async loadShard(shard: number): Promise<void> {
@@ -116,15 +151,19 @@ export class SetLoader {
   }
 
   async #load(shards: readonly ShardLoad[], afterPart?: (loadedCount: number) => Promise<void>): Promise<void> {
-    const numbers = [...this.#keys.keys()].filter((at) => shards.some((load) => needs(load, at)));
-    const ahead: Promise<Uint8Array>[] = [];
-    for (const [doneCount, at] of numbers.entries()) {
-      for (const next of numbers.slice(doneCount + ahead.length, doneCount + partsAhead)) {
-        const part = this.#cache.get(next, () => readPart(this.#parts.bucket, this.#keys[next] as string));
-        part.catch(() => undefined); // It is awaited in its turn.
-        ahead.push(part);
-      }
-      const sections = sectionsOf((await ahead.shift()) as Uint8Array);
+    const end = shards.reduce((most, { ranges }) => Math.max(most, ...ranges.map((range) => range.end)), 0);
+    const ahead: { readonly at: number; readonly part: Promise<Uint8Array> }[] = [];
+    const ask = (at: number): void => {
+      if (!shards.some((load) => needs(load, at))) return;
+      const part = this.#cache.get(at, () => readPart(this.#parts.bucket, this.#partAt(at).key));
+      part.catch(() => undefined); // It is awaited in its turn.
+      ahead.push({ at, part });
+    };
+    for (let next = 0; ;) {
+      while (next < end && ahead.length < partsAhead) ask(next++);
+      const { at = 0, part } = ahead.shift() ?? {};
+      if (part === undefined) return;
+      const sections = sectionsOf(await part);
       for (const load of shards) if (needs(load, at)) await this.#writes.run(() => this.#write(load, at, sections.get(load.shard)));
       await afterPart?.(at + 1);
     }
@@ -140,7 +179,11 @@ export class SetLoader {
       return kv.whenRoom?.() ?? null;
     };
     for (const record of recordsOf(section))
-      if (!this.#isOwn(load.shard, record) && batch.push(keepsPlaces ? record : withoutFragments(record)) === recordsPerBatch)
+      if (
+        !isDerivedKey(record.key) &&
+        !this.#isOwn(load.shard, record) &&
+        batch.push(keepsPlaces ? record : withoutFragments(record)) === recordsPerBatch
+      )
         await write();
     if (batch.length > 0) await write();
     load.next = at + 1;
@@ -162,7 +205,6 @@ function lacks(what: string): never {
 
 function withoutFragments(record: KvWrite): KvWrite {
   const { key, value } = record;
-  if (isDerivedKey(key)) return { key, value: null };
   if (value !== null && key === usageKey) return { key, value: encodeUsage({ ...decodeUsage(value), fragmentBytes: 0 }) };
   if (value !== null && key === keepSettingsKey) {
     const settings = keepSettingsCodec.decode(value);

@@ -6,7 +6,7 @@ import { payloadKey } from "@cfs/namespace";
 import type { BlobCopy, KvReader, KvState, Segment } from "@cfs/namespace";
 import { NativePacker } from "@cfs/storage";
 import type { BufferPool, SegmentStore } from "@cfs/storage";
-import { notUploaded } from "../data/missing-files.ts";
+import { notUploaded } from "./gaps.ts";
 
 export interface SetReadsParts {
   readonly kv: KvReader;

@@ -20,7 +20,7 @@ import { Shipper } from "./shipper.ts";
 /** As the first set of an epoch. */
 async function ship(tier: TierContext, last?: ConsistentSet): Promise<ConsistentSet> {
   const shipper = new Shipper(tier, new Uploader(tier));
-  shipper.begin(last === undefined ? [] : await readChains(tier.bucket, last));
+  await shipper.begin(last === undefined ? [] : await readChains(tier.bucket, last));
   await shipper.cut();
   return nextSet(last, [await shipper.ship(true, () => true)], 0);
 }
@@ -79,7 +79,7 @@ test("a chain with lost entries is not continued, also when the shard has passed
   const { machine, appliedIndex, term } = bed.engine.shards.first;
   const isContinued = async (position: { index: number; term: number }): Promise<boolean> => {
     const shipper = new Shipper(tier, new Uploader(tier));
-    shipper.begin([{ shard: 0, ...position, ranges: [{ stream: "old", begin: 0, end: 1 }] }]);
+    await shipper.begin([{ shard: 0, ...position, ranges: [{ stream: "old", begin: 0, end: 1 }] }]);
     await bed.create(0);
     await shipper.cut();
     return (await shipper.ship(true, () => true)).usedStreams.includes("old");

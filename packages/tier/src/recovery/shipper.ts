@@ -2,55 +2,49 @@
  * Brings the shards of this node, as they were at a cut, into the bucket: first their segments,
  * then their records, with the payloads that are still in the log.
  *
- * Invariant: from a cut to the end of its upload, nothing that the cut uses is freed. After any
- * failure a new stream continues the last set. A shard whose changes are not known gets a snapshot.
+ * Invariants: from a cut to the end of its upload, nothing that the cut uses is freed. A set that
+ * fails keeps its progress: the next stream continues each shard that has reached the bucket. A
+ * shard that is being written when the roster ends is finished, if this node still leads it.
  */
-import { assert, CfsError, pause, Serial, slicesOf } from "@cfs/core";
+import { assert, CfsError, pause, Serial } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
-import {
-  bequeathedTrust,
-  decodeRegion,
-  decodeSegment,
-  decodeVersion,
-  encodeSegment,
-  isCacheOnly,
-  logRunKey,
-  parseVersionKey,
-  payloadKey,
-  regionOf,
-  runOf,
-  segmentKey,
-  trustKey,
-} from "@cfs/namespace";
-import type { Extent, KvKey, KvSnapshot, KvWrite, Segment } from "@cfs/namespace";
+import type { Team } from "@cfs/engine";
+import { decodeSegment, lacksCopy, logRunKey, runOf, segmentKey } from "@cfs/namespace";
+import type { Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { StreamEnd } from "../bucket/catalog.ts";
 import { StreamWriter } from "../bucket/stream.ts";
 import type { Chain } from "../bucket/stream.ts";
+import { segmentsPerUpload } from "../data/uploader.ts";
 import type { Uploader, UploadOrder } from "../data/uploader.ts";
 import { fullness } from "../tier-context.ts";
 import type { TierContext } from "../tier-context.ts";
-import { recordPages } from "./record-pages.ts";
+import { hasApplied, ShardChanges } from "./shard-changes.ts";
+import { ShardCut } from "./shard-cut.ts";
 
-interface ShardCut {
-  readonly shard: Shard;
-  readonly index: number;
-  readonly term: number;
-  readonly opening: Promise<KvSnapshot>;
-  snapshot: KvSnapshot | null;
-  /** Null: all records. */
-  keys: Set<KvKey> | null;
+/** What a set builds on. A coordinator of an earlier release sends none. */
+export interface Basis {
+  /** The same in all attempts that continue the same chains. */
+  readonly name: string;
+  /** Shards whose chains begin in these streams get a snapshot, some in each set. */
+  readonly staleStreams: readonly string[];
 }
 
 interface Cut {
-  readonly shards: ReadonlyMap<Shard, ShardCut>;
+  /** By the number of the Raft group. */
+  readonly shards: ReadonlyMap<number, ShardCut>;
   readonly stream: StreamWriter;
+  readonly team: Team;
   readonly atMs: number;
   readonly isSearch: boolean;
+  /** The tenure of the shard whose records are being written. */
+  writing: Shard | undefined;
 }
 
 export interface Shipped {
   readonly end: StreamEnd;
+  /** Of the attempts that have failed, the oldest first. */
+  readonly earlier?: readonly StreamEnd[];
   /** The streams that the shards of this node need. */
   readonly usedStreams: readonly string[];
 }
@@ -59,168 +53,174 @@ export interface Shipped {
 const politeMs = 30_000;
 /** So long may a cut keep deleted data on full drives. */
 const holdMs = 60_000;
-/**
- * The audit of the cluster, the keys of the tier, payloads, which follow their extents, the
- * events of the feed, and the comparison of the replicas. Of the trust book only a part goes.
- */
-const unshippedKinds = "VQLWd";
+
+function givenUp(): CfsError {
+  return new CfsError("INTERRUPTED", "the upload of a set was given up");
+}
 
 export class Shipper {
   readonly #tier: TierContext;
   readonly #uploader: Uploader;
+  readonly #changes: ShardChanges;
+  readonly #renewedBytesMax: number;
   readonly #turns = new Serial();
   #closing = Promise.resolve();
+  /** It stays after a failure, for what it has stored. */
   #stream: StreamWriter | null = null;
+  #isStreamOpen = false;
+  #earlier: StreamEnd[] = [];
+  #basis: Basis | undefined;
   #cut: Cut | null = null;
-  /** The next cut looks at all segments, because earlier sets may have left some out. */
+  /** The next cut looks for all segments without a copy: earlier sets may have left some out. */
   isSearchDue = true;
 
-  constructor(tier: TierContext, uploader: Uploader) {
+  /** A set renews no further snapshot after `renewedBytesMax`. */
+  constructor(tier: TierContext, uploader: Uploader, renewedBytesMax: number = 32 << 20) {
     this.#tier = tier;
     this.#uploader = uploader;
+    this.#changes = new ShardChanges(tier);
+    this.#renewedBytesMax = renewedBytesMax;
   }
 
+  /** A later set may name them. */
   get streamIds(): string[] {
-    return this.#stream === null ? [] : [this.#stream.end.id];
+    return this.#stream === null ? [] : [...this.#earlier, this.#stream.end].map(({ id }) => id);
   }
 
-  begin(chains: readonly Chain[]): void {
+  async begin(chains: readonly Chain[], basis?: Basis): Promise<void> {
+    const tier = this.#tier;
+    const { team, list } = tier.engine.shards;
+    const isRepeated = basis !== undefined && basis.name === this.#basis?.name;
+    if (!isRepeated || this.#cut?.team === team) this.drop();
+    await this.#turns.ended();
+    team.mustLast();
     this.drop();
-    this.isSearchDue = true;
-    const machines = new Map(this.#tier.engine.shards.list.map(({ id, machine }) => [id - 1, machine]));
-    // Any other chain can show entries that a damaged journal has lost.
-    const own = chains.filter(({ shard, index, term }) => {
-      const machine = machines.get(shard);
-      return machine !== undefined && index <= machine.appliedIndex && term > 0 && term === machine.terms.of(index);
+    const last = isRepeated ? this.#stream : null;
+    const known = new Map([...chains, ...(last?.storedChains ?? [])].map((chain) => [chain.shard, chain]));
+    const own = list.flatMap(({ id, appliedIndex }) => {
+      const chain = known.get(id - 1);
+      return chain !== undefined && chain.index <= appliedIndex ? chain : [];
     });
-    this.#stream = new StreamWriter(this.#tier.bucket, own);
+    this.#stream = new StreamWriter(tier.bucket, own, (put) => tier.acrossRosters(put));
+    const { usedStreams } = this.#stream;
+    this.#earlier = last === null ? [] : [...this.#earlier, last.end].filter(({ id }) => usedStreams.includes(id));
+    this.#basis = basis;
+    this.#isStreamOpen = true;
+    this.isSearchDue = true;
   }
 
   needsPayload(shard: Shard, index: number): boolean {
-    const cut = this.#held(shard);
+    const cut = this.#cut?.shards.get(shard.id);
     return cut !== undefined && index <= cut.index && cut.snapshot?.get(logRunKey(runOf(index))) !== null;
   }
 
   needs({ id }: Segment): boolean {
-    const snapshot = this.#held(this.#tier.engine.shards.ofSegment(id))?.snapshot;
+    // No set will name the cut of an earlier roster.
+    if (this.#cut === null || this.#cut.team.isOver) return false;
+    const snapshot = this.#cut.shards.get(this.#tier.engine.shards.ofSegment(id).id)?.snapshot;
     if (snapshot === undefined || snapshot === null) return snapshot === null;
     const bytes = snapshot.get(segmentKey(id));
     if (bytes === null || !lacksCopy(decodeSegment(bytes))) return false;
-    const isTooLong = this.#tier.clock.monotonicMs() - (this.#cut?.atMs ?? 0) > holdMs;
-    if (isTooLong && this.#tier.fullness >= fullness.writeThrough) this.drop();
+    if (this.#tier.clock.monotonicMs() - this.#cut.atMs > holdMs && this.#tier.fullness >= fullness.writeThrough) this.drop();
     return true;
   }
 
-  #held(shard: Shard): ShardCut | undefined {
-    return this.#cut?.shards.get(shard);
-  }
-
   /** Takes all shards of this node in one turn. Returns their `changeCount`. */
-  async cut(): Promise<number> {
+  async cut(basis?: Basis): Promise<number> {
     const { engine, clock } = this.#tier;
     const { team } = engine.shards;
     while (engine.shards.list.some(({ machine }) => machine.isCutting)) await pause(clock, 2);
     team.mustLast();
     this.#tier.mustBeActive();
     const stream = this.#stream;
-    if (stream === null || this.#cut !== null) throw new CfsError("INTERRUPTED", "the upload of a set was given up");
-    const isSearch = this.isSearchDue && this.#tier.settings.options.mode === "cache";
-    const shards = new Map<Shard, ShardCut>();
-    for (const shard of engine.shards.list.filter(({ id, appliedIndex }) => isSearch || appliedIndex !== stream.indexOf(id - 1))) {
-      const { index, snapshot: opening } = shard.machine.cut();
-      opening.catch(() => undefined); // `ship` reports it.
-      shards.set(shard, { shard, index, term: shard.machine.terms.of(index), opening, snapshot: null, keys: null });
+    if (stream === null || !this.#isStreamOpen || this.#cut !== null) throw givenUp();
+    if (basis?.name !== this.#basis?.name) this.#earlier = [];
+    this.#basis = basis;
+    const isSearch = (this.isSearchDue || this.#uploader.hasLeftOutMore) && this.#tier.settings.options.mode === "cache";
+    const shards = new Map<number, ShardCut>();
+    for (const shard of engine.shards.list) {
+      const chain = stream.chainOf(shard.id - 1);
+      const isCurrent = chain?.index === shard.appliedIndex && hasApplied(shard.machine, chain);
+      if (isSearch || !isCurrent || this.#isStale(chain))
+        shards.set(shard.id, new ShardCut({ changes: this.#changes, clock }, shard, chain));
     }
-    this.isSearchDue = false;
-    this.#cut = { shards, stream, isSearch, atMs: clock.monotonicMs() };
+    this.isSearchDue = this.#uploader.hasLeftOutMore = false;
+    this.#cut = { shards, stream, team, isSearch, atMs: clock.monotonicMs(), writing: undefined };
     return this.#tier.changeCount;
+  }
+
+  #isStale(chain: Chain | null): boolean {
+    return this.#basis?.staleStreams.includes(chain?.ranges[0]?.stream ?? "") === true;
   }
 
   /** Resolves when the bucket has the cut. `isUrgent`: somebody waits for it. */
   ship(withSegments: boolean, isUrgent: () => boolean): Promise<Shipped> {
-    const cut = this.#cut;
+    const [cut, tier] = [this.#cut, this.#tier];
     const check = (): void => {
-      this.#tier.mustBeActive();
-      if (cut === null || this.#cut !== cut) throw new CfsError("INTERRUPTED", "the upload of a set was given up");
+      const mayFinish = cut?.writing?.isLed === true && tier.settings.state === "active";
+      if (!mayFinish) tier.mustBeActive();
+      if (cut === null || this.#cut !== cut) throw givenUp();
+      if (!mayFinish) cut.team.mustLast();
     };
     return this.#turns.run(async () => {
-      check();
-      assert(cut !== null, "a cut comes before its upload");
-      const order = { check, isPolite: () => !isUrgent() && this.#tier.clock.monotonicMs() - cut.atMs < politeMs };
-      const { shards, stream } = cut;
-      for (const one of shards.values()) {
-        const shippedIndex = stream.indexOf(one.shard.id - 1);
-        one.snapshot = await one.opening;
-        one.keys = shippedIndex === null ? null : await one.shard.machine.changedKeys(shippedIndex, one.index);
+      try {
+        check();
+        assert(cut !== null, "a cut comes before its upload");
+        const order = { check, isPolite: () => !isUrgent() && tier.clock.monotonicMs() - cut.atMs < politeMs };
+        for (const one of cut.shards.values()) await one.open();
+        if (withSegments) await this.#uploadSegments(cut, order);
+        await this.#uploadRecords(cut, order);
+        check();
+        this.#cut = null;
+        await closeSnapshots(cut);
+        return { end: cut.stream.end, earlier: this.#earlier, usedStreams: cut.stream.usedStreams };
+      } catch (reason) {
+        if (cut !== null && this.#cut === cut) this.drop();
+        throw reason;
       }
-      if (withSegments) await this.#uploader.upload(await this.#lacking(cut, order), order);
-      for (const one of shards.values()) await this.#shipShard(one, stream, order);
-      if (shards.size > 0 || stream.end.partCount === 0) await stream.endCut();
-      check();
-      this.#cut = null;
-      await closeSnapshots(cut);
-      return { end: stream.end, usedStreams: stream.usedStreams };
     });
   }
 
-  async #lacking({ shards, isSearch }: Cut, { check }: UploadOrder): Promise<SegmentId[]> {
-    const ids = new Set(this.#uploader.unreadable);
+  async #uploadSegments({ shards, isSearch }: Cut, order: UploadOrder): Promise<void> {
+    const ids = new Set<SegmentId>(this.#uploader.unreadable);
     for (const cut of shards.values()) {
-      for await (const page of this.#records(isSearch ? { ...cut, keys: null } : cut, "S")) {
-        check();
-        for (const { id } of page.flatMap(({ value }) => (value === null ? [] : decodeSegment(value))).filter(lacksCopy)) {
-          ids.add(id);
-          cut.keys?.add(segmentKey(id));
-        }
+      for await (const page of cut.lacking(isSearch)) {
+        order.check();
+        for (const id of page) ids.add(id);
+        if (ids.size < segmentsPerUpload) continue;
+        await this.#uploader.upload([...ids], order);
+        ids.clear();
       }
     }
-    return [...ids];
+    await this.#uploader.upload([...ids], order);
   }
 
-  async *#records({ opening, keys }: ShardCut, letter: string | null): AsyncGenerator<readonly KvWrite[], void> {
-    const snapshot = await opening;
-    if (keys === null) return yield* recordPages(snapshot, letter, 500);
-    for (const slice of slicesOf(
-      [...keys].filter((key) => key.startsWith(letter ?? "")),
-      500,
-    )) {
-      yield slice.map((key) => ({ key, value: snapshot.get(key) }));
-      await pause(this.#tier.clock, 0);
+  async #uploadRecords(cut: Cut, order: UploadOrder): Promise<void> {
+    const { shards, stream, team } = cut;
+    const afterPage = async (): Promise<void> => (stream.isFull ? this.#uploader.pace(await stream.flush(), order) : order.check());
+    let renewedBytes = 0;
+    for (const [id, one] of shards) {
+      order.check();
+      const { addedBytes } = stream;
+      if (renewedBytes < this.#renewedBytesMax && this.#isStale(stream.chainOf(id - 1))) one.chain = null;
+      cut.writing = this.#basis && this.#tier.engine.shards.tenures.at(id - 1)?.shard;
+      await one.write(stream, afterPage);
+      if (one.chain === null) renewedBytes += stream.addedBytes - addedBytes;
+      if (team.isOver) await stream.flush();
+      cut.writing = undefined;
     }
+    order.check();
+    if (shards.size > 0 || stream.end.partCount === 0) await stream.endCut();
   }
 
-  async #shipShard(cut: ShardCut, stream: StreamWriter, order: UploadOrder): Promise<void> {
-    const { shard } = cut;
-    const payloads = new Set<number>();
-    stream.beginShard(shard.id - 1, cut.keys === null);
-    // An older payload that is in use now was in use at the last cut, so the chain has it.
-    const shippedIndex = stream.indexOf(shard.id - 1) ?? 0;
-    const flush = async (): Promise<void> => (stream.isFull ? this.#uploader.pace(await stream.flush(), order) : order.check());
-    for await (const page of this.#records(cut, null)) {
-      for (const { key, value } of page) {
-        const kind = key.charAt(0);
-        if (key === trustKey) stream.add(key, value && bequeathedTrust(value));
-        else if (!unshippedKinds.includes(kind)) stream.add(key, kind === "S" && value !== null ? withCopy(shard, value) : value);
-        for (const { source } of extentsIn(key, value))
-          if (source.kind === "log" && source.entryIndex > shippedIndex) payloads.add(source.entryIndex);
-      }
-      await flush();
-    }
-    for (const indexes of slicesOf(
-      [...payloads].sort((one, other) => one - other),
-      16,
-    )) {
-      const bytes = await shard.readPayloads(indexes);
-      indexes.forEach((index, at) => stream.add(payloadKey(index), bytes[at] as Uint8Array));
-      await flush();
-    }
-    stream.endShard(cut);
+  endRoster(): void {
+    if (this.#cut?.writing === undefined) this.drop();
   }
 
-  /** Gives up the stream, and the cut that is not in the bucket yet. */
+  /** Ends the stream, and gives up the cut that is not in the bucket yet. */
   drop(): void {
     const cut = this.#cut;
-    [this.#cut, this.#stream] = [null, null];
+    [this.#cut, this.#isStreamOpen] = [null, false];
     if (cut !== null) this.#closing = this.#turns.run(() => closeSnapshots(cut));
   }
 
@@ -230,24 +230,6 @@ export class Shipper {
   }
 }
 
-export function lacksCopy(segment: Segment): boolean {
-  return segment.copy === undefined && segment.liveBytes > 0 && segment.places.length > 0 && !isCacheOnly(segment);
-}
-
-/** Of a region, or of a version of one. */
-function extentsIn(key: KvKey, value: Uint8Array | null): readonly Extent[] {
-  if (value === null) return [];
-  if (key.startsWith("E")) return decodeRegion(value).extents;
-  return key.startsWith("H") && parseVersionKey(key).key.startsWith("E") ? regionOf(decodeVersion(value)).extents : [];
-}
-
-/** The copy of a segment was made after the cut. */
-function withCopy({ state }: Shard, record: Uint8Array): Uint8Array {
-  const segment = decodeSegment(record);
-  const copy = lacksCopy(segment) ? state.segment(segment.id)?.copy : undefined;
-  return copy === undefined ? record : encodeSegment({ ...segment, copy });
-}
-
 async function closeSnapshots({ shards }: Cut): Promise<void> {
-  await Promise.allSettled([...shards.values()].map(async ({ opening }) => (await opening).close()));
+  await Promise.allSettled([...shards.values()].map((cut) => cut.close()));
 }

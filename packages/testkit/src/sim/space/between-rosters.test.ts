@@ -7,6 +7,7 @@ import type { OpenEngine } from "@cfs/engine/testing";
 import { noAmount } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import { RateScheduler } from "@cfs/session/server";
+import { StreamWriter } from "@cfs/tier/bucket";
 import { afterEach, expect, test, vi } from "vitest";
 import { hasEnded } from "../dark/dark-site.ts";
 import { Simulation } from "../engine/simulation.ts";
@@ -14,6 +15,7 @@ import { drawMountPlan } from "../mount/mount-plan.ts";
 import { standardMountRules } from "../mount/mount-rules.ts";
 import { checkFile, makeDirectories, saveFile } from "../mount/saved-files.ts";
 import { SimCluster } from "../mount/sim-cluster.ts";
+import { checkRecoveryPoint } from "./recovery-check.ts";
 import { SimTier } from "./sim-tier.ts";
 
 const rates = { uploadBytesPerSecond: 0, downloadBytesPerSecond: 0 };
@@ -136,6 +138,38 @@ test("a segment that comes from the bucket after its shard has left is not store
   download.resolve(new Uint8Array(0));
   await cluster.finish("recall", recalled);
   await cluster.finish("read", checkFile(mounts[1], { ...file("cold"), directory }));
+});
+
+test("recovery points come although each roster is shorter than the upload of a shard, and no move uploads one again", async () => {
+  const { cluster, tier, engine, mounts, pass, file, served, directories } = await start(6);
+  for (const directory of directories) await cluster.finish("save", saveFile(mounts[0], { ...file("small", 900), directory }));
+  const wholeShards: number[] = [];
+  const { beginShard } = StreamWriter.prototype;
+  vi.spyOn(StreamWriter.prototype, "isFull", "get").mockReturnValue(true);
+  vi.spyOn(StreamWriter.prototype, "beginShard").mockImplementation(function (this: StreamWriter, shard, isSnapshot) {
+    beginShard.call(this, shard, isSnapshot);
+    if (!isSnapshot) return;
+    wholeShards.push(shard);
+    for (const { service } of cluster.servers.list) service?.engine.shards.team.end();
+  });
+  const frozen = await cluster.finish("tier", tier.set(cluster.servers, tierOptions));
+  const head = () => tier.hostIn(cluster.servers)?.lead?.sets.head;
+  const nextSet = async (after = head()?.sets.at(-1)?.number ?? 0): Promise<void> => {
+    await cluster.until(() => ((head()?.sets.at(-1)?.number ?? 0) > after ? null : "no recovery point comes"));
+    await cluster.finish("check", checkRecoveryPoint(frozen(), head()!, head()!.sets.at(-1)!, []));
+  };
+  await nextSet(0);
+  expect(wholeShards.toSorted((one, other) => one - other)).toEqual([0, 1, 2, 3, 4, 5]);
+
+  // As after a copy of their replicas, the leaders do not know what has changed.
+  await served();
+  await pass(2);
+  for (const { machine } of engine().shards.list) vi.spyOn(machine, "changedKeys").mockResolvedValue(null);
+  const after = head()?.sets.at(-1)?.number;
+  for (const directory of directories) await cluster.finish("save", saveFile(mounts[0], { ...file("later", 900), directory }));
+  await pass(2);
+  await nextSet(after);
+  expect(wholeShards).toHaveLength(6);
 });
 
 test("a node that has missed the removal of the tier closes its own", async () => {

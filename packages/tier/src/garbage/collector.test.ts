@@ -7,8 +7,8 @@ import { expect, test, vi } from "vitest";
 import { blobKey } from "../bucket/blob.ts";
 import { Bucket } from "../bucket/bucket.ts";
 import { mustBeFree } from "../bucket/owner.ts";
+import { partKey } from "../bucket/stream.ts";
 import { SetKeeper } from "../recovery/set-keeper.ts";
-import { partKeysOf } from "../recovery/set-loader.ts";
 import { memoryTier } from "../testing/memory-tier.ts";
 import { TierNode } from "../tier-node.ts";
 import { Collector } from "./collector.ts";
@@ -48,8 +48,10 @@ test.for(Object.entries(lies))("a listing that is %s loses nothing, and a lost b
   const usedBlob = async (): Promise<string> => blobKey((await bed.segments())[0]?.copy?.blob ?? "none");
   const expectComplete = async (): Promise<void> => {
     for (let round = 0; round < 3; round++) await collector.round();
-    for (const key of [await usedBlob(), ...partKeysOf(sets.head?.sets.at(-1)?.streams ?? [])])
-      expect(await bucket.has(key), key).toBe(true);
+    const parts = sets.head?.sets
+      .at(-1)
+      ?.streams.flatMap(({ id, partCount }) => Array.from({ length: partCount }, (_, at) => partKey(id, at)));
+    for (const key of [await usedBlob(), ...(parts ?? [])]) expect(await bucket.has(key), key).toBe(true);
   };
   await sets.sync();
   await store.put(garbage, Uint8Array.of(1));
