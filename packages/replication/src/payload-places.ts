@@ -89,11 +89,7 @@ export class PayloadPlaces {
 
   #insert(row: number): void {
     if (this.#size === this.#indexes.length) this.#resize(Math.max(rowsMin, 2 * this.#size));
-    if (row < this.#size) {
-      this.#indexes.copyWithin(row + 1, row, this.#size);
-      this.#terms.copyWithin(row + 1, row, this.#size);
-      this.#places.copyWithin(3 * row + 3, 3 * row, 3 * this.#size);
-    }
+    this.#move(row + 1, row, this.#size);
     this.#size++;
   }
 
@@ -109,7 +105,7 @@ export class PayloadPlaces {
   }
 
   delete(index: number): void {
-    if (this.has(index)) this.#keep((other) => other !== index, this.#lowerBound(index));
+    if (this.has(index)) this.#keep(() => false, index, index);
   }
 
   /** Rows from `index` on go. */
@@ -117,24 +113,25 @@ export class PayloadPlaces {
     this.#size = this.#lowerBound(index);
   }
 
-  /** Rows of a file go. */
-  deleteFile(fileId: number): void {
-    this.#keep((_, row) => this.fileIdAt(row) !== fileId, 0);
+  /** Rows of a file go. They are all among these indexes. */
+  deleteFile(fileId: number, firstIndex = 0, lastIndex: number = Infinity): void {
+    this.#keep((row) => this.fileIdAt(row) !== fileId, firstIndex, lastIndex);
     if (this.#indexes.length > rowsMin && this.#size < this.#indexes.length / 4) this.#resize(Math.max(rowsMin, 2 * this.#size));
   }
 
-  #keep(isKept: (index: number, row: number) => boolean, from: number): void {
-    let to = from;
-    for (let row = from; row < this.#size; row++) {
-      if (!isKept(this.#indexes[row] as number, row)) continue;
-      if (to !== row) {
-        this.#indexes[to] = this.#indexes[row] as number;
-        this.#terms[to] = this.#terms[row] as number;
-        this.#places.copyWithin(3 * to, 3 * row, 3 * row + 3);
-      }
-      to++;
-    }
-    this.#size = to;
+  #keep(isKept: (row: number) => boolean, firstIndex: number, lastIndex: number): void {
+    const end = this.#lowerBound(lastIndex + 1);
+    let to = this.#lowerBound(firstIndex);
+    for (let row = to; row < end; row++) if (isKept(row)) this.#move(to++, row, row + 1);
+    this.#move(to, end, this.#size);
+    this.#size -= end - to;
+  }
+
+  #move(to: number, begin: number, end: number): void {
+    if (to === begin || begin === end) return;
+    this.#indexes.copyWithin(to, begin, end);
+    this.#terms.copyWithin(to, begin, end);
+    this.#places.copyWithin(3 * to, 3 * begin, 3 * end);
   }
 
   *[Symbol.iterator](): Generator<[number, PayloadPlace]> {

@@ -2,15 +2,15 @@
  * Which payloads each file of the log holds, and whether any of them is still needed.
  *
  * A payload is needed while its entry is in the log, and then as long as the state of the group
- * uses it. Neither comes back, so a file remembers how far its list was found to be of no use, and
- * most questions are answered by one look.
+ * uses it. Neither comes back, so a file moves the rows of no use to the front of its list, and
+ * never asks about them again.
  */
 import { CfsError } from "@cfs/core";
 import type { GroupEntries } from "../group-entries.ts";
 import type { GroupId, PayloadUse } from "../group-log.ts";
 
 interface FilePayloads {
-  /** Group and index of each, in the order of the file. */
+  /** Group and index of each. */
   readonly rows: number[];
   /** Rows before it are not needed. */
   cursor: number;
@@ -30,6 +30,8 @@ export function payloadNotHere(group: GroupId, index: number): CfsError {
 export class PayloadFiles {
   readonly #groups: ReadonlyMap<GroupId, GroupEntries>;
   readonly #files: Map<number, FilePayloads> = new Map();
+  /** How often a row was looked at. */
+  lookCount = 0;
 
   constructor(groups: ReadonlyMap<GroupId, GroupEntries>) {
     this.#groups = groups;
@@ -42,19 +44,37 @@ export class PayloadFiles {
   }
 
   #isNeeded(fileId: number, group: GroupId, index: number, isInUse: PayloadUse): boolean {
+    this.lookCount++;
     const entries = this.#groups.get(group);
     if (entries === undefined) return false;
     const row = entries.payloads.rowOf(index);
     return row !== -1 && entries.payloads.fileIdAt(row) === fileId && (index >= entries.firstIndex || isInUse(group, index));
   }
 
-  isFileNeeded(fileId: number, isInUse: PayloadUse): boolean {
+  *#needed(fileId: number, isInUse: PayloadUse): Generator<[GroupId, number]> {
     const file = this.#files.get(fileId);
-    if (file === undefined) return false;
+    if (file === undefined) return;
     const { rows } = file;
-    while (file.cursor < rows.length && !this.#isNeeded(fileId, rows[file.cursor] as number, rows[file.cursor + 1] as number, isInUse))
-      file.cursor += 2;
-    return file.cursor < rows.length;
+    for (let at = file.cursor; at < rows.length; at += 2) {
+      const [group, index] = [rows[at] as number, rows[at + 1] as number];
+      if (this.#isNeeded(fileId, group, index, isInUse)) yield [group, index];
+      else {
+        rows.copyWithin(at, file.cursor, file.cursor + 2);
+        rows[file.cursor++] = group;
+        rows[file.cursor++] = index;
+      }
+    }
+  }
+
+  isFileNeeded(fileId: number, isInUse: PayloadUse): boolean {
+    return this.#needed(fileId, isInUse).next().done !== true;
+  }
+
+  /** `placedUpTo` gives no more rows than this. It looks at none of them. */
+  countUpTo(fileId: number): number {
+    let count = 0;
+    for (const { placedFileId, rows, cursor } of this.#files.values()) if (placedFileId <= fileId) count += (rows.length - cursor) / 2;
+    return count;
   }
 
   /**
@@ -62,12 +82,9 @@ export class PayloadFiles {
    * was compacted.
    */
   movable(fileId: number, isInUse: PayloadUse, bytesMax: number): readonly (readonly [GroupId, number])[] | null {
-    const { rows, cursor } = this.#files.get(fileId) ?? { rows: [], cursor: 0 };
     const found: [GroupId, number][] = [];
     let sizeBytes = 0;
-    for (let at = cursor; at < rows.length; at += 2) {
-      const [group, index] = [rows[at] as number, rows[at + 1] as number];
-      if (!this.#isNeeded(fileId, group, index, isInUse)) continue;
+    for (const [group, index] of this.#needed(fileId, isInUse)) {
       const { payloads, firstIndex } = this.#groups.get(group) as GroupEntries;
       sizeBytes += payloads.sizeAt(payloads.rowOf(index));
       if (sizeBytes > bytesMax || index >= firstIndex) return null;
@@ -84,10 +101,7 @@ export class PayloadFiles {
     for (const [id, file] of this.#files) {
       if (file.placedFileId > fileId) continue;
       const rows: number[] = [];
-      for (let at = file.cursor; at < file.rows.length; at += 2) {
-        const [group, index] = [file.rows[at] as number, file.rows[at + 1] as number];
-        if (this.#isNeeded(id, group, index, isInUse)) rows.push(group, index);
-      }
+      for (const [group, index] of this.#needed(id, isInUse)) rows.push(group, index);
       yield { fileId: id, rows };
     }
   }
@@ -102,10 +116,14 @@ export class PayloadFiles {
 
   /** The file is gone, and what it held with it. */
   delete(fileId: number): void {
-    const groups = new Set<GroupId>();
+    const spans = new Map<GroupId, readonly [first: number, last: number]>();
     const rows = this.#files.get(fileId)?.rows ?? [];
-    for (let at = 0; at < rows.length; at += 2) groups.add(rows[at] as number);
-    for (const group of groups) this.#groups.get(group)?.payloads.deleteFile(fileId);
+    for (let at = 0; at < rows.length; at += 2) {
+      const [group, index] = [rows[at] as number, rows[at + 1] as number];
+      const [first, last] = spans.get(group) ?? [index, index];
+      spans.set(group, [Math.min(first, index), Math.max(last, index)]);
+    }
+    for (const [group, span] of spans) this.#groups.get(group)?.payloads.deleteFile(fileId, ...span);
     this.#files.delete(fileId);
   }
 }

@@ -18,7 +18,7 @@ import type { GroupUpdate, Payload, PayloadUse } from "../group-log.ts";
 import { blockBytes } from "@cfs/storage";
 import type { Journal, JournalFileInfo } from "@cfs/storage";
 import type { Written } from "./record-sink.ts";
-import { Relocation } from "./relocation.ts";
+import { Relocation, rowBytes } from "./relocation.ts";
 import type { RelocationParts } from "./relocation.ts";
 
 export interface ReclaimerParts extends RelocationParts {
@@ -41,6 +41,8 @@ export interface ReclaimerOptions {
 const nothing = new Uint8Array(0);
 /** Moving so much of a file is little: the part of it. */
 const littleShare = 16;
+/** The search for a thin file pauses after so many payloads, until the next run. */
+const looksPerRun = 2_048;
 
 export class Reclaimer {
   readonly #parts: ReclaimerParts;
@@ -50,6 +52,10 @@ export class Reclaimer {
   #seenBytes = 0;
   /** The begin was not worth moving when the log had so many bytes. */
   #refusedAtBytes = -1;
+  /** The current file at that time. */
+  #refusedInFileId = 0;
+  /** The search for a thin file goes on behind this one. */
+  #searchedFileId = 0;
   movedBytes = 0;
   reclaimedFiles = 0;
 
@@ -92,7 +98,7 @@ export class Reclaimer {
    * behind the oldest. False when nothing is.
    */
   async #moveBegin(isInUse: PayloadUse): Promise<boolean> {
-    const { journal, isFull, whenDurable, flight } = this.#parts;
+    const { journal, payloads, isFull, whenDurable, flight } = this.#parts;
     const files = this.#read().filter(({ fileId }) => fileId < journal.space.currentFileId);
     const [oldest, newest] = [files[0], files.at(-1)];
     if (oldest === undefined || newest === undefined) return false;
@@ -105,12 +111,16 @@ export class Reclaimer {
     await whenDurable(newest.lastIndex);
     while (flight.some(({ fileId }) => fileId !== 0 && fileId <= newest.fileId)) await whenDurable(journal.durableIndex + 1);
     for (const last of newest === oldest ? [oldest] : [newest, oldest]) {
+      // A list that is too long is searched for dead payloads only once for each new file.
+      const wasSearched = this.#refusedInFileId === journal.space.currentFileId && !isFull();
+      if (wasSearched && !this.#isWorth(payloads.countUpTo(last.fileId) * rowBytes, files.length)) continue;
       const relocation = Relocation.plan(this.#parts, last.fileId, isInUse, (costBytes) => this.#isWorth(costBytes, files.length));
       if (relocation === null) continue;
       await this.#relocate(relocation, last);
       return true;
     }
     this.#refusedAtBytes = sizeBytes;
+    this.#refusedInFileId = journal.space.currentFileId;
     return false;
   }
 
@@ -142,18 +152,21 @@ export class Reclaimer {
     this.#creditBytes -= sizeBytes;
   }
 
-  /** Empties the first old file that holds little. */
+  /** Empties an old file that holds little. */
   async #movePayloads(isInUse: PayloadUse): Promise<boolean> {
     const { journal, payloads, isFull } = this.#parts;
     const { fileBytes, reclaimBytes } = this.#options;
     if (journal.totalBytes <= reclaimBytes || !journal.space.isNextReady) return false;
     // A full log takes what it can win.
     const bytesMax = isFull() ? (fileBytes * 3) / 4 : Math.min(fileBytes / littleShare, this.#creditBytes);
-    for (const { fileId, lastIndex } of journal.files()) {
-      if (lastIndex >= journal.beginIndex) return false;
+    const old = journal.files().flatMap(({ fileId, lastIndex }) => (lastIndex < journal.beginIndex ? [fileId] : []));
+    const lookCountMax = payloads.lookCount + looksPerRun;
+    for (const fileId of [...old.filter((id) => id > this.#searchedFileId), ...old.filter((id) => id <= this.#searchedFileId)]) {
       const rows = payloads.movable(fileId, isInUse, bytesMax);
-      if (rows === null) continue;
-      return this.#copy(fileId, rows);
+      if (rows !== null) return this.#copy(fileId, rows);
+      if (payloads.lookCount < lookCountMax) continue;
+      this.#searchedFileId = fileId;
+      break;
     }
     return false;
   }

@@ -26,7 +26,7 @@ export interface RelocationParts {
 
 const rowsPerRecord = 256;
 /** Of one row of `placed`, about. */
-const rowBytes = 14;
+export const rowBytes = 14;
 
 export class Relocation {
   readonly #parts: RelocationParts;
