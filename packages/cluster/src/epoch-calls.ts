@@ -3,6 +3,7 @@ import type { ClientId } from "@cfs/core";
 import type { LogPosition } from "@cfs/replication";
 import type { Legacy, Stamp } from "@cfs/engine";
 import type { ClockReading } from "./time/cluster-time.ts";
+import type { CatchingUp } from "./replicas/lag-watch.ts";
 
 /** Calls with this number belong to no roster. */
 export const noEpoch = 0;
@@ -82,6 +83,7 @@ export interface ReplicaReport {
   readonly hasExposedPayloads: boolean;
   /** Voters that are up, but behind in one of these shards. Releases before 0.4.0 lack it. */
   readonly lagging?: readonly number[];
+  readonly catchingUp?: readonly CatchingUp[];
 }
 
 export interface Pulse extends Standing, ClockReading {

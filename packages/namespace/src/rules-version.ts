@@ -101,6 +101,8 @@ export const rulesWithStamps: number = 10;
 export const rulesWithLinkTrees: number = 11;
 /** The first version in which shards lend each other inode counts. */
 export const rulesWithLoans: number = 11;
+/** Drives keep backlogs over a restart, and the keys of the last batch of their state. */
+export const rulesWithCatchUp: number = 11;
 /** The first version in which the second shard has the voters of the first, and files of `/`. */
 export const rulesWithRootFiles: number = 11;
 /** Quotas count large attributes, many names and the trash. A schedule can have `resumesMs`. */

@@ -19,5 +19,5 @@ export { standardRules } from "./rules.ts";
 export type { RaftRules } from "./rules.ts";
 export { progressStates } from "./status.ts";
 export type { ProgressState, ProgressStatus, RaftStatus } from "./status.ts";
-export type { InitialState, LogStorage, SnapshotPart, SnapshotSource } from "./storage.ts";
+export type { CompactedEntries, InitialState, LogStorage, SnapshotPart, SnapshotSource } from "./storage.ts";
 export { version as configurationFormatVersion } from "./configuration-format.ts";

@@ -214,7 +214,7 @@ export class Raft {
     maybeCommit(core);
   }
 
-  /** Parts of snapshots that were not there before can be read now. */
+  /** Parts of snapshots or compacted entries that were not there before can be read now. */
   resumeSnapshots(): void {
     if (this.#core.isLeader) this.#core.areAppendsDue = true;
   }

@@ -37,7 +37,7 @@ export function sendAppends(core: Core): void {
   assert(core.isLeader, "only a leader sends appends");
   core.areAppendsDue = false;
   for (const progress of core.progress.values()) {
-    while (progress.state !== "snapshot" && isOwed(core, progress)) sendAppend(core, progress);
+    while (progress.state !== "snapshot" && isOwed(core, progress)) if (!sendAppend(core, progress)) break;
     sendChunks(core, progress);
   }
 }
@@ -48,16 +48,34 @@ function isOwed(core: Core, progress: Progress): boolean {
   return progress.next <= core.log.lastIndex || (progress.state === "replicate" && progress.commitSent < core.log.commit);
 }
 
-function sendAppend(core: Core, progress: Progress): void {
-  const prevIndex = progress.next - 1;
-  const prevTerm = core.log.term(prevIndex);
-  if (prevTerm === null || progress.next < core.log.firstIndex) {
-    beginSnapshot(core, progress);
-    return;
-  }
+/** False: the follower has to wait. */
+function sendAppend(core: Core, progress: Progress): boolean {
+  const prevTerm = core.log.term(progress.next - 1);
+  if (prevTerm === null || progress.next < core.log.firstIndex) return sendCompacted(core, progress);
   const isWithEntries = progress.next <= core.log.lastIndex && !progress.isPaused;
   const { messageBytesMax } = core.options;
-  const entries = isWithEntries ? core.log.entries(progress.next, core.log.lastIndex + 1, messageBytesMax) : nothing;
+  sendEntries(core, progress, prevTerm, isWithEntries ? core.log.entries(progress.next, core.log.lastIndex + 1, messageBytesMax) : nothing);
+  return true;
+}
+
+function sendCompacted(core: Core, progress: Progress): boolean {
+  const { storage, options } = core;
+  // The follower applies all that arrives at once, so it gets half the window.
+  const isFull = progress.isPaused || 2 * progress.inflights.bytes >= options.inflightBytesMax;
+  // An absent one keeps its `next`. A new leader knows no `match`, and would fall back to entry 1.
+  if (storage.compacted !== undefined && (!progress.isPresent || (isFull && !progress.mustProbe))) return false;
+  const found = storage.compacted?.(progress.node, progress.next - 1, options.messageBytesMax) ?? null;
+  if (found === "later") return false;
+  if (found === null) beginSnapshot(core, progress);
+  else {
+    assert(found.entries[0]?.index === progress.next, "the host gives the entries that were asked for");
+    sendEntries(core, progress, found.prevTerm, isFull || progress.state === "probe" ? nothing : found.entries);
+  }
+  return true;
+}
+
+function sendEntries(core: Core, progress: Progress, prevTerm: number, entries: readonly Entry[]): void {
+  const prevIndex = progress.next - 1;
   let bytes = 0;
   for (const entry of entries) bytes += entryBytes(entry);
   const lastIndex = prevIndex + entries.length;

@@ -79,10 +79,12 @@ export function statusOf(core: Core): RaftStatus {
   };
 }
 
-export function compactableIndex({ log, progress }: Core): number {
+export function compactableIndex({ log, progress, storage }: Core): number {
   let index = log.applied;
   for (const { isPresent, stream, match } of progress.values()) {
-    if (isPresent) index = Math.min(index, stream?.meta.index ?? match);
+    const needed = stream?.meta.index ?? match;
+    const isServedElsewhere = storage.compacted !== undefined && needed < log.firstIndex - 1;
+    if (isPresent && !isServedElsewhere) index = Math.min(index, needed);
   }
   return index;
 }

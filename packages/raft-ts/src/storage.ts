@@ -6,7 +6,7 @@
  * host has in memory.
  */
 import type { Configuration } from "./configuration.ts";
-import type { Entry, HardState } from "./entry.ts";
+import type { Entry, HardState, NodeId } from "./entry.ts";
 import type { SnapshotMeta } from "./message.ts";
 
 export interface InitialState {
@@ -43,6 +43,19 @@ export interface LogStorage {
    * later). Its index is at least firstIndex - 1.
    */
   snapshot(): SnapshotSource | null;
+  /**
+   * For a host that keeps compacted entries elsewhere: those behind `prevIndex`, for one follower.
+   * "later" while it fetches them: Raft asks again after resumeSnapshots(), or when the follower
+   * answers. Null: they are gone, and the follower gets a snapshot.
+   */
+  compacted?(node: NodeId, prevIndex: number, bytesMax: number): CompactedEntries | "later" | null;
+}
+
+export interface CompactedEntries {
+  /** Of the entry before them. */
+  readonly prevTerm: number;
+  /** Committed ones, as many as fit in `bytesMax`, at least one. */
+  readonly entries: readonly Entry[];
 }
 
 /** One snapshot being sent to one follower. It stays the same while the log goes on. */

@@ -7,7 +7,8 @@
  *
  * Followers use the state of the wakeful group: it has the tables of the cluster. So in that group
  * nothing waits until they know that every entry without a payload is committed. Only a crowd of
- * learners waits there too, or each command would cost hundreds of messages.
+ * learners waits there too, or each command would cost hundreds of messages. Entries from a backlog
+ * never wait.
  */
 import { entryKinds } from "raft-ts";
 import type { Entry } from "raft-ts";
@@ -33,6 +34,7 @@ export class AppendUrgency {
   /** To be called for every item, in their order. */
   mayWait(item: PeerItem, { voters, quorum, isWakeful }: AppendFacts): boolean {
     if (item.type !== "raft" || item.message.type !== "append") return item.type === "state";
+    if (item.held > 0) return false;
     const { to, entries, commit } = item.message;
     if (isWakeful && !voters.includes(to)) {
       if (this.#prompt.size < promptLearnersMax) this.#prompt.add(to);

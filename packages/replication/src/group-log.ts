@@ -10,6 +10,7 @@
 import type { CfsError } from "@cfs/core";
 import type { LentGroup, LoanNews, NativeAppends } from "@cfs/native";
 import type { Entry, HardState, SnapshotMeta } from "raft-ts";
+import type { Backlogs } from "./backlog/backlogs.ts";
 import type { GroupEntries } from "./group-entries.ts";
 
 /** Number of a group in the cluster: a safe integer from 1. */
@@ -71,6 +72,7 @@ export type LoanListener = (stored: ReadonlyMap<GroupId, readonly Entry[]>, news
 export interface GroupLog {
   /** Every group that the log knows, as it is durable. */
   readonly groups: ReadonlyMap<GroupId, GroupEntries>;
+  readonly backlogs: Backlogs;
   /** One write for all groups; resolves when it is durable. Waits while the drive is full. Rejects when the log is broken. */
   append(updates: readonly GroupUpdate[], options?: AppendOptions): Promise<void>;
   /**

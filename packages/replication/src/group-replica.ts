@@ -7,7 +7,10 @@
  */
 import { assert, CfsError } from "@cfs/core";
 import { emptyConfiguration, entryKinds, isOlder, noFloor } from "raft-ts";
-import type { Entry, HardState, LogPosition, Raft, Ready, SnapshotMeta, SnapshotSource, SoftState } from "raft-ts";
+import type { Entry, HardState, LogPosition, Raft, Ready, SnapshotMeta, SoftState } from "raft-ts";
+import type { ReaderQueue } from "./backlog/backlog-reader.ts";
+import { CatchUp } from "./catch-up.ts";
+import type { CatchUpCounts } from "./catch-up.ts";
 import { decodeEnvelope } from "./envelope-format.ts";
 import type { DriverRules } from "./driver-rules.ts";
 import type { GroupEntries } from "./group-entries.ts";
@@ -21,7 +24,6 @@ import type { PeerItem } from "./peers.ts";
 import { raftStorage } from "./raft-storage.ts";
 import type { MultiRaftListener, MultiRaftOptions, MultiRaftParts } from "./shard-options.ts";
 import { bytesUpTo, isUnfinished, promptCheckpoint, skippableIndex, skipping } from "./skipped-entries.ts";
-import { SnapshotStream } from "./snapshot-stream.ts";
 import type { SnapshotBudget } from "./snapshot-stream.ts";
 import type { StateBatch } from "./state-batch-format.ts";
 import type { AppliedCommand, BatchFollower, SnapshotWriter, StateMachine } from "./state-machine.ts";
@@ -47,6 +49,8 @@ export interface ReplicaParts<Result> {
   readonly options: MultiRaftOptions;
   readonly listener: MultiRaftListener;
   readonly snapshotBudget: SnapshotBudget;
+  readonly readers: ReaderQueue;
+  readonly sent: CatchUpCounts;
   readonly payloadBudget: PayloadBudget;
   readonly send: (group: GroupId, replica: number, item: PeerItem) => void;
   /** The group has something to do. */
@@ -67,6 +71,7 @@ export class GroupReplica<Result> {
   readonly self: number;
   readonly raft: Raft;
   readonly desk: PayloadDesk;
+  readonly catchUp: CatchUp<Result>;
   readonly waiters: Waiters<Result>;
   readonly deferred: BatchFollower | undefined;
   readonly #parts: ReplicaParts<Result>;
@@ -79,7 +84,7 @@ export class GroupReplica<Result> {
   /** A stream whose leader went away stays here until the next one begins. */
   #incoming: SnapshotWriter | null = null;
   /** The state is being replaced. */
-  #isActivating = false;
+  isActivating = false;
   readonly #compaction: LogCompaction;
   #idleTicks = 0;
   /** The log has them already, though Raft has yet to hand them out. */
@@ -97,12 +102,14 @@ export class GroupReplica<Result> {
     this.#entries = entries;
     this.#machine = machine;
     this.#appliedIndex = machine.appliedIndex;
+    this.catchUp = new CatchUp(parts, this, entries, machine);
     this.#compaction = new LogCompaction({
       ...parts,
       replica: this,
       entries,
       machine,
       log: parts.driver.log,
+      onLeaving: (index) => this.catchUp.keep(index),
       wake: () => parts.wake(this),
     });
     this.waiters = new Waiters(parts.rules, parts.options.readTicks);
@@ -115,7 +122,7 @@ export class GroupReplica<Result> {
         rules: parts.rules,
         crc32c: parts.driver.crc32c,
         read: (index) => parts.driver.log.readPayload(group, index),
-        send: (replica, item) => parts.send(group, replica, item),
+        send: (replica, item) => parts.send(group, replica, this.catchUp.outgoing(item)),
         wake: () => this.#gateMoved(),
         budget: parts.payloadBudget,
         ranks: parts.ranks,
@@ -130,7 +137,7 @@ export class GroupReplica<Result> {
     const patience = wakefulGroup !== null && this.group !== wakefulGroup ? { rank: othersRank, readMode: "quorum" as const } : {};
     const { appliedIndex: applied, floor = noFloor } = machine;
     const options = { ...raft, ...patience, entryBytesMax, id: this.self, applied, floor, commitGate: true };
-    const storage = raftStorage(entries, applied, () => this.#openSnapshot());
+    const storage = raftStorage(entries, applied, this.catchUp.sources);
     this.raft = parts.makeRaft({ storage, random: parts.driver.random }, options);
     this.desk.advance(this.#appliedIndex);
     this.deferred = machine.deferred;
@@ -141,7 +148,8 @@ export class GroupReplica<Result> {
 
   #share(make: () => StateBatch | null): void {
     if (this.isClosed || this.#soft.role !== "leader") return;
-    const followers = this.raft.status().progress.filter(({ node, state }) => node !== this.self && state === "replicate");
+    const { progress, firstIndex } = this.raft.status();
+    const followers = progress.filter(({ state, next }) => state === "replicate" && next >= firstIndex);
     const batch = followers.length === 0 ? null : make();
     if (batch === null) return;
     for (const { node } of followers) this.#parts.send(this.group, node, { type: "state", group: this.group, ...batch });
@@ -187,7 +195,7 @@ export class GroupReplica<Result> {
   /** A follower that has stored all it knows, with all payloads, up to an entry of its leader. */
   get isInStep(): boolean {
     if (this.isClosed || this.role !== "follower" || this.leader === 0 || this.underWay.length > 0) return false;
-    if (this.raft.hasReady || this.raft.isQuiescent || !this.waiters.isEmpty) return false;
+    if (this.raft.hasReady || this.raft.isQuiescent || !this.waiters.isEmpty || this.catchUp.isFed) return false;
     const { lastIndex, hardState } = this.#entries;
     return hardState.term === this.term && this.#entries.term(lastIndex) === this.term && this.desk.heldIndex === lastIndex;
   }
@@ -201,30 +209,6 @@ export class GroupReplica<Result> {
 
   isPayloadInUse(index: number): boolean {
     return this.isClosed || this.#machine.isPayloadInUse(index);
-  }
-
-  #openSnapshot(): SnapshotSource | null {
-    if (this.isClosed || this.#isActivating) return null;
-    const reader = this.#machine.openSnapshot();
-    const { index } = reader;
-    const term = this.#entries.term(index);
-    if (index !== this.#appliedIndex || term === null) {
-      reader.close();
-      return null;
-    }
-    const meta = { index, term, configuration: this.raft.configurationAt(index) };
-    return new SnapshotStream(
-      meta,
-      { reader, budget: this.#parts.snapshotBudget },
-      {
-        ready: () => {
-          if (this.isClosed) return;
-          this.raft.resumeSnapshots();
-          this.#parts.wake(this);
-        },
-        failed: (reason) => this.#parts.driver.logger.warn("a snapshot cannot be read", { group: this.group, reason: reason.message }),
-      },
-    );
   }
 
   #gateMoved(): void {
@@ -253,6 +237,7 @@ export class GroupReplica<Result> {
   tick(stretch: number): void {
     this.raft.tick(stretch);
     this.waiters.tick();
+    this.catchUp.tick();
     const isUp = (replica: number): boolean => this.#parts.ranks.isUp(this.#parts.driver.placement.peerOf(this.group, replica));
     const isIdle = this.desk.nearBytes > 0 && this.underWay.length === 0 && this.raft.status().lastIndex === this.#entries.lastIndex;
     this.desk.tick(this.#soft.leader, isIdle);
@@ -325,9 +310,11 @@ export class GroupReplica<Result> {
     if (wasLeader && (soft.role !== "leader" || isNewTerm)) {
       this.waiters.forget(Number.MAX_SAFE_INTEGER);
       this.desk.follow();
+      this.catchUp.closeReaders();
     }
     if (soft.role === "leader" && (!wasLeader || isNewTerm)) {
       this.desk.lead(this.#voters());
+      this.catchUp.lead();
     }
     this.#parts.listener.onRole?.(this.group, soft);
   }
@@ -352,6 +339,8 @@ export class GroupReplica<Result> {
     const { ready, update } = work;
     if (ready === null) return null;
     if (ready.snapshotChunks.length > 0) return this.#stageSnapshot(ready);
+    // A backlog comes as fast as this replica answers, and must not pile up before its store.
+    if (this.catchUp.isFed && update.entries.length > 0) return this.#machine.whenRoom?.() ?? null;
     const { options, driver } = this.#parts;
     if (this.role !== "follower" || this.deferred === undefined || this.underWay.length > 1) return null;
     const index = this.deferred.coveredIndex(skippableIndex(this.#entries, ready, update));
@@ -362,7 +351,9 @@ export class GroupReplica<Result> {
   async #skip(work: Work<Result>, committed: readonly Entry[], index: number): Promise<void> {
     this.#machine.beginSkip?.({ afterIndex: this.#entries.lastIndex, index, term: this.#entries.hardState.term });
     this.#apply(committed.filter((entry) => entry.index > this.#appliedIndex && entry.index <= index));
-    work.update = skipping(work.update, this.#entries, await promptCheckpoint(this.#machine, this.#parts.driver.clock));
+    const durableIndex = await promptCheckpoint(this.#machine, this.#parts.driver.clock);
+    if (durableIndex > this.#entries.lastIndex) this.catchUp.keep(durableIndex, work.update.entries);
+    work.update = skipping(work.update, this.#entries, durableIndex);
   }
 
   /** Stores parts of an incoming snapshot; when it is whole, it is durable but not in force. */
@@ -381,12 +372,12 @@ export class GroupReplica<Result> {
   /** The log says that the staged snapshot is the state now. */
   async activate(meta: SnapshotMeta): Promise<void> {
     assert(this.#incoming !== null, "what is activated was staged");
-    this.#isActivating = true;
+    this.isActivating = true;
     // The state that it makes durable is about to be another.
     await this.#compaction.running;
     await this.#incoming.activate();
     this.#incoming = null;
-    this.#isActivating = false;
+    this.isActivating = false;
     assert(this.#machine.appliedIndex === meta.index, "the state is the snapshot's");
     this.#appliedIndex = meta.index;
     this.waiters.forget(meta.index);
@@ -453,7 +444,7 @@ export class GroupReplica<Result> {
   }
 
   compact(): void {
-    if (!this.isClosed && !this.#isActivating && this.#appliedIndex !== this.#entries.snapshot.index) this.#compaction.start();
+    if (!this.isClosed && !this.isActivating && this.#appliedIndex !== this.#entries.snapshot.index) this.#compaction.start();
   }
 
   /** What is not durable yet but would spare the next start some work. */
@@ -478,6 +469,7 @@ export class GroupReplica<Result> {
     this.isClosed = true;
     this.waiters.fail(reason);
     this.desk.close();
+    this.catchUp.closeReaders();
     await this.#compaction.running;
     this.#incoming?.abort();
     await this.#machine.close();

@@ -40,6 +40,7 @@ export class Inbox<Result> {
       case "raft": {
         const { message } = item;
         if (message.to !== replica.self) return;
+        replica.catchUp.incoming(item);
         if (message.type === "append") raft.step(desk.admit(message, item.gate));
         else raft.step(this.#isLastWords(from, message) ? { ...message, quiesce: false } : message);
         if (message.type === "appendReply" && item.held > 0 && this.#isFromOwnTerm(replica, message.term))

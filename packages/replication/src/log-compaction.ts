@@ -14,6 +14,8 @@ export interface LogCompactionParts {
   readonly log: GroupLog;
   readonly rules: DriverRules;
   readonly options: MultiRaftOptions;
+  /** The entries up to this one are about to go. */
+  readonly onLeaving: (index: number) => void;
   readonly wake: () => void;
   readonly fail: (reason: CfsError) => void;
 }
@@ -74,7 +76,8 @@ export class LogCompaction {
 
   /** With the next write; while writes wait for room, before them: room may come of it. */
   async #letGo(meta: SnapshotMeta): Promise<void> {
-    const { replica, log, rules, wake } = this.#parts;
+    const { replica, log, rules, wake, onLeaving } = this.#parts;
+    onLeaving(meta.index);
     const isAhead = log.room === "none" && rules.storesSnapshot("compacted") && (await log.compact(replica.group, meta));
     if (isAhead) return;
     this.#next = meta;

@@ -10,8 +10,9 @@
  */
 import { assert, CfsError, SteadyClock, stretchOf } from "@cfs/core";
 import { isSound, Raft } from "raft-ts";
-import type { Configuration, ConfigurationChange, LogPosition } from "raft-ts";
+import type { Configuration, ConfigurationChange, LogPosition, ProgressStatus } from "raft-ts";
 import { AppendUrgency } from "./append-urgency.ts";
+import type { CatchUpCounts } from "./catch-up.ts";
 import { EntryTraces } from "./entry-traces.ts";
 import { encodeEnvelope } from "./envelope-format.ts";
 import { compactLongest } from "./compact-longest.ts";
@@ -34,6 +35,7 @@ import { interruptible, taken } from "./waiters.ts";
 import type { Applied, CallOptions, ProposeOptions } from "./waiters.ts";
 
 export class MultiRaft<Result> {
+  readonly sent: CatchUpCounts = { backlogBytes: 0, copyBytes: 0, bytesByReplica: new Map() };
   readonly #parts: MultiRaftParts<Result>;
   readonly #options: MultiRaftOptions;
   readonly #listener: MultiRaftListener;
@@ -98,6 +100,8 @@ export class MultiRaft<Result> {
       options,
       listener,
       snapshotBudget: new SnapshotBudget(parts.clock, options.snapshotBytesPerSecond),
+      readers: [],
+      sent: this.sent,
       payloadBudget: { usedBytes: 0, bytesMax: options.nodePayloadBytesMax },
       send: (group, replica, item) => this.#send(group, replica, item),
       wake,
@@ -160,6 +164,11 @@ export class MultiRaft<Result> {
     const lastTerm = entries?.term(entries.lastIndex) ?? 0;
     const { appliedIndex, desk } = replica;
     return { ...replica.raft.status(), appliedIndex, mates: desk.mates, heldIndex: desk.heldIndex, lastTerm };
+  }
+
+  /** Estimates what a member of a group that this node leads has yet to get. */
+  lackingBytes(group: GroupId, member: ProgressStatus): number {
+    return this.#group(group).catchUp.lackingBytes(member);
   }
 
   /** A replica of a new group, with the group's first configuration; without voters where it joins a group that others began. */

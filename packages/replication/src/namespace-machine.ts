@@ -10,7 +10,7 @@
 import { assert, ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import type { Command, KeySpace, KvSnapshot, KvStateOptions, KvWrite, Outcome, SnapshotKv } from "@cfs/namespace";
-import { appliedKey, applyEntry, KvState, mustKnowRules, rulesWithBatches, runOf } from "@cfs/namespace";
+import { appliedKey, applyEntry, inlineBytesMax, KvState, mustKnowRules, rulesWithBatches, runOf } from "@cfs/namespace";
 import type { LogPosition } from "raft-ts";
 import { DeferredCommands } from "./deferred-commands.ts";
 import type { ChangedKeys, ChangesPage } from "./changed-keys.ts";
@@ -54,6 +54,8 @@ const storeIntervalMs = 1_000;
 const storeRecordsMax = 1_024;
 /** A long turn counts its changes so often, to keep its batches small enough to send. */
 const entriesPerLook = 8;
+/** About what the records of a file or a segment take. */
+const recordsBytes = 256;
 
 /** Follows the state of a shard, to copy it elsewhere. */
 export interface StateWatcher {
@@ -165,6 +167,13 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   /** The records behind the state, for whoever reads all of them. */
   get space(): SnapshotKv {
     return this.#space;
+  }
+
+  get sizeBytes(): number {
+    const { inodes, segments, allocatedBytes, segmentLiveBytes, journalLiveBytes, reservedBytes } = this.#stateSoFar.usage();
+    // No sum counts the small files, but their bytes are nowhere else.
+    const inlineBytes = Math.max(0, allocatedBytes - segmentLiveBytes - journalLiveBytes - reservedBytes);
+    return (inodes + segments) * recordsBytes + Math.min(inlineBytes, inodes * inlineBytesMax);
   }
 
   get appliedIndex(): number {

@@ -19,7 +19,11 @@ export type PeerItem =
       readonly message: Message;
       /** Of appends: entries up to here need no payload of the receiver, for enough nodes have it. */
       readonly gate: number;
-      /** Of accepted append replies: the sender has the payload of every entry up to here that is not known to be committed. */
+      /**
+       * Of accepted append replies: the sender has the payload of every entry up to here that is
+       * not known to be committed. Of heartbeats: the first entry that some member may lack. Of
+       * appends: 1 if they come from a backlog. Releases before 0.4.0 send 0 in these two cases.
+       */
       readonly held: number;
     }
   /** Before the append that has their entries, or on request. */

@@ -2,7 +2,7 @@
 import type { LogStorage } from "raft-ts";
 import type { GroupEntries } from "./group-entries.ts";
 
-export function raftStorage(entries: GroupEntries, appliedIndex: number, snapshot: LogStorage["snapshot"]): LogStorage {
+export function raftStorage(entries: GroupEntries, appliedIndex: number, sources: Pick<LogStorage, "snapshot" | "compacted">): LogStorage {
   return {
     initial: () => {
       const { hardState, configuration } = entries;
@@ -16,6 +16,6 @@ export function raftStorage(entries: GroupEntries, appliedIndex: number, snapsho
     },
     term: (index) => entries.term(index),
     entries: (begin, end, bytesMax) => entries.entries(begin, end, bytesMax),
-    snapshot,
+    ...sources,
   };
 }

@@ -46,8 +46,10 @@ export interface MultiRaftOptions {
   readonly compactEntries: number;
   /** … or the payloads written since the last time, in bytes: files of the log stay as long as entries in them do. Default 64 MiB. */
   readonly compactPayloadBytes: number;
-  /** A follower that is far behind may hold back compaction up to this many times the bounds above; then it gets a snapshot. Default 4. */
+  /** A follower that is far behind may hold back compaction up to this many times the bounds above; then it needs the backlog. Default 4. */
   readonly compactFactorMax: number;
+  /** The backlog for an absent member may be as large as the state, or as this. Default 64 MiB. */
+  readonly backlogBytesMin: number;
   /** What groups write in one turn, about, in bytes. Default 4 MiB. */
   readonly turnBytesMax: number;
   /** Payloads of a group in memory, in bytes: proposals beyond are refused with AGAIN. Default 16 MiB. */
@@ -74,6 +76,7 @@ export const multiRaftDefaults: MultiRaftOptions = {
   compactEntries: 10_000,
   compactPayloadBytes: 64 << 20,
   compactFactorMax: 4,
+  backlogBytesMin: 64 << 20,
   turnBytesMax: 4 << 20,
   payloadBytesMax: 16 << 20,
   nodePayloadBytesMax: 128 << 20,

@@ -66,6 +66,10 @@ export interface StateMachine<Result> {
   readonly skip?: Skip | null;
   /** The last index whose effects the state has. */
   readonly appliedIndex: number;
+  /** An estimate for a snapshot. */
+  readonly sizeBytes?: number;
+  /** Null when the store keeps up. */
+  whenRoom?(): Promise<void> | null;
   /** Of a replica that was released. It outlasts snapshots. */
   readonly floor?: LogPosition;
   /** Gets each entry before `apply`, also one that is no command. */

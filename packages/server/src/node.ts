@@ -155,6 +155,7 @@ export class Node {
       rejections: () => parts.trust()?.check.rejections ?? {},
       relay: this.#relay,
       upkeep,
+      catchUp: () => ({ ...this.#replicas.driver.sent, keptBytes: this.#log.log.backlogs.files.sizeBytes }),
       index: () => parts.catalog.state,
       clusterText: async () => this.#serving.current?.metrics.text() ?? "",
     });

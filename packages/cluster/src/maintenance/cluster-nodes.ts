@@ -29,7 +29,7 @@ export interface DrainDetails {
 export interface ClusterNodesParts extends Pick<ClusterDrivesParts, "book" | "isUp" | "turns" | "clock" | "logger"> {
   readonly engine: Ports<"table" | "segments" | "overview" | "capacity" | "shards">;
   readonly replicas: Pick<Replicas, "voters" | "self">;
-  readonly keeper: Pick<ReplicaOverview, "dutiesOf" | "shards" | "lagging" | "isCurrent">;
+  readonly keeper: Pick<ReplicaOverview, "dutiesOf" | "shards" | "lagging" | "catchingUp" | "isCurrent">;
   readonly reports: Pick<NodeReports, "issuers" | "nodes">;
   /** The certificate of this node counts for nothing from now on. */
   readonly revoke: (nodeId: string) => Promise<void>;
@@ -56,6 +56,10 @@ export class ClusterNodes {
   /** Voters that answer, but are behind in some shard. Nothing can count on them. */
   get lagging(): readonly number[] {
     return this.#parts.keeper.lagging.filter(this.#parts.isUp);
+  }
+
+  get catchingUp(): ReplicaOverview["catchingUp"] {
+    return this.#parts.keeper.catchingUp;
   }
 
   /** False for a moment after each change of the cluster, until all leaders have reported. */

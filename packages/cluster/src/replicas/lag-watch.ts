@@ -4,8 +4,8 @@
  *
  * Invariant: a voter that has just come back is behind until it has all that was committed before.
  */
-import { stretchOf } from "@cfs/core";
-import type { Clock } from "@cfs/core";
+import { progressOf, stretchOf } from "@cfs/core";
+import type { Clock, Progress } from "@cfs/core";
 import type { Replicas } from "@cfs/engine";
 import type { GroupId } from "@cfs/replication";
 
@@ -13,6 +13,11 @@ export interface LagWatchParts {
   readonly replicas: Pick<Replicas, "driver">;
   readonly groups: readonly GroupId[];
   readonly clock: Clock;
+}
+
+/** A voter that gets a backlog or a whole copy. */
+export interface CatchingUp extends Progress {
+  readonly node: number;
 }
 
 /** A voter must have what was committed between one and two of these times ago. */
@@ -34,6 +39,10 @@ export class LagWatch {
   /** Shards in which a voter was behind at the last look. */
   #open: readonly GroupId[] = [];
   #upText = "";
+  /** By node: the first look at which it was behind. */
+  readonly #starts = new Map<number, { readonly sentBytes: number; readonly atMs: number }>();
+  /** At the last look. */
+  catchingUp: readonly CatchingUp[] = [];
 
   constructor(parts: LagWatchParts) {
     this.#parts = parts;
@@ -46,7 +55,7 @@ export class LagWatch {
   /** Returns those of the nodes that are behind. */
   look(up: readonly number[]): number[] {
     const { replicas, groups, clock } = this.#parts;
-    const [nowMs, isNews, behind, open] = [clock.monotonicMs(), up.join() !== this.#upText, new Set<number>(), [] as GroupId[]];
+    const [nowMs, isNews, behind, open] = [clock.monotonicMs(), up.join() !== this.#upText, new Map<number, number>(), [] as GroupId[]];
     // A shard sleeps only when all replicas that its leader reaches have everything.
     const reachesAll = up.every((node) => replicas.driver.ranks.isUp(node));
     for (const group of isNews || !reachesAll ? groups : new Set([...replicas.driver.awakeGroups, ...this.#open])) {
@@ -59,11 +68,22 @@ export class LagWatch {
       commits.last = commit;
       const voters = [...configuration.voters, ...configuration.votersOutgoing].filter((node) => up.includes(node));
       const late = progress.filter(({ node, state, match }) => voters.includes(node) && (state === "snapshot" || match < commits.due));
-      for (const { node } of late) behind.add(node);
+      for (const one of late) behind.set(one.node, (behind.get(one.node) ?? 0) + replicas.driver.lackingBytes(group, one));
       if (late.length > 0) open.push(group);
     }
     this.#upText = up.join();
     this.#open = open;
+    this.#measure(behind, nowMs);
     return up.filter((node) => behind.has(node));
+  }
+
+  #measure(lackingBytes: ReadonlyMap<number, number>, nowMs: number): void {
+    for (const node of this.#starts.keys()) if (!lackingBytes.has(node)) this.#starts.delete(node);
+    this.catchingUp = [...lackingBytes].flatMap(([node, remainingBytes]) => {
+      const sentBytes = this.#parts.replicas.driver.sent.bytesByReplica.get(node) ?? 0;
+      const start = this.#starts.get(node) ?? { sentBytes, atMs: nowMs };
+      this.#starts.set(node, start);
+      return sentBytes === start.sentBytes ? [] : [{ node, ...progressOf(sentBytes - start.sentBytes, remainingBytes, nowMs - start.atMs) }];
+    });
   }
 }

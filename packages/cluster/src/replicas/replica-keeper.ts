@@ -71,7 +71,8 @@ export class ReplicaKeeper {
   get report(): ReplicaReport | null {
     if (this.#report === null) return null;
     const shards = this.#report.shards.map((one) => (this.#exposed.has(one.shard + 1) ? { ...one, floor: null } : one));
-    return { ...this.#report, shards, lagging: this.#lagging, hasExposedPayloads: this.#exposed.size > 0 };
+    const { catchingUp } = this.#lags;
+    return { ...this.#report, shards, lagging: this.#lagging, catchingUp, hasExposedPayloads: this.#exposed.size > 0 };
   }
 
   readonly #isUp = (node: number): boolean => this.#parts.beat()?.up.includes(node) === true;

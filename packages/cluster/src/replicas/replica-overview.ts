@@ -1,8 +1,10 @@
 /**
  * The replicas of all shards in one epoch, as their leaders have reported them to the coordinator.
  */
+import { jointProgress } from "@cfs/core";
 import type { Beat, Release, ReplicaReport, ShardReport } from "../epoch-calls.ts";
 import type { Darkness } from "./dark-watch.ts";
+import type { CatchingUp } from "./lag-watch.ts";
 
 /** What the shards still need from a node. */
 export interface NodeDuties {
@@ -48,6 +50,12 @@ export class ReplicaOverview {
     const unfit = ({ voters, fit }: ShardReport): number[] => voters.filter((node) => !fit.includes(node));
     const all = [...this.#reports.values()].flatMap(({ lagging, shards }) => lagging ?? shards.flatMap(unfit));
     return [...new Set(all)].toSorted((one, other) => one - other);
+  }
+
+  /** One for each node, over all leaders. */
+  get catchingUp(): readonly CatchingUp[] {
+    const all = [...this.#reports.values()].flatMap(({ catchingUp }) => catchingUp ?? []);
+    return [...Map.groupBy(all, ({ node }) => node)].map(([node, parts]) => ({ node, ...jointProgress(parts) }));
   }
 
   get areOthersMoving(): boolean {

@@ -43,6 +43,8 @@ export interface NodeLog {
   readonly figures: OperationFigures;
 }
 
+const backlogBytesMax = 16 * 2 ** 30;
+
 export async function openNodeLog(
   { io, drives, driveClock, random, logger }: NodeLogParts,
   options: NodeLogOptions,
@@ -60,6 +62,7 @@ export async function openNodeLog(
       acceptMissing: isDegraded,
       fileBytes,
       driveName,
+      backlogBytesMax,
       ...options.plan,
     },
     {

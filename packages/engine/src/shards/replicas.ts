@@ -6,6 +6,7 @@
  */
 import { CfsError, stretchOf, waitAtMost } from "@cfs/core";
 import type { Clock, Logger, Patience, Random } from "@cfs/core";
+import { rulesWithCatchUp } from "@cfs/namespace";
 import { crc32c } from "@cfs/native";
 import { changedBytesMax, ChangedKeys, MultiRaft, NamespaceMachine } from "@cfs/replication";
 import type { DriverRules, GroupId, GroupLog, LogPosition, MultiRaftListener, Peers, SoftState } from "@cfs/replication";
@@ -124,6 +125,7 @@ export class Replicas {
       if (group === null || this.#team?.isOwn(group - 1) === true) this.#team?.end();
       this.onLost(group);
     };
+    parts.log.backlogs.files.mayLast = () => (this.map?.rulesVersion ?? 0) >= rulesWithCatchUp;
     parts.roles.onChange = () => this.#yieldLater(0);
   }
 
@@ -377,6 +379,7 @@ function openDriver(
       skipBytes: compactBytes / 128,
       nodeCompactBytes: compactBytes,
       compactEntries,
+      backlogBytesMin: 8 * compactBytes,
       payloadBytesMax,
       nodePayloadBytesMax: payloadBytesMax,
       wakefulGroup: firstGroup,

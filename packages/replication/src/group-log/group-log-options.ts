@@ -34,6 +34,8 @@ export interface GroupLogOptions extends Omit<JournalOptions, "appliedIndex" | "
    * Default 4 GiB.
    */
   readonly totalBytesMax?: number;
+  /** Compacted entries that stay on the drives for members that lack them. Default 0. */
+  readonly backlogBytesMax?: number;
 }
 
 /** What the files cost, beyond what the port says. */

@@ -16,11 +16,11 @@ import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import type { LentGroup, NativeAppends } from "@cfs/native";
 import { Journal, type JournalDrive, type JournalFileInfo, type JournalPlan } from "@cfs/storage";
+import { Backlogs } from "../backlog/backlogs.ts";
 import { GroupEntries } from "../group-entries.ts";
 import { noUpdate } from "../group-log.ts";
 import type { GroupId, GroupLog, GroupLogRoom, GroupUpdate, LoanListener, PayloadUse } from "../group-log.ts";
-import { decodeGroupRecords, recordOverheadBytes } from "../group-record-format.ts";
-import { GroupReplay } from "../group-replay.ts";
+import { recordOverheadBytes } from "../group-record-format.ts";
 import { adoptRecords } from "./adopt-records.ts";
 import { reserveBytes } from "./group-log-options.ts";
 import type { FileLogStatistics, GroupLogListener, GroupLogOptions, GroupLogParts } from "./group-log-options.ts";
@@ -30,11 +30,13 @@ import { readPayloads } from "./read-payloads.ts";
 import { appendBytesMax, isNews, RecordSink } from "./record-sink.ts";
 import type { Append } from "./record-sink.ts";
 import { Reclaimer } from "./reclaimer.ts";
+import { replayGroups } from "./replay-groups.ts";
 
 const notYet = Number.MAX_SAFE_INTEGER;
 
 export class FileGroupLog implements GroupLog {
   readonly groups: Map<GroupId, GroupEntries> = new Map();
+  backlogs!: Backlogs;
   readonly #logger: Logger;
   readonly #fileBytes: number;
   readonly #reclaimBytes: number;
@@ -87,41 +89,14 @@ export class FileGroupLog implements GroupLog {
     );
     try {
       log.#sink = new RecordSink(log.#journal, options.chunkBytes ?? 1 << 20);
-      await log.#replay();
+      await replayGroups(log.#journal, log.groups, log.#payloads);
+      log.backlogs = new Backlogs({ ...parts, folders: () => log.#journal.folders }, options, log.groups);
       log.#reclaimer = log.#makeReclaimer();
       return log;
     } catch (reason) {
       await log.#journal.close();
       throw reason;
     }
-  }
-
-  async #replay(): Promise<void> {
-    const replay = new GroupReplay();
-    const { beginIndex } = this.#journal;
-    await this.#journal.replay(beginIndex, ({ fileId, recordOffsetBytes, head, payload }) => {
-      decodeGroupRecords(head, (record) => replay.take(record, fileId, recordOffsetBytes, payload.length));
-    });
-    const files = new Set(this.#journal.files().map(({ fileId }) => fileId));
-    const beginFileId = this.#beginFileId();
-    for (const [group, entries] of replay.finish()) {
-      this.groups.set(group, entries);
-      const missing = new Set<number>();
-      for (const [index, { fileId }] of entries.payloads) {
-        if (files.has(fileId)) this.#payloads.add(fileId, group, index, Math.max(fileId, beginFileId));
-        else if (index < entries.firstIndex) missing.add(fileId);
-        else
-          throw new CfsError("CORRUPT", `file ${fileId} of the log is missing: it holds the payload of entry ${index} of group ${group}`);
-      }
-      for (const fileId of missing) entries.payloads.deleteFile(fileId);
-    }
-  }
-
-  /** The oldest file that a start reads. */
-  #beginFileId(): number {
-    const { beginIndex, space } = this.#journal;
-    for (const { fileId, lastIndex } of this.#journal.files()) if (lastIndex >= beginIndex) return fileId;
-    return space.currentFileId;
   }
 
   get broken(): CfsError | null {
@@ -315,6 +290,7 @@ export class FileGroupLog implements GroupLog {
   /** Files became ready, or are waited for; or a caller gave up. */
   readonly #spaceChanged = (): void => {
     const { lacksSpace } = this.#journal?.space ?? { lacksSpace: false };
+    if (lacksSpace) this.backlogs?.review(true);
     const isGivenUp = (append: Append): boolean => append.signal?.aborted === true;
     if (lacksSpace && (this.#flight.some(isGivenUp) || this.#waiting.some(isGivenUp)))
       return this.#break(new CfsError("INTERRUPTED", "an append did not wait for space any longer"));
@@ -441,13 +417,16 @@ export class FileGroupLog implements GroupLog {
   }
 
   /** Gets copies of new files from now on; it must hold no files of a log yet. */
-  addDrive(drive: JournalDrive): Promise<void> {
-    return this.#journal.addDrive(drive);
+  async addDrive(drive: JournalDrive): Promise<void> {
+    await this.#journal.addDrive(drive);
+    this.backlogs.review(false);
   }
 
   /** The drive failed or leaves. False when the log does not know it or has dropped it before. */
   dropDrive(driveId: string, reason: CfsError): boolean {
-    return this.#journal.dropDrive(driveId, reason);
+    const wasUsed = this.#journal.dropDrive(driveId, reason);
+    this.backlogs.review(false);
+    return wasUsed;
   }
 
   /** Makes the copies that files lack since a drive failed; returns how many files got some. */
@@ -459,13 +438,14 @@ export class FileGroupLog implements GroupLog {
     return this.#journal.place(plan);
   }
 
-  /** What files that wait for their next use take on a drive. It counts as free. */
+  /** What backlogs and files that wait for their next use take on a drive. It counts as free. */
   spareBytes(driveId: string): number {
-    return this.#journal.spareBytes(driveId);
+    return this.#journal.spareBytes(driveId) + this.backlogs.files.bytesOn(driveId);
   }
 
-  giveBackSpares(driveId: string): Promise<number> {
-    return this.#journal.giveBackSpares(driveId);
+  async giveBackSpares(driveId: string): Promise<number> {
+    const freed = await Promise.all([this.#journal.giveBackSpares(driveId), this.backlogs.leave(driveId, "a drive is nearly full")]);
+    return freed[0] + freed[1];
   }
 
   files(): JournalFileInfo[] {
@@ -484,6 +464,7 @@ export class FileGroupLog implements GroupLog {
       else await new Promise<void>((resolve) => (this.#onStep = resolve));
     }
     await Promise.allSettled([this.#reclaiming]); // Whoever called heard it.
+    await this.backlogs.close();
     await this.#journal.close();
   }
 

@@ -3,7 +3,7 @@
  * why, what the cluster does about it, and how long that takes. Pure: facts in, reasons out.
  */
 import type { Reason } from "@cfs/api";
-import type { DrainDetails, Finding } from "@cfs/cluster";
+import type { ClusterNodes, DrainDetails, Finding } from "@cfs/cluster";
 import { formatBytes, formatDuration, paceText, releasesOf, serverReleasesText } from "@cfs/core";
 import type { RelayReport } from "@cfs/rpc";
 import type { NodeDetails } from "./details.ts";
@@ -40,6 +40,7 @@ export interface ClusterFacts extends Pick<NodeDetails, "protection" | "healing"
   readonly issuerCount: number;
   /** Voters that answer, but are behind with the log. */
   readonly lagging: readonly number[];
+  readonly catchingUp?: ClusterNodes["catchingUp"];
   /** False while `lagging` may lack some. */
   readonly areVotersKnown?: boolean;
   /** Servers that answer, but cannot work. */
@@ -133,7 +134,8 @@ export function clusterWarnings(facts: ClusterFacts): Reason[] {
     .map((server) => downReason(server, servers));
   found.unshift(...(facts.findings ?? []).flatMap(halfDeadReasons));
   for (const subject of facts.lagging) {
-    const text = `server ${subject} is behind with the journal and cannot take over`;
+    const progress = facts.catchingUp?.find(({ node }) => node === subject);
+    const text = `server ${subject} is behind with the journal and cannot take over${progress ? `; it has got ${paceText(progress)}` : ""}`;
     found.push(reason("server-behind", text, { subject, advice: "if this lasts, see its log" }));
   }
   for (const { node: subject, blockedMs } of facts.overloads ?? []) {

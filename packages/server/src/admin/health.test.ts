@@ -123,6 +123,12 @@ test.each<[string, Partial<HealthFacts>, "warning" | "critical", RegExp]>([
     /^drive bbbbbbbb is missing; bring it back: cfs admin drive add DIR, or replace it/,
   ],
   ["a voter that lags", { lagging: [2] }, "warning", /^server 2 is behind/],
+  [
+    "a voter that catches up",
+    { lagging: [2], catchingUp: [{ node: 2, doneBytes: 1, remainingBytes: 9, totalBytes: 10, bytesPerSecond: 1, remainingMs: 9_000 }] },
+    "warning",
+    /it has got 1 B of 10 B at 1 B.s, about 9 s left/,
+  ],
   ["a locked authority", { issuerCount: 0 }, "warning", /^no server can issue certificates/],
   ["one voter", { voters: [1] }, "warning", /^losing server 1 would lose the file system/],
   ["data in one log", { protection: { ...protection, exposedLogBytes: 4096 } }, "warning", /4.00 KiB in the journal lack copies/],

@@ -250,6 +250,7 @@ export class NodeStatus {
       voters: replicas.voters,
       issuerCount: this.#parts.reports.issuers.length,
       lagging: nodes.lagging,
+      catchingUp: nodes.catchingUp,
       findings: this.#parts.findings(),
       areVotersKnown: nodes.areVotersKnown,
       spareVoters: nodes.spareVoters,

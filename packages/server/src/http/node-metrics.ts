@@ -28,6 +28,7 @@ export interface NodeMetricsParts extends Pick<ServerMemory, "budget" | "stateMe
     readonly rebuilder: { readonly rebuiltBytes: number; readonly summedBytes: number };
     readonly encryption: Pick<OwnEncryption, "drives">;
   };
+  readonly catchUp: () => { readonly backlogBytes: number; readonly copyBytes: number; readonly keptBytes: number };
   readonly index: () => IndexState;
   /** The metrics of the engine; empty while this node does not serve. */
   readonly clusterText: () => Promise<string>;
@@ -54,6 +55,11 @@ export class NodeMetrics {
       "Bytes of partial sums that this server has computed for the rebuilds of others",
       () => parts.upkeep.rebuilder.summedBytes,
     );
+    set.counter("cfs_catch_up_sent_bytes_total", "Bytes sent to servers that were behind, from a backlog or as a whole copy", () => [
+      [{ kind: "backlog" }, parts.catchUp().backlogBytes],
+      [{ kind: "copy" }, parts.catchUp().copyBytes],
+    ]);
+    set.gauge("cfs_backlog_bytes", "Log entries on the drives of this server that another server lacks", () => parts.catchUp().keptBytes);
     set.counter("cfs_kerberos_refusals_total", "Tickets that were refused, by reason", () =>
       Object.entries(parts.kerberosRefusals()).map(([reason, count]) => [{ reason }, count]),
     );

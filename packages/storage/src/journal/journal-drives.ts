@@ -30,6 +30,8 @@ export interface DriveState {
   /** Monotonic time before which no new file is tried here, after it ran out of space. */
   fullUntilMs: number;
   readonly spares: string[];
+  /** What else its directory had when the drive was added. The owner of the journal takes these. */
+  readonly otherNames: string[];
   /** Called when the drive is dropped, for those who wait for a request there that may hang. */
   readonly onDropped: Set<() => void>;
 }
@@ -89,7 +91,7 @@ export class JournalDrives {
   /** Looks through a drive's directory, which is made where it is missing; returns the ids of the log files there. */
   async add(drive: JournalDrive): Promise<{ state: DriveState; fileIds: number[] }> {
     const directory = `${drive.path}/journal`;
-    const state: DriveState = { drive, directory, isHealthy: true, fullUntilMs: 0, spares: [], onDropped: new Set() };
+    const state: DriveState = { drive, directory, isHealthy: true, fullUntilMs: 0, spares: [], otherNames: [], onDropped: new Set() };
     // One that comes back takes the place of what it was before it failed.
     const before = this.states.findIndex((one) => one.drive.driveId === drive.driveId && !one.isHealthy);
     if (before >= 0) this.states.splice(before, 1);
@@ -110,6 +112,7 @@ export class JournalDrives {
       if (log !== null) fileIds.push(Number(log[1]));
       else if (fillingPattern.test(name)) await this.#io.unlink(`${directory}/${name}`);
       else if (sparePattern.test(name)) await this.#keepOrRemove(state, `${directory}/${name}`);
+      else state.otherNames.push(name);
     }
     return fileIds.toSorted((a, b) => a - b);
   }

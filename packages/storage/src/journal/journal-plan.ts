@@ -13,7 +13,7 @@ export interface JournalPlan {
   readonly preferredIds: readonly string[];
 }
 
-function isPreferred({ preferredIds }: JournalPlan, { drive }: DriveState): boolean {
+export function isPreferred({ preferredIds }: JournalPlan, { drive }: DriveState): boolean {
   return preferredIds.length === 0 || preferredIds.includes(drive.driveId);
 }
 

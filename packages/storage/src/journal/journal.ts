@@ -20,6 +20,7 @@ import { payloadIn } from "./journal-format.ts";
 import type { JournalBorrower } from "./journal-loan.ts";
 import type { JournalListener, JournalOptions, JournalParts, JournalSettings } from "./journal-options.ts";
 import { settingsOf } from "./journal-options.ts";
+import { isPreferred } from "./journal-plan.ts";
 import type { JournalPlan } from "./journal-plan.ts";
 import type { FileChain } from "./journal-recovery.ts";
 import type { ReplayRecord } from "./journal-start.ts";
@@ -39,6 +40,11 @@ export interface JournalFileInfo {
   readonly sizeBytes: number;
   readonly usedBytes: number;
   readonly driveIds: readonly string[];
+}
+
+export interface JournalFolder extends Pick<DriveState, "directory" | "otherNames"> {
+  readonly driveId: string;
+  readonly isHome: boolean;
 }
 
 export interface JournalSpace {
@@ -412,6 +418,14 @@ export class Journal {
   async giveBackSpares(driveId: string): Promise<number> {
     const state = this.#stateOf(driveId);
     return state === undefined ? 0 : this.#writer.files.drives.giveBackSpares(state);
+  }
+
+  /** The healthy drives. `isHome`: the plan wants the journal there. */
+  get folders(): JournalFolder[] {
+    const { drives, plan } = this.#writer.files;
+    return drives.states
+      .filter(({ isHealthy }) => isHealthy)
+      .map((state) => ({ ...state, driveId: state.drive.driveId, isHome: isPreferred(plan, state) }));
   }
 
   #stateOf(driveId: string): DriveState | undefined {

@@ -25,6 +25,7 @@ import { Sharing } from "@cfs/session/server";
 import { NativePacker } from "@cfs/storage";
 import type { Io } from "@cfs/storage";
 
+import { drawBacklogBytes } from "../backlog-size.ts";
 import { SimClock } from "../engine/sim-clock.ts";
 import { SimDisk } from "../engine/sim-disk.ts";
 import { SimProcess } from "../engine/sim-process.ts";
@@ -170,7 +171,7 @@ export class ServerNode {
     const sizes = { fileBytes, chunkBytes: plan.logChunkBytes ?? 64 << 10, cacheBytes: 1 << 20, reclaimBytes: 4 * fileBytes };
     const groupLog = await FileGroupLog.open(
       { io, crc32c, clock, random, logger },
-      { drives: first.drives, clusterId, nodeId: id, ...sizes },
+      { drives: first.drives, clusterId, nodeId: id, ...sizes, backlogBytesMax: drawBacklogBytes(this.#parts.random) },
     );
     const log = { log: groupLog, fileBytes, figures: new OperationFigures() };
     const transport = { connect: (to: Address) => wires.connect(process, this.#numberAt(formatAddress(to)), "Raft") };

@@ -12,6 +12,7 @@ import type { FaultRule } from "@cfs/storage";
 import type { Configuration } from "raft-ts";
 
 import type { RegisterOutput } from "../../linearizability/index.ts";
+import { drawBacklogBytes } from "../backlog-size.ts";
 import { SimClock } from "../engine/sim-clock.ts";
 import { SimDisk } from "../engine/sim-disk.ts";
 import type { SimNetwork } from "../engine/sim-network.ts";
@@ -132,6 +133,7 @@ export class ShardNode implements Machine {
       { io, crc32c, clock: this.clock, random: own, logger: silentLogger },
       {
         drives: [{ driveId: "d".repeat(32), path: "/drive" }],
+        backlogBytesMax: drawBacklogBytes(this.#parts.random),
         clusterId: "c0".repeat(16),
         nodeId: String(this.id).padStart(32, "0"),
         fileBytes: plan.logFileBytes,
