@@ -3,6 +3,7 @@ import { openPlain } from "@cfs/storage";
 import { afterEach, expect, test } from "vitest";
 import { ShardBed, text } from "./shard-bed.ts";
 import type { BedOptions } from "./shard-bed.ts";
+import { MachineDisk, TestMachine } from "./test-machine.ts";
 
 const commandBytes = 500;
 const perTick = 20;
@@ -14,8 +15,8 @@ let count = 0;
 
 afterEach(() => bed.closeAll());
 
-async function start(driver: BedOptions["driver"] = {}, { groupCount = 1, backlogBytesMax = 4 << 20 } = {}): Promise<void> {
-  bed = await ShardBed.start({ driver: { compactEntries: 10, ...driver }, log: { backlogBytesMax } });
+async function start(driver: BedOptions["driver"] = {}, { groupCount = 1, backlogBytesMax = 4 << 20, bedOptions = {} } = {}): Promise<void> {
+  bed = await ShardBed.start({ driver: { compactEntries: 10, ...driver }, log: { backlogBytesMax }, ...bedOptions });
   groups = Array.from({ length: groupCount }, (_, at) => at + 1);
   for (const group of groups) {
     await bed.createGroup(group);
@@ -95,6 +96,24 @@ test("a former leader replaces its uncommitted entries from the backlog", async 
   await miss(10);
   await comeBack();
   expect(sent("copyBytes")).toBe(0);
+});
+
+test("a spare voter keeps the entries that it skips", async () => {
+  let skipCount = 0;
+  const deferred = { defer: () => false, take: () => undefined, coveredIndex: (index: number) => index, onFailed: () => undefined };
+  const openMachine: BedOptions["openMachine"] = async (node) => {
+    const machine = new TestMachine(new MachineDisk(), 0, () => true, async () => undefined);
+    bed.node(node).machines.set(1, machine);
+    return node === 5 ? Object.assign(machine, { deferred, beginSkip: () => void skipCount++ }) : machine;
+  };
+  await start({ skipBytes: 1024, quiesceTicks: 0 }, { bedOptions: { nodes: 5, openMachine } });
+  bed.node(1).up.setPeerUp(3, false);
+  await bed.ticks(25);
+  await miss(10);
+  bed.node(1).up.transferLeadership(1, 5);
+  await bed.ticks(2);
+  await comeBack();
+  expect([skipCount > 5, bed.leaderOf(1), sent("copyBytes")]).toEqual([true, 5, 0]);
 });
 
 test("many groups take turns, also when messages are lost", async () => {
