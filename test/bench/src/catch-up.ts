@@ -43,7 +43,7 @@ async function sentAs(kind: string): Promise<number> {
 
 /** Another server may stop only when all voters have caught up. */
 async function awaitCatchUp(cluster: NodeCluster, { number, address }: TestNode): Promise<void> {
-  await cluster.until((nodes) => nodes.length === 3 && nodes.every(({ isUp }) => isUp));
+  await cluster.until((nodes) => nodes.length === 3 && nodes.every(({ state }) => state === "NODE_UP"));
   for (;;) {
     const { code, stderr } = await cluster.cfs(["admin", "maintenance", "start", String(number), "--server", address]);
     if (code === 0) return;
