@@ -17,8 +17,8 @@ export type { AppendsLink, JournalEnd, LentGroup, LoanNews } from "./appends.ts"
 export { DriveThreads } from "./drive-threads.ts";
 export { cacheAnswer, cachePieceBytes, findCacheMistake, startCacheThreads } from "./cache.ts";
 export type { CacheThreads } from "./cache.ts";
-export { encodeRocksWrites, Rocks, RocksCache } from "./rocks.ts";
-export type { RocksWriteOptions, ValueRule, ValueUsage } from "./rocks.ts";
+export { encodeRocksWrites, Rocks, RocksCache, unpackRocksWrites } from "./rocks.ts";
+export type { RocksPage, RocksPageRequest, RocksWriteOptions, ValueRule, ValueUsage } from "./rocks.ts";
 export { exitAfter, guardExit } from "./exit.ts";
 export { hugeMemory, letHeapGrow, populateMemory, trimMemory } from "./memory.ts";
 export { SharedMemory } from "./shared-memory.ts";

@@ -33,6 +33,29 @@ export interface RocksWriteOptions {
   readonly mustCollect?: boolean;
 }
 
+export interface RocksPageRequest {
+  readonly begin: string;
+  readonly end: string;
+  /** A list for `Rocks.write` that writes or deletes the records, or packed ones (pages.rs). */
+  readonly form: "writes" | "deletes" | "packed";
+  /** Packed keys lack so many first bytes. */
+  readonly prefixBytes?: number;
+  /** The page ends with the record that reaches this size. */
+  readonly bytesMax: number;
+}
+
+export interface RocksPage {
+  readonly bytes: Buffer;
+  readonly count: number;
+  /** The first key of the range that the page lacks. */
+  readonly next: string | null;
+}
+
+interface Unpacked {
+  readonly list: Buffer;
+  readonly usedBytes: number;
+}
+
 interface Written extends ValueUsage {
   readonly isTable: boolean;
   /** Of all tables. */
@@ -47,6 +70,13 @@ interface NativeView {
   suggestCompaction(begin: Uint8Array, end: Uint8Array): Promise<void>;
   scan(begin: Uint8Array, end: Uint8Array, limit: number): Promise<Buffer>;
   write(lists: readonly Buffer[], tableBytesMin: number, rule: ValueRule | null, mustCollect: boolean): Promise<Written>;
+  page(
+    begin: Buffer,
+    end: Buffer,
+    form: string,
+    prefixBytes: number,
+    bytesMax: number,
+  ): Promise<Omit<RocksPage, "next"> & { next?: Buffer }>;
   hasValueRule(): boolean;
   snapshot(): NativeView;
   close(): Promise<void>;
@@ -58,6 +88,7 @@ interface RocksAddon {
   rocksCacheBytes(cache: object): number;
   rocksOpen(path: string, options: string, cache: object, library: string, key: Buffer | undefined): Promise<NativeView>;
   rocksEncryptionProblem(library: string): string | null;
+  rocksUnpack(prefix: Buffer, packed: Buffer): Promise<Unpacked>;
   rocksDestroy(path: string): Promise<void>;
 }
 
@@ -100,6 +131,11 @@ export class RocksCache {
   resize(capacityBytes: number): void {
     (loadAddon() as RocksAddon).rocksResizeCache(this.handle, capacityBytes);
   }
+}
+
+/** A thread makes a list for `Rocks.write` of the whole records at the start of `packed`. */
+export function unpackRocksWrites(prefix: string, packed: Buffer): Promise<Unpacked> {
+  return (loadAddon() as RocksAddon).rocksUnpack(bytesOf(prefix), packed).catch((reason: unknown) => fail("unpack", "of a peer", reason));
 }
 
 /** A database, or a snapshot of one. */
@@ -195,6 +231,12 @@ export class Rocks {
     return entries;
   }
 
+  /** As `scan`, but the records stay in one buffer. */
+  async page({ begin, end, form, prefixBytes = 0, bytesMax }: RocksPageRequest): Promise<RocksPage> {
+    const page = await this.#run("scan", () => this.#view.page(bytesOf(begin), bytesOf(end), form, prefixBytes, bytesMax));
+    return { ...page, next: page.next?.toString("latin1") ?? null };
+  }
+
   /**
    * Writes all lists atomically. They are on stable storage when this resolves. After a failed
    * write all later ones fail here, because a RocksDB with assertions would abort the process.
@@ -213,7 +255,7 @@ export class Rocks {
     return this.#snapshots.size > 0;
   }
 
-  snapshot(): Pick<Rocks, "get" | "scan" | "close"> {
+  snapshot(): Pick<Rocks, "get" | "scan" | "page" | "close"> {
     if (this.#closed !== null) throw new CfsError("BAD_HANDLE", `the database ${this.#path} is closed`);
     const snapshot = new Rocks(this.#path, this.#view.snapshot(), this);
     this.#snapshots.add(snapshot);

@@ -1,7 +1,18 @@
 /** The namespace state machine, and the ordered key-value interface that its records lie in. */
 export { MemoryKv } from "./kv/memory-kv.ts";
 export { inSteps, prefetchKeys } from "./kv/prefetch.ts";
-export type { ColdReads, KvEntry, KvKey, KvRange, KvReader, KvSnapshot, KvWrite, OrderedKv, SnapshotKv } from "./kv/ordered-kv.ts";
+export type {
+  ColdReads,
+  KvEntry,
+  KvKey,
+  KvRange,
+  KvReader,
+  KvSnapshot,
+  KvWrite,
+  OrderedKv,
+  PackedPage,
+  SnapshotKv,
+} from "./kv/ordered-kv.ts";
 export { accessAclName, aclWithIds, defaultAclName } from "./access/acl.ts";
 export type { ShardScrub } from "./content/scrub-progress.ts";
 export type { CompareReplicas, Comparison } from "./state/comparison.ts";

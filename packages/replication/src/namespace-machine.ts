@@ -21,7 +21,7 @@ import { PayloadTerms } from "./payload-terms.ts";
 import { PayloadWitness } from "./payload-witness.ts";
 import { RecentTerms } from "./recent-terms.ts";
 import {
-  clearSpace,
+  clearBeside,
   floorWrite,
   generationAfter,
   readFloor,
@@ -29,13 +29,14 @@ import {
   readStateHead,
   skipWrite,
   stateHeadWrite,
+  statePrefix,
   stateSpace,
 } from "./shard-store.ts";
 import type { StateHead } from "./shard-store.ts";
 import { encodeWrites } from "./state-batch-format.ts";
 import type { StateBatch } from "./state-batch-format.ts";
 import type { AppliedCommand, Skip, SnapshotReader, SnapshotWriter, StateMachine } from "./state-machine.ts";
-import { StateReader, StateRecords } from "./state-stream.ts";
+import { StateReader, StateWriter } from "./state-stream.ts";
 
 export interface NamespaceMachineParts {
   /** Shared by all shards of the node; stays its owner's. */
@@ -97,6 +98,8 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   /** The records in memory have a part of an entry. That stays so if the entry throws. */
   #isTorn = false;
   #isClosed = false;
+  /** Resolves when former states are gone, or the machine has closed. It never rejects. */
+  cleared: Promise<void> = Promise.resolve();
   /** Numbers the transactions that this process begins in the shard, over all epochs of a term. */
   transactionCount = 0;
   watcher: StateWatcher | null = null;
@@ -136,14 +139,22 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     const { kv } = parts;
     const head = readStateHead(kv, group);
     const { staged } = head;
-    if (staged === null) return new NamespaceMachine(parts, group, head);
     const isNewer =
-      staged.index === snapshotIndex && (snapshotIndex === 0 || appliedIn(stateSpace(kv, group, head.generation)).index < snapshotIndex);
+      staged?.index === snapshotIndex && (snapshotIndex === 0 || appliedIn(stateSpace(kv, group, head.generation)).index < snapshotIndex);
     const now = { generation: isNewer ? staged.generation : head.generation, staged: null };
-    await clearSpace(stateSpace(kv, group, isNewer ? head.generation : staged.generation));
-    // The head comes last, so the next start goes on after a crash.
-    kv.write([stateHeadWrite(group, now)]);
-    return new NamespaceMachine(parts, group, now);
+    if (staged !== null) kv.write([stateHeadWrite(group, now)]);
+    const machine = new NamespaceMachine(parts, group, now);
+    // A head that does not fit the log may be wrong, and then the real state lies beside it.
+    if ((staged !== null || now.generation !== 0) && machine.appliedIndex >= snapshotIndex) machine.#clearLater();
+    return machine;
+  }
+
+  /** Nobody waits for gigabytes to go. The next start or snapshot takes up what is left. */
+  #clearLater(): void {
+    const { kv, logger } = this.#parts;
+    this.cleared = clearBeside(kv, this.#group, this.#head.generation, () => this.#isClosed).catch((reason: unknown) =>
+      logger.warn("a former state of a shard stays", { shard: this.#group, reason: CfsError.from(reason).message }),
+    );
   }
 
   #openState(): KvState {
@@ -335,14 +346,13 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     const { kv } = this.#parts;
     const generation = generationAfter(this.#head.generation);
     const space = stateSpace(kv, this.#group, generation);
-    const records = new StateRecords();
-    const cleared = clearSpace(space);
-    cleared.catch(() => undefined); // write() hears of it.
+    const records = new StateWriter(kv, statePrefix(this.#group, generation));
+    const cleared = this.cleared.then(() => clearBeside(kv, this.#group, this.#head.generation, () => false));
+    this.cleared = cleared.catch(() => undefined); // write() hears of it.
     return {
       write: async (offset, bytes) => {
         await cleared;
-        space.write(records.take(offset, bytes));
-        await space.flush({ sync: false });
+        await records.write(offset, bytes);
       },
       finish: async () => {
         await cleared;
@@ -376,7 +386,6 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   }
 
   async #activate(head: StateHead, space: KeySpace, index: number): Promise<void> {
-    const old = this.#space;
     const oldWitness = this.#witness;
     this.#witness = null;
     this.#dropMarks();
@@ -394,7 +403,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     this.#parts.kv.write([stateHeadWrite(this.#group, head)]);
     this.wake();
     await Promise.all([oldWitness?.close(), this.#parts.kv.flush({ sync: true })]);
-    await clearSpace(old);
+    this.#clearLater();
   }
 
   /** Returns the term of the committed entry that has this payload, or 0 when it is not known. */
@@ -423,7 +432,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     this.#isClosed = true;
     this.wake();
     this.#cancelStore?.();
-    await Promise.all([this.#witness?.close(), this.#space.flush({ sync: true })]);
+    await Promise.all([this.#witness?.close(), this.cleared, this.#space.flush({ sync: true })]);
   }
 }
 

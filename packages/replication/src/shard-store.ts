@@ -101,15 +101,21 @@ export function generationAfter(generation: number): number {
   return (generation + 1) % generations;
 }
 
-/** Removes every record of a key space, some at a time. */
-export async function clearSpace(space: KeySpace): Promise<void> {
-  // A scan from the first key would walk over all tombstones again.
-  for (let begin: KvKey = ""; ;) {
-    const entries = await space.scan({ begin, end: keyEnd, limit: entriesPerScan });
-    const last = entries.at(-1);
-    if (last === undefined) return;
-    begin = last.key;
-    space.write(entries.map(({ key }) => ({ key, value: null })));
-    await space.flush({ sync: false });
+/** Removes the generations before and after the one in force, a page at a time. */
+export async function clearBeside(kv: SnapshotKv, group: GroupId, generation: number, isStopped: () => boolean): Promise<void> {
+  for (const other of [(generation + generations - 1) % generations, generationAfter(generation)]) {
+    const prefix = statePrefix(group, other);
+    // A scan from the first key would walk over all tombstones again.
+    for (let begin: KvKey | null = prefix; begin !== null && !isStopped();)
+      begin = await (kv.deletePage?.(begin, prefix + keyEnd) ?? deletePage(kv, begin, prefix + keyEnd));
   }
+}
+
+async function deletePage(kv: SnapshotKv, begin: KvKey, end: KvKey): Promise<KvKey | null> {
+  const entries = await kv.scan({ begin, end, limit: entriesPerScan });
+  const last = entries.at(-1);
+  if (last === undefined) return null;
+  kv.write(entries.map(({ key }) => ({ key, value: null })));
+  await kv.flush({ sync: false });
+  return last.key;
 }

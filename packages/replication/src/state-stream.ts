@@ -3,9 +3,11 @@
  * the order of the keys.
  *
  * | keyBytes varint | key | valueBytes varint | value | …      (keys are binary strings, one byte a character)
+ *
+ * A store on drives packs and unpacks the records by threads. For other stores it happens here.
  */
 import { assert, ByteReader, ByteWriter, CfsError, Serial } from "@cfs/core";
-import type { KvKey, KvSnapshot, KvWrite } from "@cfs/namespace";
+import type { KvKey, KvSnapshot, KvWrite, PackedPage, SnapshotKv } from "@cfs/namespace";
 import type { SnapshotReader } from "./state-machine.ts";
 
 const recordsPerScan = 1000;
@@ -15,6 +17,8 @@ const keyEnd: KvKey = "\xff".repeat(1024);
  * A part that was lost on its way is asked for again, while the one after it has been read already.
  */
 const partsKept = 3;
+/** Less shares a batch with other writes, because hundreds of small shards come at once. */
+const pageBytesMin = 32 << 10;
 
 interface Part {
   readonly offset: number;
@@ -26,7 +30,6 @@ interface Part {
 export class StateReader implements SnapshotReader {
   readonly index: number;
   readonly #snapshot: Promise<KvSnapshot>;
-  readonly #writer: ByteWriter = new ByteWriter(1 << 16);
   #parts: Part[] = [];
   #rest: Uint8Array = new Uint8Array(0);
   #cursor: KvKey = "";
@@ -69,13 +72,11 @@ export class StateReader implements SnapshotReader {
     const pieces = [this.#rest];
     let sizeBytes = this.#rest.length;
     while (!this.#isRead && sizeBytes < lengthMax) {
-      const entries = await snapshot.scan({ begin: this.#cursor, end: keyEnd, limit: recordsPerScan });
-      for (const { key, value } of entries) this.#writer.latin1(key).bytes(value);
-      const bytes = this.#writer.take();
+      const { bytes, next } = await (snapshot.packed?.("", this.#cursor, lengthMax) ?? pack(snapshot, this.#cursor));
       pieces.push(bytes);
       sizeBytes += bytes.length;
-      this.#isRead = entries.length < recordsPerScan;
-      this.#cursor = `${entries.at(-1)?.key ?? ""}\0`;
+      this.#isRead = next === null;
+      this.#cursor = next ?? "";
     }
     const all = Buffer.concat(pieces);
     this.#rest = all.subarray(lengthMax);
@@ -93,24 +94,42 @@ export class StateReader implements SnapshotReader {
   }
 }
 
-/** Takes the stream apart again; a record may lie in several parts. */
-export class StateRecords {
+async function pack(snapshot: KvSnapshot, begin: KvKey): Promise<PackedPage> {
+  const [entries, writer] = [await snapshot.scan({ begin, end: keyEnd, limit: recordsPerScan }), new ByteWriter()];
+  for (const { key, value } of entries) writer.latin1(key).bytes(value);
+  return { bytes: writer.lend(), count: entries.length, next: entries.length < recordsPerScan ? null : `${entries.at(-1)?.key}\0` };
+}
+
+/** Stores the stream below a prefix; a record may lie in several parts. */
+export class StateWriter {
+  readonly #kv: SnapshotKv;
+  readonly #prefix: KvKey;
   #rest: Uint8Array = new Uint8Array(0);
   #offset = 0;
 
-  /** The records that are whole now. */
-  take(offset: number, bytes: Uint8Array): KvWrite[] {
+  constructor(kv: SnapshotKv, prefix: KvKey) {
+    this.#kv = kv;
+    this.#prefix = prefix;
+  }
+
+  async write(offset: number, bytes: Uint8Array): Promise<void> {
     assert(offset === this.#offset, "a snapshot comes in order, without a hole");
     this.#offset += bytes.length;
     const all = Buffer.concat([this.#rest, bytes]);
+    const writing = all.length < pageBytesMin ? undefined : this.#kv.writePacked?.(this.#prefix, all);
+    this.#rest = all.subarray(await (writing ?? this.#unpack(all)));
+  }
+
+  async #unpack(packed: Uint8Array): Promise<number> {
     const records: KvWrite[] = [];
     let end = 0;
-    for (let next = recordAt(all, 0); next !== null; next = recordAt(all, end)) {
-      records.push(next.record);
+    for (let next = recordAt(packed, 0); next !== null; next = recordAt(packed, end)) {
+      records.push({ key: this.#prefix + next.record.key, value: next.record.value });
       end = next.end;
     }
-    this.#rest = all.subarray(end);
-    return records;
+    this.#kv.write(records);
+    await this.#kv.flush({ sync: false });
+    return end;
   }
 
   /** Throws CORRUPT when a part of a record is left. */

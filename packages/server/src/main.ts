@@ -56,7 +56,7 @@ import { mustHaveMemory, resourceWarnings } from "./resource-limits.ts";
 import { serveHttp } from "./serve-http.ts";
 import { openMemory } from "./server-memory.ts";
 import type { MemoryOptions, ServerMemory } from "./server-memory.ts";
-import { smallFileRule } from "./small-file-rule.ts";
+import { mayNoteBatches, smallFileRule } from "./small-file-rule.ts";
 import { staleNames } from "./stale-names.ts";
 import { StartTimes } from "./start-times.ts";
 import { endAtDefects, openWorkerGuard } from "./stopped-workers.ts";
@@ -156,7 +156,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   times.done("drivesMs");
   let onStateFailed = (_directory: string): void => undefined;
   const freeOldState = await keepStateFiles(logger, await stateDirectories(drives.list, drives.plan));
-  const store = await openState({ ...memory, clock: driveClock, keys, logger }, drives, (directory) => onStateFailed(directory));
+  const store = await openState({ ...memory, clock: driveClock, keys, random, logger }, drives, (directory) => onStateFailed(directory));
   atStop("the state", keepScrubbed({ clock, logger }, store));
   times.done("stateMs");
   let onFailed = (reason: CfsError): void => failedEarly.abort(reason);
@@ -329,12 +329,18 @@ function ownCpuMs(): number {
 }
 
 export async function openState(
-  { clock, keys, logger, stateMemory = new StateMemory() }: Pick<NodeParts, "clock" | "keys" | "logger"> & Partial<ServerMemory>,
+  {
+    clock,
+    keys,
+    random,
+    logger,
+    stateMemory = new StateMemory(),
+  }: Pick<NodeParts, "clock" | "keys" | "random" | "logger"> & Partial<ServerMemory>,
   drives: OpenDrives,
   onFailed: (directory: string) => void,
 ): Promise<MirroredKv> {
   return MirroredKv.open(
-    { clock, log: logger },
+    { clock, log: logger, notes: { random, isAllowed: mayNoteBatches } },
     await stateDirectories(drives.list, drives.plan),
     {
       onMemberFailed: (directory, error) => {
@@ -343,7 +349,12 @@ export async function openState(
       },
       onResync: (directory, entries, isDone) => logger.info("filling a copy of the state", { directory, entries, isDone }),
     },
-    { storeId: drives.nodeId, memory: stateMemory, keyOf: (directory) => keys.stateKeyOf(directory), valueRuleOf: smallFileRule },
+    {
+      storeId: drives.nodeId,
+      memory: stateMemory,
+      keyOf: (directory) => keys.stateKeyOf(directory),
+      valueRuleOf: smallFileRule,
+    },
   ).catch((cause: unknown) => {
     if (!lacksSpace(cause)) throw cause;
     const { code, text } = CfsError.from(cause);

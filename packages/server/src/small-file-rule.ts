@@ -1,5 +1,6 @@
 /**
- * Says when a copy of the state may keep the bytes of small files in value files (docs/adr/0075).
+ * Says when a copy of the state may keep the bytes of small files in value files (docs/adr/0075),
+ * and a note of its last batch.
  *
  * Invariant: the copy has stored rules that older releases refuse. So the new format closes no way
  * back that was open.
@@ -7,7 +8,7 @@
 import { CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { firstGroup } from "@cfs/engine";
-import { decodeSuperblock, inlineKey, rulesWithBatches, superblockKey } from "@cfs/namespace";
+import { decodeSuperblock, inlineKey, rulesWithBatches, rulesWithCatchUp, superblockKey } from "@cfs/namespace";
 import type { KvReader } from "@cfs/namespace";
 import type { ValueRule } from "@cfs/native";
 import { readStateHead, statePrefix } from "@cfs/replication";
@@ -20,12 +21,20 @@ const rule: ValueRule = {
 };
 
 export function smallFileRule(copy: Pick<KvReader, "get">): ValueRule | null {
+  return storedRules(copy) >= rulesWithBatches ? rule : null;
+}
+
+export function mayNoteBatches(store: Pick<KvReader, "get">): boolean {
+  return storedRules(store) >= rulesWithCatchUp;
+}
+
+function storedRules(copy: Pick<KvReader, "get">): number {
   try {
     const bytes = copy.get(statePrefix(firstGroup, readStateHead(copy, firstGroup).generation) + superblockKey);
-    return bytes !== null && decodeSuperblock(bytes).rulesVersion >= rulesWithBatches ? rule : null;
+    return bytes === null ? 0 : decodeSuperblock(bytes).rulesVersion;
   } catch (reason) {
     // Reads and the scrub report damage. It must not fail a write.
-    if (reason instanceof CfsError && reason.code === "CORRUPT") return null;
+    if (reason instanceof CfsError && reason.code === "CORRUPT") return 0;
     throw reason;
   }
 }

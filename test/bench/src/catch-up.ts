@@ -26,13 +26,16 @@ const httpAddresses = new Map<TestNode, string>();
 let fileCount = 0;
 
 function write(folder: string, sizeBytes: number): void {
-  for (let left = sizeBytes; left > 0; left -= fileBytes) writeFileSync(`${folder}/${fileCount++}`, randomBytes(fileBytes), { flush: left <= fileBytes });
+  for (let left = sizeBytes; left > 0; left -= fileBytes)
+    writeFileSync(`${folder}/${fileCount++}`, randomBytes(fileBytes), { flush: left <= fileBytes });
 }
 
 /** As the kernel counts it, so with the steady writes and all overhead. */
 function receivedBytes({ pid }: TestNode): number {
   const sockets = execFileSync("ss", ["-tinpOH"], { encoding: "utf8" }).split("\n");
-  return sockets.filter((line) => line.includes(`pid=${pid},`)).reduce((sum, line) => sum + Number(/bytes_received:(\d+)/.exec(line)?.[1] ?? 0), 0);
+  return sockets
+    .filter((line) => line.includes(`pid=${pid},`))
+    .reduce((sum, line) => sum + Number(/bytes_received:(\d+)/.exec(line)?.[1] ?? 0), 0);
 }
 
 async function sentAs(kind: string): Promise<number> {

@@ -83,7 +83,9 @@ export class LagWatch {
       const sentBytes = this.#parts.replicas.driver.sent.bytesByReplica.get(node) ?? 0;
       const start = this.#starts.get(node) ?? { sentBytes, atMs: nowMs };
       this.#starts.set(node, start);
-      return sentBytes === start.sentBytes ? [] : [{ node, ...progressOf(sentBytes - start.sentBytes, remainingBytes, nowMs - start.atMs) }];
+      return sentBytes === start.sentBytes
+        ? []
+        : [{ node, ...progressOf(sentBytes - start.sentBytes, remainingBytes, nowMs - start.atMs) }];
     });
   }
 }

@@ -181,9 +181,11 @@ export class Replicas {
   }
 
   /** Frees state, entries and payloads of a shard that has not needed this node since the floor. */
-  release(group: GroupId, floor: LogPosition): Promise<boolean> {
-    if (this.machine(group).turnCount > 0) return Promise.resolve(false);
-    return this.driver.release(group, floor, () => this.machine(group).stageEmpty(floor));
+  async release(group: GroupId, floor: LogPosition): Promise<boolean> {
+    if (this.machine(group).turnCount > 0) return false;
+    const isReleased = await this.driver.release(group, floor, () => this.machine(group).stageEmpty(floor));
+    if (isReleased) await this.machine(group).cleared;
+    return isReleased;
   }
 
   /** The tables of nodes and drives, as far as this node knows them; null before it knows any. */

@@ -50,7 +50,15 @@ export class KeySpace implements SnapshotKv {
 
 /** The part of a snapshot whose keys begin with `prefix`; it is closed with the part. */
 export function snapshotBelow(snapshot: KvSnapshot, prefix: KvKey, onRead: SnapshotKv["onRead"]): KvSnapshot {
+  const packed = snapshot.packed?.bind(snapshot);
   return {
+    ...(packed && {
+      packed: async (below, ...rest) => {
+        const page = await packed(prefix + below, ...rest);
+        onRead?.(page.count);
+        return page;
+      },
+    }),
     get: (key) => {
       onRead?.(1);
       return snapshot.get(prefix + key);

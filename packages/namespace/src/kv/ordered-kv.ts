@@ -45,8 +45,18 @@ export interface KvReader {
   scan(range: KvRange): Promise<readonly KvEntry[]>;
 }
 
+/** Records in their order, each as `| keyBytes varint | key | valueBytes varint | value |`. */
+export interface PackedPage {
+  readonly bytes: Uint8Array;
+  readonly count: number;
+  /** The first key that the page lacks; null in the last one. */
+  readonly next: KvKey | null;
+}
+
 /** What a store held at one moment. */
 export interface KvSnapshot extends KvReader, AsyncDisposable {
+  /** About `bytesMax` of the records below a prefix. `begin` and all keys lack that prefix. */
+  packed?(prefix: KvKey, begin: KvKey, bytesMax: number): Promise<PackedPage>;
   close(): Promise<void>;
 }
 
@@ -62,6 +72,13 @@ export interface OrderedKv extends KvReader {
 export interface SnapshotKv extends OrderedKv {
   /** Everything that was written before the call, and nothing that is written after it resolved. To be closed before the store. */
   snapshot(): Promise<KvSnapshot>;
+  /**
+   * Writes the whole records at the start of `packed` below the prefix, and resolves with their
+   * bytes. This and `deletePage` are for keys that nobody else uses, and follow all earlier writes.
+   */
+  writePacked?(prefix: KvKey, packed: Uint8Array): Promise<number>;
+  /** Deletes the first records of a range. Resolves with the first key that is left. */
+  deletePage?(begin: KvKey, end: KvKey): Promise<KvKey | null>;
   /** Of a store that buffers writes: null when writers may go on, else a promise to wait for. */
   whenRoom?(): Promise<void> | null;
   /** Set by the store's user. Each key space of the store tells it how many records it has read. */

@@ -6,8 +6,8 @@
  */
 import type { Clock } from "@cfs/core";
 import type { Backlog } from "./backlog.ts";
-import { continues, endOf } from "./run-format.ts";
-import type { Run } from "./run-format.ts";
+import { continues, endOf } from "../backlog-format.ts";
+import type { Run } from "../backlog-format.ts";
 
 /** Of a node. The first ones have their turn. */
 export type ReaderQueue = BacklogReader[];

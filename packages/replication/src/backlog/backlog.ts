@@ -10,8 +10,8 @@ import type { JournalFolder } from "@cfs/storage";
 import { entryBytes } from "raft-ts";
 import type { GroupId } from "../group-log.ts";
 import type { BacklogFile, BacklogFiles } from "./backlog-files.ts";
-import { continues, decodeRuns, encodeRun, endOf } from "./run-format.ts";
-import type { Checksum, Run } from "./run-format.ts";
+import { continues, decodeRuns, encodeRun, endOf } from "../backlog-format.ts";
+import type { Checksum, Run } from "../backlog-format.ts";
 
 export interface BacklogParts {
   readonly files: BacklogFiles;

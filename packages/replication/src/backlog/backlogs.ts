@@ -13,7 +13,7 @@ import { BacklogFiles } from "./backlog-files.ts";
 import type { BacklogFile, BacklogFilesParts } from "./backlog-files.ts";
 import { Backlog } from "./backlog.ts";
 import type { BacklogParts } from "./backlog.ts";
-import type { Run } from "./run-format.ts";
+import type { Run } from "../backlog-format.ts";
 
 /** A reader takes a whole file. */
 const fileBytesMax = 4 << 20;
@@ -140,7 +140,7 @@ export class Backlogs {
     return sizeBytes;
   }
 
-  /** Gives up the files on drives that have gone or come back, and all if the journal needs space. */
+  /** Gives up the files of drives that went or came back, and all if the journal needs space. */
   review(lacksSpace: boolean): void {
     for (const file of this.files.takeFound()) this.files.remove(file);
     const usable = lacksSpace ? [] : this.#parts.folders().map(({ driveId }) => driveId);

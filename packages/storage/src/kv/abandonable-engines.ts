@@ -82,6 +82,7 @@ export class AbandonableEngines implements EngineMaker {
       load: (keys) => this.#waits.run(directory, () => engine.load(keys)),
       marker: () => engine.marker(),
       scan: (...range) => this.#waits.run(directory, () => engine.scan(...range)),
+      page: (request) => this.#waits.run(directory, () => engine.page(request)),
       write: (...batch) => this.#waits.run(directory, () => engine.write(...batch)),
       close: () => this.#close(engine),
       snapshot: () => {
@@ -90,6 +91,7 @@ export class AbandonableEngines implements EngineMaker {
         return {
           get: (key) => snapshot.get(key),
           scan: (...range) => this.#waits.run(directory, () => snapshot.scan(...range)),
+          page: (request) => this.#waits.run(directory, () => snapshot.page(request)),
           close: () => {
             snapshots.delete(snapshot);
             return this.#waits.run(directory, () => snapshot.close()).catch(() => undefined); // The engine closes it too.

@@ -1,11 +1,14 @@
 /** What a state store is built from, and its settings with their defaults. */
-import type { Clock, Logger } from "@cfs/core";
+import type { Clock, Logger, Random } from "@cfs/core";
 
 import type { EngineOptions, RocksEngine } from "./rocks-engine.ts";
 import { StateMemory } from "./state-memory.ts";
 
 /** What a member's directory is opened as; RocksEngine unless a test says otherwise. */
-export type Engine = Pick<RocksEngine, "directory" | "get" | "isInMemory" | "load" | "write" | "marker" | "scan" | "snapshot" | "close">;
+export type Engine = Pick<
+  RocksEngine,
+  "directory" | "get" | "isInMemory" | "load" | "write" | "marker" | "scan" | "page" | "snapshot" | "close"
+>;
 
 export interface EngineMaker {
   open(directory: string, options: EngineOptions): Promise<Engine>;
@@ -16,6 +19,8 @@ export interface EngineMaker {
 export interface MirroredKvParts {
   readonly clock: Clock;
   readonly log: Logger;
+  /** Batches name their keys (last-batch.ts) once `isAllowed` has said so. Default: never. */
+  readonly notes?: { readonly random: Random; readonly isAllowed: (store: Pick<Engine, "get">) => boolean };
   readonly engines?: EngineMaker;
   /** Default: that of state-space.ts. */
   readonly hasSpace?: (directory: string, source?: string) => Promise<boolean>;

@@ -153,6 +153,11 @@ class Saboteur implements EngineMaker {
         if (this.areScansDamaged) throw new CfsError("CORRUPT", "a block is damaged");
         return engine.scan(...range);
       },
+      page: async (request) => {
+        check();
+        if (this.areScansDamaged) throw new CfsError("CORRUPT", "a block is damaged");
+        return engine.page(request);
+      },
       write: async (...batch) => {
         check();
         if ([...this.hanging].some((name) => engine.directory.endsWith(name))) {

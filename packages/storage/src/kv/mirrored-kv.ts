@@ -4,8 +4,8 @@
  * Writes are visible at once and go to the engine behind the log, in batches, to every member the
  * same ones in the same order; the marker in each batch has its number. Reads ask
  * the first member; one that fails is dropped and the next one asked, so a drive's loss costs
- * nothing but its copy. Opening takes the freshest members; the others are filled again from them
- * while work goes on.
+ * nothing but its copy. Opening takes the freshest members, and those that lack one batch
+ * (last-batch.ts). The others are filled from them while work goes on (refill.ts).
  *
  * Invariants: every member that is not being filled holds the state of one batch, the newest or the
  * one being written; the pending writes hold what is not yet in all members. A damaged member is emptied and filled again, but only
@@ -13,22 +13,27 @@
  */
 import { assert, CfsError, Serial } from "@cfs/core";
 import type { ColdReads, KvEntry, KvKey, KvRange, KvWrite, SnapshotKv } from "@cfs/namespace";
+import { unpackRocksWrites } from "@cfs/native";
 
 import { lacksSpace } from "../device/lack-of-space.ts";
 import { AbandonableEngines } from "./abandonable-engines.ts";
-import type { Marker } from "./rocks-engine.ts";
+import type { Marker, StoredBatch } from "./rocks-engine.ts";
 import { encodeBatch, keyEnd, RocksEngine } from "./rocks-engine.ts";
 import { optionsOf } from "./kv-options.ts";
 import type { Engine, KvSettings, Member, MirroredKvListener, MirroredKvOptions, MirroredKvParts } from "./kv-options.ts";
-import { freshest, openAll } from "./open-members.ts";
+import { BatchNotes } from "./last-batch.ts";
+import type { Changed } from "./last-batch.ts";
+import { freshest, makeCurrent, openAll } from "./open-members.ts";
 import { overlay, PendingWrites } from "./pending-writes.ts";
+import { refill } from "./refill.ts";
+import type { RefillParts } from "./refill.ts";
 import { noCopy, StateSnapshot } from "./state-snapshot.ts";
 import type { SnapshotCopy } from "./state-snapshot.ts";
 import { hasSpace } from "./state-space.ts";
 import { writeWhenSpace, type WriteWhenSpaceParts } from "./write-when-space.ts";
 
-/** Entries that are copied in one step of a resync; flushes wait for a step. */
-const resyncEntries = 1000;
+/** Keys that one batch deletes of a range; flushes wait for it. */
+const deleteBytes = 256 << 10;
 
 export class MirroredKv implements SnapshotKv {
   readonly #parts: MirroredKvParts & { readonly hasSpace: typeof hasSpace };
@@ -47,6 +52,9 @@ export class MirroredKv implements SnapshotKv {
   /** Flushes, steps of a resync and changes of the members happen one after the other. */
   readonly #turns: Serial = new Serial();
   readonly #repairs: Serial = new Serial();
+  /** One at a time asks for a turn, so that flushes pass between them. */
+  readonly #pages: Serial = new Serial();
+  readonly #notes: BatchNotes | undefined;
   #isFlushing = false;
   #waiters: { readonly sequence: number; resolve(): void; reject(reason: Error): void }[] = [];
   #roomWaiters: { resolve(): void; reject(reason: Error): void }[] = [];
@@ -63,6 +71,7 @@ export class MirroredKv implements SnapshotKv {
     this.#engines = engines;
     this.#listener = listener;
     this.#options = options;
+    this.#notes = parts.notes && new BatchNotes({ get: (key) => this.#stored(key) }, parts.notes);
     this.#batchNumber = marker.batchNumber;
   }
 
@@ -84,11 +93,10 @@ export class MirroredKv implements SnapshotKv {
     try {
       const best = freshest(full, found);
       const kv = new MirroredKv(parts, engines, listener, full, best);
-      for (const { directory, engine, marker } of found) {
-        const isFresh = marker === null ? best.batchNumber === 0 : marker.isComplete && marker.batchNumber === best.batchNumber;
-        if (engine !== null && isFresh) kv.#members.push({ engine, isComplete: true });
-        else kv.#track(directory, kv.#refillIfSpare(directory, engine)).catch((reason: unknown) => kv.#break(CfsError.from(reason)));
-      }
+      const current = await makeCurrent(found, best);
+      for (const { engine } of current) if (engine !== null) kv.#members.push({ engine, isComplete: true });
+      for (const { directory, engine } of found.filter((one) => !current.includes(one)))
+        kv.#track(directory, kv.#refillIfSpare(directory, engine)).catch((reason: unknown) => kv.#break(CfsError.from(reason)));
       if (best.batchNumber > 0) return kv;
       // The first batch tells the directories of a new store from others.
       kv.#pending.write([]);
@@ -209,7 +217,8 @@ export class MirroredKv implements SnapshotKv {
     if (!isSpare || this.#complete().every((one) => one === member))
       return this.#parts.log.error("a damaged copy of the state store stays, because the others cannot replace it", { directory });
     this.#members.splice(this.#members.indexOf(member), 1);
-    await this.#refill(directory, member.engine);
+    await member.engine.close();
+    await this.#refill(directory, false);
   }
 
   /** Reads everything from the copies in other directories, and says whether that worked. */
@@ -240,6 +249,31 @@ export class MirroredKv implements SnapshotKv {
     assert(!this.#isClosing, "nothing is written after close");
     this.#pending.write(batch);
     this.#schedule();
+  }
+
+  async writePacked(prefix: KvKey, packed: Uint8Array): Promise<number> {
+    const { list, usedBytes } = await unpackRocksWrites(prefix, Buffer.from(packed.buffer, packed.byteOffset, packed.length));
+    await this.flush({ sync: true });
+    if (usedBytes > 0) await this.#writePage(list, { begin: list.toString("latin1", 4, 4 + list.readUInt32LE(0)), end: prefix + keyEnd });
+    return usedBytes;
+  }
+
+  async deletePage(begin: KvKey, end: KvKey): Promise<KvKey | null> {
+    assert(end <= keyEnd, "only entries are deleted");
+    await this.flush({ sync: true });
+    const { bytes, count, next } = await this.#fromAny((engine) => engine.page({ begin, end, form: "deletes", bytesMax: deleteBytes }));
+    if (count > 0) await this.#writePage(bytes, { begin, end: next ?? end });
+    return next;
+  }
+
+  /** A batch of its own, which never is among the pending writes. */
+  #writePage(list: Buffer, changed: Changed): Promise<void> {
+    const write = async (): Promise<void> => {
+      if (this.#isClosing) throw new CfsError("BAD_HANDLE", "the state store is closed");
+      if (this.#broken === null) await this.#writeAll([list], changed).catch((reason: unknown) => this.#break(CfsError.from(reason)));
+      if (this.#broken !== null) throw this.#broken;
+    };
+    return this.#pages.run(() => this.#turns.run(write));
   }
 
   /** Null when the caller may go on, else a promise: too much waits for the engine. */
@@ -295,16 +329,15 @@ export class MirroredKv implements SnapshotKv {
     await this.#turns.run(async () => {
       const taken = this.#pending.take();
       if (taken === null) return;
-      const marker = { storeId: this.#options.storeId, batchNumber: this.#batchNumber + 1, isComplete: true };
-      await this.#writeAll(taken.writes, marker);
-      this.#batchNumber = marker.batchNumber;
+      await this.#writeAll(encodeBatch(taken.writes), taken.writes);
       this.#flushedSequence = taken.sequence;
       this.#pending.done(taken);
     });
   }
 
-  async #writeAll(writes: readonly KvWrite[], marker: Marker): Promise<void> {
-    const batch = encodeBatch(writes);
+  async #writeAll(lists: StoredBatch, changed: Changed): Promise<void> {
+    const marker = { storeId: this.#options.storeId, batchNumber: this.#batchNumber + 1 };
+    const batch = this.#notes && this.#members.length > 1 ? [...lists, ...this.#notes.of(marker.batchNumber, changed)] : lists;
     const parts: WriteWhenSpaceParts<Member> = {
       ...this.#parts,
       stallMs: this.#options.stallMs,
@@ -316,6 +349,7 @@ export class MirroredKv implements SnapshotKv {
     };
     await writeWhenSpace(parts, ({ engine, isComplete }) => engine.write(batch, { ...marker, isComplete }));
     if (!this.#members.some((member) => member.isComplete)) throw this.#broken ?? noCopy();
+    this.#batchNumber = marker.batchNumber;
   }
 
   /**
@@ -370,7 +404,7 @@ export class MirroredKv implements SnapshotKv {
   }
 
   /**
-   * Makes `directory` a member, on a drive that is new or came back; what is there goes. Resolves
+   * Makes `directory` a member, on a drive that is new or came back. Resolves
    * when it is filled, or has failed, which the listener hears.
    */
   addMember(directory: string): Promise<void> {
@@ -408,7 +442,7 @@ export class MirroredKv implements SnapshotKv {
     if (!(await this.hasSpaceFor(directory))) throw new CfsError("NO_SPACE", `${directory} stays as it is until a new copy fits its drive`);
     if (!(await this.canSpare(directory)))
       throw new CfsError("CORRUPT", `${directory} stays as it is, because the other copies of the state store cannot replace it`);
-    await this.#refill(directory, null);
+    await this.#refill(directory, true);
   }
 
   #track(directory: string, work: Promise<void>): Promise<void> {
@@ -421,64 +455,19 @@ export class MirroredKv implements SnapshotKv {
     return task;
   }
 
-  async #refill(directory: string, old: Engine | null): Promise<void> {
-    await old?.close();
-    await this.#engines.destroy(directory);
-    const engine = await this.#engines.open(directory, this.#options);
-    const member: Member = { engine, isComplete: false };
-    if (!(await this.#join(member))) return;
-    await this.#fill(member).catch((reason: unknown) => this.#drop(member, CfsError.from(reason)));
-  }
-
-  /**
-   * Fills a member in the order of the keys, one step between flushes. Flushes go to it from the
-   * start: below the cursor they keep it current, above it they are overwritten by what the step
-   * reads, which is the same or newer.
-   */
-  async #fill(member: Member): Promise<void> {
-    let cursor: KvKey = "";
-    let entryCount = 0;
-    for (let isDone = false; !isDone;) {
-      await this.#turns.run(async () => {
-        isDone = this.#isClosing || !this.#members.includes(member);
-        if (isDone) return;
-        const entries = await this.#copyStep(member, cursor);
-        entryCount += entries.length;
-        isDone = member.isComplete;
-        cursor = `${entries.at(-1)?.key ?? ""}\0`;
-        this.#listener.onResync(member.engine.directory, entryCount, isDone);
-      });
-    }
-  }
-
-  /** An empty member that is being filled; its marker says so before anything else is in it. */
-  async #join(member: Member): Promise<boolean> {
-    let isJoined = false;
-    await this.#turns
-      .run(async () => {
-        if (!this.#isClosing) {
-          await member.engine.write([], { storeId: this.#options.storeId, batchNumber: 0, isComplete: false });
-          this.#members.push(member);
-          isJoined = true;
-        }
-      })
-      .catch(async (reason: unknown) => {
-        await member.engine.close();
-        throw reason;
-      });
-    if (!isJoined) await member.engine.close();
-    return isJoined;
-  }
-
-  /** One step; the last one makes the member whole. */
-  async #copyStep(member: Member, begin: KvKey): Promise<readonly KvEntry[]> {
-    const entries = await this.#fromAny((engine) => engine.scan(begin, keyEnd, resyncEntries));
-    const isComplete = entries.length < resyncEntries;
-    const marker = { storeId: this.#options.storeId, batchNumber: this.#batchNumber, isComplete };
-    const batch = encodeBatch(entries);
-    await member.engine.write(batch, marker);
-    member.isComplete = isComplete;
-    return entries;
+  #refill(directory: string, mayKeep: boolean): Promise<void> {
+    const parts: RefillParts = {
+      engines: this.#engines,
+      options: this.#options,
+      listener: this.#listener,
+      turns: this.#turns,
+      members: this.#members,
+      batchNumber: () => this.#batchNumber,
+      isClosing: () => this.#isClosing,
+      fromAny: (read) => this.#fromAny(read),
+      drop: (member, error) => this.#drop(member, error),
+    };
+    return refill(parts, directory, mayKeep);
   }
 
   close(): Promise<void> {

@@ -7,6 +7,7 @@
 import { CfsError } from "@cfs/core";
 
 import type { Engine, EngineMaker, KvSettings, MirroredKvListener } from "./kv-options.ts";
+import { repeatLastBatch } from "./last-batch.ts";
 import type { Marker } from "./rocks-engine.ts";
 import { removeStandby } from "./standby.ts";
 
@@ -72,4 +73,16 @@ export function freshest(options: KvSettings, found: readonly Found[]): Marker {
     throw new CfsError("CORRUPT", `no complete copy of the state is among ${names}; start with the drive that has one`);
   }
   return { storeId: options.storeId, batchNumber: 0, isComplete: true };
+}
+
+/** The copies that have the batch of `best`, with those that lacked only this one. */
+export async function makeCurrent(found: readonly Found[], best: Marker): Promise<Found[]> {
+  const fresh = found.filter(({ marker }) =>
+    marker === null ? best.batchNumber === 0 : marker.isComplete && marker.batchNumber === best.batchNumber,
+  );
+  const source = fresh[0]?.engine ?? null;
+  const repeat = async ({ engine }: Found): Promise<boolean> => source !== null && engine !== null && repeatLastBatch(source, best, engine);
+  // A copy that fails here is filled, which reports what is wrong.
+  const isCurrent = await Promise.all(found.map(async (one) => fresh.includes(one) || repeat(one).catch(() => false)));
+  return found.filter((_, at) => isCurrent[at]);
 }

@@ -12,7 +12,7 @@ import { mkdir, readdir, statfs } from "node:fs/promises";
 import { ByteReader, ByteWriter, CfsError, inParallel, slicesOf } from "@cfs/core";
 import type { KvEntry, KvKey, KvWrite } from "@cfs/namespace";
 import { encodeRocksWrites, Rocks, RocksCache } from "@cfs/native";
-import type { RocksWriteOptions, ValueRule, ValueUsage } from "@cfs/native";
+import type { RocksPage, RocksPageRequest, RocksWriteOptions, ValueRule, ValueUsage } from "@cfs/native";
 
 import { ByteBudget } from "../segment/byte-budget.ts";
 import { openOptions, shapeOf } from "./rocks-options.ts";
@@ -168,6 +168,7 @@ export class RocksEngine {
     return {
       get: (key) => snapshot.get(key),
       scan: (...range) => snapshot.scan(...range),
+      page: (request) => snapshot.page(request),
       close: () => snapshot.close().then(() => this.#collector.wake()),
     };
   }
@@ -193,6 +194,10 @@ export class RocksEngine {
   /** Up to `limit` entries of [begin, end) as of the call, in order. `end` is at most `keyEnd`. */
   scan(begin: KvKey, end: KvKey, limit: number): Promise<KvEntry[]> {
     return this.#db.scan(begin, end, limit);
+  }
+
+  page(request: RocksPageRequest): Promise<RocksPage> {
+    return this.#db.page(request);
   }
 
   /** All of it or nothing, on stable storage when it resolves. */

@@ -5,7 +5,7 @@
  * the next one.
  */
 import { assert, CfsError } from "@cfs/core";
-import type { KvEntry, KvKey, KvRange, KvSnapshot } from "@cfs/namespace";
+import type { KvEntry, KvKey, KvRange, KvSnapshot, PackedPage } from "@cfs/namespace";
 import { keyEnd } from "./rocks-engine.ts";
 import type { EngineSnapshot } from "./rocks-engine.ts";
 
@@ -14,7 +14,8 @@ export interface SnapshotCopy {
   readonly onFailed: (error: CfsError) => void;
 }
 
-const pageEntries = 1000;
+/** Small, because a page must be whole in one copy. */
+const pageBytes = 64 << 10;
 
 export class StateSnapshot implements KvSnapshot {
   readonly #copies: readonly SnapshotCopy[];
@@ -37,11 +38,20 @@ export class StateSnapshot implements KvSnapshot {
 
   async scan({ begin, end, limit }: KvRange): Promise<readonly KvEntry[]> {
     assert(limit >= 1 && limit <= 10_000, "a scan asks for 1 to 10,000 entries");
-    if (begin >= end) return [];
+    return begin >= end ? [] : this.#fromAny((engine) => engine.scan(begin, end < keyEnd ? end : keyEnd, limit));
+  }
+
+  async packed(prefix: KvKey, begin: KvKey, bytesMax: number): Promise<PackedPage> {
+    const range = { begin: prefix + begin, end: prefix + keyEnd, prefixBytes: prefix.length };
+    const page = await this.#fromAny((engine) => engine.page({ ...range, form: "packed", bytesMax }));
+    return { ...page, next: page.next?.slice(prefix.length) ?? null };
+  }
+
+  async #fromAny<T>(read: (engine: EngineSnapshot) => Promise<T>): Promise<T> {
     let error: CfsError | null = null;
     for (const { engine, onFailed } of this.#copies) {
       try {
-        return await engine.scan(begin, end < keyEnd ? end : keyEnd, limit);
+        return await read(engine);
       } catch (reason) {
         onFailed((error = CfsError.from(reason)));
       }
@@ -51,11 +61,8 @@ export class StateSnapshot implements KvSnapshot {
 
   /** Reads everything and closes. False: some page is in no copy, or `isStopped` said so. */
   async isReadable(isStopped: () => boolean): Promise<boolean> {
-    let page: readonly KvEntry[] | null = null;
-    do {
-      const begin: KvKey = page === null ? "" : `${page.at(-1)?.key}\0`;
-      page = isStopped() ? null : await this.scan({ begin, end: keyEnd, limit: pageEntries }).catch(() => null);
-    } while (page?.length === pageEntries);
+    let page: Pick<PackedPage, "next"> | null = { next: "" };
+    while (page !== null && page.next !== null) page = isStopped() ? null : await this.packed("", page.next, pageBytes).catch(() => null);
     await this.close();
     return page !== null;
   }

@@ -1,7 +1,7 @@
 /** A member that was away is sent what it has missed, and a whole copy only when that is gone. */
 import { openPlain } from "@cfs/storage";
 import { afterEach, expect, test } from "vitest";
-import { ShardBed, text } from "./shard-bed.ts";
+import { ShardBed, text, watched } from "./shard-bed.ts";
 import type { BedOptions } from "./shard-bed.ts";
 import { MachineDisk, TestMachine } from "./test-machine.ts";
 
@@ -15,7 +15,10 @@ let count = 0;
 
 afterEach(() => bed.closeAll());
 
-async function start(driver: BedOptions["driver"] = {}, { groupCount = 1, backlogBytesMax = 4 << 20, bedOptions = {} } = {}): Promise<void> {
+async function start(
+  driver: BedOptions["driver"] = {},
+  { groupCount = 1, backlogBytesMax = 4 << 20, bedOptions = {} } = {},
+): Promise<void> {
   bed = await ShardBed.start({ driver: { compactEntries: 10, ...driver }, log: { backlogBytesMax }, ...bedOptions });
   groups = Array.from({ length: groupCount }, (_, at) => at + 1);
   for (const group of groups) {
@@ -29,7 +32,7 @@ async function write(tickCount: number): Promise<void> {
   for (let tick = 0; tick < tickCount; tick++) {
     for (const group of groups) {
       const { up } = bed.node(await bed.elect(group));
-      for (let left = perTick; left > 0; left--) void up.propose(group, text(`${count++}=`.padEnd(commandBytes, "x")));
+      for (let left = perTick; left > 0; left--) watched(up.propose(group, text(`${count++}=`.padEnd(commandBytes, "x"))));
     }
     await bed.ticks(1);
   }
@@ -102,7 +105,12 @@ test("a spare voter keeps the entries that it skips", async () => {
   let skipCount = 0;
   const deferred = { defer: () => false, take: () => undefined, coveredIndex: (index: number) => index, onFailed: () => undefined };
   const openMachine: BedOptions["openMachine"] = async (node) => {
-    const machine = new TestMachine(new MachineDisk(), 0, () => true, async () => undefined);
+    const machine = new TestMachine(
+      new MachineDisk(),
+      0,
+      () => true,
+      async () => undefined,
+    );
     bed.node(node).machines.set(1, machine);
     return node === 5 ? Object.assign(machine, { deferred, beginSkip: () => void skipCount++ }) : machine;
   };

@@ -22,6 +22,7 @@ test("nothing that was answered is lost or changed, whatever happens to power an
 const plantedSeedsMax = 300;
 /** The seeds that found them last time. The test prints the present ones. */
 const firstSeedByBug: Readonly<Record<string, number>> = {
+  forgetInstalledSnapshot: 25,
   takeEntryWithoutPayload: 15,
   countPayloadBeforeDurable: 15,
   readBeforeApplied: 15,

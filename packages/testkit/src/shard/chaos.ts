@@ -55,7 +55,12 @@ export class Chaos {
     const bed = await ShardBed.start({
       seed: options.seed,
       driver: { compactEntries: 30, compactBytes: 64 << 10, quiesceTicks: 15, payloadBytesMax: 2500, ...options.driver },
-      log: { fileBytes: 64 << 10, chunkBytes: 32 << 10, reclaimBytes: 3 * (64 << 10), backlogBytesMax: options.seed % 2 === 0 ? 64 << 10 : 0 },
+      log: {
+        fileBytes: 64 << 10,
+        chunkBytes: 32 << 10,
+        reclaimBytes: 3 * (64 << 10),
+        backlogBytesMax: options.seed % 2 === 0 ? 64 << 10 : 0,
+      },
       ...(options.rules === undefined ? {} : { rules: options.rules }),
     });
     const chaos = new Chaos(bed, options);

@@ -7,13 +7,15 @@ import { writeSync } from "node:fs";
 import { silentLogger } from "@cfs/core";
 
 import { scriptClock as clock } from "@cfs/core/testing";
+import { seededRandom } from "../../device/seeded-random.ts";
 import { MirroredKv } from "../mirrored-kv.ts";
 
 const listener = {
   onMemberFailed: (directory: string, error: Error) => void writeSync(1, `wrong ${directory} ${error.message}\n`),
   onResync: () => undefined,
 };
-const kv = await MirroredKv.open({ clock, log: silentLogger }, process.argv.slice(2), listener, {
+const notes = { random: seededRandom(process.pid), isAllowed: () => true };
+const kv = await MirroredKv.open({ clock, log: silentLogger, notes }, process.argv.slice(2), listener, {
   storeId: "node",
   flushBytes: 100_000,
   flushDelayMs: 2,

@@ -1,9 +1,9 @@
 import { crc32c } from "@cfs/native";
 import { seededRandom } from "@cfs/storage";
 import { expect, test } from "vitest";
-import { appended } from "../testing/log-bed.ts";
-import { decodeRuns, encodeRun } from "./run-format.ts";
-import type { Checksum } from "./run-format.ts";
+import { appended } from "./testing/log-bed.ts";
+import { decodeRuns, encodeRun } from "./backlog-format.ts";
+import type { Checksum } from "./backlog-format.ts";
 
 const runs = [1, 2].map((term) => ({ prevIndex: 5 * term, prevTerm: term, entries: appended(7, term + 1, 5 * term + 1, 5).entries }));
 const entries = runs.flatMap((run) => run.entries);

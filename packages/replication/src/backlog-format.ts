@@ -7,10 +7,8 @@
  * Invariant: decoding never throws. It ends before the first run that is damaged or out of place.
  */
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
-import { sectorBytes } from "@cfs/storage";
-import type { Entry } from "raft-ts";
-import type { GroupId } from "../group-log.ts";
-import { decodeGroupRecords, recordOverheadBytes, writeEntry } from "../group-record-format.ts";
+import { decodeGroupRecords, recordOverheadBytes, writeEntry } from "./group-record-format.ts";
+import type { Entry } from "./group-types.ts";
 
 /** Consecutive entries that are committed. */
 export interface Run {
@@ -23,6 +21,8 @@ export type Checksum = (bytes: Uint8Array) => number;
 
 const version = 1;
 const headBytes = 8;
+/** An encrypted drive takes only whole ones. */
+const sectorBytes = 512;
 
 const spanOf = (bodyBytes: number): number => Math.ceil((headBytes + bodyBytes) / sectorBytes) * sectorBytes;
 
@@ -34,7 +34,7 @@ export function continues(run: Run, prevIndex: number): boolean {
   return run.prevIndex <= prevIndex && prevIndex < endOf(run);
 }
 
-export function encodeRun(group: GroupId, { prevTerm, entries }: Run, checksum: Checksum): Buffer {
+export function encodeRun(group: number, { prevTerm, entries }: Run, checksum: Checksum): Buffer {
   const writer = new ByteWriter(entries.reduce((sum, { data }) => sum + recordOverheadBytes + data.length, recordOverheadBytes));
   writer.u8(version).varint(prevTerm);
   for (const entry of entries) writeEntry(writer, group, entry, false);
@@ -47,7 +47,7 @@ export function encodeRun(group: GroupId, { prevTerm, entries }: Run, checksum: 
 }
 
 /** Joins the runs of a file that begins behind `prevIndex`. */
-export function decodeRuns(group: GroupId, prevIndex: number, bytes: Buffer, checksum: Checksum): Run {
+export function decodeRuns(group: number, prevIndex: number, bytes: Buffer, checksum: Checksum): Run {
   const run = { prevIndex, prevTerm: 0, entries: [] as Entry[] };
   for (let at = 0; at + headBytes <= bytes.length;) {
     const body = bytes.subarray(at + headBytes, at + headBytes + bytes.readUInt32LE(at + 4));
@@ -60,7 +60,7 @@ export function decodeRuns(group: GroupId, prevIndex: number, bytes: Buffer, che
   return run;
 }
 
-function decodeBody(group: GroupId, prevIndex: number, body: Uint8Array): Run | null {
+function decodeBody(group: number, prevIndex: number, body: Uint8Array): Run | null {
   try {
     const reader = new ByteReader(body.subarray(1), "run of the backlog");
     const run = { prevIndex, prevTerm: reader.varint(), entries: [] as Entry[] };
