@@ -20,6 +20,8 @@ export class ReplicaOverview {
   readonly isStep: boolean;
   readonly #owners: readonly number[];
   readonly #basis: () => string;
+  /** By voter that still lags: what it has got from leaders that are done with it. */
+  readonly #finishedBytes = new Map<number, number>();
   readonly #reports = new Map<number, ReplicaReport>();
 
   /** `basis`: what a report that is up to date names. */
@@ -31,7 +33,12 @@ export class ReplicaOverview {
   }
 
   note(node: number, report: ReplicaReport): void {
+    const before = this.#reports.get(node)?.catchingUp ?? [];
     this.#reports.set(node, report);
+    for (const { node: voter, totalBytes } of before) {
+      if (report.lagging?.includes(voter) !== true) this.#finishedBytes.set(voter, (this.#finishedBytes.get(voter) ?? 0) + totalBytes);
+    }
+    for (const voter of this.#finishedBytes.keys()) if (!this.lagging.includes(voter)) this.#finishedBytes.delete(voter);
   }
 
   /** In ascending order, without the dark ones; incomplete until all nodes have reported. */
@@ -55,7 +62,10 @@ export class ReplicaOverview {
   /** One for each node, over all leaders. */
   get catchingUp(): readonly CatchingUp[] {
     const all = [...this.#reports.values()].flatMap(({ catchingUp }) => catchingUp ?? []);
-    return [...Map.groupBy(all, ({ node }) => node)].map(([node, parts]) => ({ node, ...jointProgress(parts) }));
+    return [...Map.groupBy(all, ({ node }) => node)].map(([node, parts]) => {
+      const sum = jointProgress(parts);
+      return { node, ...jointProgress([{ ...sum, doneBytes: sum.doneBytes + (this.#finishedBytes.get(node) ?? 0) }]) };
+    });
   }
 
   get areOthersMoving(): boolean {
