@@ -16,6 +16,7 @@ const realPorts = new Set(["packages/core/src/system.ts"]);
  */
 const waitingScans = new Set(
   [
+    "screening/frozen-view.ts",
     "state/kv-scan.ts",
     "state/state-scans.ts",
     "names/all-dirents.ts",

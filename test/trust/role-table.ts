@@ -13,7 +13,8 @@ export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin
     policyList trashShow quotaList retentionList reduceList cacheList snapshotList scheduleList
   `),
   operator: words(`
-    driveAdd driveRemove driveSet driveReplace scrub fsck nodeDrain maintenanceStart maintenanceStop rebalance workerStart
+    driveAdd driveRemove driveSet driveReplace scrub fsck fsckStop
+    nodeDrain maintenanceStart maintenanceStop rebalance workerStart
     preview rateSet tenantSet keyList fileInfo indexReset indexQuery indexUsage
     policySet policyPlan policyShow trashSet quotaSet quotaRemove retentionShow reduceSet reduceStatus cacheSet
     snapshotCreate snapshotDiff scheduleSet

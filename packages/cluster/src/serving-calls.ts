@@ -180,19 +180,19 @@ export function callsOfNode(parts: ServingCallsParts, own: OwnCalls): Handlers<A
             passOn(target.client, method, request, { ...context, signal });
           return yield* isJob ? whileItLeads(parts, target.leader, context.signal, passed) : passed(context.signal);
         }
-        const change = isPolled ? 0 : 1;
-        parts.onBusy(change);
+        const setBusy = busySwitch(parts);
+        setBusy(!isPolled);
         try {
           const answer = (target.own as unknown as Readonly<Record<string, AnyCall>>)[name]?.(request, context);
           if (method.kind === "unary") yield await (answer as Promise<unknown>);
-          else yield* answer as AsyncIterable<unknown>;
+          else yield* isJob ? busyInForeground(answer as AsyncIterable<object>, setBusy) : (answer as AsyncIterable<unknown>);
           return;
         } catch (reason) {
           if (isJob && (await isInterrupted(parts, target.own, reason))) throw new Interruption(reason);
           if (!(isRepeatable || isResumable) || attempt === attemptsMax || !(await isInterrupted(parts, target.own, reason))) throw reason;
           failure = reason;
         } finally {
-          parts.onBusy(-change);
+          setBusy(false);
         }
       }
     };
@@ -209,4 +209,20 @@ export function callsOfNode(parts: ServingCallsParts, own: OwnCalls): Handlers<A
     return [name, method.kind === "unary" ? unary : lasting];
   });
   return Object.fromEntries(routed) as Handlers<AdminService>;
+}
+
+function busySwitch({ onBusy }: Pick<ServingCallsParts, "onBusy">): (isBusy: boolean) => void {
+  let count = 0;
+  return (isBusy) => {
+    onBusy(Number(isBusy) - count);
+    count = Number(isBusy);
+  };
+}
+
+/** A phase that outlives a roster may take days, and must not keep shards from moving. */
+async function* busyInForeground(replies: AsyncIterable<object>, setBusy: (isBusy: boolean) => void): AsyncGenerator<object, void, void> {
+  for await (const reply of replies) {
+    setBusy((reply as { readonly isInBackground?: boolean }).isInBackground !== true);
+    yield reply;
+  }
 }

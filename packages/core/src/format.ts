@@ -81,3 +81,13 @@ function pad(value: number): string {
 export function counted(count: number, word: string, several = `${word}s`): string {
   return `${formatCount(count)} ${count === 1 ? word : several}`;
 }
+
+/** One phase of a job: "fragments: 500 of 2,000, 100/s, about 15 s left". Unknown figures are 0. */
+export function formatItemProgress(
+  items: Readonly<{ phase: string } & Record<"doneCount" | "totalCount" | "countPerSecond" | "remainingMs", number>>,
+): string {
+  const { phase, doneCount, totalCount, countPerSecond, remainingMs } = items;
+  const total = totalCount === 0 ? "" : ` of ${formatCount(totalCount)}`;
+  const rate = countPerSecond === 0 ? "" : `, ${formatCount(countPerSecond)}/s`;
+  return `${phase}: ${formatCount(doneCount)}${total}${rate}${remainingMs === 0 ? "" : `, about ${formatDuration(remainingMs / 1000)} left`}`;
+}

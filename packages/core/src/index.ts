@@ -30,6 +30,7 @@ export {
   formatBytes,
   formatCount,
   formatDuration,
+  formatItemProgress,
   formatLatency,
   formatThroughput,
   paceText,

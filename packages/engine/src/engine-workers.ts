@@ -14,11 +14,13 @@ import type { Snapshots } from "./features/snapshots/snapshots.ts";
 import type { TrashPurger } from "./features/trash/trash-purger.ts";
 import type { Trash } from "./features/trash/trash.ts";
 import type { Trees } from "./features/trees/trees.ts";
+import type { Checker } from "./upkeep/check/checker.ts";
 import type { Worker, WorkerPlan } from "./shards/workers/worker.ts";
 import type { Workers } from "./shards/workers/workers.ts";
 
 export interface Features {
   readonly shards: Pick<Shards, "team">;
+  readonly checker: Checker;
   readonly keep: Keep;
   readonly feed: Feed;
   readonly trash: Trash;
@@ -37,7 +39,7 @@ type HistoryWorkers = Named<"retention" | "caches" | "feed" | "trash" | "discard
 type TreeWorkers = Named<"mover" | "deduper" | "recompressor" | "savings" | "quotas" | "trees">;
 type RepairWorkers = Named<"lister" | "scrubber" | "comparer" | "repairer" | "healer">;
 type SpaceWorkers = Named<"sweeper" | "reclaimer" | "defragmenter" | "compactor" | "references" | "packer">;
-export type EngineWorkers = HistoryWorkers & TreeWorkers & RepairWorkers & SpaceWorkers;
+export type EngineWorkers = Named<"checker"> & HistoryWorkers & TreeWorkers & RepairWorkers & SpaceWorkers;
 type Add = (name: string, plan: Omit<WorkerPlan, "name">) => Worker;
 
 /** Those that decide how long files and their history stay. */
@@ -180,6 +182,7 @@ function addRepairWorkers(add: Add, { firstPass, scrubber, comparer, repairer, h
     }),
     comparer: add("comparer", {
       task: "compares the replicas of each shard once in a period",
+      isByTenure: true,
       needsAllShards: false,
       intervalMs: scrubLookMs,
       step: () => comparer.step(),
@@ -267,6 +270,15 @@ function addSpaceWorkers(add: Add, { shards }: Features, work: SegmentWork): Spa
 export function addEngineWorkers(workers: Workers, features: Features, work: SegmentWork, scrubLookMs: number): EngineWorkers {
   const add: Add = (name, plan) => workers.add({ name, ...plan });
   return {
+    checker: add("checker", {
+      task: "checks records and the headers of fragments for cfs fsck",
+      isByTenure: true,
+      needsAllShards: false,
+      intervalMs: 500,
+      step: () => features.checker.step(),
+      items: () => features.checker.progress,
+      close: async () => features.checker.close(),
+    }),
     ...addHistoryWorkers(add, features, work),
     ...addTreeWorkers(add, features, work),
     ...addRepairWorkers(add, work, scrubLookMs),

@@ -23,6 +23,7 @@ import type { DriveTableOptions } from "./io/placement/drive-table.ts";
 import { ReservedSpace } from "./io/write/reserved-space.ts";
 import { UnnamedSegments } from "./io/write/unnamed-segments.ts";
 import type { Team } from "./shards/team.ts";
+import { Checker } from "./upkeep/check/checker.ts";
 import type { Comparer } from "./upkeep/check/comparer.ts";
 import type { ScrubLedger } from "./upkeep/check/scrub-ledger.ts";
 import { scrubLookMs, scrubResumeMs } from "./upkeep/check/scrubber.ts";
@@ -121,6 +122,7 @@ export class Engine implements NodeEngine {
 
   // The features, for the admin calls.
   readonly inspection: Inspection;
+  readonly checker: Checker;
   readonly paths: PathSearch;
   allShards: AllShards;
   readonly scrubLedger: ScrubLedger;
@@ -208,7 +210,8 @@ export class Engine implements NodeEngine {
     this.overview = new Overview({ table, capacity, reserved, shards, healer, repairer, summary, clock, logger });
     this.cost = new DataCost(this);
     this.outlook = new StorageOutlook(this, clock);
-    const features = { shards, keep, feed, trash, trashPurger, schedules, snapshots, heldSpace, savings, quotas, trees };
+    const checker = (this.checker = this.#openChecker());
+    const features = { shards, checker, keep, feed, trash, trashPurger, schedules, snapshots, heldSpace, savings, quotas, trees };
     this.#own = addEngineWorkers(this.workers, { ...features, discarder: this.discards.worker }, work, scrubLookMs(options.scrubPeriodMs));
     this.front = this.#openFront(options);
     this.sessions = this.front.sessions;
@@ -249,6 +252,12 @@ export class Engine implements NodeEngine {
       clock,
       logger,
     });
+  }
+
+  #openChecker(): Checker {
+    const { shards: present, views, segments, figures, capacity } = this;
+    const worker = (): Worker => this.#own.checker;
+    return new Checker({ ...this.#parts, shards: this.#tenured, present, views, segments, figures, capacity, worker });
   }
 
   #openDiscards(): Discards {

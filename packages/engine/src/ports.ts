@@ -39,6 +39,7 @@ import type { PathSearch } from "./shards/views/path-search.ts";
 import type { Views } from "./shards/views/views.ts";
 import type { Workers } from "./shards/workers/workers.ts";
 import type { AllShards } from "./upkeep/check/all-shards.ts";
+import type { Checker } from "./upkeep/check/checker.ts";
 import type { Comparer } from "./upkeep/check/comparer.ts";
 import type { ScrubLedger } from "./upkeep/check/scrub-ledger.ts";
 
@@ -66,6 +67,7 @@ interface PortTable {
 
   // The features, for the admin calls.
   readonly inspection: Inspection;
+  readonly checker: Pick<Checker, "callsOf" | "ownProgress">;
   readonly paths: PathSearch;
   readonly allShards: AllShards;
   readonly scrubLedger: ScrubLedger;

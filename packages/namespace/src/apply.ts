@@ -46,6 +46,7 @@ import { write } from "./operations/write.ts";
 import { setXattr } from "./operations/xattr.ts";
 import { changeQuotas } from "./quotas/change-quotas.ts";
 import { changeSnapshots } from "./snapshots/change-snapshots.ts";
+import { changeScreening } from "./screening/frozen-state.ts";
 import { compareReplicas } from "./state/comparison.ts";
 import type { ApplyContext, Outcome, State } from "./state/state.ts";
 import { changeTier } from "./tier/change-tier.ts";
@@ -162,6 +163,8 @@ function applyServiceChange(state: State, command: Extract<Command, { readonly t
       return changeSnapshots(state, command);
     case "changeTrash":
       return changeTrash(state, command);
+    case "changeScreening":
+      return changeScreening(state, command);
     case "changeFeed":
       return changeFeed(state, command);
     case "changeQuotas":

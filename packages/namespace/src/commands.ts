@@ -13,6 +13,7 @@ import type { SetScrub } from "./content/scrub-progress.ts";
 import type { DeriveKeys } from "./derived/derived-format.ts";
 import type { ChangeDedupe } from "./dedupe/dedupe-records.ts";
 import type { ChangeFeed } from "./feed/feed-records.ts";
+import type { ChangeScreening } from "./screening/screening-format.ts";
 import type { CompareReplicas } from "./state/comparison.ts";
 import type { ChangeKeep } from "./keep/keep-records.ts";
 import type { Mend } from "./operations/mend.ts";
@@ -437,6 +438,7 @@ export type Command =
   | SetScrub
   | ChangeSpreads
   | ChangeRests
+  | ChangeScreening
   | CompareReplicas
   | DropContent
   | Reclaim

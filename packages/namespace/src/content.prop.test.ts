@@ -20,6 +20,7 @@ import { listZombies } from "./state/state-scans.ts";
 import { KeptCuts } from "./testing/kept-cuts.ts";
 import { ModelFile, reservedSymbol, Shelf } from "./testing/model-content.ts";
 import type { Symbols } from "./testing/model-content.ts";
+import { isSuspected } from "./testing/interrupted-pass.ts";
 import { runs } from "./testing/runs.ts";
 import { ada, root, tinyCaches, World } from "./testing/world.ts";
 
@@ -464,7 +465,8 @@ describe("content and naive bytes", () => {
           game.compare();
           await game.compareViews();
           await game.world.check();
-          expect(await checkState([game.world.kv], { inodesPerPass: 2, chunksPerPass: 3 }), "small passes").toEqual([]);
+          expect(await checkState([game.world.kv], { recordsPerStep: 1 }), "small steps").toEqual([]);
+          expect(await isSuspected(game.world.kv, 4)).toBe(false);
           expect(await game.cuts.dropAll()).toEqual([]);
           await game.world.check();
         }),

@@ -24,6 +24,7 @@ export type TierPorts = Ports<
   | "work"
   | "tier"
   | "inspection"
+  | "paths"
   | "allShards"
   | "views"
   | "snapshots"

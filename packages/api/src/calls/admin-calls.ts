@@ -152,6 +152,7 @@ export const adminCalls: AdminCalls = {
     audit: "fsck",
     event: (_, last) => (last === undefined ? "asked to fsck" : fsckFindings(last)),
   },
+  fsckStop: { role: "operator", isRepeatable: true, audit: "stop fsck", event: () => "stopped fsck" },
   fileInfo: { role: "operator", ...reading },
   nodeJoin: { role: "node", isRepeatable: true, worksWhileDark: true, audit: null },
   nodeDrain: {

@@ -1,6 +1,6 @@
 /** `cfs admin workers`: the background work of the servers. */
 import type { WorkerReport } from "@cfs/api";
-import { counted, formatBytes, formatCount, formatDuration, formatThroughput, shownText } from "@cfs/core";
+import { counted, formatBytes, formatCount, formatDuration, formatItemProgress, formatThroughput, shownText } from "@cfs/core";
 import type { Command } from "commander";
 import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { right } from "../output/output.ts";
@@ -24,7 +24,8 @@ function progressText(worker: WorkerReport): string {
   const walked = worker.walkedCount === 0 ? "" : `${formatCount(worker.walkedCount)} visited`;
   const waiting = worker.waitingCount === 0 ? "" : `${formatCount(worker.waitingCount)} unfinished`;
   const read = worker.readCount === 0 ? "" : `${counted(worker.readCount, "record")} read`;
-  return [walked, waiting, bytesText(worker), read].filter((text) => text !== "").join(", ");
+  const items = worker.items ? shownText(formatItemProgress(worker.items)) : "";
+  return [items, walked, waiting, bytesText(worker), read].filter((text) => text !== "").join(", ");
 }
 
 function printWorkers(workers: readonly WorkerReport[], ui: Ui): void {

@@ -120,7 +120,7 @@ export class PhaseBars {
       this.#bar = new Progress(this.#ui, { label: step.phase, unit: isBytes ? "bytes" : "items", total: isBytes ? null : step.totalCount });
     }
     if (isBytes) this.#bar?.update(step.doneBytes, step.totalBytes || null);
-    else this.#bar?.update(step.doneCount);
+    else this.#bar?.update(step.doneCount, step.totalCount);
   }
 
   /** Makes room for a line. The next update draws the bar again. */

@@ -1,6 +1,6 @@
 /** Data that moves: rebuilds, drains and drives that leave, and the other work of the servers. */
 import type { WorkerReport } from "@cfs/api";
-import { counted, formatBytes, formatCount } from "@cfs/core/format";
+import { counted, formatBytes, formatCount, formatItemProgress } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { MoveRow, movesOf } from "../actions/moves.tsx";
 import { RemoveServerAction } from "../actions/servers.tsx";
@@ -27,7 +27,10 @@ export function MovesPanel(): JSX.Element {
   );
 }
 
-function workerText({ task, progress, lastError, state }: WorkerReport): string {
+const isWell = (state: WorkerReport["state"]): boolean => state === "WORKER_BUSY" || state === "WORKER_IDLE";
+
+function workerText({ task, progress, items, lastError, state }: WorkerReport): string {
+  if (items && isWell(state)) return shown(`${task}; ${formatItemProgress(items)}`);
   if (state !== "WORKER_BUSY") return shown(lastError);
   return shown(task) + (progress === null || progress.remainingBytes === 0 ? "" : `: ${formatBytes(progress.remainingBytes)} left`);
 }
@@ -37,7 +40,7 @@ const workerColumns: readonly Column<WorkerReport>[] = [
   {
     title: "State",
     cell: ({ state }) => (
-      <Badge tone={state === "WORKER_BUSY" ? "note" : state === "WORKER_STOPPED" ? "critical" : "warning"}>
+      <Badge tone={isWell(state) ? "note" : state === "WORKER_STOPPED" ? "critical" : "warning"}>
         {state.slice("WORKER_".length).toLowerCase()}
       </Badge>
     ),
@@ -51,7 +54,7 @@ export function WorkersPanel(): JSX.Element {
     <LoadedPanel title="Background work" answer={useCall("workerList", {}, { everyMs: 5_000 })}>
       {({ workers, omittedCount = 0 }) => {
         if (workers.length + omittedCount === 0) return <p class="unknown">Not known until all servers answer.</p>;
-        const active = workers.filter(({ state }) => state !== "WORKER_IDLE");
+        const active = workers.filter(({ state, items }) => state !== "WORKER_IDLE" || (items && items.phase !== "done"));
         if (active.length === 0) return <p class="unknown">All {counted(workers.length + omittedCount, "worker")} are idle.</p>;
         return <Table label="Workers that are not idle" columns={workerColumns} rows={active} rowsAtFirst={10} />;
       }}

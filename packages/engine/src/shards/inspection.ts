@@ -1,23 +1,34 @@
 /**
  * The states of all shards at one moment without transactions, for `cfs fsck` and for the search of
- * paths. The snapshots stay on their nodes, and the coordinator reads them there.
+ * paths. The snapshots stay on their nodes, which also run the checks.
  */
 import { CfsError, Serial } from "@cfs/core";
-import { checkedShard } from "@cfs/namespace";
-import type { CheckedShard, KvKey, KvRange, KvReader, KvSnapshot } from "@cfs/namespace";
+import { checkDefaults, checkedShard, earlierShard, keepNamed, watched } from "@cfs/namespace";
+import type { CheckedShard, Findings, KvSnapshot, ShardReader } from "@cfs/namespace";
 import type { Shards } from "./shards.ts";
-import type { Called, CallsOf } from "./team.ts";
+import type { CallsOf } from "./team.ts";
 import { closeAll } from "./transaction-gate.ts";
+
+type OfShard<Name extends Exclude<keyof CheckedShard, "node">> = (
+  id: number,
+  shard: number,
+  ...args: Parameters<CheckedShard[Name]>
+) => ReturnType<CheckedShard[Name]>;
 
 interface InspectionCalls {
   quiet(): Promise<void>;
-  takeSnapshots(id: number): Promise<void>;
+  /** A server of 0.3.0 returns nothing. */
+  takeSnapshots(id: number): Promise<true | undefined>;
   openGate(): void;
   dropSnapshots(id: number): Promise<void>;
-  get(id: number, shard: number, key: KvKey): ReturnType<CheckedShard["get"]>;
-  scan(id: number, shard: number, range: KvRange): ReturnType<CheckedShard["scan"]>;
-  checkTree(id: number, shard: number): ReturnType<CheckedShard["checkTree"]>;
-  checkRest(id: number, shard: number, missing: readonly number[]): ReturnType<CheckedShard["checkRest"]>;
+  get: OfShard<"get">;
+  scan: OfShard<"scan">;
+  checkShard: OfShard<"check">;
+  linkCells: OfShard<"linkCells">;
+  scanSuspects: OfShard<"scanSuspects">;
+  /** 0.3.0 has these two instead of the last three. `missing`: names lead to these lost inodes. */
+  checkTree(id: number, shard: number): Findings & { readonly inodeCount: number };
+  checkRest(id: number, shard: number, missing: readonly number[]): Promise<Findings>;
 }
 
 interface Taken {
@@ -50,11 +61,16 @@ export class Inspection {
         dropSnapshots: (id) => this.#drop(id),
         get: (id, shard, key) => this.#own(id, shard).get(key),
         scan: (id, shard, range) => this.#own(id, shard).scan(range),
-        checkTree: (id, shard) => this.#own(id, shard).checkTree(),
-        checkRest: (id, shard, missing) => this.#own(id, shard).checkRest(missing),
-        // A pass that ran twice would count everything twice.
+        checkShard: (id, shard, ...args) => this.#own(id, shard).check(...args),
+        linkCells: (id, shard, suspects) => this.#own(id, shard).linkCells(suspects),
+        scanSuspects: (id, shard, ...args) => this.#own(id, shard).scanSuspects(...args),
+        checkTree: (_id, shard) => ({ problems: [], unlistedCount: 0, inodeCount: shards.at(shard).state.usage().inodes }),
+        checkRest: async (id, shard, missing) => {
+          const { problems, unlistedCount } = await this.#own(id, shard).check(checkDefaults, []);
+          return { problems: keepNamed(problems, (ino) => missing.includes(ino)), unlistedCount };
+        },
       },
-      ["quiet", "takeSnapshots", "checkTree", "checkRest"],
+      ["quiet", "takeSnapshots", "checkShard", "checkTree", "checkRest"],
     );
   }
 
@@ -68,23 +84,20 @@ export class Inspection {
     const aborted = Promise.withResolvers<never>();
     const abort = (): void => aborted.reject(signal.reason);
     try {
-      await this.whileQuiet(() => callsOf.everywhere((calls) => calls.takeSnapshots(id)));
+      const earlier = new Set<number>();
+      await this.whileQuiet(() => callsOf.everywhere(async (calls, node) => (await calls.takeSnapshots(id)) ?? earlier.add(node)));
       signal.throwIfAborted();
       signal.addEventListener("abort", abort);
-      return await Promise.race([aborted.promise, work(team.owners.map((node, shard) => this.#remote(id, callsOf(node), shard)))]);
+      const all: readonly CheckedShard[] = team.owners.map((node, shard) => {
+        const [calls, kv] = [callsOf(node), remoteShard(id, callsOf, node, shard)];
+        const checkAlone = async (): Promise<Findings[]> => [await calls.checkTree(id, shard), await calls.checkRest(id, shard, [])];
+        return earlier.has(node) ? { ...earlierShard({ kv, shard, shards: () => all }, checkAlone), node } : kv;
+      });
+      return await Promise.race([aborted.promise, work(all)]);
     } finally {
       signal.removeEventListener("abort", abort);
       await callsOf.everywhere((calls) => calls.dropSnapshots(id));
     }
-  }
-
-  #remote(id: number, calls: Called<InspectionCalls>, shard: number): CheckedShard {
-    return {
-      get: (key) => calls.get(id, shard, key),
-      scan: (range) => calls.scan(id, shard, range),
-      checkTree: () => calls.checkTree(id, shard),
-      checkRest: (missing) => calls.checkRest(id, shard, missing),
-    };
   }
 
   /** Runs `work` while no shard has a transaction. It fails unless the present roster lasts. */
@@ -102,24 +115,27 @@ export class Inspection {
     }
   }
 
-  async #take(id: number): Promise<void> {
-    const { gate, list, count, team } = this.#shards;
+  async #take(id: number): Promise<true> {
+    const { gate, list, team } = this.#shards;
+    const callsOf = this.#callsOf.pinned();
     const snapshots = await gate.snapshots();
     const shards = new Map<number, CheckedShard>();
+    let readers: readonly ShardReader[] | undefined;
+    const all = (): readonly ShardReader[] =>
+      (readers ??= team.owners.map((node, shard) => shards.get(shard) ?? remoteShard(id, callsOf, node, shard)));
     for (const [at, snapshot] of snapshots.entries()) {
       const shard = (list[at]?.id ?? 0) - 1;
-      const scan: KvReader["scan"] = async (range) => {
-        const entries = await snapshot.scan(range);
+      const kv = watched(snapshot, (count) => {
         // This ends a pass whose snapshots were dropped.
         this.#own(id, shard);
-        this.readCount += entries.length;
-        return entries;
-      };
-      shards.set(shard, checkedShard({ get: (key) => snapshot.get(key), scan }, shard, count));
+        this.readCount += count;
+      });
+      shards.set(shard, checkedShard({ kv, shard, shards: all }));
     }
     // The next coordinator may use this id already.
     if (team.isOver) await closeAll(snapshots);
     else this.#taken.set(id, { snapshots, shards });
+    return true;
   }
 
   #own(id: number, shard: number): CheckedShard {
@@ -138,4 +154,15 @@ export class Inspection {
   async dropAll(): Promise<void> {
     await Promise.all([...this.#taken.keys()].map((id) => this.#drop(id)));
   }
+}
+
+function remoteShard(id: number, callsOf: CallsOf<InspectionCalls>, node: number, shard: number): CheckedShard {
+  return {
+    node,
+    get: (key) => callsOf(node).get(id, shard, key),
+    scan: (range) => callsOf(node).scan(id, shard, range),
+    check: (...args) => callsOf(node).checkShard(id, shard, ...args),
+    linkCells: (suspects) => callsOf(node).linkCells(id, shard, suspects),
+    scanSuspects: (...args) => callsOf(node).scanSuspects(id, shard, ...args),
+  };
 }

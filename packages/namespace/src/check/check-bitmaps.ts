@@ -7,13 +7,13 @@
  */
 import type { InodeNumber } from "@cfs/core";
 import { flipBit, hasBit } from "../content/region-bitmaps.ts";
-import { bitmapCodec, encodeRuns } from "../format/content-format.ts";
-import { bitmapKey, fileRange, parseBitmapKey, parseRegionKey, runsKey } from "../format/keys.ts";
+import { bitmapCodec } from "../format/content-format.ts";
+import { bitmapKey, fileRange, parseBitmapKey, parseRegionKey } from "../format/keys.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
-import { mendIndexesMax } from "../operations/mend.ts";
 import { bitmapBits, bitmapLevelCount } from "../state/records.ts";
+import { regionMends, wrongRegionsMax } from "./check-content.ts";
 import type { CheckRun } from "./check.ts";
-import { decodeOr, pagesIn, pagesOf } from "./stream.ts";
+import { decodeOr, pagesIn } from "./stream.ts";
 
 const empty = new Uint8Array(bitmapBits / 8);
 
@@ -45,7 +45,7 @@ export async function checkBitmaps(run: CheckRun, ino: InodeNumber): Promise<voi
   const wrong = new Set<number>(counted.size === 0 ? [0] : []);
   const compare = (key: KvKey, stored: Uint8Array, right: Uint8Array): void => {
     if (Buffer.compare(stored, right) === 0) return;
-    for (let bit = 0; bit < bitmapBits && wrong.size < mendIndexesMax; bit++)
+    for (let bit = 0; bit < bitmapBits && wrong.size < wrongRegionsMax; bit++)
       if (hasBit(stored, bit) !== hasBit(right, bit)) wrong.add(regionAt(key, bit));
   };
   for await (const page of pagesIn(run.kv, fileRange("N", ino))) {
@@ -53,32 +53,20 @@ export async function checkBitmaps(run: CheckRun, ino: InodeNumber): Promise<voi
       const stored = decodeOr(run, entry, bitmapCodec.decode);
       // A repair would have to read this record.
       if (stored === null) return;
-      if (!counted.has(entry.key) && wrong.size < mendIndexesMax) wrong.add(regionAt(entry.key, 0));
+      if (!counted.has(entry.key) && wrong.size < wrongRegionsMax) wrong.add(regionAt(entry.key, 0));
       compare(entry.key, stored, counted.get(entry.key) ?? empty);
       counted.delete(entry.key);
     }
   }
   for (const [key, right] of counted) compare(key, empty, right);
-  if (wrong.size > 0) run.report("region", ino, "the bitmaps of its regions are wrong", { kind: "regions", ino, indexes: [...wrong] });
+  if (wrong.size > 0) run.report("region", ino, "the bitmaps of its regions are wrong", ...regionMends(ino, [...wrong]));
 }
 
-/** Bitmaps of files whose list says that they have none. */
-export async function checkStrayBitmaps(run: CheckRun): Promise<void> {
-  const mark = encodeRuns("bitmaps");
-  let file = { ino: 0 as InodeNumber, isStray: false, indexes: [] as number[] };
-  const report = ({ ino, indexes }: typeof file): void => {
-    if (indexes.length > 0) run.report("region", ino, "has bitmaps that it does not use", { kind: "regions", ino, indexes });
-  };
-  for await (const page of pagesOf(run.kv, "N")) {
-    for (const entry of page) {
-      const { ino } = parseBitmapKey(entry.key);
-      if (ino !== file.ino) {
-        report(file);
-        file = { ino, isStray: Buffer.compare(run.kv.get(runsKey(ino)) ?? empty, mark) !== 0, indexes: [] };
-      }
-      if (file.isStray && file.indexes.length < mendIndexesMax && decodeOr(run, entry, bitmapCodec.decode) !== null)
-        file.indexes.push(regionAt(entry.key, 0));
-    }
-  }
-  report(file);
+/** For a file whose list says that it has none. */
+export async function checkStrayBitmaps(run: CheckRun, ino: InodeNumber): Promise<void> {
+  const indexes: number[] = [];
+  for await (const page of pagesIn(run.kv, fileRange("N", ino)))
+    for (const entry of page)
+      if (indexes.length < wrongRegionsMax && decodeOr(run, entry, bitmapCodec.decode) !== null) indexes.push(regionAt(entry.key, 0));
+  if (indexes.length > 0) run.report("region", ino, "has bitmaps that it does not use", ...regionMends(ino, indexes));
 }

@@ -1,14 +1,21 @@
-/** Every name leads to an inode of its kind, every inode has as many names as it says, and every directory hangs on the root. */
-import { rootInode, shardKeyCount } from "@cfs/core";
+/**
+ * The second look at links: each name of a suspect leads to an inode of its kind, and the inode has
+ * as many names as it says. Each shard filters its own records, so only those of suspects travel.
+ */
+import { inParallel } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { inodeKey, parseDirentKey, parseNumberKey } from "../format/keys.ts";
+import { parseDirentKey, parseNumberKey } from "../format/keys.ts";
 import { decodeDirent, decodeInode } from "../format/record-format.ts";
 import type { KvEntry } from "../kv/ordered-kv.ts";
-import { shardOf } from "../names/placement.ts";
+import { placeMarkOf } from "../operations/mend.ts";
 import type { FileKind, Inode } from "../state/records.ts";
 import { inodeMend } from "./check-tree.ts";
-import type { LinkRun, ProblemMend, ShardReader } from "./check.ts";
-import { decodeOr, pagesOf } from "./stream.ts";
+import type { LinkRun, ProblemMend } from "./check.ts";
+import type { FindingList } from "./finding-list.ts";
+import { nameCountOf } from "./link-terms.ts";
+import type { LinkSuspects } from "./link-terms.ts";
+import { sieve } from "./sieve.ts";
+import { decodeOr, pagesOf, quietly } from "./stream.ts";
 
 interface Names {
   count: number;
@@ -17,9 +24,9 @@ interface Names {
   parent: InodeNumber;
 }
 
-function addName(run: LinkRun, names: Map<number, Names>, entry: KvEntry, isMine: (ino: number) => boolean): void {
-  const dirent = decodeOr(run, entry, decodeDirent);
-  if (dirent === null || !isMine(dirent.ino)) return;
+function addName(run: LinkRun, names: Map<number, Names>, entry: KvEntry): void {
+  const dirent = decodeOr(quietly, entry, decodeDirent);
+  if (dirent === null) return;
   const { parent } = parseDirentKey(entry.key);
   const known = names.get(dirent.ino);
   if (known === undefined) {
@@ -41,101 +48,87 @@ function compare(run: LinkRun, inode: Inode, names: Names | undefined): void {
       run.report("inode", inode.ino, `has the link count ${inode.nlink}, but ${count} names`, ...linkMends(inode, count));
     return;
   }
-  const expected = inode.nlink === 0 || inode.ino === rootInode ? 0 : 1;
+  const expected = nameCountOf(inode);
   if (count !== expected)
     run.report(
       "inode",
       inode.ino,
       `a directory has ${count} names and should have ${expected}`,
-      ...(count === 0 ? [{ kind: "reconnect", ino: inode.ino } as const] : []),
+      ...(count === 0 ? linkMends(inode, 0) : []),
     );
   if (names !== undefined && names.parent !== inode.parent)
     run.report(
       "inode",
       inode.ino,
       `its parent is ${names.parent}, but its record says ${inode.parent}`,
-      ...(count === 1 ? [inodeMend(inode.ino, { parent: names.parent })] : []),
+      ...(count === 1 ? [unchanged(inode), inodeMend(inode.ino, { parent: names.parent })] : []),
     );
 }
 
-/** Without a name it gets one, because its bytes may be all that is left; with more or fewer than it counts, the count follows. */
+function unchanged(inode: Inode): ProblemMend {
+  return { kind: "ifUnchanged", ino: inode.ino, mark: placeMarkOf(inode) };
+}
+
+/** Without a name it gets one, because its bytes may be all that is left. */
 function linkMends(inode: Inode, count: number): ProblemMend[] {
-  if (count === 0) return [{ kind: "reconnect", ino: inode.ino }];
-  return [inodeMend(inode.ino, { nlinkDelta: count - inode.nlink }), { kind: "marks", ino: inode.ino }];
+  if (count === 0) return [unchanged(inode), { kind: "reconnect", ino: inode.ino }];
+  return [unchanged(inode), inodeMend(inode.ino, { nlinkDelta: count - inode.nlink }), { kind: "marks", ino: inode.ino }];
 }
 
-/** A name and its inode may be in different shards, so each pass looks at all of them together. */
-export async function checkLinks(runs: readonly LinkRun[], pass: number, passes: number): Promise<void> {
-  const isMine = (ino: number): boolean => Math.floor(ino / shardKeyCount) % passes === pass;
-  const names = new Map<number, Names>();
-  for (const run of runs) for await (const page of pagesOf(run.kv, "D")) for (const entry of page) addName(run, names, entry, isMine);
-  for (const run of runs) await compareInodes(run, names, isMine);
-  if (names.size > 0) for (const run of runs) await reportDangling(run, names);
+/** All nodes work at once, and each on one shard at a time. */
+export function onEachNode(runs: readonly LinkRun[], work: (run: LinkRun) => Promise<unknown>): Promise<void> {
+  const byNode = Map.groupBy(runs, ({ kv }) => kv.node);
+  return inParallel(byNode.values(), byNode.size, (own) => inParallel(own, 1, work));
 }
 
-/** What is left of `names` has no inode. */
-async function compareInodes(run: LinkRun, names: Map<number, Names>, isMine: (ino: number) => boolean): Promise<void> {
-  for await (const page of pagesOf(run.kv, "I")) {
-    for (const entry of page) {
-      const ino = parseNumberKey(entry.key);
-      if (!isMine(ino)) continue;
-      const inode = decodeOr(run, entry, decodeInode);
-      if (inode !== null) compare(run, inode, names.get(ino));
-      names.delete(ino);
-    }
+function eachSuspect(
+  runs: readonly LinkRun[],
+  letter: "D" | "I",
+  suspects: LinkSuspects,
+  visit: (run: LinkRun, entry: KvEntry) => void,
+): Promise<void> {
+  return onEachNode(runs, async (run) => {
+    for await (const page of pagesOf({ scan: (range) => run.kv.scanSuspects(suspects, range) }, letter))
+      for (const entry of page) visit(run, entry);
+  });
+}
+
+async function compareLinks(runs: readonly LinkRun[], suspects: LinkSuspects, nameless: Set<number>): Promise<void> {
+  const [names, sources] = [new Map<number, Names>(), new Set<LinkRun>()];
+  await eachSuspect(runs, "D", suspects, (run, entry) => {
+    sources.add(run);
+    addName(run, names, entry);
+  });
+  for (const ino of nameless) if (names.has(ino)) nameless.delete(ino);
+  const targets = runs.filter(({ shard }) => suspects.targets[shard]);
+  await eachSuspect(targets, "I", suspects, (run, entry) => {
+    const [ino, inode] = [parseNumberKey(entry.key), decodeOr(quietly, entry, decodeInode)];
+    if (inode !== null) compare(run, inode, names.get(ino));
+    names.delete(ino);
+  });
+  if (names.size === 0) return;
+  await eachSuspect([...sources], "D", suspects, (run, { key, value }) => {
+    const [{ ino }, { parent, name }] = [decodeDirent(value), parseDirentKey(key)];
+    const shown = Buffer.from(name, "latin1").toString("utf8");
+    if (names.has(ino)) run.report("directory", parent, `the entry "${shown}" leads to inode ${ino}, which does not exist`);
+  });
+}
+
+/**
+ * `runs`: of all shards. `nameless`: numbers in `targets` whose records count no link. Only those
+ * stay in it that surely have no name.
+ */
+export async function lookAtLinks(
+  runs: readonly LinkRun[],
+  targets: readonly boolean[],
+  nameless: Set<number>,
+  list: FindingList,
+): Promise<void> {
+  const groups = await sieve(list.limits.inodesPerPass, (cells) =>
+    onEachNode(runs, async ({ kv }) => cells.join(await kv.linkCells({ ...cells.suspects, targets }))),
+  );
+  for (const suspects of groups) {
+    if (suspects.part > 0 && list.isFull) return nameless.clear();
+    await compareLinks(runs, { ...suspects, targets }, nameless);
   }
-}
-
-/** Once more through all entries, because only few of them are wanted by name. */
-async function reportDangling(run: LinkRun, missing: ReadonlyMap<number, Names>): Promise<void> {
-  for await (const page of pagesOf(run.kv, "D")) {
-    for (const entry of page) {
-      const dirent = decodeOr(run, entry, decodeDirent);
-      if (dirent === null || !missing.has(dirent.ino)) continue;
-      const { parent, name } = parseDirentKey(entry.key);
-      run.report(
-        "directory",
-        parent,
-        `the entry "${Buffer.from(name, "latin1").toString("utf8")}" leads to inode ${dirent.ino}, which does not exist`,
-      );
-      if (run.missing.size < run.limits.problemsMax) run.missing.add(dirent.ino);
-    }
-  }
-}
-
-/** The records of the inode's shard. */
-function readerOf({ shards }: LinkRun, ino: InodeNumber): ShardReader {
-  return shards[shardOf(ino, shards.length)] as ShardReader;
-}
-
-const rootedMax = 100_000;
-
-/** Walks up from every directory; directories seen to hang on the root are remembered, some of them. */
-export async function checkRooted(run: LinkRun): Promise<void> {
-  let rooted = new Set<number>([rootInode]);
-  for await (const page of pagesOf(run.kv, "I")) {
-    for (const entry of page) {
-      const inode = decodeOr(run, entry, decodeInode);
-      if (inode?.kind !== "directory" || inode.nlink === 0) continue;
-      const path = await pathToRoot(run, inode, rooted);
-      if (path === null) run.report("inode", inode.ino, "a directory cannot be reached from the root");
-      else for (const ino of path) rooted.add(ino);
-      if (rooted.size > rootedMax) rooted = new Set([rootInode]);
-    }
-  }
-}
-
-/** The directories from here to one that is known to be rooted; null when the way up ends or goes in a circle. */
-async function pathToRoot(run: LinkRun, directory: Inode, rooted: ReadonlySet<number>): Promise<Set<number> | null> {
-  const path = new Set<number>();
-  let at = directory;
-  while (!rooted.has(at.ino)) {
-    if (path.has(at.ino) || at.parent === 0) return null;
-    path.add(at.ino);
-    const bytes = await readerOf(run, at.parent).get(inodeKey(at.parent));
-    const up = bytes === null ? null : decodeOr(run, { key: inodeKey(at.parent), value: bytes }, decodeInode);
-    if (up === null) return null;
-    at = up;
-  }
-  return path;
 }

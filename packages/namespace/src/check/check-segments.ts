@@ -1,19 +1,24 @@
-/** References of chunks and the bytes they point at recounted from all extents, live bytes, the list of candidates, and the sums over segments. */
+/**
+ * The second look at segments. For each suspect it recounts the references of its chunks from all
+ * extents, and judges its live bytes, its back references, and its place among the candidates.
+ */
 import type { SegmentId } from "@cfs/core";
 import { isCandidate, liveBytesOf } from "../content/accounting.ts";
-import { fragmentHeaderBytes } from "../content/segments.ts";
 import { decodeRegion, decodeSegment } from "../format/content-format.ts";
-import { backReferenceKey, candidateKey, parseNumberKey, parseRegionKey, segmentKey } from "../format/keys.ts";
+import * as keys from "../format/keys.ts";
 import type { KvEntry } from "../kv/ordered-kv.ts";
 import type { ChunkDelta } from "../operations/mend.ts";
-import { unnotedUsers } from "../references/reference-faults.ts";
-import { rulesWithReferences } from "../rules-version.ts";
+import { faultOfEntry, referenceRanges, unnotedUsers } from "../references/reference-faults.ts";
 import { regionBytes } from "../state/records.ts";
 import type { Segment } from "../state/records.ts";
-import { reportBackReference } from "./check-dedupe.ts";
-import { versionedRegionPages } from "./check-versions.ts";
+import { allRegionPages } from "./all-regions.ts";
+import { Balance } from "./balance.ts";
+import { checkExtents } from "./check-extents.ts";
 import type { CheckRun, ProblemMend } from "./check.ts";
-import { decodeOr, pagesOf } from "./stream.ts";
+import { hasCandidateKeys, segmentStages } from "./segment-terms.ts";
+import { isSuspect, sieve } from "./sieve.ts";
+import type { Suspects } from "./sieve.ts";
+import { decodeOr, pagesIn, pagesOf, quietly, shortPage } from "./stream.ts";
 
 interface Counted {
   readonly segment: Segment;
@@ -26,50 +31,38 @@ interface Counted {
   shared: number;
 }
 
-/** Segments [first, end) of one pass with the references counted so far. */
-interface Batch {
-  readonly first: number;
-  end: number;
-  readonly segments: Map<number, Counted>;
-  chunks: number;
-}
-
 function uncounted(segment: Segment): Counted {
   const perChunk = (): Float64Array => new Float64Array(segment.chunks.length);
   return { segment, refs: perChunk(), extentBytes: perChunk(), homeInos: perChunk(), homeBegins: perChunk(), shared: 0 };
 }
 
-async function countReferences(run: CheckRun, batch: Batch, pages: AsyncIterable<readonly KvEntry[]>): Promise<void> {
-  for await (const page of pages) {
-    for (const entry of page) {
-      const { ino, index } = parseRegionKey(entry.key);
-      const indexed = new Set<SegmentId>();
-      const region = decodeOr(run, entry, decodeRegion) ?? { extents: [] };
-      for (const { offsetBytes, source, lengthBytes } of region.extents) {
-        if (source.kind !== "chunk" || source.segment < batch.first || source.segment >= batch.end) continue;
-        const found = batch.segments.get(source.segment);
-        const chunk = found?.segment.chunks[source.chunkIndex];
-        if (found === undefined || chunk === undefined || source.rawOffsetBytes + lengthBytes > chunk.rawBytes) {
-          run.report(
-            "region",
-            `${ino}/${index}`,
-            `an extent uses chunk ${source.chunkIndex} of segment ${source.segment}, which is missing or too short`,
-          );
-          continue;
-        }
-        (found.refs[source.chunkIndex] as number) += 1;
-        (found.extentBytes[source.chunkIndex] as number) += lengthBytes;
-        noteHome(found, source.chunkIndex, ino, index * regionBytes + offsetBytes - source.rawOffsetBytes);
-        if (found.segment.isIndexed) indexed.add(source.segment);
-      }
-      for (const user of unnotedUsers(run.kv, ino, index, region)) {
-        if (batch.segments.has(user.segment)) reportBackReference(run, user, "is missing");
-        indexed.delete(user.segment);
-      }
-      for (const segment of indexed)
-        if (run.kv.get(backReferenceKey({ segment, ino, index })) === null) reportBackReference(run, { segment, ino, index }, "is missing");
+function countRegion(run: CheckRun, suspects: Suspects, segments: ReadonlyMap<number, Counted>, entry: KvEntry): void {
+  const { ino, index } = keys.parseRegionKey(entry.key);
+  const all = decodeOr(quietly, entry, decodeRegion)?.extents ?? [];
+  const extents = all.filter(({ source }) => source.kind === "chunk" && isSuspect(suspects, source.segment));
+  if (extents.length === 0) return;
+  const unnoted = new Set(unnotedUsers(run.kv, ino, index, { extents }).map(({ segment }) => segment));
+  for (const { offsetBytes, source, lengthBytes } of extents) {
+    if (source.kind !== "chunk") continue;
+    const { segment, chunkIndex, rawOffsetBytes } = source;
+    const found = segments.get(segment);
+    const chunk = found?.segment.chunks[chunkIndex];
+    if (found === undefined || chunk === undefined || rawOffsetBytes + lengthBytes > chunk.rawBytes) {
+      run.report("region", `${ino}/${index}`, `an extent uses chunk ${chunkIndex} of segment ${segment}, which is missing or too short`);
+      continue;
     }
+    (found.refs[chunkIndex] as number) += 1;
+    (found.extentBytes[chunkIndex] as number) += lengthBytes;
+    noteHome(found, chunkIndex, ino, index * regionBytes + offsetBytes - rawOffsetBytes);
+    if (found.segment.isIndexed && run.kv.get(keys.backReferenceKey({ segment, ino, index })) === null) unnoted.add(segment);
   }
+  for (const segment of unnoted)
+    run.report("segment", segment, `its back reference to region ${ino}/${index} is missing`, {
+      kind: "backReference",
+      segment,
+      ino,
+      index,
+    });
 }
 
 function noteHome(counted: Counted, chunkIndex: number, ino: number, beginBytes: number): void {
@@ -110,49 +103,55 @@ function compare(run: CheckRun, { segment, refs, extentBytes, shared }: Counted)
   if (segment.liveBytes !== live) report(`records ${segment.liveBytes} live bytes, but has ${live}`, judgedAnew);
   if (shared > 0 && !segment.isShared) report(`${shared} extents share its chunks, but it is not marked as shared`, judgedAnew);
   const shouldBeListed = isCandidate(live, stored);
-  const isListed = run.kv.get(candidateKey(segment.id)) !== null;
-  if (run.superblock.rulesVersion < rulesWithReferences && isListed !== shouldBeListed)
+  const isListed = run.kv.get(keys.candidateKey(segment.id)) !== null;
+  if (hasCandidateKeys(run) && isListed !== shouldBeListed)
     report(
       shouldBeListed ? "should be on the list for compaction, but is not" : "is on the list for compaction, but should not be",
       judgedAnew,
     );
   if (id >= run.superblock.nextSegment)
     report("its number was never assigned", { kind: "counters", nextInodeCount: 0, nextSegment: id + 1 });
-  run.noted.segmentLiveBytes += segment.liveBytes;
-  run.usage.segments += 1;
-  run.usage.segmentLiveBytes += live;
-  run.usage.segmentStoredBytes += stored;
-  run.usage.fragmentBytes += segment.places.length * (segment.fragmentBytes + fragmentHeaderBytes);
 }
 
-async function finishBatch(run: CheckRun, batch: Batch): Promise<void> {
-  await countReferences(run, batch, pagesOf(run.kv, "E"));
-  await countReferences(run, batch, versionedRegionPages(run));
-  for (const counted of batch.segments.values()) compare(run, counted);
-}
-
-export async function checkSegments(run: CheckRun): Promise<void> {
-  let batch: Batch = { first: 0, end: Infinity, segments: new Map(), chunks: 0 };
-  for await (const page of pagesOf(run.kv, "S")) {
-    for (const entry of page) {
-      const segment = decodeOr(run, entry, decodeSegment);
-      if (segment === null) continue;
-      if (batch.chunks > 0 && batch.chunks + segment.chunks.length > run.limits.chunksPerPass) {
-        batch.end = segment.id;
-        await finishBatch(run, batch);
-        batch = { first: segment.id, end: Infinity, segments: new Map(), chunks: 0 };
+/** Entries of the suspects that should not exist, or count wrongly. */
+async function checkEntries(run: CheckRun, suspects: Suspects): Promise<void> {
+  for (const range of referenceRanges) {
+    for await (const page of pagesIn(run.kv, range, shortPage)) {
+      for (const entry of page) {
+        const fault = isSuspect(suspects, keys.number8(entry.key, range.begin.length)) ? faultOfEntry(run.kv, entry) : null;
+        if (fault !== null) run.report("segment", fault.reference.segment, fault.message, { kind: "backReference", ...fault.reference });
       }
-      batch.segments.set(segment.id, uncounted(segment));
-      batch.chunks += segment.chunks.length;
     }
   }
-  await finishBatch(run, batch);
-  if (run.superblock.rulesVersion >= rulesWithReferences) return;
-  for await (const page of pagesOf(run.kv, "G")) {
-    for (const entry of page) {
-      const id = parseNumberKey(entry.key) as SegmentId;
-      if (run.kv.get(segmentKey(id)) === null)
+  for await (const page of hasCandidateKeys(run) ? pagesOf(run.kv, "G") : []) {
+    for (const id of page.map(({ key }) => keys.segmentOfKey(key))) {
+      if (isSuspect(suspects, id) && run.kv.get(keys.segmentKey(id)) === null)
         run.report("segment", id, "is on the list for compaction, but does not exist", { kind: "segment", segment: id, refs: [] });
     }
+  }
+}
+
+async function recount(run: CheckRun, suspects: Suspects): Promise<void> {
+  const segments = new Map<SegmentId, Counted>();
+  for await (const page of pagesOf(run.kv, "S", 2 * shortPage)) {
+    for (const entry of page) {
+      const segment = isSuspect(suspects, keys.segmentOfKey(entry.key)) ? decodeOr(quietly, entry, decodeSegment) : null;
+      if (segment !== null) segments.set(segment.id, uncounted(segment));
+    }
+  }
+  for await (const page of allRegionPages(run)) for (const entry of page) countRegion(run, suspects, segments, entry);
+  for (const counted of segments.values()) compare(run, counted);
+}
+
+export async function lookAtSegments(run: CheckRun): Promise<void> {
+  // Each chunk adds at least two terms.
+  const groups = await sieve(2 * run.limits.chunksPerPass, async (segments) => {
+    const again = { ...run, ...quietly, counts: { ...run.counts }, terms: { ...run.terms, segments, derived: new Balance() } };
+    for (const stage of [checkExtents, ...segmentStages]) for await (const _ of stage(again, "")) continue;
+  });
+  for (const suspects of groups) {
+    await recount(run, suspects);
+    await checkEntries(run, suspects);
+    if (run.isFull()) return;
   }
 }

@@ -4,7 +4,7 @@
  */
 import { inodeNumber, rootInode } from "@cfs/core";
 import type { Name } from "@cfs/core";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { ClientCommand } from "../commands.ts";
 import { direntKey, inodeKey } from "../format/keys.ts";
 import { decodeInode, encodeInode } from "../format/record-format.ts";
@@ -12,7 +12,8 @@ import { nameHash } from "../names/cookie.ts";
 import { nameOfLost } from "../operations/mend.ts";
 import { ShardedWorld } from "../testing/sharded-world.ts";
 import { clientId, root } from "../testing/world.ts";
-import { checkedShard, checkShards, checkState } from "./check.ts";
+import { checkShards, checkState } from "./check.ts";
+import { checkedShard, earlierShard } from "./checked-shard.ts";
 
 const time = { sec: 1000, nsec: 0 };
 
@@ -93,20 +94,23 @@ test("a lost inode gets a name in the root directory of another shard again", as
   expect(first?.state.dirent(rootInode, nameOfLost(command.ino))).toEqual({ ino: command.ino, kind: "directory" });
 });
 
-test("a check goes on behind its cursor, which never passes a problem", async () => {
+test("no name travels while all agree, and a shard of 0.3.0 is read by the caller", async () => {
   const world = new ShardedWorld(3, [clientId], time);
   const command = makeDirectory(world);
   world.begin({ shard: 0, clientId, seq: 1, seqCount: 1, command }).finish();
   await problemsOf(world);
-  const lost = () => Promise.reject(new Error("the node is lost"));
-  const shards = (broken: number) =>
-    world.shards.map(({ kv }, shard) => ({ ...checkedShard(kv, shard, 3), ...(shard === broken && { checkRest: lost }) }));
-  const cursor = { linkPassCount: 0, linkPassesDone: 0, shardsDone: 0 };
-  await expect(checkShards(shards(1), undefined, cursor)).rejects.toThrow("is lost");
-  expect(cursor).toEqual({ linkPassCount: 1, linkPassesDone: 1, shardsDone: 1 });
-  expect(await checkShards(shards(0), undefined, { ...cursor })).toEqual([]);
+  const stores = world.shards.map(({ kv }) => kv);
+  const parts = stores.map((kv, shard) => ({ kv, shard, shards: () => stores }));
+  const [linkCells, scanSuspects] = [vi.fn<() => never>(), vi.fn<() => never>()];
+  expect(await checkShards(parts.map((one) => ({ ...checkedShard(one), linkCells, scanSuspects })))).toEqual([]);
+  expect([linkCells.mock.calls, scanSuspects.mock.calls]).toEqual([[], []]);
 
-  world.shards[1]?.kv.write([{ key: inodeKey(command.ino), value: null }]);
-  expect(await checkShards(shards(0), undefined, cursor)).not.toEqual([]);
-  expect(cursor.shardsDone).toBe(1);
+  const mixed = parts.map((one) => (one.shard === 1 ? earlierShard(one, async () => []) : checkedShard(one)));
+  expect(await checkShards(mixed)).toEqual([]);
+  stores[1]?.write([{ key: inodeKey(command.ino), value: null }]);
+  const dangling = [{ shard: 0, what: "directory" }];
+  expect(await checkShards(mixed)).toMatchObject(dangling);
+  expect(await checkShards(parts.map(checkedShard), {}, { records: [false, false, false], links: [false, true, false] })).toMatchObject(
+    dangling,
+  );
 });

@@ -15,6 +15,7 @@ import { nameOfLost } from "../operations/mend.ts";
 import { KvState } from "../state/kv-state.ts";
 import { entriesPerRun, regionBytes } from "../state/records.ts";
 import type { Extent, Inode, Region, Segment, Usage } from "../state/records.ts";
+import { isSuspected } from "../testing/interrupted-pass.ts";
 import { clientId, root, World } from "../testing/world.ts";
 import { checkState } from "./check.ts";
 
@@ -130,6 +131,7 @@ test("a sound state has no problems, whatever the size of the passes", async () 
   const { world } = new Sample();
   expect(await checkState([world.kv])).toEqual([]);
   expect(await checkState([world.kv], { inodesPerPass: 1, chunksPerPass: 1 })).toEqual([]);
+  expect(await isSuspected(world.kv)).toBe(false);
 });
 
 test("a store that was never formatted is one problem", async () => {
@@ -242,6 +244,21 @@ const damages: readonly [string, string, (sample: Sample) => void][] = [
       s.put(keys.regionKey(s.file, 0), encodeRegion({ extents: [{ offsetBytes: 0, lengthBytes: 100, source }] }));
     },
   ],
+  [
+    "a mark of sharing beside right counters",
+    "but it is not marked as shared",
+    (s) => {
+      const [first, ...rest] = s.region(s.packed, 0).extents as [Extent];
+      const twice = [10, 60].map((offsetBytes) => ({ ...first, offsetBytes, lengthBytes: 50 }));
+      s.put(keys.regionKey(s.packed, 0), encodeRegion({ extents: [...twice, ...rest] }));
+      s.changeSegment(({ chunks }) => ({ chunks: chunks.map((chunk) => ({ ...chunk, refs: 2 * chunk.refs })) }));
+    },
+  ],
+  [
+    "a list with 20,000 regions too many",
+    "the list of regions is wrong",
+    (s) => s.put(keys.runsKey(s.packed), encodeRuns({ runs: [{ begin: 0, end: 20_001 }] })),
+  ],
   ["live bytes", "records 61 live bytes, but has 60", (s) => s.changeSegment(() => ({ liveBytes: 61 }))],
   ["a lost segment", "uses chunk 0 of segment 1, which is missing", (s) => s.put(keys.segmentKey(segment), null)],
   [
@@ -277,6 +294,7 @@ describe("damage is found:", () => {
       messages.some((text) => text.includes(message)),
       messages.join("\n"),
     ).toBe(true);
+    expect(await isSuspected(sample.world.kv), "by a screening").toBe(true);
   });
 });
 
@@ -352,6 +370,23 @@ describe("damage is mended:", () => {
     const state = new KvState(sample.world.kv);
     expect(state.dirent(rootInode, nameOfLost(sample.packed))).toEqual({ ino: sample.packed, kind: "file" });
     expect(state.region(sample.packed, 0)?.extents.length).toBe(2);
+  });
+
+  test("a file that has a name is not deleted, although it counts no link", async () => {
+    const sample = new Sample();
+    sample.changeInode(sample.packed, { nlink: 0, home: undefined });
+    expect(await mended(sample)).toEqual([]);
+    expect(new KvState(sample.world.kv).inode(sample.packed)?.nlink).toBe(1);
+  });
+
+  test("a lost file that has got a name since the check keeps its count", async () => {
+    const sample = new Sample();
+    const { world, packed: ino } = sample;
+    sample.put(sample.dirent(rootInode, "p"), null);
+    const lost = (await checkState([world.kv])).find(({ id }) => id === `${ino}`) ?? expect.unreachable();
+    world.must({ type: "link", ino, parent: sample.child, name: "new" as Name, caller: root, time: world.time() });
+    world.must({ type: "mend", items: lost.mends.filter((mend) => mend.kind !== "reap") });
+    expect([world.inode(ino).nlink, world.server.dirent(rootInode, nameOfLost(ino))]).toEqual([2, null]);
   });
 
   test("sums are mended by differences: what commands changed since the check stays", async () => {

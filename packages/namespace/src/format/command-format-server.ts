@@ -15,6 +15,7 @@ import { readChangeKeep, writeChangeKeep } from "../keep/keep-format.ts";
 import { readChangeQuotas, writeChangeQuotas } from "../quotas/quota-format.ts";
 import { readReclaim, writeReclaim } from "../references/reference-format.ts";
 import { readChangeSnapshots, writeChangeSnapshots } from "../snapshots/snapshot-format.ts";
+import { readChangeScreening, writeChangeScreening } from "../screening/screening-format.ts";
 import { readCompareReplicas, writeCompareReplicas } from "../state/comparison.ts";
 import { readStamp, writeStamp } from "../content/stamps.ts";
 import { readChangeTier, writeChangeTier } from "../tier/tier-format.ts";
@@ -76,6 +77,7 @@ const typeNumbers = {
   borrowInodes: 73,
   changeSpreads: 110,
   changeRests: 111,
+  changeScreening: 120,
   setScrub: 80,
   compareReplicas: 81,
   deriveKeys: 82,
@@ -247,6 +249,8 @@ function writeServiceChange(writer: ByteWriter, command: ServiceChange): void {
       return writeChangeKeep(writer, command);
     case "changeSnapshots":
       return writeChangeSnapshots(writer, command);
+    case "changeScreening":
+      return writeChangeScreening(writer, command);
     case "changeFeed":
       return writeChangeFeed(writer, command);
     case "changeTrash":
@@ -274,6 +278,8 @@ function readServiceChange(reader: ByteReader, type: number): ServiceChange | nu
       return readChangeKeep(reader);
     case typeNumbers.changeSnapshots:
       return readChangeSnapshots(reader);
+    case typeNumbers.changeScreening:
+      return readChangeScreening(reader);
     case typeNumbers.changeFeed:
       return readChangeFeed(reader);
     case typeNumbers.changeTrash:

@@ -165,9 +165,10 @@ export function readChunkShape(reader: ByteReader): ChunkShape {
 }
 
 function readChunk(reader: ByteReader, found: number): ChunkRecord {
-  const shape = readChunkShape(reader);
+  // A spread is slow, and a segment has up to a thousand chunks.
+  const { storedOffsetBytes, storedBytes, rawBytes, codec } = readChunkShape(reader);
   const refs = reader.varint();
-  return { ...shape, refs, extentBytes: found === 1 ? refs * shape.rawBytes : reader.varint() };
+  return { storedOffsetBytes, storedBytes, rawBytes, codec, refs, extentBytes: found === 1 ? refs * rawBytes : reader.varint() };
 }
 
 function readMark(reader: ByteReader): boolean {

@@ -28,6 +28,7 @@
  *     h|3|segment8|ino8|region4  back reference           h|4            progress of recompression
  *     q|0|kind1|id8        usage of an account            q|1|kind1|id8  its quota
  *     q|2                  the number of quotas           q|3            the count for owners
+ *     i|0, i|1             screening: head, size of j     j|id8|key      a value at its beginning
  *     y|0, y|1             retention: settings, sums      y|2, y|3 + due8|ino8  locked, waiting files
  *     c|0, c|1 to c|3      topology, queue of the mover   n|name|segment8  member of a cohort
  *     c                    progress of the scrub          d              comparison of the replicas
@@ -98,6 +99,8 @@ export const derivedPassKey: KvKey = "a\x00";
 export const sumRange: { begin: KvKey; end: KvKey } = { begin: "a\x01", end: "a\x02" };
 export const scrubKey: KvKey = "c";
 export const topologyKey: KvKey = "c\x00";
+export const screeningKey: KvKey = "i\x00";
+export const oldBytesKey: KvKey = "i\x01";
 export const comparisonKey: KvKey = "d";
 /** Reserved for the driver: how far the log is applied, written in the same batch as the records. */
 export const appliedKey: KvKey = "A";
@@ -259,6 +262,10 @@ export function parseVersionKey(key: KvKey): { cut: number; key: KvKey } {
 
 export function marksKey(key: KvKey): KvKey {
   return `Y${key}`;
+}
+
+export function oldValueKey(screening: number, key: KvKey): KvKey {
+  return `j${big8(screening)}${key}`;
 }
 
 export function snapshotKey(name: Name): KvKey {

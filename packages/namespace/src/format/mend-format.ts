@@ -14,6 +14,7 @@
  *     quota     | account | bytes s | inodes s |
  *     indexEntry      | tenant v | hash v |
  *     backReference   | segment v | ino v | region v |
+ *     ifUnchanged     | ino v | mark v |
  *     waitingFiles    | delta s |
  *     derivedKey      | key latin1 |
  *     derivedSum      | key latin1 | mendCount v | count v | delta s | … |
@@ -45,6 +46,7 @@ const kinds = [
   "waitingFiles",
   "derivedKey",
   "derivedSum",
+  "ifUnchanged",
 ] as const satisfies readonly MendItem["kind"][];
 
 function writeDeltas(writer: ByteWriter, deltas: readonly ChunkDelta[]): void {
@@ -77,6 +79,8 @@ function writeItem(writer: ByteWriter, item: MendItem): unknown {
     case "marks":
     case "reconnect":
       return writer.varint(item.ino);
+    case "ifUnchanged":
+      return writer.varint(item.ino).varint(item.mark);
     case "xattrs":
       writer.varint(item.ino).varint(item.names.length);
       for (const name of item.names) writer.utf8(name);
@@ -125,6 +129,8 @@ function readItem(reader: ByteReader): MendItem {
     case "marks":
     case "reconnect":
       return { kind, ino: readInodeNumber(reader) };
+    case "ifUnchanged":
+      return { kind, ino: readInodeNumber(reader), mark: reader.varint() };
     case "xattrs":
       return { kind, ino: readInodeNumber(reader), names: readList(reader, reader.varint(), () => reader.utf8()) };
     case "quota":

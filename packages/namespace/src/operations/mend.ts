@@ -66,6 +66,8 @@ export type MendItem =
   | { readonly kind: "xattrs"; readonly ino: InodeNumber; readonly names: readonly string[] }
   | { readonly kind: "quota"; readonly account: Account; readonly difference: Amount }
   | { readonly kind: "counters"; readonly nextInodeCount: number; readonly nextSegment: number }
+  /** The command does nothing unless the inode still has this `placeMarkOf`. */
+  | { readonly kind: "ifUnchanged"; readonly ino: InodeNumber; readonly mark: number }
   /** A file or directory without a name gets one in the root directory: `nameOfLost`. */
   | { readonly kind: "reconnect"; readonly ino: InodeNumber };
 
@@ -85,14 +87,24 @@ export function nameOfLost(ino: InodeNumber): Name {
   return `lost+found-${ino}` as Name;
 }
 
+/** What a repair of links or of a parent relies on. A transaction locks it. */
+export function placeMarkOf({ kind, parent, nlink }: Inode): number {
+  return kind === "directory" ? parent : nlink;
+}
+
 export function mend(state: State, command: Mend): Outcome {
   const { content } = state;
   // The root directory may be in another shard. Then these come alone, as a transaction.
   const lost = command.items.filter((item) => item.kind === "reconnect");
   for (const { ino } of lost) readLost(state, ino);
+  const conditions = command.items.filter((item) => item.kind === "ifUnchanged");
+  for (const { ino, mark } of conditions) {
+    const inode = state.inode(ino);
+    if (inode === null || placeMarkOf(inode) !== mark) return done;
+  }
   if (command.items.length === 0 || command.items.some(({ kind }) => kind !== "derivedKey" && kind !== "derivedSum"))
     content?.feed.add({ kind: "repaired" });
-  if (lost.length === command.items.length) {
+  if (lost.length + conditions.length === command.items.length) {
     for (const { ino } of lost) reconnect(state, ino);
     return done;
   }
@@ -132,6 +144,8 @@ function mendOne(state: State, content: ContentState, item: MendItem): void {
       return mendCounters(content, item);
     case "reconnect":
       return reconnect(state, item.ino);
+    case "ifUnchanged":
+      return undefined;
   }
 }
 

@@ -27,6 +27,7 @@ import { FreshInodes } from "../operations/fresh-inodes.ts";
 import { QuotaState } from "../quotas/quota-state.ts";
 import { ReferenceState } from "../references/reference-state.ts";
 import { RestState } from "../rests/rest-state.ts";
+import { FrozenState } from "../screening/frozen-state.ts";
 import { live } from "../snapshots/snapshot-records.ts";
 import { Versions } from "../snapshots/versions.ts";
 import { isCacheTop, View } from "../snapshots/view.ts";
@@ -81,6 +82,7 @@ export class KvState implements State, ContentState {
   readonly derived: DerivedState;
   readonly references: ReferenceState;
   readonly quotas: QuotaState;
+  readonly frozen: FrozenState;
   readonly feed: FeedState;
   readonly prefetcher: Prefetcher;
   readonly rests: RestState;
@@ -96,7 +98,8 @@ export class KvState implements State, ContentState {
   constructor(store: OrderedKv, options: Partial<KvStateOptions> = {}) {
     const max = { ...kvStateDefaults, ...options };
     this.prefetcher = new Prefetcher(store);
-    const kv = (this.#kv = this.prefetcher.kv);
+    this.frozen = new FrozenState({ store: this.prefetcher.kv, windows: this.windows, drain: () => this.#drain() });
+    const kv = (this.#kv = this.frozen.kv);
     const records = (this.#records = recordCaches(kv, max));
     this.#regionLists = new RegionLists({ lists: records.lists, bitmaps: records.bitmaps, state: this }, max.runsMax);
     this.versions = new Versions({ kv, liveInode: (ino) => records.inodes.get(ino) }, max.xattrs);
@@ -129,7 +132,7 @@ export class KvState implements State, ContentState {
 
   /** Records that the next batch will hold: the driver flushes when they grow many. */
   get dirtyCount(): number {
-    return this.#caches.reduce((sum, cache) => sum + cache.dirtyCount, 0);
+    return this.#caches.reduce((sum, cache) => sum + cache.dirtyCount, this.frozen.dirtyCount);
   }
 
   get cleanCount(): number {
@@ -138,10 +141,15 @@ export class KvState implements State, ContentState {
 
   /** All dirty records as one batch, and none is dirty any more: the caller writes it to the store before anything else happens. */
   encodeDirty(): KvWrite[] {
+    const batch = this.frozen.takeBatch();
+    this.windows.note(batch);
+    return batch;
+  }
+
+  #drain(): KvWrite[] {
     const batch: KvWrite[] = [];
     this.quotas.putBack();
     for (const cache of this.#caches) cache.drain(batch);
-    this.windows.note(batch);
     return batch;
   }
 

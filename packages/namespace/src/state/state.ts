@@ -18,6 +18,7 @@ import type { KeepState } from "../keep/keep-state.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
 import type { QuotaState } from "../quotas/quota-state.ts";
 import type { ReferenceState } from "../references/reference-state.ts";
+import type { FrozenState } from "../screening/frozen-state.ts";
 import type { Versions } from "../snapshots/versions.ts";
 import type { ReadableState } from "../snapshots/view.ts";
 import type { RecordCopy } from "../transaction/record-copy.ts";
@@ -95,6 +96,7 @@ export interface ContentState {
   readonly dedupe: DedupeState;
   readonly derived: DerivedState;
   readonly references: ReferenceState;
+  readonly frozen: FrozenState;
   readonly quotas: QuotaState;
   readonly feed: FeedState;
   readonly rests: RestState;

@@ -398,6 +398,15 @@ export const commands: Arbitrary<Command> = fc.oneof(
     scrub: fc.option(fc.record({ checkedMs: safe, isScrubbed: fc.boolean(), passed: segmentIds, beganMs: safe })),
   }),
   fc.record({
+    type: fc.constant("changeScreening" as const),
+    change: fc.oneof(
+      fc.record({ kind: fc.constant("begin" as const), id: safe, progress: fc.uint8Array() }),
+      fc.record({ kind: fc.constant("note" as const), id: safe, isFrozen: fc.boolean(), progress: fc.uint8Array() }),
+      fc.record({ kind: fc.constant("end" as const), id: safe }),
+      fc.record({ kind: fc.constant("drop" as const), id: safe, keys: fc.array(fc.string()) }),
+    ),
+  }),
+  fc.record({
     type: fc.constant("compareReplicas" as const),
     step: fc.oneof(fc.record({ mark: safe }), fc.record({ comparedMs: safe, hasMajority: fc.boolean(), differing: fc.array(safe) })),
   }),

@@ -12,7 +12,7 @@ import type { NodeBook, ServingCalls, SpreadingKeeper } from "@cfs/cluster";
 import { CfsError } from "@cfs/core";
 import type { ClientId, Clock, Logger } from "@cfs/core";
 import { memberNamed } from "@cfs/drives";
-import { fsck, scrub } from "@cfs/engine";
+import { fsck, Screening, scrub } from "@cfs/engine";
 import type { Ports } from "@cfs/engine";
 import { decodeCommand } from "@cfs/namespace";
 import { tierHandlers } from "@cfs/tier";
@@ -58,7 +58,7 @@ export interface AdminParts
     SnapshotPorts &
     RetentionPorts &
     RestoredSettingsPorts &
-    Ports<"feed" | "workers" | "overview" | "inspection" | "allShards" | "budget" | "scrubLedger" | "comparer">;
+    Ports<"feed" | "workers" | "overview" | "inspection" | "allShards" | "budget" | "scrubLedger" | "comparer" | "checker" | "paths">;
   readonly replicas: FileInfoParts["replicas"] & KeyCallsParts["replicas"] & EncryptionParts["replicas"];
   readonly policies: Policies;
   readonly waits: Waits;
@@ -79,10 +79,21 @@ export function adminHandlers(
   return withSharedPolls(exactHandlers(parts), parts);
 }
 
-function exactHandlers(parts: AdminParts): ReturnType<typeof adminHandlers> {
-  const { engine, drives, nodes, status, policies } = parts;
+function checkCalls(parts: AdminParts): Pick<ServingCalls, "scrub" | "fsck" | "fsckStop"> {
   const scrubs = new Exclusive("a scrub");
   const checks = new Exclusive("a check of the file system");
+  return {
+    scrub: (request, { signal }): AsyncIterable<ScrubProgress> => {
+      const drive = request.driveId === "" ? null : memberNamed(parts.drives.members, request.driveId).index;
+      return scrubs.run(() => scrub(parts, request, drive, signal));
+    },
+    fsck: (request, { signal }): AsyncIterable<FsckProgress> => checks.run(() => fsck(parts, request, signal)),
+    fsckStop: async () => ({ isStopped: await new Screening(parts).end() }),
+  };
+}
+
+function exactHandlers(parts: AdminParts): ReturnType<typeof adminHandlers> {
+  const { engine, drives, nodes, status, policies } = parts;
   return {
     ...tierHandlers(parts.tier),
     ...parts.insight.calls,
@@ -111,11 +122,7 @@ function exactHandlers(parts: AdminParts): ReturnType<typeof adminHandlers> {
     driveRemove: async ({ driveId, force, wholeId }) => ({ drive: await drives.remove(driveId, force, wholeId) }),
     driveSet: async (request) => ({ drives: await drives.setClass(request.drives, request.driveClass) }),
     driveReplace: async ({ oldDriveId, newPath, wholeId }) => ({ drive: await drives.replace(oldDriveId, newPath, wholeId) }),
-    scrub: (request, { signal }): AsyncIterable<ScrubProgress> => {
-      const drive = request.driveId === "" ? null : memberNamed(drives.members, request.driveId).index;
-      return scrubs.run(() => scrub(parts, request, drive, signal));
-    },
-    fsck: (request, { signal }): AsyncIterable<FsckProgress> => checks.run(() => fsck(parts, request, signal)),
+    ...checkCalls(parts),
     fileInfo: (request) => fileInfo(parts, request),
     clientList: async () => {
       const [waits] = await Promise.all([parts.waits.report(), status.askNodes()]);

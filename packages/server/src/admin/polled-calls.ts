@@ -40,7 +40,7 @@ export function withSharedPolls<Calls extends Polled>(calls: Calls, parts: Polle
     workerList: async (request, context) => {
       if (!isSharedPoll(engine, request.isPoll)) return calls.workerList(request, context);
       const { workers: all, silentNodes } = (await workerRounds.recent()) ?? { workers: [], silentNodes: engine.shards.team.present };
-      const workers = all.filter(({ state, waitingCount }) => state !== "WORKER_IDLE" || waitingCount > 0);
+      const workers = all.filter(({ state, waitingCount, items }) => state !== "WORKER_IDLE" || Boolean(items) || waitingCount > 0);
       return { workers, servers: [], silentNodes, omittedCount: all.length - workers.length };
     },
     encryptionStatus: async (request, context) => {

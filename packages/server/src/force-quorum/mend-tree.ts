@@ -91,12 +91,14 @@ async function mendCounts({ shards, job, report }: MendParts): Promise<void> {
   beginPhase(job, "check", 0);
   // Readers of the feed must look at everything again.
   for (const { state } of shards) applyOffline(state, { type: "mend", items: [] });
+  // What a check has cleared before the loss says nothing now.
+  for (const { state } of shards) state.frozen.change({ kind: "end", id: state.frozen.head?.id ?? 0 });
   for (let round = 1; ; round++) {
     job.signal.throwIfAborted();
     for (const shard of shards) await shard.save();
     const problems = await checkState(
       shards.map(({ space }) => space),
-      { problemsMax },
+      { problemsMax, signal: job.signal },
     );
     const mends = problems.flatMap(({ shard, mends: own }) =>
       own.filter(({ kind }) => kind !== "reconnect").map((mend) => ({ shard, mend })),

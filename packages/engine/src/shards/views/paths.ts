@@ -6,8 +6,10 @@
  */
 import { rootInode, shownName } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { listAllDirents, parentOf, shardOf } from "@cfs/namespace";
-import type { ShardReader, PlacedDirent } from "@cfs/namespace";
+import { listAllDirents, parentOf, shardOf, suspectsAmong } from "@cfs/namespace";
+import type { CheckedShard, ShardReader, PlacedDirent } from "@cfs/namespace";
+
+type SearchedShard = ShardReader & Partial<Pick<CheckedShard, "scanSuspects">>;
 
 export const inodesMax = 10_000;
 const pageEntries = 2_000;
@@ -18,7 +20,7 @@ export { shownName };
 
 /** `shards`: all of the file system, by number. Paths from the root of the file system; an inode without a name (removed, or still open) is missing in the result. */
 export async function findPaths(
-  shards: readonly ShardReader[],
+  shards: readonly SearchedShard[],
   wanted: ReadonlySet<InodeNumber>,
   signal: AbortSignal,
 ): Promise<Map<InodeNumber, string>> {
@@ -36,12 +38,15 @@ export async function findPaths(
 }
 
 async function findNames(
-  shards: readonly ShardReader[],
+  shards: readonly SearchedShard[],
   wanted: ReadonlySet<InodeNumber>,
   signal: AbortSignal,
 ): Promise<Map<InodeNumber, PlacedDirent>> {
   const found = new Map<InodeNumber, PlacedDirent>();
-  for (const kv of shards) {
+  const suspects = { ...suspectsAmong(wanted), targets: shards.map(() => true) };
+  for (const shard of shards) {
+    // The node of the shard leaves out the other names.
+    const kv: ShardReader = { get: (key) => shard.get(key), scan: (range) => shard.scanSuspects?.(suspects, range) ?? shard.scan(range) };
     for (let from: string | null = null; found.size < wanted.size;) {
       signal.throwIfAborted();
       const page = await listAllDirents(kv, from, pageEntries);

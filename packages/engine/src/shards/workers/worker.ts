@@ -1,7 +1,7 @@
 /**
  * One kind of background work: repeats its step, slows down after failures, and tells how it is.
  */
-import type { WorkerReport } from "@cfs/api";
+import type { ItemProgress, WorkerReport } from "@cfs/api";
 import { BackOff, CfsError, isDefect, progressOf, wallMs } from "@cfs/core";
 import type { Clock, Logger, PeriodicWork, Progress } from "@cfs/core";
 import type { Team } from "../team.ts";
@@ -36,6 +36,8 @@ export interface WorkerPlan {
   readonly isByTenure?: true;
   /** Since this node began to serve. Absent where the work has no size. */
   readonly progress?: () => Pick<Progress, "doneBytes" | "remainingBytes">;
+  /** Of a job that is counted in items. Null without one. */
+  readonly items?: () => ItemProgress | null;
   /** Jobs that have not ended, where the work has no size in bytes. */
   readonly waitingCount?: () => number;
   /** The worker reports its progress, and closes it. */
@@ -175,6 +177,7 @@ export class Worker {
     const busyMs = this.#busyMs + (this.#busyCount > 0 ? clock.monotonicMs() - this.#busySinceMs : 0);
     const { remainingMs, ...progress } = progressOf(doneBytes, remainingBytes, busyMs);
     const defect = guard.stopped.get(this.name);
+    const items = this.#plan.items?.();
     const activity = this.#busyCount > 0 ? "WORKER_BUSY" : "WORKER_IDLE";
     return {
       name: this.name,
@@ -182,6 +185,7 @@ export class Worker {
       state: defect !== undefined ? "WORKER_STOPPED" : this.#isFailing ? "WORKER_FAILING" : activity,
       // A stopped worker does not count what waits for it.
       progress: this.#plan.progress === undefined || defect !== undefined ? null : { ...progress, remainingMs: remainingMs ?? 0 },
+      ...(items && { items }),
       walkedCount: this.#plan.walk?.doneCount ?? 0,
       waitingCount: this.#plan.waitingCount?.() ?? 0,
       failures: this.#failureCount,

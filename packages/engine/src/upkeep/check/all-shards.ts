@@ -5,7 +5,7 @@
 import { CfsError } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import { decodeCommand, encodeCommand, listSegments, rulesWithDerivedKeys, segmentSums, shardOfSegment } from "@cfs/namespace";
-import type { Command, Segment, SegmentSums } from "@cfs/namespace";
+import type { Command, Segment, SegmentSpan, SegmentSums } from "@cfs/namespace";
 import { fragmentBlockBytes } from "@cfs/storage";
 import type { SegmentStore } from "@cfs/storage";
 import { mendDerived } from "../derived/mend-derived.ts";
@@ -94,6 +94,17 @@ export class AllShards {
     });
     signal.throwIfAborted();
     return counts.reduce((sum, count) => sum + count, 0);
+  }
+
+  /** The same for a span, which lies in one shard. */
+  async *segmentsIn([first, last]: SegmentSpan): AsyncGenerator<Segment> {
+    if (first === last) return yield* [(await this.segment(first)) ?? []].flat();
+    const shard = shardOfSegment(first);
+    for (let after = first - 1; after < last;) {
+      const page = await this.#callsOf.ofShard(shard).segmentPage(shard, after as SegmentId);
+      yield* page.filter(({ id }) => id <= last);
+      after = page[segmentsPerPage - 1]?.id ?? last;
+    }
   }
 
   /** A copy of the record as it is now. */

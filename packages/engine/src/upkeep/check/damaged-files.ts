@@ -1,8 +1,9 @@
 /** From damaged segments to the paths of the files that lie in them. */
-import { slicesOf } from "@cfs/core";
+import { CfsError, inParallel, slicesOf } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
 import type { Snapshot } from "@cfs/namespace";
 import type { Inspection } from "../../shards/inspection.ts";
+import type { PathSearch } from "../../shards/views/path-search.ts";
 import type { Views } from "../../shards/views/views.ts";
 import { findPaths, inodesMax } from "../../shards/views/paths.ts";
 import type { AllShards } from "./all-shards.ts";
@@ -12,12 +13,15 @@ import type { FragmentSource } from "./verify-fragment.ts";
 export interface CheckedFiles extends FragmentSource {
   readonly allShards: AllShards;
   readonly inspection: Inspection;
+  readonly paths: Pick<PathSearch, "ofInode">;
   readonly snapshots: { listIfSound(): Promise<readonly Snapshot[]> };
   readonly views: Views;
 }
 
 /** Files named for one segment. */
 const filesShown = 20;
+/** Enough for 100 directories above a file, or for a search in a small one. */
+const entriesPerPath = 2_000;
 /** Characters of all further lines, which travel in one message. */
 const furtherLengthMax = 500_000;
 
@@ -25,14 +29,14 @@ const furtherLengthMax = 500_000;
  * For each segment, the files in it: a path, or "inode N" where it has no name. Bytes that only
  * snapshots have are named by a path in `.snapshots`, because the live file is sound.
  */
-export async function filesIn(
-  { allShards, inspection, snapshots, views }: CheckedFiles,
-  ids: readonly SegmentId[],
-  signal: AbortSignal,
-): Promise<Map<SegmentId, string[]>> {
+export async function filesIn(engine: CheckedFiles, ids: readonly SegmentId[], signal: AbortSignal): Promise<Map<SegmentId, string[]>> {
+  const { allShards, snapshots, views } = engine;
   const users = await allShards.usersOf([...new Set(ids)]);
-  const wanted = new Set(users.flatMap(([, numbers]) => numbers).slice(0, inodesMax));
-  const paths = await pathsNow(inspection, wanted, signal);
+  const present = users.flatMap(([, numbers, old = []]) => {
+    const cutsByInode = new Map(old);
+    return numbers.filter((ino) => !cutsByInode.has(ino));
+  });
+  const paths = await pathsNow(engine, new Set([...new Set(present)].slice(0, inodesMax)), signal);
   const inSnapshots = new SnapshotPaths(views, users.length > 0 ? await snapshots.listIfSound() : [], signal);
   const files = new Map<SegmentId, string[]>();
   for (const [id, numbers, old = []] of users) {
@@ -47,13 +51,23 @@ export async function filesIn(
   return files;
 }
 
-/** As `findPaths`, for the file system as it is now. */
+/** As `findPaths`, for the present. Only an inode that knows none of its names costs a search. */
 export async function pathsNow(
-  inspection: Inspection,
+  { inspection, paths }: Pick<CheckedFiles, "inspection" | "paths">,
   wanted: ReadonlySet<InodeNumber>,
   signal: AbortSignal,
 ): Promise<Map<InodeNumber, string>> {
-  return wanted.size === 0 ? new Map() : inspection.with(signal, (shards) => findPaths(shards, wanted, signal));
+  const [found, unknown] = [new Map<InodeNumber, string>(), new Set<InodeNumber>()];
+  const ifDamaged = (reason: unknown): Promise<never> | null => (CfsError.from(reason).code === "CORRUPT" ? null : Promise.reject(reason));
+  await inParallel(wanted, 8, async (ino) => {
+    signal.throwIfAborted();
+    const known = await paths.ofInode(ino, { entries: entriesPerPath }).catch(ifDamaged);
+    if (known === null) unknown.add(ino);
+    else found.set(ino, known.path);
+  });
+  if (unknown.size === 0) return found;
+  const searched = await inspection.with(signal, (shards) => findPaths(shards, unknown, signal)).catch(ifDamaged);
+  return new Map([...found, ...(searched ?? [])]);
 }
 
 /** The end of a finding about a segment: whose bytes lie there. */
