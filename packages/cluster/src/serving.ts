@@ -328,7 +328,7 @@ export class Serving<Service extends Served> {
   }
 
   #leave(): void {
-    this.#hashes.endAll();
+    this.#hashes.endEpoch();
     this.#cancelForsaken();
     this.#host.leave();
   }

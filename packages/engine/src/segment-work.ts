@@ -195,7 +195,7 @@ export class SegmentWork implements WorkView {
 
     store.checkAtDrive = checkAtDrive.bind(null, { ...parts, store });
     this.scrubLedger = new ScrubLedger({ shards, onAllScrubbed: () => this.sweeper.doubtMarks(), clock, logger });
-    this.comparer = new Comparer({ ...parts, shards: parts.present, others }, scrubPeriodMs);
+    this.comparer = new Comparer({ ...parts, others }, scrubPeriodMs);
     const allShards = { segment: async (id: SegmentId) => shards.segment(id) };
     const { healer, comparer, scrubLedger: ledger } = this;
     const checking = { segments: store, allShards, ledger, comparer, repairer, onScrubDamage };

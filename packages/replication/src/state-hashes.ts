@@ -29,8 +29,8 @@ export interface HashStep {
 
 /** Each node answers these, also one that serves no shard. */
 export interface HashCalls {
-  /** Comes before the mark is proposed. */
-  beginHash(mark: number, group: GroupId): void;
+  /** Comes before the mark is proposed. A lasting hash outlives its epoch, except in 0.3.0. */
+  beginHash(mark: number, group: GroupId, isLasting?: boolean): void;
   /** The first call waits for the mark. BUSY: try again with a new mark. */
   continueHash(mark: number): Promise<HashStep>;
   endHash(mark: number): void;
@@ -38,6 +38,7 @@ export interface HashCalls {
 
 interface OpenHash {
   readonly expected: ExpectedMark;
+  readonly isLasting: boolean;
   steps: AsyncGenerator<HashStep, void> | null;
   cancelExpiry: () => void;
 }
@@ -90,7 +91,7 @@ export class StateHashes {
   readonly #open: Map<number, OpenHash> = new Map();
   readonly #turns: Serial = new Serial();
   readonly calls: HashCalls = {
-    beginHash: (mark, group) => this.#begin(mark, group),
+    beginHash: (mark, group, isLasting = false) => this.#begin(mark, group, isLasting),
     continueHash: (mark) => this.#continue(mark),
     endHash: (mark) => this.#end(mark),
   };
@@ -99,11 +100,11 @@ export class StateHashes {
     this.#parts = parts;
   }
 
-  #begin(mark: number, group: GroupId): void {
+  #begin(mark: number, group: GroupId, isLasting: boolean): void {
     if (this.#open.has(mark)) throw new CfsError("EXISTS", `a replica expects mark ${mark} already`);
     if (this.#open.size >= openMax) throw new CfsError("BUSY", `this server hashes ${openMax} replicas already`);
     const expected = this.#parts.replicas.machine(group).expectMark(mark);
-    this.#open.set(mark, { expected, steps: null, cancelExpiry: this.#expireLater(mark) });
+    this.#open.set(mark, { expected, isLasting, steps: null, cancelExpiry: this.#expireLater(mark) });
   }
 
   #expireLater(mark: number): () => void {
@@ -137,14 +138,13 @@ export class StateHashes {
       .catch((reason: unknown) => this.#parts.logger.debug("a replica was not hashed", { reason: CfsError.from(reason).message }));
   }
 
-  /** For the end of an epoch. */
-  endAll(): void {
-    for (const mark of this.#open.keys()) this.#end(mark);
+  endEpoch(): void {
+    for (const [mark, { isLasting }] of this.#open) if (!isLasting) this.#end(mark);
   }
 
   /** Resolves when all snapshots are closed. */
   close(): Promise<void> {
-    this.endAll();
+    for (const mark of this.#open.keys()) this.#end(mark);
     return this.#turns.run(async () => undefined);
   }
 }

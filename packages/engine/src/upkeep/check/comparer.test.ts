@@ -110,3 +110,12 @@ test("a manual scrub keeps its rate, and ends all hashes when it is stopped", as
   expect(Math.round((Math.max(...timesMs) - Math.min(...timesMs)) / 1000)).toBe(10);
   expect(bed.calls.mock.calls.filter(([, name]) => name === "endHash").map(([node]) => node)).toEqual([1, 2, 3]);
 });
+
+test("the automatic comparison goes on with its hashes after a change of the roster", async () => {
+  await using bed = await cluster(1);
+  await bed.stepAfter(0);
+  bed.third.mockRejectedValueOnce(new CfsError("TIMED_OUT", "the epoch has ended")).mockRejectedValueOnce(new CfsError("AGAIN", "not yet"));
+  await bed.hurry(bed.stepAfter(2));
+  expect(bed.comparer.lateAgeMs).toBe(0);
+  expect(bed.calls.mock.calls.flatMap(([, name, [, , isLasting]]) => (name === "beginHash" ? isLasting : []))).toEqual([true, true, true]);
+});

@@ -13,12 +13,13 @@ import type { GroupId, Shard } from "@cfs/replication";
 import { RateLimit } from "../repair/rate-limit.ts";
 import type { Replicas } from "../../shards/replicas.ts";
 import type { Shards } from "../../shards/shards.ts";
-import type { CallsOf } from "../../shards/team.ts";
+import type { Called, CallsOf } from "../../shards/team.ts";
 import { HashRound } from "./hash-round.ts";
 import { judgeReplicas } from "./replica-verdict.ts";
 import type { ReplicaDigest } from "./replica-verdict.ts";
 
 export interface ComparerParts {
+  /** The tenured ones. */
   readonly shards: Shards;
   readonly replicas: Pick<Replicas, "driver">;
   readonly others: { isAway(node: number): boolean; isGivenUp(node: number): boolean };
@@ -64,6 +65,7 @@ export class Comparer {
   readonly #parts: ComparerParts;
   readonly #periodMs: number;
   readonly #callsOf: CallsOf<ComparerCalls>;
+  readonly #own: ComparerCalls;
   readonly #limit: RateLimit;
   /** By shard. Each record depends on the one before it. */
   readonly #changes: Map<GroupId, Serial> = new Map();
@@ -75,15 +77,13 @@ export class Comparer {
     this.#parts = parts;
     this.#periodMs = periodMs;
     this.#limit = new RateLimit(parts.clock, () => bytesPerSecond);
-    this.#callsOf = shards.offer<ComparerCalls>(
-      {
-        replicasOf: (shard) => this.#factsOf(shards.at(shard)),
-        markReplicas: (shard, mark) => this.#commit(shards.at(shard), { mark }),
-        judgeReplicas: (shard, digests) => this.#judge(shards.at(shard), digests),
-      },
-      // A replica that has missed a mark would take its repetition, which is another entry.
-      ["markReplicas"],
-    );
+    this.#own = {
+      replicasOf: (shard) => this.#factsOf(shards.at(shard)),
+      markReplicas: (shard, mark) => this.#commit(shards.at(shard), { mark }),
+      judgeReplicas: (shard, digests) => this.#judge(shards.at(shard), digests),
+    };
+    // A replica that has missed a mark would take its repetition, which is another entry.
+    this.#callsOf = shards.offer(this.#own, ["markReplicas"]);
   }
 
   get #nowMs(): number {
@@ -153,16 +153,9 @@ export class Comparer {
     return { isComplete, differing };
   }
 
-  #newRound(limit: RateLimit): HashRound {
-    const { team } = this.#parts.shards;
-    const commitMark = (shard: number, mark: number): Promise<void> => this.#callsOf.ofShard(shard).markReplicas(shard, mark);
-    return new HashRound({ ...this.#parts, team, limit, commitMark });
-  }
-
   /** Null for a shard with one replica. */
-  async #compare(round: HashRound, shard: number): Promise<ShardResult | null> {
+  async #compare(round: HashRound, shard: number, owner: ComparerCalls | Called<ComparerCalls>): Promise<ShardResult | null> {
     const { replicas } = this.#parts;
-    const owner = this.#callsOf.ofShard(shard);
     const facts = await owner.replicasOf(shard);
     if (facts.members.length < 2 && facts.differing.length === 0) return null;
     const up = facts.members.filter((node) => replicas.driver.ranks.isUp(node));
@@ -176,11 +169,13 @@ export class Comparer {
     const all: ComparedShards = { shardsCompared: 0, shardsIncomplete: 0, differingReplicas: [] };
     signal.throwIfAborted();
     const limit = new RateLimit(clock, () => Math.max(bytesPerSecondMin, bytesPerSecondMax || Infinity));
-    const round = this.#newRound(limit);
+    const [{ team }, callsOf] = [shards, this.#callsOf.pinned()];
+    const commitMark = (shard: number, mark: number): Promise<void> => callsOf.ofShard(shard).markReplicas(shard, mark);
+    const round = new HashRound({ ...this.#parts, team: () => team, isLasting: false, mustLast: () => team.mustLast(), limit, commitMark });
     const stop = (): void => limit.close();
     signal.addEventListener("abort", stop);
     await inParallel(shards.team.owners.keys(), inParallelMax, async (shard) => {
-      const result = await this.#compare(round, shard);
+      const result = await this.#compare(round, shard, callsOf.ofShard(shard));
       if (result === null) return;
       all[result.isComplete ? "shardsCompared" : "shardsIncomplete"]++;
       all.differingReplicas.push(...result.differing);
@@ -202,13 +197,21 @@ export class Comparer {
     const { shards, others, clock } = this.#parts;
     if (this.#periodMs === 0) return "done";
     const own = shards.list.filter((shard) => this.#canCompare(shard));
-    await Promise.all(own.filter(({ state }) => state.comparison() === null).map((shard) => this.#change(shard, (first) => first)));
-    const round = this.#newRound(this.#limit);
+    const fresh = own.filter(({ state }) => state.comparison() === null);
+    await Promise.all(fresh.map((shard) => shard.turn(() => this.#change(shard, (first) => first))));
+    const round = new HashRound({
+      ...this.#parts,
+      team: () => shards.team,
+      isLasting: true,
+      mustLast: (number) => own.find(({ id }) => id === number + 1)?.mustLead(),
+      limit: this.#limit,
+      commitMark: (number, mark) => this.#own.markReplicas(number, mark),
+    });
     for (const shard of own) {
       if (this.#limit.isClosed) return;
-      if (!this.#isDue(shard) || this.#expectedIn(shard).some((node) => others.isAway(node))) continue;
-      await this.#compare(round, shard.id - 1);
-      this.#retryAtMs.set(shard.id, clock.monotonicMs() + this.#periodMs / triesPerPeriod);
+      if (!shard.isLed || !this.#isDue(shard) || this.#expectedIn(shard).some((node) => others.isAway(node))) continue;
+      await shard.turn(() => this.#compare(round, shard.id - 1, this.#own));
+      if (shard.isLed) this.#retryAtMs.set(shard.id, clock.monotonicMs() + this.#periodMs / triesPerPeriod);
     }
   }
 
