@@ -130,6 +130,8 @@ test("three servers go back to 0.3.0 under a writer, and then finish their upgra
     await expect(admin(site, "upgrade finish")).rejects.toThrow(`server ${holder.number} does not answer`);
     await restart(site, holder, release);
     await expect(admin(site, "upgrade finish")).rejects.toThrow(`server ${holder.number} runs cfs 0.3.0`);
+    // Both releases check a part of the shards.
+    await site.admin("fsck");
     await allRun(release);
     await site.admin("fsck");
 

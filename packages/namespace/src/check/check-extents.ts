@@ -9,8 +9,9 @@ import { slicesOf } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
 import { decodeRegion, decodeSegment } from "../format/content-format.ts";
 import * as keys from "../format/keys.ts";
-import type { KvEntry, KvKey } from "../kv/ordered-kv.ts";
+import type { KvEntry, KvKey, KvReader } from "../kv/ordered-kv.ts";
 import { hasHome } from "../references/homes.ts";
+import type { Homes } from "../references/homes.ts";
 import { decodeOrNull, homesCodec, referencePassCodec } from "../references/reference-format.ts";
 import { refersBack } from "../references/reference-state.ts";
 import { marksCodec } from "../snapshots/snapshot-format.ts";
@@ -19,7 +20,7 @@ import type { ChunkRecord, ExtentSource, Segment } from "../state/records.ts";
 import { oldEntry } from "./all-regions.ts";
 import type { CheckRun } from "./check.ts";
 import { addBackReference, addChunkUse, suspectSegment } from "./segment-terms.ts";
-import { decodeOr, Follower, prepareReads, recordAt, shortPage } from "./stream.ts";
+import { decodeOr, Follower, prepareReads, shortPage } from "./stream.ts";
 
 interface Use {
   readonly ino: InodeNumber;
@@ -35,6 +36,17 @@ interface OpenChunk {
   /** Of the last region that the chunk can reach. */
   readonly lastKey: KvKey;
   missingCount: number;
+}
+
+/** `ids` ascend. Files of one time have neighbouring segments, and a scan of those is cheaper. */
+async function recordsOf(kv: KvReader, ids: readonly SegmentId[], keyOf: (id: SegmentId) => KvKey): Promise<Map<SegmentId, KvEntry>> {
+  const [first, last] = [ids[0] as SegmentId, ids.at(-1) as SegmentId];
+  const byId = (entries: readonly KvEntry[]) => new Map(entries.map((entry) => [keys.segmentOfKey(entry.key), entry]));
+  if (last - first < 2 * ids.length)
+    return byId(await kv.scan({ begin: keyOf(first), end: keys.keyAfter(keyOf(last)), limit: 2 * ids.length }));
+  const wanted = ids.map(keyOf);
+  await prepareReads(kv, wanted);
+  return byId(wanted.map((key) => ({ key, value: kv.get(key) })).filter((entry): entry is KvEntry => entry.value !== null));
 }
 
 class ExtentBatch {
@@ -72,12 +84,14 @@ class ExtentBatch {
   async finish(next: KvKey): Promise<boolean> {
     const run = this.#run;
     const sorted = [...this.#uses].sort(([one], [other]) => one - other);
-    for (const slice of slicesOf(sorted, shortPage)) {
-      const wanted = slice.flatMap(([id]) => [keys.segmentKey(id), keys.homesKey(id)]);
-      await prepareReads(run.kv, wanted);
+    for (const slice of slicesOf(sorted, 2 * shortPage)) {
+      const ids = slice.map(([id]) => id);
+      const records = await recordsOf(run.kv, ids, keys.segmentKey);
+      const homes = this.#areUsersKnown ? await recordsOf(run.kv, ids, keys.homesKey) : null;
       for (const [id, uses] of slice) {
-        const segment = recordAt(run, keys.segmentKey(id), decodeSegment);
-        if (segment?.id === id) this.#check(segment, uses);
+        const entry = records.get(id);
+        const segment = entry && decodeOr(run, entry, decodeSegment);
+        if (segment?.id === id) this.#check(segment, decodeOrNull(homesCodec, homes?.get(id)?.value ?? null), uses);
         else suspectSegment(run, id);
       }
     }
@@ -87,9 +101,8 @@ class ExtentBatch {
     return this.#open.size === 0;
   }
 
-  #check(segment: Segment, uses: readonly Use[]): void {
+  #check(segment: Segment, homes: Homes | null, uses: readonly Use[]): void {
     const [run, { id }] = [this.#run, segment];
-    const homes = this.#areUsersKnown ? decodeOrNull(homesCodec, run.kv.get(keys.homesKey(id))) : null;
     if (this.#areUsersKnown && homes === null) suspectSegment(run, id);
     let last: Use | undefined;
     let isReferred = false;

@@ -96,7 +96,7 @@ export interface CheckOptions extends Partial<CheckLimits> {
 
 /** Inode, name, and data or list of each file; each region twice; each segment with its keys. */
 export function expectedRecords({ inodes, allocatedBytes, segments }: Usage): number {
-  return 3 * inodes + Math.ceil((2 * allocatedBytes) / regionBytes) + Math.min(inodes, 64 * segments) + 10 * segments;
+  return 3 * inodes + Math.ceil((2 * allocatedBytes) / regionBytes) + Math.min(inodes, 64 * segments) + 13 * segments;
 }
 
 /** `stores`: of all shards, by number. */

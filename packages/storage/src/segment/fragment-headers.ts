@@ -56,7 +56,8 @@ export class FragmentHeaders<Segment extends ReadSegment> {
     return loading;
   }
 
-  async #load(segment: Segment, index: number, coming?: Promise<Uint8Array>): Promise<FragmentHeader> {
+  /** As `load`, for a check of all fragments, which must not push out the headers of readers. */
+  async read(segment: Segment, index: number, coming?: Promise<Uint8Array>): Promise<FragmentHeader> {
     const page = await (coming ?? this.#source.fetch(segment, index, 0, blockBytes));
     let header: FragmentHeader;
     try {
@@ -65,6 +66,11 @@ export class FragmentHeaders<Segment extends ReadSegment> {
       if (coming === undefined) this.#source.give(page);
     }
     this.#check(header, segment, index);
+    return header;
+  }
+
+  async #load(segment: Segment, index: number, coming?: Promise<Uint8Array>): Promise<FragmentHeader> {
+    const header = await this.read(segment, index, coming);
     if (this.#known.size >= segmentsMax) this.#known.delete(this.#known.keys().next().value as number);
     const headers = this.#known.get(segment.id) ?? [];
     headers[index] = header;

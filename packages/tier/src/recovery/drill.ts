@@ -70,7 +70,7 @@ export async function runDrill(node: TierNode, job: Job, sampleCount: number): P
   const loader = await SetLoader.open({ bucket, kv, job }, { set, shardCount: head.shardCount, loadedCount: 0 });
   await loader.loadAll();
   const shards = loader.spaces;
-  const problems = (await checkState(shards)).map(({ what, id, message }) => `${what} ${id}: ${message}`);
+  const problems = (await checkState(shards, { signal: job.signal })).map(({ what, id, message }) => `${what} ${id}: ${message}`);
   const gaps = await findGaps(bucket, shards, false, job, settings.options.mode === "cache");
   const different = await compare(
     node,
