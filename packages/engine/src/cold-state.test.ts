@@ -1,7 +1,7 @@
 /** Calls of mounts on a state that is not in memory. */
 import { rootInode } from "@cfs/core";
-import type { InodeNumber, Name } from "@cfs/core";
-import { noAttributeChange } from "@cfs/namespace";
+import type { InodeNumber, Name, SegmentId } from "@cfs/core";
+import { listDerived, noAttributeChange, placeRange } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import { ColdKv, root } from "@cfs/namespace/testing";
 import { expect, test } from "vitest";
@@ -23,7 +23,7 @@ async function coldBed() {
   const names = inos.map((ino) => entries.find((entry) => entry.ino === ino)?.name as Name);
   const cool = () => {
     bed.replicas.machine(1).store();
-    return store.evict(/^s...[IDEMS]/s);
+    return store.evict(/^s...(?:[IDEMS]|R.{9}$)/s);
   };
   return { bed, store, client, inos, names, cool, [Symbol.asyncDispose]: () => bed[Symbol.asyncDispose]() };
 }
@@ -73,4 +73,22 @@ test("a call with cached records passes those that wait, and commands keep their
   drive.resolve();
   expect(await Promise.all([waiting, behind])).toMatchObject([{ ino: inos[1] }, { mode: 0o600 }]);
   expect(store.blocked).toEqual([]);
+});
+
+test("a page of a derived list loads its segments together, and has a key that comes meanwhile", async () => {
+  await using cold = await coldBed();
+  const { bed, store } = cold;
+  const ino = await bed.create();
+  await cold.cool();
+  bed.engine.shards.first.state.inode(ino);
+  // It takes the place of the last segment in the cache of records.
+  bed.engine.shards.first.state.segment(1 as SegmentId);
+  store.blocked.length = 0;
+  store.drive = async () => {
+    store.drive = () => Promise.resolve();
+    await bed.write({ ino, offsetBytes: 0, lengthBytes: 8192 });
+  };
+  const { entries } = await listDerived(bed.engine.shards.first.state, placeRange(0), null, 100);
+  expect([entries.length, store.blocked]).toEqual([9, []]);
+  expect(store.loads.length).toBeLessThanOrEqual(2);
 });

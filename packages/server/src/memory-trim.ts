@@ -19,6 +19,8 @@ export interface MemoryTrimParts {
 const intervalMs = 250;
 /** Growth since the last time that is worth the milliseconds it costs. */
 const growthBytes = 16 << 20;
+/** A trim takes the longer the larger the process is, and a large cache grows for a long time. */
+const growthShare = 1 / 32;
 
 export class MemoryTrim {
   readonly #parts: MemoryTrimParts;
@@ -43,7 +45,7 @@ export class MemoryTrim {
   #look(): void | Promise<void> {
     const bytes = this.#resident() ?? this.#floorBytes;
     this.#floorBytes = Math.min(this.#floorBytes, bytes);
-    if (bytes >= this.#floorBytes + growthBytes) return this.#trim();
+    if (bytes >= this.#floorBytes + Math.max(growthBytes, growthShare * this.#floorBytes)) return this.#trim();
   }
 
   async #trim(): Promise<void> {

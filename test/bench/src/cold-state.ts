@@ -15,7 +15,7 @@ import { parseArgs } from "node:util";
 import { rootInode, silentLogger, systemClock } from "@cfs/core";
 import type { ClientId, InodeNumber } from "@cfs/core";
 import { addressOf, NetworkTransport } from "@cfs/rpc";
-import { SessionClient } from "@cfs/session";
+import { SessionClient } from "@cfs/session/client";
 import { mountSeekingDisk, NodeCluster } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
 
@@ -26,7 +26,7 @@ const nothing = (): undefined => undefined;
 
 async function connect({ address }: TestNode): Promise<SessionClient> {
   const clock = systemClock();
-  const transport = new NetworkTransport({ clock, pool: { allocate: (bytes) => Buffer.alloc(bytes), release: nothing } });
+  const transport = new NetworkTransport({ clock });
   const newClientId = (): ClientId => randomBytes(16).toString("hex") as ClientId;
   const parts = { clock, machineClock: clock, logger: silentLogger, give: nothing, newClientId, kept: null };
   const client = await SessionClient.open(
@@ -45,7 +45,7 @@ async function fill(cluster: NodeCluster): Promise<InodeNumber[]> {
     writeFileSync(join(mount.path, `${number}`), randomBytes(4000));
     return statSync(join(mount.path, `${number}`)).ino as InodeNumber;
   });
-  await mount.unmount();
+  await mount.umount();
   return inos;
 }
 

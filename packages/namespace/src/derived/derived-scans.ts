@@ -45,7 +45,14 @@ export async function listDerived(
 ): Promise<DerivedPage> {
   const { derived } = state;
   if (cursor === null ? !derived.isComplete : listOf(cursor) === undefined) return walk(state, range, cursor, limit);
-  const page = await derived.scan({ begin: cursor === null ? range.begin : keyAfter(cursor), end: range.end, limit });
+  const wanted = { begin: cursor === null ? range.begin : keyAfter(cursor), end: range.end, limit };
+  let page = await derived.scan(wanted);
+  const loading = state.prefetch(page, ({ key }) => state.segment(segmentOfKey(key)));
+  if (loading !== null) {
+    await loading;
+    // A key that has come meanwhile must not be missing.
+    page = await derived.scan(wanted);
+  }
   const entries: DerivedEntry[] = [];
   const wrongKeys: KvKey[] = [];
   for (const { key } of page) {

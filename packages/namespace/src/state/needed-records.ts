@@ -2,9 +2,11 @@
  * The records that calls of mounts read, to prefetch them (kv/prefetch.ts). A record that is not
  * named here costs a wait of the event loop, and no more. Null means that all are in memory.
  */
-import type { InodeNumber, Name, SegmentId } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
 import type { ClientCommand } from "../commands.ts";
+import type { BackReference } from "../dedupe/dedupe-records.ts";
 import { inSteps } from "../kv/prefetch.ts";
+import { refersBack } from "../references/reference-state.ts";
 import { live } from "../snapshots/snapshot-records.ts";
 import type { ReadableState } from "../snapshots/view.ts";
 import type { KvState } from "./kv-state.ts";
@@ -19,7 +21,7 @@ interface Need {
   readonly cut?: number | undefined;
   readonly withInline?: boolean;
   readonly xattrName?: string;
-  /** A change also looks at old versions. */
+  /** A change also looks at old versions and back references. */
   readonly isChange?: boolean;
 }
 
@@ -30,7 +32,7 @@ interface Range {
 }
 
 const regionsMax = 64;
-const segmentsMax = 1024;
+const usesMax = 1024;
 const change: Need = { isChange: true };
 
 function together(all: readonly Loading[]): Loading {
@@ -68,7 +70,7 @@ export function prefetchEntry(stateOf: StateOf, parent: InodeNumber, name: Name,
 export function prefetchContent(stateOf: StateOf, { ino, offsetBytes, lengthBytes }: Range, need: Need): Loading {
   const state = stateOf(ino);
   if (state === null) return null;
-  const segments = new Set<SegmentId>();
+  const uses = new Map<string, BackReference>();
   let indexes: readonly number[] = [];
   const findRegions = (): void => {
     const inode = readIn(state, need, (view) => view.inodeWithInline(ino));
@@ -80,12 +82,16 @@ export function prefetchContent(stateOf: StateOf, { ino, offsetBytes, lengthByte
   };
   const findSegments = (index: number): void => {
     for (const { source } of readIn(state, need, (view) => view.region(ino, index))?.extents ?? [])
-      if (source.kind === "chunk" && segments.size < segmentsMax) segments.add(source.segment);
+      if (source.kind === "chunk" && uses.size < usesMax) uses.set(`${source.segment} ${index}`, { segment: source.segment, ino, index });
+  };
+  const readSegment = (use: BackReference): void => {
+    const segment = state.segment(use.segment);
+    if (need.isChange === true && segment !== null && refersBack(segment)) state.references.extentCount(use);
   };
   return inSteps(
     () => state.prefetch([ino], findRegions),
     () => state.prefetch(indexes, findSegments),
-    () => state.prefetch(segments, (id) => state.segment(id)),
+    () => state.prefetch(uses.values(), readSegment),
   );
 }
 

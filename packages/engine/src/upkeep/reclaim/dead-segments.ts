@@ -66,6 +66,7 @@ export class DeadSegments {
     const { clock } = this.#parts;
     const { queue } = this;
     const ids = (await queue.next(clock.monotonicMs())).map(segmentOfKey);
+    await this.#shard.state.prefetch(ids, (id, state) => state.segment(id));
     const dead = ids.filter((id) => queue.has(id) || this.#dead(id) !== null);
     const nowMs = clock.monotonicMs();
     for (const id of dead) queue.add(id, nowMs);

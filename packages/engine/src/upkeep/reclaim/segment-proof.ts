@@ -58,6 +58,7 @@ export class SegmentProof {
     const { references } = state;
     const asked = segments.filter(({ id }) => !this.#resting.has(id));
     const unneeded: SegmentId[] = [];
+    await state.prefetch(asked, ({ id }) => references.homesOf(id).map((region) => references.recount(region)));
     // The mark `isShared` lies in the record that is in doubt, so all are looked up.
     const referred = references.pass === "ended" ? await references.referredAmong(asked.map(({ id }) => id)) : null;
     await inParallel(asked, tablesInParallel, async (segment) => {

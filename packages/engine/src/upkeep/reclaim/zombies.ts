@@ -6,7 +6,7 @@
  */
 import type { InodeNumber } from "@cfs/core";
 import { listZombies, refersBack } from "@cfs/namespace";
-import type { KvState } from "@cfs/namespace";
+import type { KvState, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 
 const regionsPerStep = 256;
@@ -15,6 +15,10 @@ const zombiesPerStep = 32;
 
 function lastRegions(state: KvState, ino: InodeNumber, countMax: number): number[] {
   return state.findRegions(ino, { begin: 0, end: Infinity, countMax, isBackward: true });
+}
+
+function segmentsOf(state: KvState, ino: InodeNumber, index: number): Segment[] {
+  return state.region(ino, index)?.extents.flatMap(({ source }) => (source.kind === "chunk" && state.segment(source.segment)) || []) ?? [];
 }
 
 /** The zombie, and those that share the segment at its end. */
@@ -38,6 +42,7 @@ export async function dropZombies(shard: Shard): Promise<number> {
   const zombies = await listZombies(state, 0, zombiesPerStep);
   const excessBytes = state.references.zombieBytes;
   if (zombies.length === 0 && excessBytes > 0) await shard.run({ type: "reclaim", step: { kind: "zombieBytes", excessBytes } });
+  await state.prefetch(zombies, (ino) => segmentsOf(state, ino, lastRegions(state, ino, 1)[0] ?? 0));
   const counts = new Map<InodeNumber, number>();
   let regionCount = 0;
   for (const zombie of zombies) {
@@ -50,6 +55,10 @@ export async function dropZombies(shard: Shard): Promise<number> {
       counts.set(ino, count);
       regionCount += count;
     }
+  }
+  if (state.prefetcher.isCold) {
+    const regions = [...counts].flatMap(([ino, count]) => lastRegions(state, ino, count).map((index) => ({ ino, index })));
+    await state.prefetch(regions, ({ ino, index }) => segmentsOf(state, ino, index));
   }
   await Promise.all(Array.from(counts, ([ino, regionsMax]) => shard.run({ type: "dropContent", ino, regionsMax })));
   return regionCount;
